@@ -7,6 +7,7 @@
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
+import { SELF_CONTAINED } from "../scripts/compile.ts";
 import { VERSION } from "../src/config/version.ts";
 
 const ROOT = resolve(import.meta.dir, "..");
@@ -25,7 +26,13 @@ interface Part {
 /** Returns the names of the npm packages whose code or fonts are in the executable, sorted. */
 async function bundledPackages(): Promise<string[]> {
   const entrypoints = ["src/main.ts", "src/sys/sqlite-writer.ts"].map((path) => resolve(ROOT, path));
-  const { metafile } = await Bun.build({ entrypoints, target: "bun", metafile: true, loader: { ".so": "file" } });
+  const { metafile } = await Bun.build({
+    entrypoints,
+    target: "bun",
+    metafile: true,
+    loader: { ".so": "file" },
+    plugins: [SELF_CONTAINED],
+  });
   const web = await Bun.build({ entrypoints: [resolve(ROOT, "src/console/web/main.ts")], metafile: true });
   const fonts = ["inter", "jetbrains-mono"].map((font) => `node_modules/@fontsource-variable/${font}/`);
   const inputs = [...Object.keys({ ...metafile?.inputs, ...web.metafile?.inputs }), ...fonts];

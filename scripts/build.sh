@@ -7,16 +7,12 @@
 set -eu
 cd "$(dirname "$0")/.."
 
-compile() { # FLAGS…
-  # Nothing of the folder that it is started in becomes a part of it: no .env, no bunfig.toml.
-  bun build --compile --minify-syntax --no-compile-autoload-dotenv --no-compile-autoload-bunfig "$@" \
-    src/main.ts src/sys/sqlite-writer.ts
-}
+compiler=$PWD/scripts/compile.ts
 
 scripts/console.sh
 mkdir -p dist
 if [ $# = 0 ]; then
-  compile --outfile dist/sherd
+  bun "$compiler" dist/sherd
   exit
 fi
 
@@ -49,5 +45,5 @@ cp build/console.zip "$tree/build"
 cp -R src package.json tsconfig.json "$tree"
 ln -s "$PWD/node_modules" "$tree/node_modules"
 out=$PWD/dist/sherd-linux-$arch runtime=$PWD/$runtime/bun
-(cd "$tree" && compile --target="bun-linux-$([ "$arch" = arm64 ] && echo arm64 || echo x64-baseline)" --compile-executable-path="$runtime" --outfile "$out")
+(cd "$tree" && bun "$compiler" "$out" --target="bun-linux-$([ "$arch" = arm64 ] && echo arm64 || echo x64-baseline)" --runtime="$runtime")
 rm -rf "$tree"

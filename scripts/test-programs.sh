@@ -5,8 +5,7 @@ set -eu
 cd "$(dirname "$0")/.."
 
 compile() { # ENTRY NAME
-  bun build --compile --minify-syntax --no-compile-autoload-dotenv --no-compile-autoload-bunfig \
-    --bytecode --format=esm --sourcemap --root src --outfile "$folder/$2" "$1" src/sys/sqlite-writer.ts > /dev/null
+  bun scripts/compile.ts "$folder/$2" --entry "$1" --bytecode
 }
 
 folder=$1

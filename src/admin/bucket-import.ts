@@ -85,8 +85,9 @@ const IMPORTS: readonly (readonly [file: string, result: string, set: Setter, ac
   [
     "notification.xml",
     "notification",
-    async ({ objects }, bucket, content) => {
-      const document = storedNotification(parseXmlDocument(content, "NotificationConfiguration"), new Set());
+    async ({ objects, call }, bucket, content) => {
+      const root = parseXmlDocument(content, "NotificationConfiguration");
+      const document = storedNotification(root, await call.context.notifier.arnChecker());
       await setBucketDocument(objects, bucket, "notification", document);
     },
     "s3:PutBucketNotification",

@@ -131,8 +131,15 @@ export async function serverInfo(call: AdminCall): Promise<AdminReply> {
   const online = drives.filter(({ state }) => state === "ok").length;
   const { totalSets, drivesPerSet } = shapeOf(context);
   const poolNumbers = totalSets.map((_, i) => i + 1);
+  const targets = await context.notifier.status();
+  const notifications = [...Map.groupBy(targets, ({ type }) => type)].map(([type, ofType]) => ({
+    [type]: ofType.map(({ id, failure }) => ({ [id]: { status: failure === null ? "online" : "offline" } })),
+  }));
   return jsonReply({
     mode: "online",
+    ...(targets.length === 0
+      ? {}
+      : { sqsARN: targets.map(({ id, type }) => `arn:minio:sqs:${server.region}:${id}:${type}`) }),
     ...(server.region === "" ? {} : { region: server.region }),
     deploymentID: server.deploymentId,
     buckets: { count: usage.bucketCount },
@@ -140,7 +147,7 @@ export async function serverInfo(call: AdminCall): Promise<AdminReply> {
     versions: { count: usage.total.versions },
     deletemarkers: { count: usage.total.deleteMarkers },
     usage: { size: usage.total.bytes },
-    services: { kms: {}, ldap: {} },
+    services: { kms: {}, ldap: {}, ...(targets.length === 0 ? {} : { notifications }) },
     backend: {
       backendType: "Erasure",
       onlineDisks: online,

@@ -1,5 +1,4 @@
 /** AdminContext holds what the operations of the admin API work with. `node/server.ts` builds it once. */
-
 import type { HealReports } from "../background/heal/heal-report.ts";
 import type { HealSequences } from "../background/heal/heal-sequences.ts";
 import type { PoolMoves } from "../background/move/pool-moves.ts";
@@ -23,6 +22,7 @@ import type { Transport } from "../sys/net/transport.ts";
 import type { Rng } from "../sys/rng.ts";
 import type { Tiers } from "../tiers/tiers.ts";
 import type { NodeSamples } from "./diagnostics/node-samples.ts";
+import type { Notifier } from "../events/notifier.ts";
 
 export interface AdminContext {
   readonly iam: IamStore;
@@ -32,6 +32,7 @@ export interface AdminContext {
   readonly pools: Pools;
   readonly tiers: Tiers;
   readonly batch: BatchJobs;
+  readonly notifier: Notifier;
   readonly objects: ObjectContext;
   readonly clock: Clock;
   readonly rng: Rng;

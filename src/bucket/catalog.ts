@@ -36,6 +36,7 @@ import {
   type OwnDocuments,
   withDocument,
 } from "./metadata-format.ts";
+import { type NotificationRule, readStoredNotification } from "./notification.ts";
 import { withLegacyLock } from "./object-lock.ts";
 import { decodeOwnDocuments, encodeOwnDocuments, ownDocumentsPath } from "./own-documents.ts";
 import { type ReplicationRule, readStoredReplication } from "./replication-rules.ts";
@@ -67,6 +68,7 @@ export interface Bucket {
   /** Null if the bucket has no CORS rules. */
   readonly cors: readonly CorsRule[] | null;
   readonly lifecycle: readonly LifecycleRule[];
+  readonly notification: readonly NotificationRule[];
   /** Highest priority first. */
   readonly replication: readonly ReplicationRule[];
   /** Set if these are not the bucket's settings, which cannot be read for this reason (object/context/rescue.ts). */
@@ -490,8 +492,10 @@ export class BucketCatalog {
     const lifecycle = unchanged("lifecycle")?.lifecycle ?? (await readStoredLifecycle(documents.lifecycle, pause));
     const replication =
       unchanged("replication")?.replication ?? (await readStoredReplication(documents.replication, pause));
-    const cors = parseStoredCors(own.get("cors"));
-    return { name, createdNs, metadata: { ...metadata, own }, storedCreated, cors, lifecycle, replication, versioning };
+    const notification =
+      unchanged("notification")?.notification ?? (await readStoredNotification(documents.notification, pause));
+    const rules = { cors: parseStoredCors(own.get("cors")), lifecycle, notification, replication, versioning };
+    return { name, createdNs, metadata: { ...metadata, own }, storedCreated, ...rules };
   }
 
   /**

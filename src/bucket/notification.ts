@@ -2,11 +2,19 @@
  * The notification configuration, which names the queues that receive a bucket's events. Queues are identified by ARNs
  * that the server must know. Topics and functions exist only on AWS. Source: docs/s3.md §4.16.
  */
-import { allChildren, firstChild, textOf, type XmlContent, type XmlElement } from "../core/formats/xml.ts";
+import { FormatError } from "../core/format-error.ts";
+import {
+  allChildren,
+  firstChild,
+  parseLongXmlDocument,
+  textOf,
+  type XmlContent,
+  type XmlElement,
+} from "../core/formats/xml.ts";
 import { DocumentError, invalidElement, malformed } from "./document-error.ts";
 import { storedDocument } from "./stored-document.ts";
 
-const QUEUES_MAX = 100;
+const QUEUES_MAX = 1000;
 const VALUE_BYTES_MAX = 1024;
 const EVENTS: ReadonlySet<string> = new Set(
   [
@@ -27,18 +35,75 @@ const EVENTS: ReadonlySet<string> = new Set(
   ].flatMap(([group, names]) => (names as string).split(" ").map((name) => `s3:${group}:${name}`)),
 );
 
-interface Queue {
-  readonly id: string;
-  readonly arn: string;
+/** Selects events, for a rule or a listener. */
+export interface EventFilter {
+  /** Names of events, or of groups that end with `*`. */
   readonly events: readonly string[];
   readonly prefix: string;
   readonly suffix: string;
 }
 
+export interface NotificationRule extends EventFilter {
+  /** `id:type`, the end of the ARN. The region is left out, so that rules survive a change of it. */
+  readonly target: string;
+}
+
+interface Queue extends EventFilter {
+  readonly id: string;
+  readonly arn: string;
+}
+
+/** Whether the filter selects the event with this name and key. */
+export function matchesEvent({ events, prefix, suffix }: EventFilter, name: string, key: string): boolean {
+  return key.startsWith(prefix) && key.endsWith(suffix) && events.some((pattern) => covers(pattern, name));
+}
+
+/** Returns the targets of an event, each once: unlike AWS, MinIO allows rules that overlap. */
+export function targetsOf(rules: readonly NotificationRule[], name: string, key: string): string[] {
+  const targets: string[] = [];
+  for (const rule of rules)
+    if (!targets.includes(rule.target) && matchesEvent(rule, name, key)) targets.push(rule.target);
+  return targets;
+}
+
+/** Parses a stored document. One that cannot be read has no rules. */
+export async function readStoredNotification(
+  document: Uint8Array,
+  pause: () => Promise<void>,
+): Promise<NotificationRule[]> {
+  if (document.length === 0) return [];
+  try {
+    const root = await parseLongXmlDocument(document, "NotificationConfiguration", pause);
+    return allChildren(root, "QueueConfiguration").map((element) => ({
+      target: (textOf(element, "Queue") ?? "").split(":").slice(4).join(":"),
+      events: eventsIn(element),
+      ...filterOf(element),
+    }));
+  } catch (error) {
+    if (error instanceof FormatError || error instanceof DocumentError) return [];
+    throw error;
+  }
+}
+
+/** Checks the parameters of a listener. Throws DocumentError. */
+export function checkedFilter(
+  events: readonly string[],
+  prefixes: readonly string[],
+  suffixes: readonly string[],
+): EventFilter {
+  demandKnown(events);
+  const single = (name: string, [value = "", ...more]: readonly string[]): string => {
+    if (more.length > 0) throw invalidElement(`Cannot specify more than one ${name} rule in a filter.`, name);
+    if (Buffer.byteLength(value) > VALUE_BYTES_MAX) throw invalidElement(`The ${name} has more than 1024 bytes.`, name);
+    return value;
+  };
+  return { events: [...new Set(events)], prefix: single("prefix", prefixes), suffix: single("suffix", suffixes) };
+}
+
 /**
- * Checks a client's document and returns it as it is stored, or empty if it names no queue. `known` are the valid ARNs.
+ * Checks a client's document and returns it as it is stored, or empty if it names no queue.
  */
-export function storedNotification(root: XmlElement, known: ReadonlySet<string>): Uint8Array {
+export function storedNotification(root: XmlElement, isKnown: (arn: string) => boolean): Uint8Array {
   for (const name of ["TopicConfiguration", "CloudFunctionConfiguration", "LambdaFunctionConfiguration"])
     if (firstChild(root, name) !== undefined)
       throw new DocumentError(
@@ -49,23 +114,20 @@ export function storedNotification(root: XmlElement, known: ReadonlySet<string>)
   if (queues.length > QUEUES_MAX) throw malformed(`There are more than ${QUEUES_MAX} queues.`);
   if (queues.length === 0) return new Uint8Array(0);
   for (const { arn } of queues)
-    if (!known.has(arn))
+    if (!isKnown(arn))
       throw invalidElement(
         "A specified destination ARN does not exist or is not well-formed. Verify the destination ARN.",
         "Queue",
         arn,
       );
-  demandDisjoint(queues);
   return storedDocument("NotificationConfiguration", queues.map(nodeOf));
 }
 
 function queueOf(element: XmlElement): Queue {
   const arn = textOf(element, "Queue") ?? "";
-  const events = allChildren(element, "Event").map((e) => e.text.trim());
+  const events = eventsIn(element);
   if (events.length === 0) throw malformed("A queue has no events.");
-  for (const event of events)
-    if (!EVENTS.has(event))
-      throw invalidElement("A specified event is not supported for notifications.", "Event", event);
+  demandKnown(events);
   if (new Set(events).size < events.length) throw invalidElement("An event is named twice.", "Event");
   return { id: textOf(element, "Id") ?? "", arn, events, ...filterOf(element) };
 }
@@ -92,20 +154,14 @@ function filterOf(element: XmlElement): { prefix: string; suffix: string } {
   return found;
 }
 
-/** Throws if two queues would receive the same event. */
-function demandDisjoint(queues: readonly Queue[]): void {
-  for (const [i, a] of queues.entries())
-    for (const b of queues.slice(0, i)) {
-      const same = a.events.some((event) => b.events.some((other) => covers(event, other) || covers(other, event)));
-      const prefixes = a.prefix.startsWith(b.prefix) || b.prefix.startsWith(a.prefix);
-      const suffixes = a.suffix.endsWith(b.suffix) || b.suffix.endsWith(a.suffix);
-      if (same && prefixes && suffixes)
-        throw new DocumentError(
-          "InvalidArgument",
-          "An object key name filtering rule defined with overlapping prefixes, overlapping suffixes, or " +
-            "overlapping combinations of prefixes and suffixes for the same event types.",
-        );
-    }
+function eventsIn(element: XmlElement): string[] {
+  return allChildren(element, "Event").map(({ text }) => text.trim());
+}
+
+function demandKnown(events: readonly string[]): void {
+  for (const event of events)
+    if (!EVENTS.has(event))
+      throw invalidElement("A specified event is not supported for notifications.", "Event", event);
 }
 
 function covers(pattern: string, event: string): boolean {

@@ -224,6 +224,16 @@ export class Codec {
     this.symbols.sherd_hash(data.length === 0 ? 0 : this.ptr(data), data.length, this.ptr(out));
   }
 
+  /** Decodes a bare S2 block of at most 64 MiB. It has no checksum, so the caller must validate the result. */
+  decodeS2Block(block: Uint8Array): Uint8Array {
+    let length = 0;
+    for (let at = 0; at < 4 && (at === 0 || (block[at - 1] ?? 0) >= 0x80); at++)
+      length += ((block[at] ?? 0) & 0x7f) * 128 ** at;
+    const out = new Uint8Array(new ArrayBuffer(Math.min(length, 64 * 1024 * 1024)));
+    if (out.length > 0) this.symbols.sherd_s2_decode(this.ptr(block), block.length, this.ptr(out), out.length, 0);
+    return out;
+  }
+
   verify(hash: Uint8Array, data: Uint8Array): boolean {
     assert(hash.length >= HASH_BYTES, "a whole hash");
     return this.symbols.sherd_verify(this.ptr(hash), data.length === 0 ? 0 : this.ptr(data), data.length) === 1;

@@ -9,6 +9,8 @@ import { UsageError } from "./usage-error.ts";
 
 /** Configuration of identity providers, which takes precedence over the stored one. `admin` checks its keys. */
 export const IDENTITY_VARIABLE = /^MINIO_IDENTITY_(?:OPENID|LDAP|TLS)_[A-Z0-9_]+$/;
+/** Configuration of event targets, which also takes precedence over the stored one. */
+export const TARGET_VARIABLE = /^MINIO_NOTIFY_(?:WEBHOOK|KAFKA|AMQP|NATS|MQTT|REDIS|POSTGRES|MYSQL|ELASTICSEARCH)_./;
 
 /**
  * Variables that Kubernetes and old Docker links set for each service, such as `MINIO_TLS_SERVICE_HOST` and
@@ -113,6 +115,7 @@ export function ignoredEnvironment(env: Environment, known: readonly string[]): 
     if (name === "MINIO_API_ROOT_ACCESS" && /^(?:off|false|f|0|disabled?)$/i.test(value))
       throw new UsageError("MINIO_API_ROOT_ACCESS: sherd cannot turn root off, so root would stay usable");
     if (IDENTITY_VARIABLE.test(name) && !name.endsWith("_FILE")) continue;
+    if (TARGET_VARIABLE.test(name)) continue;
     if (isProtecting(name)) throw notUnderstood(name, known);
     ignored.push(name);
   }

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { CLUSTER_OPTIONS } from "./cluster-options.ts";
 import { CONSOLE_OPTIONS } from "./console-options.ts";
 import { DIAGNOSTIC_OPTIONS } from "./diagnostic-options.ts";
-import { IDENTITY_VARIABLE, ignoredEnvironment, refuseUnknownVariables } from "./environment.ts";
+import { IDENTITY_VARIABLE, ignoredEnvironment, refuseUnknownVariables, TARGET_VARIABLE } from "./environment.ts";
 import type { Environment } from "./environment-files.ts";
 import { FRONT_OPTIONS } from "./front-options.ts";
 import { IMPORT_OPTIONS } from "./import-options.ts";
@@ -380,6 +380,8 @@ export type ServerOptions = {
   readonly ignoredFlags: readonly string[];
   /** `MINIO_IDENTITY_…` variables, which take precedence over the stored configuration. */
   readonly identityEnvironment: ReadonlyMap<string, string>;
+  /** `MINIO_NOTIFY_…` variables. */
+  readonly targetEnvironment: ReadonlyMap<string, string>;
 };
 
 export const OPTION_ROWS = Object.entries(OPTIONS) as readonly [OptionName, OptionRow][];
@@ -444,9 +446,10 @@ export function readOptions(given: GivenFlags, environment: Environment): Server
     values["rootUser"] === rootUser.fallback && values["rootPassword"] === rootPassword.fallback;
   values["ignoredEnvironment"] = ignoredEnvironment(environment, names);
   values["ignoredFlags"] = given.ignored;
-  values["identityEnvironment"] = new Map(
-    Object.entries(env).filter(([name, value]) => IDENTITY_VARIABLE.test(name) && (value ?? "") !== ""),
-  );
+  const matching = (pattern: RegExp) =>
+    new Map(Object.entries(env).filter(([name, value]) => pattern.test(name) && (value ?? "") !== ""));
+  values["identityEnvironment"] = matching(IDENTITY_VARIABLE);
+  values["targetEnvironment"] = matching(TARGET_VARIABLE);
   // Each value was parsed by its row's schema, so it matches the mapped type.
   return values as ServerOptions;
 }

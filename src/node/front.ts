@@ -1,5 +1,4 @@
 /** Builds the HTTP handler of a server: S3, STS, the admin API, metrics and health checks. */
-
 import { type AdminOptions, isAdminPath, serveAdmin } from "../admin/serve.ts";
 import { handleServiceRequests } from "../admin/service-operations.ts";
 import type { BatchJobs } from "../batch/batch-jobs.ts";
@@ -36,6 +35,8 @@ import type { OpenedStore, Runtime } from "./open-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
 import { healthRoute, metricsRoute } from "./probe-routes.ts";
 import { type Route, routerOf } from "./router.ts";
+import type { Notifier } from "../events/notifier.ts";
+import { hostIdOf } from "./open-events.ts";
 
 export interface FrontOptions {
   readonly options: ServerOptions;
@@ -45,6 +46,7 @@ export interface FrontOptions {
   readonly objects: ObjectContext;
   readonly tiers: Tiers;
   readonly batch: BatchJobs;
+  readonly notifier: Notifier;
   readonly identities: OpenedIdentities;
   readonly metrics: Metrics;
   readonly observers: Observers;
@@ -67,11 +69,12 @@ export function frontOf(parts: FrontOptions, port: number): HttpHandler {
     signingKeys: new SigningKeys(),
     signatureV2: options.signatureV2,
   };
-  const hostId = Bun.hash.xxHash64(store.pools.options.deploymentId).toString(16).padStart(16, "0");
+  const hostId = hostIdOf(store.pools.options.deploymentId);
   const { clock, log, rng } = runtime;
   const serving = { log, newRequestId: requestIds(rng), elapsedMs: () => clock.elapsedMs(), observer: parts.observers };
   const shared: Shared = { ...parts, auth, hostId, serving };
   parts.observers.node = endpointOf(shared, port);
+  parts.notifier.origin = `${parts.scheme}://${endpointOf(shared, port)}`;
   handleServiceRequests(store.peers, clock, parts.serviceRequested);
   return routerOf(routesOf(shared, port), s3Handler(shared, port));
 }
@@ -113,6 +116,7 @@ function s3Handler(shared: Shared, port: number): HttpHandler {
     ...serving,
     counts: metrics.requests,
     objects,
+    notifier: shared.notifier,
     replication: new BucketReplicationApi(shared.replicator, endpointOf(shared, port)),
     codec: objects.codec,
     auth,
@@ -139,6 +143,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       buckets: objects.buckets,
       tiers: shared.tiers,
       batch: shared.batch,
+      notifier: shared.notifier,
       pools: store.pools,
       objects,
       clock,

@@ -43,6 +43,7 @@ export interface IdentitiesOptions {
     readonly rootUser: string;
     readonly rootPassword: string;
     readonly identityEnvironment: ReadonlyMap<string, string>;
+    readonly targetEnvironment?: ReadonlyMap<string, string>;
   };
 }
 
@@ -62,14 +63,15 @@ export interface OpenedIdentities {
 
 export async function openIdentities(parts: IdentitiesOptions): Promise<OpenedIdentities> {
   const { pools, register, codec, clock, rng, log, kms } = parts;
-  const { rootUser, rootPassword, identityEnvironment: environment } = parts.options;
+  const { rootUser, rootPassword, identityEnvironment, targetEnvironment = [] } = parts.options;
   const envelope = new PasswordEnvelope(codec, rng, parts.derivations);
   const seal = new ConfigSeal({ codec, rng, kms, envelope, rootUser, rootPassword });
   const documents = new ConfigDocuments(pools, seal);
   const config = new ConfigStore({
     documents,
     rng,
-    environment,
+    register,
+    environment: new Map([...identityEnvironment, ...targetEnvironment]),
     parityMax: Math.min(...pools.allSets.map((set) => set.drives.length >> 1)),
   });
   const root = { accessKey: rootUser, secretKey: rootPassword };

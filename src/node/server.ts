@@ -41,6 +41,7 @@ import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-st
 import { type ServerListener, serverListenerOf } from "./server-listener.ts";
 import { startStandby } from "./start-standby.ts";
 import { hasTiers, startTakeoverNotice } from "./takeover/takeover-notice.ts";
+import { openEvents } from "./open-events.ts";
 
 const HEADER_BYTES_MAX = 64 * 1024;
 /** A browser opens six connections. These come out of the descriptors that `descriptors.ts` reserves. */
@@ -155,19 +156,20 @@ export async function startServer(
   const { derivations } = memoryBudget(given.memoryLimitBytes);
   const identities = await openIdentities({ ...runtime, pools, register, codec, kms, trust, options, derivations });
 
+  const notifier = await openEvents(store, objects, { config: identities.config, feeds: observers.feeds, trust, log });
   const clockOf = (job: string): Clock => namedWaits(clock, work, job);
   const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log });
   const replication = await openReplication(store, objects, identities, { log, trust });
   const origin = (): string => `${scheme}://${reachableHost(options.address)}:${http.port}`;
   const jobs = openObjectJobs({ store, objects, maintenance, identities, log, trust, origin });
-  const sources = { ...metricSources(store, maintenance, peerNodes, counted, replication), ...jobs };
+  const sources = { ...metricSources(store, maintenance, peerNodes, counted, replication), ...jobs, notifier };
   const server = `${reachableHost(options.address)}:${options.address.port}`;
   const metrics = new Metrics({ sources, clock, lag: maintenance.lag, turns, server, version: VERSION });
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const serviceRequested = Promise.withResolvers<"restart" | "stop">();
   const parts = { store, maintenance, peerNodes, objects, identities, metrics, observers, ...jobs, ...replication };
-  const front = { ...parts, options, runtime, trust, scheme, serviceRequested: serviceRequested.resolve };
+  const front = { ...parts, notifier, options, runtime, trust, scheme, serviceRequested: serviceRequested.resolve };
   slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
   const http = openPorts(front, endpoints, open, sockets);
   maintenance.start();
@@ -190,6 +192,7 @@ export async function startServer(
       const finished = await http.stop(options.drainTimeoutMs);
       await Promise.all([identities.iam.stop(), objects.buckets.stop(), notice.stop(), replication.stop()]);
       await Promise.all([maintenance.stop(), standby.stop()]);
+      await notifier.targets.stop();
       work.stop();
       await store.close();
       peerNodes?.cluster.stop();

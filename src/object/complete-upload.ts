@@ -28,7 +28,7 @@ import { encryptionKind } from "./context/object-key.ts";
 import { isNew, replicaExistsError } from "./context/replica-rules.ts";
 import type { Checksum, ChecksumType, CompleteUploadRequest, PutObjectResult, VersionInfo } from "./context/types.ts";
 import { BUCKET_CREATED_KEY } from "./context/upload-owner.ts";
-import { ACTUAL_SIZE_KEY, actualSize } from "./context/version-info.ts";
+import { ACTUAL_SIZE_KEY, actualSize, versionInfo } from "./context/version-info.ts";
 import { demandVacant, displacingNull } from "./displace-null.ts";
 import { openObject } from "./get-object.ts";
 import {
@@ -110,6 +110,12 @@ async function repeatedResponse(
   const requested = { bucket: bucket.name, key, versionId, customerKey, conditions: {}, withoutContent: true };
   await using opened = isClosed ? null : await openObject(ctx, requested);
   if (opened !== null && hasOtherChecksums(opened.info, request)) throw noSuchUpload(request);
+  // The first request may have ended between its commit and its event.
+  const event = { name: "s3:ObjectCreated:CompleteMultipartUpload", bucket, key, by: request.by, versionId };
+  if (request.replica === undefined && ctx.hooks.events.isWanted(bucket))
+    await ctx.hooks.events.publish([
+      { ...event, sequencer: version.writeStamp, content: versionInfo(bucket.name, key, version) },
+    ]);
   return {
     etag: version.metaUsr.get("etag") ?? "",
     versionId: versionId === NULL_VERSION ? null : versionId,
@@ -160,6 +166,7 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
   if (replica !== undefined && isCiphertextUpload(state))
     for (const [name, value] of replica.sealedChecksum) metaSys.set(name, value);
   const etagOf = await etagForConditions(ctx, request, request.conditions);
+  write.shown = { etag, sizeBytes };
   const { after } = await displacingNull(ctx, bucket, request, () =>
     write.complete({
       ref: state.ref,

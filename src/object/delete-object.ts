@@ -53,12 +53,15 @@ async function remove(
   };
   if (named !== undefined) {
     const change = await write.commit({ versionId: named }, removal);
+    if (change === null) await publishNoOp(ctx, bucket, request);
     return { versionId: named, isDeleteMarker: change?.before?.isDeleteMarker === true };
   }
   if (bucket.unreadable !== undefined) throw bucket.unreadable; // the effect depends on the bucket's versioning
   if (mode === "unversioned" || key.endsWith("/")) {
-    if (hasWriteConditions(conditions)) await write.commit("latest", removal);
-    else await write.commit({ versionId: NULL_VERSION }, removal, !hasObjectLock(bucket));
+    const change = hasWriteConditions(conditions)
+      ? await write.commit("latest", removal)
+      : await write.commit({ versionId: NULL_VERSION }, removal, !hasObjectLock(bucket));
+    if (change === null) await publishNoOp(ctx, bucket, request);
     return { versionId: null, isDeleteMarker: false };
   }
   const versionId = mode === "enabled" ? ctx.rng.uuid() : NULL_VERSION;
@@ -69,6 +72,13 @@ async function remove(
     return { kind: "delete-marker", versionId };
   });
   return change === null ? { versionId: null, isDeleteMarker: false } : { versionId, isDeleteMarker: true };
+}
+
+/** A delete of nothing has an event too: it may be the retry of one that ended between its commit and its event. */
+function publishNoOp(ctx: ObjectContext, bucket: Bucket, request: DeleteObjectRequest): Promise<void> | undefined {
+  const { key, by, versionId, origin = "client" } = request;
+  if (origin !== "client" || !ctx.hooks.events.isWanted(bucket)) return undefined;
+  return ctx.hooks.events.publish([{ name: "s3:ObjectRemoved:NoOP", bucket, key, by, versionId }]);
 }
 
 /**
@@ -174,8 +184,9 @@ class Batch implements Permit {
   async commitSome(): Promise<void> {
     const { bucket, key, by, origin, versionId } = this.pending.keys().next().value as VersionDeletion;
     checkKey(key);
-    const target = { bucket, key, origin, by: { accessKey: by.accessKey, signal: by.signal, permit: this } };
-    const write = new VersionWrite(this.ctx, await bucketOf(this.ctx, bucket), target);
+    const caller = { accessKey: by.accessKey, signal: by.signal, source: by.source, permit: this };
+    const settings = await bucketOf(this.ctx, bucket);
+    const write = new VersionWrite(this.ctx, settings, { bucket, key, origin, by: caller });
     // The key may be read several times. Only the decisions based on the last read count.
     let allowed = new Map<VersionDeletion, StoredVersion>();
     let unchanged = new Map<VersionDeletion, DeletionOutcome>();
@@ -197,6 +208,8 @@ class Batch implements Permit {
       const versionIds = [...new Set([...allowed.values()].map((version) => version.versionId))];
       return versionIds.length === 0 ? null : { kind: "delete-versions", versionIds };
     });
+    const absent = [...unchanged].filter(([, outcome]) => !(outcome instanceof Error));
+    await Promise.all(absent.map(async ([request]) => await publishNoOp(this.ctx, settings, request)));
     for (const [request, outcome] of unchanged) this.end(request, outcome);
     const removed = new Set(change?.after.removed);
     for (const [request, version] of allowed)

@@ -2,17 +2,8 @@
  * Applies a bucket's lifecycle rules to one key. Every commit plans again under the key's lock, with the current rules
  * and the committed versions, so a version that was written, tagged or locked since the search stays (ADR 0095).
  */
-
 import type { Bucket } from "../bucket/catalog.ts";
-import {
-  actsAtOnce,
-  type KeyPlan,
-  type Move,
-  type PlannedVersion,
-  planKey,
-  planMoves,
-  type Step,
-} from "../bucket/lifecycle-plan.ts";
+import { actsAtOnce, type KeyPlan, type Move, type PlannedVersion, planKey, planMoves, type Step } from "../bucket/lifecycle-plan.ts";
 import { hasStarted } from "../bucket/lifecycle-start.ts";
 import { isProtected } from "../bucket/object-lock.ts";
 import { modeOf } from "../bucket/versioning.ts";
@@ -25,6 +16,9 @@ import { remoteDataOf } from "./context/remote-data.ts";
 import { actualSize, modTimeMs, TAGGING_KEY } from "./context/version-info.ts";
 import { NULL_VERSION } from "./put-object.ts";
 import { VersionWrite } from "./write-version.ts";
+import type { CommittedChange } from "./context/commit-hooks.ts";
+import type { Intent } from "./context/events.ts";
+import { expiryEvents, expiryIntents, journaledPart } from "./expiry-events.ts";
 
 /** Bounds the record in the commit log, which names the data directory of each version. */
 const VERSIONS_A_COMMIT_MAX = 1000;
@@ -54,25 +48,11 @@ interface Decision {
 
 /** Makes all commits that are due for the key. Throws QuorumError. */
 export async function expireKey(ctx: ObjectContext, target: LifecycleTarget, sink: StepSink): Promise<void> {
-  const { key, signal } = target;
-  const by = { accessKey: null, signal };
+  const { key } = target;
   for (let stale = 0; stale < STALE_MAX; ) {
     const bucket = await ctx.buckets.get(target.bucket);
     if (bucket === null || !hasStarted(bucket)) return;
-    let decision = null as Decision | null;
-    const write = new VersionWrite(ctx, bucket, { bucket: bucket.name, key, by, origin: "server", cause: "lifecycle" });
-    const committed = await write.commit("latest", (_, versionOf) => {
-      // Rules that were deleted while this waited for the lock must not remove anything.
-      const current = ctx.buckets.known(bucket.name);
-      decision = null;
-      if (current === null || !hasStarted(current)) return null;
-      const stored = versionOf.all();
-      decision = {
-        ...decide(ctx, current, key, stored),
-        moves: dueTransitions(ctx, current, key, stored, ctx.time.nowMs()),
-      };
-      return decision?.change ?? null;
-    });
+    const { decision, committed } = await commitNext(ctx, bucket, target);
     if (decision === null) {
       stale++;
       continue;
@@ -89,6 +69,45 @@ export async function expireKey(ctx: ObjectContext, target: LifecycleTarget, sin
     return;
   }
   throw new QuorumError("WriteQuorum", `the settings of the bucket ${target.bucket} keep changing`);
+}
+
+/** Plans under the key's lock, and makes the plan's first commit. Without a decision it must be tried again. */
+async function commitNext(
+  ctx: ObjectContext,
+  bucket: Bucket,
+  { key, signal }: LifecycleTarget,
+): Promise<{ readonly decision: Decision | null; readonly committed: CommittedChange | null }> {
+  const { events } = ctx.hooks;
+  const intentsOf = (stored: readonly StoredVersion[], { plan, change } = decide(ctx, bucket, key, stored)): Intent[] =>
+    expiryIntents(bucket, key, { stored, steps: plan.steps, change });
+  // The journal cannot be written under the lock, so the intents come from a plan that is made before.
+  const journaled =
+    bucket.notification.length > 0 ? intentsOf(await ctx.store.readAllVersions(bucket.name, key)) : null;
+  const by = { accessKey: null, signal };
+  const write = new VersionWrite(ctx, bucket, { bucket: bucket.name, key, by, origin: "server", cause: "lifecycle" });
+  let decision: Decision | null = null;
+  let committed: CommittedChange | null = null;
+  await events.publishAround(journaled ?? [], async () => {
+    let intents: readonly Intent[] = [];
+    committed = await write.commit("latest", (_, versionOf) => {
+      // Rules that were deleted while this waited for the lock must not remove anything.
+      const current = ctx.buckets.known(bucket.name);
+      decision = null;
+      if (current === null || !hasStarted(current)) return null;
+      const stored = versionOf.all();
+      const planned = decide(ctx, current, key, stored);
+      intents = events.isWanted(bucket) ? intentsOf(stored, planned) : [];
+      const change =
+        planned.change === null || journaled === null
+          ? planned.change
+          : journaledPart(planned.change, intents, journaled);
+      if (change === null && planned.change !== null) return null;
+      decision = { ...planned, moves: dueTransitions(ctx, current, key, stored, ctx.time.nowMs()) };
+      return change;
+    });
+    return committed === null ? [] : expiryEvents(intents, committed.after);
+  });
+  return { decision, committed };
 }
 
 /** Reports what `expireKey` would do at `atMs` with the rules of `bucket`, and changes nothing. */

@@ -65,6 +65,7 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
   const record = given === null ? null : fullChecksum(given);
   const etagOf = await etagForConditions(ctx, request, request.conditions);
   const reads = request.demand === undefined ? readsForWrite(bucket, versionId, request.conditions) : "latest";
+  write.shown = { etag: etag.shown, sizeBytes: content.sizeBytes };
   const change = await write.commit(reads, (current, versionOf) => {
     demandConditions(request.conditions, current, etagOf);
     request.demand?.(current);

@@ -2,6 +2,7 @@
  * VersionWrite is the only way to create, change or remove a version. It enforces the bucket's quota and the caller's
  * current permissions for all operations, and calls the commit hooks.
  */
+
 import type { Bucket } from "../bucket/catalog.ts";
 import { present } from "../core/assert.ts";
 import { QuorumError } from "../core/quorum-error.ts";
@@ -15,6 +16,7 @@ import type {
   VersionChange,
   VersionLookup,
 } from "../erasure/store.ts";
+import { type ChangeDetails, eventsOf } from "./change-events.ts";
 import type { CommittedChange } from "./context/commit-hooks.ts";
 import { noSuchBucket, type ObjectContext } from "./context/context.ts";
 import { expiryOfVersion, isExpired } from "./context/expiry.ts";
@@ -89,6 +91,8 @@ function withPermit<T>(permit: Permit | undefined, commit: (guard?: () => void) 
 export class VersionWrite implements Disposable {
   /** Names of the remote objects that this write has journaled. */
   private released: ReadonlySet<string> | null = null;
+  /** Set before a put is committed, for its event. */
+  shown: ChangeDetails["shown"] = null;
 
   constructor(
     private readonly ctx: ObjectContext,
@@ -140,6 +144,7 @@ export class VersionWrite implements Disposable {
     let kind: VersionChange["kind"] = "put";
     let before: CommittedChange["before"];
     let final: VersionChange | undefined;
+    let lookup: ChangeDetails["versionOf"] = () => null;
     // An upload can take hours, and hooks must see the settings that the bucket has now.
     if (!hooks.isEmpty)
       this.bucket = buckets.known(this.bucket.name) ?? (await buckets.get(this.bucket.name)) ?? this.bucket;
@@ -154,6 +159,7 @@ export class VersionWrite implements Disposable {
           ...extra,
         );
         if (requested === null) return null;
+        lookup = (versionId) => (current?.versionId === versionId ? current : versionOf(versionId));
         const change = this.forSender(requested, versionOf);
         kind = isTombstone(change) ? "delete-version" : change.kind;
         if (hasTiers || current !== null) this.requireReleased(change, current, versionOf);
@@ -169,6 +175,9 @@ export class VersionWrite implements Disposable {
     const outcome = { kind, before, after: reported(kind, committed), change: present(final, "a committed change") };
     const change = { bucket: this.currentBucket(), key, by, origin, cause, ...outcome };
     if (!hooks.isEmpty) await hooks.afterCommit(change);
+    // The response waits for this, so every acknowledged change has its event (ADR 0100).
+    if (hooks.events.isWanted(change.bucket))
+      await hooks.events.publish(eventsOf(change, { versionOf: lookup, shown: this.shown }));
     return change;
   }
 

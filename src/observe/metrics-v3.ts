@@ -113,6 +113,11 @@ const GROUPS: readonly Group[] = [
       ),
     },
   },
+  {
+    path: "/notification",
+    from: "node",
+    names: renamed("notify_", "current_send_in_progress events_errors_total events_sent_total events_skipped_total"),
+  },
   { path: "/system/cpu", from: "resource", names: { node_cpu_avg_load1: "load" } },
   {
     path: "/system/drive",
@@ -152,7 +157,7 @@ const GROUPS: readonly Group[] = [
 /** MinIO's other groups. They describe parts that sherd does not have, or figures that it shows in version 2 only. */
 const MISSING_GROUPS = [
   ...["/audit", "/cluster/config", "/cluster/iam", "/debug/go", "/logger/webhook"],
-  ...["/notification", "/scanner", "/system/network/internode"],
+  ...["/scanner", "/system/network/internode"],
 ];
 
 export interface V3Selection {
@@ -205,6 +210,7 @@ function labelsOf(path: string, labels: Labels, { server, operations }: V3Labels
   const { api, pool, set, ...rest } = labels;
   if (pool !== undefined && set !== undefined) return { ...rest, pool_id: pool, set_id: set };
   if (path.startsWith("/cluster/")) return labels;
-  if (path.startsWith("/system/") || path.endsWith("/replication")) return { ...labels, server };
+  if (path.startsWith("/system/") || path.endsWith("/replication") || path === "/notification")
+    return { ...labels, server };
   return { ...rest, ...(api === undefined ? {} : { name: operations.get(api) ?? api }), type: "s3", server };
 }

@@ -3,7 +3,6 @@
  * MinIO's dashboards expect (docs/s3.md §6.2, v2 names), and `sherd_*` for metrics that MinIO does not have. Each
  * scrape gets its own registry. Unknown values are omitted.
  */
-
 import type { Counter, Gauge, Registry } from "prom-client";
 import type { Clock } from "../sys/clock.ts";
 import {
@@ -14,6 +13,7 @@ import {
   lastActivityFamilies,
 } from "./activity-families.ts";
 import { type BatchFacts, batchFamilies } from "./batch-families.ts";
+import { eventFamilies, type TargetFacts } from "./event-families.ts";
 import type { EventLoopLag } from "./event-loop-lag.ts";
 import type { Families, Labels, MetricsKind, Row } from "./families.ts";
 import { type LifecycleFacts, lifecycleFamilies, type TierFacts, tierFamilies } from "./lifecycle-families.ts";
@@ -105,6 +105,7 @@ export interface MetricSources {
   kms(): Promise<KmsFacts | null>;
   readonly batch?: { facts(): BatchFacts };
   readonly tiers?: { facts(): TierFacts };
+  readonly notifier?: { facts(): readonly TargetFacts[] };
   readonly lifecycle?: { facts(): LifecycleFacts };
   driveCalls(): readonly DriveCallFacts[];
   /** Facts about hints, scanner and scrub. Null if they do not run. */
@@ -194,6 +195,7 @@ export class Metrics {
       logFamilies(families, this.options.sources.commitLogs());
       const replication = await this.options.sources.replication(false);
       nodeReplicationFamilies(families, replication);
+      eventFamilies(families, this.options.sources.notifier?.facts() ?? []);
       siteFamilies(families, this.options.sources.sites?.() ?? []);
       if (kind === "cluster") {
         poolFamilies(families, await this.options.sources.pools());

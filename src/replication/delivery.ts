@@ -7,7 +7,7 @@ import { QuorumError } from "../core/quorum-error.ts";
 import type { StoredVersion, VersionReader } from "../erasure/store.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import { SETTING_NAMES, settingOf } from "../object/context/replication-meta.ts";
-import { actualSize } from "../object/context/version-info.ts";
+import { actualSize, versionInfo } from "../object/context/version-info.ts";
 import type { Log } from "../observe/log.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { ReplicaTarget } from "../remote/replica-target.ts";
@@ -152,6 +152,7 @@ async function refusalIn({ link, isFirstAttempt }: DeliveryJob, error: unknown):
 
 async function recordSuccess(job: DeliveryJob, sentVersion: StoredVersion, sent: Sent): Promise<void> {
   const { arn } = job.link.target;
+  if (sent.outcome !== "skipped") await publishOutcome(job, sentVersion, "COMPLETED");
   await editMarks(job, sentVersion.versionId, (marks, version) => {
     // Also if the version was purged meanwhile: its tombstone needs the id.
     if (sent.remoteId !== undefined) marks.note(REMOTE_ID_KEY, arn, sent.remoteId);
@@ -165,11 +166,24 @@ async function recordFailure(job: DeliveryJob, sentVersion: StoredVersion, reaso
   const { objects, bucket, key, link, log } = job;
   const { arn } = link.target;
   const { versionId } = sentVersion;
+  await publishOutcome(job, sentVersion, "FAILED");
   const isRecorded = await editMarks(job, versionId, (marks, version) => {
     if (isStillDue(version, sentVersion, arn)) marks.failed(arn, reason, objects.clock.nowNs());
   });
   if (isRecorded && link.mayLog())
     log.warn("replication failed", { bucket: bucket.name, key, versionId, target: arn, message: reason });
+}
+
+/** The event precedes the mark. After a crash between the two the version is sent again, and has another event. */
+async function publishOutcome(job: DeliveryJob, version: StoredVersion, status: "COMPLETED" | "FAILED"): Promise<void> {
+  const { objects, bucket, key } = job;
+  if (!objects.hooks.events.isWanted(bucket)) return;
+  const name = `s3:Replication:Operation${status === "FAILED" ? "Failed" : "Completed"}Replication`;
+  const { sizeBytes, etag } = versionInfo(bucket.name, key, version);
+  const metadata = new Map(version.metaUsr).set("X-Amz-Replication-Status", status);
+  const content = version.isDeleteMarker ? undefined : { sizeBytes, etag, metadata, internal: new Map() };
+  const { versionId, modTimeNs: sequencer } = version;
+  await objects.hooks.events.publish([{ name, bucket, key, by: "Replication", versionId, sequencer, content }]);
 }
 
 /** A change that was committed while the request was in flight must stay pending: the target has not seen it. */

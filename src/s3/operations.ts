@@ -5,6 +5,7 @@
  * supported have rows, too, which return NotImplemented, so that no other operation takes their requests. Source:
  * docs/s3.md §1.
  */
+
 import { WRITE_OFFSET } from "./call/headers.ts";
 import type { Operation, OperationFacts, Target } from "./call/operation.ts";
 import { isReplicated } from "./call/replica.ts";
@@ -32,6 +33,7 @@ import {
   restoreObject,
 } from "./operations/bucket-operations.ts";
 import { deleteBucketCors, getBucketCors, putBucketCors } from "./operations/cors.ts";
+import { listenForEvents, putBucketNotification } from "./operations/event-operations.ts";
 import { extractArchive } from "./operations/extract-archive.ts";
 import { getBucketLifecycle, putBucketLifecycle } from "./operations/lifecycle-operations.ts";
 import { listObjectsV1, listObjectsV2, listObjectVersions } from "./operations/list-operations.ts";
@@ -99,7 +101,6 @@ import {
   getBucketWebsite,
   putBucketAccelerate,
   putBucketLogging,
-  putBucketNotification,
   putBucketRequestPayment,
   putBucketWebsite,
 } from "./operations/setting-operations.ts";
@@ -172,7 +173,6 @@ const REFUSED_BUCKET = [
   "metrics",
   "analytics",
   "intelligent-tiering",
-  "events",
   "metadataTable",
   "metadataConfiguration",
   "session",
@@ -180,6 +180,7 @@ const REFUSED_BUCKET = [
 ];
 
 export const OPERATIONS: readonly Operation[] = [
+  op("ListenNotification", "GET", "service", listenForEvents, { query: ["events"] }),
   op("ListBuckets", "GET", "service", listBuckets, {
     action: "s3:ListAllMyBuckets",
     rights: toListBuckets,
@@ -242,6 +243,7 @@ export const OPERATIONS: readonly Operation[] = [
     action: "s3:ResetBucketReplicationState",
   }),
   ...bucketSettings("Notification", "notification", getNotification, { put: putBucketNotification }),
+  op("ListenBucketNotification", "GET", "bucket", listenForEvents, { query: ["events"] }),
   ...bucketSettings("Cors", "cors", getBucketCors, {
     put: putBucketCors,
     remove: deleteBucketCors,

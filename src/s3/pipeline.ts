@@ -209,6 +209,7 @@ function readsLateErrors({ headers }: HttpRequest): boolean {
 /** Makes a call that is authorized again at its change, unless it is root's. */
 function callOf(operation: Operation, deps: CallDeps, request: HttpRequest, facts: CallFacts): RequestCall {
   const call = new RequestCall(deps, request, facts);
+  call.operation = operation.name;
   if (facts.identity.principal.kind !== "root") call.remember(() => authorize(operation, call));
   return call;
 }

@@ -4,6 +4,7 @@
  * docs/format.md §7.3.
  */
 
+import { Emitter } from "../core/emitter.ts";
 import type { ConfigDocuments } from "../iam/config-documents.ts";
 import { isObject } from "../iam/documents.ts";
 import type { Rng } from "../sys/rng.ts";
@@ -16,13 +17,14 @@ import {
   subSystemNamed,
   variableOf,
 } from "./config-text.ts";
-import { checkedValue, demandComplete } from "./config-values.ts";
+import { asSwitch, checkedValue, demandComplete } from "./config-values.ts";
 import { SettingsError } from "./errors.ts";
 import { ignoredConfiguration } from "./ignored-settings.ts";
 
 const PATH = "config/config.json";
 const HISTORY = "config/history/";
 const HISTORY_SUFFIX = ".kv";
+const IS_ENABLED_BY_SETTING = /^(?:notify|audit|logger)_/;
 const RESTORE_ID = /^[A-Za-z0-9-]{1,64}$/;
 
 type Stored = Map<string, Map<string, Map<string, string>>>;
@@ -34,13 +36,31 @@ export interface ConfigStoreOptions {
   readonly environment: ReadonlyMap<string, string>;
   /** The highest parity that is possible in every set. */
   readonly parityMax: number;
+  /** Connects the nodes. */
+  readonly register?: {
+    listen(reader: (paths: readonly string[] | null) => void): void;
+    announce(paths: readonly string[]): Promise<void>;
+  };
 }
+
+type Values = ReadonlyMap<string, string>;
+
+/** Checks the effective values of a target before a change of them is stored. Throws SettingsError. */
+export type Validator = (subSystem: string, target: string, values: Values) => Promise<void>;
 
 /** Called inside a change. Throws if the caller is no longer authorized. */
 export type Confirm = () => void;
 
 export class ConfigStore {
-  constructor(private readonly options: ConfigStoreOptions) {}
+  /** Emits when any node may have changed the configuration. */
+  readonly changes = new Emitter();
+  readonly validators: Validator[] = [];
+
+  constructor(private readonly options: ConfigStoreOptions) {
+    options.register?.listen((paths) => {
+      if (paths === null || paths.includes(PATH)) this.changes.emit();
+    });
+  }
 
   /** Whether the environment sets this variable. */
   isFixed(variable: string): boolean {
@@ -50,6 +70,12 @@ export class ConfigStore {
   /** Returns the effective values of every target. The default target is always among them. */
   async effective(subSystem: string): Promise<ReadonlyMap<string, ReadonlyMap<string, string>>> {
     return this.effectiveOf(await this.load(), subSystem);
+  }
+
+  /** Like `effective`, for several sub-systems with one read. */
+  async effectiveOfAll(): Promise<(subSystem: string) => ReadonlyMap<string, Values>> {
+    const stored = await this.load();
+    return (subSystem) => this.effectiveOf(stored, subSystem);
   }
 
   /** Names the stored settings that have no effect here. */
@@ -68,8 +94,10 @@ export class ConfigStore {
     ]);
     const found = [...targets].map((target): [string, ReadonlyMap<string, string>] => {
       const own = stored.get(target);
-      const value = (key: string, fallback: string): string =>
-        this.options.environment.get(variableOf(subSystem, key, target)) ?? own?.get(key) ?? fallback;
+      const value = (key: string, fallback: string): string => {
+        const text = this.options.environment.get(variableOf(subSystem, key, target)) ?? own?.get(key) ?? fallback;
+        return fallback === "on" || fallback === "off" ? asSwitch(text) : text;
+      };
       return [target, new Map(Object.entries(keys).map(([key, fallback]) => [key, value(key, fallback)]))];
     });
     return new Map(found);
@@ -130,9 +158,15 @@ export class ConfigStore {
     const lines = parseConfigText(text);
     const history = `${HISTORY}${this.options.rng.uuid()}${HISTORY_SUFFIX}`;
     await this.change(confirm, async (stored) => {
+      const valuesOf = ({ subSystem, target }: ConfigLine): Values =>
+        this.effectiveOf(stored, subSystem).get(target) ?? new Map();
+      const before = lines.map(valuesOf);
       for (const line of lines) this.apply(stored, line);
-      for (const { subSystem, target } of lines)
-        demandComplete(subSystem, target, this.effectiveOf(stored, subSystem).get(target) ?? new Map());
+      for (const line of lines) demandComplete(line.subSystem, line.target, valuesOf(line));
+      // An import repeats the unchanged targets, and must not fail because one of them is down.
+      for (const line of lines.filter((one, i) => lines.length === 1 || !Bun.deepEquals(before[i], valuesOf(one))))
+        for (const validate of this.validators) await validate(line.subSystem, line.target, valuesOf(line));
+      confirm();
       if (keepHistory) await this.options.documents.write(history, new TextEncoder().encode(text));
     });
     return lines.every(({ subSystem }) => subSystemNamed(subSystem).isDynamic);
@@ -148,6 +182,8 @@ export class ConfigStore {
     const own = targets.get(target) ?? new Map<string, string>();
     targets.set(target, own);
     for (const [key, value] of values) own.set(key, checkedValue(subSystem, key, value, this.options.parityMax));
+    // As in MinIO, setting a target enables it.
+    if (IS_ENABLED_BY_SETTING.test(subSystem) && !values.has("enable")) own.set("enable", "on");
   }
 
   private demandFree(subSystem: string, key: string, target: string): void {
@@ -229,6 +265,8 @@ export class ConfigStore {
       await work(stored);
       return encoded(stored);
     });
+    this.changes.emit();
+    await this.options.register?.announce([PATH]);
   }
 }
 

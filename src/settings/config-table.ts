@@ -1,7 +1,7 @@
 /**
  * The sub-systems of the server's configuration with their keys and defaults, named as in MinIO. Unknown names are
- * refused. `identity_*` takes effect after a restart. The others have no effect and state that in their description;
- * they are kept because MinIO reads the same document. Source: docs/admin.md §4.
+ * refused. `identity_*` takes effect after a restart, event targets at once. Those that have no effect state that in
+ * their description; they are kept because MinIO reads the same document. Source: docs/admin.md §4.
  */
 export interface SubSystem {
   readonly description: string;
@@ -25,6 +25,9 @@ function keysFrom(text: string): Readonly<Record<string, string>> {
 
 function kept(description: string, keys: string, hasTargets = false): SubSystem {
   return { description: description + KEPT, keys: keysFrom(keys), isDynamic: true, hasTargets };
+}
+function eventTarget(description: string, keys: string): SubSystem {
+  return { description, keys: keysFrom(keys), isDynamic: true, hasTargets: true };
 }
 function identity(description: string, keys: string, hasTargets = false): SubSystem {
   return { description, keys: keysFrom(keys), isDynamic: false, hasTargets };
@@ -118,61 +121,56 @@ export const SUB_SYSTEMS: ReadonlyMap<string, SubSystem> = new Map([
     ),
   ],
   ["lambda_webhook", kept("transforming objects by HTTP", WEBHOOK, true)],
-  ["notify_webhook", kept("events by HTTP", `${WEBHOOK} ${QUEUE}`, true)],
+  ["notify_webhook", eventTarget("events by HTTP", `${WEBHOOK} ${QUEUE}`)],
   [
     "notify_kafka",
-    kept(
+    eventTarget(
       "events to Kafka",
       "enable=off topic brokers sasl_username sasl_password sasl_mechanism client_tls_cert client_tls_key " +
         `tls_client_auth=0 sasl=off tls=off tls_skip_verify=off ${QUEUE} version batch_size=0 ` +
         "batch_commit_timeout=0s compression_codec compression_level",
-      true,
     ),
   ],
   [
     "notify_amqp",
-    kept(
+    eventTarget(
       "events to AMQP",
       "enable=off url exchange exchange_type routing_key mandatory=off durable=off no_wait=off internal=off " +
         `auto_deleted=off delivery_mode=0 publisher_confirms=off ${QUEUE}`,
-      true,
     ),
   ],
   [
     "notify_mqtt",
-    kept(
+    eventTarget(
       "events to MQTT",
       `enable=off broker topic password username qos=0 keep_alive_interval=0s reconnect_interval=0s ${QUEUE}`,
-      true,
     ),
   ],
   [
     "notify_nats",
-    kept(
+    eventTarget(
       "events to NATS",
       "enable=off address subject username password token tls=off tls_skip_verify=off cert_authority " +
         "client_cert client_key ping_interval=0 jetstream=off streaming=off streaming_async=off " +
         `streaming_max_pub_acks_in_flight=0 streaming_cluster_id ${QUEUE}`,
-      true,
     ),
   ],
   ["notify_nsq", kept("events to NSQ", `enable=off nsqd_address topic tls=off tls_skip_verify=off ${QUEUE}`, true)],
   [
     "notify_mysql",
-    kept("events to MySQL", `enable=off format=namespace dsn_string table ${QUEUE} max_open_connections=2`, true),
+    eventTarget("events to MySQL", `enable=off format=namespace dsn_string table ${QUEUE} max_open_connections=2`),
   ],
   [
     "notify_postgres",
-    kept(
+    eventTarget(
       "events to PostgreSQL",
       `enable=off format=namespace connection_string table ${QUEUE} max_open_connections=2`,
-      true,
     ),
   ],
-  ["notify_redis", kept("events to Redis", `enable=off format=namespace address key password user ${QUEUE}`, true)],
+  ["notify_redis", eventTarget("events to Redis", `enable=off format=namespace address key password user ${QUEUE}`)],
   [
     "notify_elasticsearch",
-    kept("events to Elasticsearch", `enable=off url format=namespace index username password ${QUEUE}`, true),
+    eventTarget("events to Elasticsearch", `enable=off url format=namespace index username password ${QUEUE}`),
   ],
 ]);
 

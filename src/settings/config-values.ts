@@ -128,11 +128,14 @@ const KINDS: Readonly<Record<string, Kind>> = {
   "identity_ldap.server_addr": { what: "a host with an optional port", takes: (value) => isHost(value, false) },
   "notify_amqp.url": urlOf("amqp:", "amqps:"),
   "notify_amqp.delivery_mode": whole(0, 2),
-  "notify_mqtt.broker": urlOf("tcp:", "ssl:", "tls:", "ws:", "wss:"),
+  "notify_mqtt.broker": urlOf("tcp:", "tcps:", "ssl:", "tls:", "ws:", "wss:"),
   "notify_mqtt.qos": whole(0, 2),
   "notify_nats.address": HOST,
   "notify_nsq.nsqd_address": HOST,
-  "notify_redis.address": HOST,
+  "notify_redis.address": {
+    what: "a host with its port, after rediss:// for TLS",
+    takes: (value) => HOST.takes(value.replace(/^rediss:\/\//, "")),
+  },
   "logger_webhook.queue_size": whole(1),
   "audit_webhook.queue_size": whole(1),
 };
@@ -177,7 +180,13 @@ export function checkedValue(subSystem: string, key: string, value: string, pari
   const kind = kindOf(subSystem, key, parityMax);
   if (!kind.takes(value))
     throw new SettingsError("XMinioAdminConfigBadJSON", `${subSystem}: the value of '${key}' must be ${kind.what}`);
-  return kind === SWITCH ? (ON.has(value.toLowerCase()) ? "on" : "off") : value;
+  return kind === SWITCH ? asSwitch(value) : value;
+}
+
+/** Returns "on" or "off" for any spelling of them, and other text as it is. */
+export function asSwitch(value: string): string {
+  const word = value.toLowerCase();
+  return ON.has(word) || word === "enabled" ? "on" : OFF.has(word) || word === "disabled" ? "off" : value;
 }
 
 /** Checks the effective values of a target together. Called after a change. */

@@ -36,7 +36,7 @@ const ADDRESS_KEYS = ["endpoint", "endpoints", "url", "drives", "license", "api_
 export function ignoredConfiguration(config: unknown): string[] {
   const ignored = new Set<string>();
   for (const [name, targets] of Object.entries(isObject(config) ? config : {})) {
-    if (HONOURED.includes(name)) continue;
+    if (HONOURED.includes(name) || (name.startsWith("notify_") && name !== "notify_nsq")) continue;
     for (const pairs of Object.values(isObject(targets) ? targets : {})) {
       const values = new Map<unknown, unknown>(
         (Array.isArray(pairs) ? pairs : []).filter(isObject).map((pair) => [pair["key"], pair["value"]]),
@@ -51,10 +51,6 @@ export function ignoredConfiguration(config: unknown): string[] {
   }
   return [...ignored];
 }
-
-const UNUSED_DOCUMENTS = {
-  notification: "notifications",
-} as const;
 
 /** Settings in files of their own, from before June 2020. Any later MinIO moves them into `.metadata.bin`. */
 const OLD_FILES = [
@@ -72,8 +68,6 @@ export function ignoredBucketSettings(metadata: BucketMetadataFile | null, names
   const ignored = mayHaveOldFiles(metadata) ? OLD_FILES.filter((name) => names.includes(name)) : [];
   if (metadata === null) return ignored;
   const { documents } = metadata;
-  for (const [name, explanation] of Object.entries(UNUSED_DOCUMENTS))
-    if (!isEmpty(documents[name as keyof typeof UNUSED_DOCUMENTS])) ignored.push(explanation);
   if (!isUsablePolicy(documents.policy)) ignored.push("an unreadable policy (it denies all but root)");
   if (quotaOf(documents.quota)?.quotatype === "fifo") ignored.push("a FIFO quota");
   if (!isEmpty(documents.versioning) && parseStoredVersioning(documents.versioning).status === "")

@@ -9,18 +9,7 @@ import { type Rewrite, rewriteVersion } from "../erasure/move/rewrite-version.ts
 import type { Pools } from "../erasure/pools/pools.ts";
 import type { CommitRequest, StoredVersion } from "../erasure/store.ts";
 import type { ObjectContext } from "../object/context/context.ts";
-import {
-  type KeyName,
-  REMOTE_KEYS,
-  RESTORE_DAYS_KEY,
-  RESTORE_KEY,
-  RESTORING,
-  type RemoteData,
-  remoteDataOf,
-  remoteEntries,
-  restoredUntil,
-  restoredUntilMs,
-} from "../object/context/remote-data.ts";
+import { type KeyName, REMOTE_KEYS, RESTORE_DAYS_KEY, RESTORE_KEY, RESTORING, type RemoteData, remoteDataOf, remoteEntries, restoredUntil, restoredUntilMs } from "../object/context/remote-data.ts";
 import { textOf } from "../object/context/replication-meta.ts";
 import { dueTransitions } from "../object/expire-key.ts";
 import { VersionWrite } from "../object/write-version.ts";
@@ -28,6 +17,8 @@ import { RemoteError } from "../remote/errors.ts";
 import { type JournalRecord, readRecord, removeRecord, writeRecord } from "./journal.ts";
 import { PART_BYTES, type TierClient } from "./tier-client.ts";
 import type { TierRegistry } from "./tier-registry.ts";
+import type { ObjectEvent } from "../object/context/events.ts";
+import { versionInfo } from "../object/context/version-info.ts";
 
 /** In a version that is being uploaded: the name of the only remote object that its transition may commit. */
 const CLAIM_KEY = "x-minio-internal-sherd-transition";
@@ -36,6 +27,7 @@ const RESTORE_KEYS = [RESTORE_KEY, RESTORE_DAYS_KEY, "X-Amz-Restore-Request-Date
 const GRACE_MS = 24 * 3_600_000;
 /** After a timeout, work on that tier fails at once for this long. */
 const BACKOFF_MS = 120_000;
+const EVENT_NAMES = { transitioned: "s3:ObjectTransition:Complete", restored: "s3:ObjectRestore:Completed" } as const;
 const NO_SIGNAL = new AbortController().signal;
 
 export class TierWork {
@@ -87,13 +79,17 @@ export class TierWork {
     const finish = (): Promise<void> => this.settleUpload(record).then(() => removeRecord(store, path, record));
     try {
       const remote = { tier, name, versionId: await client.write(name, reader, sizeBytes) };
-      const isMoved = await this.rewrite(place, versionId, null, (current, _, metaSys) => {
-        for (const [entry, value] of remoteEntries(remote)) metaSys.set(entry, value);
-        return textOf(current.metaSys, CLAIM_KEY) === name && metaSys.delete(CLAIM_KEY);
-      });
+      const isMoved = await this.withEvent(place, reader.version, "transitioned", () =>
+        this.rewrite(place, versionId, null, (current, _, metaSys) => {
+          for (const [entry, value] of remoteEntries(remote)) metaSys.set(entry, value);
+          return textOf(current.metaSys, CLAIM_KEY) === name && metaSys.delete(CLAIM_KEY);
+        }),
+      );
       this.totals.transitions += Number(isMoved);
       this.totals.transitionedBytes += isMoved ? sizeBytes : 0;
     } catch (error) {
+      const failed = await this.eventOf(place, reader.version, "s3:ObjectTransition:Failed");
+      if (failed !== null) this.objects.hooks.events.publishLater(failed);
       // An upload without a response may still arrive, so its record stays for the sweep.
       if (error instanceof RemoteError && error.code === "Refused") await finish();
       throw error;
@@ -152,10 +148,13 @@ export class TierWork {
       remoteDataOf(current)?.name === remote.name && current.metaUsr.get(RESTORE_KEY) === state;
     if (state === RESTORING) {
       const until = restoredUntil(dueAfter(time.nowMs(), Number(version.metaUsr.get(RESTORE_DAYS_KEY)) || 1));
-      const isRestored = await this.rewrite(place, versionId, this.sourceOf(version, remote), (current, metaUsr) => {
-        metaUsr.set(RESTORE_KEY, until);
-        return isSame(current);
-      });
+      const source = this.sourceOf(version, remote);
+      const isRestored = await this.withEvent(place, version, "restored", () =>
+        this.rewrite(place, versionId, source, (current, metaUsr) => {
+          metaUsr.set(RESTORE_KEY, until);
+          return isSame(current);
+        }),
+      );
       this.totals.restores += Number(isRestored);
       return true;
     }
@@ -183,6 +182,32 @@ export class TierWork {
     });
     await this.settle(path);
     return isBack;
+  }
+
+  /** Runs a rewrite that brings the version into `state`, and publishes its event if it succeeds. */
+  private async withEvent(
+    place: KeyName,
+    version: StoredVersion,
+    state: keyof typeof EVENT_NAMES,
+    rewrite: () => Promise<boolean>,
+  ): Promise<boolean> {
+    const event = await this.eventOf(place, version, EVENT_NAMES[state]);
+    if (event === null) return await rewrite();
+    const outcome = { state, versionId: version.versionId, modTimeNs: version.modTimeNs };
+    let isDone = false;
+    await this.objects.hooks.events.publishAround([{ ...event, outcome }], async () => {
+      isDone = await rewrite();
+      return isDone ? [event] : [];
+    });
+    return isDone;
+  }
+
+  /** Null if nobody wants the bucket's events. */
+  private async eventOf(place: KeyName, version: StoredVersion, name: string): Promise<ObjectEvent | null> {
+    const bucket = await this.objects.buckets.get(place.bucket);
+    if (bucket === null || !this.objects.hooks.events.isWanted(bucket)) return null;
+    const content = versionInfo(bucket.name, place.key, version);
+    return { name, bucket, key: place.key, by: "ILM-Transition", versionId: version.versionId, content };
   }
 
   private async patch(place: KeyName, reads: CommitRequest["reads"], decide: CommitRequest["decide"]): Promise<void> {

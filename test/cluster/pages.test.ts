@@ -3,7 +3,6 @@
  * marked `sh` are run. Those marked `bash` need the reader's own machine, with disks or systemd. Blocks with clients
  * are run by `make compat`, which installs them.
  */
-
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -85,7 +84,7 @@ test
     "docs/operations/monitoring.md",
     ...(LEFT_OUT.includes("mc")
       ? []
-      : ["docs/identities.md", "docs/tiers.md", "docs/batch.md", "docs/operations/backup.md"]),
+      : ["docs/identities.md", "docs/events.md", "docs/tiers.md", "docs/batch.md", "docs/operations/backup.md"]),
   ])("%s", async (page) => {
   const drives = fixturePath("takeover/set4.tar.gz");
   const cwd = join(folder, page.replaceAll("/", "-"));

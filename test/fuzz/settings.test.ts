@@ -89,9 +89,11 @@ fuzz("lock, notification, replication and website documents", {
         parseLockConfiguration(parseXmlDocument(storedLockConfiguration(parsed), "ObjectLockConfiguration")),
       ).toEqual(parsed);
     } else if (root.startsWith("N")) {
-      const stored = storedNotification(element, known);
+      const stored = storedNotification(element, (arn) => known.has(arn));
       if (stored.length > 0)
-        expect(storedNotification(parseXmlDocument(stored, "NotificationConfiguration"), known)).toEqual(stored);
+        expect(
+          storedNotification(parseXmlDocument(stored, "NotificationConfiguration"), (arn) => known.has(arn)),
+        ).toEqual(stored);
     } else if (root.startsWith("R")) {
       const stored = storedReplication(element, known);
       expect(storedReplication(parseXmlDocument(stored, "ReplicationConfiguration"), known)).toEqual(stored);

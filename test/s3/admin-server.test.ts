@@ -58,7 +58,7 @@ test("configuration is set, shown, kept in a history and restored, and unknown k
   expect((await set("scanner nokey=1")).json.Code).toBe("XMinioConfigError");
   expect((await set("nothing speed=slow")).json.Code).toBe("XMinioConfigError");
   expect((await set("")).json.Code).toBe("XMinioConfigError");
-  await set('notify_webhook:one endpoint="http://127.0.0.1:1/a b" enable=on');
+  await set('notify_webhook:one endpoint="http://127.0.0.1:1/a b" enable=off');
   expect(await get("notify_webhook:one")).toContain('endpoint="http://127.0.0.1:1/a b"');
   const history = (await root.call("GET", "list-config-history-kv", { query: "count=10" })).json;
   expect(history.map(({ data }: { data: string }) => data)[0]).toBe("scanner speed=slow");

@@ -17,7 +17,10 @@ export class AdminStream implements AsyncDisposable {
 
   /** Resolves with the headers, which are sent once the subscription is in place. */
   static async open(at: { host: string; port: number }, target: string, keys: Keys = KEYS): Promise<AdminStream> {
-    const [path, query = ""] = `/minio/admin/v3/${target}`.split("?") as [string, string?];
+    const [path, query = ""] = (target.startsWith("/") ? target : `/minio/admin/v3/${target}`).split("?") as [
+      string,
+      string?,
+    ];
     const { head } = requestOf(at, "GET", path, { query, keys: { ...keys, region: "" } });
     const headers = [...head.matchAll(/^([\w-]+): (.*)\r$/gm)].map(
       ([, name, value]) => [name, value] as [string, string],

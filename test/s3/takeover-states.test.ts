@@ -33,7 +33,7 @@ const CONFIG = {
     ],
   },
   api: { _: [{ key: "root_access", value: "off" }] },
-  notify_webhook: { _: [{ key: "enable", value: "off" }], one: [{ key: "endpoint", value: "http://secret" }] },
+  notify_nsq: { _: [{ key: "enable", value: "off" }], one: [{ key: "endpoint", value: "http://secret" }] },
 };
 
 async function write(pools: Pools): Promise<void> {
@@ -79,7 +79,7 @@ afterAll(() => s3.stop());
 
 test("the start names the stored settings that have no effect", async () => {
   const settings = async (): Promise<unknown> => JSON.parse(await s3.logged(/stored settings/)).settings;
-  expect(await settings()).toBe("storage_class standard, api root_access, notify_webhook");
+  expect(await settings()).toBe("storage_class standard, api root_access, notify_nsq");
   expect(await settings()).toBe('lifecycle rule "odd" (A filter has no condition Colour.)');
 });
 

@@ -42,7 +42,8 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   tiers: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
   batch: ["core", "sys", "observe", "erasure", "jobs", "bucket", "iam", "object", "remote", "migration", "replication"],
   sites: ["core", "sys", "observe", "erasure", "bucket", "iam", "object", "remote", "replication"],
-  s3: ["core", "sys", "http", "observe", "codec", "bucket", "object", "select", "iam", "replication"],
+  events: ["core", "sys", "observe", "erasure", "jobs", "bucket", "object", "settings"],
+  s3: ["core", "sys", "http", "observe", "codec", "bucket", "object", "select", "iam", "replication", "events"],
   admin: [
     "core",
     "sys",
@@ -61,6 +62,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     "tiers",
     "batch",
     "sites",
+    "events",
   ],
   console: ["core", "sys", "http", "iam"],
   /** Puts the parts together: it imports anything, and only `main.ts` imports it. */

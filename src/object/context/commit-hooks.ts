@@ -2,8 +2,10 @@
  * Hooks around the commit of a version. VersionWrite calls them for every change, so replication, events and the like
  * attach here and touch no operation (ADR 0077).
  */
+
 import type { Bucket } from "../../bucket/catalog.ts";
 import type { Committed, VersionChange as StoreChange, StoredVersion, VersionLookup } from "../../erasure/store.ts";
+import { type EventSink, NO_EVENTS } from "./events.ts";
 import type { Caller, Cause, Origin } from "./types.ts";
 
 interface ChangedKey {
@@ -64,6 +66,8 @@ export interface CommitHook {
 
 /** The hooks of one node, called in the order in which they were added. */
 export class CommitHooks {
+  /** Receives the events of changes, and of reads too. Set once, before the first request. */
+  events: EventSink = NO_EVENTS;
   private readonly hooks: CommitHook[] = [];
 
   add(hook: CommitHook): void {
@@ -71,7 +75,7 @@ export class CommitHooks {
   }
 
   get isEmpty(): boolean {
-    return this.hooks.length === 0;
+    return this.hooks.length === 0 && this.events === NO_EVENTS;
   }
 
   rewritesRemovals(bucket: Bucket, key: string): boolean {

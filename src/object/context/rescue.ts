@@ -32,6 +32,7 @@ export async function rescueContext(
     storedCreated: GO_ZERO_TIME,
     cors: null,
     lifecycle: [],
+    notification: [],
     replication: [],
     unreadable,
   };

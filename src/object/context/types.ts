@@ -140,6 +140,17 @@ export interface Caller {
   readonly permit?: Permit | undefined;
   /** Set if the request is a replicated write. */
   readonly sender?: Sender | undefined;
+  /** Absent if the server acts on its own. */
+  readonly source?: RequestSource | undefined;
+}
+
+/** What events report about a request. */
+export interface RequestSource {
+  /** The name of the S3 operation. */
+  readonly operation: string;
+  readonly id: string;
+  readonly address: string;
+  readonly userAgent: string;
 }
 
 /** The server or program that sends a replicated write. */

@@ -3,6 +3,7 @@
 import type { Codec } from "../../codec/native.ts";
 import { Pace } from "../../core/pace.ts";
 import type { ByteSource } from "../../core/streams/byte-stream.ts";
+import type { Notifier } from "../../events/notifier.ts";
 import type { Header, HeaderList, HttpResponder } from "../../http/response.ts";
 import type { HttpRequest } from "../../http/server.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
@@ -35,6 +36,7 @@ export interface Call extends Caller {
   bodyEnded(): void;
   readonly objects: ObjectContext;
   readonly replication: BucketReplicationApi;
+  readonly notifier: Pick<Notifier, "arnChecker" | "listeners">;
   readonly codec: Codec;
   /** The form of a PostObject request, otherwise null. */
   readonly form: PostedForm | null;

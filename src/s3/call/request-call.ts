@@ -11,7 +11,7 @@ import type { HeaderList, HttpResponder } from "../../http/response.ts";
 import type { HttpRequest } from "../../http/server.ts";
 import { findAgain, type Principal } from "../../iam/principal.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
-import type { Caller, Digests, Sender } from "../../object/context/types.ts";
+import type { Caller, Digests, RequestSource, Sender } from "../../object/context/types.ts";
 import type { BucketReplicationApi } from "../../replication/bucket-api.ts";
 import { Access, denied } from "../auth/access.ts";
 import type { AccessFacts } from "../auth/access-facts.ts";
@@ -22,7 +22,11 @@ import { type Call, type HeaderValues, type PostedForm, reply } from "./call.ts"
 import { EarlyResponse } from "./early-response.ts";
 import { withoutLeadingSlashes } from "./headers.ts";
 
+/** Bounds what a client can add to an event. */
+const USER_AGENT_MAX = 512;
+
 export interface CallDeps {
+  readonly notifier: Call["notifier"];
   readonly replication: BucketReplicationApi;
   readonly objects: ObjectContext;
   readonly codec: Codec;
@@ -62,6 +66,8 @@ export class RequestCall implements Call, PermitDeps {
   private knownAccess: Access | null = null;
   permit: RequestPermit | undefined = undefined;
   sender: Sender | undefined = undefined;
+  /** The name of the operation. */
+  operation = "";
 
   constructor(
     private readonly deps: CallDeps,
@@ -83,6 +89,16 @@ export class RequestCall implements Call, PermitDeps {
 
   get replication(): BucketReplicationApi {
     return this.deps.replication;
+  }
+
+  get notifier(): Call["notifier"] {
+    return this.deps.notifier;
+  }
+
+  get source(): RequestSource {
+    const { remoteAddress: address, headers } = this.request;
+    const userAgent = headers.get("user-agent")?.slice(0, USER_AGENT_MAX) ?? "";
+    return { operation: this.operation, id: this.requestId, address, userAgent };
   }
 
   get accessKey(): string | null {
@@ -122,7 +138,7 @@ export class RequestCall implements Call, PermitDeps {
     permit.add(check);
     this.evaluateAs(principal, null);
     await check();
-    return { accessKey: this.accessKey, signal: this.signal, permit };
+    return { accessKey: this.accessKey, signal: this.signal, source: this.source, permit };
   }
 
   bodyEnded(): void {

@@ -30,6 +30,7 @@ import { decodeTags } from "../wire/header-text.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { child, childrenOf, childText, parseXml, type XmlElement, type XmlNode, xmlDocument } from "../wire/xml.ts";
 import { demandOwnBucket, ownOfNewBucket } from "./acl-operations.ts";
+import { publishBucketEvent } from "./event-operations.ts";
 import { decodeToken } from "./list-operations.ts";
 import { readThrough } from "./read-through.ts";
 
@@ -108,6 +109,7 @@ export async function createBucket(call: Call): Promise<Reply> {
   const own = ownOfNewBucket(call);
   try {
     await create(call.objects, call.bucket, { objectLock, own, tagging });
+    publishBucketEvent(call, "s3:BucketCreated:*");
   } catch (error) {
     if (!(error instanceof Error && "code" in error && error.code === "BucketAlreadyOwnedByYou")) throw error;
     await demandOwnBucket(call);
@@ -154,6 +156,7 @@ export async function headBucket(call: Call): Promise<Reply> {
 export async function deleteBucket(call: Call): Promise<Reply> {
   if (call.request.headers.get("x-minio-force-delete") === "true") await empty(call);
   await remove(call.objects, call.bucket);
+  publishBucketEvent(call, "s3:BucketRemoved:*");
   return reply(204);
 }
 

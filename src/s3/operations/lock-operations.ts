@@ -2,6 +2,7 @@
  * Operations on object lock: the bucket's configuration, and retention and legal hold of versions. Source: docs/s3.md
  * §4.11.
  */
+
 import { legalHoldOf, parseLockConfiguration, retentionOf } from "../../bucket/object-lock.ts";
 import { putLockConfiguration } from "../../object/buckets.ts";
 import type { TaggingRequest } from "../../object/context/types.ts";
@@ -14,6 +15,7 @@ import { demandLock, isBypassRequested } from "../rights/authorize.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { child, childText, xmlDocument } from "../wire/xml.ts";
+import { publishAccess } from "./event-operations.ts";
 
 const DOCUMENT_BYTES_MAX = 64 * 1024;
 
@@ -28,6 +30,7 @@ export async function getObjectRetention(call: Call): Promise<Reply> {
   const retention = retentionOf(info.metadata);
   if (retention === null)
     throw new WireError("NoSuchObjectLockConfiguration", S3_ERRORS.NoSuchObjectLockConfiguration.message);
+  publishAccess(call, "GetRetention", info);
   return xmlReply(
     200,
     xmlDocument("Retention", [
@@ -60,6 +63,7 @@ export async function getObjectLegalHold(call: Call): Promise<Reply> {
   const hold = legalHoldOf(info.metadata);
   if (hold === null)
     throw new WireError("NoSuchObjectLockConfiguration", S3_ERRORS.NoSuchObjectLockConfiguration.message);
+  publishAccess(call, "GetLegalHold", info);
   return xmlReply(200, xmlDocument("LegalHold", [["Status", hold]]));
 }
 

@@ -48,6 +48,7 @@ import { S3_ERRORS } from "../wire/errors.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { childrenOf, type XmlElement, type XmlNode, xmlDocument } from "../wire/xml.ts";
 import { aclOfNewVersion } from "./acl-operations.ts";
+import { publishAccess } from "./event-operations.ts";
 import { abortHeaders, expirationHeader } from "./lifecycle-operations.ts";
 import { commonParameters } from "./list-operations.ts";
 import { sourceOf, writeHeaders } from "./object-operations.ts";
@@ -422,6 +423,7 @@ export async function getObjectAttributes(call: Call): Promise<Reply> {
     conditions: {},
   });
   const { info } = opened;
+  publishAccess(call, "Attributes", info);
   const nodes: (XmlNode | null)[] = [
     requested.includes("ETag") ? ["ETag", info.etag] : null,
     requested.includes("Checksum") && info.checksum !== null

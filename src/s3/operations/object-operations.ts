@@ -65,6 +65,7 @@ import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { child, childrenOf, childText, type XmlNode, xmlDocument } from "../wire/xml.ts";
 import { aclOfNewVersion } from "./acl-operations.ts";
 import { serveMember } from "./archive-operations.ts";
+import { publishAccess } from "./event-operations.ts";
 import { expirationHeader } from "./lifecycle-operations.ts";
 import { readThrough } from "./read-through.ts";
 
@@ -182,6 +183,7 @@ async function serveObject(call: Call, withBody: boolean): Promise<Reply | null>
     call.response.start(status, headers, length);
     await call.response.end();
   }
+  publishAccess(call, withBody ? "Get" : "Head", info);
   return null;
 }
 

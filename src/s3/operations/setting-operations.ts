@@ -1,10 +1,9 @@
 /**
- * Operations on notification and website settings. Logging, transfer acceleration and payment by the
- * requester are not supported: they can only be read and turned off. Source: docs/s3.md §1.3, §4.16, §4.18.
+ * Operations on website settings. Logging, transfer acceleration and payment by the
+ * requester are not supported: they can only be read and turned off. Source: docs/s3.md §1.3, §4.18.
  */
-import { storedNotification } from "../../bucket/notification.ts";
 import { storedWebsite } from "../../bucket/website.ts";
-import { headBucket, ownDocument, setBucketDocument, setOwnDocument } from "../../object/buckets.ts";
+import { headBucket, ownDocument, setOwnDocument } from "../../object/buckets.ts";
 import { type Call, type Reply, reply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
@@ -12,17 +11,9 @@ import { WireError } from "../wire/wire-error.ts";
 import { childText, type XmlElement } from "../wire/xml.ts";
 
 const DOCUMENT_BYTES_MAX = 1024 * 1024;
-/** Targets to which events can be sent. There are none. */
-const NOTIFICATION_TARGETS: ReadonlySet<string> = new Set();
 
 async function documentOf(call: Call, root: string): Promise<XmlElement> {
   return await readXmlRequest(call, DOCUMENT_BYTES_MAX, root);
-}
-
-export async function putBucketNotification(call: Call): Promise<Reply> {
-  const document = storedNotification(await documentOf(call, "NotificationConfiguration"), NOTIFICATION_TARGETS);
-  await setBucketDocument(call.objects, call.bucket, "notification", document);
-  return reply(200);
 }
 
 export async function getBucketWebsite(call: Call): Promise<Reply> {

@@ -270,6 +270,7 @@ export class Site {
     const handler = createS3Handler({
       ...{ log, objects, codec, newRequestId: () => "0", elapsedMs: () => clock.elapsedMs(), hostId: this.name },
       ...{ dropsLeadingSlashes: false, domains: [], websiteDomains: [], cors: [], counts: new RequestCounters() },
+      notifier: null as never, // no site has rules for events
       replication: new BucketReplicationApi(replicator, this.name),
       auth: { identities: IDENTITIES, region: "", nowMs, signingKeys: new SigningKeys(), signatureV2: false },
       access: new AccessFacts(objects, IDENTITIES, { objectOwnership: "ObjectWriter", versionActions: "either" }, log),

@@ -198,7 +198,6 @@ describe("credentials in variables", () => {
     expect(options(env).ignoredEnvironment).toEqual([
       "MINIO_AUDIT_WEBHOOK_CLIENT_KEY",
       "MINIO_CONN_USER_TIMEOUT",
-      "MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_T1",
       "MINIO_SERVER_ROOT_PASSWORD",
       "MINIO_USERNAME",
     ]);

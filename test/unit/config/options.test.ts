@@ -244,6 +244,7 @@ describe("values", () => {
       ignoredEnvironment: [],
       ignoredFlags: [],
       identityEnvironment: new Map(),
+      targetEnvironment: new Map(),
     });
   });
 
@@ -348,8 +349,8 @@ describe("refusals", () => {
   });
 
   test("an unknown MINIO_ variable is reported as having no effect", () => {
-    const options = serverOptions([], { MINIO_ETCD_ENDPOINTS: "e", MINIO_NOTIFY_WEBHOOK_ENABLE_T1: "on", HOME: "/" });
-    expect(options.ignoredEnvironment).toEqual(["MINIO_ETCD_ENDPOINTS", "MINIO_NOTIFY_WEBHOOK_ENABLE_T1"]);
+    const options = serverOptions([], { MINIO_ETCD_ENDPOINTS: "e", MINIO_NOTIFY_NSQ_ENABLE_T1: "on", HOME: "/" });
+    expect(options.ignoredEnvironment).toEqual(["MINIO_ETCD_ENDPOINTS", "MINIO_NOTIFY_NSQ_ENABLE_T1"]);
   });
 
   test("variables that Kubernetes sets for a service named sherd are ignored", () => {

@@ -64,6 +64,21 @@ export const SOURCES: MetricSources = {
   health: () => ({ writable: true, writeQuorum: 3, sets: [set] }),
   process: () => Promise.resolve(USAGE),
   contents: async () => ({ buckets: 1, usage: (await SOURCES.bucketUsage())[0] ?? null }),
+  notifier: {
+    facts: () => [
+      {
+        id: "hook",
+        type: "webhook",
+        sent: 3,
+        errors: 1,
+        dropped: 0,
+        sending: 0,
+        queued: 2,
+        ageMs: 1500,
+        failure: null,
+      },
+    ],
+  },
   sites: () => [{ name: "paris", isOnline: true, sinceEqualMs: 4000, failures: 0 }],
   replication: () => {
     const some = { count: 2, bytes: 2048 };

@@ -89,7 +89,7 @@ test("the table says which operations differ from the others, and in what", () =
     isForm: ["PostObject"],
     reportsRegion: ["ListBuckets", "GetBucketLocation"],
     streams: ["UploadPart", "PutObjectExtract", "AppendObject", "PutObject"],
-    needsNoBucket: ["ListBuckets", "CreateBucket"],
+    needsNoBucket: ["ListenNotification", "ListBuckets", "CreateBucket"],
     readsObject: ["GetObjectAttributes", "GetObjectAcl", "HeadObject", "GetObject"],
     makesVersion: [
       "PostObject",

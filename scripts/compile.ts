@@ -1,0 +1,45 @@
+/**
+ * Compiles a program and its worker into one executable. Paths are relative to the current directory.
+ *   bun scripts/compile.ts OUTFILE [--entry FILE] [--bytecode] [--target bun-linux-… --runtime FILE]
+ */
+import { dirname } from "node:path";
+import { parseArgs } from "node:util";
+import type { BunPlugin } from "bun";
+
+/** The Kafka client's default entry reads a .wasm file from node_modules, which the executable does not have. */
+export const SELF_CONTAINED: BunPlugin = {
+  name: "self-contained",
+  setup(build) {
+    build.onResolve({ filter: /^@platformatic\/wasm-utils$/ }, ({ path, importer }) => ({
+      path: Bun.resolveSync(`${path}/bundled`, dirname(importer)),
+    }));
+  },
+};
+
+if (import.meta.main) {
+  const text = { type: "string" } as const;
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
+    options: { entry: text, target: text, runtime: text, bytecode: { type: "boolean" } },
+  });
+  const { entry = "src/main.ts", target, runtime = "", bytecode = false } = values;
+  await Bun.build({
+    // src/sys/sqlite-tables.ts names the worker by its path below src.
+    entrypoints: [entry, "src/sys/sqlite-writer.ts"],
+    root: "src",
+    compile: {
+      outfile: positionals[0] ?? "dist/sherd",
+      // Nothing of the directory in which it is started becomes a part of the program.
+      autoloadDotenv: false,
+      autoloadBunfig: false,
+      ...(target === undefined ? {} : { target: target as Bun.Build.CompileTarget, executablePath: runtime }),
+    },
+    format: "esm",
+    // A library behind `import()` is then parsed on first use, and not at every start.
+    splitting: true,
+    minify: { syntax: true },
+    bytecode,
+    sourcemap: bytecode ? "linked" : "none",
+    plugins: [SELF_CONTAINED],
+  });
+}

@@ -1,0 +1,255 @@
+/**
+ * Journal: the durable queue of one node for one target (ADR 0100). It consists of segments, system documents with one
+ * event per line:
+ *
+ *     config/sherd-events/<target>/<node>/<run>-<number>
+ *
+ * Appending rewrites the open segment without its delivered events. Appends that arrive during a write share the next
+ * one. Only the process that created a segment adds to it. Any node may remove delivered lines from it, by
+ * compare-and-swap, so a node that is wrongly taken for dead loses nothing: its events are only delivered twice.
+ */
+import { Emitter } from "../core/emitter.ts";
+import { messageOf } from "../core/message-of.ts";
+import { QuorumError } from "../core/quorum-error.ts";
+import type { Store } from "../erasure/store.ts";
+import type { Clock } from "../sys/clock.ts";
+import type { Rng } from "../sys/rng.ts";
+import { type BucketEvent, parseEvent } from "./event.ts";
+
+export const JOURNAL_FOLDER = "config/sherd-events/";
+/** A segment is closed at this many characters, which bounds what an append rewrites. */
+const SEGMENT_SIZE = 32 * 1024;
+/** The most characters that one write adds. */
+const BATCH_SIZE = 256 * 1024;
+/** Closed segments that keep their events in memory. */
+export const LOADED_SEGMENTS = 16;
+/** Each attempt uses another name, and so probably another erasure set. */
+const WRITE_ATTEMPTS = 16;
+const WRITE_TIMEOUT_MS = 10_000;
+
+export type JournalStore = Pick<Store, "readDocument" | "writeDocument" | "changeDocument" | "listDocuments">;
+
+export interface Entry {
+  readonly event: BucketEvent;
+  readonly line: string;
+  /** Not before this elapsed time is it delivered. Infinite for a running intent, -1 once picked for a batch. */
+  dueMs: number;
+  /** How often the target has rejected it. */
+  rejections: number;
+  /** How often in a row the target has called it invalid. */
+  refusals: number;
+  /** How many events the target had accepted at the first of those refusals. */
+  sentBefore: number;
+  /** Null until it is durable. */
+  segment: Segment | null;
+}
+
+export interface Segment {
+  readonly path: string;
+  /** The number of the node that wrote it. */
+  readonly owner: number;
+  /** The undelivered events; null while they are only on the drives. */
+  entries: Set<Entry> | null;
+  /** How many events are undelivered, and the time of the first. Null until the segment has been read. */
+  summary: { readonly count: number; readonly oldestMs: number } | null;
+  /** Lines that are delivered, but still on the drives. */
+  delivered: string[];
+  /** After a failed read or write: the elapsed time of the next attempt. */
+  retryMs: number;
+}
+
+interface Append {
+  readonly entry: Entry;
+  readonly done: PromiseWithResolvers<void>;
+}
+
+export function entryOf(event: BucketEvent, line = JSON.stringify(event)): Entry {
+  return { event, line, dueMs: 0, rejections: 0, refusals: 0, sentBefore: 0, segment: null };
+}
+
+export class Journal {
+  /** Emits when entries have become durable. */
+  readonly appended = new Emitter();
+  /** Oldest first. The open segment, if any, is the last. */
+  segments: Segment[] = [];
+  private open: Segment | null = null;
+  private readonly waiting: Append[] = [];
+  private writing: Promise<void> | null = null;
+  private readonly folder: string;
+  private readonly run: string;
+  private created = 0;
+
+  /** `target` must be valid as a folder's name. */
+  constructor(
+    target: string,
+    private readonly deps: {
+      readonly store: JournalStore;
+      readonly clock: Clock;
+      readonly rng: Rng;
+      readonly node: number;
+    },
+  ) {
+    this.folder = `${JOURNAL_FOLDER}${target}/`;
+    this.run = `${Math.floor(deps.clock.nowMs()).toString(16).padStart(12, "0")}${deps.rng.uuid().slice(0, 8)}`;
+  }
+
+  /** Entries that are not durable yet. */
+  get unwritten(): number {
+    return this.waiting.length;
+  }
+
+  /** Resolves when the entry is durable. Throws QuorumError. */
+  append(entry: Entry): Promise<void> {
+    const done = Promise.withResolvers<void>();
+    this.waiting.push({ entry, done });
+    this.writing ??= this.writeAll();
+    return done.promise;
+  }
+
+  /** Resolves when all appends so far have ended. */
+  async idle(): Promise<void> {
+    await this.writing;
+  }
+
+  private async writeAll(): Promise<void> {
+    do {
+      // The other commits of this turn, which shared an fsync, join the batch.
+      await this.deps.clock.yieldNow();
+      let size = 0;
+      const end = this.waiting.findIndex(({ entry }, i) => (size += entry.line.length) > BATCH_SIZE && i > 0);
+      const batch = this.waiting.splice(0, end < 0 ? this.waiting.length : end);
+      try {
+        await this.write(batch.map(({ entry }) => entry));
+        for (const { done } of batch) done.resolve();
+        this.appended.emit();
+      } catch (cause) {
+        const error = new QuorumError("OutcomeUnknown", `the event could not be recorded: ${messageOf(cause)}`);
+        for (const { done } of batch) done.reject(error);
+      }
+    } while (this.waiting.length > 0);
+    this.writing = null;
+  }
+
+  private async write(entries: readonly Entry[]): Promise<void> {
+    const { store, clock, node } = this.deps;
+    const deadlineMs = clock.elapsedMs() + WRITE_TIMEOUT_MS;
+    for (let attempt = 1; ; attempt++) {
+      const name = (): string => `${this.run}-${String(++this.created).padStart(10, "0")}`;
+      const segment = this.open ?? segmentAt(`${this.folder}${node}/${name()}`, node, new Set());
+      const omitted = segment.delivered.length;
+      const text = [...(segment.entries ?? []), ...entries].map(({ line }) => line).join("\n");
+      try {
+        await store.writeDocument(segment.path, Buffer.from(text));
+      } catch (error) {
+        // The failed write may still take effect, so its name is never written again.
+        this.close();
+        if (attempt === WRITE_ATTEMPTS || clock.elapsedMs() > deadlineMs) throw error;
+        continue;
+      }
+      segment.delivered.splice(0, omitted);
+      for (const entry of entries) {
+        entry.segment = segment;
+        segment.entries?.add(entry);
+      }
+      if (this.open === null) this.segments.push(segment);
+      this.open = segment;
+      if (text.length >= SEGMENT_SIZE) this.close();
+      return;
+    }
+  }
+
+  private close(): void {
+    const segment = this.open;
+    this.open = null;
+    if (segment !== null) this.unload(segment);
+  }
+
+  /** Frees the memory of a closed segment if the backlog is long, unless an entry is an intent or is being sent. */
+  unload(segment: Segment): void {
+    if (segment.entries === null || segment === this.open || this.segments.length <= LOADED_SEGMENTS) return;
+    if (segment.entries.size === 0 || [...segment.entries].some(({ dueMs }) => dueMs !== 0)) return;
+    segment.summary = summaryOf(segment);
+    segment.entries = null;
+    segment.delivered = []; // they will be sent again, which is better than memory that grows with the backlog
+  }
+
+  /** Closes the open segment, unless it is being written, so that it can be compacted. */
+  closeIfIdle(): void {
+    if (this.writing === null) this.open = null;
+  }
+
+  isOpen(segment: Segment): boolean {
+    return segment === this.open;
+  }
+
+  /** Marks a durable entry as delivered. The next write or compaction of its segment removes it from the drives. */
+  remove(entry: Entry): void {
+    if (entry.segment?.entries?.delete(entry) === true) entry.segment.delivered.push(entry.line);
+  }
+
+  /** Reads the undelivered events of a segment. Lines that are not events count as delivered. Throws QuorumError. */
+  async read(segment: Segment): Promise<Set<Entry>> {
+    const entries = new Set<Entry>();
+    const lines = linesOf(await this.deps.store.readDocument(segment.path));
+    const delivered = new Set(segment.delivered);
+    for (const line of lines) {
+      if (delivered.has(line)) continue;
+      const event = parseEvent(line);
+      if (event === null) segment.delivered.push(line);
+      else entries.add({ ...entryOf(event, line), segment });
+    }
+    segment.summary = summaryOf({ ...segment, entries });
+    return entries;
+  }
+
+  /** Removes the delivered lines of a closed segment from the drives, and forgets it if it is empty. */
+  async compact(segment: Segment): Promise<void> {
+    const count = segment.delivered.length;
+    const delivered = new Set(segment.delivered);
+    const isEmpty = segment.entries?.size === 0;
+    if (count > 0)
+      await this.deps.store.changeDocument(segment.path, (bytes) => {
+        const left = linesOf(bytes).filter((line) => !delivered.has(line));
+        return left.length === 0 ? null : Buffer.from(left.join("\n"));
+      });
+    segment.delivered.splice(0, count);
+    const at = isEmpty ? this.segments.indexOf(segment) : -1;
+    if (at >= 0) this.segments.splice(at, 1);
+  }
+
+  /** Returns the numbers of the nodes that may have segments. Throws QuorumError. */
+  async owners(): Promise<number[]> {
+    const paths = await this.deps.store.listDocuments(this.folder, () => true);
+    return paths.map((path) => Number(path.slice(this.folder.length))).filter(Number.isInteger);
+  }
+
+  /** Adds the segments of a node that this journal does not know, in front of the others. Throws QuorumError. */
+  async discover(owner: number): Promise<void> {
+    const folder = `${this.folder}${owner}/`;
+    const paths = await this.deps.store.listDocuments(folder, () => true);
+    const known = new Set(this.segments.map(({ path }) => path));
+    // A segment of this run is unknown during its first write. If that has failed, none of it was acknowledged.
+    const newest = `${folder}${this.run}-${String(this.created).padStart(10, "0")}`;
+    const found = paths.filter((path) => !known.has(path) && path !== newest).sort();
+    this.segments = [...found.map((path) => segmentAt(path, owner, null)), ...this.segments];
+  }
+
+  /** Leaves the segments of a node to that node again. */
+  release(owner: number): void {
+    this.segments = this.segments.filter((segment) => segment.owner !== owner);
+  }
+}
+
+function segmentAt(path: string, owner: number, entries: Set<Entry> | null): Segment {
+  return { path, owner, entries, summary: null, delivered: [], retryMs: 0 };
+}
+
+/** Returns the number of undelivered events and the time of the first, as far as they are known. */
+export function summaryOf({ entries, summary }: Segment): Segment["summary"] {
+  if (entries === null) return summary;
+  return { count: entries.size, oldestMs: entries.values().next().value?.event.timeMs ?? Number.POSITIVE_INFINITY };
+}
+
+function linesOf(bytes: Uint8Array | null): string[] {
+  return bytes === null ? [] : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString().split("\n");
+}

@@ -1,0 +1,137 @@
+/**
+ * Notifier routes the events of one node: to the journals of the targets that the bucket's rules name, and to the
+ * clients that are listening on any node (docs/events.md).
+ */
+import { z } from "zod";
+import { matchesEvent, targetsOf } from "../bucket/notification.ts";
+import type { Store } from "../erasure/store.ts";
+import type { EventSink, Intent, ObjectEvent } from "../object/context/events.ts";
+import { remoteDataOf, restoredUntilMs } from "../object/context/remote-data.ts";
+import type { TargetFacts } from "../observe/event-families.ts";
+import type { Feed, Feeds } from "../observe/live/feed.ts";
+import { type BucketEvent, bucketEventOf, type Deployment, messageOfEvent, recordOf } from "./event.ts";
+import { type Entry, entryOf } from "./journal.ts";
+import type { TargetQueue } from "./target-queue.ts";
+import { Targets, type TargetsDeps } from "./targets.ts";
+
+const LISTENER = z.object({
+  /** "" for all buckets. */
+  bucket: z.string(),
+  events: z.array(z.string()).readonly(),
+  prefix: z.string(),
+  suffix: z.string(),
+});
+export type Listener = z.infer<typeof LISTENER>;
+
+export interface NotifierDeps extends Omit<TargetsDeps, "messageOf" | "hasHappened"> {
+  readonly store: Store;
+  readonly feeds: Feeds;
+  readonly deployment: Deployment;
+}
+
+export class Notifier implements EventSink {
+  readonly targets: Targets;
+  readonly listeners: Feed<BucketEvent, Listener>;
+  /** This node's URL. Set once the server listens. */
+  origin = "";
+
+  constructor(private readonly deps: NotifierDeps) {
+    const { store, deployment } = deps;
+    this.targets = new Targets({
+      ...deps,
+      messageOf: (event) => messageOfEvent(event, deployment),
+      hasHappened: (intent) => hasHappened(store, intent),
+    });
+    this.listeners = deps.feeds.open<BucketEvent, Listener>({
+      name: "events",
+      filter: LISTENER,
+      accepts: (listener, { bucket, name, key }) =>
+        (listener.bucket === "" || listener.bucket === bucket) && matchesEvent(listener, name, key),
+      render: (event) => `{"Records":[${recordOf(event, deployment, event.key)}]}`,
+    });
+  }
+
+  isWanted(bucket: ObjectEvent["bucket"]): boolean {
+    return bucket.notification.length > 0 || this.listeners.isActive;
+  }
+
+  async publish(events: readonly ObjectEvent[]): Promise<void> {
+    const writes: Promise<unknown>[] = [];
+    for (const event of events) {
+      const write = this.route(event, (queue, stored) => queue.add(stored));
+      if (write !== null) writes.push(write);
+    }
+    await (writes.length === 1 ? writes[0] : Promise.all(writes));
+  }
+
+  publishLater(event: ObjectEvent): void {
+    this.route(event, (queue, stored) => queue.addLater(stored))?.catch(() => "addLater counts what it drops");
+  }
+
+  async publishAround(intents: readonly Intent[], change: () => Promise<readonly ObjectEvent[]>): Promise<void> {
+    if (intents.length === 0) return await this.publish(await change());
+    const held: [TargetQueue, Entry][] = [];
+    const hold = (queue: TargetQueue, stored: BucketEvent): Promise<void> => {
+      const entry = { ...entryOf(stored), dueMs: Number.POSITIVE_INFINITY };
+      held.push([queue, entry]);
+      return queue.journal.append(entry);
+    };
+    let isPublished = false;
+    const writes = intents.map((intent) => this.route(intent, hold) ?? Promise.resolve());
+    try {
+      await Promise.allSettled(writes); // `held` must be complete before it is settled
+      await Promise.all(writes);
+      await this.publish(await change());
+      isPublished = true;
+    } finally {
+      for (const [queue, entry] of held) queue.settleIntent(entry, isPublished);
+    }
+  }
+
+  /** Passes the event to the listeners, and to `add` for each of its targets. Returns null if it has no target. */
+  private route(
+    event: ObjectEvent,
+    add: (queue: TargetQueue, stored: BucketEvent) => Promise<void> | void,
+  ): Promise<unknown> | null {
+    const names = targetsOf(event.bucket.notification, event.name, event.key);
+    const isHeard = this.listeners.isActive && !("outcome" in event);
+    if (names.length === 0 && !isHeard) return null;
+    const stored = bucketEventOf(event, this.origin, this.deps.clock);
+    if (isHeard) this.listeners.publish(stored);
+    if (names.length === 0) return null;
+    const addToAll = (queues: readonly TargetQueue[]) =>
+      Promise.all(queues.map(async (queue) => await add(queue, stored)));
+    const found = this.targets.find(names);
+    return found instanceof Promise ? found.then(addToAll) : addToAll(found);
+  }
+
+  /** Returns a test for the ARNs that a bucket's rules may name. */
+  async arnChecker(): Promise<(arn: string) => boolean> {
+    const names = await this.targets.names();
+    const { region } = this.deps.deployment;
+    return (arn) => {
+      const [, ofArn = "", name = ""] = /^arn:minio:sqs:([^:]*):(.+)$/.exec(arn) ?? [];
+      return names.has(name) && (ofArn === "" || region === "" || ofArn === region);
+    };
+  }
+
+  /** Like `facts`, after the changes of the configuration so far have been applied. */
+  async status(): Promise<TargetFacts[]> {
+    await this.targets.loaded();
+    return this.facts();
+  }
+
+  facts(): TargetFacts[] {
+    return this.targets.active.map((queue) => queue.facts());
+  }
+}
+
+async function hasHappened(store: Store, { bucket, key, outcome }: BucketEvent): Promise<boolean> {
+  if (outcome === undefined) return true;
+  const found = await store.readVersion(bucket, key, outcome.versionId);
+  const version = String(found?.modTimeNs) === outcome.modTimeNs ? found : null;
+  if (version === null) return outcome.state === "removed" || outcome.state === "superseded";
+  if (outcome.state === "transitioned") return remoteDataOf(version) !== null;
+  if (outcome.state === "restored") return restoredUntilMs(version) !== null;
+  return outcome.state === "superseded" && !version.isLatest;
+}

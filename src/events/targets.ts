@@ -1,0 +1,172 @@
+/** Targets follows the server's configuration, and keeps a TargetQueue for each event target in it. */
+import { messageOf } from "../core/message-of.ts";
+import type { ConfigStore } from "../settings/config-store.ts";
+import { SettingsError } from "../settings/errors.ts";
+import type { ConnectOptions } from "../sys/targets/connection.ts";
+import type { TargetType } from "../sys/targets/target-types.ts";
+import { removeAbandoned } from "./abandoned.ts";
+import { type ImportDeps, importQueueDir } from "./queue-import.ts";
+import { reasonOf, TargetLink } from "./target-link.ts";
+import { folderOf, type QueueDeps, TargetQueue } from "./target-queue.ts";
+
+const RETRY_MS = 2_000;
+/** A rule can reach this node before its target does. An unknown name causes a reload if the last is this old. */
+const FRESH_MS = 2_000;
+const CLEANUP_MS = { first: 10 * 60_000, every: 24 * 3_600_000 };
+
+type Values = ReadonlyMap<string, string>;
+
+export interface TargetsDeps extends QueueDeps, ImportDeps, Pick<ConnectOptions, "trust" | "hash"> {
+  readonly config: Pick<ConfigStore, "effectiveOfAll" | "changes" | "validators">;
+  readonly types: readonly TargetType[];
+  /** The time by which data are cleaned up. */
+  readonly time: { nowMs(): number };
+}
+
+export class Targets {
+  /** By `id:type`. A queue outlives its target's removal, so that it continues if the target is added again. */
+  private readonly queues = new Map<string, TargetQueue>();
+  /** The settings of the enabled targets. Null until the configuration has been read. */
+  private enabled: ReadonlyMap<string, Values> | null = null;
+  /** Also the disabled ones. */
+  private configured: readonly string[] = [];
+  private loading: Promise<void> = Promise.resolve();
+  private loadedMs = Number.NEGATIVE_INFINITY;
+  private cleaning: Promise<void> = Promise.resolve();
+  private readonly stopping = new AbortController();
+  private cancelRetry: (() => void) | null = null;
+
+  constructor(private readonly deps: TargetsDeps) {
+    deps.config.changes.listen(() => {
+      this.loading = this.reload();
+    });
+    deps.config.validators.push((subSystem, id, values) => this.validate(subSystem, id, values));
+  }
+
+  /** Reads the configuration. Does not wait for any target. */
+  async start(): Promise<void> {
+    this.loading = this.reload();
+    await this.loading;
+    this.cleaning = this.cleanUp();
+  }
+
+  async stop(): Promise<void> {
+    this.stopping.abort();
+    await this.loading;
+    this.cancelRetry?.();
+    await Promise.all([this.cleaning, ...[...this.queues.values()].map((queue) => queue.stop())]);
+  }
+
+  /** The queues of the enabled targets. */
+  get active(): TargetQueue[] {
+    return [...(this.enabled?.keys() ?? [])].map((name) => this.queueOf(name));
+  }
+
+  /** Resolves when the running reload, if any, has ended. */
+  loaded(): Promise<void> {
+    return this.loading;
+  }
+
+  /** Returns the names of the enabled targets, as the drives have them now. */
+  async names(): Promise<ReadonlySet<string>> {
+    this.loading = this.reload();
+    await this.loading;
+    return new Set(this.enabled?.keys());
+  }
+
+  /**
+   * Returns the queues of those targets that are enabled. While the configuration cannot be read, all are taken to be,
+   * and their events wait in the journal.
+   */
+  find(names: readonly string[]): readonly TargetQueue[] | Promise<readonly TargetQueue[]> {
+    const found = () => names.filter((name) => this.enabled?.has(name) ?? true).map((name) => this.queueOf(name));
+    const queues = found();
+    if (queues.length === names.length) return queues;
+    if (this.deps.clock.elapsedMs() - this.loadedMs > FRESH_MS) this.loading = this.reload();
+    return this.loading.then(found);
+  }
+
+  private queueOf(name: string): TargetQueue {
+    const queue = this.queues.get(name) ?? new TargetQueue(name, this.deps);
+    this.queues.set(name, queue);
+    return queue;
+  }
+
+  /** Never rejects. Runs after the previous reload, so that an older configuration cannot replace a newer one. */
+  private async reload(): Promise<void> {
+    const { config, clock, log, types } = this.deps;
+    this.loadedMs = clock.elapsedMs();
+    await this.loading;
+    if (this.stopping.signal.aborted) return;
+    const isRetry = this.cancelRetry !== null;
+    this.cancelRetry?.();
+    try {
+      const effective = await config.effectiveOfAll();
+      const all = types.flatMap((type) =>
+        [...effective(type.subSystem)].map(([id, values]) => ({ name: `${id}:${type.name}`, id, type, values })),
+      );
+      const enabled = all.filter(({ values }) => isEnabled(values));
+      const before = this.enabled;
+      this.configured = all.filter(({ id, values }) => id !== "_" || isEnabled(values)).map(({ name }) => name);
+      this.enabled = new Map(enabled.map(({ name, values }) => [name, values]));
+      for (const [name, queue] of this.queues) if (!this.enabled.has(name)) queue.delivery.connectTo(null);
+      for (const target of enabled) if (!Bun.deepEquals(before?.get(target.name), target.values)) this.open(target);
+      this.cancelRetry = null;
+    } catch (error) {
+      if (!isRetry) log.warn("cannot read the event targets", { message: messageOf(error) });
+      this.cancelRetry = clock.after(RETRY_MS, () => {
+        this.loading = this.reload();
+      });
+    }
+  }
+
+  private open({ name, id, type, values }: { name: string; id: string; type: TargetType; values: Values }): void {
+    const queue = this.queueOf(name);
+    queue.delivery.connectTo(this.linkTo(type, values));
+    const directory = values.get("queue_dir") ?? "";
+    queue.start(async (signal) => {
+      if (directory !== "") await importQueueDir(queue, `${directory}/minio-${type.name}-${id}`, this.deps, signal);
+    });
+  }
+
+  private linkTo(type: TargetType, values: Values): TargetLink {
+    const { trust, hash, clock } = this.deps;
+    const setting = (key: string): string => values.get(key) ?? "";
+    return new TargetLink((signal) => type.connect({ setting, trust, hash, signal }), clock);
+  }
+
+  /** Throws SettingsError unless the target accepts a connection with these settings. */
+  private async validate(subSystem: string, id: string, values: Values): Promise<void> {
+    if (subSystem === "notify_nsq" && isEnabled(values))
+      throw new SettingsError("XMinioAdminConfigBadJSON", `error (${id}:nsq): NSQ targets are not supported`);
+    const type = this.deps.types.find((one) => one.subSystem === subSystem);
+    if (type === undefined || !isEnabled(values)) return;
+    const link = this.linkTo(type, values);
+    try {
+      await link.connect();
+    } catch (error) {
+      throw new SettingsError("XMinioAdminConfigBadJSON", `error (${id}:${type.name}): ${reasonOf(error)}`);
+    } finally {
+      link.close();
+    }
+  }
+
+  private async cleanUp(): Promise<void> {
+    const { store, clock, time, log } = this.deps;
+    const { signal } = this.stopping;
+    const isInUse = (folder: string): boolean =>
+      this.enabled === null || this.configured.some((name) => folderOf(name) === folder);
+    for (let waitMs = CLEANUP_MS.first; !signal.aborted; waitMs = CLEANUP_MS.every)
+      try {
+        await clock.sleep(waitMs, signal);
+        const count = await removeAbandoned(store, isInUse, time.nowMs(), signal);
+        if (count > 0) log.info("events of removed targets deleted", { count });
+      } catch (error) {
+        if (!signal.aborted) log.warn("event journal unavailable", { message: messageOf(error) });
+      }
+  }
+}
+
+function isEnabled(values: Values): boolean {
+  return values.get("enable") === "on";
+}

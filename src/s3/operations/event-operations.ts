@@ -1,0 +1,83 @@
+/** Operations on bucket notifications: the rules of a bucket, and listening (`mc watch`). Source: docs/s3.md §4.16. */
+import { checkedFilter, storedNotification } from "../../bucket/notification.ts";
+import { setBucketDocument } from "../../object/buckets.ts";
+import type { VersionInfo } from "../../object/context/types.ts";
+import { FeedLimitError } from "../../observe/live/feed.ts";
+import { type Call, type Reply, reply } from "../call/call.ts";
+import { readXmlRequest } from "../call/request-body.ts";
+import { parseQuery } from "../wire/query.ts";
+import { invalidArgument, WireError } from "../wire/wire-error.ts";
+
+const DOCUMENT_BYTES_MAX = 1024 * 1024;
+const NO_RULES = [] as const;
+
+export async function putBucketNotification(call: Call): Promise<Reply> {
+  const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "NotificationConfiguration");
+  const document = storedNotification(root, await call.notifier.arnChecker());
+  await setBucketDocument(call.objects, call.bucket, "notification", document);
+  return reply(200);
+}
+
+/** Streams the events of a bucket, or of all buckets, one JSON document per line, until the client disconnects. */
+export async function listenForEvents(call: Call): Promise<null> {
+  const pairs = parseQuery(call.request.rawQuery);
+  const all = (name: string): string[] => pairs.filter(([key]) => key === name).map(([, value]) => value);
+  const filter = checkedFilter(all("events"), all("prefix"), all("suffix"));
+  const ping = call.query.get("ping");
+  if (ping !== undefined && !/^[1-9]\d{0,5}$/.test(ping))
+    throw invalidArgument("ping must be a number of seconds, at least 1.", "ping", ping);
+  const keepAlive =
+    ping === undefined ? { text: " ", everyMs: 500 } : { text: '{"Records":null}\n', everyMs: Number(ping) * 1000 };
+  const stream = call.notifier.listeners.stream(
+    { ...filter, bucket: call.bucket },
+    {
+      user: call.identity.principal.parentUser || call.identity.principal.userName,
+      keepAlive,
+      check: () => call.signal.throwIfAborted(),
+    },
+  );
+  const headers = reply(200, {
+    "Content-Type": "text/event-stream",
+    "Cache-Control": "no-cache",
+    "X-Accel-Buffering": "no",
+  }).headers;
+  const sink = call.response.start(200, [...headers, ...call.commonHeaders], null);
+  try {
+    for await (const text of stream) {
+      // A listener that has lost its permission gets no further event.
+      if (call.permit?.isCurrent() === false) await call.permit.renew();
+      await sink.write(Buffer.from(text));
+    }
+  } catch (error) {
+    if (error instanceof FeedLimitError) throw new WireError("SlowDownRead", error.message);
+    if (!call.response.clientLeft) throw error;
+    return null;
+  }
+  await call.response.end();
+  return null;
+}
+
+/** Publishes the event of a read. `kind` is the last part of its name, such as "Get". */
+export function publishAccess(call: Call, kind: string, info: VersionInfo): void {
+  const { buckets, hooks } = call.objects;
+  const bucket = buckets.known(call.bucket);
+  if (bucket !== null && !hooks.events.isWanted(bucket)) return;
+  const { key, versionId, modTimeNs: sequencer } = info;
+  const event = { name: `s3:ObjectAccessed:${kind}`, key, by: call, versionId, sequencer, content: info };
+  if (bucket !== null) hooks.events.publishLater({ ...event, bucket });
+  else
+    buckets
+      .get(call.bucket)
+      .then((read) => read !== null && hooks.events.publishLater({ ...event, bucket: read }))
+      .catch(() => "the rules cannot be read, and a read must not fail for that");
+}
+
+/** Tells listeners that the call has created or removed its bucket. */
+export function publishBucketEvent(call: Call, name: "s3:BucketCreated:*" | "s3:BucketRemoved:*"): void {
+  call.objects.hooks.events.publishLater({
+    name,
+    bucket: { name: call.bucket, notification: NO_RULES },
+    key: "",
+    by: call,
+  });
+}
