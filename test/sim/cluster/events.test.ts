@@ -1,0 +1,254 @@
+/** Bucket events on four simulated nodes, under crashes, outages of the target and lost sets. The target is a list. */
+import { expect, test } from "bun:test";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { Emitter } from "../../../src/core/emitter.ts";
+import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
+import { removeAbandoned } from "../../../src/events/abandoned.ts";
+import { JOURNAL_FOLDER } from "../../../src/events/journal.ts";
+import type { Notifier } from "../../../src/events/notifier.ts";
+import { openEvents } from "../../../src/node/open-events.ts";
+import { putLifecycle, setBucketDocument } from "../../../src/object/buckets.ts";
+import { CommitHooks } from "../../../src/object/context/commit-hooks.ts";
+import { bucketOf, type ObjectContext } from "../../../src/object/context/context.ts";
+import { expireKey } from "../../../src/object/expire-key.ts";
+import { VersionWrite } from "../../../src/object/write-version.ts";
+import { Feeds } from "../../../src/observe/live/feed.ts";
+import { createLog } from "../../../src/observe/log.ts";
+import type { ConfigStore } from "../../../src/settings/config-store.ts";
+import { type Message, MessageRejected } from "../../../src/sys/targets/connection.ts";
+import { notificationRule } from "../../s3/webhook-receiver.ts";
+import { seededRng } from "../seeded.ts";
+import { type ClusterShape, type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
+
+const codec = loadCodec({ isa: -1 });
+const SHAPE = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 128 * 1024, hasCare: false };
+const SEEDS = Number(process.env["SHERD_SIM_SEEDS"] || 4);
+const BUCKET = "logs";
+const SIGNAL = new AbortController().signal;
+const EXPIRE_ALL =
+  "<LifecycleConfiguration><Rule><Status>Enabled</Status><Expiration><Date>2001-01-01T00:00:00Z</Date></Expiration></Rule></LifecycleConfiguration>";
+
+class World {
+  /** "Put key" and the like, in the order of arrival. */
+  readonly received: string[] = [];
+  /** Decides on each message. It may throw, or never return. */
+  target: (message: Message) => Promise<void> | void = () => undefined;
+  readonly servers = new Map<number, { objects: ObjectContext; notifier: Notifier; process: NodeProcess }>();
+  private lives = 0;
+
+  private constructor(readonly cluster: SimulatedCluster) {}
+
+  static async start(seed: number, shape: Partial<ClusterShape> = {}): Promise<World> {
+    const world = new World(await SimulatedCluster.start(codec, seed, { ...SHAPE, ...shape }));
+    for (const { number } of world.cluster.nodes) await world.assemble(number);
+    const { objects } = world.on(1);
+    await world.run(objects.buckets.create(BUCKET));
+    const rule = notificationRule("t:list", ["ObjectCreated:*", "ObjectRemoved:*"]);
+    await world.run(setBucketDocument(objects, BUCKET, "notification", Buffer.from(rule)));
+    return world;
+  }
+
+  private async assemble(number: number): Promise<void> {
+    const node = this.cluster.node(number);
+    const process = node.process as NodeProcess;
+    const { store, catalog: buckets, clock } = process;
+    const rng = seededRng(this.cluster.seed * 1000 + ++this.lives);
+    const parts = { store: store.pools, buckets, clock, time: clock, rng, codec, region: "", hooks: new CommitHooks() };
+    const objects = parts as unknown as ObjectContext;
+    const send = async ([message]: readonly Message[]): Promise<void> => {
+      await clock.sleep(2);
+      await this.target(message as Message);
+      this.received.push(`${message?.eventName.split(":")[2]} ${message?.key.slice(BUCKET.length + 1)}`);
+      await clock.sleep(2);
+    };
+    const types = [{ name: "list", subSystem: "", connect: () => Promise.resolve({ sendsSingly: true, send }) }];
+    const effectiveOfAll = () => Promise.resolve(() => new Map([["t", new Map([["enable", "on"]])]]));
+    const config = { changes: new Emitter(), validators: [], effectiveOfAll } as unknown as ConfigStore;
+    const log = createLog({ json: true, quiet: false, clock, write: (line) => this.cluster.log.push(line) });
+    const notifier = await this.run(
+      openEvents(store, objects, { config, types, log, feeds: new Feeds(clock), trust: null as never }),
+    );
+    this.servers.set(number, { objects, notifier, process });
+  }
+
+  async restart(number: number): Promise<void> {
+    await this.run(this.cluster.node(number).start());
+    await this.assemble(number);
+  }
+
+  on(number: number) {
+    return this.servers.get(number) as NonNullable<ReturnType<World["servers"]["get"]>>;
+  }
+
+  run<T>(work: Promise<T>): Promise<T> {
+    return this.cluster.time.finish(work, 600_000);
+  }
+
+  /** Resolves with whether the write was acknowledged. `fillerBytes` makes its event larger. */
+  put(number: number, key: string, fillerBytes = 0): Promise<boolean> {
+    const { objects, process } = this.on(number);
+    const write = async (): Promise<boolean> => {
+      const place = { bucket: BUCKET, key, signal: SIGNAL };
+      const content = { body: sourceOf(Buffer.from("x")), sizeBytes: 1, digests: 1 };
+      await using staged = await objects.store.stage({
+        ...place,
+        ...content,
+        storageClass: "STANDARD",
+        inline: "unversioned",
+      });
+      const metaUsr = new Map([["X-Amz-Meta-Filler", "x".repeat(fillerBytes)]]);
+      const target = { ...place, by: { accessKey: "a", signal: SIGNAL } };
+      const change = { kind: "put", versionId: "null", staged, metaUsr, metaSys: new Map() } as const;
+      await new VersionWrite(objects, await bucketOf(objects, BUCKET), target).commit("none", () => change);
+      return true;
+    };
+    return Promise.race([write().catch(() => false), process.ended.then(() => false)]);
+  }
+
+  /** Runs until the target has all these events, and returns those that it still lacks after ten minutes. */
+  async missing(events: readonly string[]): Promise<string[]> {
+    const lacking = (): string[] => events.filter((event) => !this.received.includes(event));
+    for (let second = 0; second < 600 && lacking().length > 0; second++) await this.cluster.time.pass(1_000);
+    return lacking();
+  }
+
+  segments(number: number): Promise<readonly string[]> {
+    return this.run(this.on(number).objects.store.listDocuments(JOURNAL_FOLDER));
+  }
+}
+
+function refuse(): never {
+  throw new Error("connection refused");
+}
+
+test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))(
+  "seed %i: every acknowledged write has its event, although nodes crash, one for good, and the target fails",
+  async (seed) => {
+    const world = await World.start(seed, seed % 2 === 0 ? { drivesEach: 2, pools: 2 } : {});
+    const { cluster } = world;
+    const rng = seededRng(seed);
+    const pick = <T>(all: readonly T[]): T => all[Math.floor(rng.next() * all.length)] as T;
+    const acknowledged: string[] = [];
+    for (let round = 0; round < 3; round++) {
+      world.target = pick([
+        () => undefined,
+        refuse,
+        () => new Promise<void>(() => undefined),
+        () => (rng.next() < 0.3 ? refuse() : undefined),
+      ]);
+      const client = async (node: number): Promise<void> => {
+        for (let i = 0; i < 5 && cluster.node(node).process !== null; i++)
+          if (await world.put(node, `${round}-${node}-${i}`, 6000)) acknowledged.push(`Put ${round}-${node}-${i}`);
+      };
+      const clients = Promise.all([1, 2, 3, 4].map(client));
+      const victim = pick([1, 2, 3, 4]);
+      const crashAt = acknowledged.length + 4 + Math.floor(rng.next() * 12);
+      await cluster.time.run(() => acknowledged.length >= crashAt, 60_000);
+      cluster.node(victim).kill(rng.next() < 0.5);
+      await world.run(clients);
+      if (round < 2) await world.restart(victim);
+    }
+    world.target = () => undefined;
+    expect(acknowledged.length).toBeGreaterThan(30);
+    expect(await world.missing(acknowledged)).toEqual([]);
+  },
+);
+
+test("a long backlog is counted after a restart, arrives once, and leaves nothing behind", async () => {
+  const world = await World.start(1);
+  world.target = refuse;
+  const keys = Array.from({ length: 80 }, (_, i) => `k${i}`);
+  for (const key of keys) await world.run(world.put(1, key, 12_000));
+  const [queue] = world.on(1).notifier.targets.active;
+  expect(queue?.journal.segments.filter(({ entries }) => entries !== null).length).toBeLessThan(20);
+  world.cluster.node(1).kill(true);
+  await world.restart(1);
+  await world.cluster.time.pass(5_000);
+  expect(world.on(1).notifier.facts()).toMatchObject([{ queued: 80, sent: 0, failure: "connection refused" }]);
+  expect(world.on(1).notifier.facts()[0]?.ageMs).toBeGreaterThan(5_000);
+
+  world.target = () => undefined;
+  expect(await world.missing(keys.map((key) => `Put ${key}`))).toEqual([]);
+  await world.cluster.time.pass(2_000);
+  expect([world.received.length, await world.segments(1)]).toEqual([80, []]);
+});
+
+test("a node that is cut off from its heir loses nothing while both deliver its journal", async () => {
+  const world = await World.start(2);
+  const heir = world
+    .on(2)
+    .process.store.peers.others.find(({ number }) => number === world.on(1).process.store.peers.place.number);
+  Object.defineProperty(heir, "isConnected", { value: false });
+  world.on(1).notifier.targets.active[0]?.delivery.connectTo(null); // so that only the heir delivers
+  await world.cluster.time.pass(12_000);
+  const keys: string[] = [];
+  // The owner appends to its open segment between the heir's read and its removal.
+  world.target = () =>
+    keys.length < 5 ? world.put(1, `k${keys.push(`Put k${keys.length + 1}`)}`).then(() => undefined) : undefined;
+  await world.run(world.put(1, "k0"));
+  expect(await world.missing(["Put k0", "Put k1", "Put k2", "Put k3", "Put k4", "Put k5"])).toEqual([]);
+});
+
+test("an event that the target rejects delays no other key, and is dropped only if others are accepted", async () => {
+  const world = await World.start(3);
+  world.target = () => Promise.reject(new MessageRejected("status 400", true));
+  await world.run(world.put(1, "early"));
+  await world.cluster.time.pass(150_000);
+  world.target = ({ key }) =>
+    key.includes("bad") ? Promise.reject(new MessageRejected("no", key.endsWith("400"))) : undefined;
+  for (const key of ["bad-400", "bad-500", "good"]) await world.run(world.put(1, key));
+  expect(await world.missing(["Put early", "Put good"])).toEqual([]);
+  await world.cluster.time.pass(120_000);
+  expect(world.on(1).notifier.facts()).toMatchObject([{ dropped: 1, queued: 1 }]);
+});
+
+test("a write whose event cannot be recorded is not acknowledged, and one lost set stops no event", async () => {
+  const world = await World.start(4);
+  const { pools } = world.on(1).process.store;
+  const write = pools.writeDocument.bind(pools);
+  pools.writeDocument = () => Promise.reject(new Error("too few drives"));
+  expect(await world.run(world.put(1, "refused"))).toBe(false);
+  pools.writeDocument = (path, bytes) =>
+    /[05]$/.test(path) ? write(path, bytes) : Promise.reject(new Error("too few drives"));
+  expect(await world.run(world.put(1, "accepted"))).toBe(true);
+  expect(await world.missing(["Put accepted"])).toEqual([]);
+});
+
+test.each(["before", "after"])(
+  "a crash of lifecycle %s its commit leaves an event only if the object is gone",
+  async (when) => {
+    const world = await World.start(5);
+    const { objects, process } = world.on(1);
+    await world.run(world.put(2, "old"));
+    await world.run(putLifecycle(objects, BUCKET, () => Buffer.from(EXPIRE_ALL)));
+    const commit = objects.store.commit.bind(objects.store);
+    objects.store.commit = async (request) => {
+      if (request.bucket !== BUCKET) return await commit(request);
+      if (when === "after") await commit(request);
+      world.cluster.node(1).kill();
+      return await new Promise(() => undefined);
+    };
+    const sink = { done: () => undefined, held: () => undefined };
+    await world.run(
+      Promise.race([expireKey(objects, { bucket: BUCKET, key: "old", signal: SIGNAL }, sink), process.ended]),
+    );
+    await world.cluster.time.pass(20_000);
+    expect(world.received).toEqual(when === "after" ? ["Put old", "Delete old"] : ["Put old"]);
+    expect(await world.segments(2)).toEqual([]);
+  },
+);
+
+test("the journal of a removed target is deleted after 30 days, and not before", async () => {
+  const world = await World.start(6);
+  world.target = refuse;
+  await world.run(world.put(1, "a"));
+  const { store, clock } = world.on(2).objects;
+  const after = (days: number, isInUse: boolean) =>
+    world.run(removeAbandoned(store, () => isInUse, clock.nowMs() + days * 86_400_000, SIGNAL));
+  expect([await after(29, false), await after(31, true), await after(31, false), await world.segments(2)]).toEqual([
+    0,
+    0,
+    1,
+    [],
+  ]);
+});
