@@ -8,6 +8,7 @@ import type { NodeLocks } from "../core/locks.ts";
 import type { Peers } from "../core/peers.ts";
 import type { SharedResult } from "../core/shared-result.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
+import type { Notifier } from "../events/notifier.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import type { PasswordEnvelope } from "../iam/password-envelope.ts";
 import type { StsProviders } from "../iam/sts.ts";
@@ -22,7 +23,6 @@ import type { Transport } from "../sys/net/transport.ts";
 import type { Rng } from "../sys/rng.ts";
 import type { Tiers } from "../tiers/tiers.ts";
 import type { NodeSamples } from "./diagnostics/node-samples.ts";
-import type { Notifier } from "../events/notifier.ts";
 
 export interface AdminContext {
   readonly iam: IamStore;

@@ -7,6 +7,7 @@ import type { ServerOptions } from "../config/options.ts";
 import { VERSION } from "../config/version.ts";
 import { usableSpaceOf } from "../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import type { Notifier } from "../events/notifier.ts";
 import type { HttpHandler } from "../http/server.ts";
 import { LoginLimiter } from "../iam/login-limiter.ts";
 import type { ObjectContext } from "../object/context/context.ts";
@@ -30,13 +31,12 @@ import type { TrustStore } from "../sys/net/trust-store.ts";
 import type { Tiers } from "../tiers/tiers.ts";
 import { diagnosticsOf } from "./diagnostics.ts";
 import type { Maintenance } from "./maintenance.ts";
+import { hostIdOf } from "./open-events.ts";
 import type { OpenedIdentities } from "./open-identities.ts";
 import type { OpenedStore, Runtime } from "./open-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
 import { healthRoute, metricsRoute } from "./probe-routes.ts";
 import { type Route, routerOf } from "./router.ts";
-import type { Notifier } from "../events/notifier.ts";
-import { hostIdOf } from "./open-events.ts";
 
 export interface FrontOptions {
   readonly options: ServerOptions;

@@ -34,6 +34,7 @@ import { makeInitialBuckets } from "./initial-buckets.ts";
 import { Maintenance } from "./maintenance.ts";
 import { memoryBudget } from "./memory-budget.ts";
 import { metricSources } from "./metric-sources.ts";
+import { openEvents } from "./open-events.ts";
 import { openIdentities } from "./open-identities.ts";
 import { openObjectJobs } from "./open-object-jobs.ts";
 import { openReplication } from "./open-replication.ts";
@@ -41,7 +42,6 @@ import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-st
 import { type ServerListener, serverListenerOf } from "./server-listener.ts";
 import { startStandby } from "./start-standby.ts";
 import { hasTiers, startTakeoverNotice } from "./takeover/takeover-notice.ts";
-import { openEvents } from "./open-events.ts";
 
 const HEADER_BYTES_MAX = 64 * 1024;
 /** A browser opens six connections. These come out of the descriptors that `descriptors.ts` reserves. */

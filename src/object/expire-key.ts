@@ -3,22 +3,30 @@
  * and the committed versions, so a version that was written, tagged or locked since the search stays (ADR 0095).
  */
 import type { Bucket } from "../bucket/catalog.ts";
-import { actsAtOnce, type KeyPlan, type Move, type PlannedVersion, planKey, planMoves, type Step } from "../bucket/lifecycle-plan.ts";
+import {
+  actsAtOnce,
+  type KeyPlan,
+  type Move,
+  type PlannedVersion,
+  planKey,
+  planMoves,
+  type Step,
+} from "../bucket/lifecycle-plan.ts";
 import { hasStarted } from "../bucket/lifecycle-start.ts";
 import { isProtected } from "../bucket/object-lock.ts";
 import { modeOf } from "../bucket/versioning.ts";
 import type { Cancellation } from "../core/cancellation.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { StoredVersion, VersionChange } from "../erasure/store.ts";
+import type { CommittedChange } from "./context/commit-hooks.ts";
 import type { ObjectContext } from "./context/context.ts";
+import type { Intent } from "./context/events.ts";
 import { awaitsReplication } from "./context/expiry.ts";
 import { remoteDataOf } from "./context/remote-data.ts";
 import { actualSize, modTimeMs, TAGGING_KEY } from "./context/version-info.ts";
+import { expiryEvents, expiryIntents, journaledPart } from "./expiry-events.ts";
 import { NULL_VERSION } from "./put-object.ts";
 import { VersionWrite } from "./write-version.ts";
-import type { CommittedChange } from "./context/commit-hooks.ts";
-import type { Intent } from "./context/events.ts";
-import { expiryEvents, expiryIntents, journaledPart } from "./expiry-events.ts";
 
 /** Bounds the record in the commit log, which names the data directory of each version. */
 const VERSIONS_A_COMMIT_MAX = 1000;

@@ -9,16 +9,27 @@ import { type Rewrite, rewriteVersion } from "../erasure/move/rewrite-version.ts
 import type { Pools } from "../erasure/pools/pools.ts";
 import type { CommitRequest, StoredVersion } from "../erasure/store.ts";
 import type { ObjectContext } from "../object/context/context.ts";
-import { type KeyName, REMOTE_KEYS, RESTORE_DAYS_KEY, RESTORE_KEY, RESTORING, type RemoteData, remoteDataOf, remoteEntries, restoredUntil, restoredUntilMs } from "../object/context/remote-data.ts";
+import type { ObjectEvent } from "../object/context/events.ts";
+import {
+  type KeyName,
+  REMOTE_KEYS,
+  RESTORE_DAYS_KEY,
+  RESTORE_KEY,
+  RESTORING,
+  type RemoteData,
+  remoteDataOf,
+  remoteEntries,
+  restoredUntil,
+  restoredUntilMs,
+} from "../object/context/remote-data.ts";
 import { textOf } from "../object/context/replication-meta.ts";
+import { versionInfo } from "../object/context/version-info.ts";
 import { dueTransitions } from "../object/expire-key.ts";
 import { VersionWrite } from "../object/write-version.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { type JournalRecord, readRecord, removeRecord, writeRecord } from "./journal.ts";
 import { PART_BYTES, type TierClient } from "./tier-client.ts";
 import type { TierRegistry } from "./tier-registry.ts";
-import type { ObjectEvent } from "../object/context/events.ts";
-import { versionInfo } from "../object/context/version-info.ts";
 
 /** In a version that is being uploaded: the name of the only remote object that its transition may commit. */
 const CLAIM_KEY = "x-minio-internal-sherd-transition";
