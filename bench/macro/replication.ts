@@ -2,6 +2,7 @@
  * What bucket replication costs the source: the CPU time of marking and of sending, beside MinIO's in the same
  * run, the delay to an idle target, and memory and the time to report the lag with a large backlog.
  * `bun bench/macro/replication.ts --where DIR [--minio minio] [--count 4000] [--large 8] [--backlog 1000000]`
+ * `--only sending`, `delay`, `marking` or `backlog` runs one part.
  */
 import { parseArgs } from "node:util";
 import { makeVersionedBucket, replicateBucket, type Site } from "../../scripts/replicate-bucket.ts";
@@ -15,6 +16,7 @@ const { values } = parseArgs({
     start: { type: "string", default: "dist/sherd" },
     minio: { type: "string", default: Bun.which("minio") ?? "" },
     where: { type: "string", default: "/var/tmp" },
+    only: { type: "string", default: "" },
     count: { type: "string", default: "4000" },
     large: { type: "string", default: "8" },
     backlog: { type: "string", default: "1000000" },
@@ -112,7 +114,9 @@ async function sending(program: string): Promise<readonly [number, number]> {
   await using pair = await Pair.start(program);
   await pair.cost("sent", COUNT, SMALL, "sent");
   const small = await pair.cost("sent", COUNT, SMALL, "sent");
-  return [small, await pair.cost("sent", Number(values.large), Payload.random(64 * MIB), "sent")];
+  const large = Payload.random(64 * MIB);
+  await pair.cost("sent", 2, large, "sent");
+  return [small, await pair.cost("sent", Number(values.large), large, "sent")];
 }
 
 async function delay(pair: Pair): Promise<void> {
@@ -151,11 +155,12 @@ async function backlog(pair: Pair): Promise<void> {
     const figures = `${(usageOf(pair.source.pid).anonymousBytes / MIB).toFixed(0)} MiB; ${(performance.now() - began).toFixed(0)} ms`;
     show(`backlog of ${count.toLocaleString("en-US")}: memory; time to report the lag`, figures);
     if (count >= wanted) return;
-    await pair.put("sent", Math.min(wanted - count, Math.ceil(wanted / 4)), Payload.random(0));
+    await pair.put("sent", Math.min(wanted - count, Math.ceil(wanted / 10)), Payload.random(0));
   }
 }
 
-if (COUNT > 0) {
+const runs = (part: string): boolean => values.only === "" || values.only === part;
+if (runs("sending")) {
   const own = await sending(values.start);
   const minio = values.minio === "" ? null : await sending(values.minio);
   for (const [index, name] of ["4 KiB", "64 MiB"].entries()) {
@@ -165,7 +170,7 @@ if (COUNT > 0) {
   }
 }
 await using pair = await Pair.start(values.start);
-await delay(pair);
+if (runs("delay")) await delay(pair);
 await pair.target.stop();
-if (COUNT > 0) await marking(pair);
-await backlog(pair);
+if (runs("marking")) await marking(pair);
+if (runs("backlog")) await backlog(pair);

@@ -87,9 +87,9 @@ test("a key reaches its own bucket under its own name, whatever it looks like", 
 
 test("a streamed body and headers beyond ASCII arrive unchanged, and an encoding is not undone", async () => {
   const headers = { "x-amz-meta-a": headerValue("grün  €"), "content-encoding": "gzip" };
-  await client.call({ method: "PUT", bucket, key: "big", headers, body: { length: 3 * MIB, writeTo: blocks(3) } });
+  await client.call({ method: "PUT", bucket, key: "big", headers, body: { length: 12 * MIB, writeTo: blocks(12) } });
   const got = await client.call({ method: "GET", bucket, key: "big" });
-  expect(got.body.equals(Buffer.concat([0, 1, 2].map((i) => Buffer.alloc(MIB, i))))).toBe(true);
+  expect(got.body.equals(Buffer.concat(Array.from({ length: 12 }, (_, i) => Buffer.alloc(MIB, i))))).toBe(true);
   expect(got.headers.get("x-amz-meta-a")).toBe("=?UTF-8?q?gr=C3=BCn__=E2=82=AC?=");
 });
 
@@ -124,12 +124,15 @@ test("errors say whether to retry, and show no secret", async () => {
 
 test("a server that stalls times out: before its head, within its body, and while it does not read", async () => {
   const request = { method: "PUT", bucket, key: "k", timeoutMs: 30 } as const;
-  const body = { length: 500 * MIB, writeTo: blocks(500) };
+  let taken = 0;
+  const counted = (sink: ByteSink) => blocks(500)({ write: (bytes) => sink.write(bytes).then(() => void taken++) });
+  const body = { length: 500 * MIB, writeTo: counted };
   const timesOut = (more: object) => async (stalled: RemoteClient) =>
     expect((await failureOf(stalled.call({ ...request, ...more }))).code).toBe("Timeout");
   await withRawServer(() => {}, timesOut({}));
   await withRawServer((socket) => socket.write("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nabc"), timesOut({}));
   await withRawServer((socket) => socket.pause(), timesOut({ body }));
+  expect(taken, "only the buffers of the sockets are filled").toBeLessThan(100);
 });
 
 test("an error in the body of a 200 is an error", async () => {

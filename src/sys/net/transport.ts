@@ -5,7 +5,6 @@
  * Header names are lower case. Header values have one character for each byte (Latin-1), as in the server.
  */
 import type { ByteSink, ByteSource } from "../../core/streams/byte-stream.ts";
-import { pipeContent } from "../../core/streams/pipe-content.ts";
 import type { TrustStore } from "./trust-store.ts";
 
 export interface StreamedBody {
@@ -57,20 +56,48 @@ export function fetchTransport(trust: TrustStore | "own port"): Transport {
     if (body === null || body instanceof Uint8Array)
       return responseOf(await fetch(origin + target, { ...options, headers, body }));
 
-    await using source = pipeContent({ stream: (sink) => body.writeTo(sink) }, 0, body.length);
+    await using upload = uploadOf(body, signal);
     const withLength = { ...headers, "content-length": String(body.length) };
-    return responseOf(await fetch(origin + target, { ...options, headers: withLength, body: streamOf(source) }));
+    return responseOf(await fetch(origin + target, { ...options, headers: withLength, body: upload.stream }));
   };
 }
 
-function streamOf(source: ByteSource): ReadableStream<Uint8Array> {
-  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
-    const block = await source.next();
-    // A copy, because the writer reuses its block while `fetch` still has it queued.
-    if (block === null) controller.close();
-    else controller.enqueue(new Uint8Array(block));
+/**
+ * A direct stream copies each block into the connection's buffer at once, so the writer can reuse it. An ordinary
+ * stream would need a copy of its own, which is garbage a moment later. Disposing ends the writer and waits for it.
+ */
+function uploadOf(body: StreamedBody, signal: AbortSignal): AsyncDisposable & { readonly stream: ReadableStream } {
+  const ended = Promise.withResolvers<void>();
+  let isEnded = false;
+  let writing: Promise<void> | undefined;
+  const pull = async (controller: ReadableStreamDirectController): Promise<void> => {
+    const send = async (bytes: Uint8Array): Promise<void> => {
+      await controller.write(bytes);
+      await controller.flush(true);
+    };
+    const write = async (bytes: Uint8Array): Promise<void> => {
+      // After the request has ended, the controller accepts and discards any number of bytes.
+      if (!isEnded) await Promise.race([send(bytes), ended.promise]);
+      signal.throwIfAborted();
+      if (isEnded) throw new Error("the request has ended");
+    };
+    if (isEnded) return;
+    writing = body.writeTo({ write });
+    try {
+      await writing;
+    } catch (error) {
+      if (!isEnded) throw error;
+    }
+    if (!isEnded) await controller.end();
   };
-  return new ReadableStream({ pull }, { highWaterMark: 0 });
+  return {
+    stream: new ReadableStream({ type: "direct", pull }),
+    async [Symbol.asyncDispose]() {
+      isEnded = true;
+      ended.resolve();
+      await Promise.allSettled([writing]);
+    },
+  };
 }
 
 function responseOf(response: Response): TransportResponse {
