@@ -27,6 +27,8 @@ const CREDENTIALS = { user: "bench-user", password: "bench-password" };
 const MIB = 1024 * 1024;
 const SMALL = Payload.random(4096);
 const ROUNDS = 7;
+/** In the backlog. A million keys would need eight million inodes. */
+const VERSIONS_PER_KEY = 5;
 /** Time for the source to record the last confirmations. */
 const SETTLE_MS = 1_000;
 const LOCAL = { "x-minio-source-proxy-request": "false" };
@@ -73,10 +75,12 @@ class Pair implements AsyncDisposable {
     return pair;
   }
 
-  /** Returns the paths. */
-  async put(bucket: string, count: number, body: Payload): Promise<string[]> {
-    const paths = Array.from({ length: count }, () => `/${bucket}/${this.serial % 256}/${this.serial++}`);
-    await forEachLimit(paths, body.bytes.length > MIB ? 2 : 16, async (path) => {
+  /** Returns the paths. After `keys` keys it begins again with the first. */
+  async put(bucket: string, count: number, body: Payload, keys = Number.POSITIVE_INFINITY): Promise<string[]> {
+    const numbers = Array.from({ length: count }, () => this.serial++ % keys);
+    const paths = numbers.map((number) => `/${bucket}/${number % 256}/${number}`);
+    const clients = body.bytes.length > MIB ? 2 : body.bytes.length === 0 ? 64 : 16;
+    await forEachLimit(paths, clients, async (path) => {
       const { status } = await this.client.send({ method: "PUT", path, body });
       if (status !== 200) throw new Error(`PUT ${path}: ${status}`);
     });
@@ -115,7 +119,7 @@ async function sending(program: string): Promise<readonly [number, number]> {
   await pair.cost("sent", COUNT, SMALL, "sent");
   const small = await pair.cost("sent", COUNT, SMALL, "sent");
   const large = Payload.random(64 * MIB);
-  await pair.cost("sent", 2, large, "sent");
+  await pair.cost("sent", Number(values.large), large, "sent");
   return [small, await pair.cost("sent", Number(values.large), large, "sent")];
 }
 
@@ -155,7 +159,8 @@ async function backlog(pair: Pair): Promise<void> {
     const figures = `${(usageOf(pair.source.pid).anonymousBytes / MIB).toFixed(0)} MiB; ${(performance.now() - began).toFixed(0)} ms`;
     show(`backlog of ${count.toLocaleString("en-US")}: memory; time to report the lag`, figures);
     if (count >= wanted) return;
-    await pair.put("sent", Math.min(wanted - count, Math.ceil(wanted / 10)), Payload.random(0));
+    const keys = Math.ceil(wanted / VERSIONS_PER_KEY);
+    await pair.put("sent", Math.min(wanted - count, Math.ceil(wanted / 10)), Payload.random(0), keys);
   }
 }
 
