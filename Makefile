@@ -1,11 +1,12 @@
-# Targets only; what they do is in scripts/ and packaging/. Every target installs what it needs first (Bun and the dev tools, from npm).
+# Targets only; the logic is in scripts/ and packaging/. Every target installs what it needs first (Bun and the dev
+# tools, from npm).
 export PATH := $(CURDIR)/.tools/bin:$(CURDIR)/node_modules/.bin:$(PATH)
-# What image and deb are for: amd64 or arm64. Each is built on both.
+# The architecture of `image` and `deb`: amd64 or arm64. Either can be built on both.
 ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
 .PHONY: run unit test test-busy check build image deb release packages bench model model-pools sim sim-cluster sim-sites sim-planted fuzz fuzz-native native crash memory memory-limit \
 	cluster compat differential interop console-test s3-tests coverage ci setup reference format clean
 
-run: build ## a server on ./data{1...4}; NODES=4: four that are one store, on ports 9000 to 9003; SITES=2: two stores that replicate a bucket
+run: build ## a server on ./data{1...4}; NODES=4: a four-node cluster, on ports 9000 to 9003; SITES=2: two stores that replicate a bucket
 	@NODES=$(NODES) SITES=$(SITES) scripts/run.sh
 
 test: setup ## all tests but the client suites; last line "N passed, N failed, N skipped"
@@ -14,7 +15,7 @@ test: setup ## all tests but the client suites; last line "N passed, N failed, N
 unit: setup ## the quick tests, for each save: under a minute
 	@scripts/codec.sh && scripts/test-summary.sh test/unit test/contract test/tidy.test.ts
 
-test-busy: setup ## all tests beside four processes that never wait
+test-busy: setup ## all tests while four busy loops load the CPU
 	@scripts/codec.sh && scripts/test-busy.sh
 
 check: setup ## format, lint, floating promises, types, tidy rules
@@ -32,19 +33,19 @@ deb: setup ## a Debian package with a unit for systemd, in dist/: ARCH=arm64
 release: setup ## all files of a release in dist/release: KEY=FILE signs them (docs/release.md)
 	@scripts/codec.sh && KEY='$(KEY)' packaging/release.sh
 
-packages: setup ## entry point, image, Debian package and chart, each tried as a user would: SUITES="entrypoint image debian chart" picks some
+packages: setup ## entry point, image, Debian package and chart, each tested as a user would run it: SUITES="entrypoint image debian chart" picks some
 	@test/compat/run.sh $(or $(SUITES),entrypoint image debian chart)
 
 bench: build ## micro benchmarks, then load against a running server
 	@scripts/bench.sh $(ARGS)
 
-model: setup ## the model of the protocol: SEEDS=n runs so many (50000), FROM=n begins there, SEED=n tells one run, PLANT=name plants a bug
+model: setup ## the model of the protocol: SEEDS=n sets the number of runs (50000), FROM=n sets the first seed, SEED=n traces one run, PLANT=name plants a bug
 	@SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) PLANT='$(PLANT)' bun test/model/main.ts
 
 model-pools: setup ## the model of several pools, with moves and marks: SEEDS=n (50000), SEED=n traces one run, PLANT=name or all
 	@SEED=$(SEED) SEEDS=$(SEEDS) PLANT='$(PLANT)' bun test/model/pools/main.ts
 
-sim: setup ## SEED=n replays one run, SEEDS=n runs so many
+sim: setup ## SEED=n replays one run, SEEDS=n sets the number of runs
 	@scripts/codec.sh && SHERD_SIM_SEED=$(SEED) SHERD_SIM_SEEDS=$(SEEDS) scripts/test-summary.sh test/sim
 
 sim-cluster: setup ## several nodes that all write, under every fault: SEED=n, SEEDS=n (300), FAULTS=cut,kill or none, TIMES=given, MOVING=movers or operator, LAYOUT=2x1 (pools x sets; docs/cluster.md)
@@ -57,7 +58,7 @@ sim-sites: setup ## two and three sites that replicate to each other, under part
 sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one, PLANT=nodes those of a cluster, PLANT=sites those of replication
 	@scripts/codec.sh && PLANT='$(PLANT)' bun test/sim/planted/main.ts
 
-fuzz: setup ## SECONDS_EACH=n bounds each target, SEED=n takes another sequence
+fuzz: setup ## SECONDS_EACH=n bounds each target, SEED=n selects another sequence
 	@scripts/codec.sh && SHERD_FUZZ_SEED=$(SEED) SHERD_FUZZ_SECONDS=$(SECONDS_EACH) scripts/test-summary.sh test/fuzz
 
 fuzz-native: ## the codec's C code with sanitizers: SECONDS_EACH=n bounds each target (60), TARGETS="s2 dare" picks some
@@ -69,10 +70,10 @@ native: ## the codec's C tests: every ISA, with sanitizers, and for arm64 under 
 crash: setup ## kill -9 before every step of every operation, then under load for KILL_SECONDS (default 60)
 	@scripts/codec.sh && CRASH_STRIDE=1 KILL_SECONDS=$${KILL_SECONDS:-60} scripts/test-summary.sh test/cluster/crash.test.ts test/cluster/kill-loop.test.ts
 
-cluster: build ## four real nodes are killed, frozen, cut off and replaced: SHORT=1 runs a short form, TRIALS="kill outage" picks some
+cluster: build ## four real nodes are killed, frozen, partitioned and replaced: SHORT=1 runs a short form, TRIALS="kill outage" picks some
 	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/cluster.sh $(TRIALS)
 
-crash-points: setup ## a recorded run of the storage layer, cut at every step, unsynced writes lost in sampled subsets
+crash-points: setup ## a recorded run of the storage layer, with a power cut at every step, unsynced writes lost in sampled subsets
 	@scripts/codec.sh && CRASH_STRIDE=1 scripts/test-summary.sh test/sim/crash-points.test.ts
 
 memory: setup ## 64 slow uploads and downloads, a PUT of 5 GiB, 10,000 parts: under 4 minutes, 12 GB below TMPDIR
@@ -111,8 +112,8 @@ setup: ## Bun into .tools, dependencies into node_modules, the console's browser
 reference: setup ## docs/reference from the tables in the sources
 	@bun test/unit/pages/reference.ts
 
-format: setup ## rewrite the sources in the house format
+format: setup ## rewrite the sources in the project's format
 	@biome format --write .
 
-clean: ## everything that a build made; never data
+clean: ## removes build outputs; never data
 	@rm -rf build dist

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The fast gates, at the same time: format and lint (Biome), floating promises (oxlint), types (tsc), house rules (tidy).
+# The fast checks, in parallel: format and lint (Biome), floating promises (oxlint), types (tsc), house rules (tidy).
 # Prints the output of those that failed only.
 set -u
 cd "$(dirname "$0")/.."

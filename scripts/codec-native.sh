@@ -1,9 +1,9 @@
 #!/bin/sh
 # The C tests of the codec (test/codec-native), each program in every build that this machine can make and run: with
 # AddressSanitizer and UndefinedBehaviorSanitizer, the pool with ThreadSanitizer, and for arm64 under qemu-user, so that NEON
-# runs. The fuzz targets take their corpus once; scripts/fuzz-native.sh goes on from it.
+# runs. The fuzz targets replay their corpus once; scripts/fuzz-native.sh fuzzes from it.
 # arm64 needs a cross compiler and qemu (SHERD_ARM64=off leaves it out).
-# A build that cannot be had is said and counted as skipped. Last line "N passed, N failed, N skipped".
+# A build that is not possible here is reported and counted as skipped. Last line "N passed, N failed, N skipped".
 set -u
 cd "$(dirname "$0")/.."
 
@@ -20,7 +20,7 @@ work=$(mktemp -d build/codec-native.XXXXXX)
 trap 'rm -rf "$work"' EXIT
 : > "$work/sums"
 
-# Flags are words, hence unquoted below.
+# The flags are unquoted below, so that they split into words.
 # shellcheck disable=SC2086
 build() { # NAME COMPILER FLAGS…: the library's objects and the tests, in $work/NAME
   name=$1 cc=$2
@@ -90,7 +90,7 @@ threads() {
     count 0 1 0
     return
   fi
-  # Some kernels lay out memory as TSan cannot bear; without address randomization all do.
+  # TSan does not support the memory layout of some kernels, unless address randomization is off.
   if setarch -R true 2> /dev/null; then run tsan pool-test setarch -R; else run tsan pool-test; fi
 }
 

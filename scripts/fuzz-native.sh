@@ -1,5 +1,6 @@
 #!/bin/sh
-# Fuzzes the codec's C code with AddressSanitizer and UndefinedBehaviorSanitizer: each target of test/codec-native/fuzz for so many seconds,
+# Fuzzes the codec's C code with AddressSanitizer and UndefinedBehaviorSanitizer: each target of test/codec-native/fuzz
+# for SECONDS_EACH,
 # from its corpus and from what earlier runs found (build/fuzz-native). An input that fails stays as build/fuzz-native/TARGET-failed-….
 #   SECONDS_EACH=60    TARGETS="s2 dare"    SEED=1    0 seconds: only the inputs that are there
 #   CORPUS=keep        afterwards the corpus is the smallest inputs that reach what all of them reach, and those that have a name with
@@ -18,7 +19,7 @@ case $(${CC:-gcc} -dumpmachine) in
 esac
 
 mkdir -p "$work/objects" "$work/tmp"
-# Flags are words, hence unquoted.
+# The flags are unquoted, so that they split into words.
 # shellcheck disable=SC2086
 for source in src/codec/native/*.c src/codec/native/*/*.c; do echo "$source"; done |
   xargs -P 4 -I{} sh -c 'cc=$1 out=$2 source=$3; shift 3; exec $cc "$@" -c "$source" -o "$out/$(basename "$source" .c).o"' \

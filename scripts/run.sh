@@ -1,6 +1,6 @@
 #!/bin/sh
 # A server on ./data1 … ./data4 of this clone, which it makes on the first run. ADDRESS=:9100 chooses another port.
-# NODES=4: four servers that are one store, on ports from there on, each with a folder below ./data. Ctrl-C ends all.
+# NODES=4: a four-node cluster on consecutive ports, each with a folder below ./data. Ctrl-C ends all.
 # SITES=2: two stores on two ports, below ./data, that replicate the bucket "shared" to each other.
 set -eu
 cd "$(dirname "$0")/.."
@@ -19,7 +19,7 @@ servers=
 trap 'kill $servers 2> /dev/null || :' TERM
 trap : INT # the terminal sends it to the servers, too
 
-# start NAME NUMBER ENDPOINT…: all servers but the first print only warnings, each behind its name.
+# start NAME NUMBER ENDPOINT…: all servers but the first print only warnings, prefixed with their names.
 start() {
   name=$1$2 port=$((first + $2 - 1))
   shift 2

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The tests on a machine whose cores others use: four loops that never wait run beside them. A slow machine may make tests slow, not red.
+# Runs the tests while four busy loops load the CPU. A slow machine may slow tests down, but must not make them fail.
 set -u
 cd "$(dirname "$0")/.."
 
@@ -8,7 +8,7 @@ for _ in 1 2 3 4; do
   sh -c 'while :; do :; done' &
   pids="$pids $!"
 done
-# The loops are this script's own; their ids are words.
+# The loops are this script's own; their pids are split into words.
 # shellcheck disable=SC2086
 trap 'kill $pids' EXIT
 scripts/test-summary.sh "${@:-test}"

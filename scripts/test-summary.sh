@@ -27,7 +27,7 @@ case $files in *test/cluster/* | *test/s3/* | *test/security/*)
   export SHERD_BIN="${SHERD_BIN:-$run/sherd}" CRASHING_BIN="$run/sherd-crashing"
 esac
 
-# Only a test that hangs takes ten minutes: a slow machine makes tests slow, not red.
+# Only a test that hangs takes ten minutes: a slow machine slows tests down, but does not fail them.
 # Three files at a time (TESTS_AT_ONCE): most tests wait for processes and drives as long as they compute.
 # The names are made by `find` in this tree: kebab-case, no blanks. "./" makes them paths, not filters.
 { bun test --timeout 600000 "--parallel=${TESTS_AT_ONCE:-3}" $(printf './%s ' $files) 2>&1; echo "exit status $?" ; } | tee "$output" | grep -v '^exit status '

@@ -34,7 +34,7 @@ bun packaging/contents.ts spdx "$arch" > "$doc/sherd.spdx.json"
 gzip -9n < CHANGELOG.md > "$doc/NEWS.gz"
 printf 'sherd (%s) stable; urgency=medium\n\n  * NEWS.gz says what changed.\n\n -- %s  %s\n' \
   "$version" "$authors" "$(date -u -R -d "@$SOURCE_DATE_EPOCH")" | gzip -9n > "$doc/changelog.gz"
-# The sources say how the program is used, so all this can be made on another architecture, too.
+# The usage texts are generated from the sources, so this works on another architecture too.
 {
   printf '.TH SHERD 1\n.SH NAME\nsherd \\- S3-compatible object storage on MinIO'"'"'s drive format\n'
   for section in '' server; do

@@ -3,7 +3,8 @@
 # the executable, and JSON. The same packages and executable give the same bytes.
 #   build.sh ARCH     amd64 or arm64, whichever this machine is: dist/sherd-linux-ARCH becomes dist/sherd-VERSION-image-ARCH.tar
 # `docker load`, `podman load` and `skopeo copy oci-archive:FILE …` read that file.
-# Needs apt-get, dpkg-deb, GNU tar and gzip, on Debian or a relative of it. The packages come from where this machine has its own.
+# Needs apt-get, dpkg-deb, GNU tar and gzip, on Debian or a relative of it. The packages come from this machine's apt
+# sources.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -13,7 +14,7 @@ out=dist/sherd-$version-image-$arch.tar
 : "${SOURCE_DATE_EPOCH:=$(git -C "$root" log -1 --format=%ct)}"
 export SOURCE_DATE_EPOCH
 
-# What health checks, entry points and people with `exec` call inside MinIO's image needs a shell and these tools.
+# Health checks, entry points and `exec` sessions written for MinIO's image need a shell and these tools.
 PACKAGES="base-files bash busybox-static ca-certificates coreutils libc6 libtinfo6"
 APPLETS="cat chmod chown cp cut date df du env false find grep head id ls mkdir mv nc ps rm sed sleep sort stat tail test timeout touch
   tr true wc wget"
@@ -27,7 +28,7 @@ mkdir -p "$work/apt/lists/partial" "$work/debs" "$work/controls"
 : > "$work/apt/status"
 apt="apt-get -qq -o APT::Architecture=$arch -o APT::Architectures=$arch -o Dir::State=$work/apt -o Dir::State::status=$work/apt/status
   -o Dir::Cache=$work/apt -o APT::Sandbox::User= -o Debug::NoLocking=1"
-# Options and names are words.
+# Options and names are split into words on purpose.
 # shellcheck disable=SC2086
 $apt update && (cd "$work/debs" && $apt download $PACKAGES)
 for deb in "$work"/debs/*.deb; do
@@ -54,7 +55,8 @@ for applet in $APPLETS; do ln -s busybox "$base/usr/bin/$applet"; done
 cp "$packages/usr/sbin/chroot" "$base/usr/sbin/" # busybox's has no --userspec
 cat "$packages"/usr/share/ca-certificates/mozilla/*.crt > "$base/etc/ssl/certs/ca-certificates.crt"
 cp "$packages/usr/lib/os-release" "$base/etc/os-release"
-# User 1000 has no line, so that its home is / as in MinIO's image, and certificates are looked for in /.minio/certs.
+# User 1000 has no passwd entry, so that its home is / as in MinIO's image, and certificates are looked for in
+# /.minio/certs.
 printf 'root:x:0:0::/root:/bin/sh\nnobody:x:65534:65534::/:/bin/false\n' > "$base/etc/passwd"
 printf 'root:x:0:\nnogroup:x:65534:\n' > "$base/etc/group"
 echo 'hosts: files dns' > "$base/etc/nsswitch.conf"

@@ -4,7 +4,8 @@
 #
 # Where it starts as root, sherd runs as the user to whom the data on the drives belongs: the server, and commands such as `heal`.
 # A server gives empty drives of root to user 1000, or to MINIO_UID and MINIO_GID. Another user (--user, runAsUser) stays that user.
-# That user can rename and link all that lies in its folders. So only what it cannot forge makes the server root, and doubt ends the start.
+# That user can rename and link anything in its directories. The server therefore runs as root only on evidence that the
+# user cannot forge, and startup fails if the evidence is ambiguous.
 trap 'exit 143' TERM # the first process of a container ignores signals that it does not handle
 shopt -s nullglob dotglob globstar
 case ${1:-} in minio | sherd) shift ;; esac
@@ -59,7 +60,8 @@ is_roots() {
   done
 }
 
-# Prints "UID:GID" of the data on drive $1, nothing if it is empty. What the server wrote first speaks for all of it.
+# Prints "UID:GID" of the data on drive $1, nothing if it is empty. The first file that the server wrote decides for the
+# whole drive.
 owner_of_data() {
   local system=$1/.minio.sys owner
   if [ -f "$system/format.json" ] && [ ! -L "$system" ] && [ ! -L "$system/format.json" ]; then
@@ -92,7 +94,7 @@ unreadable_for() {
   done' bash "${files[@]}"
 }
 
-# Goes on as the owner of the drives. Returns if it has to be root.
+# Continues as the owner of the drives. Returns if it has to be root.
 run_as_owner() {
   local drive user file owners is_new=false empty=()
   for drive in "${drives[@]}"; do
@@ -131,7 +133,7 @@ run_as_owner() {
   exec chroot --userspec="$user" --groups= / /usr/bin/sherd "$@"
 }
 
-# Where no drive exists yet, goes on as the user who can have moved them away, if there is one.
+# Where no drive exists yet, continues as the user who can have moved them away, if there is one.
 run_as_owner_above() {
   local folder
   for folder in "${missing[@]}"; do
@@ -141,7 +143,7 @@ run_as_owner_above() {
 }
 
 if [ "$(id -u)" = 0 ]; then
-  # The variables are words: a drive each.
+  # The variables are split into words, one per drive.
   # shellcheck disable=SC2086
   find_drives "$@" ${MINIO_VOLUMES:-} ${SHERD_VOLUMES:-}
   if [ ${#drives[@]} = 0 ]; then run_as_owner_above "$@"; else run_as_owner "$@"; fi

@@ -22,6 +22,7 @@ else
 fi
 
 mkdir -p "$(dirname "$out")"
-# Written aside and renamed: a running process keeps the library that it has mapped. Flags are words, hence unquoted.
+# Written to a temporary file and renamed, so that a running process keeps the library that it has mapped. The flags are
+# unquoted, so that they split into words.
 # shellcheck disable=SC2086
 $cc $flags ${CFLAGS:-} "$here"/*.c "$here"/*/*.c -o "$out.$$" && mv "$out.$$" "$out"
