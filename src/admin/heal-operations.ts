@@ -49,7 +49,10 @@ async function start(
   const other = (await heals.running()).find((one) => one.path.startsWith(path) || path.startsWith(one.path));
   if (other?.path === path) {
     if (Bun.deepEquals(other.settings, settings)) return other;
-    throw new AdminError("XMinioHealAlreadyRunning", "A heal with other options runs here. --force-start replaces it.");
+    throw new AdminError(
+      "XMinioHealAlreadyRunning",
+      "A heal with other options is running on this path. --force-start replaces it.",
+    );
   }
   if (other !== undefined)
     throw new AdminError("XMinioHealOverlappingPaths", `A heal of /${other.path} runs, which overlaps this path.`);
@@ -95,7 +98,7 @@ async function poll(context: AdminContext, path: string, token: string): Promise
     if ((await context.heals.running()).some((one) => one.path === path))
       throw new AdminError("XMinioHealInvalidClientToken", "The heal that runs on this path has another token.");
     if (status === "forgotten")
-      throw new AdminError("XMinioHealNoSuchProcess", "This heal is not known any more, and may not have finished.");
+      throw new AdminError("XMinioHealNoSuchProcess", "This heal is no longer known, and may not have finished.");
     return jsonReply({
       Summary: "finished",
       StartTime: formatRfc3339(GO_ZERO_TIME),

@@ -73,7 +73,7 @@ interface Row {
 const ROWS: readonly (Row | undefined)[] = Object.entries(PLAIN_CALLS).reduce<(Row | undefined)[]>(
   (rows, [key, { number, args, response }]) => {
     // Otherwise one call would silently run in place of the other.
-    assert(rows[number] === undefined, "every drive call has a number of its own");
+    assert(rows[number] === undefined, "every drive call has a unique number");
     const name = key as PlainCallName;
     const bytesMax = LARGE_CALLS.has(name) ? LARGE_CALL_BYTES : CALL_BYTES;
     const isMaintenance = !(name in DRIVE_CALLS);

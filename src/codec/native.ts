@@ -170,7 +170,7 @@ export class Codec {
   /** The address of the coding plan for k + m shards, which is made once. */
   plan(k: number, m: number): number {
     const isWhole = Number.isInteger(k) && Number.isInteger(m);
-    assert(isWhole && k >= 1 && m >= 0 && m <= k && k + m <= SHARDS_MAX, "there is a code of so many shards");
+    assert(isWhole && k >= 1 && m >= 0 && m <= k && k + m <= SHARDS_MAX, "the shard counts are supported");
     const key = k * 32 + m;
     const known = this.plans.get(key);
     if (known !== undefined) return known.pointer;

@@ -37,7 +37,7 @@ export function shortHelp(): string {
 
 /** The commands of each of these groups share a row, so that the list fits a screen. */
 const GROUPS: Readonly<Record<string, string>> = {
-  pool: "empty or even out the pools of a running server",
+  pool: "drain or rebalance the pools of a running server",
   replicate: "compare sites, and see or retry failed replication",
   tier: "check or empty a remote tier",
   drive: "apply or repair the commit logs of drives",

@@ -58,7 +58,7 @@ export const MAINTENANCE_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "for `sherd pool drain` and `sherd pool rebalance`: start it, and do not wait for its end",
+    help: "for `sherd pool drain` and `sherd pool rebalance`: start it, and do not wait for it to finish",
   }),
   staleUploadMs: row({
     flag: null,

@@ -227,7 +227,7 @@ class Provider {
   }
 
   private async userInfo({ userInfoUri }: Discovered, subject: string, accessToken: string): Promise<JsonObject> {
-    if (userInfoUri === "") throw new ProviderError("Unreachable", "The provider names no place for user information.");
+    if (userInfoUri === "") throw new ProviderError("Unreachable", "The provider has no userinfo endpoint.");
     const found = await this.fetched(userInfoUri, { authorization: `Bearer ${accessToken}` });
     if (found["sub"] !== subject) throw new ProviderError("Refused", "The access token belongs to another subject.");
     return found;

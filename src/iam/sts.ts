@@ -60,7 +60,7 @@ export async function assumeRole(
 ): Promise<StoredIdentity> {
   const { principal } = signer;
   if (principal.kind !== "root" && principal.kind !== "user")
-    throw new StsError("AccessDenied", "Temporary keys and service accounts make no temporary keys.");
+    throw new StsError("AccessDenied", "Temporary keys and service accounts cannot create temporary keys.");
   return await addSession(iam, {
     ...request,
     parent: principal.userName,
@@ -208,7 +208,7 @@ export async function assumeRoleWithCertificate(
   request: SessionRequest,
 ): Promise<StoredIdentity> {
   if (!providers.certificates) throw unsupported(from.action);
-  if (!from.isTls) throw new StsError("InsecureConnection", "Certificates are shown over TLS only.");
+  if (!from.isTls) throw new StsError("InsecureConnection", "Certificates are presented over TLS only.");
   const { certificate } = from;
   if (certificate === null) throw new StsError("MissingParameter", "No client certificate provided");
   if (!certificate.isTrusted)

@@ -57,7 +57,7 @@ export class BuiltinKms implements Kms {
     const { aead, sealed } = this.parse(ciphertext);
     const key = openSmall(this.deps.codec, aead, sealed, Buffer.from(contextText(context)));
     if (key === null || key.length !== KEY_BYTES)
-      throw new KmsError("CannotDecrypt", `A data key does not open under the master key ${keyId}.`);
+      throw new KmsError("CannotDecrypt", `A data key cannot be decrypted with the master key ${keyId}.`);
     return key;
   }
 

@@ -32,7 +32,7 @@ export async function fromFirst(
 export function jsonOf({ status, body }: HttpResult, codes: Readonly<Record<number, KmsErrorCode>>): JsonObject {
   if (status >= 200 && status < 300) return body === "" ? {} : parsed(body);
   const code = codes[status] ?? (status === 401 || status === 403 ? "AccessDenied" : "Unavailable");
-  throw new KmsError(code, `The KMS answers with ${status}${reasonOf(body)}.`, { status });
+  throw new KmsError(code, `The KMS responded with ${status}${reasonOf(body)}.`, { status });
 }
 
 function parsed(body: string): JsonObject {

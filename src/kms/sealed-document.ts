@@ -83,7 +83,7 @@ async function openKey(kms: Kms, keyId: string, kmsKey: Uint8Array, path: string
 }
 
 function damaged(why: string): KmsError {
-  return new KmsError("CannotDecrypt", `A sealed document does not open: ${why}.`);
+  return new KmsError("CannotDecrypt", `A sealed document cannot be decrypted: ${why}.`);
 }
 
 interface ParsedDocument {
@@ -103,7 +103,12 @@ function parse(sealed: Uint8Array): ParsedDocument {
   try {
     header = JSON.parse(Buffer.from(sealed.subarray(5, 5 + length)).toString("utf8"));
   } catch (cause) {
-    throw new KmsError("CannotDecrypt", "A sealed document does not open: its header is not JSON.", {}, { cause });
+    throw new KmsError(
+      "CannotDecrypt",
+      "A sealed document cannot be decrypted: its header is not JSON.",
+      {},
+      { cause },
+    );
   }
   const { keyid, kmskey, algorithm, nonce } = (header ?? {}) as Record<string, unknown>;
   if (typeof keyid !== "string" || typeof kmskey !== "string" || typeof nonce !== "string")

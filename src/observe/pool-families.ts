@@ -45,10 +45,10 @@ export interface PoolMoveFacts {
 
 const GAUGES = [
   ["moved_versions", "Versions that the running drain or rebalance has moved out of the pool", "versions"],
-  ["moved_bytes", "Bytes that it has moved", "bytes"],
+  ["moved_bytes", "Bytes that the running drain or rebalance has moved out of the pool", "bytes"],
   ["left_versions", "Versions that a draining pool still has", "versionsLeft"],
   ["left_bytes", "Bytes that are still to be moved", "bytesLeft"],
-  ["bytes_per_second", "Its rate during the last seconds", "bytesPerSecond"],
+  ["bytes_per_second", "Recent rate of the drain or rebalance", "bytesPerSecond"],
   ["left_seconds", "Estimate of the time until all is moved", "secondsLeft"],
   ["failed_keys", "Keys that could not be moved and are retried", "failedKeys"],
   ["open_uploads", "Multipart uploads that a drain waits for", "uploads"],

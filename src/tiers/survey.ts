@@ -62,7 +62,7 @@ export async function* verifyTier(survey: Survey): AsyncGenerator<Line> {
     if (found === null) return `${remote.name} is missing in the tier`;
     return found.sizeBytes === sizeBytes ? null : `${remote.name} has ${found.sizeBytes} bytes instead of ${sizeBytes}`;
   });
-  if (survey.bucket !== "" || names.size === NAMES_MAX) yield { versions, notes: ["orphans were not looked for"] };
+  if (survey.bucket !== "" || names.size === NAMES_MAX) yield { versions, notes: ["orphans were not searched for"] };
   else {
     let listed = 0;
     for await (const name of client.list())

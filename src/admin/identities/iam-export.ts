@@ -200,7 +200,7 @@ async function importServiceAccount(
     await updateServiceAccount(change, accessKey, { ...fields, isEnabled: text("status") !== "off" });
   else {
     const claims = Object.entries(given).filter(([name]) => !DERIVED.has(name));
-    if (text("parent") === "") throw new IamError("InvalidArgument", "A service account has a parent.");
+    if (text("parent") === "") throw new IamError("InvalidArgument", "A service account needs a parent.");
     await addServiceAccount(change, {
       ...fields,
       parent: text("parent"),

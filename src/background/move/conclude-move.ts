@@ -49,7 +49,7 @@ async function conclude(pool: Pool, first: JobStatus, { pools, layoutStore, log 
   }
   if (isRebalanceSource) {
     await layoutStore.change((layout) => finishRebalanceSource(layout, pool.id, id, clock.nowMs()));
-    log.info("a pool has given its share", { pool: poolIndex, ...moved });
+    log.info("a pool has reached its rebalance target", { pool: poolIndex, ...moved });
     return "";
   }
   // The layout comes first: once a drive is sealed, the drain can no longer be canceled.

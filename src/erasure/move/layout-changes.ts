@@ -35,7 +35,7 @@ function isDraining({ state }: PoolEntry): boolean {
 
 function refuseDuringRebalance({ pools }: Layout): void {
   if (pools.some(({ state }) => state === "giving"))
-    throw new LayoutChangeError("RebalanceRunning", "A rebalance is running: wait for its end, or stop it.");
+    throw new LayoutChangeError("RebalanceRunning", "A rebalance is running: wait for it to finish, or stop it.");
 }
 
 /** Starts to drain the pools with these ids. Repeating the command changes nothing. Throws LayoutChangeError. */
@@ -77,7 +77,7 @@ export function cancelDrain(layout: Layout, poolId: string, moved: Drain["moved"
   if (entry?.state === "sealed" || entry?.state === "drained")
     throw new LayoutChangeError(
       "DrainRefused",
-      `The pool ${entry.argument} is ${entry.state}, and its drives take no objects any more. To use them again, ` +
+      `The pool ${entry.argument} is ${entry.state}, and its drives no longer accept objects. To use them again, ` +
         "remove the pool, empty its drives, and add it as a new pool.",
     );
   if (entry?.drain == null || (entry.state !== "draining" && entry.state !== "closed")) return layout;
@@ -104,7 +104,7 @@ export function finishDrain(layout: Layout, poolId: string, moved: Drain["moved"
 export function startRebalance(layout: Layout, { id, nowMs, sizes }: LayoutChange): Layout {
   refuseDuringRebalance(layout);
   if (layout.pools.some(isDraining))
-    throw new LayoutChangeError("RebalanceRefused", "A pool is being drained: wait for the end of that, or cancel it.");
+    throw new LayoutChangeError("RebalanceRefused", "A pool is being drained: wait for it to finish, or cancel it.");
   const open = layout.pools.filter(({ state }) => state === "open");
   if (open.length < 2) throw new LayoutChangeError("RebalanceRefused", "A rebalance needs two open pools.");
   const unknown = open.find((entry) => (sizes.get(entry.id)?.totalBytes ?? 0) === 0);

@@ -110,7 +110,7 @@ class KeyMove implements AsyncDisposable {
     if (versions.length + undecided.length === 0) return "done";
     // An in-doubt copy may be an acknowledged write, which a copy with a new stamp would shadow.
     if (located.pools.some(({ reading }) => reading.merged.undecided.length > 0))
-      throw new QuorumError("ReadQuorum", `too few drives have or answer for a version of ${nameOf(key)}`);
+      throw new QuorumError("ReadQuorum", `too few drives are online with a version of ${nameOf(key)}`);
     const held = versions.map((merged): PlacedVersion => ({ set: source, reading: own.reading, merged }));
     const shown = shownCopies(located, source);
     // A time that another server's clock has put in the future must not outrank the copy.

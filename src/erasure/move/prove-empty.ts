@@ -87,6 +87,6 @@ class Proof {
     if (responses.length >= this.majority) return responses;
     const { poolIndex, setIndex } = this.set;
     const count = `${responses.length} of ${this.majority} needed drives`;
-    throw new QuorumError("ReadQuorum", `${count} of pool ${poolIndex + 1}, set ${setIndex + 1} are sealed and answer`);
+    throw new QuorumError("ReadQuorum", `${count} of pool ${poolIndex + 1}, set ${setIndex + 1} are sealed and online`);
   }
 }

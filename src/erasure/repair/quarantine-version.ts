@@ -48,7 +48,7 @@ async function moveFrom(
   versions: readonly Dangling[],
 ): Promise<void> {
   const { key } = reading;
-  const drive = present(set.drives[position], "a drive that dangles");
+  const drive = present(set.drives[position], "a drive with the dangling version");
   const state = present(reading.states[position], "its state");
   const meta = XlMeta.decode(present(state.meta, "its xl.meta")); // a copy, because others use the bytes that were read
   for (const version of versions) {
@@ -115,7 +115,7 @@ export async function dropQuarantined(set: ErasureSet, id: string): Promise<numb
   let dropped = 0;
   for (const [position, found] of ids.entries()) {
     if (!found.ok || !found.value.includes(id)) continue;
-    const gone = await present(set.drives[position], "a drive that answered").maintenance.dropQuarantined(id);
+    const gone = await present(set.drives[position], "a drive that responded").maintenance.dropQuarantined(id);
     if (!gone.ok) throw gone.error;
     dropped++;
   }

@@ -165,7 +165,7 @@ export function poolWeights(pools: readonly PoolSpace[], sizeBytes: number, isSy
 
 /** Index of a pool drawn by weight; -1 if none can take it. `chance` in [0, 1). */
 export function drawPool(weights: readonly number[], chance: number): number {
-  assert(chance >= 0 && chance < 1, "chance is in [0, 1)");
+  assert(chance >= 0 && chance < 1, "the random number is in [0, 1)");
   let left = weights.reduce((sum, weight) => sum + weight, 0) * chance;
   let last = -1;
   for (const [index, weight] of weights.entries()) {

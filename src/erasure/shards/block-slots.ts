@@ -77,7 +77,7 @@ export class BlockInSlots {
         await this.shrinkTo(at);
         return null;
       }
-      assert(chunk !== null, "a body is no shorter than it says");
+      assert(chunk !== null, "a body is no shorter than declared");
       const shard = Math.floor(at / shardBytes);
       const inShard = at - shard * shardBytes;
       const take = Math.min(chunk.length, shardBytes - inShard, bytes - at);

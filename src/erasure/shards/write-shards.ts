@@ -166,7 +166,7 @@ async function readWhole(set: ErasureSet, options: StageOptions, digest: Digest)
   if (first?.length === sizeBytes && sizeBytes <= DIGEST_INLINE_BYTES) {
     digest.update(first);
     const inline = encode(first);
-    assert((await body.next()) === null, "a body is no longer than it says");
+    assert((await body.next()) === null, "a body is no longer than declared");
     return { sizeBytes, inline };
   }
   if (sizeBytes <= DIGEST_INLINE_BYTES) {
@@ -202,7 +202,7 @@ async function joined(
 ): Promise<Uint8Array> {
   let at = 0;
   for (let chunk = first; chunk !== null; chunk = await body.next()) {
-    assert(at + chunk.length <= content.length, "a body is no longer than it says");
+    assert(at + chunk.length <= content.length, "a body is no longer than declared");
     content.set(chunk, at);
     at += chunk.length;
     by.holds?.(at < content.length ? at : 0);
@@ -415,7 +415,7 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
       options.signal.throwIfAborted();
     }
     if (options.sizeBytes !== null)
-      assert(chunk === null && (await options.body.next()) === null, "a body is no longer than it says");
+      assert(chunk === null && (await options.body.next()) === null, "a body is no longer than declared");
   } finally {
     lane?.[Symbol.dispose](); // other bodies wait no longer for this one
     await Promise.all(inFlight); // until then drives may use the buffers

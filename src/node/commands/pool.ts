@@ -71,7 +71,7 @@ class Session {
     if (!(await this.read()).pools.some(({ state }) => state === "giving")) await this.post("rebalance/start");
     const givers = (await this.read()).pools.filter(({ rebalance }) => rebalance !== null).map(({ index }) => index);
     if (givers.length === 0 && !this.command.options.json)
-      this.print("nothing to move: no pool is more than five points fuller than all together\n");
+      this.print("nothing to move: no pool is more than five percentage points above the average utilization\n");
     return await this.follow("rebalance", givers);
   }
 

@@ -146,11 +146,11 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   }
   /** Drops the drive, which the caller has closed. */
   leaveEmpty(): void {
-    assert(this.isOut && this.isIdle, "a drive is left when nothing of it is under way");
+    assert(this.isOut && this.isIdle, "a drive is detached only when it has no calls in flight");
     this.drive = null;
   }
   attach(drive: Drive): void {
-    assert(this.drive === null && this.isIdle, "a drive comes to an empty place");
+    assert(this.drive === null && this.isIdle, "a drive is attached only to an empty slot");
     this.drive = drive;
     this.isOut = false;
     this.failures = 0;

@@ -40,7 +40,7 @@ export class DirectWriter implements ShardWriter {
   }
 
   async append(region: Uint8Array, lead: number): Promise<DriveOutcome<void>> {
-    assert(lead === this.size % PAGE_BYTES, "a frame comes with room for what is left of the one before");
+    assert(lead === this.size % PAGE_BYTES, "a frame has leading space for the tail of the previous one");
     const to = { tail: this.tail, offset: this.size - lead };
     this.size += region.length - lead;
     // Appends run one after the other, because they share the tail.

@@ -104,7 +104,7 @@ export class KeyIndex {
 
   /** Adds the rows of changes up to `sequence`, which must not decrease. The next read sees them. */
   note(rows: readonly TableChange[], sequence: bigint): void {
-    assert(sequence >= this.noted, "sequences of changes do not fall");
+    assert(sequence >= this.noted, "change sequence numbers never decrease");
     for (const row of rows) this.tail.set(row);
     this.noted = sequence;
     if (this.tail.size >= BATCH_ROWS_MAX) this.stopGathering?.();

@@ -163,7 +163,7 @@ export function takeFormat(path: string, tmp: string): readonly Step[] {
 
 /** Opens a drive that has this format. */
 export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isReplaced: boolean): Promise<Used> {
-  assert(root.device >= 0, "an opened drive was looked at");
+  assert(root.device >= 0, "an opened drive was inspected");
   await root.disk.run([step.unrelatedChildren(root.path)]); // makes the file system place buckets apart from each other
   const { rng, clock, syncs, owners, index, commitLog, warn } = deps;
   const claim = await owners?.take(root.path); // only a folder that was just created is not ours yet
