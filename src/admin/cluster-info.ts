@@ -274,7 +274,7 @@ export async function dataUsageInfo(call: AdminCall): Promise<AdminReply> {
   });
 }
 
-// ---- what the caller may see
+// ---- filtered by the caller's permissions
 
 export async function accountInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;

@@ -78,7 +78,7 @@ export interface NodesSeen {
     readonly isConnected: boolean;
     /** "" if the peer has not responded yet. */
     readonly version: string;
-    /** By the peer's clock. 0 if it has not responded yet. */
+    /** According to the peer's clock. 0 if it has not responded yet. */
     readonly startedMs: number;
   }[];
   /** Returns the node that has the drive, and the drive's directory there. */

@@ -46,7 +46,7 @@ export const ADMIN_ERRORS = {
   XMinioConfigNotFoundError: 404,
   XMinioAdminBucketQuotaExceeded: 400,
   XMinioAdminRemoteTargetNotFoundError: 404,
-  /** MinIO answers 503, which makes mc retry for a minute before it shows the reason. */
+  /** MinIO returns 503, which makes mc retry for a minute before it shows the reason. */
   XMinioAdminReplicationRemoteConnectionError: 400,
   XMinioAdminReplicationBandwidthLimitError: 400,
   XMinioAdminRemoteIdenticalToSource: 400,

@@ -9,7 +9,7 @@ export class ClientLoad {
 
   counted(handle: Handler): Handler {
     return async (exchange) => {
-      // Probes, scrapes and status polls come all the time, and would slow down the work that they watch.
+      // Probes, scrapes and status polls arrive constantly, and would slow down the work that they watch.
       if (exchange.request.rawPath.startsWith("/minio/")) return await handle(exchange);
       this.inFlight++;
       this.begun++;

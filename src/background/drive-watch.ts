@@ -1,6 +1,6 @@
 /**
- * DriveWatch polls every drive bay once a second. A drive that disappears is closed. A drive that appears is opened and
- * serves within seconds; before that, ManagedSet records what it may have missed. Its in-doubt operations are then
+ * DriveWatch polls every drive slot once a second. A drive that disappears is closed. A drive that appears is opened
+ * and serves within seconds; before that, ManagedSet records what it may have missed. Its in-doubt operations are then
  * resolved, and an empty drive is rebuilt.
  */
 import type { Locks } from "../core/locks.ts";
@@ -42,7 +42,7 @@ export class DriveWatch {
     this.stopTimer?.();
   }
 
-  /** Checks all bays at once, so that a hanging drive delays no other. */
+  /** Checks all slots at once, so that a hung drive delays no other. */
   poll(): void {
     for (const { slots } of this.options.sets)
       for (const slot of slots)

@@ -1,5 +1,5 @@
 /**
- * ManagedSet ties an erasure set to its drive bays and its HintStore. When a drive appears while the server runs,
+ * ManagedSet ties an erasure set to its drive slots and its HintStore. When a drive appears while the server runs,
  * ManagedSet decides how far to trust it. A drive that was offline gets its hints replayed. An empty drive does not
  * vote until it is rebuilt.
  */

@@ -1,6 +1,7 @@
 /**
- * MarkJob marks the keys of a set that have no mark yet: those that MinIO wrote, that predate the second pool, or that
- * a mover has brought. A marked key is read and changed without the other pools (docs/protocol.md §3.10).
+ * MarkJob sets the pool mark on the keys of a set that have none yet: those that MinIO wrote, that predate the second
+ * pool, or that were moved here. The mark proves that no other pool holds the key, so requests skip the other pools
+ * (docs/protocol.md §3.10).
  */
 import { isMoving } from "../erasure/pools/layout.ts";
 import { markKey } from "../erasure/pools/mark-key.ts";
@@ -43,7 +44,7 @@ export class MarkJob implements Job {
     return id !== wanted || endedMs === null || hasPassed(REPEAT_MS, startedMs, this.set.clock.nowMs()) ? wanted : null;
   }
 
-  /** The mover would have to remove each mark again in a pool that gives keys away. */
+  /** In a rebalance source, the mover would have to remove each mark again. */
   private get isWanted(): boolean {
     const { pools } = this.deps;
     return pools.hasSeveralPools && pools.markEra !== null && !isMoving(pools.stateOf(this.set));

@@ -24,7 +24,7 @@ export const REBUILD: JobKind = { name: "rebuild", scope: "node", pollMs: 60_000
 interface Target {
   readonly slot: DriveSlot;
   readonly position: number;
-  /** The opened drive. It changes when the disk is taken out, even if the same one comes back. */
+  /** The opened drive. It changes when the disk is removed, even if the same one comes back. */
   readonly drive: DriveSlot["drive"];
   /** Random, and kept on the drive, so that a cursor is never applied to another empty disk in the same place. */
   readonly id: string;
@@ -56,7 +56,7 @@ export class RebuildJob extends DriveHeal implements Job {
     const { keys, failed, bytes, bucket, key } = this.progress;
     const now = keys - this.documents;
     const done = this.doneBefore + now;
-    // The time of an earlier process is not known; the present speed stands for it.
+    // The elapsed time of an earlier process is unknown, so the current speed is used for it.
     const ms = Math.round((this.set.clock.elapsedMs() - this.startedMs) * (now > 0 ? done / now : 1));
     const each = Math.round(bytes / Math.max(1, this.targets.length));
     return { ms, done, failed, bytes: each, retries: this.repeats, bucket, key };
@@ -142,7 +142,7 @@ export class RebuildJob extends DriveHeal implements Job {
     if (gone !== undefined) throw new Error(`${gone.slot.endpoint} went offline during its rebuild`);
   }
 
-  /** The drives to rebuild that are online. One that cannot take its id is left for later. */
+  /** The drives to rebuild that are online. One on which the id cannot be written is left for later. */
   private async findTargets(): Promise<readonly Target[]> {
     const targets: Target[] = [];
     for (const [position, slot] of this.managed.slots.entries()) {

@@ -39,7 +39,10 @@ export class BucketCache<B> {
     return entry;
   }
 
-  /** Accounts for an entry that was filled from documents of this size, and evicts the oldest ones to make room. */
+  /**
+   * Accounts for an entry that was filled from documents of this size, and evicts the oldest ones to stay within the
+   * limit.
+   */
   filled(name: string, entry: CacheEntry<B>, documentBytes: number): void {
     this.delete(name);
     entry.weightBytes = OVERHEAD_BYTES + PARSED_FACTOR * documentBytes;

@@ -124,7 +124,7 @@ export class BucketCatalog {
   private readonly cache: BucketCache<Bucket>;
   /** Serializes this process's deletions of one bucket, so that they do not conflict. */
   private readonly removing = processLocks();
-  /** Buckets still to be prefetched. Null stands for all. */
+  /** Buckets still to be prefetched. Null means all. */
   private readonly unread = new Set<string | null>();
   private readingAhead: Promise<void> | null = null;
   private isStopped = false;
@@ -371,8 +371,8 @@ export class BucketCatalog {
   // ---- documents
 
   /**
-   * Sets a document, and changes the own documents with it. Own documents are written first if one is set, and last if
-   * they are only removed. A document that moves between the two places is therefore always in at least one.
+   * Sets a document, and updates the sherd-specific documents with it. Those are written first if one is set, and last
+   * if they are only removed. A document that moves between the two files is therefore always in at least one.
    */
   async setDocument(
     target: SettingsTarget,

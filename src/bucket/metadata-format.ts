@@ -116,7 +116,7 @@ export function withDocument(
   };
 }
 
-/** Key that says that the bucket has own documents. MinIO drops it when it writes the file. */
+/** Key that says that the bucket has sherd-specific documents. MinIO drops it when it writes the file. */
 export const HAS_OWN_KEY = "SherdDocuments";
 const TRUE: Uint8Array = Uint8Array.of(0xc3);
 

@@ -23,7 +23,7 @@ export interface ReplicationRule {
   readonly existingObjects: boolean;
   /** Whether changes to the tags and locks of a received replica are replicated. */
   readonly replicaChanges: boolean;
-  /** Whether replicas from outside the group of sites are sent on. Only the rules of site replication have it. */
+  /** Whether replicas from outside the group of sites are forwarded. Only the rules of site replication have it. */
   readonly forwardsReplicas?: true;
 }
 

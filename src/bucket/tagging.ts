@@ -1,6 +1,6 @@
 /**
  * Tags: checks their texts, and stores the tags of a bucket. MinIO accepts ASCII only, and loses a bucket's whole
- * configuration if its tags contain anything else. Such tags are stored with the bucket's own documents
+ * configuration if its tags contain anything else. Such tags are stored with the bucket's sherd-specific documents
  * (`own-documents.ts`). Source: docs/s3.md §1.3.
  */
 import { allChildren, firstChild, textOf, type XmlElement } from "../core/formats/xml.ts";
@@ -38,8 +38,8 @@ export function storedTagging(root: XmlElement): Uint8Array {
 const NOTHING = new Uint8Array(0);
 
 /**
- * Returns where a Tagging document is stored: in the metadata that MinIO reads, or in the own documents. The other
- * place is cleared. An empty document removes the tags.
+ * Returns where a Tagging document is stored: in the metadata that MinIO reads, or in the sherd-specific documents. The
+ * other place is cleared. An empty document removes the tags.
  */
 export function placedTagging(document: Uint8Array): { readonly tagging: Uint8Array; readonly own: OwnDocuments } {
   const isForMinio = document.every((byte) => byte < 0x80);

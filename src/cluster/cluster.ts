@@ -50,7 +50,7 @@ export class Cluster implements Peers {
   readonly listener: NodeListener;
   readonly time: CommonTime;
   readonly refusals: RefusalLog;
-  /** By host: a further name of this node that was logged. */
+  /** By host: an alias of this node that was already logged. */
   private readonly furtherNames = new Set<string>();
   private readonly identityMismatch = Promise.withResolvers<string>();
   private readonly nodes: readonly PeerNode[];
@@ -153,7 +153,7 @@ export class Cluster implements Peers {
   get name(): string {
     return this.nodes[this.index]?.name ?? "";
   }
-  /** The place of this node among the hosts. */
+  /** The index of this node among the hosts. */
   get place(): { readonly number: number; readonly count: number } {
     return { number: this.nodes[this.index]?.number ?? -1, count: this.nodes.length };
   }
@@ -222,7 +222,7 @@ export class Cluster implements Peers {
     return socket?.ok === true ? socket.value : null;
   }
 
-  /** The candidates are drawn at random, so that repeated tries reach all nodes. */
+  /** The candidates are drawn at random, so that repeated attempts reach all nodes. */
   private async findRelay(name: string): Promise<PeerNode | null> {
     if (this.index < 0 || this.isSelf(name)) return null;
     const linked = this.nodes.filter((node) => node.name !== name && node.isDirect);

@@ -32,7 +32,7 @@ import { FrameLink, type LinkOptions, type LinkUser } from "./wire/frame-link.ts
 import { changedKey, objectPath } from "./wire/name-shapes.ts";
 import { bytes, nothing, type Shape, text } from "./wire/shape.ts";
 
-/** Size limit for calls that carry a key's metadata or a note. */
+/** Size limit for calls that carry a key's metadata or a small state file. */
 const LARGE_CALL_BYTES = 257 * 1024 * 1024;
 const CALL_BYTES = 8 * 1024 * 1024;
 const LARGE_CALLS: ReadonlySet<PlainCallName> = new Set([

@@ -13,11 +13,11 @@ const TEXT_MAX = 8_192;
 const NOBODY: readonly number[] = [];
 
 export interface LockRequest extends Omit<GrantedLock, "ageMs" | "grantedBy"> {
-  /** The position in the queue: lower tickets come first, on every node alike. */
+  /** The position in the queue: lower tickets come first, in the same order on every node. */
   readonly ticket: number;
   /** Counts the requests of one claim. */
   readonly round: number;
-  /** True: the node holds the lock, and renews it. False: it gives up what it was granted in earlier rounds. */
+  /** True: the node holds the lock, and renews it. False: it releases what it was granted in earlier rounds. */
   readonly isHeld: boolean;
 }
 

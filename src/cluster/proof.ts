@@ -134,11 +134,11 @@ export async function proved(connection: Connection, options: ProofOptions): Pro
 interface Agreement {
   readonly route: Route;
   readonly key: ClusterKey;
-  /** What the peer offered. */
+  /** The keys and nonce that the peer offered. */
   readonly offer: Uint8Array;
   /** Both nonces, both offers and the binding. */
   readonly transcript: Uint8Array;
-  /** Of the two process keys. */
+  /** The shared secret of the two process keys. */
   readonly shared: Uint8Array;
 }
 
@@ -178,7 +178,7 @@ async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agree
   const offer = message.subarray(0, OFFER_BYTES);
   const proofAt = (i: number): Uint8Array => message.subarray(OFFER_BYTES + i * BYTES, OFFER_BYTES + (i + 1) * BYTES);
   const transcript = Buffer.concat([opening, response, offer, bindingOf(route, options)]);
-  // The dialler's order decides, as it does on the dialler's side.
+  // The dialler's order of secrets decides, as it does on the dialler's side.
   const [key] = [proofAt(0), proofAt(1)].flatMap((proof) =>
     options.keys.filter((known) => known !== undefined && isSame(proof, mac(known.bytes, "dialler", transcript))),
   );

@@ -12,7 +12,7 @@ import type { Rng } from "../sys/rng.ts";
 import { type LockRequest, LockTable } from "./lock-table.ts";
 
 const RENEW_MS = 500;
-/** The holder gives up a lease this long before its voters expire it. */
+/** The holder releases a lease this long before its voters expire it. */
 const EARLY_MS = 300;
 /** Grants that one node lists. */
 const LISTED_MAX = 500;

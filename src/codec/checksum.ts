@@ -144,7 +144,7 @@ export interface ChecksumAlgorithm {
   readonly flag: number;
   readonly digest: keyof DigestResult;
   /**
-   * The type bit in the stored record. From OWN_TYPES on the bits are sherd's, and stand only where MinIO does not
+   * The type bit in the stored record. From OWN_TYPES on the bits are sherd's, and are stored only where MinIO does not
    * read.
    */
   readonly typeBit: number;

@@ -9,7 +9,7 @@ import { assert } from "../core/assert.ts";
 import { LentBytes } from "../core/formats/msgpack.ts";
 import { HASH_BYTES } from "./bitrot.ts";
 
-/** Room for an inline shard of 128 KiB and its metadata. A longer xl.meta is left to the full parser. */
+/** Enough for an inline shard of 128 KiB and its metadata. A longer xl.meta is left to the full parser. */
 const SLOT_BYTES = 136 * 1024;
 const SLOTS = 16;
 const HEADER = 0;
@@ -92,7 +92,7 @@ export class MetaComparer {
     return { from, to: from + (this.found[word + 1] as number) };
   }
 
-  /** Verifies a frame: its hash, and the data behind it. */
+  /** Verifies a frame: its hash, and the data after it. */
   isGood({ from, to }: Piece): boolean {
     assert(to - from > HASH_BYTES && to <= this.lent.bytes.length, "a frame has a hash and data");
     const at = this.pointers.slots + from;

@@ -70,7 +70,7 @@ export function paddingFor(bytes: number): Uint8Array {
   return chunk;
 }
 
-/** A place where reading may begin: its offset in the stream and in the plain data. */
+/** A seek point: its offset in the stream and in the plain data. */
 export interface S2Start {
   readonly storedOffset: number;
   readonly plainOffset: number;
@@ -79,7 +79,7 @@ export interface S2Start {
 const INDEX_ENTRIES_MAX = 65_536;
 
 /**
- * Returns the last place in a stored index that is not after `offset`, or the start of the stream if the index is
+ * Returns the last seek point in a stored index that is not after `offset`, or the start of the stream if the index is
  * missing or damaged.
  */
 export function startFor(index: Uint8Array | null, offset: number): S2Start {

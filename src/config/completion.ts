@@ -32,7 +32,7 @@ const firstWords = (commands: readonly Completed[]): string[] => [
 ];
 const secondWords = (commands: readonly Completed[], first: string): string[] =>
   commands.flatMap(({ name }) => (name.startsWith(`${first} `) ? name.split(" ").slice(1) : []));
-/** Returns the first words that need a second one, each with these second words. */
+/** Returns the commands that need a subcommand, each with its subcommands. */
 const groupsOf = (commands: readonly Completed[]): [first: string, seconds: string][] =>
   firstWords(commands)
     .map((first): [string, string] => [first, secondWords(commands, first).join(" ")])

@@ -46,7 +46,7 @@ export class ClientQueue<T> {
   }
 
   /**
-   * Removes and returns the next item for which `evaluate` answers "now". "later" skips the item's user, "stop" ends
+   * Removes and returns the next item for which `evaluate` returns "now". "later" skips the item's user, "stop" ends
    * the search. The user and the address of the item go to the end of the line.
    */
   take(evaluate: (item: T) => "now" | "later" | "stop"): T | undefined {

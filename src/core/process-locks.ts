@@ -9,7 +9,7 @@ export interface ProcessLocks extends Locks {
   /** Acquires the name if it is free, or returns null. */
   take(name: string): Lease | null;
   isHeld(name: string): boolean;
-  /** Resolves when those who hold a name now have released it. */
+  /** Resolves when the current holders of all names have released them. */
   released(): Promise<void>;
   /** Number of held names. */
   readonly size: number;

@@ -1,6 +1,6 @@
 /**
  * SortedMap is a hash map that can list its keys in the order of `key-order.ts`. New keys are sorted in batches: when a
- * listing asks for them, or when LATE_MAX have come together. This suits maps that are written more often than they are
+ * listing asks for them, or when LATE_MAX have accumulated. This suits maps that are written more often than they are
  * listed.
  */
 import { compareKeys } from "./key-order.ts";

@@ -33,7 +33,7 @@ export class ConnectionShares {
     private readonly cutOff?: (address: string, why: string) => void,
   ) {}
 
-  /** Whether requests on this connection are answered with 503. */
+  /** Whether requests on this connection get 503. */
   isRefused(connection: SharedConnection): boolean {
     return this.refused.has(connection);
   }

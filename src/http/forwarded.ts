@@ -23,7 +23,7 @@ export function isTrustedProxy(address: string, { trustedProxies }: Proxies): bo
 /**
  * Returns the address of the client. `peer` is the address of the connection. Starting there, the chain of proxies is
  * followed backwards to the first address that is not a trusted proxy, or to its beginning. It ends at an entry that is
- * no address, such as "unknown": the client may have written what stands before it.
+ * no address, such as "unknown": the client may have written what precedes it.
  */
 export function clientAddress(peer: string, headers: Headers, proxies: Proxies): string {
   const entries = (headers.get(proxies.proxyHeader) ?? "").split(",");

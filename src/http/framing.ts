@@ -73,7 +73,7 @@ export class ChunkedFraming implements Framing {
     return bytes.subarray(start, start + length);
   }
 
-  /** Returns whether the byte is allowed at this place of a line. */
+  /** Returns whether the byte is allowed at this position of a line. */
   private takeByte(byte: number): boolean {
     if (this.isBehindCr) {
       this.isBehindCr = false;

@@ -111,7 +111,7 @@ export class Inbox {
     return pieces;
   }
 
-  /** Notes how many bytes of the request are kept elsewhere. They count like those that were not read. */
+  /** Records how many bytes of the request are kept elsewhere. They count like those that were not read. */
   keep(bytes: number): void {
     this.keptBytes = this.isGone ? 0 : bytes;
     this.count();

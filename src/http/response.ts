@@ -1,6 +1,6 @@
 /**
- * The response to an HTTP request. Bodies are sent with back pressure. While memory is scarce, a slow client holds only
- * SLOW.pieceBytes in addition to the kernel's buffers, and its response releases ("gives way") the rest to waiting
+ * The response to an HTTP request. Bodies are sent with backpressure. Under memory pressure, a slow client holds only
+ * SLOW.pieceBytes in addition to the kernel's buffers. Its response is preempted: it releases the rest to waiting
  * requests. Sizes are in bytes, times in milliseconds.
  */
 import { STATUS_CODES } from "node:http";
@@ -24,16 +24,16 @@ export const STALLED = 5;
  */
 const PROBATION = { fromBodyBytes: 2 * 1024 * 1024, unsentBytes: 128 * 1024, untilBytes: 1024 * 1024 };
 const SLOW = {
-  /** Size of the pieces that are written while memory is scarce. */
+  /** Size of the pieces that are written under memory pressure. */
   pieceBytes: 128 * 1024,
-  /** A client that needs longer for a piece gives way. */
+  /** A client that needs longer for a piece is preempted. */
   timeoutMs: 20,
   /**
-   * A client that cannot give way is disconnected after reading nothing for this long, if no other request got memory
-   * meanwhile.
+   * A client that cannot be preempted is disconnected after reading nothing for this long, if no other request got
+   * memory meanwhile.
    */
   cutMs: 5_000,
-  /** A response that has sent this much in one go gives way to others. */
+  /** A response that has sent this much without a pause is preempted. */
   turnBytes: 16 * 1024 * 1024,
 };
 /** A body part up to this size is copied into the same buffer as the head, which is cheaper than a separate write. */
@@ -284,7 +284,7 @@ export class Responder implements HttpResponder, ByteSink {
     }
   }
 
-  /** Writes while memory is scarce. Throws Preempted if the client is slow, or has had its turn. */
+  /** Writes under memory pressure. Throws Preempted if the client is slow, or has used its quantum. */
   private async writeCopies(bytes: Uint8Array, turnStart: number): Promise<void> {
     const { slowClients } = this.rules;
     if (slowClients.isWantedFrom(this.client) && this.bytesSent - turnStart >= SLOW.turnBytes) throw new Preempted();
@@ -328,7 +328,7 @@ export class Responder implements HttpResponder, ByteSink {
 
   /**
    * Resolves when the client has read what was written. If others need memory in the meantime, throws Preempted, or
-   * disconnects the client if it cannot give way.
+   * disconnects the client if it cannot be preempted.
    */
   private taken(isPreemptible: boolean): Promise<void> {
     const { slowClients, bodyIdleMs } = this.rules;

@@ -60,7 +60,7 @@ export class StreamSocket implements Socket {
     this.isPaused = false;
     this.regulate();
   }
-  /** While the brake is on, the socket does not read, even if its owner resumes it. */
+  /** While throttled, the socket does not read, even if its owner resumes it. */
   setThrottled(isOn: boolean): void {
     this.isThrottled = isOn;
     this.regulate();

@@ -177,7 +177,7 @@ export class IamState {
   }
 
   /**
-   * Whether the stored document is the one that was loaded, judging by its timestamp. `stored` is null if it is absent.
+   * Whether the stored document is the one that was loaded, based on its timestamp. `stored` is null if it is absent.
    */
   knows(name: DocumentName, stored: Uint8Array | null): boolean {
     const known = this.get(name);
@@ -232,7 +232,7 @@ export class IamState {
 
   /**
    * Whether a key belongs to a user of the deployment or to root, and not to an identity of a provider. For keys that
-   * MinIO wrote, only their claims and the form of the parent's name tell.
+   * MinIO wrote, this is inferred from their claims and the form of the parent's name.
    */
   isOfBuiltinUser({ userId, parentUser, claims, sessionToken }: StoredIdentity): boolean {
     if (userId !== undefined) return true;

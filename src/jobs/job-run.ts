@@ -21,7 +21,7 @@ export interface JobRunDeps {
   readonly signal: AbortSignal;
   /** Null: full speed. */
   readonly throttle: Throttle | null;
-  /** The note in which the status is saved. Null: it stays in memory. */
+  /** The state file in which the status is saved. Null: it stays in memory. */
   readonly note: string | null;
   readonly onFailure: (key: ObjectPath, error: unknown) => void;
 }

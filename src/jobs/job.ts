@@ -10,7 +10,7 @@ import type { JobStatus } from "./status.ts";
 
 /** One unit of work. A retry of a failed entry has only the key. */
 export interface Entry {
-  /** An empty path stands for the bucket itself. */
+  /** An empty path means the bucket itself. */
   readonly key: ObjectPath;
   /** False: a bucket or a directory without an object. */
   readonly isObject?: boolean;

@@ -41,7 +41,7 @@ const STATUS = z.object({
   lastEndedMs: time,
   /** Keys that wait for a retry. They outlast the pass. */
   failed: z.array(FAILED_KEY).default(() => []),
-  /** Failures of this pass for which `failed` had no room. Only another pass finds them again. */
+  /** Failures of this pass that did not fit into `failed`. Only another pass finds them again. */
   dropped: count,
   /** For jobs with a grace period: an id, and when the job first saw it. It outlasts the pass. */
   firstSeen: z.array(z.tuple([z.string(), z.number()])).default(() => []),
@@ -52,7 +52,7 @@ const STATUS = z.object({
 export type FailedKey = z.infer<typeof FAILED_KEY>;
 export type JobStatus = z.infer<typeof STATUS>;
 
-/** The note that holds the status of the job with this folder. */
+/** The state file that holds the status of the job with this folder. */
 export function noteOf(folder: string): string {
   return `${folder}/position.json`;
 }
@@ -106,7 +106,7 @@ export async function saveStatus(set: ErasureSet, note: string, status: JobStatu
   await set.each((drive) => drive.maintenance.writeNote(note, bytes, false));
 }
 
-/** Decodes a JSON note. Null if there is none or it is damaged. */
+/** Decodes a JSON state file. Null if there is none or it is damaged. */
 export function parseNote<T>(shape: z.ZodType<T>, bytes: Uint8Array | null): T | null {
   if (bytes === null) return null;
   try {

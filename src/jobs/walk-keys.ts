@@ -53,7 +53,7 @@ export async function* walkBucket(
     pace: () => pass.pace(1),
     readsAtOnce: readAhead,
     enters: (path) => bucket !== SYSTEM_BUCKET || SYSTEM_ROOTS.includes(path.split("/", 1)[0] as string),
-    // A directory that no drive can list must not keep the pass from the ones behind it.
+    // A directory that no drive can list must not keep the pass from the ones after it.
     onUnlisted: () => {
       requireQuorum(set);
       pass.status.found++;

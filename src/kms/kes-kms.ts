@@ -1,6 +1,6 @@
 /**
  * KesKms keeps the master keys at KES servers and calls them over HTTPS with a client certificate (KES's API v1). If
- * there are several endpoints, the first one that can be reached answers.
+ * there are several endpoints, the first one that can be reached is used.
  */
 import type { HttpCall } from "../sys/net/http-client.ts";
 import { contextText, type DataKey, type Kms, type KmsContext, type KmsStatus } from "./kms.ts";

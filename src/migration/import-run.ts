@@ -22,7 +22,7 @@ export class Import {
   private readonly buckets = new Map<string, BucketSync>();
   private readonly feed: ChangeFeed;
 
-  /** The buckets of both places are empty for an import of the whole server. */
+  /** The buckets of both sides are empty for an import of the whole server. */
   constructor(
     private readonly from: Place,
     private readonly to: Place,

@@ -161,7 +161,7 @@ function versionOf(entry: XmlElement, hasSettings: boolean): ListedVersion {
   };
 }
 
-/** Whether two versions have the same content, judging by their listing entries. */
+/** Whether two versions have the same content, based on their listing entries. */
 export function hasSameContent(a: ListedVersion, b: ListedVersion): boolean {
   return a.isMarker === b.isMarker && a.etag === b.etag && a.size === b.size;
 }

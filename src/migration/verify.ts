@@ -23,7 +23,7 @@ export interface VerifyRules {
   readonly workers: number;
 }
 
-/** Compares two buckets, or all buckets if the places name none. Throws RemoteError if a listing fails. */
+/** Compares two buckets, or all buckets if the operands name none. Throws RemoteError if a listing fails. */
 export async function verify(a: Place, b: Place, rules: VerifyRules, tally: Tally): Promise<void> {
   const names = a.bucket === "" ? new Set([...(await listBuckets(a)), ...(await listBuckets(b))]) : [a.bucket];
   for (const name of names) {

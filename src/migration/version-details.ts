@@ -1,4 +1,4 @@
-/** Reads what a version has beside its content through the S3 API: headers, settings, checksum and parts. */
+/** Reads what a version has besides its content through the S3 API: headers, settings, checksum and parts. */
 import { allChildren, firstChild, textOf } from "../core/formats/xml.ts";
 import { mapLimit } from "../core/map-limit.ts";
 import { encodeS3 } from "../core/sigv4.ts";

@@ -25,7 +25,7 @@ export interface ConsoleListenerDeps extends Pick<Runtime, "clock" | "log"> {
 
 /**
  * Returns the addresses to try, in order. Port 9001 is the default only beside port 9000, and only if no node of the
- * cluster uses it: a server that took it otherwise could keep its neighbour on the same host from starting.
+ * cluster uses it: a server that took it otherwise could keep its neighbor on the same host from starting.
  */
 export function consoleAddresses(
   { address, consoleAddress, browser }: Pick<ServerOptions, "address" | "consoleAddress" | "browser">,

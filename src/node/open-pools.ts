@@ -351,7 +351,7 @@ class PoolOpener {
       deps.log.info("drained pool is still in the arguments", { pool: argument });
     const store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools, layout });
     store.linkSets();
-    layout.needsNewEra = true; // until the drives have told who used them last
+    layout.needsNewEra = true; // until the drives have shown which server used them last
     return {
       pools: store,
       sets: this.opened.flatMap(({ managed }) => managed),

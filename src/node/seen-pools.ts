@@ -28,7 +28,7 @@ export function placesOf({ endpoints, setSize }: PoolLayout, by: InspectDeps): S
 }
 
 /**
- * Returns the pools of a single node in the order of the arguments. Throws StartError if a new pool stands before a
+ * Returns the pools of a single node in the order of the arguments. Throws StartError if a new pool precedes a
  * formatted one, or if drives of a new pool are nested in each other. `refusesNew`: also if there is a new pool.
  */
 export async function inspectPools(

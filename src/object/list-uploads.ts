@@ -11,7 +11,7 @@ import type { ListUploadsRequest, ListUploadsResult, UploadInfo } from "./contex
 import { belongsTo } from "./context/upload-owner.ts";
 import { uploadChecksum } from "./multipart.ts";
 
-/** The place of an upload or a common prefix in a listing. A common prefix has the id "". */
+/** The position of an upload or a common prefix in a listing. A common prefix has the id "". */
 interface Place {
   readonly key: string;
   readonly uploadId: string;

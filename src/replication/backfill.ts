@@ -57,7 +57,7 @@ export class Backfill {
     this.wakeup = new Wakeup(deps.objects.clock, deps.stopping);
   }
 
-  /** Notes that the rules or scans of a bucket may have changed. Null stands for all buckets. */
+  /** Notes that the rules or scans of a bucket may have changed. Null means all buckets. */
   changed(bucket: string | null): void {
     if (bucket === null) this.mustListBuckets = true;
     else this.watched.set(bucket, 0);

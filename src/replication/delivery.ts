@@ -17,7 +17,7 @@ import { sealedObstacle, UnsendableVersion } from "./replica-source.ts";
 import { type Sent, sendVersion, type Transfer } from "./send-version.ts";
 import type { TargetLink } from "./target-link.ts";
 
-/** Larger versions use the slots for large bodies, so that they cannot hold up small ones. */
+/** Larger versions use the slots for large bodies, so that they cannot delay small ones. */
 export const SMALL_BYTES_MAX = 1024 * 1024;
 /** Large versions that may wait for a slot. Others are left in the queue. */
 export const LARGE_VERSIONS_MAX = 64;

@@ -68,8 +68,8 @@ export function markChange(book: RuleBook, proposed: ProposedChange, nowNs: bigi
 }
 
 /**
- * Whether a received change goes on to the rule's target. An import knows no targets, and a server outside the group
- * knows only one of its sites. What is sent on comes from a rule or a site, so it cannot travel in a circle.
+ * Whether a received change is forwarded to the rule's target. An import knows no targets, and a server outside the
+ * group knows only one of its sites. What is forwarded comes from a rule or a site, so it cannot loop.
  */
 function forwards(rule: ReplicationRule, sender: Sender | undefined): boolean {
   if (sender?.kind === "import") return rule.existingObjects;

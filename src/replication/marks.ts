@@ -53,7 +53,7 @@ export class MarkEdit {
 
   constructor(private readonly version: Marked) {}
 
-  /** Queues the version. If it is queued already, it keeps its place. Without `dueNs` the version's time counts. */
+  /** Queues the version. If it is queued already, it keeps its position. Without `dueNs` the version's time counts. */
   pending(arn: string, dueNs?: bigint): this {
     if (dueNs !== undefined && statusesOf(this.version).get(arn) !== "PENDING") this.set(DUE_KEY, arn, `${dueNs}`);
     return this.status(arn, "PENDING").set(FAILURE_KEY, arn, null);

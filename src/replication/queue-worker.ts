@@ -1,6 +1,6 @@
 /**
  * QueueWorker drains this node's share of one queue. It reads the queue from the start again and again, and hands each
- * entry to a task without waiting for it, so a large or slow version holds up no other. It keeps one page in memory,
+ * entry to a task without waiting for it, so a large or slow version delays no other. It keeps one page in memory,
  * and ends when the queue is empty.
  */
 import { type QueuePage, readQueue } from "../erasure/list/outbox-queues.ts";

@@ -16,7 +16,7 @@ import type { RemoteTarget } from "./targets.ts";
 const LOOKUP_TIMEOUT_MS = 2_000;
 /** After a failure a server is skipped for this long. Then a single read tries it. */
 const PAUSE_MS = 5_000;
-/** Further reads are answered from local data. The sender needs the other connections that `fetch` allows. */
+/** Further reads are served from local data. The sender needs the other connections that `fetch` allows. */
 const READS_AT_ONCE = 64;
 const PROXY_REQUEST = { "x-minio-source-proxy-request": "true" };
 

@@ -120,7 +120,7 @@ export class Replicator {
     this.rulesChanged(null);
   }
 
-  /** Null stands for all buckets. */
+  /** Null means all buckets. */
   rulesChanged(bucket: string | null): void {
     this.backfill.changed(bucket);
     this.wakeAll(bucket);

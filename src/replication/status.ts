@@ -123,7 +123,7 @@ export class ReplicationStatus {
     return oldestNs === null ? 0 : Math.max(0, this.deps.clock.nowMs() - Number(oldestNs / 1_000_000n));
   }
 
-  /** True only if the target has confirmed everything that the bucket's rules select. Null stands for all targets. */
+  /** True only if the target has confirmed everything that the bucket's rules select. Null means all targets. */
   async isInSync(bucket: Bucket, arn: string | null): Promise<boolean> {
     const isSelected = (one: { readonly arn: string }): boolean => arn === null || one.arn === arn;
     // Scans first: one that ends between the two reads has filled the queue by then.

@@ -134,8 +134,8 @@ export class TargetLink {
   }
 
   /**
-   * Classifies a failed request. Returns true if the version should stay pending, and false if the target objects to
-   * this very version. A removed bucket or a revoked right must not turn the whole backlog into failures.
+   * Classifies a failed request. Returns true if the version should stay pending, and false if the target rejects this
+   * particular version. A removed bucket or a revoked right must not turn the whole backlog into failures.
    */
   async isTransient(error: RemoteError, isFirstAttempt: boolean): Promise<boolean> {
     this.history.lastError = error.message;

@@ -172,7 +172,7 @@ function kindOf(subSystem: string, key: string, parityMax: number): Kind {
 }
 
 /**
- * Checks a value and returns it as it is stored. An empty value stands for the default. `parityMax` is the highest
+ * Checks a value and returns it as it is stored. An empty value means the default. `parityMax` is the highest
  * parity that is possible in every set.
  */
 export function checkedValue(subSystem: string, key: string, value: string, parityMax: number): string {

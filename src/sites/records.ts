@@ -168,7 +168,10 @@ function isOldRemoval({ hash, timeMs }: Entry, nowMs: number): boolean {
   return hash === null && timeMs + REMOVAL_KEPT_MS <= nowMs;
 }
 
-/** Call it only while all sites have this shard's digest: none of them has what the old removals have removed. */
+/**
+ * Call it only while all sites have this shard's digest, so that none of them still has the entries whose old removals
+ * are dropped.
+ */
 export function withoutOldRemovals(state: SubjectState, nowMs: number): SubjectState {
   const fields = Object.entries(state.fields).filter(([, entry]) => !isOldRemoval(entry, nowMs));
   return { ...state, fields: Object.fromEntries(fields) };

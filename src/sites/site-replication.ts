@@ -46,7 +46,7 @@ export class SiteReplication implements RuleSource {
     this.reloading = new Wakeup(objects.clock, this.stopping.signal);
     register.listen((paths) => {
       this.current?.sync.ledger.invalidate(paths);
-      // A failure must not hold up the ChangeRegister, on which every sign-in depends.
+      // A failure must not delay the ChangeRegister, on which every sign-in depends.
       return paths === null || paths.includes(MEMBERSHIP_PATH) ? this.attempt(() => this.reload()) : undefined;
     });
     iam.changes.listen(() => this.current?.changed("identity"));

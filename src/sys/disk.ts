@@ -262,7 +262,7 @@ export const step = {
     a: [plan, slots(base, stride, shardBytes), stride, shardBytes],
   }),
   /**
-   * Updates a digest. With `pieces`, the bytes lie in up to 16 pieces of `pieceBytes`, each `stride` after the last.
+   * Updates a digest. With `pieces`, the bytes reside in up to 16 pieces of `pieceBytes`, each `stride` after the last.
    */
   digest: (
     state: Uint8Array,

@@ -114,7 +114,7 @@ class TableWriter {
     const { promise, resolve, reject } = Promise.withResolvers<Reply>();
     const id = ++this.lastId;
     this.waiting.set(id, { resolve, reject });
-    worker.ref(); // keeps the process alive until the worker has answered
+    worker.ref(); // keeps the process alive until the worker has responded
     worker.postMessage({ id, request } satisfies WriterRequest);
     const reply = await promise;
     if (reply.result === "failed") throw new TableError("Io", `${this.path}: ${reply.message}`);

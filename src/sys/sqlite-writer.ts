@@ -24,7 +24,7 @@ class SecondaryIndex {
 
   constructor(private readonly db: Database) {}
 
-  /** Both lists are JSON; null stands for none. Rows in both are not touched. */
+  /** Both lists are JSON; null means none. Rows in both are not touched. */
   replace(before: string | null, after: string | null): void {
     if (before === after) return;
     const [old, fresh] = [byIdentity(before), byIdentity(after)];

@@ -9,7 +9,7 @@ import { type KeyName, type RemoteData, remoteDataOf } from "../object/context/r
 import type { Tiers } from "./tiers.ts";
 
 const VERSIONS_AT_ONCE = 8;
-/** Orphans are looked for only up to this many versions, whose names are kept in memory. */
+/** Orphans are searched for only up to this many versions, whose names are kept in memory. */
 const NAMES_MAX = 500_000;
 
 /** One line of a response. `versions` counts those visited so far. The last line has `isDone`. */

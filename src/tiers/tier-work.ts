@@ -108,7 +108,7 @@ export class TierWork {
     await finish();
   }
 
-  /** Does what a journal record asks for, and removes the record if nothing more can come of it. */
+  /** Does what a journal record asks for, and removes the record if no further work can follow from it. */
   async settle(path: string): Promise<void> {
     const { store, time } = this.objects;
     const record = await readRecord(store, path);
@@ -180,7 +180,7 @@ export class TierWork {
     }));
   }
 
-  /** Brings a version back to the drives for good, and deletes its remote object. */
+  /** Brings a version back to the drives permanently, and deletes its remote object. */
   async recall(place: KeyName, version: StoredVersion, remote: RemoteData): Promise<boolean> {
     const { store, time } = this.objects;
     const record = { kind: "release", ...place, createdMs: time.nowMs(), remotes: [remote] } as const;

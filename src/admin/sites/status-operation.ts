@@ -108,7 +108,7 @@ function rowOf(kind: Kind, { main, mapping }: Entity, site: number): object {
     : bucketRow(main, site);
 }
 
-/** Unconfirmed objects, and settings without a column of their own, show in the column for replication. */
+/** Unconfirmed objects, and settings without a column of their own, are shown in the replication column. */
 function bucketRow({ hashes, isBehind }: SubjectStatus, site: number): object {
   const differs = (field: string): boolean => hashes.some((one) => one.get(field) !== hashes[0]?.get(field));
   const rest = (one: Hashes): Hashes =>

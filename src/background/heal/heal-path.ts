@@ -25,7 +25,7 @@ export interface HealPathRequest {
   /** "" = all buckets, and the configuration. */
   readonly bucket: string;
   readonly prefix: string;
-  /** False: only keys without a further slash behind the prefix. */
+  /** False: only keys without a further slash after the prefix. */
   readonly isRecursive: boolean;
   /** Nothing is healed. */
   readonly isDryRun: boolean;
@@ -113,7 +113,7 @@ class PathHeal {
     return { ...NO_VERSION, type: "bucket", bucket, key: "", sets: numbers, before, after };
   }
 
-  /** One set after the other, and in each the order of the walk, so that the operator gets a sorted report. */
+  /** Visits one set after the other, each in walk order, so that the operator gets a sorted report. */
   async keys(bucket: string, prefix: string): Promise<void> {
     const { signal, emit } = this.deps;
     for (const set of this.order.sets) {

@@ -89,7 +89,7 @@ export class HealQueue implements DamageSink {
     this.put(name, { damage, dueMs, tries: 0, isRepeat: dueMs > now });
   }
 
-  /** Returns all keys known to be damaged: waiting, being healed, or given up. */
+  /** Returns all keys known to be damaged: waiting, being healed, or abandoned. */
   names(): ReadonlySet<string> {
     const names = new Set(this.givenUp);
     for (const jobs of [this.due, this.later, this.inFlight])

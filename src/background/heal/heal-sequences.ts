@@ -13,7 +13,7 @@ import type { Rng } from "../../sys/rng.ts";
 import type { HealStore } from "./drive-healer.ts";
 import { type HealItem, type HealPathRequest, healPath } from "./heal-path.ts";
 
-/** Sequences of one node. One that has ended makes room for a new one. */
+/** The limit on sequences per node. A finished one is evicted for a new one. */
 const SEQUENCES_MAX = 32;
 /** Maximum size of unfetched items, as JSON. They fit into one RPC response. */
 const ITEMS_BYTES_MAX = 512 * 1024;
@@ -81,7 +81,7 @@ export interface HealSequencesOptions {
 }
 
 export class HealSequences {
-  /** By token, the oldest first. */
+  /** By token, oldest first. */
   private readonly sequences = new Map<string, Sequence>();
 
   constructor(private readonly options: HealSequencesOptions) {

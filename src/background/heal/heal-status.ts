@@ -30,7 +30,10 @@ export interface HealStatus {
   readonly drives: readonly HealingDrive[];
   /** Keys with less than full redundancy. Null: a drive has yet to be compared, or key indexes are incomplete. */
   readonly belowFull: number | null;
-  /** Until the last of `drives` is up to date. Null: a drive is offline, or the speed is not known yet. */
+  /**
+   * The estimated time until the last of `drives` is up to date. Null: a drive is offline, or the speed is not known
+   * yet.
+   */
   readonly secondsLeft: number | null;
 }
 

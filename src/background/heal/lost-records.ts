@@ -1,6 +1,6 @@
 /**
- * The durable records of lost versions: one note for each, on every drive of its set, so that any node can list them
- * (docs/format.md §10). A note is named `lost/<folder>/<hash of the key>-<hash of the version>`.
+ * The durable records of lost versions: one small file ("note") for each, on every drive of its set, so that any node
+ * can list them (docs/format.md §10). It is named `lost/<folder>/<hash of the key>-<hash of the version>`.
  */
 import { z } from "zod";
 import { QuorumError } from "../../core/quorum-error.ts";
@@ -15,7 +15,7 @@ import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
 import { decodeKey } from "../../storage/drive/key-path.ts";
 
 const ROOT = "lost";
-/** Sixteen folders keep each listing small. A set has room for 16,384 records; the log names every lost version. */
+/** Sixteen folders keep each listing small. A set holds up to 16,384 records; the log names every lost version. */
 const FOLDER_RECORDS_MAX = 1_024;
 const NAME = /^[0-9a-f]{16}-[0-9a-f]{16}$/;
 

@@ -1,6 +1,7 @@
 /**
  * The saved progress of lifecycle in one bucket, and the schedule that follows from it. It is a system document, so any
- * node can resume the pass. Losing it only repeats a pass. Times are ms since 1970, by the cautious clock.
+ * node can resume the pass. Losing it only repeats a pass. Times are ms since 1970, by CautiousTime, which ignores
+ * clock jumps.
  */
 import { z } from "zod";
 import type { Bucket } from "../../bucket/catalog.ts";

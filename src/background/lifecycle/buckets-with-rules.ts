@@ -18,7 +18,7 @@ export class BucketsWithRules {
     private readonly clock: Clock,
   ) {}
 
-  /** Notes that a bucket's settings have changed. Null stands for all buckets. */
+  /** Records that a bucket's settings have changed. Null means all buckets. */
   invalidate(name: string | null): void {
     if (name === null) this.listedMs = null;
     else this.changed.add(name);

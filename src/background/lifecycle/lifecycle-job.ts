@@ -1,7 +1,7 @@
 /**
  * LifecycleJob runs the lifecycle passes of the buckets that hash to one erasure set, on the node that holds the set's
- * lease. A pass covers all pools, because a key's versions may lie in several. One entry of the job is one slice of a
- * bucket's pass, and the bucket's own state holds the cursor (ADR 0095).
+ * lease. A pass covers all pools, because a key's versions may reside in several. One entry of the job is one slice of
+ * a bucket's pass, and the bucket's own state holds the cursor (ADR 0095).
  */
 import type { Bucket } from "../../bucket/catalog.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
@@ -14,7 +14,7 @@ import { BucketPass, type BucketPassDeps } from "./bucket-pass.ts";
 import { type BucketState, loadState, nextPassMs, revisionOf, STATE_FOLDER, usesQueues } from "./bucket-state.ts";
 import type { BucketsWithRules } from "./buckets-with-rules.ts";
 
-/** Under load the throttle leaves a tenth: 2,000 removals or 64,000 searched keys a second. */
+/** Under load the throttle allows a tenth: 2,000 removals or 64,000 searched keys per second. */
 export const LIFECYCLE: JobKind = {
   name: "lifecycle",
   scope: "leased",
@@ -22,7 +22,7 @@ export const LIFECYCLE: JobKind = {
   speed: { operationsPerSecond: 20_000, bytesPerSecond: Number.MAX_SAFE_INTEGER },
 };
 
-/** After this many slices the job looks for changed rules again. */
+/** After this many slices the job checks for changed rules again. */
 const SLICES_A_ROUND = 16;
 
 export interface LifecycleJobDeps extends BucketPassDeps {
@@ -58,7 +58,7 @@ export class LifecycleJob implements Job {
     );
     const due = new Set([...[...own.keys()].filter(isChanged), ...scheduled.map(([name]) => name)]);
     this.dueBuckets = [...due.difference(backingOff)].slice(0, SLICES_A_ROUND);
-    // Failures that found no room for a backoff wait for the next poll.
+    // Failures that did not fit into the backoff list wait for the next poll.
     if (this.dueBuckets.length > 0 && status.dropped === 0) this.deps.wake(this.set);
     return this.dueBuckets.length === 0 ? null : "slices";
   }
@@ -94,7 +94,7 @@ export class LifecycleJob implements Job {
       if (bucket === null || bucket.lifecycle.length === 0)
         await objects.store.removeDocument(`${STATE_FOLDER}${name}.json`);
     } catch (error) {
-      if (!(error instanceof QuorumError)) throw error; // a state that stays behind matches no later revision
+      if (!(error instanceof QuorumError)) throw error; // a leftover state matches no later revision
     }
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Applies the rules to keys that a change on this node may have made due: under rules that act at once, such as
  * NewerNoncurrentVersions, and where an old version was tagged, unlocked, imported or replicated. The queue is in
- * memory and bounded: what it loses or fails on, the bucket's next pass finds.
+ * memory and bounded: the next pass of the bucket finds what it drops or fails on.
  */
 import type { LifecycleRule } from "../../bucket/lifecycle.ts";
 import { actsAtOnce } from "../../bucket/lifecycle-plan.ts";

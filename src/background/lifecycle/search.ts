@@ -1,6 +1,6 @@
 /**
- * Finds what a bucket's lifecycle rules make due. Keys are searched in the key index, below the rules' prefixes only.
- * A row is a hint: the caller reads the key and decides (ADR 0095).
+ * Finds the versions on which a bucket's lifecycle rules are due. Keys are searched in the key index, below the rules'
+ * prefixes only. A row is only a candidate: the caller reads the key and decides (ADR 0095).
  */
 import type { Bucket } from "../../bucket/catalog.ts";
 import { abortOf } from "../../bucket/lifecycle.ts";

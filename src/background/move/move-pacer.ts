@@ -50,7 +50,7 @@ export class MovePacer {
       await clock.sleep(Math.ceil(Math.min(RECHECK_MS, untilMs - clock.elapsedMs())), signal);
   }
 
-  /** Runs the move of one key when clients leave room for it. */
+  /** Runs the move of one key when the client load allows it. */
   async inTurn<T>(move: () => Promise<T>, signal: AbortSignal): Promise<T> {
     const { clock, lateness } = this.deps;
     if (lateness() > LATE_SECONDS) await clock.sleep(LATE_REST_MS, signal);

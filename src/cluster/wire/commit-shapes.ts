@@ -43,7 +43,7 @@ function writeData(to: MsgpackWriter, data: DataSource): void {
   }
 }
 
-/** `bulk`: the frame's bulk, which stands for inline data that the fields leave empty; null = there is none. */
+/** `bulk`: the frame's bulk, which carries the inline data that the fields leave empty; null = there is none. */
 function readData(from: MsgpackReader, bulk: Uint8Array | null): DataSource {
   const kind = from.uint();
   if (kind === DATA.inline) {

@@ -29,7 +29,7 @@ export const framesRequest: Shape<FramesRequest> = record<FramesRequest>({
 });
 export const HASH_BYTES = 32;
 
-/** The payload limit of one call: the largest block that any server wrote, with room to spare. */
+/** The payload limit of one call: the largest block that any server wrote, plus a margin. */
 export const BULK_BYTES_MAX: number = 32 * 1024 * 1024;
 /**
  * The flow-control window between a node and one remote drive, for both directions together. A hung drive holds this

@@ -52,7 +52,7 @@ export const uploadPath: Shape<string> = checked(
   (value) => value.startsWith(`${SYSTEM_PATHS.multipart}/`) && isBelow(value),
   "the path of an upload",
 );
-/** The path of a note to write, below sherd's directory. */
+/** The path of a small state file ("note") to write, below sherd's directory. */
 export const notePath: Shape<string> = checked(
   (value) => value.length <= PATH_MAX && value.split("/").every(isName) && !OF_THE_OWNER.test(value),
   "the path of a note",

@@ -50,9 +50,9 @@ SHERD_API uint32_t sherd_verify_many(const uint8_t *const *hashes, const uint8_t
 SHERD_API uint64_t sherd_digest_bytes(void);
 SHERD_API void sherd_digest_init(void *state, uint32_t flags);
 SHERD_API void sherd_digest_update(void *state, const uint8_t *data, uint64_t bytes);
-/* Writes the digests of the flags below 64 and leaves the state as it is, so that the stream may go on. The 96 bytes
-   are sha256 @0, md5 @32, sha1 @48, crc32 @68 (4, big-endian), crc32c @72 (4, big-endian), crc64nvme @76 (8,
-   big-endian). Digests without a flag, and the rest, are zeros. */
+/* Writes the digests of the flags below 64 and leaves the state as it is, so that the stream may continue. The 96
+ * bytes are sha256 @0, md5 @32, sha1 @48, crc32 @68 (4, big-endian), crc32c @72 (4, big-endian), crc64nvme @76 (8,
+ * big-endian). Digests without a flag, and the rest, are zeros. */
 SHERD_API void sherd_digest_final(const void *state, uint8_t *out96);
 /* Writes the digests of the flags from 64 on, as sherd_digest_final does: sha512 @0, xxh64 @64 (8), xxh3 of 64 bits
    @72 (8), xxh3 of 128 bits @80 (16), all big-endian. */
@@ -91,8 +91,8 @@ SHERD_API int32_t sherd_dare_open(void *stream, const uint8_t *in, uint64_t byte
 SHERD_API void sherd_record_init(void *state, uint32_t cipher, const uint8_t *key);
 /* Writes the next record: 4 bytes of length, `bytes` bytes of ciphertext, 16 bytes of tag. */
 SHERD_API void sherd_record_seal(void *state, const uint8_t *in, uint32_t bytes, uint8_t *out);
-/* Returns 1 if `bytes` bytes of ciphertext and the tag behind them are the next record. Only then it decrypts them,
-   in place. */
+/* Returns 1 if `bytes` bytes of ciphertext and the tag after them are the next record. Only then it decrypts them,
+ * in place. */
 SHERD_API int32_t sherd_record_open(void *state, uint8_t *sealed, uint32_t bytes);
 /* Returns 1 if AES-GCM runs on instructions that the CPU has for it. */
 SHERD_API int32_t sherd_has_aes(void);

@@ -43,7 +43,7 @@ export interface LifecycleOperands {
   readonly rules: string | null;
 }
 
-/** `words`: what follows "lifecycle". Throws UsageError. */
+/** `words`: the arguments after "lifecycle". Throws UsageError. */
 export function lifecycleOperandsOf(
   words: readonly string[],
   options: { readonly rootUser: string; readonly rootPassword: string; readonly rulesFile: string },
@@ -92,7 +92,7 @@ export interface TierOperands {
   readonly tierName: string;
 }
 
-/** `words`: what follows "tier". Throws UsageError. */
+/** `words`: the arguments after "tier". Throws UsageError. */
 export function tierOperandsOf(
   [verb, target, name, extra]: readonly string[],
   { rootUser, rootPassword }: { readonly rootUser: string; readonly rootPassword: string },

@@ -16,7 +16,7 @@ export interface PoolCommand {
   readonly operands: readonly string[];
 }
 
-/** `words`: what follows "pool". Throws UsageError. */
+/** `words`: the arguments after "pool". Throws UsageError. */
 export function poolCommandOf(
   words: readonly string[],
   options: ServerOptions,

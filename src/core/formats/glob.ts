@@ -53,7 +53,7 @@ class Run {
 
   constructor(
     private readonly text: string,
-    /** Positions of the holes in ascending order, or null if there are none. */
+    /** Positions of the `?` wildcards in ascending order, or null if there are none. */
     private readonly holes: readonly number[] | null,
   ) {
     this.length = text.length;

@@ -18,7 +18,7 @@ const IDLE_BYTES = 64 * 1024 * 1024;
 const STRAYS_FREE = 0.5;
 /** The fraction of the capacity that stray blocks always leave to requests. */
 const LEFT_MIN = 0.25;
-/** The pool is scarce when more than this fraction of the capacity is lent. */
+/** The pool is under pressure when more than this fraction of the capacity is lent. */
 const SCARCE = 0.5;
 
 export class Block implements Disposable {

@@ -10,8 +10,8 @@ export class MemoryPressure {
   constructor(protected readonly pools: BlockPool[]) {}
 
   /**
-   * Whether a pool is scarce. A request that takes memory now must not wait for its client, or must be able to give the
-   * memory back.
+   * Whether a pool is under pressure. A request that takes memory now must not wait for its client, or must be able to
+   * give the memory back.
    */
   get isUnderPressure(): boolean {
     return this.pools.some((pool) => pool.isUnderPressure);

@@ -1,7 +1,7 @@
 /**
  * SlowClients reclaims memory from responses whose clients are not reading, when other requests need it. The response
- * that has waited longest yields its memory ("gives way") first. The next one yields only if a request is still waiting
- * after that.
+ * that has waited longest is preempted first, and releases its memory. The next one is preempted only if a request is
+ * still waiting after that.
  */
 
 import type { Client } from "../client-queue.ts";
@@ -9,7 +9,7 @@ import type { BlockPool } from "./block-pool.ts";
 import { MemoryPressure } from "./memory-pressure.ts";
 
 export class SlowClients extends MemoryPressure {
-  /** Callback that makes a response give way → the client whose memory it holds. Ordered by the start of the wait. */
+  /** Callback that preempts a response → the client whose memory it holds. Ordered by the start of the wait. */
   private readonly waiting = new Map<() => void, Client>();
 
   /** `pools` are the pools that the responses take their memory from. */
@@ -37,10 +37,7 @@ export class SlowClients extends MemoryPressure {
     this.waiting.delete(preempt);
   }
 
-  /**
-   * Signals the next response to give way if memory is wanted. A response that gave way calls this after releasing its
-   * memory.
-   */
+  /** Preempts the next response if memory is needed. A preempted response calls this after releasing its memory. */
   reclaimNext(): void {
     const exempt = new Set<string>();
     for (const [preempt, client] of this.waiting) {

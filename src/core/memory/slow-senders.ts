@@ -1,7 +1,7 @@
 /**
- * SlowSenders bounds the memory held by request bodies that arrive slowly. While the write pools are scarce, a body is
- * first buffered in a separate pool, and takes a write block only once a whole block has arrived. If requests are
- * waiting and no pool makes progress, stalled bodies are aborted.
+ * SlowSenders bounds the memory held by request bodies that arrive slowly. While the write pools are under pressure, a
+ * body is first buffered in a separate pool, and takes a write block only once a whole block has arrived. If requests
+ * are waiting and no pool makes progress, stalled bodies are aborted.
  */
 
 import type { Client } from "../client-queue.ts";

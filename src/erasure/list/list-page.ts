@@ -57,7 +57,7 @@ export async function listPage(options: WalkOptions, request: ListRequest): Prom
   }
 }
 
-/** An item that may come into the page. A doubtful one must be read first. */
+/** A candidate for the page. If the drives disagree on it, it must be read first. */
 type Candidate =
   | { readonly kind: "group"; readonly group: string }
   | { readonly kind: "key"; readonly entry: ListedKey }

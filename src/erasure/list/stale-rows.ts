@@ -34,7 +34,7 @@ export async function recheckRow(set: ErasureSet, bucket: string, key: string): 
 
 /**
  * As `recheckRow`, for a key that has not been read. If it exists, its rows may be all that proves it, so they are left
- * to the heal that gives the drives their xl.meta again.
+ * to the heal that restores the drives' xl.meta.
  */
 export async function recheckUnlessLost(set: ErasureSet, bucket: string, key: string): Promise<boolean> {
   const path = await placeOf({ setsOf: () => [set] }, bucket, key);
@@ -92,7 +92,7 @@ export async function addMissingRow(set: ErasureSet, { bucket, path }: ObjectPat
   );
 }
 
-/** Called when a delete found nothing to delete. `path` is the place of `key` on the drives. */
+/** Called when a delete found nothing to delete. `path` is the location of `key` on the drives. */
 export async function clearAfterDelete(set: ErasureSet, path: ObjectPath, key: string): Promise<void> {
   const { bucket } = path;
   await recheckRow(set, bucket, key);

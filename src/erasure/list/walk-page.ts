@@ -68,7 +68,7 @@ export async function walkPage(options: WalkOptions, request: ListRequest): Prom
     const [latest] = versions;
     if (latest === undefined || (!request.allVersions && latest.isDeleteMarker)) continue;
     const group = groupOf(found.key, request);
-    // The walk goes by directories. If the delimiter is not a slash, it may meet keys of a group that is listed
+    // The walk proceeds by directory. If the delimiter is not a slash, it may reach keys of a group that is listed
     // already.
     if (group !== null && (commonPrefixes.at(-1) === group || group === request.after)) continue;
     if (count >= request.limit) return { entries, commonPrefixes, isTruncated: true, next };
@@ -240,7 +240,7 @@ class ReadAhead {
   private start(name: string): Promise<DirectoryRead> {
     let read = this.reads.get(name);
     if (read === undefined) {
-      // The oldest entry is behind the walk. If it is a directory that is still to be entered, it is read again.
+      // The walk has passed the oldest entry. If it is a directory that is still to be entered, it is read again.
       if (this.reads.size >= READ_AHEAD * 2) this.reads.delete(this.reads.keys().next().value as string);
       read = readDirectory(this.options, this.base + name);
       read.then(nothing, nothing); // marks a rejection as handled: the promise is awaited later

@@ -6,7 +6,7 @@ import { type Drain, entryOf, type Layout, type PoolEntry, type Rebalance, withE
 
 /** A pool is a rebalance source if its utilization is this far above that of all open pools together. */
 const IMBALANCE = 0.05;
-/** A drain needs this much more room than it moves, because sets fill unevenly and clients keep writing. */
+/** A drain needs this much more space than it moves, because sets fill unevenly and clients keep writing. */
 const HEADROOM = 1.1;
 
 export class LayoutChangeError extends OperatingError<"DrainRefused" | "RebalanceRefused" | "RebalanceRunning"> {}

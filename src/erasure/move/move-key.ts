@@ -48,7 +48,7 @@ export interface MoveControl {
 
 /**
  * Returns the number of commits; 0 = `source` had nothing of the key. Throws QuorumError if a version cannot be read,
- * finds no room, or needs a drive that is offline. What was done until then stays done.
+ * finds no free space, or needs a drive that is offline. What was done until then stays done.
  */
 export async function moveKey(
   pools: Pools,

@@ -43,13 +43,13 @@ const NO_CHANGES: Changes = { count: 0, paths: [] };
 /** Refreshes a cache for these documents. Null: any document may have changed. */
 export type ChangeReader = (paths: readonly string[] | null) => Promise<void> | void;
 
-/** Where one pool keeps its copies. */
+/** The sets on which one pool keeps its copies. */
 export interface RegisterPool {
   /** The same on all nodes. */
   readonly id: string;
   /** The documents of this pool alone. */
   readonly documents: Pick<Store, "changeDocument">;
-  /** No two lie on the same set. */
+  /** No two are on the same set. */
   readonly paths: readonly string[];
   /** False while the pool is unlisted or drained. */
   isUsed(): boolean;
@@ -70,7 +70,7 @@ export interface RegisterOptions {
   readonly log: Log;
 }
 
-/** The places of the register in every pool of the command line. */
+/** The locations of the register in every pool of the command line. */
 export function registerPools({ options, layout }: Pick<Pools, "options" | "layout">): readonly RegisterPool[] {
   return options.pools.map((pool) => {
     const documents = singlePoolStore(options, pool);

@@ -37,7 +37,7 @@ interface DocumentHost extends Pick<Store, "openVersion" | "readVersion" | "stag
   setsOf(key: ObjectPath): readonly ErasureSet[];
 }
 
-/** Stands in for documents whose drives are offline. Undefined: it cannot tell. */
+/** A fallback for documents whose drives are offline. Undefined: it has no usable copy. */
 export interface DocumentFallback {
   read(path: string): Promise<Uint8Array | null | undefined>;
   list(prefix: string): Promise<readonly string[] | undefined>;

@@ -9,10 +9,10 @@ import { FormatError } from "../../core/format-error.ts";
 
 /**
  * - joining: not every node reads the pool yet, so nothing is written to it.
- * - open: it takes new keys.
- * - giving: a rebalance moves keys out. Existing keys are still overwritten in place.
- * - closed: MinIO had begun to decommission it. It takes no new data, and nothing moves.
- * - draining: it takes no new data, and its keys are moved out.
+ * - open: it accepts new keys.
+ * - giving: it is a rebalance source, so keys move out. Existing keys are still overwritten in place.
+ * - closed: MinIO had begun to decommission it. It accepts no new data, and nothing moves.
+ * - draining: it accepts no new data, and its keys are moved out.
  * - sealed: as draining, and its drives refuse new data permanently.
  * - drained: it is proved to be empty, and no node reads it.
  */
@@ -179,7 +179,7 @@ function recordOf({
   return { id, argument, nodes, format };
 }
 
-/** If the open pools were given up as lost, the others must take new keys again. */
+/** If the open pools were abandoned as lost, the others must take new keys again. */
 function withOneOpen(layout: Layout, nowMs: number): Layout {
   if (layout.pools.some(({ state }) => state === "open")) return layout;
   const canOpen = ({ state }: PoolEntry): boolean => state !== "sealed" && state !== "drained";

@@ -1,4 +1,7 @@
-/** Sets the mark of a key (docs/protocol.md §3.10): with a new version, or by a commit of its own. */
+/**
+ * Sets the pool mark of a key, which proves that no other pool holds it (docs/protocol.md §3.10). It is set with a new
+ * version, or by a separate commit.
+ */
 import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
 import { commitChange, writeOnRead } from "../protocol/commit-version.ts";
 import { otherPools } from "../protocol/other-pools.ts";
@@ -41,13 +44,13 @@ export interface MarkHost extends Pick<UploadHost, "locks" | "background"> {
 }
 
 /**
- * "marked": by this call. "unchanged": the key has its mark, or needs none. "spread": its versions lie in several
+ * "marked": by this call. "unchanged": the key has its mark, or needs none. "spread": its versions reside in several
  * pools, or all have a format without MetaSys.
  */
 export type Marking = "marked" | "unchanged" | "spread";
 
 /**
- * Marks a key that lies in one pool. Clients see no change. `dropsShadowed`: copies that another pool shadows are
+ * Marks a key that is in one pool. Clients see no change. `dropsShadowed`: copies that another pool shadows are
  * removed first. Throws QuorumError.
  */
 export async function markKey(host: MarkHost, key: ObjectPath, dropsShadowed: boolean): Promise<Marking> {

@@ -155,7 +155,7 @@ export class PoolMembership {
 
   private async advance(pool: Pool, from: PoolState): Promise<void> {
     const { pools, layoutStore, clock, log } = this.deps;
-    // A pool with a pool.bin has been in use before, for example one that was given up as lost.
+    // A pool with a pool.bin has been in use before, for example one that was abandoned as lost.
     const startsEmpty = (await singlePoolStore(pools.options, pool).readDocument(POOL_META_PATH)) === null;
     const next = (layout: Layout): Layout => {
       if ((entryOf(layout, pool)?.state ?? "unlisted") !== from) return layout;

@@ -1,6 +1,6 @@
 /**
  * PoolChooser: chooses the pool for a new version (docs/protocol.md §3.7). Safety does not depend on the choice. A key
- * stays in the pool of its newest version while that has room. Otherwise pools are weighted by free space
+ * stays in the pool of its newest version while that has space. Otherwise pools are weighted by free space
  * (docs/format.md §2.5) and a hash of the key picks one, so that two concurrent first writers usually agree.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
@@ -36,7 +36,9 @@ export class PoolChooser {
 
   constructor(private readonly poolOf: (set: ErasureSet) => { readonly state: PoolState; readonly setCount: number }) {}
 
-  /** Returns one of `sets`, the key's set in each pool. Throws QuorumError if a new key with data finds no room. */
+  /**
+   * Returns one of `sets`, the key's set in each pool. Throws QuorumError if a new key with data finds no free space.
+   */
   async choose(sets: readonly ErasureSet[], key: ObjectPath, wanted: NewData): Promise<ErasureSet> {
     const set = await this.draw(sets, key, wanted);
     const measurement = this.measured.get(set);
@@ -63,7 +65,7 @@ export class PoolChooser {
     const chance = Bun.hash.xxHash32(nameOf(key)) / HASH_RANGE;
     const drawn = (ignoresRoom: boolean): ErasureSet | undefined =>
       sets[drawPool(poolWeights(spaces, sizeBytes, ignoresRoom), chance)];
-    // Where no pool has room to spare, the drives still decide on overwrites, documents and delete markers.
+    // If no pool has space to spare, the drives still decide on overwrites, documents and delete markers.
     const mayTry = sizeBytes === 0 || key.bucket === SYSTEM_BUCKET;
     const set = drawn(false) ?? openHome ?? (mayTry ? (drawn(true) ?? sets.find(isOpen)) : undefined);
     if (set !== undefined) return set;

@@ -453,7 +453,7 @@ export class Pools implements Store {
     }
   }
 
-  /** `guess`: stands for a reading of the key; null = the key is read if the request needs that. */
+  /** `guess`: used instead of reading the key; null = the key is read if the request needs that. */
   private async commitLocked(
     request: CommitRequest,
     path: ObjectPath,

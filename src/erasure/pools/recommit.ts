@@ -26,7 +26,7 @@ export async function recommit(
     const own = versionOf(committed.versionId);
     // Replaced or removed: nothing is left to protect.
     if (own?.writeStamp !== later(committed.stamp, committed.modTimeNs)) return null;
-    // A put without a given time takes a new one, and must not overtake a later version with it.
+    // A put without a given time takes a new one, and must not supersede a later version with it.
     const wouldSupersede = put.modTimeNs === undefined && latest?.versionId !== own.versionId;
     if (wouldSupersede || patchStamp(own) !== patchStamp(put)) throw first;
     return put;

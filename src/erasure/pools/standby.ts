@@ -119,7 +119,7 @@ export class Standby implements DocumentFallback {
     return [...snapshot.changed.union(snapshot.documents)].filter((path) => path.startsWith(prefix));
   }
 
-  /** The stored snapshot that is least out of date. Null: there is none that the register can vouch for. */
+  /** The stored snapshot that is least out of date. Null: there is none that the register proves to be current. */
   private async checked(): Promise<Checked | null> {
     if (!this.isTrusted) return null;
     const history = await this.deps.register.history().catch(nullIfUnavailable);
@@ -268,7 +268,7 @@ interface Place {
   readonly path: string;
 }
 
-/** Tries all places, and then throws the first failure. */
+/** Tries all locations, and then throws the first failure. */
 async function onAll(places: readonly Place[], work: (place: Place) => Promise<void>): Promise<void> {
   for (const outcome of await Promise.allSettled(places.map(work)))
     if (outcome.status === "rejected") throw outcome.reason;

@@ -31,7 +31,7 @@ export function doubtCopies(state: KeyState, drives: number, defaultData: number
   return Math.max(holdersMin(drives), ...objects.map((header) => versionQuorum(header, drives, defaultData)));
 }
 
-/** What the holders of an in-doubt operation report about its two ways to commit (docs/protocol.md §3.1). */
+/** What the holders of an in-doubt operation report about its fast quorum and its precommit (docs/protocol.md §3.1). */
 export interface Rounds {
   /**
    * The number of drives that commit it in one round. W if its writer set no higher number, or no holder still knows
@@ -175,7 +175,7 @@ export function changeOf(doubt: KeyState): Changed {
 }
 
 /**
- * True if `held` is the version, also with metadata that were changed later, or a version with its id that was written
+ * True if `held` is the version, also with metadata that was changed later, or a version with its id that was written
  * after the operation `stamp`. A version may be given a time that is older than the one that it replaces.
  */
 function isOrFollows(held: XlVersion, version: XlVersion, stamp: Stamp): boolean {
@@ -191,8 +191,8 @@ export type DoubtVerdict =
 
 /**
  * Decides, newest first, which in-doubt operations count. One that has its fast quorum, or that a drive has settled,
- * counts. One that has neither its fast quorum nor W precommits is rolled back, and the state before it is judged next.
- * If drives that did not respond could complete either quorum, the verdict is "unknown". `quorumOf`: W of the
+ * counts. One that has neither its fast quorum nor W precommits is rolled back, and the state before it is evaluated
+ * next. If drives that did not respond could complete either quorum, the verdict is "unknown". `quorumOf`: W of the
  * operation.
  *
  * A drive that lacks a version may still accept another node's write that depends on it, so it counts for a removal

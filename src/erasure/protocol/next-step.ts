@@ -10,7 +10,7 @@ export interface FailedAttempt {
   readonly isCleared: boolean;
   /** No drive failed, but one was skipped because it responded to the read too late. */
   readonly hasUnreadDrive: boolean;
-  /** The writer has given up on some drives, and can do without them. */
+  /** The writer has abandoned some drives, and does not need them. */
   readonly hasNewPlan: boolean;
 }
 

@@ -50,7 +50,7 @@ export function patchBetween(own: XlVersion, other: XlVersion): Patch | null {
   if (from.type === 3 || to.type === 3) return null;
   const usr = (one: AnyVersion): ReadonlyMap<string, string> => (one.type === 1 ? one.metaUsr : new Map());
   const metaSys = differences(from.metaSys, to.metaSys);
-  metaSys.delete(INLINE_DATA_KEY); // it says where this drive has its shard
+  metaSys.delete(INLINE_DATA_KEY); // it holds this drive's shard number
   const { versionId, writeStamp } = other.header;
   return { kind: "patch", versionId, writeStamp, metaUsr: differences(usr(from), usr(to)), metaSys };
 }

@@ -66,7 +66,7 @@ export function markPlan({ set, reading }: PoolReading, version: MergedVersion, 
 
 /**
  * The commit that must precede any change of the key in another pool; null = this pool has no mark. Marks of all eras
- * are removed, because other nodes may not have heard of the current one. Throws QuorumError if a marked version is
+ * are removed, because other nodes may not have learned of the current one. Throws QuorumError if a marked version is
  * undecided: it may turn out to be committed, and would then hide the other pool.
  */
 export function unmarkPlan(pool: PoolReading): CommitPlan | null {

@@ -116,7 +116,7 @@ interface ReadState {
   readonly needed: number;
 }
 
-/** Judges the responses that arrived in time. Waits for the others only if these do not suffice. */
+/** Evaluates the responses that arrived in time. Waits for the others only if these do not suffice. */
 async function verdict(set: ErasureSet, pending: ReadState): Promise<KeyReading> {
   const { key, states, how, slow, needed } = pending;
   if (slow.length > 0) {
@@ -257,7 +257,7 @@ function readOrder(set: ErasureSet, key: ObjectPath): number[] {
   return isUsual ? order : byReadPenalty(set, behind, order);
 }
 
-/** Sorts by hindrance, and keeps the order of the shards otherwise. */
+/** Sorts by read penalty, and keeps the order of the shards otherwise. */
 function byReadPenalty(set: ErasureSet, behind: ReadonlySet<number> | null, order: number[]): number[] {
   return order.sort((a, b) => set.readPenalty(a, behind) - set.readPenalty(b, behind));
 }
@@ -339,7 +339,7 @@ async function awaitSlow(set: ErasureSet, slow: readonly Slow[], into: (KeyState
   }
 }
 
-/** Judges the responses, and reports the key as damaged if drives differ. */
+/** Evaluates the responses, and reports the key as damaged if drives differ. */
 function reconcile(set: ErasureSet, key: ObjectPath, states: readonly (KeyState | undefined)[]): KeyReading {
   const { reading, isDamaged } = reconcileKey(set, key, states, distrusted(set, key, states));
   // A drive that differs may be about to accept the unsettled write.

@@ -34,11 +34,11 @@ export interface KeyReading {
   readonly replaced?: readonly number[];
   /** True if only the first few drives were queried. */
   readonly partial: boolean;
-  /** True if one drive was read, and its state stands for all (pools/optimistic-removal.ts). */
+  /** True if one drive was read, and its state is assumed for all (pools/optimistic-removal.ts). */
   readonly isGuess?: boolean;
 }
 
-/** The parts of an ErasureSet that the judgements need. */
+/** The parts of an ErasureSet that reconciliation needs. */
 export interface SetShape {
   readonly size: number;
   readonly dataShards: number;
@@ -135,8 +135,8 @@ function isSame(a: XlHeader, b: XlHeader): boolean {
 }
 
 /**
- * Judges the responses of all drives; undefined = no response. `behind`: drives that missed a write of the key, which
- * can corroborate others but decide nothing alone. Throws QuorumError if too few drives respond.
+ * Evaluates the responses of all drives; undefined = no response. `behind`: drives that missed a write of the key,
+ * which can corroborate others but decide nothing alone. Throws QuorumError if too few drives respond.
  */
 export function reconcileKey(
   set: SetShape,

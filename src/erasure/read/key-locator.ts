@@ -1,5 +1,5 @@
 /**
- * KeyLocator reads a key in a store with several pools. A pool that shows the key's mark stands for all of them
+ * KeyLocator reads a key in a store with several pools. A pool that shows the key's mark is authoritative
  * (docs/protocol.md §3.10), so the locator tries the likely pool first. It finds that pool in a small cache, or by
  * probing one drive of each pool. Neither is trusted: only a quorum's reading of the mark counts.
  */
@@ -74,7 +74,9 @@ export class KeyLocator {
     return combine(sets, readings);
   }
 
-  /** The set with the key's newest version, as far as that is cheap to tell; undefined = the key seems to be new. */
+  /**
+   * The set with the key's newest version, as far as that is cheap to determine; undefined = the key seems to be new.
+   */
   async homeOf(sets: readonly ErasureSet[], key: ObjectPath): Promise<ErasureSet | undefined> {
     const cached = this.cached(sets, key);
     const guess = typeof cached === "object" && cached !== null ? cached : await this.probe(sets, key, 0, true);
@@ -85,7 +87,7 @@ export class KeyLocator {
     return (await this.read(sets, key, false)).versions[0]?.set;
   }
 
-  /** Notes where the key's mark is; null = it has none. */
+  /** Records where the key's mark is; null = it has none. */
   remember(key: ObjectPath, set: ErasureSet | null): void {
     const { slot, tag } = placeInCache(key);
     this.cache ??= new Uint32Array(CACHE_SLOTS);
@@ -104,8 +106,8 @@ export class KeyLocator {
   }
 
   /**
-   * Asks one drive of each pool, one after the other, until one has the key. `isComplete`: all pools before `from` have
-   * answered. The result is a promise only if a disk or another node must be waited for.
+   * Probes one drive of each pool, one after the other, until one has the key. `isComplete`: all pools before `from`
+   * have responded. The result is a promise only if a disk or another node must be waited for.
    */
   private probe(
     sets: readonly ErasureSet[],

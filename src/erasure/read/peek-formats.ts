@@ -1,4 +1,4 @@
-/** Judges the format.json files of a pool as a start of the server would, without starting it or writing anything. */
+/** Validates the format.json files of a pool as startup would, without starting the server or writing anything. */
 import { FormatError } from "../../core/format-error.ts";
 import { classifyFormats, type FormatReading, parseFormat } from "../../storage/slot/format.ts";
 import type { DriveFiles } from "./peek-document.ts";

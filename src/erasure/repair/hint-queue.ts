@@ -1,11 +1,11 @@
 /**
- * HintQueue: the operations that one drive missed, in memory and as the text of the note files that other drives store.
- * Pure; the total size of the notes is bounded.
+ * HintQueue: the operations that one drive missed, in memory and as the text of the hint files ("notes") that other
+ * drives store. Pure; the total size of the files is bounded.
  *
- * A note is one segment: up to SEGMENT_BYTES of lines `["bucket","path","stamp",sinceMs,"removed"]`, and a last line
- * with their hash. `removed` is the id of the version that the missed operation removed or replaced, or "". It proves
- * that the drive may drop that version. A later line supersedes an earlier one for the same key and version. A note is
- * deleted when none of its lines is live.
+ * A hint file is one segment: up to SEGMENT_BYTES of lines `["bucket","path","stamp",sinceMs,"removed"]`, and a last
+ * line with their hash. `removed` is the id of the version that the missed operation removed or replaced, or "". It
+ * proves that the drive may drop that version. A later line supersedes an earlier one for the same key and version. A
+ * file is deleted when none of its lines is live.
  */
 import { nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 

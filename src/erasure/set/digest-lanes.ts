@@ -4,7 +4,7 @@
  * bodies have a block too, and all go to the native threads in one batch.
  *
  * A body that is alone never waits. A body that misses a batch is not waited for until its next block has come, so that
- * slow clients do not hold up fast ones. The blocks of one body are digested in order.
+ * slow clients do not delay fast ones. The blocks of one body are digested in order.
  */
 import { assert } from "../../core/assert.ts";
 import type { Clock } from "../../sys/clock.ts";

@@ -45,7 +45,7 @@ export interface SetResources {
   /** Memory of writes and heals. */
   readonly blocks: BlockPool;
   /**
-   * Memory of reads. It is separate so that uploads from slow clients hold up no read, and a copy never waits for
+   * Memory of reads. It is separate so that uploads from slow clients delay no read, and a copy never waits for
    * memory that it holds itself.
    */
   readonly readBlocks: BlockPool;

@@ -1,5 +1,5 @@
 /**
- * Health: can every erasure set be written and read now, and could it without some of its drives? A pure judgement on
+ * Health: can every erasure set be written and read now, and could it without some of its drives? A pure function of
  * the states of drives: a position without a drive, or with a faulty one, is offline; a "suspect" drive counts as
  * online. Source: docs/s3.md §6.1. The quorum rules are in quorum.ts.
  */
@@ -7,7 +7,7 @@ import type { Drive } from "../../storage/drive/drive.ts";
 import type { ErasureSet } from "./erasure-set.ts";
 import { readQuorum, spareMin, writeQuorum } from "./quorum.ts";
 
-/** The parts of an ErasureSet that the judgement needs. */
+/** The parts of an ErasureSet that the health check needs. */
 export type SetShape = Pick<ErasureSet, "poolIndex" | "setIndex" | "standardParity"> & {
   readonly drives: readonly (Pick<Drive, "id" | "state"> | null)[];
 };

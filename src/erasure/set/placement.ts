@@ -153,7 +153,7 @@ const FULL_FRACTION = 0.85;
 
 /**
  * The weight of each pool for an object of `sizeBytes` (-1 = unknown): its free bytes, or 0 if it cannot take the
- * object. Pools that are nearly full count only when no other has room.
+ * object. Pools that are nearly full count only when no other has space.
  */
 export function poolWeights(pools: readonly PoolSpace[], sizeBytes: number, isSystem: boolean): number[] {
   const weights = pools.map((pool) =>
@@ -163,7 +163,7 @@ export function poolWeights(pools: readonly PoolSpace[], sizeBytes: number, isSy
   return withFreeSpace.some((weight) => weight > 0) ? withFreeSpace : weights;
 }
 
-/** Index of a pool drawn by weight; -1 if none can take it. `chance` in [0, 1). */
+/** Index of a pool drawn by weight; -1 if none can take it. `chance` is a random number in [0, 1). */
 export function drawPool(weights: readonly number[], chance: number): number {
   assert(chance >= 0 && chance < 1, "the random number is in [0, 1)");
   let left = weights.reduce((sum, weight) => sum + weight, 0) * chance;
@@ -186,7 +186,7 @@ function available(pool: PoolSpace): number {
   return free * pool.setCount;
 }
 
-/** False if too few drives have reported their space to tell whether the pool has room. */
+/** False if too few drives have reported their space to tell whether the pool has space. */
 export function isMeasured(pool: PoolSpace): boolean {
   return knownDrives(pool).length >= Math.max(1, Math.floor(pool.drives.length / 2));
 }

@@ -15,7 +15,7 @@ export function deleteQuorum(drives: number): number {
 export function readQuorum(drives: number): number {
   return drives - Math.floor(drives / 2);
 }
-/** Shards beyond k that every acknowledged version has. Sets of under four drives have no room for that. */
+/** Shards beyond k that every acknowledged version has. Sets of under four drives cannot afford that. */
 export function spareMin(drives: number, parity: number): number {
   return drives >= 4 && parity > 0 ? 1 : 0;
 }

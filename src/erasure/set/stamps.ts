@@ -14,7 +14,7 @@ const MS = 1_000_000n;
 const COUNTER_BITS = 20n;
 const COUNTER_MASK = (1n << COUNTER_BITS) - 1n;
 
-/** The place of this node among those that write to the same drives. */
+/** The index of this node among those that write to the same drives. */
 export interface NodePlace {
   /** The number of this node, from 0 to `count` - 1. */
   readonly number: number;

@@ -9,8 +9,8 @@ import type { DigestLane } from "../set/digest-lanes.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 
 /**
- * Bytes from one slot to the next if shards are appended to files: whole pages, with room in front of the frame for the
- * part of a page that the file ends with. See `Codec.diskMemory`.
+ * Bytes from one slot to the next if shards are appended to files: whole pages, with headroom in front of the frame for
+ * the part of a page that the file ends with. See `Codec.diskMemory`.
  */
 export function appendStrideOf(shardBytes: number): number {
   return Math.ceil((PAGE_BYTES + HASH_BYTES + shardBytes) / PAGE_BYTES) * PAGE_BYTES;
@@ -23,7 +23,7 @@ interface ShardSink {
   takeStragglers(): Promise<void>[];
 }
 
-/** One block of up to 1 MiB in n slots of [room for a part of a page][hash][shard]. */
+/** One block of up to 1 MiB in n slots of [headroom for a part of a page][hash][shard]. */
 export class BlockInSlots {
   private constructor(
     private readonly set: ErasureSet,
@@ -31,7 +31,7 @@ export class BlockInSlots {
     private shape: {
       readonly k: number;
       readonly bytes: number;
-      /** Bytes of room before the frame: the frame's offset in its file, modulo a page. */
+      /** Bytes of headroom before the frame: the frame's offset in its file, modulo a page. */
       readonly lead: number;
       readonly shardBytes: number;
       readonly stride: number;
@@ -58,7 +58,7 @@ export class BlockInSlots {
     return HASH_BYTES + this.shape.shardBytes;
   }
 
-  /** The memory from the first frame on, without the room before it. */
+  /** The memory from the first frame on, without the headroom before it. */
   private get frames(): Uint8Array {
     return this.block.bytes.subarray(this.shape.lead);
   }

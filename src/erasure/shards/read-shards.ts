@@ -191,8 +191,8 @@ class BlockReader {
   }
 
   /**
-   * Starts reading the next block while the one before is sent. Null if memory is scarce: a slow client must not hold
-   * what others need.
+   * Starts reading the next block while the one before is sent. Null if memory is under pressure: a slow client must
+   * not hold what others need.
    */
   ahead(): Promise<Readable> | null {
     const { piece } = this;
@@ -291,7 +291,7 @@ class BlockReader {
   }
 }
 
-/** The bytes that a run needs: the shards of each block behind each other, then all hashes. */
+/** The bytes that a run needs: the shards of each block consecutively, then all hashes. */
 function runBytes({ k, blockBytes }: ShardLayout, count: number): number {
   return count * k * (Math.ceil(blockBytes / k) + HASH_BYTES);
 }

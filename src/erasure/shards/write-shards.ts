@@ -297,7 +297,9 @@ class ShardFiles {
     await this.each(async (drive, i) => await drive.stageWhole(this.op, this.options.dataDir, this.part, slotOf(i)));
   }
 
-  /** Appends a frame to every shard file. `regionOf`: the memory with the frame and `lead` bytes of room before it. */
+  /**
+   * Appends a frame to every shard file. `regionOf`: the memory with the frame and `lead` bytes of headroom before it.
+   */
   async append(regionOf: (position: number) => Uint8Array, lead: number): Promise<void> {
     this.excludeHung();
     if (!this.opened) {
@@ -457,8 +459,8 @@ interface FilledBlock {
 }
 
 /**
- * Reads the next block of the body. While memory is scarce, a block is taken only when all of its bytes have come, so
- * that a client that stops sending does not hold one.
+ * Reads the next block of the body. While memory is under pressure, a block is taken only when all of its bytes have
+ * arrived, so that a client that stops sending does not hold one.
  */
 async function filledBlock(
   set: ErasureSet,

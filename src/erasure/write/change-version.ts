@@ -1,7 +1,7 @@
 /**
- * Commits what the layers above want to do to one version: put it, put a delete marker, patch it or remove it. It says
- * which sets take part, with which quorum, and what each drive is to apply; commit-version.ts runs the protocol. A
- * version is encoded once for all drives; only the shard's number (EcIndex) differs.
+ * Commits one change of a version for the upper layers: a put, a delete marker, a patch or a removal. It chooses the
+ * sets that take part, the quorum, and the change for each drive; commit-version.ts runs the protocol. A version is
+ * encoded once for all drives; only the shard's number (EcIndex) differs.
  */
 
 import { present } from "../../core/assert.ts";

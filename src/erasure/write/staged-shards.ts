@@ -45,7 +45,7 @@ export interface Elsewhere {
   layoutOf(part: StoredPart): ShardLayout;
   /** Throws QuorumError if the files may have been exchanged while they were read. */
   readonly verify?: () => Promise<void>;
-  /** How a commit takes the files. Absent: no commit can, so they must be coded again. */
+  /** How a commit takes the files. Absent: no commit can, so they must be re-encoded. */
   readonly source?: DataSource;
 }
 
@@ -95,7 +95,7 @@ export class StagedShards implements Staged {
     return [...this.usable].filter((position) => isAvailable(this.set, position));
   }
 
-  /** How many drives must hold the version before it is acknowledged. Null: it must be coded again first. */
+  /** How many drives must hold the version before it is acknowledged. Null: it must be re-encoded first. */
   drivesWanted(): number | null {
     const { set, k } = this;
     const { classParity } = this.content;
@@ -126,7 +126,7 @@ export class StagedShards implements Staged {
     return positions.filter((position) => (refusals[position] as number) >= REFUSALS_MAX);
   }
 
-  /** Notes that the files have been moved, so that they must be coded again for another commit. */
+  /** Records that the files have been moved, so that they must be re-encoded for another commit. */
   movedTo(elsewhere: Elsewhere): void {
     if (this.current.inline === null) this.elsewhere = elsewhere;
   }
@@ -192,7 +192,7 @@ export class StagedShards implements Staged {
   }
 }
 
-/** Codes the data again if that is needed, before the key is locked. If it fails, what was staged is removed. */
+/** Re-encodes the data if that is needed, before the key is locked. If it fails, what was staged is removed. */
 export async function ensureRedundancy(staged: StagedShards): Promise<StagedShards> {
   try {
     await staged.makeRedundant();
@@ -205,7 +205,7 @@ export async function ensureRedundancy(staged: StagedShards): Promise<StagedShar
 
 /**
  * Every coding gets a directory of its own, also when two nodes complete one upload at once. Otherwise the metadata of
- * one coding could meet the files of another.
+ * one coding could be paired with the files of another.
  */
 export function nextDataDir(dataDir: string, uuid: string): string {
   return dataDir.slice(0, -CODING_DIGITS) + uuid.slice(-CODING_DIGITS);

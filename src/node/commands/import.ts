@@ -13,7 +13,7 @@ import { clientOf } from "./endpoint.ts";
 
 export type TwoServers = Extract<Command, { name: "import" | "replicate verify" }>;
 
-/** `--final` gives up if so many passes in a row find changes. */
+/** `--final` gives up if this many passes in a row find changes. */
 const FINAL_PASSES_MAX = 3;
 /** The least pause between passes of `--follow`, with and without the source's events. */
 const PAUSE_MS = { withEvents: 30_000, withoutEvents: 5_000 };

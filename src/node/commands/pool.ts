@@ -12,7 +12,7 @@ import type { CommandRuntime } from "./command.ts";
 import { clientOf } from "./endpoint.ts";
 
 const POLL_MS = 500;
-/** A node that is followed may restart. The command gives up when it has not answered for this long. */
+/** A node that is followed may restart. The command gives up when it has not responded for this long. */
 const SILENCE_MS_MAX = 120_000;
 
 const [count, text] = [z.number(), z.string()];
@@ -75,7 +75,7 @@ class Session {
     return await this.follow("rebalance", givers);
   }
 
-  /** Without pools: whatever runs. */
+  /** Without pools: any running drain or rebalance. */
   async cancel(): Promise<number> {
     const status = await this.read();
     const isAll = this.command.operands.length === 0;

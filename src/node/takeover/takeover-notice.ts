@@ -1,6 +1,6 @@
 /**
- * Logs at startup which stored settings have no effect, for operators who did not run `sherd plan`. It runs beside
- * the first requests and reads one bucket at a time.
+ * Logs at startup which stored settings have no effect, for operators who did not run `sherd plan`. It runs
+ * concurrently with the first requests and reads one bucket at a time.
  */
 import { decodeBucketMetadata } from "../../bucket/metadata-format.ts";
 import { messageOf } from "../../core/message-of.ts";

@@ -18,7 +18,8 @@ import type { Transforms } from "../context/transforms.ts";
 const BLOCK_BYTES = S2_BLOCK_BYTES;
 const ALIGN = 64;
 /**
- * Room besides a compressed block: bytes that wait until their package is full, the header of the stream, and padding.
+ * Extra space after a compressed block: bytes that wait until their package is full, the header of the stream, and
+ * padding.
  */
 const EXTRAS_BYTES = PACKAGE_BYTES + 1024;
 

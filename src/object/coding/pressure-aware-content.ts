@@ -1,7 +1,7 @@
 /**
  * Content for a reader that may hold a piece for a long time and cannot restart: a Select query, or an archive member.
- * While read memory is scarce, the reader gets copies, which count against its client's share. It therefore never holds
- * a block that other requests are waiting for (ADR 0040).
+ * While read memory is under pressure, the reader gets copies, which count against its client's share. It therefore
+ * never holds a block that other requests are waiting for (ADR 0040).
  */
 
 import type { Cancellation } from "../../core/cancellation.ts";
@@ -23,7 +23,7 @@ export function pressureAware(
 ): PressureAwareContent {
   const { client } = by;
 
-  /** Passes the pool's blocks through without copying until the pool becomes scarce. Returns the bytes passed. */
+  /** Passes the pool's blocks through without copying until the pool comes under pressure. Returns the bytes passed. */
   const lend = async (sink: ByteSink, offset: number, length: number): Promise<number> => {
     let lent = 0;
     const write = async (bytes: Uint8Array): Promise<void> => {

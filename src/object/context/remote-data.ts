@@ -44,11 +44,11 @@ export interface TierAccess {
     range: readonly [offset: number, length: number],
   ): Promise<void>;
   /**
-   * Durably notes that the key is about to drop its references to these objects. Call the result after the commit. An
+   * Durably records that the key is about to drop its references to these objects. Call the result after the commit. An
    * object is deleted only once no version names it, so a commit that fails loses nothing.
    */
   release(place: KeyName, remotes: readonly RemoteData[]): Promise<() => void>;
-  /** Durably notes that a restore is about to be requested. Call the result after the commit. */
+  /** Durably records that a restore is about to be requested. Call the result after the commit. */
   noteRestore(place: KeyName, versionId: string): Promise<() => void>;
   /** Queues the transitions that are due for a key. The queue is bounded and in memory. */
   queueTransitions(place: KeyName): void;
@@ -106,7 +106,7 @@ export function shownStorageClass(info: { readonly internal: MetaSys; readonly s
   return remoteDataOf({ metaSys: info.internal })?.tier ?? info.storageClass;
 }
 
-/** Stands in until the node has connected its tiers. */
+/** A placeholder until the node has connected its tiers. */
 export const NO_TIERS: TierAccess = {
   names: () => Promise.resolve(new Set()),
   stream: unavailable,

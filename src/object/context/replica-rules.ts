@@ -1,6 +1,6 @@
 /**
- * The rules by which a change that another site sends meets what is stored here (ADR 0078). They are pure, and applying
- * the same changes twice or in another order gives the same state. Times are ns since 1970.
+ * The rules for merging a change from another site with what is stored here (ADR 0078). They are pure, and applying the
+ * same changes twice or in another order gives the same state. Times are ns since 1970.
  */
 import type { Bucket } from "../../bucket/catalog.ts";
 import { isProtected, LOCK_HOLD_KEY, retentionOf } from "../../bucket/object-lock.ts";
@@ -65,7 +65,7 @@ function demandComplianceOver({ metaUsr }: StoredVersion, nowMs: number): void {
 }
 
 /**
- * Whether a lock forbids a replicated delete. GOVERNANCE does not: the source has judged it. `holdEndNs` is when the
+ * Whether a lock forbids a replicated delete. GOVERNANCE does not: the source has checked it. `holdEndNs` is when the
  * hold was lifted at the source. An older hold here does not count, because "hold off, then delete" arrives as one
  * request.
  */

@@ -27,7 +27,7 @@ export async function rescueContext(
   const placeholder: Bucket = {
     name,
     createdNs,
-    versioning: { ...NEVER_VERSIONED, status: "Enabled" }, // so that answers name their versions
+    versioning: { ...NEVER_VERSIONED, status: "Enabled" }, // so that responses name their versions
     metadata: newBucketMetadata(name, createdNs),
     storedCreated: GO_ZERO_TIME,
     cors: null,

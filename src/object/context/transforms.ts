@@ -31,7 +31,7 @@ export interface Transforms {
   readonly rng: Rng;
   readonly lanes: DigestLanes;
   readonly readBlocks: BlockPool;
-  /** Tells whether `readBlocks` or the store's memory for reads is scarce. */
+  /** Reports whether `readBlocks` or the store's read memory is under pressure. */
   readonly reads: MemoryPressure;
   readonly writeBlocks: BlockPool;
   /** Bounds what slow clients hold of `writeBlocks`. */

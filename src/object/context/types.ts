@@ -157,7 +157,7 @@ export interface RequestSource {
 export interface Sender {
   /** "site": a peer in site replication. "import": `sherd import`. "rule": a bucket's rule on any other server. */
   readonly kind: "site" | "import" | "rule";
-  /** Throws AccessDenied if a policy denies the action. A sender needs no Allow for it: its source has judged that. */
+  /** Throws AccessDenied if a policy denies the action. A sender needs no Allow for it: its source has checked that. */
   demandNotDenied(action: "s3:BypassGovernanceRetention" | "s3:DeleteObjectVersion"): void;
 }
 

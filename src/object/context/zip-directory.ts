@@ -25,7 +25,7 @@ const MACOS = 19;
 const FILE_TYPE = 0o170000;
 const REGULAR = 0o100000;
 
-/** The place of the central directory. Offsets are from the archive's first byte. */
+/** The location of the central directory. Offsets are from the archive's first byte. */
 export interface DirectoryPlace {
   readonly offset: number;
   readonly sizeBytes: number;

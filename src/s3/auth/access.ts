@@ -3,7 +3,7 @@
  * policies, the session policy, the bucket policy and access control lists (ACLs). An explicit Deny in any policy wins.
  * Rules (docs/adr/0009-authorization.md):
  * - Root may do everything, whatever the bucket policy says.
- * - So may a peer in site replication. It has judged its clients by the same policies, which know nothing of it.
+ * - So may a peer in site replication. It has authorized its clients by the same policies, which know nothing of it.
  * - By default all users are one account. Then an identity policy, a bucket policy or an ACL suffices.
  * - If the server's option makes each user an account, access to another account's resources also needs the bucket
  *   policy or an ACL.

@@ -120,7 +120,7 @@ export class RequestCall implements Call, PermitDeps {
 
   // ---- permissions at the time of the change
 
-  /** Notes a check that has to hold when the change is made. The caller runs it for the first time. */
+  /** Records a check that has to hold when the change is made. The caller runs it for the first time. */
   remember(check: Check, name?: string): void {
     this.permit ??= new RequestPermit(this, this.knownAccess?.principal ?? this.identity.principal);
     this.permit.add(check, name);

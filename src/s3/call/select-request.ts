@@ -19,7 +19,7 @@ export type ParsedSelect = Pick<SelectObjectRequest, "statement" | "input" | "pa
   readonly withProgress: boolean;
 };
 
-/** Room for the longest expression, 256 KiB, with every character escaped. */
+/** Enough for the longest expression, 256 KiB, with every character escaped. */
 const DOCUMENT_BYTES_MAX = 2 * 1024 * 1024;
 const DELIMITER_CHARACTERS_MAX = 16;
 

@@ -67,7 +67,7 @@ export async function putBucketAcl(call: Call): Promise<Reply> {
   return reply(200);
 }
 
-/** Returns the ACL as it is stored. Empty stands for the default, a private ACL. */
+/** Returns the ACL as it is stored. Empty means the default, a private ACL. */
 export function bucketAclDocument(acl: Acl): Uint8Array {
   return isPrivate(acl) ? new Uint8Array(0) : encodeAcl(acl);
 }

@@ -149,7 +149,8 @@ async function taggingOfNewBucket(call: Call, root: XmlElement): Promise<Uint8Ar
 
 export async function headBucket(call: Call): Promise<Reply> {
   await head(call.objects, call.bucket);
-  const region = call.objects.region === "" ? { "x-amz-bucket-region": regionShown(call) } : {}; // else on every answer
+  // otherwise it is on every response
+  const region = call.objects.region === "" ? { "x-amz-bucket-region": regionShown(call) } : {};
   return reply(200, { "Content-Type": "application/xml", "x-amz-bucket-arn": arnOf(call.bucket), ...region });
 }
 

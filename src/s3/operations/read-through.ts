@@ -56,7 +56,7 @@ export async function readThrough(
 }
 
 /**
- * The request was admitted while the version was missing, which a caller who may only list the bucket is too. And a
+ * The request was admitted while the version was missing, which also admits a caller who may only list the bucket. A
  * decision that depends on the version's tags or ACL was made without them.
  */
 async function mayRead({ access, bucket, key, query }: Call, kind: string): Promise<boolean> {

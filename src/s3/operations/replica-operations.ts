@@ -52,7 +52,7 @@ const ZERO_ID = "00000000-0000-0000-0000-000000000000";
 
 /**
  * Wraps a handler with what all replicated writes share. A permission check ends here, after the permissions were
- * judged and before anything is written. Senders take its error for success.
+ * checked and before anything is written. Senders treat its error as success.
  */
 export function replicated(handler: (call: Call) => Promise<Reply>): Operation["run"] {
   return async (call) => {

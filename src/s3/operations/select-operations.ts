@@ -1,6 +1,6 @@
 /**
  * SelectObjectContent. The response is an event stream, whose head is sent with the first frame. An error before that
- * is answered as usual. Later errors that are the client's fault become the last frame of the stream. Source:
+ * is served as usual. Later errors that are the client's fault become the last frame of the stream. Source:
  * docs/s3.md §4.20.
  */
 
@@ -45,8 +45,8 @@ export async function selectObjectContent(call: Call): Promise<Reply | null> {
     );
     await stream.finish(counts);
   } catch (error) {
-    // The pipeline handles errors that can still be answered, errors of the connection and internal errors, which are
-    // logged.
+    // The pipeline handles errors that can still be sent as a response, errors of the connection and internal errors,
+    // which are logged.
     if (!call.response.headSent || error instanceof HttpError || errorStatusOf(errorCodeOf(error)) >= 500) throw error;
     await stream.fail(errorCodeOf(error), errorMessageOf(error));
   }
@@ -115,7 +115,7 @@ class SelectStream {
 }
 
 /**
- * Returns the last place up to `at` that is not inside a UTF-8 character, so that each payload can be decoded alone.
+ * Returns the last offset up to `at` that is not inside a UTF-8 character, so that each payload can be decoded alone.
  */
 function endOfCharacter(bytes: Uint8Array, at: number): number {
   let end = at;

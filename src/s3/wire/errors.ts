@@ -248,7 +248,7 @@ export const DOCUMENT_ERRORS = {
   NoSuchRemoteTarget: "RemoteTargetNotFoundError",
 } as const satisfies Record<DocumentErrorCode, S3Code>;
 
-/** MinIO answers 503 for an unusable target, which makes mc retry for a minute before it shows the reason. */
+/** MinIO returns 503 for an unusable target, which makes mc retry for a minute before it shows the reason. */
 export const REPLICATION_ERRORS = {
   Invalid: "InvalidRequest",
   NoSuchTarget: "RemoteTargetNotFoundError",

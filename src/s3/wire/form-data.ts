@@ -257,7 +257,7 @@ function parametersOf(disposition: string): ReadonlyMap<string, string> {
   return found;
 }
 
-/** Returns the place of the closing quote, or -1. */
+/** Returns the offset of the closing quote, or -1. */
 function closingQuote(text: string, from: number): number {
   for (let at = from; at < text.length; at++) {
     if (text[at] === '"') return at;

@@ -27,7 +27,7 @@ export class CsvReader {
   private at = 0;
   private ended = false;
   /**
-   * Next quote, field delimiter and record delimiter from a place on. Infinity if there is none in the text. Each is
+   * Next quote, field delimiter and record delimiter from an offset on. Infinity if there is none in the text. Each is
    * searched again when it was passed.
    */
   private nextQuote = -1;
@@ -145,8 +145,8 @@ export class CsvReader {
   }
 
   /**
-   * Parses the content of a quoted field. `from` is the place after the opening quote, `next` the one after the closing
-   * quote. Returns null if it is incomplete.
+   * Parses the content of a quoted field. `from` is the offset after the opening quote, `next` the one after the
+   * closing quote. Returns null if it is incomplete.
    */
   private insideQuotes(from: number): { value: string; next: number } | null {
     const { text, format } = this;

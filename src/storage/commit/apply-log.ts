@@ -1,7 +1,7 @@
 /**
  * ApplyLog: applies the commit log to the tree (MinIO's directory layout). It goes directory by directory, writes only
  * the newest state of each key, and batches many keys into one native task, without an fsync per key. Once all changes
- * up to a sequence are in the tree, it checkpoints: one syncfs, then the checkpoint note, then older segments are
+ * up to a sequence are in the tree, it checkpoints: one syncfs, then the checkpoint file, then older segments are
  * freed.
  *
  * A pass runs when records are old enough and the drive is idle, when the log fills up, and on `drain`. Only one pass
@@ -65,11 +65,11 @@ export interface ApplyParts {
   readonly warn: (message: string) => void;
   /** Rewrites the record of an in-doubt operation at the end of the log. */
   readonly relocate: (name: string) => Promise<DriveError | null>;
-  /** The sequence in the checkpoint note that was read at the start. */
+  /** The sequence in the checkpoint file that was read at the start. */
   readonly checkpoint: number;
   /**
-   * Younger records stay in the log unless space is needed, so a key that is soon overwritten or deleted never reaches
-   * the tree.
+   * More recent records stay in the log unless space is needed, so a key that is soon overwritten or deleted never
+   * reaches the tree.
    */
   readonly afterMs: number;
   readonly reserve: SpaceReserve | null;
@@ -187,7 +187,7 @@ export class ApplyLog {
     }
   }
 
-  /** Called at the end of a pass. The remaining records are too young or in doubt; settling one calls `touched`. */
+  /** Called at the end of a pass. The remaining records are too recent or in doubt; settling one calls `touched`. */
   private reschedule(): void {
     this.running = null;
     if (this.parts.overlay.settledSize === 0) return;

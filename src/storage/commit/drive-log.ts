@@ -2,7 +2,7 @@
  * DriveLog: assembles one drive's commit log and owns its lifecycle, from open to clean shutdown. Opening replays the
  * log, checks for conflicting writes by another program, and creates a new session marker.
  *
- * `.minio.sys/sherd/log/` holds the segments, the images and the checkpoint note. The marker is a file in
+ * `.minio.sys/sherd/log/` holds the segments, the images and the checkpoint file. The marker is a file in
  * `.minio.sys/tmp`, which both sherd and MinIO clear at startup. A missing marker therefore means that another program
  * may have changed the tree.
  */
@@ -230,12 +230,12 @@ export class DriveLog {
     return (await disk.run([step.stat(markerOf(files.root, this.at.session))], true)).error === 0;
   }
 
-  /** For a damaged log: true if the checkpoint note has been rewritten, which is the last step of a repair. */
+  /** For a damaged log: true if the checkpoint file has been rewritten, which is the last step of a repair. */
   async isRepaired(): Promise<boolean> {
     return this.hasGap && (await this.notedAt()) !== this.damagedAt;
   }
 
-  /** When the checkpoint note was written; 0 = there is none. */
+  /** When the checkpoint file was written; 0 = there is none. */
   private async notedAt(): Promise<bigint> {
     const out = new BigUint64Array(new ArrayBuffer(32));
     const { files, disk } = this.options;

@@ -73,7 +73,7 @@ export class MixedLog {
     private readonly slots: readonly CheckpointNote[],
   ) {}
 
-  /** `slots`: the slots of the checkpoint note, the newer first. */
+  /** `slots`: the slots of the checkpoint file, the newer first. */
   static async read(
     disk: Disk,
     root: string,
@@ -128,7 +128,7 @@ export class MixedLog {
       const end = at + paddedLength(length);
       if (sequence >= from) {
         if (hole >= 0) this.holes.push(holeAt(bytes, segment, hole, sequence));
-        // A single writer uses one mark, and puts each record directly behind the one before.
+        // A single writer uses one mark, and puts each record directly after the one before.
         const isNext = sequence > highest && (sequence > highest + 1 || behind === at);
         if (highest > 0 && (!isNext || mark !== lastMark)) this.isMixed = true;
         lastMark = mark;

@@ -9,7 +9,7 @@ const KEYS_MAX = 8192;
 export class RecentRemovals {
   /** A ring buffer; null until the first query. */
   private keys: ObjectPath[] | null = null;
-  /** The number of removals that have been noted. */
+  /** The number of removals that have been recorded. */
   count = 0;
 
   note(key: ObjectPath, { kind }: Change): void {
@@ -17,7 +17,7 @@ export class RecentRemovals {
       this.keys[this.count++ % KEYS_MAX] = key;
   }
 
-  /** The paths in the bucket that were noted since `count` had this value; null = too many to remember. */
+  /** The paths in the bucket that were recorded since `count` had this value; null = too many to remember. */
   since(count: number, bucket: string): readonly string[] | null {
     this.keys ??= [];
     if (!(count >= 0 && count <= this.count && this.count - count <= KEYS_MAX)) return null;

@@ -32,7 +32,7 @@ const FREE_INODES_MIN = 64;
 /** Several files, because a start needs inodes too. */
 const START_FILES = 8;
 const START_FILE_BYTES = 32 * KIB;
-/** Room to apply a record whose image is in the log itself. */
+/** The space needed to apply a record whose image is in the log itself. */
 const HEADROOM_BYTES = 256 * KIB;
 const SETTLE_RETRIES = 100;
 const SETTLE_RETRY_MS = 20;
@@ -166,7 +166,7 @@ export class SpaceReserve {
   }
 
   /**
-   * Makes room for the images of a delete, `imageBytes` each, and calls `isStored` until it returns true.
+   * Frees space for the images of a delete, `imageBytes` each, and calls `isStored` until it returns true.
    *
    * Applying a record writes a copy of its image, and only then are the images freed. If deletes took the last blocks
    * for their images, nothing could be applied and nothing freed. So they store one at a time, and leave headroom.

@@ -198,7 +198,7 @@ export interface ShardWriter {
 }
 
 export interface Frame {
-  /** Memory for the hash of 32 bytes and the shard behind it. The drive fills it. */
+  /** Memory for the hash of 32 bytes and the shard after it. The drive fills it. */
   readonly slot: Uint8Array;
   readonly offset: number;
 }
@@ -444,7 +444,7 @@ export interface Drive extends DriveCalls {
 /** A data directory that a commit adds to a key. */
 export interface NewDirectory {
   readonly name: string;
-  /** The directory's place before the commit, relative to the drive's root. */
+  /** The directory's location before the commit, relative to the drive's root. */
   readonly from: string;
   /** For an upload: the parts to keep when the commit is settled. Null = not from an upload. */
   readonly keepParts: readonly number[] | null;

@@ -1,5 +1,5 @@
 /**
- * The mapping between keys and their places on a drive. It is one to one for every key. MinIO's layout holds most keys
+ * The mapping between keys and their paths on a drive. It is one to one for every key. MinIO's layout holds most keys
  * as directories of the same name. A key that cannot be a path is escaped: its path begins with ESCAPED, a name that no
  * directory can have, and it is stored below the bucket's folder in `.minio.sys/buckets`. Pure text. Source:
  * docs/format.md §1.5, ADR 0033.
@@ -43,8 +43,9 @@ function hasMetaPart(key: string): boolean {
 }
 
 /**
- * The place where MinIO may have stored a key with a part `xl.meta`. MinIO accepts `a/xl.meta` while there is no key
- * `a`; sherd escapes it. Readers look there if the key is not in its own place. Null = there is no such place.
+ * The path at which MinIO may have stored a key with a component `xl.meta`. MinIO accepts `a/xl.meta` while there is no
+ * key `a`; sherd escapes it. Readers check that path if the key is not at its regular one. Null = there is no such
+ * path.
  */
 export function formerPath(key: string): string | null {
   return hasMetaPart(key) && isTakenByMinio(key) ? withSuffix(key) : null;

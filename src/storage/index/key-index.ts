@@ -127,7 +127,9 @@ export class KeyIndex {
     return this.allNotes.get(name) ?? null;
   }
 
-  /** Backpressure: if too many rows are in memory, resolves when the current batch is written; null = there is room. */
+  /**
+   * Backpressure: if too many rows are in memory, resolves when the current batch is written; null = no need to wait.
+   */
   backpressure(): Promise<void> | null {
     if (this.tail.size < TAIL_ROWS_MAX || this.failure !== null) return null;
     this.expedite();
@@ -173,7 +175,7 @@ export class KeyIndex {
     }
   }
 
-  /** The usage of these buckets together, with every change noted so far. */
+  /** The usage of these buckets together, with every change recorded so far. */
   async usage(...buckets: readonly string[]): Promise<BucketUsage> {
     await this.flushed();
     return usageOf(await this.table.read(() => this.table.sums(...buckets)));
@@ -199,7 +201,7 @@ export class KeyIndex {
     this.startWriting();
   }
 
-  /** Resolves when every row noted so far is in the table. */
+  /** Resolves when every row recorded so far is in the table. */
   async flushed(): Promise<void> {
     this.startWriting();
     const enough = this.roundsBegun + 1; // the present round may lack some rows
@@ -210,7 +212,7 @@ export class KeyIndex {
     if (this.failure !== null) throw this.failure;
   }
 
-  /** Makes the table durable. Returns its sequence: after a crash later changes must be noted again. */
+  /** Makes the table durable. Returns its sequence: after a crash later changes must be recorded again. */
   async sync(): Promise<bigint> {
     await this.flushed();
     const position = this.held;
@@ -223,7 +225,7 @@ export class KeyIndex {
     return this.table.check();
   }
 
-  /** Writes the noted rows, unless writing has failed, and closes the table. */
+  /** Writes the pending rows, unless writing has failed, and closes the table. */
   async close(): Promise<void> {
     while (this.writing !== null) {
       this.expedite();
@@ -275,7 +277,7 @@ export class KeyIndex {
     this.isUrgent = false;
   }
 
-  /** Writes in rounds until nothing is left. Rows that are noted during a round go into the next. */
+  /** Writes in rounds until nothing is left. Rows that are recorded during a round go into the next. */
   private async write(): Promise<void> {
     await Promise.resolve(); // lets changes in the same event-loop tick join
     while (this.tail.size > 0 || this.dropped.size > 0 || this.notes.size > 0 || this.held < this.noted) {

@@ -32,7 +32,7 @@ const SEAL_NOTE = "sealed";
 
 /**
  * Seals the log of a drive that was sealed before. A note with another UUID is from before the drive was formatted
- * anew. If the note cannot be read, the log is abandoned.
+ * again. If the note cannot be read, the log is abandoned.
  */
 export async function restoreSeal(notes: DriveNotes, id: string, log: DriveLog): Promise<DriveOutcome<unknown>> {
   const note = await notes.read(SEAL_NOTE);

@@ -1,5 +1,5 @@
 /**
- * NoteFile: the checkpoint note of a commit log (docs/format.md §9). It records that everything up to `sequence` is in
+ * NoteFile: the checkpoint file of a commit log (docs/format.md §9). It records that everything up to `sequence` is in
  * the tree. Two slots are written alternately, so one is always intact.
  *
  * A slot has 64 bytes, at offset 0 or 4096: magic, CRC32C of the rest, u64 counter, u64 sequence, u64 floor, u32 flags
@@ -24,7 +24,7 @@ export interface CheckpointNote {
   readonly isClean: boolean;
   /** A UUID. It names the marker that shows whether another program has used the drive since. */
   readonly session: string;
-  /** The place of the record after `sequence`, or the place of the next one to be written. Segment -1 = none yet. */
+  /** The position of the record after `sequence`, or of the next one to be written. Segment -1 = none yet. */
   readonly segment: number;
   readonly offset: number;
   /** The log's mark, a secret salt in each of its records; 0 = a log that predates marks. */

@@ -1,7 +1,7 @@
 /**
  * CommitLog: a drive's write-ahead log, with group commit (docs/protocol.md §5). Records accumulate while the previous
  * fsync runs and, if several clients are writing, for a few more event-loop ticks. One write and one fdatasync then
- * cover them all. There is no timer, so a lone client waits for a single fsync.
+ * cover them all. There is no timer, so a single client waits for a single fsync.
  *
  * Each record's `absorb` callback runs once the record is durable, in sequence order. After a failed fsync nothing is
  * written until the log is reopened. After ENOSPC or EROFS nothing is written until a retry succeeds. As the log fills
@@ -18,7 +18,7 @@ import type { LogSegments, Segment } from "./log-segments.ts";
 const BATCH_BYTES = 1024 * 1024;
 const SPARE_BATCHES_MAX = 2;
 const SETTLES_PER_RECORD_MAX = 4096;
-/** A segment with less room than this is full. A settle record fits at least. */
+/** A segment with less free space than this is full. A settle record always fits. */
 const ROOM_BYTES_MIN = 64;
 /** The used fraction of the log from which appends are delayed, by up to DELAY_MAX_MS each. */
 const SLOW_FROM = 0.65;
@@ -186,7 +186,7 @@ export class CommitLog {
     if (this.options.segments.release(sequence, isQuiescent)) this.wake?.();
   }
 
-  /** The place of the next record, for the checkpoint note. Correct only while nothing is being written. */
+  /** The position of the next record, for the checkpoint file. Correct only while nothing is being written. */
   get nextPlace(): { readonly segment: number; readonly offset: number } {
     const { active } = this.options.segments;
     return active === null ? { segment: -1, offset: 0 } : { segment: active.index, offset: active.fill };

@@ -24,7 +24,7 @@ const PREV_IN_LOG = 32;
 const HAS_BASIS = 64;
 /** The second byte of the flags is the fast quorum. */
 const FAST_QUORUM_SHIFT = 8;
-/** The most bytes that an escaped key needs beside its bucket and path. */
+/** The most bytes that an escaped key needs besides its bucket and path. */
 const ESCAPED_BYTES_MAX = 32;
 
 /** An xl.meta as a record holds it: in the record, or in a file in the log's folder. */

@@ -1,6 +1,6 @@
 /**
  * Finds what a corrupt commit log still holds. Scans every offset of every segment for intact records, and reports
- * which sequences are missing and where. Read-only. If the checkpoint note is lost, sequence continuity distinguishes
+ * which sequences are missing and where. Read-only. If the checkpoint file is lost, sequence continuity distinguishes
  * current records from those left by an earlier use of a segment.
  */
 import { type Disk, step } from "../../sys/disk.ts";
@@ -64,7 +64,7 @@ export interface Salvage {
   readonly isMixed: boolean;
 }
 
-/** `note`: null = the checkpoint note is lost. */
+/** `note`: null = the checkpoint file is lost. */
 export async function salvage(disk: Disk, segments: LogSegments, note: CheckpointNote | null): Promise<Salvage> {
   const parts: SalvagedPart[] = [];
   let highest = note?.sequence ?? 0;
@@ -93,7 +93,7 @@ function recordsOf({ segment, sequences, offsets, ends }: SalvagedPart, mark: nu
 }
 
 /**
- * Finds the log's mark without the checkpoint note: the mark of the newest record at the head of a segment, which
+ * Finds the log's mark without the checkpoint file: the mark of the newest record at the head of a segment, which
  * cannot be client data. If all heads are corrupt, the newest first record of a segment decides.
  */
 async function currentMark(disk: Disk, segments: LogSegments): Promise<number> {

@@ -5,7 +5,7 @@
 import { type Disk, Errno, step } from "../../sys/disk.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 
-/** Room for the names of a log of 4 GiB in segments of 16 MiB, and of its images. */
+/** Enough for the names of a log of 4 GiB in segments of 16 MiB, and of its images. */
 const NAMES_BYTES = 1024 * 1024;
 const PIECE_BYTES = 1024 * 1024;
 

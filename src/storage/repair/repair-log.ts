@@ -1,6 +1,6 @@
 /**
  * Turns a corrupt commit log into one that can be replayed (`sherd drive repair`). The intact records are written to
- * new segments in order. The old segments, the checkpoint note and a report are moved to
+ * new segments in order. The old segments, the checkpoint file and a report are moved to
  * `.minio.sys/sherd/damaged-log-<time>/`. Nothing is deleted.
  *
  * The drive is first marked for rebuild, so that its missing keys do not count as evidence of absence. The new note

@@ -8,7 +8,7 @@ import { BUCKETS_CHECKED, isChangedByOthers, isOpenToAny, isOpenToOthers } from 
 import { isBucketDirectory, SYSTEM_BUCKET } from "../drive/paths.ts";
 import { namesIn } from "./drive-root.ts";
 
-/** Room for the names of about ten thousand buckets. */
+/** Enough for the names of about ten thousand buckets. */
 const NAMES_BYTES_MAX = 1024 * 1024;
 const CLOSED = 0o700;
 

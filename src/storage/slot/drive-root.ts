@@ -14,7 +14,7 @@ import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import { isUuidText } from "../xl-meta/uuid.ts";
 import { type DriveFormat, type FormatReading, OldModeError, parseFormat } from "./format.ts";
 
-/** Room for the format.json of a few hundred drives. A larger one is read again. */
+/** Enough for the format.json of a few hundred drives. A larger one is read again. */
 const FORMAT_BYTES = 32 * 1024;
 const FORMAT_BYTES_MAX = 1024 * 1024;
 const NAMES_BYTES_MAX = 64 * 1024;

@@ -40,9 +40,9 @@ export interface DriveSlotOptions {
   readonly set: SetOfSlot;
 }
 
-/** The bay's view of its erasure set. */
+/** The slot's view of its erasure set. */
 export interface SetOfSlot {
-  /** True if the set has enough intact drives to rebuild an empty drive in this bay. */
+  /** True if the set has enough intact drives to rebuild an empty drive in this slot. */
   canRebuild(slot: DriveSlot): boolean;
   /** Called when a drive is attached. The drive serves requests once this resolves. */
   arrives(slot: DriveSlot, arrival: Arrival): Promise<void>;
@@ -57,7 +57,7 @@ export interface Arrival {
 }
 
 export class DriveSlot implements OpenedDrive {
-  /** The drive as its set sees it, even while the bay is empty. */
+  /** The drive as its set sees it, even while the slot is empty. */
   readonly guard: GuardedDrive;
   /** Set for a remote drive, which its own node manages; null = a local drive. */
   readonly remote: Drive | null;
@@ -247,7 +247,7 @@ export class DriveSlot implements OpenedDrive {
   }
 }
 
-/** Stops attaching and detaching drives in all bays. Returns the bays whose drives are unresponsive. */
+/** Stops attaching and detaching drives in all slots. Returns the slots whose drives are unresponsive. */
 export async function stopSlots(slots: readonly DriveSlot[]): Promise<readonly DriveSlot[]> {
   const ended = await Promise.all(slots.map((slot) => slot.stop()));
   return slots.filter((_, i) => ended[i] === false);

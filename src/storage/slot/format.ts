@@ -185,7 +185,7 @@ export type PoolVerdict =
   | { readonly kind: "fatal"; readonly reason: string }
   | { readonly kind: "ready"; readonly reference: DriveFormat; readonly drives: readonly DriveVerdict[] };
 
-/** Judges the formats of a pool with sets of `setSize` drives. `readings`: in the order of its endpoints. */
+/** Classifies the formats of a pool with sets of `setSize` drives. `readings`: in the order of its endpoints. */
 export function classifyFormats(readings: readonly FormatReading[], setSize: number): PoolVerdict {
   const total = readings.length;
   const unformatted = readings.filter(({ kind }) => kind === "unformatted").length;
@@ -235,7 +235,7 @@ function mostCommon(readings: readonly FormatReading[]): { format: DriveFormat; 
   return best;
 }
 
-/** Judges one drive of a pool whose format is known. */
+/** Classifies one drive of a pool whose format is known. */
 export function classifyDrive(reading: FormatReading, reference: DriveFormat, position: number): DriveVerdict {
   if (reading.kind === "offline") return { kind: "offline" };
   if (reading.kind === "unformatted") return { kind: "heal", format: formatAt(reference, position) };

@@ -64,7 +64,7 @@ export async function formatOwnDrives(
   }
 }
 
-/** Judges the drives by a format that is known without a quorum of them. */
+/** Classifies the drives by a format that is known without a quorum of them. */
 export function classifiedBy(roots: readonly Root[], reference: DriveFormat): SeenPool {
   const drives = roots.map(({ reading }, position) => classifyDrive(reading, reference, position));
   return { roots, verdict: { kind: "ready", reference, drives } };

@@ -69,7 +69,7 @@ export async function inspectPool(options: Omit<OpenPoolOptions, "deploymentId">
   }
 }
 
-/** A pool of which too few drives have answered for a verdict. */
+/** A pool of which too few drives have responded to classify it. */
 export interface UnseenPool {
   readonly roots: readonly Root[];
   readonly why: string;

@@ -27,7 +27,7 @@ struct gcm_kernel {
                    const uint8_t *in, uint8_t *out, size_t bytes);
     void (*hash)(const struct ghash_key *key, uint64_t state[2], const uint8_t *data, size_t blocks);
 };
-/* The kernel for the ISA in use and for the instructions that the CPU has beside it. */
+/* The kernel for the ISA in use and for the instructions that the CPU has in addition. */
 const struct gcm_kernel *gcm_kernel_in_use(void);
 
 /* aes-portable.c */

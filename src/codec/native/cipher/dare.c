@@ -1,7 +1,7 @@
 /* dare.c — authenticated messages (sherd_aead_*) and MinIO's encrypted streams: DARE 2.0, and 1.0 for reading
-   (docs/format.md §5.13).
-   A stream is a sequence of packages of up to 64 KiB, each with a header of 16 bytes before and a tag of 16 behind
-   it. A package is authentic only at its place: its number is in its nonce, and the last one is marked as the last. */
+ * (docs/format.md §5.13). A stream is a sequence of packages of up to 64 KiB, each with a header of 16 bytes before
+ * and a tag of 16 after it. A package is authentic only at its position: its number is in its nonce, and the last
+ * one is marked as the last. */
 #include "aead.h"
 #include "../codec.h"
 
@@ -112,7 +112,7 @@ SHERD_API int32_t sherd_dare_open(void *stream, const uint8_t *in, uint64_t byte
     struct stream *s = stream;
     struct gcm_key key;
     int expanded = 0, bad = 0;
-    /* A cut package at the end is refused before any other is written: `out` may have no room for them. */
+    /* A truncated package at the end is refused before any other is written: `out` may be too small for them. */
     const uint64_t end = bytes % (PAYLOAD_MAX + OVERHEAD);
     if (end > 0 && end <= OVERHEAD) return -1;
     for (uint32_t number = first; bytes && !bad; number++) {

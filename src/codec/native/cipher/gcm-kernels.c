@@ -172,7 +172,7 @@ static void hash_vpclmul256(const struct ghash_key *key, uint64_t state[2], cons
     const __m256i turn =
         _mm256_broadcastsi128_si256(_mm_set_epi8(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15));
     __m256i power[8], folded[8];
-    for (int i = 0; i < 8; i++) { /* the highest power meets the first block */
+    for (int i = 0; i < 8; i++) { /* the highest power multiplies the first block */
         power[i] = _mm256_permute4x64_epi64(_mm256_loadu_si256((const __m256i *)key->power[14 - 2 * i]), 0x4e);
         folded[i] = _mm256_xor_si256(power[i], _mm256_shuffle_epi32(power[i], 0x4e));
     }

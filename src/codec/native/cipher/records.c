@@ -1,6 +1,6 @@
-/* records.c — the records of a connection between nodes without TLS (ADR 0068). A record is
-   [u32 bytes of ciphertext, big-endian][ciphertext][tag]. Its number in its direction is its nonce, so a record is
-   authentic only at its place in the stream. */
+/* records.c — the records of a connection between nodes without TLS (ADR 0068). A record is [u32 bytes of
+ * ciphertext, big-endian][ciphertext][tag]. Its number in its direction is its nonce, so a record is authentic only
+ * at its position in the stream. */
 #include "aead.h"
 #include "../codec.h"
 

@@ -1,12 +1,11 @@
 /* reed-solomon-kernels.c — the product "coefficient matrix times shards" for each ISA, in the order of enum
-   sherd_isa.
-   A isa defines how it loads, stores and multiplies, and reed-solomon-kernel.inc makes the loops from that. There
-   are two ways to multiply a register of bytes by a constant:
-   - nibbles (NEON, AVX2): multiplication is linear, so the products of the low and of the high four bits are
-     looked up in a table and added;
-   - affine (GFNI): multiplication by a constant is an 8x8 bit matrix, for which the CPU has an instruction.
-
-   test/codec-native/coding-test.c compares every isa with the portable one. */
+ * sherd_isa. An ISA defines how it loads, stores and multiplies, and reed-solomon-kernel.inc makes the loops from
+ * that. There are two ways to multiply a register of bytes by a constant:
+ *    - nibbles (NEON, AVX2): multiplication is linear, so the products of the low and of the high four bits are
+ *      looked up in a table and added;
+ *    - affine (GFNI): multiplication by a constant is an 8x8 bit matrix, for which the CPU has an instruction.
+ * 
+ * test/codec-native/coding-test.c compares every isa with the portable one. */
 #include "reed-solomon-kernels.h"
 
 #include "../cpu.h"

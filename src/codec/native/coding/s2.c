@@ -124,7 +124,7 @@ static uint32_t slot_of(uint64_t word) {
     return (uint32_t)((word << 16) * UINT64_C(227718039650203) >> (64 - HASH_BITS));
 }
 
-/* Writes the block with its length before it. `out` has room for sherd_s2_room. */
+/* Writes the block with its length before it. `out` has at least sherd_s2_room bytes. */
 static size_t encode(const uint8_t *in, size_t bytes, uint8_t *out) {
     uint32_t table[1 << HASH_BITS];
     uint8_t *const start = out;

@@ -43,7 +43,7 @@ static uint64_t power_of_x(const struct crc *crc, uint32_t unit, uint64_t count)
 }
 
 /* The carry-less product of two reflected 64-bit values is one bit too low, hence bits - 1. A remainder of 32 bits
-   stands in the high half, where its powers are those of a 64-bit value. */
+ * is in the high half, where its powers are those of a 64-bit value. */
 static void factors_ahead(const struct crc *crc, uint32_t bits, uint64_t factors[2]) {
     factors[0] = power_of_x(crc, 1, bits + 64 - 1) << (64 - crc->width);
     factors[1] = power_of_x(crc, 1, bits - 1) << (64 - crc->width);

@@ -94,7 +94,7 @@ struct blocks {
 };
 
 /* Takes `data` into the state, except the whole blocks that it returns: the caller adds those to each block digest.
-   The partial block before them is digested here, and the one behind them is kept. */
+ * The partial block before them is digested here, and the one after them is kept. */
 static struct blocks take(struct digest_state *s, const uint8_t *data, size_t bytes) {
     if (!bytes) return (struct blocks){data, 0};
     s->bytes += bytes;

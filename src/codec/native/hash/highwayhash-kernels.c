@@ -1,7 +1,7 @@
-/* highwayhash-kernels.c — the rounds of HighwayHash for each ISA, in the order of enum sherd_isa.
-   The hash of one message is a chain of dependent multiplications, which leaves most of the CPU idle. So several
-   messages are hashed side by side, in lanes: as many as the isa's registers hold, at four 256-bit vectors each. A
-   isa defines its operations on one 256-bit vector, and highwayhash-lanes.inc makes the loops from them. */
+/* highwayhash-kernels.c — the rounds of HighwayHash for each ISA, in the order of enum sherd_isa. The hash of one
+ * message is a chain of dependent multiplications, which leaves most of the CPU idle. So several messages are hashed
+ * side by side, in lanes: as many as the isa's registers hold, at four 256-bit vectors each. An ISA defines its
+ * operations on one 256-bit vector, and highwayhash-lanes.inc makes the loops from them. */
 #include "highwayhash-kernels.h"
 
 #include "../cpu.h"

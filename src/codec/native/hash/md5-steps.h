@@ -4,7 +4,7 @@
 #include "digests.h"
 
 /* STEP(round function, a, b, c, d, message word, rotate, constant): a = b + rotl(a + f(b, c, d) + word + constant).
-   BETWEEN(group, half) stands before every second step. Instructions of another algorithm can go there. */
+ * BETWEEN(group, half) is inserted before every second step. Instructions of another algorithm can go there. */
 /* clang-format off */
 #define MD5_STEPS(STEP, BETWEEN) \
   BETWEEN( 0, FIRST)  STEP(F, a, b, c, d,  0,  7, 0xd76aa478) STEP(F, d, a, b, c,  1, 12, 0xe8c7b756) \

@@ -1,6 +1,6 @@
-/* md5.c — MD5 (RFC 1321) of one stream, of two interleaved, and of many in SIMD lanes.
-   One stream cannot be faster than its chain of dependent additions, about 0.8 GB/s. Only more streams use the rest
-   of the core. The kernels stand in the order scalar, portable vectors (also NEON), AVX2, AVX-512. */
+/* md5.c — MD5 (RFC 1321) of one stream, of two interleaved, and of many in SIMD lanes. One stream cannot be faster
+ * than its chain of dependent additions, about 0.8 GB/s. Only more streams use the rest of the core. The kernels are
+ * in the order scalar, portable vectors (also NEON), AVX2, AVX-512. */
 #include "digests.h"
 #include "md5-steps.h"
 

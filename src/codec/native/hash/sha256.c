@@ -151,7 +151,7 @@ static NOT_INLINE void sha256_instructions_pair(uint32_t *const *states, const u
     sha256_streams(states, data, blocks, 2);
 }
 
-/* ---- SHA instructions beside scalar MD5: four rounds of one to four steps of the other ---- */
+/* ---- SHA instructions interleaved with scalar MD5: four rounds of one to four steps of the other ---- */
 
 /* Keeps the compiler from separating the instructions of the two algorithms. */
 #define IN_STEP __asm__("" : "+x"(r.abef), "+x"(r.cdgh), "+r"(a), "+r"(b), "+r"(c), "+r"(d));

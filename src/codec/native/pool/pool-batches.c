@@ -20,7 +20,7 @@ void batch_leave(struct batch **all, struct batch *batch) {
 static uint32_t empty(_Atomic(struct task *) *places, struct task **tasks) {
     uint32_t count = 0;
     for (uint32_t i = 0; i < BATCH_MAX; i++) {
-        if (!atomic_load_explicit(&places[i], memory_order_relaxed)) continue; /* an empty place needs no exchange */
+        if (!atomic_load_explicit(&places[i], memory_order_relaxed)) continue; /* an empty slot needs no exchange */
         struct task *t = atomic_exchange(&places[i], NULL);
         if (t) tasks[count++] = t;
     }

@@ -27,5 +27,5 @@ void batch_leave(struct batch **all, struct batch *batch);
    number. */
 uint32_t batch_run(struct batch *batch, struct task **tasks, void (*run)(struct task *));
 
-/* Takes over what it can, if the batch was there at the last call too. The pool's lock is held. */
+/* Steals the tasks that it can, if the batch was there at the last call too. The pool's lock is held. */
 void batch_take_over(struct batch *batch, struct taken *taken);

@@ -217,9 +217,9 @@ static int write_direct(int fd, const uint8_t *from, uint64_t bytes, uint64_t of
     return error ? error : write_fully(fd, from, bytes, offset);
 }
 
-/* Appends a frame to a file opened with O_DIRECT, which takes whole pages from aligned memory only.
-   Frames are no multiple of a page. The caller leaves room before the frame for the bytes that the last append left
-   in the tail. Whole pages are written from where they lie, and the rest goes to the tail. */
+/* Appends a frame to a file opened with O_DIRECT, which takes whole pages from aligned memory only. Frames are no
+ * multiple of a page. The caller leaves space before the frame for the bytes that the last append left in the tail.
+ * Whole pages are written in place, and the rest goes to the tail. */
 static int append(int fd, const struct step *s) {
     uint8_t *region = memory_of(s->a[0]), *tail = memory_of(s->a[3]);
     const uint64_t lead = s->a[1], total = lead + s->a[2], whole = total / APPEND_PAGE * APPEND_PAGE;

@@ -1,13 +1,13 @@
 /* The thread pool. It keeps coding, hashing and blocking system calls off the JavaScript thread.
-
-   Workers take tasks (pool.h) from three queues:
-   - ready: as many of these tasks run at once as there are processors. The monitor allows more, up to threads_max,
-     while tasks wait and the running ones sleep in system calls or none of them ends. So many drives get many calls at
-     once, and a drive that hangs does not hold up the others.
-   - syncs: tasks that wait for a drive to sync. They need no processor: as many run as threads_max leaves room for.
-   - digests: one worker at a time takes up to 32 of these, so that MD5 of concurrent streams runs in SIMD lanes.
-
-   Finished tasks collect in a list. The first one in an empty list wakes JavaScript, which drains all of them. */
+ * 
+ * Workers take tasks (pool.h) from three queues:
+ *    - ready: as many of these tasks run at once as there are processors. The monitor allows more, up to
+ *      threads_max, while tasks wait and the running ones sleep in system calls or none of them ends. So many drives
+ *      get many calls at once, and a drive that hangs does not delay the others.
+ *    - syncs: tasks that wait for a drive to sync. They need no processor: as many run as threads_max allows.
+ *    - digests: one worker at a time takes up to 32 of these, so that MD5 of concurrent streams runs in SIMD lanes.
+ * 
+ * Finished tasks collect in a list. The first one in an empty list wakes JavaScript, which drains all of them. */
 #define _GNU_SOURCE
 #include "pool.h"
 #include "../codec.h"
@@ -72,7 +72,7 @@ static void enter_lane(struct task *t) { /* lock held */
     }
 }
 
-/* Gives the place of a task that ended to the next one of its drive. */
+/* Passes the slot of a finished task to the next task of its drive. */
 static void leave_lane(const struct task *t) { /* lock held */
     struct lane *lane = lane_of(t);
     struct task *next = list_pop(&lane->held);

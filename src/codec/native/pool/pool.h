@@ -63,8 +63,9 @@ enum step_op {
     /* sherd_digest_update(state a0, a1, a2 bytes), the bytes in pieces of a3 whose beginnings are a4 apart; a3 = 0: in
        one piece. It must be the only step of its task. Tasks of several streams run in SIMD lanes. */
     STEP_DIGEST = 23,
-    /* Appends a frame to a file opened with O_DIRECT. a0 points to a1 bytes of room and then a frame of a2. The room is
-       filled from the tail a3, a page. Whole pages are written at offset a4 of reg, and the rest goes to the tail. */
+    /* Appends a frame to a file opened with O_DIRECT. a0 points to a1 bytes of headroom and then a frame of a2. The
+     * headroom is filled from the tail a3, a page. Whole pages are written at offset a4 of reg, and the rest goes to
+     * the tail. */
     STEP_APPEND = 31,
     STEP_FLUSH = 32, /* reg at offset a2 <- the tail a0[a1], through the page cache */
 
@@ -78,7 +79,7 @@ enum step_op {
     /* Encryption and compression. */
     STEP_DARE_SEAL = 50, /* sherd_dare_seal(stream a0, in a1, bytes a2, out a3, first a4, is last a5) */
     STEP_DARE_OPEN = 51, /* sherd_dare_open(stream a0, in a1, bytes a2, out a3, first a4, is last a5), or EBADMSG */
-    STEP_S2_DECODE = 52, /* result <- sherd_s2_decode(in a0, bytes a1, out a2, room a3, crc a4), or EBADMSG */
+    STEP_S2_DECODE = 52, /* result <- sherd_s2_decode(in a0, bytes a1, out a2, capacity a3, crc a4), or EBADMSG */
     STEP_S2_CHECK = 53,  /* EBADMSG unless a2 is the masked CRC of a0[a1] */
     STEP_S2_CHUNK = 54,  /* result <- sherd_s2_chunk(in a0, bytes a1, out a2) */
 };
