@@ -516,6 +516,7 @@ function documentBytes({ metadata }: Bucket): number {
   return [...Object.values(metadata.documents), ...metadata.own.values()].reduce((sum, one) => sum + one.length, 0);
 }
 
+/** The path of a bucket's metadata file, relative to `.minio.sys`. */
 export function documentPath(bucket: string): string {
   return `buckets/${bucket}/.metadata.bin`;
 }

@@ -59,6 +59,7 @@ export interface Due {
 
 const DAY_MS = 86_400_000;
 
+/** The first midnight UTC after `days` days from `fromMs`, in ms since 1970. */
 export function dueAfter(fromMs: number, days: number): number {
   return Math.floor((fromMs + (days + 1) * DAY_MS) / DAY_MS) * DAY_MS;
 }

@@ -16,6 +16,7 @@ import type { OwnDocument, OwnDocuments } from "./metadata-format.ts";
 
 const FORMAT_VERSION = 1;
 
+/** The path of a bucket's sherd-specific settings, relative to `.minio.sys`. */
 export function ownDocumentsPath(bucket: string): string {
   return `buckets/${bucket}/.sherd-documents.json`;
 }

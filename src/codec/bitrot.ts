@@ -5,6 +5,7 @@
 
 export const HASH_BYTES = 32;
 
+/** The bytes in each shard of a block that is split into `k` data shards. The last data shard is padded. */
 export function shardBytesOf(blockBytes: number, k: number): number {
   return Math.ceil(blockBytes / k);
 }

@@ -39,6 +39,7 @@ export class PrefixCode {
 
 const POLYNOMIAL = 0x04c11db7;
 
+/** Builds the 256-entry lookup table of bzip2's CRC-32, which takes the most significant bit first. */
 export function bzip2CrcTable(): Uint32Array {
   const table = new Uint32Array(256);
   for (let i = 0; i < 256; i++) {

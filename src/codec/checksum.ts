@@ -240,6 +240,7 @@ export function compositeChecksum(codec: Codec, name: ChecksumName, partValues: 
 export type ChecksumErrorCode = "MalformedChecksum" | "MalformedChecksumRecord";
 export class ChecksumError extends OperatingError<ChecksumErrorCode> {}
 
+/** Encodes a raw checksum as it appears in `x-amz-checksum-*` headers. */
 export function checksumToBase64(value: Uint8Array): string {
   return value.toBase64();
 }

@@ -18,6 +18,7 @@ export const TAG_BYTES = 16;
 /** The most that the calling thread encrypts in one call. */
 const SMALL_BYTES_MAX = 256 * 1024;
 
+/** Encrypts at most SMALL_BYTES_MAX bytes and authenticates `aad`. Returns the ciphertext followed by its tag. */
 export function sealSmall(
   codec: Codec,
   { cipher, key, nonce }: SmallAead,

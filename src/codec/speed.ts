@@ -12,6 +12,7 @@ export interface Speed {
   readonly gigabytesPerSecond: number;
 }
 
+/** Returns the throughput of each operation in GB/s. Blocks the calling thread while it measures. */
 export function measureCodec(codec: Codec, nowMs: () => number): Speed[] {
   const rate = (what: string, bytes: number, run: () => void): Speed => {
     run();

@@ -75,6 +75,7 @@ export function decodeIdentity(bytes: Uint8Array): StoredIdentity {
   };
 }
 
+/** Encodes a user, service account or temporary key as MinIO's `identity.json`. */
 export function encodeIdentity(identity: StoredIdentity): Uint8Array {
   const never = identity.parentUser === "" ? formatRfc3339(GO_ZERO_TIME) : "1970-01-01T00:00:00Z";
   return encoded({
@@ -97,6 +98,7 @@ export function encodeIdentity(identity: StoredIdentity): Uint8Array {
   });
 }
 
+/** Decodes a group's `members.json`. Throws if it is not a JSON object. */
 export function decodeGroup(bytes: Uint8Array): StoredGroup {
   const file = objectOf(parsed(bytes), "a group");
   return {
@@ -106,6 +108,7 @@ export function decodeGroup(bytes: Uint8Array): StoredGroup {
   };
 }
 
+/** Encodes a group as MinIO's `members.json`. */
 export function encodeGroup(group: StoredGroup): Uint8Array {
   return encoded({
     version: 1,
@@ -115,6 +118,7 @@ export function encodeGroup(group: StoredGroup): Uint8Array {
   });
 }
 
+/** Decodes a `policy.json`, with or without MinIO's wrapper. Throws if it is not a JSON object. */
 export function decodePolicy(bytes: Uint8Array): StoredPolicy {
   const file = objectOf(parsed(bytes), "a policy");
   // Up to 2021-08 the file is the bare policy document, whose "Version" is a date.
@@ -126,6 +130,7 @@ export function decodePolicy(bytes: Uint8Array): StoredPolicy {
   };
 }
 
+/** Encodes a policy as MinIO's `policy.json`, wrapped with its dates. */
 export function encodePolicy(policy: StoredPolicy): Uint8Array {
   return encoded({
     Version: 1,
@@ -135,11 +140,13 @@ export function encodePolicy(policy: StoredPolicy): Uint8Array {
   });
 }
 
+/** Decodes the list of policies attached to a user or group. Throws if it is not a JSON object. */
 export function decodeMapping(bytes: Uint8Array): StoredMapping {
   const file = objectOf(parsed(bytes), "a policy mapping");
   return { policies: policyNames(textOf(file["policy"])), updatedNs: timeOf(file["updatedAt"]) };
 }
 
+/** Encodes the list of policies attached to a user or group, in MinIO's format. */
 export function encodeMapping(mapping: StoredMapping): Uint8Array {
   return encoded({ version: 1, policy: mapping.policies.join(","), updatedAt: formatRfc3339(mapping.updatedNs) });
 }

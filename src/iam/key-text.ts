@@ -17,6 +17,7 @@ export function newAccessKey(rng: Rng): string {
   return key;
 }
 
+/** Generates a random secret key of 40 letters and digits. */
 export function newSecretKey(rng: Rng): string {
   let key = "";
   while (key.length < SECRET_KEY_CHARS)

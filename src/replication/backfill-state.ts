@@ -29,6 +29,7 @@ export type Scan = z.infer<typeof Scan>;
 
 const Document = z.object({ version: z.literal(1), created: z.string(), scans: z.array(Scan) });
 
+/** The path of a bucket's backfill and resync progress, relative to `.minio.sys`. */
 export function scansPath(bucket: string): string {
   return `buckets/${bucket}/.sherd-replication.json`;
 }

@@ -27,6 +27,7 @@ export type ProxiedReads = z.infer<typeof ProxiedReads>;
 const MINUTE_MS = 60_000;
 const RATE_WINDOW_MS = 2_000;
 
+/** Sums counts and bytes. */
 export function addAmounts(amounts: readonly Amount[]): Amount {
   const sum = (field: keyof Amount): number => amounts.reduce((total, amount) => total + amount[field], 0);
   return { count: sum("count"), bytes: sum("bytes") };

@@ -102,7 +102,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(must(await drive.shardSize({ ...KEY, dataDir: D1, part: 1 }))).toBe(0);
     });
 
-    on("a writer that gives up and an unstage leave nothing to commit", async (drive) => {
+    on("an aborted writer and an unstage leave nothing to commit", async (drive) => {
       const writer = must(await drive.stage("op", D1, 1));
       await append(writer, shardFile(1, 1), 0);
       await writer.abort();
@@ -118,7 +118,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(await names(drive, "")).toEqual([]);
     });
 
-    on("what is given up while it is committed goes when that has ended, and takes nothing along", async (drive) => {
+    on("data that is unstaged during its commit is removed after the commit, without affecting it", async (drive) => {
       await settled(drive, 5n, "old");
       for (const [stamp, verdict] of [
         [4n, "stale"],
@@ -185,7 +185,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(await tags(drive)).toEqual(["three"]);
     });
 
-    on("a restore leaves the old data and none of the new", async (drive) => {
+    on("a rollback leaves the old data and none of the new", async (drive) => {
       await stage(drive, { op: "op1", dataDir: D1 }, shardFile(1, 1));
       await commit(drive, put(10n, "one", { dataDir: D1, data: staged("op1") }), 10n);
       must(await drive.settle(KEY, 10n));
@@ -201,7 +201,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(await names(drive, "")).toEqual([]);
     });
 
-    on("staged data that a restore took back can be committed again at a larger stamp", async (drive) => {
+    on("staged data of a rolled-back commit can be committed again at a larger stamp", async (drive) => {
       await stage(drive, { op: "op1", dataDir: D1 }, shardFile(1, 1));
       await commit(drive, put(10n, "one", { dataDir: D1, data: staged("op1") }), 10n);
       must(await drive.rollBack(KEY, 10n, 10n));
@@ -298,29 +298,32 @@ for (const maker of DRIVE_MAKERS) {
     const naming = (ns: bigint) =>
       put(20n, "object", { dataDir: D1, data: { kind: "upload", path: UPLOAD, keepParts: [1], attempts: [ns] } });
 
-    on("all sendings of a part are kept, the newest in place, and a complete takes what it names", async (drive) => {
-      await begin(drive);
-      for (const ns of [20, 30, 10]) await send(drive, ns);
-      const { inPlace, aside } = must(await drive.readParts(UPLOAD, D1)).get(1) as PartAttempts;
-      expect([inPlace as Uint8Array, ...aside].map((record) => decodePartMeta(record).etag).sort()).toEqual([
-        "10",
-        "20",
-        "30",
-      ]);
-      expect(decodePartMeta(inPlace as Uint8Array).etag).toBe("30");
-      const terms = { stamp: 20n, prior: null, settles: [] };
-      expect(codeOf(await drive.commit(KEY, naming(15n), terms))).toBe("NotFound");
-      const completing = commit(drive, naming(20n), 20n);
-      expect(await send(drive, 40).catch((error: { code: string }) => error.code)).toBe("NotFound");
-      const completed = await completing;
-      const repeated = await commit(drive, naming(20n), 20n);
-      expect([completed, repeated]).toEqual(["accepted", "accepted"]);
-      must(await drive.settle(KEY, 20n));
-      expect(await names(drive, `a/key/${D1}`)).toEqual(["part.1"]);
-      const slot = new Uint8Array(32 + SHARD_BYTES);
-      must(await drive.readFrames({ ...KEY, dataDir: D1, part: 1 }, [{ slot, offset: 0 }]));
-      expect(slot[32]).toBe(20);
-    });
+    on(
+      "all attempts of a part are kept, the newest in place, and a complete uses those that it names",
+      async (drive) => {
+        await begin(drive);
+        for (const ns of [20, 30, 10]) await send(drive, ns);
+        const { inPlace, aside } = must(await drive.readParts(UPLOAD, D1)).get(1) as PartAttempts;
+        expect([inPlace as Uint8Array, ...aside].map((record) => decodePartMeta(record).etag).sort()).toEqual([
+          "10",
+          "20",
+          "30",
+        ]);
+        expect(decodePartMeta(inPlace as Uint8Array).etag).toBe("30");
+        const terms = { stamp: 20n, prior: null, settles: [] };
+        expect(codeOf(await drive.commit(KEY, naming(15n), terms))).toBe("NotFound");
+        const completing = commit(drive, naming(20n), 20n);
+        expect(await send(drive, 40).catch((error: { code: string }) => error.code)).toBe("NotFound");
+        const completed = await completing;
+        const repeated = await commit(drive, naming(20n), 20n);
+        expect([completed, repeated]).toEqual(["accepted", "accepted"]);
+        must(await drive.settle(KEY, 20n));
+        expect(await names(drive, `a/key/${D1}`)).toEqual(["part.1"]);
+        const slot = new Uint8Array(32 + SHARD_BYTES);
+        must(await drive.readFrames({ ...KEY, dataDir: D1, part: 1 }, [{ slot, offset: 0 }]));
+        expect(slot[32]).toBe(20);
+      },
+    );
 
     on("an upload that is removed while it is completed goes when that has ended", async (drive) => {
       await begin(drive);
@@ -345,7 +348,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(await names(drive, "multipart", ".minio.sys")).toEqual([]);
     });
 
-    on("a complete that is taken back gives every part back, and can be repeated", async (drive) => {
+    on("a rolled-back complete restores every part, and can be repeated", async (drive) => {
       await begin(drive);
       for (const part of [1, 2]) await putPart(drive, part, part, `r${part}`);
       expect(await commit(drive, complete([2]), 20n)).toBe("accepted");
@@ -447,22 +450,25 @@ for (const maker of DRIVE_MAKERS) {
       expect(must(await drive.listBuckets()).map((b) => b.name)).toEqual(["bucket"]);
     });
 
-    on("readDirectory tells names and kinds, look the directories beside the state", async (drive) => {
-      await settled(drive, 10n, "x");
-      await settled(drive, 11n, "y", { bucket: "bucket", path: "a/key/below" });
-      await settled(drive, 12n, "z", { bucket: "bucket", path: "top__XLDIR__" });
-      expect(await names(drive, "")).toEqual(["a/", "top__XLDIR__/"]);
-      expect(await names(drive, "a/key")).toContain("below/");
-      expect(codeOf(await drive.readDirectory("bucket", "none"))).toBe("NotFound");
-      expect(codeOf(await drive.readDirectory("nowhere", ""))).toBe("NotFound");
-      const look = must(await drive.readWithChildren(KEY));
-      expect({ stamp: look.state.stamp, directories: look.directories }).toEqual({
-        stamp: 10n,
-        directories: ["below"],
-      });
-      expect(must(await drive.readWithChildren({ bucket: "bucket", path: "none" })).directories).toEqual([]);
-      expect(must(await drive.readWithChildren({ bucket: "bucket", path: "a" })).directories).toEqual(["key"]);
-    });
+    on(
+      "readDirectory returns names and kinds, and readWithChildren the subdirectories with the state",
+      async (drive) => {
+        await settled(drive, 10n, "x");
+        await settled(drive, 11n, "y", { bucket: "bucket", path: "a/key/below" });
+        await settled(drive, 12n, "z", { bucket: "bucket", path: "top__XLDIR__" });
+        expect(await names(drive, "")).toEqual(["a/", "top__XLDIR__/"]);
+        expect(await names(drive, "a/key")).toContain("below/");
+        expect(codeOf(await drive.readDirectory("bucket", "none"))).toBe("NotFound");
+        expect(codeOf(await drive.readDirectory("nowhere", ""))).toBe("NotFound");
+        const look = must(await drive.readWithChildren(KEY));
+        expect({ stamp: look.state.stamp, directories: look.directories }).toEqual({
+          stamp: 10n,
+          directories: ["below"],
+        });
+        expect(must(await drive.readWithChildren({ bucket: "bucket", path: "none" })).directories).toEqual([]);
+        expect(must(await drive.readWithChildren({ bucket: "bucket", path: "a" })).directories).toEqual(["key"]);
+      },
+    );
 
     on("a directory of more names than one buffer holds is listed whole", async (drive) => {
       const all = Array.from({ length: 400 }, (_, i) => `${String(i).padStart(3, "0")}${"n".repeat(200)}`);
@@ -479,7 +485,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(space.totalInodes).toBeGreaterThanOrEqual(space.freeInodes);
     });
 
-    on("a drive tells who it is", async (drive) => {
+    on("a drive reports its identity", async (drive) => {
       expect({ id: drive.id, state: drive.state }).toEqual({ id: "id", state: "ok" });
       expect(drive.endpoint).not.toBe("");
     });

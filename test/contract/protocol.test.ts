@@ -28,18 +28,21 @@ for (const maker of DRIVE_MAKERS) {
       expect(must(await drive.read(KEY))).toEqual({ meta: null, stamp: 0n, prev: null, promised: 0n });
     });
 
-    on("what is accepted is visible, in doubt, with what it replaced; a settle ends the doubt", async (drive) => {
-      await settled(drive, 10n, "old");
-      expect(await commit(drive, put(20n, "new"), 20n)).toBe("accepted");
-      expect(await shown(drive)).toEqual({ tags: ["new"], stamp: 20n, prev: ["old"] });
-      expect(must(await drive.doubts(null))).toEqual([expect.objectContaining(KEY)]);
-      must(await drive.settle(KEY, 20n));
-      expect(await shown(drive)).toEqual({ tags: ["new"], stamp: 20n, prev: "settled" });
-      expect(must(await drive.doubts(null))).toEqual([]);
-    });
+    on(
+      "an accepted write is visible and in doubt, with the state that it replaced, until it is settled",
+      async (drive) => {
+        await settled(drive, 10n, "old");
+        expect(await commit(drive, put(20n, "new"), 20n)).toBe("accepted");
+        expect(await shown(drive)).toEqual({ tags: ["new"], stamp: 20n, prev: ["old"] });
+        expect(must(await drive.doubts(null))).toEqual([expect.objectContaining(KEY)]);
+        must(await drive.settle(KEY, 20n));
+        expect(await shown(drive)).toEqual({ tags: ["new"], stamp: 20n, prev: "settled" });
+        expect(must(await drive.doubts(null))).toEqual([]);
+      },
+    );
 
     on(
-      "what is copied at once is what is read: never of a key that is absent, in doubt or larger than the room",
+      "what is copied at once equals a read, and is declined for a key that is absent, in doubt or larger than the buffer",
       async (drive) => {
         const { local } = drive;
         if (local === null) return; // it is in another thread or node
@@ -65,7 +68,7 @@ for (const maker of DRIVE_MAKERS) {
       },
     );
 
-    on("what is read at once is what is read: in doubt, settled, absent, and in the tree", async (drive) => {
+    on("a synchronous read equals a normal one: in doubt, settled, absent, and in the tree", async (drive) => {
       const { local } = drive;
       if (local === null) return;
       const isSame = async (): Promise<boolean> => {
@@ -90,7 +93,7 @@ for (const maker of DRIVE_MAKERS) {
     });
 
     on(
-      "a commit that is taken at once is told its response later, once; one that is not changes nothing",
+      "a commit that is started synchronously gets its response later, once; a declined one changes nothing",
       async (drive) => {
         const { local } = drive;
         if (local === null) return;
@@ -152,7 +155,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(await commit(drive, remove("null"), 60n)).toBe("missing");
     });
 
-    on("a stamp at or below what is there or was promised is refused, and told the higher one", async (drive) => {
+    on("a stamp at or below the stored or promised one is refused, with the higher stamp", async (drive) => {
       await settled(drive, 10n, "old");
       for (const stamp of [9n, 5n])
         expect(must(await drive.commit(KEY, put(stamp, "late"), terms(stamp)))).toEqual({
@@ -169,7 +172,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(await commit(drive, put(31n, "next"), 31n)).toBe("accepted");
     });
 
-    on("over a doubt nothing is accepted, unless it is named as settled", async (drive) => {
+    on("nothing is accepted over a write in doubt, unless the commit names it as settled", async (drive) => {
       expect(await commit(drive, put(10n, "one"), 10n)).toBe("accepted");
       expect(await commit(drive, put(20n, "two"), 20n)).toBe("doubt");
       expect(await commit(drive, put(30n, "two"), 30n, { settles: [5n, 7n] })).toBe("doubt");
@@ -177,7 +180,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(await shown(drive)).toEqual({ tags: ["two"], stamp: 40n, prev: ["one"] });
     });
 
-    on("a settle of another stamp ends no doubt", async (drive) => {
+    on("a settle of another stamp leaves the write in doubt", async (drive) => {
       await settled(drive, 10n, "old");
       await commit(drive, put(20n, "new"), 20n);
       must(await drive.settle(KEY, 10n));
@@ -185,7 +188,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(await shown(drive)).toEqual({ tags: ["new"], stamp: 20n, prev: ["old"] });
     });
 
-    on("a prior that does not match is refused, one that matches is taken", async (drive) => {
+    on("a prior that does not match is refused, one that matches is accepted", async (drive) => {
       await settled(drive, 10n, "old");
       expect(await commit(drive, put(20n, "new"), 20n, { prior: 9n })).toBe("prior");
       expect(await commit(drive, put(21n, "new"), 21n, { prior: 10n })).toBe("accepted");
@@ -199,7 +202,7 @@ for (const maker of DRIVE_MAKERS) {
       ["prior", (drive: Drive) => commit(drive, put(50n, "x"), 50n, { settles: [20n], prior: 1n })],
       ["missing", (drive: Drive) => commit(drive, remove(crypto.randomUUID()), 50n, { settles: [20n] })],
     ] as const)
-      on(`a refusal is for ever: the same stamp is refused again (${reason})`, async (drive) => {
+      on(`a refusal is permanent: the same stamp is refused again (${reason})`, async (drive) => {
         await commit(drive, put(20n, "first"), 20n);
         expect(await refused(drive)).toBe(reason);
         must(await drive.settle(KEY, 20n));
@@ -208,7 +211,7 @@ for (const maker of DRIVE_MAKERS) {
         expect(await commit(drive, put(51n, "x"), 51n)).toBe("accepted");
       });
 
-    on("a doubled COMMIT gets its first answer, also when it is settled or has a successor", async (drive) => {
+    on("a duplicate COMMIT gets its first response, also when it is settled or has a successor", async (drive) => {
       for (let i = 0; i < 2; i++) expect(await commit(drive, put(20n, "one"), 20n)).toBe("accepted");
       must(await drive.settle(KEY, 20n));
       expect(await commit(drive, put(20n, "one"), 20n)).toBe("accepted");
@@ -217,7 +220,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(await shown(drive)).toEqual({ tags: ["two"], stamp: 30n, prev: "settled" });
     });
 
-    on("one of two commits at once is accepted, the other meets its doubt or is late", async (drive) => {
+    on("of two concurrent commits one is accepted, and the other finds it in doubt or is stale", async (drive) => {
       const answers = await Promise.all([commit(drive, put(10n, "one"), 10n), commit(drive, put(11n, "two"), 11n)]);
       expect(answers.filter((a) => a === "accepted")).toHaveLength(1);
       const winner = answers[0] === "accepted" ? "one" : "two";
@@ -226,7 +229,7 @@ for (const maker of DRIVE_MAKERS) {
   });
 
   describe(`rollback, fence and roll-forward on a ${maker.name}`, () => {
-    on("a restore puts back what was there; the stamp stays refused, a larger one is taken", async (drive) => {
+    on("a rollback restores the previous state; the stamp stays refused, a larger one is accepted", async (drive) => {
       await settled(drive, 10n, "old");
       await commit(drive, put(20n, "new"), 20n);
       expect(must(await drive.rollBack(KEY, 20n, 20n))).toBe(true);
@@ -241,7 +244,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(must(await drive.rollBack(KEY, 10n, 10n))).toBe(false);
     });
 
-    on("a restored first write leaves nothing, and a restored delete brings the key back", async (drive) => {
+    on("rolling back a first write leaves nothing, and rolling back a delete brings the key back", async (drive) => {
       await commit(drive, put(20n, "new"), 20n);
       expect(must(await drive.rollBack(KEY, 20n, 20n))).toBe(true);
       expect(must(await drive.readDirectory("bucket", ""))).toEqual([]);
@@ -252,17 +255,14 @@ for (const maker of DRIVE_MAKERS) {
       expect(await shown(drive)).toEqual({ tags: ["kept"], stamp: 30n, prev: "settled" });
     });
 
-    on(
-      "a restore of what is settled does nothing and says so; of what is not there, that it is gone",
-      async (drive) => {
-        await settled(drive, 10n, "old");
-        expect(must(await drive.rollBack(KEY, 10n, 10n))).toBe(false);
-        expect(must(await drive.rollBack(KEY, 5n, 5n))).toBe(true);
-        expect(await tags(drive)).toEqual(["old"]);
-      },
-    );
+    on("a rollback of a settled write is refused; one of an unknown write reports it as gone", async (drive) => {
+      await settled(drive, 10n, "old");
+      expect(must(await drive.rollBack(KEY, 10n, 10n))).toBe(false);
+      expect(must(await drive.rollBack(KEY, 5n, 5n))).toBe(true);
+      expect(await tags(drive)).toEqual(["old"]);
+    });
 
-    on("a fence promises once: a lower or equal resolver is told no, and what is there", async (drive) => {
+    on("a fence promises once: a lower or equal resolver is refused, and gets the current state", async (drive) => {
       await settled(drive, 10n, "old");
       await commit(drive, put(20n, "new"), 20n);
       const first = must(await drive.fence(KEY, 30n));
@@ -277,14 +277,14 @@ for (const maker of DRIVE_MAKERS) {
       expect(must(await drive.read(KEY)).promised).toBe(31n);
     });
 
-    on("a fence does not count at or below the last stamp that was accepted, a restored one too", async (drive) => {
+    on("a fence does not count at or below the last stamp that was accepted, a rolled-back one too", async (drive) => {
       await commit(drive, put(20n, "new"), 20n);
       must(await drive.rollBack(KEY, 20n, 20n));
       expect(must(await drive.fence(KEY, 20n)).promised).toBe(false);
       expect(must(await drive.fence(KEY, 21n)).promised).toBe(true);
     });
 
-    on("the writer's own restore does nothing once a resolver has fenced; the resolver's does", async (drive) => {
+    on("the writer's own rollback does nothing once a resolver has fenced; the resolver's does", async (drive) => {
       await settled(drive, 10n, "old");
       await commit(drive, put(20n, "new"), 20n);
       must(await drive.fence(KEY, 30n));
@@ -296,7 +296,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(await tags(drive)).toEqual(["old"]);
     });
 
-    on("help is taken under the newest fence only", async (drive) => {
+    on("a roll-forward is accepted under the newest fence only", async (drive) => {
       await settled(drive, 10n, "old");
       expect(must(await drive.rollForward(KEY, 30n, 20n, put(20n, "new")))).toBe(false);
       must(await drive.fence(KEY, 30n));
@@ -323,26 +323,29 @@ for (const maker of DRIVE_MAKERS) {
       expect(await shown(again)).toEqual({ tags: ["new"], stamp: 20n, prev: ["old"] });
     });
 
-    on("a restore that comes before its commit refuses that commit, also after a restart", async (drive, reopen) => {
+    on("a rollback that comes before its commit refuses that commit, also after a restart", async (drive, reopen) => {
       expect(must(await drive.rollBack(KEY, 20n, 20n))).toBe(true);
       expect(await commit(await reopen(), put(20n, "late"), 20n)).toBe("stale");
     });
 
-    on("help is refused after a removal that found nothing", async (drive) => {
+    on("a roll-forward is refused after a removal that found nothing", async (drive) => {
       must(await drive.fence(KEY, 30n));
       expect(await commit(drive, remove("null"), 40n)).toBe("missing");
       expect(must(await drive.rollForward(KEY, 30n, 20n, put(20n, "removed")))).toBe(false);
     });
 
-    on("help is refused when something was accepted since the fence, even if that is restored again", async (drive) => {
-      must(await drive.fence(KEY, 30n));
-      await commit(drive, put(35n, "later"), 35n);
-      must(await drive.rollBack(KEY, 35n, 35n));
-      expect(must(await drive.rollForward(KEY, 30n, 20n, put(20n, "new")))).toBe(false);
-      expect(await tags(drive)).toBeNull();
-    });
+    on(
+      "a roll-forward is refused when something was accepted since the fence, even if that was rolled back",
+      async (drive) => {
+        must(await drive.fence(KEY, 30n));
+        await commit(drive, put(35n, "later"), 35n);
+        must(await drive.rollBack(KEY, 35n, 35n));
+        expect(must(await drive.rollForward(KEY, 30n, 20n, put(20n, "new")))).toBe(false);
+        expect(await tags(drive)).toBeNull();
+      },
+    );
 
-    on("help is refused over a newer state and over a doubt", async (drive) => {
+    on("a roll-forward is refused over a newer state and over a write in doubt", async (drive) => {
       await settled(drive, 25n, "newer");
       must(await drive.fence(KEY, 30n));
       expect(must(await drive.rollForward(KEY, 30n, 20n, put(20n, "old")))).toBe(false);
@@ -417,7 +420,7 @@ for (const maker of DRIVE_MAKERS) {
       },
     );
 
-    on("replace takes the whole key as it stands elsewhere", async (drive) => {
+    on("replace sets the whole key to its state on another drive", async (drive) => {
       await settled(drive, 10n, "stale");
       const elsewhere = must(await drive.read(KEY)).meta as Uint8Array;
       await commit(drive, put(20n, "fresh"), 20n);
@@ -441,7 +444,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(await tags(await reopen())).toEqual(["old"]);
     });
 
-    on("a delete in doubt is in doubt after a restart, and can be taken back or settled", async (drive, reopen) => {
+    on("a delete in doubt is in doubt after a restart, and can be rolled back or settled", async (drive, reopen) => {
       await settled(drive, 10n, "old");
       await commit(drive, remove(), 20n);
       const again = await reopen();

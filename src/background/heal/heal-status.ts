@@ -42,6 +42,7 @@ interface Contents {
   readonly bytes: number;
 }
 
+/** Collects the reports of all nodes, and returns the heal state of the whole store. */
 export async function healStatus(pools: Pools, reports: HealReports): Promise<HealStatus> {
   const survey = await reports.survey();
   const sets = pools.allSets.map((set) => {

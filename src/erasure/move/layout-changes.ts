@@ -123,6 +123,7 @@ export function startRebalance(layout: Layout, { id, nowMs, sizes }: LayoutChang
   return { ...giving, rebalance: { id, startedMs: nowMs, stoppedMs: null, level, givers } };
 }
 
+/** Reopens the source pools of the running rebalance. Returns `layout` itself if none is running. */
 export function stopRebalance(layout: Layout, nowMs: number): Layout {
   const givers = layout.pools.filter(({ state }) => state === "giving");
   if (layout.rebalance === null || givers.length === 0) return layout;

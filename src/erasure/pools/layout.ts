@@ -115,6 +115,7 @@ export function encodeLayout(layout: Layout): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(layout));
 }
 
+/** The layout's entry for a pool; undefined = the layout does not list it. */
 export function entryOf({ pools }: Layout, pool: Pick<PoolName, "id">): PoolEntry | undefined {
   return pools.find(({ id }) => id === pool.id);
 }

@@ -8,6 +8,7 @@ import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 export function writeQuorum(k: number, m: number): number {
   return k === m ? k + 1 : k;
 }
+/** The write quorum of changes without shards, such as deletes: a majority of the set's drives. */
 export function deleteQuorum(drives: number): number {
   return Math.floor(drives / 2) + 1;
 }

@@ -25,6 +25,7 @@ type LostCommand = Extract<Command, { name: "lost" }>;
 
 class LostError extends OperatingError<"Refused"> {}
 
+/** Runs `sherd lost`, and returns its exit code. */
 export async function lost(
   command: LostCommand,
   runtime: CommandRuntime,

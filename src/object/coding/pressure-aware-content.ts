@@ -16,6 +16,7 @@ class UnderPressure extends Error {}
 
 export type PressureAwareContent = Pick<Content, "info" | "inline" | "stream">;
 
+/** Wraps `content` so that it is streamed as copies under memory pressure. The copies count against `by.client`. */
 export function pressureAware(
   content: PressureAwareContent,
   { reads }: Transforms,

@@ -162,6 +162,7 @@ export function userMetadata(
   return out;
 }
 
+/** A version's modification time in ms since 1970, rounded down. */
 export function modTimeMs(version: Pick<StoredVersion, "modTimeNs">): number {
   return Number(version.modTimeNs / 1_000_000n);
 }

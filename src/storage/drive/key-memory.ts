@@ -22,6 +22,7 @@ export interface Memory {
   forgotten: Stamp;
 }
 
+/** The greater of two stamps. */
 export function later(a: Stamp, b: Stamp): Stamp {
   return a > b ? a : b;
 }

@@ -111,6 +111,7 @@ export function isWholeKey(name: string): boolean {
   return name.endsWith(WHOLE);
 }
 
+/** True if the path is ESCAPED, or below it. */
 export function isEscaped(path: string): boolean {
   return path.charCodeAt(0) === 46 && (path.length === 1 || path.charCodeAt(1) === 47);
 }

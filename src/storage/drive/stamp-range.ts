@@ -11,6 +11,7 @@ const END = 2n ** 63n;
 /** The limit in 1970. Ordinary stamps are checked without reading the clock. */
 const FIRST_LIMIT = END - END / 16n;
 
+/** True if a stamp is not negative, and is below the limit that the clock allows. */
 export function isInRange(stamp: Stamp, clock: Pick<Clock, "nowMs">): boolean {
   return stamp < FIRST_LIMIT ? stamp >= 0n : stamp < FIRST_LIMIT + (BigInt(clock.nowMs()) * 1_000_000n) / 16n;
 }

@@ -6,6 +6,7 @@ import type { RepairReport } from "./repair-log.ts";
 
 const LOST_SHOWN_MAX = 20;
 
+/** Formats a report as lines of text, each ending with a newline. */
 export function repairText(report: RepairReport): string {
   const { drive, damage, kept, lost, withoutImage, unreadableBytes, isMixed, movedTo } = report;
   if (damage === null) return `${drive}: the commit log is intact, nothing to repair\n`;

@@ -4,6 +4,7 @@
  */
 import type { LocalDrive } from "../local/local-drive.ts";
 
+/** Flushes one drive after the other. Returns why each failure happened; empty = all logs are applied. */
 export async function flushDrives(drives: readonly LocalDrive[]): Promise<string[]> {
   const left: string[] = [];
   for (const drive of drives) {

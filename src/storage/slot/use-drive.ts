@@ -146,6 +146,7 @@ async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat
 
 // ---- format.json: written to a temporary file, then renamed
 
+/** A new random path in the drive's `.minio.sys`, for a format.json that is not renamed into place yet. */
 export function tmpFormat(rng: Rng, path: string): string {
   return `${path}/${SYSTEM_BUCKET}/${rng.uuid()}`;
 }

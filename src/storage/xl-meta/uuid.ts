@@ -8,6 +8,7 @@ export const NULL_VERSION_ID = "null";
 export const UUID_BYTES = 16;
 const UUID_TEXT = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/i;
 
+/** True if the text has the form of a UUID: 36 characters, with hyphens. */
 export function isUuidText(text: string): boolean {
   return UUID_TEXT.test(text);
 }
@@ -22,6 +23,7 @@ export function uuidOfHex(hex: string): string {
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
 }
 
+/** Parses a UUID into its 16 bytes. Throws FormatError if the text is not one. */
 export function uuidBytes(text: string): Uint8Array {
   if (text.length !== 36) throw notUuid(text);
   const raw = new Uint8Array(UUID_BYTES);

@@ -7,6 +7,7 @@ import { decodeVersion } from "./xl-meta-version.ts";
 
 export const STAMP_KEY = "x-minio-internal-sherd-stamp";
 
+/** Encodes a stamp as a MetaSys value: its decimal digits. */
 export function stampEntry(stamp: bigint): Uint8Array {
   return new TextEncoder().encode(stamp.toString());
 }

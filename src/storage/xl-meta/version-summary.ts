@@ -45,6 +45,7 @@ const ENCRYPTION_MARK = "x-minio-internal-server-side-encryption-";
 const NO_ENTRIES: ReadonlyMap<string, Uint8Array> = new Map();
 const CACHED_MAX = 32_768;
 
+/** The summary of a delete marker. `modTimeMs` is in ms since 1970. */
 export function deleteMarkerSummary(versionId: string, modTimeMs: number): VersionSummary {
   return {
     versionId,

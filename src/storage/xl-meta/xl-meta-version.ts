@@ -117,6 +117,7 @@ const NO_UUID_ENCODED = encodedBytes(new Uint8Array(UUID_BYTES));
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
+/** Decodes the body of an object, delete marker or legacy version. Throws FormatError. */
 export function decodeVersion(body: Uint8Array): AnyVersion {
   return readVersion(new MsgpackReader(body));
 }
@@ -382,6 +383,7 @@ function writeObjectBody(v: ObjectVersion): { writer: MsgpackWriter; indexOffset
   return { writer, indexOffset };
 }
 
+/** Encodes the body of a delete marker. */
 export function encodeDeleteMarker(v: DeleteMarkerVersion): Uint8Array {
   const writer = new MsgpackWriter(256);
   writeWrapperStart(writer, VERSION_TYPE.deleteMarker, v);
@@ -391,6 +393,7 @@ export function encodeDeleteMarker(v: DeleteMarkerVersion): Uint8Array {
   return writer.finish();
 }
 
+/** Encodes the body of a version of any kind. The inverse of `decodeVersion`. */
 export function encodeVersion(v: AnyVersion): Uint8Array {
   if (v.type === VERSION_TYPE.object) return encodeObjectVersion(v);
   if (v.type === VERSION_TYPE.deleteMarker) return encodeDeleteMarker(v);
