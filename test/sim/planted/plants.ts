@@ -349,7 +349,7 @@ export const PLANTS: readonly Plant[] = [
     find: "    if (this.committing.has(op)) {\n      this.abandoned.add(op);\n      return good(undefined);\n    }\n",
     replace: "",
     by: "test/contract/data.test.ts",
-    test: "given up while it is committed",
+    test: "unstaged during its commit",
     isQuick: true,
   },
   {
