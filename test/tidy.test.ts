@@ -5,10 +5,10 @@
 import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, posix, resolve } from "node:path";
-import { judgeCitations, libraryOf } from "./tidy/citations.ts";
+import { checkCitations, libraryOf } from "./tidy/citations.ts";
 import { importCycles } from "./tidy/import-cycles.ts";
 import { FOLDER_FILES_MAX, LAYERS } from "./tidy/layers.ts";
-import { judgeWidth, LINE_COLUMNS_MAX } from "./tidy/line-width.ts";
+import { checkWidth, LINE_COLUMNS_MAX } from "./tidy/line-width.ts";
 import { evaluate, formatViolation, IMPORT_TABLE } from "./tidy/rules.ts";
 import { maskSource, type SourceFile } from "./tidy/source-text.ts";
 
@@ -273,12 +273,12 @@ describe("shape", () => {
 });
 
 describe("line width", () => {
-  const widths = (path: string, text: string): number[] => judgeWidth({ path, text }).map((v) => v.line);
+  const widths = (path: string, text: string): number[] => checkWidth({ path, text }).map((v) => v.line);
   const wide = "x".repeat(LINE_COLUMNS_MAX + 1);
 
   test("is kept by C code and by the comments of TypeScript", () => {
     const files = filesOf("{src,test,bench}/**/*.{ts,c,h,inc}");
-    expect(files.flatMap(judgeWidth).map(formatViolation)).toEqual([]);
+    expect(files.flatMap(checkWidth).map(formatViolation)).toEqual([]);
   });
 
   test.each([
@@ -333,7 +333,7 @@ describe("citations", () => {
   test("in comments and documents name documents, sections, headings and decisions that exist", () => {
     const citing = filesOf("{src,test,bench,scripts}/**/*.{ts,c,h,inc,sh,py}").concat(filesOf("Makefile"), DOCUMENTS);
     const library = libraryOf(DOCUMENTS);
-    expect(citing.flatMap((file) => judgeCitations(file, library)).map(formatViolation)).toEqual([]);
+    expect(citing.flatMap((file) => checkCitations(file, library)).map(formatViolation)).toEqual([]);
   });
 
   test("of decisions are clear: each has a number of its own", () => {
@@ -346,7 +346,7 @@ describe("citations", () => {
     { path: "docs/adr/0001-b.md", text: "# 0001 B\n" },
   ]);
   const findings = (path: string, text: string): string[] =>
-    judgeCitations({ path, text }, library).map((v) => `${v.line}: ${v.message}`);
+    checkCitations({ path, text }, library).map((v) => `${v.line}: ${v.message}`);
 
   test.each([
     ["src/a.ts", "/** Source: none.md. */", "1: there is no document none.md; name it from the repository's root"],

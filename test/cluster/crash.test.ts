@@ -27,14 +27,14 @@ interface Case {
   /** The operation; true = acknowledged. */
   readonly work: (client: S3Client, prepared: string) => Promise<boolean>;
   /** Returns "old" or "new", or what is wrong. */
-  readonly look: (client: S3Client, prepared: string) => Promise<"old" | "new" | string>;
+  readonly inspect: (client: S3Client, prepared: string) => Promise<"old" | "new" | string>;
 }
 
 async function put(client: S3Client, bytes: Uint8Array, path = PATH): Promise<boolean> {
   return (await client.put(path, bytes)).status === 200;
 }
 
-function lookAtBytes({ old, next }: { old: Buffer | null; next: Buffer | null }): Case["look"] {
+function inspectBytes({ old, next }: { old: Buffer | null; next: Buffer | null }): Case["inspect"] {
   return async (client) => {
     const { status, bytes, text } = await client.get(PATH);
     if (status !== 200 && status !== 404) return `status ${status} ${text}`;
@@ -53,7 +53,7 @@ function overwrite(old: Buffer | null, next: Buffer | null): Case {
       return "";
     },
     work: async (client) => (next === null ? (await client.delete(PATH)).status === 204 : await put(client, next)),
-    look: lookAtBytes({ old, next }),
+    inspect: inspectBytes({ old, next }),
   };
 }
 
@@ -76,7 +76,7 @@ function versioned(next: Buffer | null): Case {
     },
     work: async (client) =>
       next === null ? (await client.delete(VERSIONED)).status === 204 : await put(client, next, VERSIONED),
-    async look(client, before) {
+    async inspect(client, before) {
       const [versions = 0, markers = 0] = before.split(" ").map(Number);
       const { status, bytes } = await client.get(VERSIONED);
       const now = await counts(client);
@@ -112,11 +112,11 @@ const completed: Case = {
     const answer = await client.call("POST", PATH, { query: `uploadId=${upload}`, body });
     return answer.status === 200 && !answer.text.includes("<Error>");
   },
-  async look(client, upload) {
+  async inspect(client, upload) {
     const next = Buffer.concat([Buffer.alloc(5 * 1024 * 1024, "part"), SMALL.next]);
-    const seen = await lookAtBytes({ old: LARGE.old, next })(client, upload);
+    const seen = await inspectBytes({ old: LARGE.old, next })(client, upload);
     if (seen !== "old") return seen;
-    return (await completed.work(client, upload)) && (await lookAtBytes({ old: null, next })(client, "")) === "new"
+    return (await completed.work(client, upload)) && (await inspectBytes({ old: null, next })(client, "")) === "new"
       ? "old"
       : "the upload cannot be completed any more";
   },
@@ -147,7 +147,7 @@ for (const [index, [what, tried]] of Object.entries(CASES).entries()) {
     expect(steps).toBeLessThan(STEPS_MAX);
     await using last = await ServerProcess.start({ cwd });
     // The next write of the key removes what the crash left.
-    await tried.look(last.client, await tried.prepare(last.client));
+    await tried.inspect(last.client, await tried.prepare(last.client));
     expect(await last.stop()).toBe(0);
     expect(leftovers(cwd)).toEqual([]);
   });
@@ -165,9 +165,9 @@ async function killEverywhere(cwd: string, tried: Case, from: number): Promise<n
     if (acknowledged) await server.stop(); // the step may come after the response
     const code = acknowledged ? server.exitCode : await server.exited();
     await using again = await ServerProcess.start({ cwd });
-    const seen = await tried.look(again.client, prepared);
+    const seen = await tried.inspect(again.client, prepared);
     expect({ n, seen }).toEqual({ n, seen: acknowledged ? "new" : expect.stringMatching(/^(old|new)$/) });
-    expect(await tried.look(again.client, prepared)).toBeOneOf(["old", "new"]);
+    expect(await tried.inspect(again.client, prepared)).toBeOneOf(["old", "new"]);
     expect(await again.stop()).toBe(0);
     if (acknowledged && code === 0) return n;
   }

@@ -43,12 +43,12 @@ async function failAndComeBack(cwd: string, fault: Fault): Promise<void> {
   expect((await server.client.put("/load", "")).status).toBe(200);
   await using load = new Load(server.client, "load", CLIENTS);
   const quiet = { refused: [], wrong: [] };
-  expect(await load.look(OPERATIONS)).toMatchObject(quiet);
+  expect(await load.observe(OPERATIONS)).toMatchObject(quiet);
   fault.begin("d4");
-  expect(await load.look(OPERATIONS)).toMatchObject(quiet);
+  expect(await load.observe(OPERATIONS)).toMatchObject(quiet);
   expect((await fetch(`${server.url}/minio/health/cluster`)).status).toBe(200);
   fault.begin("d3");
-  const below = await load.look(OPERATIONS);
+  const below = await load.observe(OPERATIONS);
   expect(below.wrong).toEqual([]);
   expect(below.refused).toContain(fault.refusals[0]);
   for (const refused of below.refused) expect(fault.refusals).toContain(refused);
@@ -59,10 +59,10 @@ async function failAndComeBack(cwd: string, fault: Fault): Promise<void> {
   fault.end("d3");
   fault.end("d4");
   // An offline drive is probed again after a while, and free space is measured every few seconds.
-  for (let i = 0; (await load.look(OPERATIONS)).refused.length > 0; i++) expect(i).toBeLessThan(500);
+  for (let i = 0; (await load.observe(OPERATIONS)).refused.length > 0; i++) expect(i).toBeLessThan(500);
   for (let i = 0; (await metric(server, OFFLINE)) > 0; i++) {
     expect(i).toBeLessThan(5000);
-    await load.look(1);
+    await load.observe(1);
   }
   await load.stop();
   expect(await load.audit(server.client)).toEqual([]);

@@ -45,8 +45,8 @@ test("the log names the command that repairs a damaged drive, which is then rebu
   }
   flipABit();
   await using server = await ServerProcess.start({ cwd });
-  const told = await server.until((line) => String(line["message"]).includes("sherd drive repair"));
-  expect(String(told?.["message"])).toContain("./d3: the commit log is damaged");
+  const logged = await server.until((line) => String(line["message"]).includes("sherd drive repair"));
+  expect(String(logged?.["message"])).toContain("./d3: the commit log is damaged");
   expect((await server.client.put("/repair/meanwhile", "x")).status).toBe(200); // three of four drives accept it
   const before = readFileSync(join(SHERD, "log/segment-0"));
   const dry = await sherd("drive", "repair", "--dry-run", "./d3");

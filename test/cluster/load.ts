@@ -34,7 +34,7 @@ export class Load implements AsyncDisposable {
   }
 
   /** Waits for `operations` more operations of each client, and returns their results. */
-  async look(operations: number): Promise<{ writes: number; reads: number; refused: string[]; wrong: string[] }> {
+  async observe(operations: number): Promise<{ writes: number; reads: number; refused: string[]; wrong: string[] }> {
     await this.pass(this.clients.length); // those that began before are not counted
     this.refused = new Map();
     this.succeeded = { writes: 0, reads: 0 };

@@ -101,8 +101,8 @@ test("old orphans and leftovers in tmp are removed, and recent ones and all othe
   const young = join(cwd, "d1/.minio.sys/tmp", `${UUID.replace("7", "8")}.${UUID}`);
   for (const path of [staged, young]) mkdirSync(path);
   utimesSync(staged, LONG_AGO, LONG_AGO);
-  const told = await server.until((line) => line.event === "orphaned data removed");
-  expect(told).toMatchObject({ bucket: "bucket", key: "big", directories: 1 });
+  const logged = await server.until((line) => line.event === "orphaned data removed");
+  expect(logged).toMatchObject({ bucket: "bucket", key: "big", directories: 1 });
   const rounds = (): number => server.log().filter((line) => line.event === "scan finished").length;
   const now = rounds();
   expect(await server.until(() => rounds() >= now + 2)).not.toBeNull();
@@ -132,8 +132,8 @@ test("a version on a single drive is quarantined, listed, restored, and dropped 
   expect(sherd(cwd, [])).toEqual({ text: "nothing is in quarantine\n", code: 0 });
   {
     await using server = await ServerProcess.start({ cwd, env: EAGER });
-    const told = await server.until((line) => line.event.startsWith("dangling version quarantined"));
-    expect(told).toMatchObject({ bucket: "bucket", key: "dir/big" });
+    const logged = await server.until((line) => line.event.startsWith("dangling version quarantined"));
+    expect(logged).toMatchObject({ bucket: "bucket", key: "dir/big" });
     expect(await metric(server, "sherd_quarantine_versions")).toBe(1);
     expect((await server.client.get("/bucket/dir/big")).status).toBe(404);
     expect(await server.stop()).toBe(0);

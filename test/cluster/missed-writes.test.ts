@@ -34,7 +34,7 @@ async function started(cwd: string): Promise<ServerProcess> {
 }
 
 /** Two of the drives that stayed online are lost, so reads depend on the one that was offline. */
-async function judgeWithoutOthers(cwd: string): Promise<void> {
+async function evaluateWithoutOthers(cwd: string): Promise<void> {
   expect(existsSync(join(cwd, "d1/bucket/1"))).toBe(false);
   for (const lost of ["d2", "d3"]) renameSync(join(cwd, lost), join(cwd, `${lost}-away`));
   for (const lost of ["d2", "d3"]) mkdirSync(join(cwd, lost));
@@ -63,7 +63,7 @@ test("a returning drive is healed without a read, a scan or a restart, and then 
   renameSync(join(cwd, "d1-away"), join(cwd, "d1"));
   expect(await server.until(isGiven)).not.toBeNull();
   expect(await server.stop()).toBe(0);
-  await judgeWithoutOthers(cwd);
+  await evaluateWithoutOthers(cwd);
 });
 
 test("a drive that is absent at startup gets every missed write from a later process", async () => {
@@ -90,5 +90,5 @@ test("a drive that is absent at startup gets every missed write from a later pro
   expect(given.reduce((sum, line) => sum + Number(line["settled"]), 0)).toBe(17);
   expect(await server.stop()).toBe(0);
   expect(readdirSync(join(cwd, "d2/.minio.sys/sherd/debt/0"))).toEqual([]);
-  await judgeWithoutOthers(cwd);
+  await evaluateWithoutOthers(cwd);
 });

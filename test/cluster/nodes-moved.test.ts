@@ -31,9 +31,9 @@ test("hosts can be renamed, and drives swapped between two nodes are reported wi
   const cables = [nodes.foldersOf(1)[0], nodes.foldersOf(3)[1]] as [string, string];
   exchange(...cables);
   await nodes.start(1, 2, 3, 4);
-  const told = JSON.stringify(await nodes.said(1, "drive", "in the position of another drive"));
+  const logged = JSON.stringify(await nodes.said(1, "drive", "in the position of another drive"));
   for (const place of [`${nodes.urlOf(1)}/proc/self/cwd/1`, `${nodes.urlOf(3)}/proc/self/cwd/2`])
-    expect(told).toContain(place);
+    expect(logged).toContain(place);
   expect(LARGE.equals((await nodes.client(3).get("/bucket/large")).bytes)).toBe(true);
   expect((await nodes.client(1).put("/bucket/meanwhile", "meanwhile")).status).toBe(200);
   await stopAll(nodes);

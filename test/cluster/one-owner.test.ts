@@ -26,8 +26,8 @@ test("servers that replace each other under load wait for their drives and lose 
   await serving.client.put("/update", "");
   for (let generation = 0; generation < 4; generation++) {
     const next = ServerProcess.spawn({ cwd });
-    const told = await next.until((line) => line.event === "drives in use");
-    expect(String(told?.["message"])).toContain(`process ${serving.pid} on `);
+    const logged = await next.until((line) => line.event === "drives in use");
+    expect(String(logged?.["message"])).toContain(`process ${serving.pid} on `);
     const { client } = serving;
     let written = 0;
     const enough = Promise.withResolvers<void>();

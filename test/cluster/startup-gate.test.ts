@@ -53,8 +53,8 @@ test("MinIO's chart names a folder of certificates that is empty", async () => {
   for (const host of ["127.0.0.1", "[::1]"])
     expect((await fetch(`http://${host}:${port}/minio/health/live`)).status).toBe(200);
   await expectOpenTo(server, "chart-root", "chart-secret");
-  const told = server.log().find((line) => line.event === "ignored flags");
-  expect(told?.["names"]).toBe("--anonymous --log-size");
+  const logged = server.log().find((line) => line.event === "ignored flags");
+  expect(logged?.["names"]).toBe("--anonymous --log-size");
 });
 
 test("MinIO's operator sets drives and credentials in a file of variables", async () => {

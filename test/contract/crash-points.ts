@@ -69,7 +69,7 @@ export async function cutEverywhere(
     const ended = !disk.hasCrashed;
     for (let cut = 0; cut < CUTS_EACH; cut++) {
       const after = disk.afterCrash(step * CUTS_EACH + cut, order);
-      for (const what of await judged(history, onResponded, () => open(after, step + 3)))
+      for (const what of await checked(history, onResponded, () => open(after, step + 3)))
         wrong.push(`cut before step ${step}, ${order}, ${cut}: ${what}`);
     }
     if (ended) return { steps: step, wrong };
@@ -78,7 +78,7 @@ export async function cutEverywhere(
 }
 
 /** A drive that does not open, or bytes that do not decode, are wrong too. */
-async function judged(
+async function checked(
   history: History,
   onResponded: ReadonlySet<string>,
   open: () => Promise<Drive>,

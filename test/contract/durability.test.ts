@@ -38,9 +38,9 @@ async function oldOrNew(
   if (stamp !== 20n) return wrong; // a settle is not synced: the old one may be in doubt again
   const fence = stamp + 1_000n;
   must(await drive.fence(KEY, fence));
-  if (!must(await drive.rollBack(KEY, fence, stamp))) wrong.push("it cannot be taken back");
-  if (((await tags(drive))?.[0] ?? null) !== options.old) wrong.push("what was taken back still shows");
-  await whole("taken back");
+  if (!must(await drive.rollBack(KEY, fence, stamp))) wrong.push("it cannot be rolled back");
+  if (((await tags(drive))?.[0] ?? null) !== options.old) wrong.push("what was rolled back still shows");
+  await whole("rolled back");
   return wrong;
 }
 
@@ -93,7 +93,7 @@ const HISTORIES: Readonly<Record<string, History>> = {
         dataOf: (tag) => (tag === "old" ? D1 : D2),
       }),
   },
-  "a retry of what was taken back, with the same staged data": {
+  "a retry of what was rolled back, with the same staged data": {
     prepare: (drive) => settled(drive, 10n, "old"),
     async run(drive, onResponded) {
       must(await drive.settle(KEY, 10n)); // what was prepared may be in doubt again

@@ -100,9 +100,9 @@ plugin({
 const { Responder } = await import("../../src/http/response.ts");
 const { start } = Responder.prototype;
 Responder.prototype.start = function (status, headers, length) {
-  const told = [...headers];
-  told.push(["x-steps", String(Math.max(count.most, count.turn))], ["x-steps-all", String(count.all)]);
-  if (count.at !== "") told.push(["x-steps-at", count.at]);
+  const withSteps = [...headers];
+  withSteps.push(["x-steps", String(Math.max(count.most, count.turn))], ["x-steps-all", String(count.all)]);
+  if (count.at !== "") withSteps.push(["x-steps-at", count.at]);
   Object.assign(count, { turn: 1, most: 0, at: "" }); // later work counts for the next one
-  return start.call(this, status, told, length);
+  return start.call(this, status, withSteps, length);
 };

@@ -36,7 +36,7 @@ interface Seen {
   readonly left: number;
 }
 
-async function look(api: string): Promise<Seen> {
+async function inspect(api: string): Promise<Seen> {
   const { text, headers } = await s3.call("GET", "/minio/v2/metrics/node", { anonymous: true });
   const figure = (series: string): number =>
     Number(/ (\S+)$/.exec(text.split("\n").find((line) => line.startsWith(series)) ?? " 0")?.[1]);
@@ -82,9 +82,9 @@ const CASES: readonly Case[] = [
 ];
 
 test.each(CASES)("%s", async (api, measure, method, path, options) => {
-  const before = await look(api);
+  const before = await inspect(api);
   expect((await s3.call(method, path, options)).status).toBe(200);
-  const between = await look(api);
+  const between = await inspect(api);
   const { head, body } = requestOf(s3, method, path, options);
   const socket = connect(s3.port, s3.host);
   socket.write(head);
@@ -97,8 +97,8 @@ test.each(CASES)("%s", async (api, measure, method, path, options) => {
   expect((await s3.call("GET", "/minio/health/live", { anonymous: true })).status).toBe(200);
   expect(isFulfilled).toBe(false);
   socket.destroy();
-  let seen = await look(api);
-  while (seen.ended === between.ended) seen = await look(api);
+  let seen = await inspect(api);
+  while (seen.ended === between.ended) seen = await inspect(api);
   expect(seen.left).toBe(between.left + 1);
   expect(seen[measure] - between[measure]).toBeLessThan(0.7 * (between[measure] - before[measure]));
 });

@@ -50,8 +50,8 @@ test("startup restricts the directories that hold keys, warns once about readabl
   const drives = ["d1", "d2", "d3", "d4"].map((name) => join(cwd, name));
   expect(drives.map((path) => permissions(join(path, ".minio.sys")))).toEqual([0o700, 0o700, 0o700, 0o700]);
   expect(drives.map(permissions)).toEqual([0o755, 0o755, 0o755, 0o755]);
-  const told = second.log().filter(({ message }) => String(message).includes("other users"));
-  expect(told.map(({ message }) => message)).toEqual([
+  const logged = second.log().filter(({ message }) => String(message).includes("other users"));
+  expect(logged.map(({ message }) => message)).toEqual([
     `other users of this machine can access the buckets on ${shortPaths(drives)}: chmod o-rwx ${shortPaths(drives)}`,
   ]);
 });
@@ -88,12 +88,12 @@ test("`sherd plan` reports both and changes nothing", async () => {
   const path = drive("planned", 0o755, 0o755, 0o755);
   const command = parseCommandLine(["plan", path], {});
   if (command.name !== "plan") throw new Error(JSON.stringify(command));
-  const looks = { files: driveFiles, inspect: inspectDrive, whyNotFormatted: () => Promise.resolve(null) };
+  const inspections = { files: driveFiles, inspect: inspectDrive, whyNotFormatted: () => Promise.resolve(null) };
   const deps = {
     codec,
     rng: realRng(),
     trust: new TrustStore({ elapsedMs: () => 0 }, {}, []),
-    ...looks,
+    ...inspections,
     options: command.options,
   };
   const { text } = await planAdvice([{ argument: "./d", drives: [path], setSize: 1 }], deps);

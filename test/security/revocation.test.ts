@@ -50,7 +50,7 @@ test("T05: a user that changes its secret on another node while it is disabled s
   const [at, one, two] = await withAnna();
   const changes = Array.from({ length: 8 }, (_, i) => putUser(two, "anna", { secretKey: `secret-number-${i}` }));
   await at.do(Promise.all([...changes, setUserStatus(one, "anna", false)]));
-  expect(at.told("anna")).toEqual(onAll("unknown"));
+  expect(at.statesOf("anna")).toEqual(onAll("unknown"));
 });
 
 test("AssumeRole that waits behind the change of its caller's secret makes no key", async () => {
@@ -78,7 +78,7 @@ test("T06: keys that another node makes while their user is removed count for no
   };
   await at.do(Promise.all([loop(), loop(), loop(), removeUser(one, "anna")]));
   expect(made.length).toBeGreaterThan(0);
-  expect(made.flatMap((key) => at.told(key)).filter((told) => told !== "unknown")).toEqual([]);
+  expect(made.flatMap((key) => at.statesOf(key)).filter((statesOf) => statesOf !== "unknown")).toEqual([]);
 });
 
 test("T06: a key that reaches the drives after its user's removal does not count for a new user of that name", async () => {
@@ -92,7 +92,7 @@ test("T06: a key that reaches the drives after its user's removal does not count
   await at.do(pools.writeDocument(path, document));
   await at.do(register.announce([path]));
   expect(at.iam[1]?.state.identities.sts.has(accessKey)).toBe(true);
-  expect(at.told(accessKey)).toEqual(onAll("unknown"));
+  expect(at.statesOf(accessKey)).toEqual(onAll("unknown"));
 });
 
 test("keys that MinIO issued work with their tokens, but not without their built-in user or for a new one", async () => {
@@ -108,7 +108,7 @@ test("keys that MinIO issued work with their tokens, but not without their built
     false,
   ]);
   await at.do(putUser(one, "berta", ANNA));
-  expect(at.told("of-nobody")).toEqual(onAll("unknown"));
+  expect(at.statesOf("of-nobody")).toEqual(onAll("unknown"));
 });
 
 test("T12: the token that a client gets says nothing about root's password", async () => {
@@ -128,7 +128,7 @@ test("T08: once a revocation is acknowledged, a node that missed it no longer se
     network.cut(other, 4);
   }
   await at.do(setUserStatus(one, "anna", false).then(() => register.awaitRevocations()));
-  expect(at.told("anna")).toEqual(["unknown", "unknown", "unknown", "NotLoaded"]);
+  expect(at.statesOf("anna")).toEqual(["unknown", "unknown", "unknown", "NotLoaded"]);
 
   await time.pass(1_000);
   await at.do(putUser(one, "berta", ANNA));
@@ -169,11 +169,11 @@ test.each<[string, (iam: IamStore) => Promise<unknown>]>([
   const seen = new Set<string>();
   while (!isOver) {
     await at.all.time.pass(250);
-    for (const told of at.told("berta")) seen.add(told);
+    for (const statesOf of at.statesOf("berta")) seen.add(statesOf);
   }
   const [{ accessKey }] = await at.do(Promise.all([made, long]));
   expect([...seen]).toEqual(["0 policies"]);
-  expect(at.told(accessKey)).toEqual(onAll("0 policies"));
+  expect(at.statesOf(accessKey)).toEqual(onAll("0 policies"));
 });
 
 test("a user that is disabled while a reload reads is not enabled again by it", async () => {
@@ -187,7 +187,7 @@ test("a user that is disabled while a reload reads is not enabled again by it", 
     return bytes;
   };
   expect(await at.do(one.reload())).toBe(true);
-  expect(at.told("anna")).toEqual(onAll("unknown"));
+  expect(at.statesOf("anna")).toEqual(onAll("unknown"));
 });
 
 test("a user's queue of changes does not delay its revocation", async () => {

@@ -249,11 +249,11 @@ async function runSeed(seed: number, hasCache: boolean): Promise<string[]> {
     } else await store.pools.background.idle();
     clock.end();
   }
-  return await judgeEnd(world, disk, clockAt(EPOCHS));
+  return await checkEnd(world, disk, clockAt(EPOCHS));
 }
 
 /** At the end every drive responds: both keys are read, healed, and read again; then nothing is left to do. */
-async function judgeEnd(world: World, disk: SimulatedDisk, clock: SimulatedClock): Promise<string[]> {
+async function checkEnd(world: World, disk: SimulatedDisk, clock: SimulatedClock): Promise<string[]> {
   const store = await simulatedStore(codec, disk.fork(1), { clock, rng: world.rng }, world.shape);
   for (const key of KEYS)
     for (let i = 0; i < 3; i++) {

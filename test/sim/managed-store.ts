@@ -83,7 +83,7 @@ export async function unlike({ set }: SimulatedStore, keys: Iterable<string>): P
 }
 
 /** The number of keys with a hint for some drive; null = unknown. */
-export function keysOwed({ hintStore }: Pick<ManagedStore, "hintStore">): number | null {
+export function keysWithHints({ hintStore }: Pick<ManagedStore, "hintStore">): number | null {
   return hintStore.facts().some(({ position }) => hintStore.needsComparison(position))
     ? null
     : new Set(hintStore.hintedNames()).size;

@@ -74,8 +74,8 @@ export class TimedStore {
   }
 
   async keysIn(set: ErasureSet, keys: readonly string[]): Promise<readonly string[]> {
-    const looks = await this.run(Promise.all(keys.map((path) => readViews(set, { bucket: "bucket", path }))));
-    return keys.filter((_, i) => looks[i]?.some((look) => look?.hasMeta === true));
+    const inspections = await this.run(Promise.all(keys.map((path) => readViews(set, { bucket: "bucket", path }))));
+    return keys.filter((_, i) => inspections[i]?.some((inspect) => inspect?.hasMeta === true));
   }
 
   private async start(): Promise<void> {

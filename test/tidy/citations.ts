@@ -59,7 +59,7 @@ function joinLines(text: string): string {
   return text.replace(/\n[ \t]*(?:\*(?!\/)|\/\/|#)?/g, (end) => " ".repeat(end.length));
 }
 
-export function judgeCitations(file: SourceFile, library: Library): Violation[] {
+export function checkCitations(file: SourceFile, library: Library): Violation[] {
   const isDocument = file.path.endsWith(".md");
   const isCode = /\.(?:ts|c|h|inc)$/.test(file.path);
   const text = joinLines(isCode ? commentsOf(file.text) : file.text);

@@ -10,7 +10,7 @@ export const LINE_COLUMNS_MAX = 120;
 /** An address cannot be broken: a line with one may be as long as it is. */
 const ADDRESS = /https?:\/\/\S+/;
 
-export function judgeWidth(file: SourceFile): Violation[] {
+export function checkWidth(file: SourceFile): Violation[] {
   const text = file.path.endsWith(".ts") ? commentsOf(file.text) : file.text;
   return text.split("\n").flatMap((line, index) => {
     const columns = line.trimEnd().length;

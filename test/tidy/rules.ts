@@ -225,7 +225,7 @@ function folderOf(path: string): string {
 const listed = (prefixes: readonly string[], path: string): boolean =>
   prefixes.some((prefix) => path.startsWith(prefix));
 
-function judgeImport(file: SourceFile, site: ImportSite): Violation | null {
+function checkImport(file: SourceFile, site: ImportSite): Violation | null {
   const fail = (rule: string, message: string): Violation => ({ rule, path: file.path, line: site.line, message });
   if (!site.specifier.startsWith(".")) {
     const ban = BANNED_MODULES.find((row) => row.pattern.test(site.specifier));
@@ -244,7 +244,7 @@ function judgeImport(file: SourceFile, site: ImportSite): Violation | null {
   if (file.path === ROOT) return null;
   const from = folderOf(file.path);
   const to = folderOf(target);
-  if (from === to && from !== "") return judgeLayer(target, file.path, fail);
+  if (from === to && from !== "") return checkLayer(target, file.path, fail);
   const allowed = IMPORT_TABLE[from];
   if (allowed === undefined) return fail("import table", `src/${from} has no row in the import table`);
   if (allowed.includes(to) || allowed.includes("any")) return null;
@@ -253,7 +253,7 @@ function judgeImport(file: SourceFile, site: ImportSite): Violation | null {
   return fail("import table", `${from} must not import ${to} (${target}); ${from} may import ${may}${hint}`);
 }
 
-function judgeLayer(
+function checkLayer(
   target: string,
   path: string,
   fail: (rule: string, message: string) => Violation,
@@ -266,7 +266,7 @@ function judgeLayer(
   );
 }
 
-function judgeCalls(file: SourceFile, masked: string): Violation[] {
+function checkCalls(file: SourceFile, masked: string): Violation[] {
   const found: Violation[] = [];
   for (const ban of BANNED_CALLS) {
     if (listed(ban.allowed, file.path)) continue;
@@ -298,7 +298,7 @@ function opensFunction(masked: string, open: number): boolean {
   return false;
 }
 
-function judgeFunctions(file: SourceFile, masked: string): Violation[] {
+function checkFunctions(file: SourceFile, masked: string): Violation[] {
   const found: Violation[] = [];
   const opens: number[] = [];
   for (let i = 0; i < masked.length; i++) {
@@ -316,7 +316,7 @@ function judgeFunctions(file: SourceFile, masked: string): Violation[] {
   return found;
 }
 
-function judgeShape(file: SourceFile): Violation[] {
+function checkShape(file: SourceFile): Violation[] {
   const found: Violation[] = [];
   const fail = (rule: string, line: number, message: string): void => {
     found.push({ rule, path: file.path, line, message });
@@ -341,7 +341,7 @@ function judgeShape(file: SourceFile): Violation[] {
 const RUN_BEFORE_END =
   /(?<!\\)[/|(](?:\[(?:[^\]\\\n]|\\.)+\]|\\.|[^\s\\()|[\]^$])[+*]\$(?:\)|\|[^/\n]*)*\/[a-z]*[.,;) ]/g;
 
-function judgeRegularExpressions(file: SourceFile): Violation[] {
+function checkRegularExpressions(file: SourceFile): Violation[] {
   return [...file.text.matchAll(RUN_BEFORE_END)].map((match) => ({
     rule: "regular expression",
     path: file.path,
@@ -352,16 +352,16 @@ function judgeRegularExpressions(file: SourceFile): Violation[] {
 
 /** All violations in one file of `src`: TypeScript by every rule, C by size, header and name. */
 export function evaluate(file: SourceFile): Violation[] {
-  const found = judgeShape(file);
+  const found = checkShape(file);
   if (!file.path.endsWith(".ts")) return found;
   const masked = maskSource(file.text);
   for (const site of importsOf(file, masked)) {
-    const violation = judgeImport(file, site);
+    const violation = checkImport(file, site);
     if (violation !== null) found.push(violation);
   }
   // A declaration file describes a module of somebody else's making.
-  if (!file.path.endsWith(".d.ts")) found.push(...judgeCalls(file, masked));
-  found.push(...judgeFunctions(file, masked), ...judgeRegularExpressions(file));
+  if (!file.path.endsWith(".d.ts")) found.push(...checkCalls(file, masked));
+  found.push(...checkFunctions(file, masked), ...checkRegularExpressions(file));
   return found;
 }
 

@@ -41,13 +41,13 @@ function after({ action, outcome }: Operation, versions: readonly Seen[]): reado
 
 /** Many writes of unknown outcome have too many orders. Such runs are counted, and pass. */
 const ORDERS_MAX = 300_000;
-const UNJUDGED = "histories that were too large to judge";
+const UNCHECKED = "histories that were too large to judge";
 
 export function hasOrder(left: readonly Operation[], versions: readonly Seen[], tried = new Set<string>()): boolean {
   const firstEnd = Math.min(...left.map(({ outcome, end }) => (outcome === "unknown" ? Infinity : end)));
   const name = `${left.reduce((bits, { number }) => bits + 2 ** number, 0)} ${textOf(versions)}`;
   if (firstEnd === Infinity) return true;
-  if (tried.size === ORDERS_MAX) return counts.set(UNJUDGED, (counts.get(UNJUDGED) ?? 0) + 1).size > 0;
+  if (tried.size === ORDERS_MAX) return counts.set(UNCHECKED, (counts.get(UNCHECKED) ?? 0) + 1).size > 0;
   if (tried.has(name)) return false;
   tried.add(name);
   return left.some((one) => {

@@ -74,14 +74,14 @@ test("a response that nobody reads times out, and its memory is released", async
       bytes += chunk.length;
       socket.pause();
       // The connection counts until the server closes it. It is then read up to where it broke.
-      const look = async (): Promise<void> => {
+      const inspect = async (): Promise<void> => {
         while (!isClosed && (await heldByReaders()) > 0);
         socket.on("data", (more: Buffer) => {
           bytes += more.length;
         });
         socket.resume();
       };
-      look().then(undefined, () => socket.destroy());
+      inspect().then(undefined, () => socket.destroy());
     });
     socket.on("error", () => undefined);
     socket.on("close", () => {

@@ -114,8 +114,8 @@ test("tags and copies concern exactly the named key, as source and as target", a
   const tags = (key: string): string =>
     `<Tagging><TagSet><Tag><Key>length</Key><Value>${key.length}</Value></Tag></TagSet></Tagging>`;
   expect(await each("PUT", "bucket", (key) => ({ query: "tagging", body: tags(key) }))).toEqual(all(200));
-  const told = await each("GET", "bucket", () => ({ query: "tagging" }));
-  expect(told.map(([, , text]) => texts(text, "Value")[0])).toEqual(KEYS.map((key) => String(key.length)));
+  const reported = await each("GET", "bucket", () => ({ query: "tagging" }));
+  expect(reported.map(([, , text]) => texts(text, "Value")[0])).toEqual(KEYS.map((key) => String(key.length)));
   const copies = await Promise.all(
     KEYS.map(async (key, i) => {
       const there = await s3.call("PUT", `/bucket/copy-${i}`, { headers: { "x-amz-copy-source": pathOf(key) } });

@@ -11,7 +11,7 @@ import { seededRng } from "../seeded.ts";
 import { putBytes } from "../simulated-store.ts";
 import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 
-const SHAPE = { nodes: 4, drivesEach: 2, pools: 2, parity: 2, inlineBytesMax: 64, hasCare: false };
+const SHAPE = { nodes: 4, drivesEach: 2, pools: 2, parity: 2, inlineBytesMax: 64, hasMaintenance: false };
 const DAY_MS = 86_400_000;
 const SCAN = { scanSpeed: "slowest", scanIntervalMs: DAY_MS, scanGraceMs: DAY_MS, staleUploadMs: DAY_MS } as const;
 const SETTINGS = { ...SCAN, scrubDays: 0, scrubBytesPerSecond: null, moveBytesPerSecond: 0 };

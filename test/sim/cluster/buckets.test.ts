@@ -18,7 +18,7 @@ import { type FaultName, Trouble } from "./faults.ts";
 import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec();
-const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: false } as const;
+const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasMaintenance: false } as const;
 const SEEDS = Number(process.env["SHERD_CLUSTER_SEEDS"] ?? "");
 const SEEDS_USUAL = [1, 2, 3, 4, 5, 6, 7, 8];
 const FAULTS: readonly FaultName[] = ["reset", "cut", "deaf", "alone", "freeze", "kill", "clock", "slow"];
@@ -137,8 +137,8 @@ async function race(seed: number): Promise<string> {
   await all.time.finish(Promise.all([trouble.stop(), troubled]), RUN_MS_MAX);
   await all.time.pass(30_000);
   await all.time.finish(run.operation("list", ""));
-  const told = run.history.filter(({ outcome }) => outcome !== "failed");
-  const isValid = told.at(-1)?.outcome !== "unknown" && hasOrder<Operation, State>(told, NO_BUCKET, after);
+  const reported = run.history.filter(({ outcome }) => outcome !== "failed");
+  const isValid = reported.at(-1)?.outcome !== "unknown" && hasOrder<Operation, State>(reported, NO_BUCKET, after);
   return isValid ? "" : `seed ${seed}:\n${run.history.map(wordsOf).join("\n")}`;
 }
 
@@ -176,8 +176,8 @@ async function interleaved(
 }
 
 test("a write into a bucket whose directories are just removed makes the removal fail", async () => {
-  const told = await interleaved("removeBucket", (run) => run.operation("remove", "", 1), "put");
-  expect(told).toEqual(["make ok", "remove full", "put ok", "list ok"]);
+  const reported = await interleaved("removeBucket", (run) => run.operation("remove", "", 1), "put");
+  expect(reported).toEqual(["make ok", "remove full", "put ok", "list ok"]);
 });
 
 test("directories that are made after the removal of their bucket do not bring it back", async () => {

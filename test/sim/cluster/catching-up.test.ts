@@ -7,7 +7,14 @@ import { Op } from "../../../src/sys/disk.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
-const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: true, scanIntervalMs: 86_400_000 };
+const FOUR = {
+  nodes: 4,
+  drivesEach: 1,
+  parity: 2,
+  inlineBytesMax: 4096,
+  hasMaintenance: true,
+  scanIntervalMs: 86_400_000,
+};
 
 test.each(["killed", "stopped"])("a returning drive gets the writes of a node that was %s since", async (how) => {
   const all = await SimulatedCluster.start(loadCodec(), 1, FOUR);
@@ -30,7 +37,7 @@ test.each(["killed", "stopped"])("a returning drive gets the writes of a node th
 });
 
 test("a rebuild does not fail because another node overwrites its current key", async () => {
-  const all = await SimulatedCluster.start(loadCodec(), 1, { ...FOUR, hasCare: false });
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...FOUR, hasMaintenance: false });
   const overwrite = (): Promise<unknown> => new KeyClients(all).put({ node: 2, key: "k" }, 60_000);
   await all.time.finish(overwrite());
   await all.time.finish(all.node(4).stop());
@@ -51,7 +58,7 @@ test("a rebuild does not fail because another node overwrites its current key", 
 });
 
 test("a node that stops with a write in doubt reports that its drive is not ready for another server", async () => {
-  const all = await SimulatedCluster.start(loadCodec(), 1, { ...FOUR, hasCare: false });
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...FOUR, hasMaintenance: false });
   const clients = new KeyClients(all);
   all.network.hasLateCalls = false;
   await all.time.finish(all.node(4).stop());

@@ -91,7 +91,7 @@ class Run {
   private async operation(key: string): Promise<void> {
     const { clients, cluster, plan } = this;
     if (cluster.rng.next() < 0.1) {
-      const what = this.pick(["make", "remove", "look"] as const);
+      const what = this.pick(["make", "remove", "head"] as const);
       await clients.bucket({ node: this.pick(plan.writers ?? this.nodes), key: "other-bucket" }, what);
       return;
     }
@@ -177,9 +177,9 @@ class Run {
           : `${versionsIn(state.value.meta)}${state.value.prev === null ? "" : " in doubt"}`;
         states.set(words, [...(states.get(words) ?? []), drive.endpoint]);
       }
-    const told = [...states].map(([words, drives]) => `${drives.join(" ")}: ${words}`);
-    const areAlike = states.size === 1 && told[0]?.endsWith("doubt") !== true;
-    return areAlike ? [] : [`drives differ in ${nameOf(key)}: ${told.join("; ")}`];
+    const reported = [...states].map(([words, drives]) => `${drives.join(" ")}: ${words}`);
+    const areAlike = states.size === 1 && reported[0]?.endsWith("doubt") !== true;
+    return areAlike ? [] : [`drives differ in ${nameOf(key)}: ${reported.join("; ")}`];
   }
 
   async evaluate(): Promise<string[]> {
@@ -268,7 +268,7 @@ export async function runCluster(codec: Codec, seed: number, plan: RunPlan): Pro
     scatters: pools > 1 && seed % 7 !== 0,
     parity,
     inlineBytesMax,
-    hasCare: true,
+    hasMaintenance: true,
     hasKeyLocks: seed % 4 < 2,
     hasMarks: seed % 5 !== 0,
     ...plan.shape,
@@ -291,5 +291,5 @@ export async function runCluster(codec: Codec, seed: number, plan: RunPlan): Pro
   if (plan.moving === "operator") await movers.finishDrains();
   const problems = [...(await run.evaluate()), ...movers.problems];
   const histories = [...run.clients.histories].map(([key, history]) => `${key}:\n${describe(history)}`);
-  return { problems, moves: movers.commits, story: [`seed ${seed}`, ...trouble.told, ...histories].join("\n") };
+  return { problems, moves: movers.commits, story: [`seed ${seed}`, ...trouble.trace, ...histories].join("\n") };
 }

@@ -59,7 +59,7 @@ if (env("SIM") === "all") {
 
     for (const moving of (layout?.pools ?? 1) > 1 ? (["movers", "operator"] as const) : []) {
       if (!["", moving].includes(env("MOVING"))) continue;
-      test(`${name}, ${moving}: no client notices that keys move, among rivals and under faults`, async () => {
+      test(`${name}, ${moving}: no client notices that keys move, under contention and under faults`, async () => {
         const faults = faultsNamed(env("FAULTS"));
         expect(await firstFailure(seeds, { ...RIVALS, ...where, moving })).toBe("");
         expect(await firstFailure(seeds, { faults, clients: 5, operationsEach: 14, ...where, moving })).toBe("");
@@ -67,7 +67,7 @@ if (env("SIM") === "all") {
     }
     if (env("MOVING") !== "") continue;
 
-    test(`${name}: what rivals for one key see is linearizable, in whatever order their calls arrive`, async () => {
+    test(`${name}: competing writes of one key are linearizable, in whatever order their calls arrive`, async () => {
       expect(await firstFailure(seeds, { ...RIVALS, ...where })).toBe("");
     }, 3_600_000);
 
@@ -106,7 +106,14 @@ if (env("SIM") === "all") {
   );
 
   test("two nodes with the same random numbers issue different stamps, so their writes are not confused", async () => {
-    const shape = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: false, hasTwinStamps: true };
+    const shape = {
+      nodes: 4,
+      drivesEach: 1,
+      parity: 2,
+      inlineBytesMax: 4096,
+      hasMaintenance: false,
+      hasTwinStamps: true,
+    };
     const cluster = await SimulatedCluster.start(codec, 1, shape);
     const clients = new KeyClients(cluster);
     const key = "k";

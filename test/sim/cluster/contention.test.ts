@@ -126,7 +126,7 @@ test("a read succeeds although the key changes during each of its attempts", asy
 });
 
 test.each([1, 5])("versions are put and removed through all nodes at once, %i ms apart", async (delayMs) => {
-  const shape = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: true };
+  const shape = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasMaintenance: true };
   const all = await SimulatedCluster.start(loadCodec(), delayMs, shape);
   all.network.delayMs = delayMs;
   const clients = new KeyClients(all);
@@ -159,7 +159,7 @@ test("a download restarts if only a drive that got the version after the metadat
 });
 
 test("a bucket is removed at once although most drives have missed the removal of some version", async () => {
-  const shape = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: true };
+  const shape = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasMaintenance: true };
   const at = new Race(await SimulatedCluster.start(loadCodec(), 1, shape));
   const { time } = at.all;
   for (const _ of [1, 2]) await at.put(1, VERSIONED);

@@ -142,7 +142,7 @@ interface Active {
 
 /** Injects and lifts faults, at most `atOnce` at a time, and records them. */
 export class Trouble {
-  readonly told: string[] = [];
+  readonly trace: string[] = [];
   private readonly active: Active[] = [];
   /** Nodes that are starting. Some can only finish when other faults have ended. */
   private readonly starting: Promise<void>[] = [];
@@ -198,7 +198,7 @@ export class Trouble {
   }
 
   private tell(words: string): void {
-    this.told.push(`${this.cluster.time.now.toFixed(1)} ms: ${words}`);
+    this.trace.push(`${this.cluster.time.now.toFixed(1)} ms: ${words}`);
   }
 
   /** All faults end. */

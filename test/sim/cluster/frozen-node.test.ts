@@ -11,7 +11,7 @@ import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
-const FOUR = { nodes: 4, drivesEach: 2, parity: 2, reducedParity: 1, inlineBytesMax: 4096, hasCare: false };
+const FOUR = { nodes: 4, drivesEach: 2, parity: 2, reducedParity: 1, inlineBytesMax: 4096, hasMaintenance: false };
 const BYTES = Buffer.alloc(60_000);
 const key = "k";
 

@@ -19,7 +19,7 @@ import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec();
-const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: true };
+const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasMaintenance: true };
 const KEYS = Array.from({ length: 16 }, (_, i) => `k${i}`);
 
 class Scene {
@@ -110,7 +110,7 @@ test.each(["its drive", "an empty drive"])("a node that returns with %s is ready
   if (how === "an empty drive") {
     at.all.node(4).disk.wipe("/n4d1");
     for (const { hintStore } of [1, 2].flatMap((node) => at.all.store(node).sets))
-      for (const owed of hintStore.hintsFor(3)) hintStore.settled(3, owed); // only the rebuild is waited for
+      for (const hint of hintStore.hintsFor(3)) hintStore.settled(3, hint); // only the rebuild is waited for
   }
   await at.start(4);
   expect([await at.health(4, "ready"), await at.health(4, "live"), await at.health(1, "ready")]).toEqual([
@@ -192,7 +192,7 @@ test.each(["small", "large"])(
     const at = await Scene.missed();
     const { time } = at.all;
     for (const { hintStore } of [1, 2].flatMap((node) => at.all.store(node).sets))
-      for (const owed of hintStore.hintsFor(3)) hintStore.settled(3, owed); // another server keeps no hints
+      for (const hint of hintStore.hintsFor(3)) hintStore.settled(3, hint); // another server keeps no hints
     for (const node of [1, 2, 3]) await time.finish(at.all.node(node).stop());
     const markOf = (node: number): string => `/n${node}d1/.minio.sys/sherd/${FOREIGN_NOTE}`;
     for (const node of [1, 2, 3, 4])

@@ -23,23 +23,23 @@ test("users, keys, groups and policies apply on every node when they are acknowl
   const [one, two, three, four] = at.iam as [IamStore, IamStore, IamStore, IamStore];
   await at.do(putPolicy(one, "all", POLICY));
   await at.do(putUser(two, "anna", ANNA));
-  expect(at.told("anna")).toEqual(onAll("0 policies"));
+  expect(at.statesOf("anna")).toEqual(onAll("0 policies"));
   await at.do(setAttached(three, { kind: "user", name: "anna" }, ["all"]));
-  expect(at.told("anna")).toEqual(onAll("1 policies"));
+  expect(at.statesOf("anna")).toEqual(onAll("1 policies"));
   const expiresMs = at.all.node(4).clock.nowMs() + 900_000;
   const wanted = { parent: "anna", groups: [], claims: {}, expiresMs, policy: "", tokenRevokeType: "", attach: null };
   const session = await at.do(addSession(four, wanted));
-  expect(at.told(session.accessKey)).toEqual(onAll("1 policies"));
+  expect(at.statesOf(session.accessKey)).toEqual(onAll("1 policies"));
   const keys = { parent: "anna", accessKey: "anna-app", secretKey: "app-secret" };
   await at.do(addServiceAccount(one, { ...ACCOUNT, ...keys }));
-  expect(at.told("anna-app")).toEqual(onAll("1 policies"));
+  expect(at.statesOf("anna-app")).toEqual(onAll("1 policies"));
   await at.do(updateServiceAccount(two, "anna-app", { isEnabled: false }));
-  expect(at.told("anna-app")).toEqual(onAll("unknown"));
+  expect(at.statesOf("anna-app")).toEqual(onAll("unknown"));
   await at.do(addMembers(three, "staff", ["anna"]));
   await at.do(setGroupStatus(four, "staff", false));
-  expect(at.told("anna")).toEqual(onAll("0 policies"));
+  expect(at.statesOf("anna")).toEqual(onAll("0 policies"));
   await at.do(removeUser(one, "anna"));
-  expect([at.told("anna"), at.told(session.accessKey)]).toEqual([onAll("unknown"), onAll("unknown")]);
+  expect([at.statesOf("anna"), at.statesOf(session.accessKey)]).toEqual([onAll("unknown"), onAll("unknown")]);
   await at.do(removePolicy(two, "all"));
   expect(at.iam.map((iam) => iam.state.policies.has("all"))).toEqual([false, false, false, false]);
 });
@@ -52,13 +52,13 @@ test("9: a disabled user is denied on all nodes, after five seconds also on a pa
   const ways = [1, 2, 3].flatMap((other) => [[4, other] as const, [other, 4] as const]);
   for (const [from, to] of ways) network.cut(from, to);
   await at.do(setUserStatus(one, "anna", false));
-  expect(at.told("anna")).toEqual(["unknown", "unknown", "unknown", "0 policies"]);
+  expect(at.statesOf("anna")).toEqual(["unknown", "unknown", "unknown", "0 policies"]);
   await time.pass(5_000);
-  expect(at.told("anna")).toEqual(["unknown", "unknown", "unknown", "NotLoaded"]);
-  expect(at.told("root")).toEqual(onAll("0 policies"));
+  expect(at.statesOf("anna")).toEqual(["unknown", "unknown", "unknown", "NotLoaded"]);
+  expect(at.statesOf("root")).toEqual(onAll("0 policies"));
   for (const [from, to] of ways) network.mend(from, to);
   await time.pass(40_000);
-  expect(at.told("anna")).toEqual(onAll("unknown"));
+  expect(at.statesOf("anna")).toEqual(onAll("unknown"));
 });
 
 test("nodes that change the same group concurrently lose no members or users", async () => {
@@ -81,7 +81,7 @@ test("a returning node catches up on more changes than the register holds", asyn
   await at.do(putUser(one, "berta", ANNA));
   network.thaw(4);
   await time.pass(40_000);
-  expect([at.told("anna"), at.told("berta")]).toEqual([onAll("unknown"), onAll("0 policies")]);
+  expect([at.statesOf("anna"), at.statesOf("berta")]).toEqual([onAll("unknown"), onAll("0 policies")]);
 });
 
 test("while a changed group cannot be read, only root is served, and buckets are made", async () => {
@@ -97,11 +97,11 @@ test("while a changed group cannot be read, only root is served, and buckets are
   await at.do(register.announce([GROUP]));
   expect(at.iam.map(isShutOut)).toEqual([true, true, true, true]);
   await at.all.time.pass(6_000);
-  expect(at.told("anna")).toEqual(["0 policies", "NotLoaded", "NotLoaded", "NotLoaded"]);
+  expect(at.statesOf("anna")).toEqual(["0 policies", "NotLoaded", "NotLoaded", "NotLoaded"]);
   expect(await at.do(at.all.node(2).process?.catalog.create("made") ?? Promise.resolve(false))).toBe(true);
   await at.do(pools.writeDocument(GROUP, whole));
   await at.all.time.pass(3_000);
-  expect(at.told("anna")).toEqual(onAll("0 policies"));
+  expect(at.statesOf("anna")).toEqual(onAll("0 policies"));
 });
 
 test("a reload finds names with slashes and long ones, and reads a bounded number of documents at a time", async () => {

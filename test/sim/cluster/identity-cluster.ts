@@ -9,7 +9,7 @@ import { seededRng } from "../seeded.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec();
-const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: false } as const;
+const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasMaintenance: false } as const;
 export const ROOT = { accessKey: "root", secretKey: "root-secret" };
 
 export class IdentityCluster {
@@ -23,7 +23,7 @@ export class IdentityCluster {
     return this.all.time.finish(work);
   }
   /** What each node reports for an access key: whether it may be used, and how many policies it has. */
-  told(accessKey: string): string[] {
+  statesOf(accessKey: string): string[] {
     return this.iam.map((iam) => {
       try {
         const found = iam.find(accessKey);

@@ -172,15 +172,15 @@ export class KeyClients {
   }
 
   /** A bucket is there or not, as a key of its name that is put only where there is none. */
-  async bucket({ node, key }: Doing, what: "make" | "remove" | "look"): Promise<void> {
+  async bucket({ node, key }: Doing, what: "make" | "remove" | "head"): Promise<void> {
     const actions = {
       make: { kind: "put", id: "null", content: BUCKET, over: 0 },
       remove: { kind: "remove", id: "null", over: null, isPlain: false },
-      look: { kind: "get", id: null },
+      head: { kind: "get", id: null },
     } as const;
     const catalog = this.cluster.node(node).process?.catalog;
     await this.perform({ node, key }, actions[what], async (_, mine) => {
-      if (what === "look") {
+      if (what === "head") {
         mine.seen = (await catalog?.get(key)) != null ? { ...NOTHING, content: BUCKET } : NOTHING;
         return;
       }
@@ -283,12 +283,12 @@ export class KeyClients {
     const history = this.histories.get(key) ?? [];
     this.histories.set(key, history);
     history.push(op);
-    const told = { ...op };
+    const reported = { ...op };
     const { promise: onAbort, resolve: giveUp } = Promise.withResolvers<void>();
     const stop = time.after(TIMEOUT_MS, giveUp);
-    const doing = work(process.store.pools, told).then(
-      () => this.evaluate(op, told, null, key),
-      (error: unknown) => this.evaluate(op, told, error, key),
+    const doing = work(process.store.pools, reported).then(
+      () => this.evaluate(op, reported, null, key),
+      (error: unknown) => this.evaluate(op, reported, error, key),
     );
     await Promise.race([doing, process.ended, onAbort]);
     stop();
@@ -297,11 +297,11 @@ export class KeyClients {
     return op;
   }
 
-  private evaluate(op: KeyOperation, told: KeyOperation, error: unknown, key: string): void {
+  private evaluate(op: KeyOperation, reported: KeyOperation, error: unknown, key: string): void {
     if (Object.isFrozen(op)) return;
     if (error === null) {
       op.outcome = "ok";
-      op.seen = told.seen;
+      op.seen = reported.seen;
       const isObject = op.action.kind === "put" && op.action.content !== BUCKET;
       const shortage = isObject ? this.cluster.ledger.shortage(key, op.action.content) : null;
       if (shortage !== null) this.problems.push(shortage);

@@ -107,12 +107,12 @@ function after({ action, outcome, seen }: KeyOperation, state: State): State | n
 }
 
 export function canBe(history: readonly KeyOperation[]): boolean {
-  const told = history.filter(
+  const reported = history.filter(
     ({ outcome, action }) => outcome !== "failed" && !(action.kind === "get" && outcome === "unknown"),
   );
   // The search is quicker if it tries operations with an unknown outcome last.
-  told.sort((a, b) => (a.end === b.end ? 0 : a.end - b.end));
-  return hasOrder<KeyOperation, State>(told, "[]", after);
+  reported.sort((a, b) => (a.end === b.end ? 0 : a.end - b.end));
+  return hasOrder<KeyOperation, State>(reported, "[]", after);
 }
 
 export function describe(history: readonly KeyOperation[]): string {

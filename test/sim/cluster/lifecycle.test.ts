@@ -22,7 +22,15 @@ import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec({ isa: -1 });
 const DAY_MS = 86_400_000;
-const SHAPE = { nodes: 4, drivesEach: 2, pools: 2, scatters: true, parity: 2, inlineBytesMax: 64, hasCare: false };
+const SHAPE = {
+  nodes: 4,
+  drivesEach: 2,
+  pools: 2,
+  scatters: true,
+  parity: 2,
+  inlineBytesMax: 64,
+  hasMaintenance: false,
+};
 const { signal } = new AbortController();
 const NO_SINK = { done: () => undefined, held: () => undefined };
 

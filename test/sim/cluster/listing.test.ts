@@ -6,7 +6,7 @@ import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { listRequest, NO_SIGNAL, putBytes } from "../simulated-store.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
-const FOUR = { nodes: 4, drivesEach: 1, parity: 1, inlineBytesMax: 4096, hasCare: false };
+const FOUR = { nodes: 4, drivesEach: 1, parity: 1, inlineBytesMax: 4096, hasMaintenance: false };
 
 test.each(["k", "a//b"])(
   "a listing shows %s, which was written without one node, while another is dead",

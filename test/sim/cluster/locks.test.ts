@@ -10,7 +10,7 @@ import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec();
-const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: false };
+const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasMaintenance: false };
 const NODES = [1, 2, 3, 4];
 /** The worst-case latency of a few messages in the simulated network. */
 const WAYS_MS = 40;
@@ -84,7 +84,7 @@ test("a partitioned holder is notified before the lock passes on", async () => {
 });
 
 test.each(ENDS)("one node maintains a set, and another takes over within 3 s when it is %s", async (_, end) => {
-  const all = await SimulatedCluster.start(codec, 1, { ...FOUR, hasCare: true });
+  const all = await SimulatedCluster.start(codec, 1, { ...FOUR, hasMaintenance: true });
   const caring = (nodes: readonly number[]): number[] =>
     nodes.filter(
       (n) => all.node(n).process?.maintenance?.leases.of(all.store(n).pools.allSets[0] as ErasureSet) != null,

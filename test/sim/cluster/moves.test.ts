@@ -19,7 +19,7 @@ const IN_FILES = 20_000;
 
 test.each<[string, number[], RunPlan]>([
   // In seed 8 two movers kept undoing each other's work.
-  ["movers among rivals", [1, 8], { ...RIVALS, clients: 5, operationsEach: 6, layout: TWO, moving: "movers" }],
+  ["movers under contention", [1, 8], { ...RIVALS, clients: 5, operationsEach: 6, layout: TWO, moving: "movers" }],
   ["movers under faults", [2, 3], { ...FAULTY, layout: { pools: 3, sets: 1 }, givesTimes: true, moving: "movers" }],
   [
     "an operator who starts and cancels drains, under faults",

@@ -25,7 +25,7 @@ class Lab {
 
   /** Keys that are written before `spread` lie in pool 0. */
   static async start(shape: Partial<ClusterShape> = {}): Promise<Lab> {
-    const usual = { nodes: 1, drivesEach: 8, pools: 2, parity: 2, inlineBytesMax: 4096, hasCare: true };
+    const usual = { nodes: 1, drivesEach: 8, pools: 2, parity: 2, inlineBytesMax: 4096, hasMaintenance: true };
     const lab = new Lab(await SimulatedCluster.start(codec, 1, { ...usual, scanIntervalMs: 3_600_000, ...shape }));
     lab.pools.chooser.choose = (sets) => Promise.resolve(sets[0] as ErasureSet);
     return lab;

@@ -66,9 +66,9 @@ test("a create that half of the drives accepted is not finished after a create i
   const fence = at.disturb(2, "fence", ALL, DELAYED);
   await at.put(2, { over: 0 });
   await local();
-  const away = at.disturb(2, "all", [4], REFUSED);
+  const offline = at.disturb(2, "all", [4], REFUSED);
   await fence();
-  await away();
+  await offline();
   const gone = at.disturb(3, "all", [4], REFUSED);
   await at.run(resolveDoubt(at.set(3), PATH));
   await gone();
@@ -89,9 +89,9 @@ test("a removal that few drives accepted is finished only after it has fenced ou
   await at.put(2, { over: 1 });
   await local();
   await fence();
-  const away = at.disturb(3, "all", [5, 6], REFUSED);
+  const offline = at.disturb(3, "all", [5, 6], REFUSED);
   await at.run(resolveDoubt(at.set(3), PATH));
-  await away();
+  await offline();
   await at.get(4);
   await commit();
   await at.get(4);

@@ -8,7 +8,7 @@ import { SimulatedCluster } from "./simulated-cluster.ts";
 import { TravellingDrive } from "./travelling-drive.ts";
 
 const codec = loadCodec();
-const SHAPE = { nodes: 4, drivesEach: 2, parity: 2, inlineBytesMax: 4096, hasCare: false };
+const SHAPE = { nodes: 4, drivesEach: 2, parity: 2, inlineBytesMax: 4096, hasMaintenance: false };
 
 /** A cluster with one object, as node 2 reads it. `alter` changes the responses of remote drives. */
 async function scene(sizeBytes: number, alter = (file: Uint8Array): Uint8Array | null => file) {

@@ -16,7 +16,7 @@ export const key = "k";
 export const PATH = { bucket: "bucket", path: key };
 
 type Effect = (deliver: () => Promise<unknown>, ended: Promise<void>, given?: readonly unknown[]) => Promise<unknown>;
-export const REFUSED: Effect = () => Promise.resolve(bad(new DriveError("Faulty", "away")));
+export const REFUSED: Effect = () => Promise.resolve(bad(new DriveError("Faulty", "offline")));
 export const DELAYED: Effect = (deliver, ended) => ended.then(deliver);
 /** The drive never gets the call. The caller gets a timeout in the end. */
 export const LOST: Effect = (_, ended) => ended.then(() => bad(new DriveError("Timeout", "no answer")));
@@ -34,7 +34,7 @@ export class Race {
 
   /** The key has the content 1, unless `isEmpty`. */
   static async start({ nodes = 4, parity = 2, isEmpty = false } = {}): Promise<Race> {
-    const shape = { nodes, drivesEach: 1, parity, inlineBytesMax: 4096, hasCare: false, hasKeyLocks: false };
+    const shape = { nodes, drivesEach: 1, parity, inlineBytesMax: 4096, hasMaintenance: false, hasKeyLocks: false };
     const at = new Race(await SimulatedCluster.start(codec, 1, shape));
     await at.all.time.finish(Promise.all(at.all.nodes.map((node) => node.rest())));
     for (const { number } of at.all.nodes) at.neverGivesUp(number);

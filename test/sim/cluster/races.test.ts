@@ -222,10 +222,10 @@ test("a drive that has promised the last stamp does not pass it on to the others
 
 test.each([
   ["all drives answer", [], "ok refused ok 3"],
-  ["the drives that refused it are away", [2, 3, 4], "ok unknown ok 3"],
+  ["the drives that refused it are offline", [2, 3, 4], "ok unknown ok 3"],
 ])(
   "a refused write does not count because a resolver settles it below a competing write, if %s",
-  async (_, away, outcomes) => {
+  async (_, offline, outcomes) => {
     const at = await Race.start();
     const commit = at.disturb(1, "commit", [2, 3, 4], DELAYED);
     const rollBack = at.disturb(1, "rollBack", [1], DELAYED);
@@ -233,7 +233,7 @@ test.each([
     await at.put(2, { over: 1 });
     await commit();
     await at.run(resolveDoubt(at.set(3), PATH));
-    at.disturb(1, "all", away, REFUSED);
+    at.disturb(1, "all", offline, REFUSED);
     await rollBack();
     await at.get(3);
     at.expect(outcomes);

@@ -15,7 +15,7 @@ import { canBe, type KeyOperation } from "./key-history.ts";
 import { type ClusterShape, SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec();
-const FOUR: ClusterShape = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: false };
+const FOUR: ClusterShape = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasMaintenance: false };
 const SMALL = 900;
 const LARGE = 60_000;
 const key = "k";
@@ -103,7 +103,7 @@ test("of two nodes that create a bucket concurrently, one reports that it exists
 });
 
 test("a drive gets all missed writes from the nodes that wrote them, also after all were stopped", async () => {
-  const at = await scene({ hasCare: true });
+  const at = await scene({ hasMaintenance: true });
   const { all, clients } = at;
   const keys = [1, 2].map((node) => ({ node, key: `of-${node}` }));
   for (const one of keys) await at.do(clients.put(one, SMALL));
@@ -124,7 +124,7 @@ test("a drive gets all missed writes from the nodes that wrote them, also after 
 });
 
 test("a drive that missed the settle of a write gets it without any read of the key", async () => {
-  const at = await scene({ hasCare: true });
+  const at = await scene({ hasMaintenance: true });
   const { all, clients } = at;
   all.network.hasLateCalls = false;
   const writing = clients.put({ node: 1, key }, SMALL);
@@ -157,9 +157,9 @@ test("a bucket that one node removed is gone on all others", async () => {
   const at = await scene();
   const steps = [
     [1, "make"],
-    [2, "look"],
+    [2, "head"],
     [1, "remove"],
-    [2, "look"],
+    [2, "head"],
   ] as const;
   for (const [node, what] of steps) {
     await at.do(at.clients.bucket({ node, key: bucketName }, what));
@@ -195,7 +195,7 @@ test.each(WRITES)("%s is finished by others when its node has died with its driv
   all.network.cut(1, 4);
   const writing = write(clients);
   await all.time.run(() => at.history[1]?.outcome === "ok", 5_000);
-  all.node(1).kill(); // before it told the drives that enough of them have it
+  all.node(1).kill(); // before it has settled the write
   await writing;
   await at.do(clients.get({ node: 4, key }));
   expect(at.history[2]?.outcome).toBe("ok");

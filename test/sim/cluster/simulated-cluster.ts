@@ -52,7 +52,7 @@ export interface ClusterShape {
   readonly tellsSilence?: boolean;
   readonly inlineBytesMax: number;
   /** The scanner, hint replay and the other background jobs run on each node. */
-  readonly hasCare: boolean;
+  readonly hasMaintenance: boolean;
   /** Between two rounds of the scanner. Default: ten seconds. */
   readonly scanIntervalMs?: number;
   /** The nodes use the same random numbers for their stamps. */
@@ -154,7 +154,7 @@ export class SimulatedNode {
         if (allowed.length === 0) return Promise.reject(new QuorumError("StorageFull", "no pool is allowed"));
         return Promise.resolve(allowed[Math.floor(own.next() * allowed.length)] as ErasureSet);
       };
-    const maintenance = cluster.shape.hasCare ? careOf(store, clock, log, cluster.shape) : null;
+    const maintenance = cluster.shape.hasMaintenance ? maintenanceOf(store, clock, log, cluster.shape) : null;
     maintenance?.start();
     this.process = { clock, store, catalog: new BucketCatalog(store.pools, clock, store.register), maintenance, ended };
   }
@@ -362,7 +362,12 @@ function beginningAlike(own: Rng): Rng {
   return { ...own, fill };
 }
 
-function careOf(store: AssembledStore, clock: NodeClock, log: StoreDeps["log"], shape: ClusterShape): Maintenance {
+function maintenanceOf(
+  store: AssembledStore,
+  clock: NodeClock,
+  log: StoreDeps["log"],
+  shape: ClusterShape,
+): Maintenance {
   return new Maintenance({
     store,
     clock,

@@ -16,7 +16,7 @@ import { deleteKey, getBytes, listRequest, putBytes } from "../simulated-store.t
 import { beginUpload, completeUpload, putOfUpload, sendPart } from "../upload-steps.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
-const SHAPE = { nodes: 4, drivesEach: 2, parity: 2, inlineBytesMax: 4096, hasCare: false, tellsSilence: true };
+const SHAPE = { nodes: 4, drivesEach: 2, parity: 2, inlineBytesMax: 4096, hasMaintenance: false, tellsSilence: true };
 const [SMALL, LARGE] = [Buffer.alloc(900, "small"), Buffer.alloc(60_000, "large")];
 const key = "k";
 const KEY = { bucket: "bucket", path: key };

@@ -15,7 +15,7 @@ import { IdentityCluster, iamOf } from "./identity-cluster.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const USERS = ["anna", "bert", "cleo", "dora", "emil", "finn"];
-const SHAPE = { parity: 2, inlineBytesMax: 4096, hasCare: false } as const;
+const SHAPE = { parity: 2, inlineBytesMax: 4096, hasMaintenance: false } as const;
 const LAYOUTS = {
   "two sets on one node": { ...SHAPE, nodes: 1, drivesEach: 8, sets: 2 },
   "two sets on four nodes": { ...SHAPE, nodes: 4, drivesEach: 2, sets: 2 },
@@ -38,16 +38,16 @@ async function withUsers(shape: (typeof LAYOUTS)[keyof typeof LAYOUTS]) {
   await all.time.finish(setGroupStatus(iam, "suspended", false));
   await all.time.finish(standby.stop());
   /** What a node with empty caches reports for each user while the set is unreachable. */
-  const toldWithout = async (set: ErasureSet): Promise<string[]> => {
+  const statesWithout = async (set: ErasureSet): Promise<string[]> => {
     const drives = set.drives as Drive[];
     const before = drives.splice(0, drives.length, ...drives.map(offline));
     const restarted = { standby: startStandby(all.store(1), { clock, log }), iam: iamOf(all, 1) };
     await all.time.finish(restarted.iam.start());
     await all.time.finish(restarted.standby.stop());
     drives.splice(0, drives.length, ...before);
-    return USERS.flatMap((name) => new IdentityCluster(all, [restarted.iam]).told(name));
+    return USERS.flatMap((name) => new IdentityCluster(all, [restarted.iam]).statesOf(name));
   };
-  return { all, iam, pools: all.store(1).pools, toldWithout };
+  return { all, iam, pools: all.store(1).pools, statesWithout };
 }
 
 function offline(drive: Drive): Drive {
@@ -59,16 +59,16 @@ function offline(drive: Drive): Drive {
 }
 
 test.each(Object.entries(LAYOUTS))("%s: all users are known without either half", async (_, shape) => {
-  const { pools, toldWithout } = await withUsers(shape);
+  const { pools, statesWithout } = await withUsers(shape);
   for (const set of pools.allSets)
-    expect(await toldWithout(set)).toEqual([...new Array<string>(5).fill("1 policies"), "0 policies"]);
+    expect(await statesWithout(set)).toEqual([...new Array<string>(5).fill("1 policies"), "0 policies"]);
 });
 
 test.each(Object.entries(LAYOUTS))("%s: a revocation that the snapshot lacks still holds", async (_, shape) => {
-  const { all, iam, pools, toldWithout } = await withUsers(shape);
+  const { all, iam, pools, statesWithout } = await withUsers(shape);
   await all.time.finish(setUserStatus(iam, "anna", false));
   const { versions } = await all.time.finish(
     pools.locate({ bucket: SYSTEM_BUCKET, path: identityPath("user", "anna") }),
   );
-  expect((await toldWithout(versions[0]?.set as ErasureSet))[0]).toBe("NotLoaded");
+  expect((await statesWithout(versions[0]?.set as ErasureSet))[0]).toBe("NotLoaded");
 });

@@ -17,7 +17,7 @@ import { putBytes } from "../simulated-store.ts";
 import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec({ isa: -1 });
-const SHAPE = { nodes: 4, drivesEach: 2, pools: 2, parity: 2, inlineBytesMax: 64, hasCare: false };
+const SHAPE = { nodes: 4, drivesEach: 2, pools: 2, parity: 2, inlineBytesMax: 64, hasMaintenance: false };
 const PLACE = { bucket: "bucket", key: "key" };
 const RULES = Buffer.from(
   "<LifecycleConfiguration><Rule><Status>Enabled</Status><Transition><StorageClass>COLD</StorageClass></Transition></Rule></LifecycleConfiguration>",

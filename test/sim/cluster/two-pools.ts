@@ -14,7 +14,15 @@ export class TwoPools extends Race {
   private pool = 0;
 
   static async open(nodes = 4, drivesEach = 2, hasMarks = false): Promise<TwoPools> {
-    const shape = { nodes, drivesEach, pools: 2, parity: 2, inlineBytesMax: 4096, hasCare: false, hasKeyLocks: false };
+    const shape = {
+      nodes,
+      drivesEach,
+      pools: 2,
+      parity: 2,
+      inlineBytesMax: 4096,
+      hasMaintenance: false,
+      hasKeyLocks: false,
+    };
     const at = new TwoPools(await SimulatedCluster.start(codec, 1, { ...shape, hasMarks }));
     await at.all.time.finish(Promise.all(at.all.nodes.map((node) => node.rest())));
     return at;

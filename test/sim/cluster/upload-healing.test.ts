@@ -9,14 +9,21 @@ import { getBytes } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
-const SHAPE = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasCare: true, scanIntervalMs: 86_400_000 };
+const SHAPE = {
+  nodes: 4,
+  drivesEach: 1,
+  parity: 2,
+  inlineBytesMax: 4096,
+  hasMaintenance: true,
+  scanIntervalMs: 86_400_000,
+};
 const key = "k";
 const filled = (what: string): Buffer => Buffer.alloc(60_000, what);
 type Upload = { readonly key: string; readonly id: string };
 
-async function started(hasCare = true): Promise<SimulatedCluster> {
-  const all = await SimulatedCluster.start(loadCodec(), 1, { ...SHAPE, hasCare });
-  if (hasCare) await all.time.pass(70_000); // the first round of the scanner
+async function started(hasMaintenance = true): Promise<SimulatedCluster> {
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...SHAPE, hasMaintenance });
+  if (hasMaintenance) await all.time.pass(70_000); // the first round of the scanner
   return all;
 }
 async function begun(all: SimulatedCluster): Promise<Upload> {
@@ -32,9 +39,9 @@ const driveOf = (all: SimulatedCluster, node: number): Drive =>
 /** The part numbers on the drive of a node; null = it has no xl.meta of the upload. */
 async function partsOn(all: SimulatedCluster, node: number, upload: Upload): Promise<number[] | null> {
   const [drive, path] = [driveOf(all, node), pathOf(upload)];
-  const look = await all.time.finish(drive.readWithChildren({ bucket: SYSTEM_BUCKET, path }));
-  if (!look.ok || look.value.state.meta === null) return null;
-  const parts = await all.time.finish(drive.readParts(path, look.value.directories[0] ?? "none"));
+  const inspect = await all.time.finish(drive.readWithChildren({ bucket: SYSTEM_BUCKET, path }));
+  if (!inspect.ok || inspect.value.state.meta === null) return null;
+  const parts = await all.time.finish(drive.readParts(path, inspect.value.directories[0] ?? "none"));
   return parts.ok ? [...parts.value.keys()] : [];
 }
 

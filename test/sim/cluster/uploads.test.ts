@@ -14,7 +14,7 @@ import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec();
-const FOUR = { nodes: 4, drivesEach: 1, parity: 1, inlineBytesMax: 4096, hasCare: false } as const;
+const FOUR = { nodes: 4, drivesEach: 1, parity: 1, inlineBytesMax: 4096, hasMaintenance: false } as const;
 const PART = 60_000;
 const key = "k";
 const filled = (what: string): Buffer => Buffer.alloc(PART, what);

@@ -28,24 +28,24 @@ interface Hung extends SimulatedStore {
   /** The position of the drive that hangs. */
   readonly position: number;
   /** The keys for which the drive got hints. */
-  readonly owed: string[];
+  readonly hinted: string[];
 }
 
 async function hung(seed: number): Promise<Hung> {
   const disk = SimulatedDisk.create(codec, seed, DRIVES);
   const store = await guardedStore(codec, disk, { seed, deadlineMs: DEADLINE_MS });
   const position = seed % DRIVES.length;
-  const owed: string[] = [];
+  const hinted: string[] = [];
   const hints: HintSink = {
     addHint({ key }: Committed, positions): void {
-      if (key.bucket === "bucket") for (const of of positions) owed.push(`${key.path} ${of}`);
+      if (key.bucket === "bucket") for (const of of positions) hinted.push(`${key.path} ${of}`);
     },
     behind: () => null,
     unaccounted: () => null,
     removed: () => null,
   };
   Object.assign(store.set, { hints });
-  return { ...store, disk, position, owed };
+  return { ...store, disk, position, hinted };
 }
 
 /** The drive responds again. After a heal each key is intact, and no abandoned staged data is left. */
@@ -73,7 +73,7 @@ async function expectWholeAfter(lift: () => void, store: Hung, known: ReadonlyMa
 test("large bodies in flight wait briefly for a hung drive, and later ones not at all", async () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const store = await hung(seed);
-    const { pools, clock, disk, set, position, owed } = store;
+    const { pools, clock, disk, set, position, hinted } = store;
     const lift = disk.fail({ prefix: DRIVES[position] as string, effect: "hang" });
     const known = new Map<string, Buffer>();
     const put = (key: string, bytes: Buffer): Promise<void> => {
@@ -93,7 +93,7 @@ test("large bodies in flight wait briefly for a hung drive, and later ones not a
     // the memory that it pins does not count against other requests
     const { lentBytes, strayBytes } = set.resources.blocks;
     expect([seed, lentBytes, strayBytes > 0]).toEqual([seed, 0, true]);
-    expect({ seed, toSorted: owed.toSorted() }).toEqual({
+    expect({ seed, toSorted: hinted.toSorted() }).toEqual({
       seed,
       toSorted: [...known.keys()].map((key) => `${key} ${position}`).toSorted(),
     });
@@ -117,7 +117,7 @@ test("a drive that hangs in the middle of a body is left out of it", async () =>
   for (const op of [Op.append, Op.flush, Op.open]) {
     for (let seed = 1; seed <= 4; seed++) {
       const store = await hung(seed + 20);
-      const { pools, clock, disk, position, owed } = store;
+      const { pools, clock, disk, position, hinted } = store;
       let steps = 0;
       const { promise: lifted, resolve: lift } = Promise.withResolvers<void>();
       const effect = (): Promise<void> => (++steps > seed ? lifted : Promise.resolve());
@@ -126,7 +126,7 @@ test("a drive that hangs in the middle of a body is left out of it", async () =>
       let sum = 0;
       for (const key of keys) sum += (await timed(clock, putBytes(pools, key, LARGE))).ms;
       expect({ op, seed, sum: sum <= A_MOMENT_MS + AT_ONCE_MS || sum }).toEqual({ op, seed, sum: true });
-      expect([op, seed, owed.length > 0]).toEqual([op, seed, true]);
+      expect([op, seed, hinted.length > 0]).toEqual([op, seed, true]);
       await expectWholeAfter(lift, store, new Map(keys.map((key) => [key, LARGE])));
     }
   }
@@ -135,7 +135,7 @@ test("a drive that hangs in the middle of a body is left out of it", async () =>
 test("an upload begins, takes its parts and ends without a drive that hangs", async () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const store = await hung(seed + 40);
-    const { pools, clock, disk, position, owed } = store;
+    const { pools, clock, disk, position, hinted } = store;
     const parts = [Buffer.alloc(400_000, "one "), Buffer.alloc(1_300_000, "two ")];
     const upload = { key: "uploaded", id: "" };
     const steps: [string, () => Promise<unknown>][] = [
@@ -155,7 +155,7 @@ test("an upload begins, takes its parts and ends without a drive that hangs", as
       expect({ seed, name, ms: ms <= A_MOMENT_MS + AT_ONCE_MS || ms }).toEqual({ seed, name, ms: true });
     }
     expect({ seed, sum: sum <= A_MOMENT_MS + 4 * AT_ONCE_MS || sum }).toEqual({ seed, sum: true });
-    expect({ seed, owed }).toEqual({ seed, owed: [`uploaded ${position}`] });
+    expect({ seed, hinted }).toEqual({ seed, hinted: [`uploaded ${position}`] });
     await expectWholeAfter(lift, store, new Map([["uploaded", Buffer.concat(parts)]]));
     for (const drive of DRIVES) {
       const left = disk.tree(`${drive}/.minio.sys/multipart`);
@@ -195,11 +195,11 @@ test("a slow drive is not excluded, and neither are hung ones if the others are 
     [[1, 2], 2 * WAIT_MS.transfer],
   ] as const) {
     const store = await hung(60);
-    const { pools, clock, disk, owed } = store;
+    const { pools, clock, disk, hinted } = store;
     for (const position of positions)
       disk.fail({ prefix: DRIVES[position] as string, effect: () => clock.sleep(ms), ops: [Op.append] });
     const { ms: took } = await timed(clock, putBytes(pools, "key", LARGE));
     expect({ positions, waited: took >= 3 * ms || took }).toEqual({ positions, waited: true });
-    expect({ positions, owed }).toEqual({ positions, owed: [] });
+    expect({ positions, hinted }).toEqual({ positions, hinted: [] });
   }
 });

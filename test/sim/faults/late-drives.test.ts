@@ -38,7 +38,7 @@ interface Late extends SimulatedStore {
   readonly disk: SimulatedDisk;
   readonly clock: SimulatedClock;
   /** Positions that got hints. */
-  readonly owed: number[];
+  readonly hinted: number[];
 }
 
 async function late(
@@ -48,15 +48,15 @@ async function late(
 ): Promise<Late> {
   const clock = new SimulatedClock(startMs);
   const store = await simulatedStore(codec, disk, { clock, rng: seededRng(seed) }, { deadlineMs });
-  const owed: number[] = [];
+  const hinted: number[] = [];
   const hints: HintSink = {
-    addHint: (_: Committed, positions) => void owed.push(...positions),
+    addHint: (_: Committed, positions) => void hinted.push(...positions),
     behind: () => null,
     unaccounted: () => null,
     removed: () => null,
   };
   Object.assign(store.set, { hints });
-  return { ...store, disk, clock, owed };
+  return { ...store, disk, clock, hinted };
 }
 
 async function fresh(seed: number, deadlineMs = DEADLINE_MS): Promise<Late> {
@@ -128,7 +128,7 @@ describe("a drive that is slow to sync", () => {
       expect(await tagOf(pools, "old")).toBe(`k=${seed}`);
       await timed(clock, pools.background.idle());
       lift();
-      expect({ seed, owed: store.owed, damage: store.damage }).toEqual({ seed, owed: [], damage: [] });
+      expect({ seed, hinted: store.hinted, damage: store.damage }).toEqual({ seed, hinted: [], damage: [] });
       await expectWhole(store, known);
     }
   });
@@ -172,7 +172,7 @@ test("an upload waits for all drives that do not hang at its beginning and its e
     expect([seed, began.ms >= WAITED_MS, completed.ms >= WAITED_MS]).toEqual([seed, true, true]);
     await timed(clock, pools.background.idle());
     lift();
-    expect({ seed, owed: store.owed }).toEqual({ seed, owed: [] });
+    expect({ seed, hinted: store.hinted }).toEqual({ seed, hinted: [] });
     await expectWhole(store, new Map([["uploaded", Buffer.concat(parts)]]));
   }
 });
@@ -189,10 +189,10 @@ describe("a drive that hangs", () => {
         expect(ms).toBeLessThanOrEqual(AT_ONCE_MS);
         known.set(`k${value}`, bytesOf(value));
       }
-      expect(store.owed).toEqual([]);
+      expect(store.hinted).toEqual([]);
       if (comes) lift();
       await clock.advance(2 * DEADLINE_MS);
-      expect(store.owed).toEqual(
+      expect(store.hinted).toEqual(
         comes
           ? []
           : known
@@ -224,12 +224,12 @@ describe("a drive that hangs", () => {
       const parallel = [0, 1, 2, 3].map((client) => putBytes(pools, `${client}-${value}`, body));
       times.push((await timed(clock, Promise.all(parallel))).ms);
       most = Math.max(most, set.lateness.of(3));
-      if (store.owed.length > 20) break;
+      if (store.hinted.length > 20) break;
     }
     expect(times[0]).toBeLessThanOrEqual(AT_ONCE_MS);
     expect(Math.max(...times)).toBeLessThanOrEqual(120);
     expect(most).toBeLessThan(17 * 1024 * 1024);
-    expect(store.owed.length).toBeGreaterThan(20);
+    expect(store.hinted.length).toBeGreaterThan(20);
     lift();
     await clock.advance(60_000);
     await timed(clock, pools.background.idle());

@@ -5,7 +5,7 @@ import { isCorruptMetaError } from "../../../src/erasure/repair/clear-damage.ts"
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { Errno } from "../../../src/sys/disk.ts";
 import { listQuarantine } from "../listed-quarantine.ts";
-import { codec, keysOwed, type ManagedStore, managedStore, signal, unlike } from "../managed-store.ts";
+import { codec, keysWithHints, type ManagedStore, managedStore, signal, unlike } from "../managed-store.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, deleteKey, getBytes, listRequest, putBytes, walked } from "../simulated-store.ts";
 
@@ -53,8 +53,8 @@ for (const effect of ["flip", Errno.EIO] as const)
     expect(store.hintStore.hasHintsFor(0)).toBe(true);
     expect([await sizeOf(store, V1), await sizeOf(store, V2)]).toEqual([FIRST.length, SECOND.length]);
     await store.replay.round(signal);
-    expect({ keysOwed: keysOwed(store), differing: await unlike(store, ["k"]) }).toEqual({
-      keysOwed: 0,
+    expect({ keysWithHints: keysWithHints(store), differing: await unlike(store, ["k"]) }).toEqual({
+      keysWithHints: 0,
       differing: [],
     });
     await store.hintStore.close();
@@ -73,8 +73,8 @@ for (let count = 1; count <= DRIVES.length; count++)
     expect(DRIVES.map((_, position) => store.hintStore.hasHintsFor(position))).toEqual(DRIVES.map((_, i) => i < count));
     expect((await getBytes(store.pools, "k"))?.equals(SECOND)).toBe(true);
     await store.replay.round(signal);
-    expect({ keysOwed: keysOwed(store), differing: await unlike(store, ["k"]) }).toEqual({
-      keysOwed: 0,
+    expect({ keysWithHints: keysWithHints(store), differing: await unlike(store, ["k"]) }).toEqual({
+      keysWithHints: 0,
       differing: [],
     });
     await store.hintStore.close();
@@ -88,7 +88,7 @@ test("a drive that lost an xl.meta does not vote against its versions until it h
   disk.discard("/d3/bucket/k"); // as if it had never received it
   damage(disk, "/d2");
   const drives = store.set.drives as (Drive | null)[];
-  const away = drives[3] as Drive;
+  const offline = drives[3] as Drive;
   drives[3] = null;
   await putBytes(store.pools, "k", SECOND, V2); // needs all that are there
   await store.pools.background.idle();
@@ -98,9 +98,12 @@ test("a drive that lost an xl.meta does not vote against its versions until it h
     size: "ReadQuorum",
     hasHintsFor: true,
   });
-  drives[3] = away;
+  drives[3] = offline;
   await store.replay.round(signal);
-  expect({ size: await sizeOf(store, V1), keysOwed: keysOwed(store) }).toEqual({ size: FIRST.length, keysOwed: 0 });
+  expect({ size: await sizeOf(store, V1), keysWithHints: keysWithHints(store) }).toEqual({
+    size: FIRST.length,
+    keysWithHints: 0,
+  });
   expect(await unlike(store, ["k"])).toEqual([]);
   await store.hintStore.close();
 });
@@ -113,11 +116,11 @@ test("a heal leaves an unreadable xl.meta while an absent drive may know its con
   await flushed(store);
   damage(disk, "/d2");
   const drives = store.set.drives as (Drive | null)[];
-  const away = drives[3] as Drive;
+  const offline = drives[3] as Drive;
   drives[3] = null;
   await healDrives(store.pools, { deep: true, signal });
   expect([await sizeOf(store, V1), await sizeOf(store, V2)]).toEqual(["ReadQuorum", SECOND.length]);
-  drives[3] = away;
+  drives[3] = offline;
   expect(await sizeOf(store, V1)).toBe(FIRST.length);
   await healDrives(store.pools, { deep: true, signal });
   expect(await unlike(store, ["k"])).toEqual([]);
@@ -169,11 +172,11 @@ test("versions that absent drives may have are not removed, and are read when th
   damage(disk, "/d1");
   damage(disk, "/d2");
   const drives = store.set.drives as (Drive | null)[];
-  const away = drives.splice(2, 2, null, null);
+  const offline = drives.splice(2, 2, null, null);
   expect(await store.pools.clearDamage("bucket", "k", "remove").catch((error: { code: string }) => error.code)).toBe(
     "ReadQuorum",
   );
-  drives.splice(2, 2, ...away);
+  drives.splice(2, 2, ...offline);
   expect((await getBytes(store.pools, "k"))?.equals(FIRST)).toBe(true);
   await store.hintStore.close();
 });

@@ -2,7 +2,14 @@
 import { expect, test } from "bun:test";
 import type { ComparisonJob } from "../../../src/background/comparison.ts";
 import { Errno } from "../../../src/sys/disk.ts";
-import { codec, type ManagedStore as Kept, keysOwed, managedStore as open, signal, unlike } from "../managed-store.ts";
+import {
+  codec,
+  type ManagedStore as Kept,
+  keysWithHints,
+  managedStore as open,
+  signal,
+  unlike,
+} from "../managed-store.ts";
 import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, deleteKey, getBytes, putBytes, tagKey } from "../simulated-store.ts";
@@ -42,10 +49,10 @@ for (let seed = 1; seed <= 4; seed++) {
     const store = await open(disk, seed);
     await store.pools.makeBucket("bucket");
     const model = await workWithout(disk, store, seed);
-    expect(keysOwed(store)).toBeGreaterThan(5);
+    expect(keysWithHints(store)).toBeGreaterThan(5);
     expect((await unlike(store, model.keys())).length).toBeGreaterThan(5);
     await store.replay.round(signal);
-    expect(keysOwed(store)).toBe(0);
+    expect(keysWithHints(store)).toBe(0);
     expect(await unlike(store, model.keys())).toEqual([]);
     for (const [key, bytes] of model)
       expect((await getBytes(store.pools, key))?.equals(bytes as Buffer) ?? null).toBe(bytes === null ? null : true);
@@ -58,11 +65,11 @@ test("hints survive a clean stop, and the next process replays them", async () =
   const store = await open(disk, 5);
   await store.pools.makeBucket("bucket");
   const model = await workWithout(disk, store, 5);
-  const owed = keysOwed(store);
+  const hinted = keysWithHints(store);
   await store.hintStore.close();
   const again = await open(disk.fork(5), 6);
-  expect({ keysOwed: keysOwed(again), comparesAll: again.hintStore.comparesAll }).toEqual({
-    keysOwed: owed,
+  expect({ keysWithHints: keysWithHints(again), comparesAll: again.hintStore.comparesAll }).toEqual({
+    keysWithHints: hinted,
     comparesAll: false,
   });
   await again.replay.round(signal);
@@ -79,9 +86,9 @@ test("after a crash all drives are compared, since the latest hints may be lost"
   for (let i = 0; i < 12; i++) await putBytes(store.pools, `k${i}`, Buffer.alloc(4000, "new"));
   lift();
   const again = await open(disk.afterCrash(7, "ordered"), 8);
-  expect({ comparesAll: again.hintStore.comparesAll, keysOwed: keysOwed(again) }).toEqual({
+  expect({ comparesAll: again.hintStore.comparesAll, keysWithHints: keysWithHints(again) }).toEqual({
     comparesAll: true,
-    keysOwed: null,
+    keysWithHints: null,
   });
   await again.replay.round(signal);
   expect({
@@ -138,13 +145,13 @@ test("writes that a drive misses during its comparison keep their hints", async 
   await store.pools.background.idle();
   lift();
   await store.replay.round(signal);
-  expect({ isIncomplete: store.hintStore.facts()[0]?.isIncomplete, keysOwed: keysOwed(store) }).toEqual({
+  expect({ isIncomplete: store.hintStore.facts()[0]?.isIncomplete, keysWithHints: keysWithHints(store) }).toEqual({
     isIncomplete: false,
-    keysOwed: 1,
+    keysWithHints: 1,
   });
   await store.replay.round(signal);
-  expect({ keysOwed: keysOwed(store), differing: await unlike(store, ["k0", "k1", "k11"]) }).toEqual({
-    keysOwed: 0,
+  expect({ keysWithHints: keysWithHints(store), differing: await unlike(store, ["k0", "k1", "k11"]) }).toEqual({
+    keysWithHints: 0,
     differing: [],
   });
 });

@@ -256,22 +256,22 @@ async function uploaded(store: SimulatedStore): Promise<{ key: string; id: strin
 async function expectCompletable(
   { pools }: SimulatedStore,
   upload: { key: string; id: string },
-  told: { readonly where: string; readonly outcome: string },
+  reported: { readonly where: string; readonly outcome: string },
 ): Promise<void> {
   const got = await getBytes(pools, KEY);
   const shows = isSame(got, JOINED) ? "new" : isSame(got, BEFORE) ? "old" : "neither";
-  if (told.outcome === "done") expect({ ...told, shows }).toEqual({ ...told, shows: "new" });
-  else if (told.outcome !== "OutcomeUnknown" && told.outcome !== "crashed")
-    expect({ ...told, shows }).toEqual({ ...told, shows: "old" });
-  expect({ ...told, shows }).not.toEqual({ ...told, shows: "neither" });
+  if (reported.outcome === "done") expect({ ...reported, shows }).toEqual({ ...reported, shows: "new" });
+  else if (reported.outcome !== "OutcomeUnknown" && reported.outcome !== "crashed")
+    expect({ ...reported, shows }).toEqual({ ...reported, shows: "old" });
+  expect({ ...reported, shows }).not.toEqual({ ...reported, shows: "neither" });
   if (shows === "old") {
-    expect({ ...told, repeated: await outcomeOf(completeUpload(pools, upload)) }).toEqual({
-      ...told,
+    expect({ ...reported, repeated: await outcomeOf(completeUpload(pools, upload)) }).toEqual({
+      ...reported,
       repeated: "done",
     });
     await pools.background.idle();
   }
-  expect({ ...told, is: isSame(await getBytes(pools, KEY), JOINED) }).toEqual({ ...told, is: true });
+  expect({ ...reported, is: isSame(await getBytes(pools, KEY), JOINED) }).toEqual({ ...reported, is: true });
 }
 
 test("8, S8: a Complete that any number of drives refuse at the commit can be repeated", async () => {
@@ -345,8 +345,8 @@ test("8, S8: after an acknowledged Complete neither a power cut nor a returning 
   for (let seed = 1; seed <= 20; seed++) {
     const store = await made(seed, { inlineBytesMax: 0 });
     const upload = await uploaded(store);
-    const away = DRIVES[seed % 5]; // or none
-    const lift = away === undefined ? undefined : store.disk.fail({ prefix: away, effect: Errno.EIO });
+    const offline = DRIVES[seed % 5]; // or none
+    const lift = offline === undefined ? undefined : store.disk.fail({ prefix: offline, effect: Errno.EIO });
     const state = await store.pools.openUpload("bucket", KEY, upload.id);
     if (state === null) throw new Error("no such upload");
     expect({ seed, outcome: await outcomeOf(completeUpload(store.pools, upload)) }).toEqual({ seed, outcome: "done" });
@@ -389,8 +389,8 @@ describe("S1, S8: a drive that missed a part", () => {
     test.each(CASES)(
       `gets it before a Complete counts it${again ? ", also if it has an older sending" : ""}: %s`,
       async (_, misses) => {
-        for (let away = -1; away < 4; away++) {
-          const store = await made(away + 20, { inlineBytesMax: 0 });
+        for (let offline = -1; offline < 4; offline++) {
+          const store = await made(offline + 20, { inlineBytesMax: 0 });
           await putBytes(store.pools, KEY, BEFORE);
           const upload = { key: KEY, id: await beginUpload(store.pools, KEY) };
           if (again)
@@ -398,8 +398,8 @@ describe("S1, S8: a drive that missed a part", () => {
               await sendPart(store.pools, upload, i, Buffer.alloc(PARTS[i - 1]?.length ?? 0, "older"));
           await sendMissed(store, upload, misses);
           const lift =
-            away < 0 ? null : store.disk.fail({ prefix: (DRIVES[away] as string) + LOG, effect: Errno.ENOSPC });
-          const where = `${DRIVES[away] ?? "none"} refuses the Complete`;
+            offline < 0 ? null : store.disk.fail({ prefix: (DRIVES[offline] as string) + LOG, effect: Errno.ENOSPC });
+          const where = `${DRIVES[offline] ?? "none"} refuses the Complete`;
           expect({ where, outcome: await outcomeOf(completeUpload(store.pools, upload)) }).toEqual({
             where,
             outcome: "done",
@@ -407,7 +407,7 @@ describe("S1, S8: a drive that missed a part", () => {
           lift?.();
           await store.pools.background.idle();
           for (const gone of DRIVES) {
-            if (away >= 0 && gone !== DRIVES[away]) continue; // the drive that lacks it is the one that may fail
+            if (offline >= 0 && gone !== DRIVES[offline]) continue; // the drive that lacks it is the one that may fail
             const undo = store.disk.fail({ prefix: gone, effect: Errno.EIO });
             expect({ where, gone, is: isSame(await getBytes(store.pools, KEY), JOINED) }).toEqual({
               where,
@@ -416,7 +416,7 @@ describe("S1, S8: a drive that missed a part", () => {
             });
             undo();
           }
-          if (away < 0) await expectWhole(store, where);
+          if (offline < 0) await expectWhole(store, where);
         }
       },
     );

@@ -9,7 +9,16 @@ import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
 import { unmarkRebuild } from "../../../src/storage/repair/rebuild-mark.ts";
 import { Errno } from "../../../src/sys/disk.ts";
-import { clock, codec, keysOwed, type ManagedStore, managedStore, quietLog, signal, unlike } from "../managed-store.ts";
+import {
+  clock,
+  codec,
+  keysWithHints,
+  type ManagedStore,
+  managedStore,
+  quietLog,
+  signal,
+  unlike,
+} from "../managed-store.ts";
 import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
@@ -110,12 +119,16 @@ test("hints survive a clean stop, with their deletes", async () => {
   await store.hintStore.close();
   await closeAll(store);
   const again = await managedStore(disk.fork(2), 3);
-  expect(keysOwed(again)).toBe(3);
+  expect(keysWithHints(again)).toBe(3);
   await again.replay.round(signal);
-  expect({ k: await heldBy(again, "k"), small: await heldBy(again, "small"), keysOwed: keysOwed(again) }).toEqual({
+  expect({
+    k: await heldBy(again, "k"),
+    small: await heldBy(again, "small"),
+    keysWithHints: keysWithHints(again),
+  }).toEqual({
     k: 0,
     small: 0,
-    keysOwed: 0,
+    keysWithHints: 0,
   });
   expect(await unlike(again, ["k", "small", "versions"])).toEqual([]);
 });
@@ -162,10 +175,10 @@ test("a drive that missed a change of metadata does not outvote one that has it"
     lift();
     // The drive is back, and two that accepted the change are absent: one vote against another.
     const drives = store.set.drives as (LocalDrive | null)[];
-    const away = [1, 2].map((i) => [i, drives[i] as LocalDrive] as const);
-    for (const [i] of away) drives[i] = null;
+    const offline = [1, 2].map((i) => [i, drives[i] as LocalDrive] as const);
+    for (const [i] of offline) drives[i] = null;
     expect(await tagOf(store.pools, "k")).toBe(`new=${seed}`);
-    for (const [i, drive] of away) drives[i] = drive;
+    for (const [i, drive] of offline) drives[i] = drive;
     await store.replay.round(signal);
     expect(await unlike(store, ["k"])).toEqual([]);
   }

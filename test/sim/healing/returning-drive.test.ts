@@ -54,13 +54,14 @@ async function evaluate(
         if (error instanceof QuorumError) return UNKNOWN;
         throw error;
       });
-      if (found !== UNKNOWN) expect({ prefix, key, found: told(found) }).toEqual({ prefix, key, found: told(bytes) });
+      if (found !== UNKNOWN)
+        expect({ prefix, key, found: reported(found) }).toEqual({ prefix, key, found: reported(bytes) });
     }
     lift();
     await clock.advance(PROBED_MS);
   }
 }
-function told(bytes: Buffer | null): string | null {
+function reported(bytes: Buffer | null): string | null {
   return bytes === null ? null : `${bytes.length} ${bytes.subarray(0, 12).toString()}`;
 }
 

@@ -289,10 +289,10 @@ test("no version is quarantined while it is recent, has a hint, or a drive is of
   const store = await dangling(12, "big");
   for (let i = 0; i < 3; i++) expect((await store.scan(FOR_EVER)).quarantined).toBe(0);
   const drives = store.set.drives as (ManagedStore["drives"][number] | null)[];
-  const away = drives[3] as ManagedStore["drives"][number];
+  const offline = drives[3] as ManagedStore["drives"][number];
   drives[3] = null;
   expect((await store.scan()).quarantined).toBe(0);
-  drives[3] = away;
+  drives[3] = offline;
   store.hintStore.addHint({ key: { bucket: "bucket", path: "big" }, stamp: clock.nowNs(), removed: [] }, [1]);
   expect((await store.scan()).quarantined).toBe(0);
   expect(await listQuarantine(store.set)).toEqual([]);

@@ -56,7 +56,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     test: "competing write in doubt",
   },
   {
-    name: "nodes: a removal is decided before its rival",
+    name: "nodes: a removal is decided before a competing write",
     file: DOUBTS,
     find: "return changeOf(state).put.length > 0;",
     replace: "return false;",
@@ -121,7 +121,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     test: "late roll-forward",
   },
   {
-    name: "nodes: half of the drives need no second look",
+    name: "nodes: half of the drives need no second read",
     file: "src/erasure/protocol/read-version.ts",
     find: "holders.length < deleteQuorum(set.size)",
     replace: "holders.length < 0",
@@ -209,7 +209,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     test: "cannot say alone",
   },
   {
-    name: "nodes: no-second-look",
+    name: "nodes: no-second-read",
     file: "src/erasure/protocol/read-version.ts",
     find: "if (merged.hasTraces) return true;",
     replace: "return false;",
@@ -305,7 +305,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     test: "below a competing write",
   },
   {
-    name: "nodes: a rival in doubt is evidence",
+    name: "nodes: a competing write in doubt is evidence",
     file: DOUBTS,
     find: "const own = versionsOf(settledOf(state));",
     replace: "const own = versionsOf(state.meta);",

@@ -317,7 +317,7 @@ export const PLANTS: readonly Plant[] = [
     isQuick: true,
   },
   {
-    name: "a drive that answers late and did not take the write is owed nothing",
+    name: "a drive that answers late and did not accept the write gets no hint",
     file: "src/erasure/protocol/settle-write.ts",
     find: "      addHint(set, done, [position]);\n",
     replace: "",

@@ -62,13 +62,13 @@ class Run {
     const { sites } = this;
     const { network, time } = sites;
     network.middlebox = async ({ from, to, method, target, isWrite }, deliver) => {
-      const fate = this.below(isWrite ? 12 : 60);
-      if (fate === 0) throw new Error("request lost");
-      if (fate <= 2) await network.sleep(this.below(LATE_MS));
+      const draw = this.below(isWrite ? 12 : 60);
+      if (draw === 0) throw new Error("request lost");
+      if (draw <= 2) await network.sleep(this.below(LATE_MS));
       const response = await deliver();
       if (isWrite) this.say(`  ${from} -> ${to} ${method} ${target}: ${response.status}`);
-      if (fate === 3) throw new Error("response lost");
-      if (fate === 4) await network.sleep(this.below(LATE_MS));
+      if (draw === 3) throw new Error("response lost");
+      if (draw === 4) await network.sleep(this.below(LATE_MS));
       return response;
     };
     for (const site of sites.all)

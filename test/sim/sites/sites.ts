@@ -7,7 +7,7 @@ import { Site } from "./site.ts";
 import { type Message, SiteNetwork } from "./site-network.ts";
 
 const codec = loadCodec();
-const ONE_NODE: ClusterShape = { nodes: 1, drivesEach: 2, parity: 1, inlineBytesMax: 4096, hasCare: false };
+const ONE_NODE: ClusterShape = { nodes: 1, drivesEach: 2, parity: 1, inlineBytesMax: 4096, hasMaintenance: false };
 export const FOUR_NODES = { nodes: 4, drivesEach: 1, parity: 2 } as const;
 export const HOUR_MS = 3_600_000;
 

@@ -152,7 +152,7 @@ test("a delete that fails its quorum never hides the key, and a put that fails n
   const lifts = [DRIVES[2], DRIVES[3]].map((prefix) => disk.fail({ prefix: prefix as string, effect: Errno.ENOSPC }));
   const states: string[][] = [];
   let busy = true;
-  const look = (async () => {
+  const inspect = (async () => {
     while (busy) states.push(await keysOf(pools));
   })();
   for (let i = 0; i < 10; i++) {
@@ -160,7 +160,7 @@ test("a delete that fails its quorum never hides the key, and a put that fails n
     await putBytes(pools, "never", Buffer.alloc(60)).catch(ignoreClash);
   }
   busy = false;
-  await look;
+  await inspect;
   for (const lift of lifts) lift();
   expect(states.length).toBeGreaterThan(5);
   expect(new Set(states.map(String))).toEqual(new Set(["stays"]));
@@ -324,13 +324,13 @@ test("a listing that finds nothing to show ends when its client has disconnected
   const store = await indexedStore(disk, indexIn(new MemoryTables()));
   await store.pools.makeBucket("bucket");
   for (let i = 0; i < 60; i++) await deleteMarker(store.pools, `k${i}`, seededRng(i + 1).uuid());
-  let looks = 0;
+  let inspections = 0;
   const signal = {
     throwIfAborted(): void {
-      if (++looks === 3) throw new Error("the client disconnected");
+      if (++inspections === 3) throw new Error("the client disconnected");
     },
   };
   const page = store.pools.list(listRequest({ limit: 1, signal }));
   expect(await page.catch((error: unknown) => String(error))).toContain("the client disconnected");
-  expect(looks).toBe(3);
+  expect(inspections).toBe(3);
 });

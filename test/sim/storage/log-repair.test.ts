@@ -159,11 +159,11 @@ test("a drive with an unreadable xl.meta does not confirm that a drive with a ga
   for (const drive of store.drives) await drive?.flush();
   disk.damage("/d2/bucket/k/xl.meta", 40);
   const drives = store.set.drives as (Drive | null)[];
-  const away = drives[3] as Drive;
+  const offline = drives[3] as Drive;
   drives[3] = null;
   store.set.rebuilding.add(0);
   await healDrives(store.pools, { deep: true, signal: NO_SIGNAL });
-  drives[3] = away;
+  drives[3] = offline;
   const version = await store.pools.readVersion("bucket", "k", first);
   expect(version?.sizeBytes).toBe(bytesOf(1, 1).length);
 });

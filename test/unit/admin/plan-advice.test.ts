@@ -26,12 +26,12 @@ async function plan(
 ) {
   const command = parseCommandLine(["plan", "./d"], env);
   if (command.name !== "plan") throw new Error(JSON.stringify(command));
-  const looks = { files: driveFiles, inspect: inspectDrive, whyNotFormatted: () => Promise.resolve(unmounted) };
+  const inspections = { files: driveFiles, inspect: inspectDrive, whyNotFormatted: () => Promise.resolve(unmounted) };
   const deps = {
     codec,
     rng: realRng(),
     trust: new TrustStore({ elapsedMs: () => 0 }, {}, []),
-    ...looks,
+    ...inspections,
     options: command.options,
   };
   return await planAdvice([{ argument, drives, setSize: drives.length }], deps);

@@ -14,14 +14,14 @@ test("a range of a thousand keys counts as many I/O operations, because it takes
   const drives = [0, 1].map(() => ({ state: "ok", maintenance: { indexRange } }));
   const each = (work: (drive: unknown) => Promise<unknown>): Promise<unknown[]> => Promise.all(drives.map(work));
   const set = { drives, each } as unknown as ErasureSet;
-  const looks: number[] = [];
+  const inspections: number[] = [];
   const pace = (count: number): Promise<void> => {
-    looks.push(count);
+    inspections.push(count);
     return Promise.resolve();
   };
   const comparison = new RangeComparison(set, { pace });
   expect(await Array.fromAsync(comparison.differences("bucket"))).toEqual([]);
   expect(comparison).toMatchObject({ ranges: 3, different: 0 });
-  expect(looks).toEqual([RANGE_OPERATIONS, RANGE_OPERATIONS, RANGE_OPERATIONS]);
+  expect(inspections).toEqual([RANGE_OPERATIONS, RANGE_OPERATIONS, RANGE_OPERATIONS]);
   expect(RANGE_OPERATIONS).toBeGreaterThanOrEqual(10);
 });

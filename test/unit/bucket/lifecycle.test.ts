@@ -61,7 +61,7 @@ test("an upload is aborted by the rules of its prefix", () => {
   expect(abortOf(rules, "b", NOON)).toBeNull();
 });
 
-const judged = (rules: string, hasObjectLock = false): string => {
+const checked = (rules: string, hasObjectLock = false): string => {
   const text = `<LifecycleConfiguration>${rules}</LifecycleConfiguration>`;
   let made = 0;
   const id = (): string => `made-${++made}`;
@@ -72,7 +72,7 @@ const judged = (rules: string, hasObjectLock = false): string => {
 
 test("a document is stored unchanged, except that unnamed rules get a name", () => {
   const rules = `<Rule><Status>Enabled</Status><Filter><Prefix> a&amp;b </Prefix></Filter>${after(1)}</Rule>`;
-  const stored = judged(rules);
+  const stored = checked(rules);
   expect(stored).toContain("<ID>made-1</ID>");
   expect(stored).toContain(after(1));
   expect(parseStoredLifecycle(Buffer.from(stored))[0]?.filter.prefix).toBe(" a&b ");
@@ -142,7 +142,7 @@ test.each([
     "Malformed",
   ],
 ] as const)("a document with %s is refused with %p", (_, rules, code) => {
-  expect(() => judged(rules)).toThrow(expect.objectContaining({ code }));
+  expect(() => checked(rules)).toThrow(expect.objectContaining({ code }));
 });
 
 test("with object lock no rule removes all versions", () => {
@@ -150,8 +150,8 @@ test("with object lock no rule removes all versions", () => {
     ALL,
     "<Expiration><Days>1</Days><ExpiredObjectAllVersions>true</ExpiredObjectAllVersions></Expiration>",
   );
-  expect(judged(rules)).toContain("ExpiredObjectAllVersions");
-  expect(() => judged(rules, true)).toThrow(expect.objectContaining({ code: "LifecycleWithObjectLock" }));
+  expect(checked(rules)).toContain("ExpiredObjectAllVersions");
+  expect(() => checked(rules, true)).toThrow(expect.objectContaining({ code: "LifecycleWithObjectLock" }));
 });
 
 test("an unknown rule in a stored document has no effect", async () => {
@@ -179,5 +179,5 @@ test.each([
     { noncurrent: { newerKept: null } },
   ],
 ] as const)("a rule with %s means what it means to MinIO", (_, rules, expected) => {
-  expect(parseStoredLifecycle(Buffer.from(judged(rules)))).toMatchObject([expected]);
+  expect(parseStoredLifecycle(Buffer.from(checked(rules)))).toMatchObject([expected]);
 });

@@ -4,14 +4,14 @@ import { ClockDifference, CommonTime } from "../../../src/cluster/clock-differen
 
 test("clock skew is reported once, when eight measurements agree, and again after it has disappeared and returned", () => {
   const clock = new ClockDifference();
-  const looks = (aheadMs: number, count = 8): number =>
+  const inspections = (aheadMs: number, count = 8): number =>
     Array.from({ length: count }, () => clock.sample(aheadMs)).filter(Boolean).length;
-  expect([looks(5, 7), clock.aheadMs]).toEqual([0, null]);
-  expect([looks(900, 1), clock.aheadMs]).toEqual([0, 5]); // one answer came late
-  expect([looks(900), clock.aheadMs]).toEqual([1, 900]);
-  expect(looks(-900)).toBe(0);
-  expect(looks(5)).toBe(0);
-  expect(looks(-900)).toBe(1);
+  expect([inspections(5, 7), clock.aheadMs]).toEqual([0, null]);
+  expect([inspections(900, 1), clock.aheadMs]).toEqual([0, 5]); // one answer came late
+  expect([inspections(900), clock.aheadMs]).toEqual([1, 900]);
+  expect(inspections(-900)).toBe(0);
+  expect(inspections(5)).toBe(0);
+  expect(inspections(-900)).toBe(1);
   clock.forget();
   expect(clock.aheadMs).toBeNull();
 });

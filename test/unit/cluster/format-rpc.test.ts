@@ -42,8 +42,11 @@ test("each reading arrives as it was made, and so does a format that is to be wr
 test("a node that does not respond has no drives, and one that responds with garbage has damaged ones", async () => {
   const of = (request: () => Promise<unknown>): RemotePosition =>
     new RemotePosition({ request } as unknown as PeerNode, { pool: 0, position: 0, endpoint: "/d" });
-  const away = of(() => Promise.resolve({ ok: false, error: new Error("no connection") }));
-  expect([await away.readFormat(), await away.prepareFormat(FORMAT)]).toEqual([{ kind: "offline" }, "no connection"]);
+  const offline = of(() => Promise.resolve({ ok: false, error: new Error("no connection") }));
+  expect([await offline.readFormat(), await offline.prepareFormat(FORMAT)]).toEqual([
+    { kind: "offline" },
+    "no connection",
+  ]);
   const nonsense = of(() => Promise.resolve({ ok: true, value: new Uint8Array([1, 2, 3]) }));
   expect((await nonsense.readFormat()).kind).toBe("corrupt");
 });

@@ -39,7 +39,7 @@ function fileOf(version: AnyVersion, data: Uint8Array | null = DATA): Uint8Array
   meta.setVersion(version, data ?? undefined);
   return meta.encode();
 }
-function look(...files: Uint8Array[]): boolean {
+function inspect(...files: Uint8Array[]): boolean {
   for (const [slot, file] of files.entries()) {
     metaComparer.slots[slot]?.set(file);
     metaComparer.setSize(slot, file.length);
@@ -53,7 +53,7 @@ function bytesAt({ from, to }: MetaComparer["body"]): Buffer {
 describe("files that are the same but for the shard's number", () => {
   test.each(["null", VERSION_ID])("are taken: version %s", (versionId) => {
     const files = [2, 4, 1].map((index) => fileOf(objectOf(index, versionId), Buffer.alloc(300, `${index}`)));
-    expect(look(...files)).toBe(true);
+    expect(inspect(...files)).toBe(true);
     expect([0, 1, 2].map((slot) => metaComparer.shardNumber(slot))).toEqual([2, 4, 1]);
     expect(
       [0, 1, 2].map((slot) => bytesAt(metaComparer.data(slot)).equals(Buffer.alloc(300, `${[2, 4, 1][slot]}`))),
@@ -68,13 +68,13 @@ describe("files that are the same but for the shard's number", () => {
     expect(read).toEqual(decodeVersion(XlMeta.decode(files[0] as Uint8Array).versions[0]?.body ?? new Uint8Array(0)));
   });
   test("are read without inline data, and alone", () => {
-    expect(look(fileOf(objectOf(1), null), fileOf(objectOf(2), null))).toBe(true);
-    expect(look(fileOf(objectOf(3)))).toBe(true);
+    expect(inspect(fileOf(objectOf(1), null), fileOf(objectOf(2), null))).toBe(true);
+    expect(inspect(fileOf(objectOf(3)))).toBe(true);
     expect(metaComparer.shardNumber(0)).toBe(0);
   });
   test("are read for a delete marker", () => {
     const marker = fileOf({ type: 2, versionId: VERSION_ID, modTime: 5n, metaSys: new Map() }, null);
-    expect(look(marker, marker)).toBe(true);
+    expect(inspect(marker, marker)).toBe(true);
     expect([metaComparer.shardNumber(0), metaComparer.shardNumber(1)]).toEqual([0, 0]);
   });
 });
@@ -92,21 +92,21 @@ describe("refused", () => {
     ["no version", XlMeta.empty().encode()],
     ["something behind it", Buffer.concat([fileOf(objectOf(2)), Buffer.of(0)])],
   ])("%s", (_, file) => {
-    expect(look(good, file)).toBe(false);
-    expect(look(good, fileOf(objectOf(2)))).toBe(true);
+    expect(inspect(good, file)).toBe(false);
+    expect(inspect(good, fileOf(objectOf(2)))).toBe(true);
   });
   test("a file that is cut anywhere", () => {
     const whole = fileOf(objectOf(1), null).length; // the same without data
-    for (let bytes = 0; bytes < good.length; bytes++) expect(look(good.subarray(0, bytes))).toBe(bytes === whole);
+    for (let bytes = 0; bytes < good.length; bytes++) expect(inspect(good.subarray(0, bytes))).toBe(bytes === whole);
   });
   test("a file with a wrong bit, unless the bit is one of its data", () => {
-    const { from } = look(good) ? metaComparer.data(0) : { from: 0 };
+    const { from } = inspect(good) ? metaComparer.data(0) : { from: 0 };
     for (let at = 0; at < from - 3; at++)
       for (let bit = 0; bit < 8; bit++) {
         const damaged = good.slice();
         damaged[at] = (damaged[at] as number) ^ (1 << bit);
-        if (look(damaged)) expect(XlMeta.decode(damaged).versions).toHaveLength(1); // a bit of the data's key
-        if (look(damaged, fileOf(objectOf(2)))) expect(at).toBe(-1);
+        if (inspect(damaged)) expect(XlMeta.decode(damaged).versions).toHaveLength(1); // a bit of the data's key
+        if (inspect(damaged, fileOf(objectOf(2)))) expect(at).toBe(-1);
       }
   });
 });

@@ -8,7 +8,7 @@ import { SimulatedClock } from "../../sim/seeded.ts";
 
 /** A thread whose timers run when it is free. */
 function thread() {
-  const told: string[] = [];
+  const reported: string[] = [];
   let now = 0;
   let cpu = 0;
   let timer: { at: number; run: () => void } | null = null;
@@ -23,7 +23,7 @@ function thread() {
         };
       },
     },
-    (operation, ms) => told.push(`${operation} ${ms}`),
+    (operation, ms) => reported.push(`${operation} ${ms}`),
   );
   const free = (ms: number): void => {
     const end = now + ms;
@@ -43,11 +43,11 @@ function thread() {
   const stands = (ms: number): void => {
     now += ms;
   };
-  return { watch, told, free, works, stands, isBeating: () => timer !== null };
+  return { watch, reported, free, works, stands, isBeating: () => timer !== null };
 }
 
 test("a long turn is logged with the operation that took it, not the next or a waiting one", () => {
-  const { watch, told, free, works } = thread();
+  const { watch, reported, free, works } = thread();
   watch.enter("waits");
   free(300);
   watch.enter("long");
@@ -58,26 +58,26 @@ test("a long turn is logged with the operation that took it, not the next or a w
   watch.enter("long");
   works(90);
   free(0);
-  expect(told).toEqual(["long 80", "long 90"]);
+  expect(reported).toEqual(["long 80", "long 90"]);
 });
 
 test("time without a processor is no operation's long turn", () => {
-  const { watch, told, free, works, stands } = thread();
+  const { watch, reported, free, works, stands } = thread();
   watch.enter("short");
   works(10);
   stands(70);
   free(0);
-  expect(told).toEqual(["machine 80"]);
+  expect(reported).toEqual(["machine 80"]);
 });
 
 test("no timer runs without a named operation, and the idle time counts for none", () => {
-  const { watch, told, free, isBeating } = thread();
+  const { watch, reported, free, isBeating } = thread();
   watch.enter("short");
   free(10_000);
   expect(isBeating()).toBe(false);
   free(10_000);
   watch.enter("short");
-  expect({ told, isBeating: isBeating() }).toEqual({ told: [], isBeating: true });
+  expect({ reported, isBeating: isBeating() }).toEqual({ reported: [], isBeating: true });
   watch.stop();
   expect(isBeating()).toBe(false);
 });

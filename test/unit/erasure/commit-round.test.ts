@@ -172,16 +172,16 @@ test("a drive that throws ends the round with its error, and answered requests c
 });
 
 test("a round that needs more drives waits until they hang, and not at all for those that are already hung", async () => {
-  const patient: RoundRules = { enough: 2, removes: false, waitsForAll: true };
+  const waitForAll: RoundRules = { enough: 2, removes: false, waitsForAll: true };
   const place = placeOf(3);
-  const round = new CommitRound(place, KEY, patient);
+  const round = new CommitRound(place, KEY, waitForAll);
   for (const position of [0, 1]) round.onResponded(position, YES);
   await place.clock.advance(WAIT_MS.commit - 1);
   expect(await soon(round.over)).toBeNull();
   await place.clock.advance(1);
   expect(await soon(round.over)).toEqual([YES, YES, null]);
 
-  const again = new CommitRound(place, KEY, patient);
+  const again = new CommitRound(place, KEY, waitForAll);
   for (const position of [0, 1]) again.onResponded(position, YES);
   await place.clock.advance(1);
   again.onResponded(2, NO);
@@ -189,7 +189,7 @@ test("a round that needs more drives waits until they hang, and not at all for t
 
   place.lateness.add(2, 1);
   await place.clock.advance(WAIT_MS.commit);
-  const third = new CommitRound(place, KEY, patient);
+  const third = new CommitRound(place, KEY, waitForAll);
   for (const position of [0, 1]) third.onResponded(position, YES);
   expect(await soon(third.over)).toEqual([YES, YES, null]);
 });

@@ -12,19 +12,19 @@ async function collect(
   timeouts: DriveTimeouts,
   clock: SimulatedClock,
   answers: readonly number[],
-): Promise<{ readonly told: number[]; readonly slow: number[]; readonly ms: number }> {
+): Promise<{ readonly reported: number[]; readonly slow: number[]; readonly ms: number }> {
   const began = clock.elapsedMs();
-  const told: number[] = [];
+  const reported: number[] = [];
   const asked = answers.map((ms, position) => ({ position, response: clock.sleep(ms).then(() => ({})) }));
   let isOver = false;
   const hearing = timeouts
-    .collect(asked, (position) => told.push(position))
+    .collect(asked, (position) => reported.push(position))
     .then((slow) => {
       isOver = true;
       return slow.map(({ position }) => position);
     });
   while (!isOver) await clock.advance(5);
-  return { told, slow: await hearing, ms: clock.elapsedMs() - began };
+  return { reported, slow: await hearing, ms: clock.elapsedMs() - began };
 }
 
 test.each<[string, readonly number[], readonly number[], number]>([
@@ -38,10 +38,10 @@ test.each<[string, readonly number[], readonly number[], number]>([
 ])("%s", async (_, answers, hanging, mostMs) => {
   const clock = new SimulatedClock();
   const timeouts = new DriveTimeouts(4, 2, clock, LIMIT_MS);
-  const { told, slow, ms } = await collect(timeouts, clock, answers);
-  expect({ slow, told: told.sort() }).toEqual({
+  const { reported, slow, ms } = await collect(timeouts, clock, answers);
+  expect({ slow, reported: reported.sort() }).toEqual({
     slow: [...hanging],
-    told: [0, 1, 2, 3].filter((position) => !hanging.includes(position)),
+    reported: [0, 1, 2, 3].filter((position) => !hanging.includes(position)),
   });
   expect(ms).toBeLessThanOrEqual(mostMs + 5);
   expect([0, 1, 2, 3].filter((position) => timeouts.isHanging(position))).toEqual([...hanging]);
@@ -64,8 +64,8 @@ test.each<[string, readonly number[], readonly number[], number]>([
     answers.map((ms) => clock.sleep(ms).then(() => ({}))),
   );
   let found: readonly (object | null)[] | null = null;
-  outcomes.then((told) => {
-    found = told;
+  outcomes.then((reported) => {
+    found = reported;
   }, expect.unreachable);
   for (let ms = 0; ms < mostMs; ms += 5) await clock.advance(5);
   expect((found ?? []).flatMap((response: object | null, i: number) => (response === null ? [i] : []))).toEqual([
@@ -78,7 +78,7 @@ test("a hung drive is not waited for again until it has answered", async () => {
   const clock = new SimulatedClock();
   const timeouts = new DriveTimeouts(4, 2, clock, LIMIT_MS);
   await collect(timeouts, clock, [5, 5, 5, 500]);
-  expect(await collect(timeouts, clock, [5, 5, 5, 50])).toEqual({ told: [0, 1, 2], slow: [3], ms: 5 });
+  expect(await collect(timeouts, clock, [5, 5, 5, 50])).toEqual({ reported: [0, 1, 2], slow: [3], ms: 5 });
   await clock.advance(1_000);
   expect((await collect(timeouts, clock, [5, 5, 5, 50])).slow).toEqual([]);
 });

@@ -22,7 +22,7 @@ const ANSWERS = {
   lost: settled(null, 0n),
   bad: settled(Uint8Array.of(88, 76, 50, 32, 0), 1n),
   doubt: { ...settled(newer, 25n), prev: { meta: newer, stamp: 20n } },
-  away: undefined,
+  offline: undefined,
 } satisfies Record<string, KeyState | undefined>;
 type Answer = keyof typeof ANSWERS;
 
@@ -46,23 +46,23 @@ function readingOf(answers: readonly Answer[]): KeyReading {
 }
 
 test.each<[readonly Answer[], readonly number[], bigint | null, readonly string[]]>([
-  // what the drives say              rebuilt  debt   gone from the first
+  // what the drives say              rebuilt  hint   gone from the first
   [["both", "new", "new", "new"], [], null, []], // perhaps a loss
   [["both", "new", "new", "new"], [0], null, [OLD]],
-  [["both", "new", "new", "away"], [0], null, [OLD]],
-  [["both", "new", "away", "away"], [0], null, []],
-  [["both", "new", "bad", "away"], [0], null, []], // what cannot be read says nothing
+  [["both", "new", "new", "offline"], [0], null, [OLD]],
+  [["both", "new", "offline", "offline"], [0], null, []],
+  [["both", "new", "bad", "offline"], [0], null, []], // what cannot be read says nothing
   [["both", "new", "bad", "bad"], [0], null, []],
   [["both", "new", "new", "doubt"], [0], null, []],
-  [["both", "new", "new", "away"], [0, 1], null, []], // one witness
+  [["both", "new", "new", "offline"], [0, 1], null, []], // one vote
   [["new", "new", "both", "new"], [0], null, []],
   [["both", "new", "new", "new"], [], 15n, [OLD]],
   [["both", "new", "new", "new"], [], 5n, []], // the version is younger than what was missed
   [["both", "none", "none", "none"], [], null, [NEW, OLD]],
-  [["both", "none", "none", "away"], [], null, []],
+  [["both", "none", "none", "offline"], [], null, []],
   [["both", "lost", "lost", "lost"], [], null, []], // nothing says when
   [["both", "none", "none", "bad"], [0], null, [NEW, OLD]],
-])("drives that say %p, rebuilt %p, hint up to %p: gone is %p", (answers, rebuilt, owed, gone) => {
-  const removed = owed === null ? null : new Map([[OLD, owed]]);
+])("drives that say %p, rebuilt %p, hint up to %p: gone is %p", (answers, rebuilt, hinted, gone) => {
+  const removed = hinted === null ? null : new Map([[OLD, hinted]]);
   expect(goneVersions(readingOf(answers), 0, { removed, rebuilding: new Set(rebuilt) })).toEqual([...gone]);
 });

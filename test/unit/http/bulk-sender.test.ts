@@ -28,7 +28,7 @@ const download: HttpHandler = async ({ response }) => {
 };
 
 /** For each response, whether it has the body. */
-const judged = (text: string): boolean[] =>
+const checked = (text: string): boolean[] =>
   text
     .split("HTTP/1.1 200 OK\r\n")
     .slice(1)
@@ -41,7 +41,7 @@ describe.each<[string, BulkSender]>([
   test("pipelined responses arrive whole and in order", async () => {
     await using server = bareServer(download, { sendBulk });
     const before = pool.stats().submitted;
-    expect(judged(await talk(server, GET + LAST))).toEqual([true, true]);
+    expect(checked(await talk(server, GET + LAST))).toEqual([true, true]);
     expect(pool.stats().submitted > before).toBe(sendBulk !== NO_BULK_SENDER);
   });
 
@@ -50,8 +50,8 @@ describe.each<[string, BulkSender]>([
     const slow = connect(server.port, "127.0.0.1");
     slow.write(LAST);
     await once(slow, "readable");
-    expect(judged(await talk(server, LAST))).toEqual([true]);
-    expect(judged(Buffer.concat(await slow.toArray()).toString("latin1"))).toEqual([true]);
+    expect(checked(await talk(server, LAST))).toEqual([true]);
+    expect(checked(Buffer.concat(await slow.toArray()).toString("latin1"))).toEqual([true]);
   });
 });
 
@@ -81,6 +81,6 @@ test("bytes for a client that has left reach no later connection, and stay pinne
   while (hasLeft()) await nextTurn();
   expect(server.failures).toEqual([]);
   released.resolve();
-  expect(judged(await later)).toEqual([true]);
+  expect(checked(await later)).toEqual([true]);
   expect(server.failures).toMatchObject([{ code: "ClientGone" }]);
 });

@@ -50,16 +50,16 @@ test.each([
 
 test("reading the body of a client that already left fails at once", async () => {
   const here = Promise.withResolvers<void>();
-  const told = Promise.withResolvers<unknown>();
+  const reported = Promise.withResolvers<unknown>();
   const server = bareServer(async ({ request, response }) => {
     here.resolve();
     await over(request.signal);
-    told.resolve(await request.body.next().catch((error: unknown) => error));
+    reported.resolve(await request.body.next().catch((error: unknown) => error));
     await response.send(200, [], "");
   });
   const socket = connect(server.port, "127.0.0.1", () => socket.write(`PUT / ${HEAD}Content-Length: 500000\r\n\r\n`));
   await here.promise;
   socket.destroy();
-  expect(await told.promise).toMatchObject({ code: "ClientGone" });
+  expect(await reported.promise).toMatchObject({ code: "ClientGone" });
   expect(await server.stop(10_000)).toBe(true);
 });

@@ -57,7 +57,7 @@ test("an operation that was decided against reports no change", async () => {
 test.each([
   [true, { after: { versionId: "v1" } }],
   [false, { code: "NoSuchBucket" }],
-])("drives that lack a bucket which exists: %p get it, and the write is made again", async (isThere, told) => {
+])("drives that lack a bucket which exists: %p get it, and the write is made again", async (isThere, reported) => {
   let isOnDrives = false;
   const commit = ({ decide }: CommitRequest): Promise<Committed> =>
     decide(null, NO_VERSIONS) !== null && isOnDrives
@@ -66,7 +66,7 @@ test.each([
   const keep = (): Promise<boolean> => Promise.resolve((isOnDrives = isThere));
   const ctx = { store: { commit }, buckets: { keep }, hooks: new CommitHooks() } as unknown as ObjectContext;
   const change = new VersionWrite(ctx, bucket, { bucket: "b", key: "k", by }).commit("latest", () => REMOVAL);
-  expect(await change.catch((error: unknown) => error)).toMatchObject(told);
+  expect(await change.catch((error: unknown) => error)).toMatchObject(reported);
 });
 
 test("a hook can replace one removal of a batch, and the listener sees what was committed", async () => {

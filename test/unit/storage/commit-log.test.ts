@@ -205,8 +205,8 @@ test("listings show keys that are only in the log, and hide those deleted there"
   await erase(drive, "a/b/deep", 21n);
   await write(drive, "a/new/deep", 22n, "x");
   expect(namesOf(must(await drive.readDirectory("bucket", "a")))).toEqual(["new"]);
-  const look = must(await drive.readWithChildren(keyOf("a/new")));
-  expect({ meta: look.state.meta, directories: look.directories }).toEqual({ meta: null, directories: ["deep"] });
+  const inspect = must(await drive.readWithChildren(keyOf("a/new")));
+  expect({ meta: inspect.state.meta, directories: inspect.directories }).toEqual({ meta: null, directories: ["deep"] });
   expect((await drive.readDirectory("bucket", "a/b")).ok).toBe(false);
 });
 

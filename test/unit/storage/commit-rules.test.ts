@@ -34,7 +34,7 @@ const STATES = {
 const CHANGES = { put: put(30n, "more"), remove: remove(), "remove another": remove(OTHER_ID), patch: PATCH };
 
 /** The tags of the drive's resulting state, or why it refuses. */
-function told(decision: ReturnType<typeof decideCommit | typeof decideRollForward>): unknown {
+function reported(decision: ReturnType<typeof decideCommit | typeof decideRollForward>): unknown {
   return typeof decision === "string" ? decision : tagsOf(decision.meta);
 }
 
@@ -61,7 +61,7 @@ test.each<[keyof typeof STATES, keyof typeof CHANGES, bigint, bigint | null, boo
   ["bad", "remove", 30n, null, true, "damaged"],
   ["bad", "patch", 30n, null, false, "damaged"],
 ])("COMMIT over %p: %s at %p with the prior %p, over damage %p", (state, change, stamp, prior, overDamage, answer) => {
-  expect(told(decideCommit(STATES[state], CHANGES[change], terms(stamp, { prior, overDamage })))).toEqual(answer);
+  expect(reported(decideCommit(STATES[state], CHANGES[change], terms(stamp, { prior, overDamage })))).toEqual(answer);
 });
 
 const memory = (fenced: bigint, last: bigint): Memory => ({
@@ -119,7 +119,7 @@ test.each<[keyof typeof STATES, bigint, bigint, bigint, unknown]>([
   "HELP under the fence 50n over %p with %p, fenced at %p and the last commit at %p",
   (state, stamp, fenced, last, answer) => {
     const asked = { fence: 50n, stamp, change: CHANGES.put };
-    expect(told(decideRollForward(STATES[state], memory(fenced, last), asked))).toEqual(answer);
+    expect(reported(decideRollForward(STATES[state], memory(fenced, last), asked))).toEqual(answer);
   },
 );
 

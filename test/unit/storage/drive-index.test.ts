@@ -35,7 +35,7 @@ interface Place {
   readonly keys: Set<string>;
   /** Ends with the process: timers of a killed one never run. */
   life: { isOver: boolean };
-  looks: number;
+  inspections: number;
 }
 
 async function newPlace(name: string, keys: readonly string[]): Promise<Place> {
@@ -43,7 +43,7 @@ async function newPlace(name: string, keys: readonly string[]): Promise<Place> {
   mkdirSync(`${root}/.minio.sys/sherd`, { recursive: true });
   const disk = SimulatedDisk.create(codec, 1, [root]);
   await disk.run([step.mkdirPath(`${root}/.minio.sys/tmp`, root)]);
-  return { root, disk, warnings: [], keys: new Set(keys), life: { isOver: false }, looks: 0 };
+  return { root, disk, warnings: [], keys: new Set(keys), life: { isOver: false }, inspections: 0 };
 }
 
 function indexAt(place: Place): DriveIndex {
@@ -52,12 +52,12 @@ function indexAt(place: Place): DriveIndex {
   return new DriveIndex({
     ...{ tables, clock: mortal, disk, root, endpoint: root, summaries: new SummaryCache() },
     warn: (message) => warnings.push(message),
-    newIdentity: () => seededRng(warnings.length + place.looks + 1).uuid(),
+    newIdentity: () => seededRng(warnings.length + place.inspections + 1).uuid(),
     tree: {
       buckets: () => Promise.resolve(good(["b"])),
       directories: () => Promise.resolve(good([...place.keys])),
       readWithChildren: ({ path }) => {
-        place.looks++;
+        place.inspections++;
         const meta = place.keys.has(path) ? metaOf([VERSION]).encode() : null;
         const state = { meta, stamp: 9_000_000n, prev: null, promised: 0n };
         return Promise.resolve(good({ state, directories: [] }));
@@ -143,18 +143,18 @@ test("after a crash an index is used only if the changes that it missed are repo
   await first.keep(5);
   put(place, first, 6, "k6");
   kill(place);
-  const { looks } = place;
+  const { inspections } = place;
 
-  const told = await begun(place, 6);
-  expect([place.looks, told.after <= 6 && told.after >= 5]).toEqual([looks, true]);
-  for (let i = told.after + 1; i <= 6; i++) put(place, told, i, `k${i}`);
-  expect(await keysOf(told)).toEqual(["a", "k1", "k2", "k3", "k4", "k5", "k6"]);
+  const reported = await begun(place, 6);
+  expect([place.inspections, reported.after <= 6 && reported.after >= 5]).toEqual([inspections, true]);
+  for (let i = reported.after + 1; i <= 6; i++) put(place, reported, i, `k${i}`);
+  expect(await keysOf(reported)).toEqual(["a", "k1", "k2", "k3", "k4", "k5", "k6"]);
 
   kill(place);
 
   const late = await begun(place, 90);
   await late.settled();
-  expect(place.looks).toBeGreaterThan(looks);
+  expect(place.inspections).toBeGreaterThan(inspections);
   expect((await keysOf(late))?.length).toBe(7);
   await late.close();
 });

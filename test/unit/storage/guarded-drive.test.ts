@@ -121,22 +121,22 @@ test("a commit that hangs after it was accepted ends with one Timeout, and count
   const waiting: CommitWaiter[] = [];
   const commitNow: LocalAccess["commitNow"] = (_key, _change, _terms, waiter) => waiting.push(waiter) > 0;
   const { drive, fire } = setup({ local: { commitNow } as LocalAccess, space: () => Promise.resolve(good(SPACE)) }, 2);
-  const told: string[] = [];
+  const reported: string[] = [];
   const ask = (): boolean =>
     drive.commitNow(
       KEY,
       { kind: "delete-version", versionId: "null" },
       { stamp: 1n, prior: null, settles: [] },
       {
-        onResponded: (outcome) => told.push(codeOf(outcome)),
+        onResponded: (outcome) => reported.push(codeOf(outcome)),
       },
     );
   expect([ask(), ask(), ask()]).toEqual([true, true, false]);
   waiting[0]?.onResponded(good({ accepted: true }));
-  expect(told).toEqual(["ok"]);
+  expect(reported).toEqual(["ok"]);
   expect([ask(), ask()]).toEqual([true, false]);
   fire();
-  expect(told).toEqual(["ok", "Timeout", "Timeout"]);
+  expect(reported).toEqual(["ok", "Timeout", "Timeout"]);
   expect({ state: drive.state, ask: ask() }).toEqual({ state: "faulty", ask: false });
   fire(); // the probe
   await Promise.resolve();
@@ -145,7 +145,7 @@ test("a commit that hangs after it was accepted ends with one Timeout, and count
   expect({ state: drive.state, ask: ask() }).toEqual({ state: "ok", ask: false });
   waiting[1]?.onResponded(good({ accepted: true }));
   waiting[2]?.onResponded(bad(new DriveError("Io", "x")));
-  expect(told).toEqual(["ok", "Timeout", "Timeout"]);
+  expect(reported).toEqual(["ok", "Timeout", "Timeout"]);
   expect(ask()).toBe(true);
 });
 

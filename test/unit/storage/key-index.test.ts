@@ -214,8 +214,8 @@ test("a key that does not fit in a row is marked as one to read", () => {
   });
   expect(parsed === null ? undefined : olderVersions(parsed, row.extra)).toBeNull();
   const few = indexRow(pathOf("k"), metaOf(many.slice(0, 3)), 1n, summaries);
-  const told = parseIndexed(few.value as string);
-  expect(told === null ? [] : olderVersions(told, few.extra)?.map((v) => v.sizeBytes)).toEqual([1, 2]);
+  const reported = parseIndexed(few.value as string);
+  expect(reported === null ? [] : olderVersions(reported, few.extra)?.map((v) => v.sizeBytes)).toEqual([1, 2]);
   expect(parseIndexed(indexRow(pathOf("k"), readMeta(new Uint8Array(20)), 1n, summaries).value as string)).toBeNull();
 });
 

@@ -101,9 +101,9 @@ test("the template gives the index the same row as the bytes", () => {
     const { template, dataOf } = draw(seed);
     const applied = applyChange(null, template.changeFor(1, dataOf()));
     const key = { bucket: "b", path: `k${seed}` };
-    const told = indexRow(key, applied?.parsed ?? "absent", 7n, new SummaryCache());
+    const reported = indexRow(key, applied?.parsed ?? "absent", 7n, new SummaryCache());
     const read = indexRow(key, XlMeta.decode(applied?.meta as Uint8Array), 7n, new SummaryCache());
-    expect(told).toEqual(read);
+    expect(reported).toEqual(read);
     // Another key or another stamp is another row.
     expect(indexRow({ ...key, path: "other" }, applied?.parsed ?? "absent", 7n, new SummaryCache()).key).toBe("other");
     expect(indexRow(key, applied?.parsed ?? "absent", 8n, new SummaryCache()).own).toBe("8");

@@ -72,8 +72,10 @@ test("a flipped bit costs its own record only: the others are there, and the old
   expect(repairText(report)).toContain('perhaps of "bucket/k3"');
   const kept = await bytesOf(disk, `${report.movedTo}/segment-0`);
   expect(kept.filter((byte, i) => byte !== old[i])).toHaveLength(1);
-  const told = JSON.parse(Buffer.from(await bytesOf(disk, `${report.movedTo}/report.json`)).toString()) as RepairReport;
-  expect(told).toMatchObject({ damage: report.damage as string, kept: 8, lost: report.lost });
+  const reported = JSON.parse(
+    Buffer.from(await bytesOf(disk, `${report.movedTo}/report.json`)).toString(),
+  ) as RepairReport;
+  expect(reported).toMatchObject({ damage: report.damage as string, kept: 8, lost: report.lost });
   expect(disk.tree(`${ROOT}/.minio.sys/sherd`)).toContain("rebuild");
 });
 

@@ -35,8 +35,8 @@ const statesOf = (said: readonly Said[]): (KeyState | undefined)[] =>
 /** The tag of the committed version, "absent", or "unknown"; "?" after it: another one may be committed. */
 function verdict(said: Four, behind: readonly number[] = [], rebuilding: readonly number[] = []): string {
   try {
-    const owed = behind.length === 0 ? null : new Set(behind);
-    const { merged, metas } = reconcileKey(shapeOf(rebuilding), KEY, statesOf(said), owed).reading;
+    const hinted = behind.length === 0 ? null : new Set(behind);
+    const { merged, metas } = reconcileKey(shapeOf(rebuilding), KEY, statesOf(said), hinted).reading;
     const [version] = merged.versions;
     const holder = version === undefined ? null : metas[version.holders[0] as number];
     const tag = holder == null ? "absent" : (tagsOf(holder.encode())?.[0] ?? "absent");
