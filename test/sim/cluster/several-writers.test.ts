@@ -136,7 +136,7 @@ test("a drive that missed the settle of a write gets it without any read of the 
 });
 
 test.each([1_000, 5_000])("what a partition at %d ms left in doubt is resolved a second after it", async (ms) => {
-  const at = await scene({ hasCare: true });
+  const at = await scene({ hasMaintenance: true });
   const { all, clients } = at;
   all.network.hasLateCalls = false;
   const [drive] = all.store(1).drives();
