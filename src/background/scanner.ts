@@ -62,7 +62,7 @@ export class ScanJob implements Job {
   readonly totals = noScannerTotals();
   readonly lastMinute = { objects: new LastMinute(), versions: new LastMinute() };
   readonly tracedAs = { type: "scanner", name: "scanner.ScanObject" } as const;
-  /** By position: objects of one bucket in the drive's tree that are yet to be looked up in its index. */
+  /** By position: objects of one bucket in the drive's directory tree that are yet to be looked up in its index. */
   private readonly unchecked: readonly string[][];
   private uncheckedBucket = "";
   private readonly createdAtElapsedMs: number;

@@ -11,7 +11,7 @@ export interface DriveCallFacts {
   /** Operations that failed with an I/O error. */
   readonly ioErrors: number;
   /** Mean latency over the last minute in ms, by operation. */
-  readonly deps: ReadonlyMap<string, number>;
+  readonly meanMs: ReadonlyMap<string, number>;
 }
 
 export interface KmsFacts {
@@ -48,8 +48,8 @@ export function driveCallFamilies({ gauge, counter }: Families, drives: readonly
   gauge(
     `${NAME}_latency_us`,
     "Mean latency of drive operations over the last minute, in microseconds",
-    drives.flatMap(({ endpoint, deps }) =>
-      [...deps].map(([call, ms]): Row => [{ drive: endpoint, api: `storage.${call}` }, Math.round(ms * 1000)]),
+    drives.flatMap(({ endpoint, meanMs }) =>
+      [...meanMs].map(([call, ms]): Row => [{ drive: endpoint, api: `storage.${call}` }, Math.round(ms * 1000)]),
     ),
   );
 }

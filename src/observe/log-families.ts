@@ -8,7 +8,7 @@ export interface LogFacts {
   readonly totalBytes: number;
   readonly records: number;
   readonly syncs: number;
-  /** Number of keys that were applied to the tree. */
+  /** Number of keys that were applied to the directory tree. */
   readonly applied: number;
   /** Number of keys whose last change is only in the log. */
   readonly waiting: number;

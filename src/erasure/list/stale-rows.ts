@@ -1,7 +1,7 @@
 /**
  * Reconciles the key indexes with the drives after files were changed outside of the server, and removes the data
- * directories left by a key without an xl.meta. The index is a cache; each drive's tree is authoritative. Drives that
- * fail or hang are left to the scanner (ADR 0007).
+ * directories left by a key without an xl.meta. The index is a cache; each drive's directory tree is authoritative.
+ * Drives that fail or hang are left to the scanner (ADR 0007).
  */
 
 import { QuorumError } from "../../core/quorum-error.ts";

@@ -3,8 +3,8 @@
  * drives have a key index, and for system documents, which no index contains.
  *
  * A directory with an xl.meta is an object, and may have further keys below it. Escaped keys have their own directory
- * (storage/drive/key-path.ts), which is walked alongside the tree. Each set queries enough drives to see every
- * committed key. There is no state between pages, so a page is correct however old its marker is.
+ * (storage/drive/key-path.ts), which is walked alongside the directory tree. Each set queries enough drives to see
+ * every committed key. There is no state between pages, so a page is correct however old its marker is.
  */
 
 import type { Cancellation } from "../../core/cancellation.ts";
@@ -97,7 +97,7 @@ function skipGroup(cursor: WalkCursor, request: ListRequest): void {
   if (group !== null && group === request.after) cursor.after = group + AFTER_ALL;
 }
 
-/** Yields every key with the prefix in order: those of the tree, merged with the escaped ones. */
+/** Yields every key with the prefix in order: those of the directory tree, merged with the escaped ones. */
 async function* walkKeys(options: WalkOptions, cursor: WalkCursor): AsyncGenerator<WalkedKey> {
   const escaped = walkEscaped(options, cursor, { path: ESCAPED, start: "" });
   const walks = isInTree(options.prefix) ? [walkTree(options, cursor), escaped] : [escaped];
@@ -117,7 +117,9 @@ async function* walkKeys(options: WalkOptions, cursor: WalkCursor): AsyncGenerat
   }
 }
 
-/** True if keys of the tree can start with the prefix. If they cannot, its directories belong to other keys. */
+/**
+ * True if keys of the directory tree can start with the prefix. If they cannot, its directories belong to other keys.
+ */
 function isInTree(prefix: string): boolean {
   const some = `${prefix.slice(0, prefix.lastIndexOf("/") + 1)}k`;
   return !isEscaped(encodeKey(some)) || formerPath(some) !== null;
@@ -127,7 +129,7 @@ function comesBefore(a: WalkedKey, b: WalkedKey): boolean {
   return compareKeys(a.key, b.key) < 0;
 }
 
-// ---- the tree
+// ---- the directory tree
 
 interface DirectoryRead {
   readonly place: ObjectPath;
@@ -136,7 +138,7 @@ interface DirectoryRead {
   readonly directories: ReadonlySet<string>;
 }
 
-/** Yields the keys of the tree that start with the prefix. */
+/** Yields the keys of the directory tree that start with the prefix. */
 async function* walkTree(options: WalkOptions, cursor: WalkCursor): AsyncGenerator<WalkedKey> {
   const slash = options.prefix.lastIndexOf("/");
   const directory = slash < 0 ? "" : options.prefix.slice(0, slash);

@@ -1,8 +1,8 @@
 /**
  * ApplyLog: applies the commit log to the tree (MinIO's directory layout). It goes directory by directory, writes only
  * the newest state of each key, and batches many keys into one native task, without an fsync per key. Once all changes
- * up to a sequence are in the tree, it checkpoints: one syncfs, then the checkpoint file, then older segments are
- * freed.
+ * up to a sequence are in the directory tree, it checkpoints: one syncfs, then the checkpoint file, then older segments
+ * are freed.
  *
  * A pass runs when records are old enough and the drive is idle, when the log fills up, and on `drain`. Only one pass
  * runs at a time.
@@ -69,20 +69,20 @@ export interface ApplyParts {
   readonly checkpoint: number;
   /**
    * More recent records stay in the log unless space is needed, so a key that is soon overwritten or deleted never
-   * reaches the tree.
+   * reaches the directory tree.
    */
   readonly afterMs: number;
   readonly reserve: SpaceReserve | null;
 }
 
 export class ApplyLog {
-  /** Everything up to this sequence is durable in the tree. */
+  /** Everything up to this sequence is durable in the directory tree. */
   checkpointSequence: number;
   /** When the last checkpoint was made, in the clock's elapsed milliseconds, for the metrics. */
   checkpointMs: number;
-  /** Keys written to or removed from the tree, for the metrics. */
+  /** Keys written to or removed from the directory tree, for the metrics. */
   applied = 0;
-  /** Set while the tree has no space for new files; removals continue. Null = it has space. */
+  /** Set while the directory tree has no space for new files; removals continue. Null = it has space. */
   full: DriveError | null = null;
   /** The value of `full` as found so far by the current pass. */
   private fullNow: DriveError | null = null;
@@ -214,7 +214,7 @@ export class ApplyLog {
     using _ = await this.acquireUrgently();
   }
 
-  /** Applies these entries at once. Used for removals that a listing of the tree must see. */
+  /** Applies these entries at once. Used for removals that a listing of the directory tree must see. */
   async applyNow(entries: readonly Entry[]): Promise<DriveError | null> {
     if (entries.length === 0) return null;
     using _ = await this.acquireUrgently();
@@ -271,8 +271,8 @@ export class ApplyLog {
   }
 
   /**
-   * Handles a failed write to the tree. The drive rejects writes until the tree is writable, or else the log would fill
-   * up.
+   * Handles a failed write to the directory tree. The drive rejects writes until the directory tree is writable, or
+   * else the log would fill up.
    */
   private fail(failure: DriveError): void {
     const { health, log } = this.parts;
@@ -351,7 +351,7 @@ export class ApplyLog {
       if (image === null) {
         for (const one of this.removal(entry)) steps.push(one);
       } else if (image.kind === "tree") {
-        continue; // rolled back; the tree still has the previous state
+        continue; // rolled back; the directory tree still has the previous state
       } else if (image.kind === "file") {
         const failed = await this.applyFile(entry);
         if (failed !== null) return failed;
@@ -393,7 +393,7 @@ export class ApplyLog {
     if (errno === 0 || HARMLESS.includes(errno)) return null;
     const { overlay } = this.parts;
     const now = overlay.get(entry.name);
-    if (now?.isNew === true) overlay.set({ ...now, isNew: false }, false); // a part of the key may be in the tree
+    if (now?.isNew === true) overlay.set({ ...now, isNew: false }, false); // a part of the key may be in the directory tree
     const failure = this.error(entry, errno);
     if (failure.code !== "NoSpace") return failure;
     this.deferred.add(entry);

@@ -1,5 +1,6 @@
 /**
- * Cleanup in the tree after a commit is settled or rolled back: directories are removed, or moved back to their source.
+ * Cleanup in the directory tree after a commit is settled or rolled back: directories are removed, or moved back to
+ * their source.
  */
 import { good } from "../../core/fan-out.ts";
 import type { DriveOutcome, ObjectPath } from "../drive/drive.ts";

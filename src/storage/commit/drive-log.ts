@@ -4,7 +4,7 @@
  *
  * `.minio.sys/sherd/log/` holds the segments, the images and the checkpoint file. The marker is a file in
  * `.minio.sys/tmp`, which both sherd and MinIO clear at startup. A missing marker therefore means that another program
- * may have changed the tree.
+ * may have changed the directory tree.
  */
 import { bad, good } from "../../core/fan-out.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -255,12 +255,15 @@ export class DriveLog {
     await this.at.segments.close();
   }
 
-  /** Applies everything to the tree. True if the log is empty then. */
+  /** Applies everything to the directory tree. True if the log is empty then. */
   drain(): Promise<boolean> {
     return this.apply.drain();
   }
 
-  /** Stops cleanly. The tree then holds everything, unless an operation is in doubt or the drive cannot be written. */
+  /**
+   * Stops cleanly. The directory tree then holds everything, unless an operation is in doubt or the drive cannot be
+   * written.
+   */
   async close(): Promise<void> {
     const isEmpty = (await this.health.refusal()) === null && (await this.apply.drain());
     await this.apply.close();

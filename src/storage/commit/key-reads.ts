@@ -1,7 +1,7 @@
 /**
- * KeyReads: a drive's view of a key: the xl.meta in its commit log, or else the one in its tree. Each read has a
- * synchronous fast path from memory (including the page cache) and a slow path that waits for the disk. Both build
- * their result with `stateShown`.
+ * KeyReads: a drive's view of a key: the xl.meta in its commit log, or else the one in its directory tree. Each read
+ * has a synchronous fast path from memory (including the page cache) and a slow path that waits for the disk. Both
+ * build their result with `stateShown`.
  */
 import { bad, good } from "../../core/fan-out.ts";
 import { processLocks } from "../../core/process-locks.ts";
@@ -37,7 +37,7 @@ export interface KeyReadsParts {
 }
 
 /**
- * Builds the state that a drive reports. `entry`: the key's entry in the commit log; without one the tree is
+ * Builds the state that a drive reports. `entry`: the key's entry in the commit log; without one the directory tree is
  * authoritative. `meta`: the xl.meta found. `before`: the xl.meta that an in-doubt operation replaced. `known`,
  * `promised`: the stamps that the drive remembers.
  */

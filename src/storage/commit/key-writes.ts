@@ -61,7 +61,7 @@ import { addsData, BACKLOG_MAX, type SpaceReserve } from "./space-reserve.ts";
 export interface KeyWritesParts extends CommitParts {
   readonly log: CommitLog;
   readonly health: LogHealth;
-  /** Why the tree cannot take a new xl.meta now; null = it can. */
+  /** Why the directory tree cannot take a new xl.meta now; null = it can. */
   readonly treeFull: () => DriveError | null;
   readonly reserve: SpaceReserve | null;
   /** Makes staged files and their names durable before a record refers to them. */

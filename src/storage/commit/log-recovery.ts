@@ -1,7 +1,7 @@
 /**
  * LogRecovery: rebuilds a drive's overlay and key memory, including in-doubt operations, from the records after the
  * checkpoint, and redoes the moves of data directories in order. If another program may have used the drive since, the
- * tree is compared with the states in the log. A newer state in the tree wins, with a warning.
+ * tree is compared with the states in the log. A newer state in the directory tree wins, with a warning.
  */
 import { assert } from "../../core/assert.ts";
 import { Errno, step } from "../../sys/disk.ts";
@@ -21,7 +21,7 @@ const READS_AT_ONCE = 64;
 /** Errors that mean a later move has superseded this one. */
 const SUPERSEDED: readonly number[] = [Errno.ENOENT, Errno.ENOTDIR, Errno.EEXIST, Errno.ENOTEMPTY];
 const ABSENT = 0n;
-/** Placeholder for a state that was only in the tree, so the log has no fingerprint of it. */
+/** Placeholder for a state that was only in the directory tree, so the log has no fingerprint of it. */
 const UNLOGGED = 2n;
 
 type Move =
@@ -44,7 +44,7 @@ export interface RecoveryParts {
   readonly images: LogImages;
   readonly changes: CommitSink | null;
   readonly warn: (message: string) => void;
-  /** Another program may have changed the tree since the checkpoint. */
+  /** Another program may have changed the directory tree since the checkpoint. */
   readonly isForeign: boolean;
 }
 
@@ -52,7 +52,10 @@ export class LogRecovery {
   private readonly moves: Move[] = [];
   /** Entries in doubt, by the sequence of their record. */
   private readonly doubtful = new Map<number, { readonly name: string; readonly prev: StoredPrev | null }>();
-  /** For each key, the fingerprints of every state that the log knows. Filled only if the tree must be checked. */
+  /**
+   * For each key, the fingerprints of every state that the log knows. Filled only if the directory tree must be
+   * checked.
+   */
   private readonly known = new Map<string, Set<bigint>>();
 
   constructor(private readonly parts: RecoveryParts) {}
@@ -111,7 +114,7 @@ export class LogRecovery {
       image: images.of(record.image, found, found.images.image),
       placed: needed ?? { sequence, segment, offset },
       doubt: record.heals ? null : doubt,
-      isNew: false, // a part of the key may be in the tree
+      isNew: false, // a part of the key may be in the directory tree
       arriving: null,
     };
     overlay.set(entry, needed === undefined);

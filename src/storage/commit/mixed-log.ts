@@ -2,8 +2,8 @@
  * MixedLog: finds the intact records in a commit log that two processes wrote concurrently, overwriting each other's
  * records and reusing sequences (ADR 0036). Read-only.
  *
- * A record is kept if the tree lacks its change, with one exception: if its writer had checkpointed it and the tree has
- * no such key, the key was deleted later.
+ * A record is kept if the directory tree lacks its change, with one exception: if its writer had checkpointed it and
+ * the directory tree has no such key, the key was deleted later.
  */
 import { type Disk, step } from "../../sys/disk.ts";
 import type { Stamp } from "../drive/drive.ts";
@@ -161,7 +161,7 @@ export class MixedLog {
     return { records, lost, highest, kept: records.length, unreadableBytes, mark: note.mark, isMixed: true };
   }
 
-  /** True if the tree lacks the change, and never had it. */
+  /** True if the directory tree lacks the change, and never had it. */
   private async isMissing(found: Found, record: CommitRecord): Promise<boolean> {
     const { bucket, path } = record.key;
     const { disk, root, meta } = this;

@@ -26,7 +26,7 @@ const SEGMENT_BYTES_MIN = MIB;
 const SEGMENT_SHARE = 1 / 256;
 const BALLAST_SHARE = 1 / 64;
 const BALLAST_MIB = { min: 4, max: 64 };
-/** The space that a small key takes in the tree: a block for its directory, and one for its xl.meta. */
+/** The space that a small key takes in the directory tree: a block for its directory, and one for its xl.meta. */
 const KEY_BYTES = 8 * KIB;
 const FREE_INODES_MIN = 64;
 /** Several files, because a start needs inodes too. */
@@ -38,9 +38,9 @@ const SETTLE_RETRIES = 100;
 const SETTLE_RETRY_MS = 20;
 
 /**
- * While the tree is full, delete markers, patches and documents may take this fraction of the log. They stay there, so
- * the rest is kept for removals. It exceeds two of the four segments, because acknowledged writes can be stuck in two
- * when another program takes the space of the ballast.
+ * While the directory tree is full, delete markers, patches and documents may take this fraction of the log. They stay
+ * there, so the rest is kept for removals. It exceeds two of the four segments, because acknowledged writes can be
+ * stuck in two when another program takes the space of the ballast.
  */
 export const BACKLOG_MAX = 0.6;
 

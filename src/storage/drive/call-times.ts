@@ -23,7 +23,7 @@ export class CallTimes {
   }
 
   /** Mean times in ms by the names of the calls. */
-  deps(nowMs: number): ReadonlyMap<string, number> {
+  meanMs(nowMs: number): ReadonlyMap<string, number> {
     this.rotate(nowMs);
     const names = new Set([...this.previous.keys(), ...this.current.keys()]);
     return new Map(

@@ -471,7 +471,7 @@ export interface IndexRangeResponse {
 }
 export interface IndexVerified {
   readonly keys: number;
-  /** The number of rows that differed from the tree and were corrected. */
+  /** The number of rows that differed from the directory tree and were corrected. */
   readonly repaired: number;
   /**
    * The keys that have a row and no readable xl.meta. Their rows are kept, because they may be the only proof
@@ -515,11 +515,17 @@ export interface DriveMaintenance {
 
   /** Hashes a range of the key index; null = there is no complete index. */
   indexRange(requested: IndexRangeRequest, withRows: boolean): Promise<DriveOutcome<IndexRangeResponse | null>>;
-  /** Compares the next keys of the index with the tree, and corrects the index; null = there is no complete index. */
+  /**
+   * Compares the next keys of the index with the directory tree, and corrects the index; null = there is no complete
+   * index.
+   */
   verifyIndex(bucket: string, after: string, limit: number): Promise<DriveOutcome<IndexVerified | null>>;
   /** Adds the keys with these paths that the index lacks. Returns how many it lacked. */
   indexMissing(bucket: string, paths: readonly string[]): Promise<DriveOutcome<number>>;
-  /** Compares the row of a key with the tree if the index has one, and corrects it. Returns whether it was wrong. */
+  /**
+   * Compares the row of a key with the directory tree if the index has one, and corrects it. Returns whether it was
+   * wrong.
+   */
   recheckRow(bucket: string, key: string): Promise<DriveOutcome<boolean>>;
   /** If the index has a row of the key and its xl.meta is gone or damaged: the fingerprint of that file. Else null. */
   vanishedFile(key: ObjectPath): Promise<DriveOutcome<string | null>>;

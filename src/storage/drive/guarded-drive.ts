@@ -121,16 +121,16 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     return this.health === "ok" && this.drive !== null ? this.drive.state : this.health;
   }
 
-  /** For the metrics. `deps`: mean times of the last minute in ms, by the name of the call. */
+  /** For the metrics. `meanMs`: mean times of the last minute in ms, by the name of the call. */
   stats(): {
     readonly waiting: number;
     readonly refused: number;
     readonly timeouts: number;
     readonly ioErrors: number;
-    readonly deps: ReadonlyMap<string, number>;
+    readonly meanMs: ReadonlyMap<string, number>;
   } {
     const { inFlight: waiting, refusedCalls: refused, timeouts, ioErrors } = this;
-    return { waiting, refused, timeouts, ioErrors, deps: this.times.deps(this.options.clock.elapsedMs()) };
+    return { waiting, refused, timeouts, ioErrors, meanMs: this.times.meanMs(this.options.clock.elapsedMs()) };
   }
 
   // ---- attaching and detaching

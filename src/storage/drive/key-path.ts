@@ -63,13 +63,16 @@ function isDots(part: string): boolean {
   return bare.startsWith(".") && /^\.\.?[\t-\r ]*$/.test(bare);
 }
 
-/** Makes the name of a new data directory from a random UUID. No part of a key in the tree can have such a name. */
+/**
+ * Makes the name of a new data directory from a random UUID. No part of a key in the directory tree can have such a
+ * name.
+ */
 export function dataDirectoryName(uuid: string): string {
   return `${uuid.slice(0, 13)}${OWN_UUID}${uuid.slice(20)}`;
 }
 
 /**
- * The path of a key below its bucket: `a/b/` becomes `a/b__XLDIR__`, a key that the tree cannot hold becomes
+ * The path of a key below its bucket: `a/b/` becomes `a/b__XLDIR__`, a key that the directory tree cannot hold becomes
  * `./<escaped>=`, and every other key is its own path.
  */
 export function encodeKey(key: string): string {

@@ -1,6 +1,7 @@
 /**
- * DriveIndex: the lifecycle of one drive's key index. A complete index is opened. Otherwise one is built from the tree
- * in the background, while listings walk the directories. An index that is corrupt or cannot be written is rebuilt.
+ * DriveIndex: the lifecycle of one drive's key index. A complete index is opened. Otherwise one is built from the
+ * directory tree in the background, while listings walk the directories. An index that is corrupt or cannot be written
+ * is rebuilt.
  *
  * A mark file in `.minio.sys/tmp` ties the index to this tree: "clean" after a clean shutdown, "open" while the server
  * runs. MinIO empties that directory at startup, so an index that missed MinIO's writes is never used.

@@ -1,7 +1,7 @@
 /**
- * Builds a key index from its drive's tree. The walk has a fixed order, is throttled, and can resume where it stopped.
- * A key that changes during a step is omitted from that step, because the change supplies the newer row. A drive error
- * ends the walk.
+ * Builds a key index from its drive's directory tree. The walk has a fixed order, is throttled, and can resume where it
+ * stopped. A key that changes during a step is omitted from that step, because the change supplies the newer row. A
+ * drive error ends the walk.
  */
 import { compareKeys } from "../../core/key-order.ts";
 import type { TableChange } from "../../sys/ordered-table.ts";

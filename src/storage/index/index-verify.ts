@@ -1,6 +1,6 @@
 /**
- * Compares a key index with the drive's tree or with another drive's index. Key ranges are compared by a hash of the
- * drive-independent fields; individual keys only where the hashes differ.
+ * Compares a key index with the drive's directory tree or with another drive's index. Key ranges are compared by a hash
+ * of the drive-independent fields; individual keys only where the hashes differ.
  */
 import { compareKeys } from "../../core/key-order.ts";
 import type { TableRow } from "../../sys/ordered-table.ts";

@@ -85,7 +85,7 @@ export interface LogStats {
   readonly usedFraction: number;
   readonly syncs: number;
   readonly records: number;
-  /** Keys applied to the tree so far, and keys that only the log has. */
+  /** Keys applied to the directory tree so far, and keys that only the log has. */
   readonly applied: number;
   readonly waiting: number;
   readonly checkpointAgeSeconds: number;
@@ -221,8 +221,8 @@ export class LocalDrive implements Drive {
   }
 
   /**
-   * Stops cleanly. Everything is then in the tree, and another program may use the drive, unless an operation is in
-   * doubt or the drive cannot be written.
+   * Stops cleanly. Everything is then in the directory tree, and another program may use the drive, unless an operation
+   * is in doubt or the drive cannot be written.
    */
   async close(): Promise<void> {
     await this.log.close();

@@ -85,8 +85,8 @@ export class LogImages {
 
   /**
    * The state that a commit replaced. The record either contains it or refers to the key's previous entry, `known`.
-   * Without such an entry it is in the tree, because the log frees only what was applied. `needed`: the older record
-   * that this pins.
+   * Without such an entry it is in the directory tree, because the log frees only what was applied. `needed`: the older
+   * record that this pins.
    */
   ofPrev(
     { key, prev }: CommitRecord,

@@ -34,8 +34,8 @@ export type StoredImage =
   | { readonly kind: "made"; readonly bytes: Omit<SingleVersion, "parsed"> }
   | { readonly kind: "file"; readonly name: string };
 /**
- * The state that a commit replaced. "before": the state that the log had of the key before this record, or the tree's
- * if the log had none.
+ * The state that a commit replaced. "before": the state that the log had of the key before this record, or the
+ * directory tree's if the log had none.
  */
 export type StoredPrev = StoredImage | { readonly kind: "before" };
 

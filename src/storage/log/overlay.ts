@@ -1,7 +1,7 @@
 /**
- * Overlay: the commit log's memtable. It holds, by key, the changes that are in the log but not yet in the tree; reads
- * check it first. The keys also form a trie of path components, which serves directory listings and lets changes be
- * applied directory by directory. The xl.meta images stay in the log, where the page cache still has them.
+ * Overlay: the commit log's memtable. It holds, by key, the changes that are in the log but not yet in the directory
+ * tree; reads check it first. The keys also form a trie of path components, which serves directory listings and lets
+ * changes be applied directory by directory. The xl.meta images stay in the log, where the page cache still has them.
  *
  * Entries are ordered by sequence; the first determines the oldest segment that is still needed. No I/O.
  */
@@ -23,7 +23,7 @@ export type Image =
   | SegmentImage
   /** In a file beside the segments. */
   | { readonly kind: "file"; readonly name: string }
-  /** In the tree: it was applied, or is older than the log. */
+  /** In the directory tree: it was applied, or is older than the log. */
   | { readonly kind: "tree"; readonly key: ObjectPath };
 export interface Doubt {
   /** The sequence of the commit's record. */
@@ -47,7 +47,7 @@ export interface Entry {
   readonly placed: Placed;
   /** Set while the commit is in doubt; null = settled. Only Overlay changes it. */
   doubt: Doubt | null;
-  /** The tree has no xl.meta of the key. */
+  /** The directory tree has no xl.meta of the key. */
   readonly isNew: boolean;
   /**
    * Set until the data directories are in place: readers wait for it. It resolves to the reason if they cannot be
@@ -80,7 +80,7 @@ export class Overlay {
   /** Entries in doubt. */
   private readonly doubtful = new Map<string, Entry>();
   private readonly root = newNode(null, "");
-  /** The number of entries dropped so far. A read of the tree that sees it change must retry. */
+  /** The number of entries dropped so far. A read of the directory tree that sees it change must retry. */
   drops = 0;
 
   get size(): number {
@@ -151,7 +151,7 @@ export class Overlay {
       if (child.live > 0 || (child.entry !== null && isLive(child.entry))) names.push(name);
     return names;
   }
-  /** Settled entries below a directory that hide keys of the tree. */
+  /** Settled entries below a directory that hide keys of the directory tree. */
   goneBelow(bucket: string, path: string): Entry[] {
     const gone: Entry[] = [];
     const visit = (node: Node): void => {

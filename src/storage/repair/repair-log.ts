@@ -4,8 +4,8 @@
  * `.minio.sys/sherd/damaged-log-<time>/`. Nothing is deleted.
  *
  * The drive is first marked for rebuild, so that its missing keys do not count as evidence of absence. The new note
- * names a session without a marker, so the next start compares each key with the tree. An interrupted repair can be
- * rerun, because the log counts as corrupt until the new note is durable. Throws RepairError.
+ * names a session without a marker, so the next start compares each key with the directory tree. An interrupted repair
+ * can be rerun, because the log counts as corrupt until the new note is durable. Throws RepairError.
  */
 import { OperatingError } from "../../core/errors.ts";
 import type { Clock } from "../../sys/clock.ts";

@@ -120,7 +120,7 @@ export const SOURCES: MetricSources = {
   healedMs: () => 999_000,
   kms: () => Promise.resolve({ online: true, succeeded: 5, refused: 1, failed: 2 }),
   driveCalls: () => [
-    { endpoint: "/d1", waiting: 3, refused: 0, timeouts: 1, ioErrors: 2, deps: new Map([["commit", 1.5]]) },
+    { endpoint: "/d1", waiting: 3, refused: 0, timeouts: 1, ioErrors: 2, meanMs: new Map([["commit", 1.5]]) },
   ],
   maintenance: () => Promise.resolve(UPKEEP),
   nativePool: () => ({ threads: 4, idle: 1, waiting: 6, completed: 900 }),

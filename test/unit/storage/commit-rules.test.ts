@@ -93,13 +93,13 @@ test.each<[keyof typeof STATES, bigint, bigint, bigint, string]>([
   ["old", 30n, 10n, 0n, "refused"],
   ["old", 30n, 20n, 0n, "gone"],
   ["none", 30n, 20n, 0n, "gone"],
-])("RESTORE over %p at %p of %p, fenced at %p: %s", (state, stamp, expected, fenced, answer) => {
+])("ROLLBACK over %p at %p of %p, fenced at %p: %s", (state, stamp, expected, fenced, answer) => {
   expect(decideRollBack(STATES[state], memory(fenced, 0n), { stamp, expect: expected })).toBe(
     answer as ReturnType<typeof decideRollBack>,
   );
 });
 
-test("RESTORE of an operation that was settled is refused, also if another one has followed", () => {
+test("ROLLBACK of an operation that was settled is refused, also if another one has followed", () => {
   const followed = { ...memory(0n, 0n), stamp: 10n, earlier: [5n] };
   expect(decideRollBack(STATES.old, followed, { stamp: 50n, expect: 5n })).toBe("refused");
   expect(decideRollBack(STATES.old, followed, { stamp: 50n, expect: 6n })).toBe("gone");
@@ -116,7 +116,7 @@ test.each<[keyof typeof STATES, bigint, bigint, bigint, unknown]>([
   ["doubt", 30n, 50n, 20n, "refused"],
   ["bad", 30n, 50n, 0n, ["more"]],
 ])(
-  "HELP under the fence 50n over %p with %p, fenced at %p and the last commit at %p",
+  "ROLLFORWARD under the fence 50n over %p with %p, fenced at %p and the last commit at %p",
   (state, stamp, fenced, last, answer) => {
     const asked = { fence: 50n, stamp, change: CHANGES.put };
     expect(reported(decideRollForward(STATES[state], memory(fenced, last), asked))).toEqual(answer);
