@@ -68,7 +68,7 @@ class Cluster:
     def run_on(self, node, kind, *words):
         binary = os.environ["MINIO"] if kind == "minio" else os.environ.get("SHERD_BIN", f"{ways.HERE}/../../dist/sherd")
         mounted = ["unshare", "--map-root-user", "--mount", "sh", "-c", f'mount --bind node{node} drives && exec "$@"', "sh"]
-        # Within a container MinIO takes no address of loopback for its own unless it is told.
+        # Within a container MinIO treats a loopback address as local only if it is configured to.
         env = {**self.env, "_MINIO_SERVER_LOCAL": self.host(node)}
         with open(f"{self.folder}/{kind}{node}.log", "w") as log:
             return subprocess.Popen([*mounted, os.path.abspath(binary), *words], cwd=self.folder, env=env,
@@ -172,7 +172,7 @@ def take_over(cluster, topology):
     began = time.monotonic()
     cluster.stop()
     cluster.start("sherd")
-    print(f"   the service was away for {time.monotonic() - began:.1f} s", flush=True)
+    print(f"   the service was unavailable for {time.monotonic() - began:.1f} s", flush=True)
     ways.compare(f"{topology}, sherd shows what MinIO wrote", written, ways.snapshot(cluster.s3(2)))
     check_users(cluster, f"{topology}, sherd", "minio")
     cluster.s3(3).complete_multipart_upload(**upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})

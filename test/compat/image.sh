@@ -21,7 +21,7 @@ engine() {
 }
 trap 'engine rm -fa -t 0 > /dev/null 2>&1; engine rmi -fa > /dev/null 2>&1' EXIT
 
-# Engines set limits that a machine may not allow. They are words.
+# Engines set limits that a machine may not allow. They are split into words.
 limits="--ulimit nofile=$(ulimit -Hn):$(ulimit -Hn) --ulimit nproc=4096:4096"
 
 # launch NAME ARGUMENTS…: a container with no network but its own loopback, or that of the container in $neighbour.
@@ -67,7 +67,7 @@ drives_of() {
   rm -rf "$WORK/$1" && mkdir "$WORK/$1" && tar -xzf "$fixtures/$1.tar.gz" -C "$WORK/$1" --no-same-owner && chown -R "$2" "$WORK/$1"
 }
 
-# has_private_bucket NAME BUCKET: a stranger is refused, and not told that it is missing.
+# has_private_bucket NAME BUCKET: an anonymous request gets 403, not 404.
 has_private_bucket() {
   says "403" engine exec "$1" sh -c "wget -O - http://127.0.0.1:9000/$2/ 2>&1; true"
 }

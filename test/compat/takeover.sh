@@ -58,7 +58,8 @@ judge_set() (
   } | summed
 )
 
-# Where AWS answers otherwise than MinIO, sherd follows AWS. These comparisons, and these only, are taken out of the judge's output:
+# Where AWS differs from MinIO, sherd follows AWS. These comparisons, and these only, are taken out of the checker's
+# output:
 # a bucket's policy counts for signed callers too (ADR 0009); the null version has a name; an upload has a storage class, and no empty
 # elements for a checksum that it has not; tags take letters of every language.
 BY_DESIGN='^FAIL [[]login[]] login [^ ]*: GET /conf(/public/readable|[?]list-type=2&prefix=public%2F): expected .*"status": 403.* got .*"status": 200'

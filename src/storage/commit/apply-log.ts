@@ -393,7 +393,7 @@ export class ApplyLog {
     if (errno === 0 || HARMLESS.includes(errno)) return null;
     const { overlay } = this.parts;
     const now = overlay.get(entry.name);
-    if (now?.isNew === true) overlay.set({ ...now, isNew: false }, false); // a part of the key may be in the directory tree
+    if (now?.isNew === true) overlay.set({ ...now, isNew: false }, false); // a part of the key may be in the tree
     const failure = this.error(entry, errno);
     if (failure.code !== "NoSpace") return failure;
     this.deferred.add(entry);

@@ -9,8 +9,9 @@ if [ ! -x "${SHERD_COMPAT_MINIO_GO:-}" ]; then
   exit
 fi
 
-# They compare with MinIO's answers where ours are AWS's: uploads without owner, and those of the very key that is the marker; a
-# list that opens an object, which MinIO does not look at and a bucket that owns its objects refuses.
+# They compare with MinIO's responses where ours are AWS's: uploads without owner, and those of the very key that is the
+# marker; a
+# public ACL on an object, which MinIO ignores and a bucket with ACLs disabled refuses.
 expected='\(testListMultipartUpload\|testGetObjectACLContext\)'
 
 # The server of run.sh has no KMS and no TLS.
