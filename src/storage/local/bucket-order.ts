@@ -1,7 +1,7 @@
 /**
- * BucketOrder: the latest create or delete of each bucket on one drive, by stamp. Several nodes may create and delete a
- * bucket concurrently, and their requests arrive in any order. A request older than the latest one has no effect. Only
- * recently used names are remembered, and none across a restart.
+ * BucketOrder: the latest create or delete of each bucket on one drive, by stamp (logical timestamp). Several nodes may
+ * create and delete a bucket concurrently, and their requests arrive in any order. A request older than the latest one
+ * has no effect. Only recently used names are remembered, and none across a restart.
  */
 import { bad, good } from "../../core/fan-out.ts";
 import { Generations } from "../../core/generations.ts";

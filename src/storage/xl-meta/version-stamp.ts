@@ -1,6 +1,6 @@
 /**
- * The stamp of a version's last change. A put gives its stamp as modTime. A change of metadata keeps the modTime, so
- * that its stamp is an entry in MetaSys, which MinIO keeps and ignores.
+ * The stamp (logical timestamp) of a version's last change. A put gives its stamp as modTime. A change of metadata
+ * keeps the modTime, so that its stamp is an entry in MetaSys, which MinIO keeps and ignores.
  */
 import type { XlVersion } from "./xl-meta-container.ts";
 import { decodeVersion } from "./xl-meta-version.ts";
