@@ -21,7 +21,7 @@ import { seededRng } from "../seeded.ts";
 import { type ClusterShape, type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec({ isa: -1 });
-const SHAPE = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 128 * 1024, hasCare: false };
+const SHAPE = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 128 * 1024, hasMaintenance: false };
 const SEEDS = Number(process.env["SHERD_SIM_SEEDS"] || 4);
 const BUCKET = "logs";
 const SIGNAL = new AbortController().signal;
