@@ -580,7 +580,6 @@ export interface KnownKey {
   readonly name: string;
   readonly encoded: Uint8Array;
 }
-
 /** Pre-encodes map keys, so that a reader can match them without building strings. */
 export function knownKeys(...names: readonly string[]): KnownKey[] {
   return names.map((name) => ({ name, encoded: encodedKey(name) }));
