@@ -1,7 +1,7 @@
 /** The signed-in person's buckets and permissions. The server's own policy code evaluates them in the browser. */
 import { useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
-import { evaluate, type Policy, parsePolicy, type Statement } from "../../../iam/policy/policy.ts";
+import { allowsSome, evaluate, type Policy, parsePolicy, type Statement } from "../../../iam/policy/policy.ts";
 import { admin } from "./admin.ts";
 
 export interface BucketInfo {
@@ -69,6 +69,11 @@ export class Rights {
     return (
       evaluate(this.policies, { action, resource: `arn:aws:s3:::${resource}`, principalNames: [], values }) === "allow"
     );
+  }
+
+  /** Whether an action is allowed on at least some resource. */
+  mayAnywhere(action: string): boolean {
+    return this.policies?.some((policy) => allowsSome(policy, [action])) ?? true;
   }
 
   /** Returns why an action is not allowed, for the `denied` property of buttons and menu items, or undefined. */

@@ -14,7 +14,8 @@ export interface AdminOptions {
   readonly signal?: AbortSignal;
 }
 
-async function request(keys: Keys, method: string, path: string, options: AdminOptions): Promise<Response> {
+/** Sends a request with other keys than the session's. */
+export async function adminWith(keys: Keys, method: string, path: string, options: AdminOptions): Promise<Response> {
   const { query, json, sealed, signal } = options;
   let body = json === undefined ? options.body : JSON.stringify(json);
   if (sealed !== undefined) {
@@ -27,13 +28,13 @@ async function request(keys: Keys, method: string, path: string, options: AdminO
 
 /** Returns the response as it is, for archives and streams. */
 export function adminResponse(method: string, path: string, options: AdminOptions = {}): Promise<Response> {
-  return withSession((keys) => request(keys, method, path, options));
+  return withSession((keys) => adminWith(keys, method, path, options));
 }
 
 /** Returns the response's text, decrypted if it is encrypted. */
 export function adminText(method: string, path: string, options: AdminOptions = {}): Promise<string> {
   return withSession(async (keys) => {
-    const bytes = new Uint8Array(await (await request(keys, method, path, options)).arrayBuffer());
+    const bytes = new Uint8Array(await (await adminWith(keys, method, path, options)).arrayBuffer());
     return new TextDecoder().decode(isSealed(bytes) ? await unseal(keys.secretAccessKey, bytes) : bytes);
   });
 }

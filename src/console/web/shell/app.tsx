@@ -5,6 +5,7 @@ import { Component, type ReactNode, Suspense } from "react";
 import { createRoot } from "react-dom/client";
 import { useAccount, useRights } from "../api/account.ts";
 import { messageOf } from "../api/errors.ts";
+import { Tray } from "../tasks/tray.tsx";
 import { PageHead } from "../ui/page.tsx";
 import { queryClient } from "../ui/queries.ts";
 import { useRoute } from "../ui/route.ts";
@@ -40,6 +41,7 @@ function Shell() {
             <CurrentPage id={id} />
           </Suspense>
         </PageBoundary>
+        <Tray />
       </main>
       <Toasts />
     </div>

@@ -1,5 +1,5 @@
 /** The navigation rail. On small screens it is a bar with a menu. */
-import { EllipsisVertical, LogOut, Menu, Palette, X } from "lucide-react";
+import { EllipsisVertical, KeyRound, LogOut, Menu, Palette, X } from "lucide-react";
 import { Fragment, useEffect, useState } from "react";
 import { useRights } from "../api/account.ts";
 import { background } from "../api/background.ts";
@@ -10,7 +10,9 @@ import { Dialog, useDialog } from "../ui/dialog.tsx";
 import { Checkbox, Choice } from "../ui/fields.tsx";
 import { ActionMenu } from "../ui/menu.tsx";
 import { useStore } from "../ui/use-store.ts";
+import { ChangeSecretDialog } from "./change-secret.tsx";
 import { isOffered, PAGES } from "./pages.ts";
+import { Jump } from "./palette.tsx";
 import { prefer, preferences } from "./preferences.ts";
 import { signOut } from "./sign-out.ts";
 
@@ -42,6 +44,7 @@ export function Rail({ current }: { current: string }) {
         onClick={() => setOpen(!isOpen)}
       />
       <div className="rail-links">
+        <Jump />
         <nav className="nav" aria-label="Main">
           {[...groups].map(([group, pages]) => (
             <Fragment key={group}>
@@ -92,6 +95,7 @@ function Me() {
         className="plain small only push"
         actions={[
           { label: "Appearance", icon: Palette, run: () => open((close) => <Appearance onClose={close} />) },
+          kind === "builtin" && { label: "Change secret key", icon: KeyRound, run: () => open((close) => <ChangeSecretDialog name={name} onClose={close} />) },
           { label: "Sign out", icon: LogOut, run: () => background(signOut()) },
           kind !== "access key" && {
             label: "Sign out everywhere",

@@ -63,7 +63,6 @@ export function CopyButton({ text, ...rest }: ButtonProps & { text: string }) {
 export function Snippet({ text, label }: { text: string; label: string }) {
   return (
     <div className="snippet">
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, so the keyboard must reach it */}
       <pre tabIndex={0}>{text}</pre>
       <CopyButton small text={text} label={`Copy ${label}`} />
     </div>

@@ -1,7 +1,7 @@
 /** A button that opens a menu of actions. */
 import { Ellipsis, type LucideIcon } from "lucide-react";
-import { Button, Menu, MenuItem, MenuTrigger, Popover } from "react-aria-components";
-import { classes, Icon } from "./controls.tsx";
+import { Menu, Button as MenuButton, MenuItem, MenuTrigger, Popover } from "react-aria-components";
+import { Button, type ButtonProps, classes, Icon } from "./controls.tsx";
 
 export interface Action {
   readonly label: string;
@@ -22,9 +22,9 @@ export function ActionMenu(props: {
   const { label, actions, icon = Ellipsis, className = "plain small only" } = props;
   return (
     <MenuTrigger>
-      <Button className={`btn ${className}`} aria-label={label}>
+      <MenuButton className={`btn ${className}`} aria-label={label}>
         <Icon of={icon} />
-      </Button>
+      </MenuButton>
       <Popover className="popover" placement="bottom end">
         <Menu>
           {actions
@@ -47,5 +47,15 @@ export function ActionMenu(props: {
         </Menu>
       </Popover>
     </MenuTrigger>
+  );
+}
+
+/** An action as a button of its own. */
+export function ActionButton({ action, ...rest }: ButtonProps & { action: Action | false }) {
+  if (action === false) return null;
+  return (
+    <Button icon={action.icon} denied={action.denied} onClick={action.run} {...rest}>
+      {action.label}
+    </Button>
   );
 }

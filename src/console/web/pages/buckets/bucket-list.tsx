@@ -1,26 +1,248 @@
-/** The list of buckets. */
-import { useAccount } from "../../api/account.ts";
-import { DataTable } from "../../ui/data-table.tsx";
+/** The list of buckets. Without any, the page is the form for the first one. */
+import { Database, Download, Globe, Plug, Plus, SearchX, Trash2 } from "lucide-react";
+import { useMemo } from "react";
+import { type BucketInfo, useAccount, useRights } from "../../api/account.ts";
+import { csvOf, saveFile } from "../../ui/browser.ts";
+import { Button, Chip, Icon, SearchBox, Time } from "../../ui/controls.tsx";
+import { type Column, DataTable } from "../../ui/data-table.tsx";
+import { Dialog, useDialog } from "../../ui/dialog.tsx";
+import { formatBytes, formatCount, plural } from "../../ui/format.ts";
+import { ActionMenu } from "../../ui/menu.tsx";
 import { PageHead } from "../../ui/page.tsx";
-import { href } from "../../ui/route.ts";
-import { Loaded } from "../../ui/states.tsx";
+import { href, navigate, useParam } from "../../ui/route.ts";
+import { Empty, Loaded } from "../../ui/states.tsx";
+import { ConnectDialog } from "./connect.tsx";
 import { CreateBucketForm } from "./create-bucket.tsx";
+import { DeleteBucketDialog } from "./delete-bucket.tsx";
+import { Places, usePlaces } from "./places.tsx";
+
+const quotaOf = ({ details }: BucketInfo): number => details?.quota?.size || details?.quota?.quota || 0;
+const isNearQuota = (bucket: BucketInfo): boolean => quotaOf(bucket) > 0 && bucket.size >= 0.9 * quotaOf(bucket);
+const isCounted = ({ objectHistogram }: BucketInfo): boolean => objectHistogram !== null;
+
+const FILTERS: Readonly<Record<string, (bucket: BucketInfo) => boolean>> = {
+  Public: ({ details }) => details?.public === true,
+  Replicated: ({ details }) => details?.replication === true,
+  "Near quota": isNearQuota,
+  "No versions": ({ details }) => details?.versioning === false,
+};
+
+function protectionOf({ details }: BucketInfo): string {
+  const words = [details?.versioning && "versions", details?.locking && "locked", details?.lifecycle && "lifecycle"];
+  return words
+    .filter(Boolean)
+    .join(", ")
+    .replace(/^./, (first) => first.toUpperCase());
+}
+
+const NOTHING = <span className="quiet">–</span>;
+
+const COLUMNS: readonly Column<BucketInfo>[] = [
+  {
+    title: "Name",
+    sortBy: ({ name }) => name,
+    cell: (bucket) => (
+      <span className="name">
+        <Icon of={Database} />
+        <a href={href(`/buckets/${bucket.name}/`)} tabIndex={-1}>
+          {bucket.name}
+        </a>
+        {isNearQuota(bucket) && (
+          <span className="tag gold">{Math.round((100 * bucket.size) / quotaOf(bucket))} % of quota</span>
+        )}
+      </span>
+    ),
+  },
+  {
+    title: "Objects",
+    className: "num soft optional",
+    width: 120,
+    sortBy: ({ objects }) => objects,
+    cell: (bucket) => isCounted(bucket) && formatCount(bucket.objects),
+  },
+  {
+    title: "Size",
+    className: "num",
+    width: 104,
+    sortBy: ({ size }) => size,
+    cell: (bucket) => (isCounted(bucket) ? <b>{formatBytes(bucket.size)}</b> : <span className="quiet">counting</span>),
+  },
+  {
+    title: "Access",
+    className: "optional",
+    width: 120,
+    cell: ({ details }) =>
+      details?.public ? (
+        <span className="tag">
+          <Icon of={Globe} />
+          Public
+        </span>
+      ) : (
+        <span className="quiet">Private</span>
+      ),
+  },
+  { title: "Protection", className: "wide soft", width: 180, cell: (bucket) => protectionOf(bucket) || NOTHING },
+  {
+    title: "Replication",
+    className: "wide soft",
+    width: 130,
+    cell: ({ details }) => (details?.replication ? "On" : NOTHING),
+  },
+  {
+    title: "Created",
+    className: "num wide soft",
+    width: 140,
+    sortBy: ({ created }) => created,
+    cell: ({ created }) => <Time ms={Date.parse(created)} />,
+  },
+];
+
+function exportList(buckets: readonly BucketInfo[]): void {
+  const rows = buckets.map((one) => [
+    one.name,
+    one.objects,
+    one.size,
+    quotaOf(one),
+    one.details?.public === true,
+    protectionOf(one),
+    one.created,
+  ]);
+  saveFile("buckets.csv", csvOf([["name", "objects", "bytes", "quota", "public", "protection", "created"], ...rows]));
+}
 
 export function BucketList() {
+  const account = useAccount();
+  const rights = useRights();
+  const [isCreating, setCreating] = useParam("create");
+  const buckets = account.data?.Buckets ?? [];
+  const hasPlaces = usePlaces().length > 0;
+  const mayCreate = rights.mayAnywhere("s3:CreateBucket");
+  const isFirst = account.data !== undefined && buckets.length === 0 && mayCreate && !hasPlaces;
   return (
     <>
-      <PageHead title="Buckets" />
-      <CreateBucketForm />
-      <Loaded query={useAccount()}>
-        {({ Buckets }) => (
-          <DataTable
-            label="Buckets"
-            rows={Buckets ?? []}
-            keyOf={({ name }) => name}
-            columns={[{ title: "Name", cell: ({ name }) => <a href={href(`/buckets/${name}/`)}>{name}</a> }]}
-          />
+      <PageHead title="Buckets">
+        {buckets.length > 0 && (
+          <Button icon={Download} className="optional" onClick={() => exportList(buckets)}>
+            Export list
+          </Button>
         )}
+        {!isFirst && (
+          <Button
+            kind="primary"
+            icon={Plus}
+            denied={mayCreate ? undefined : "You need the permission s3:CreateBucket."}
+            onClick={() => setCreating("1")}
+          >
+            Create bucket
+          </Button>
+        )}
+      </PageHead>
+      <Places />
+      <Loaded query={account}>
+        {() => {
+          if (buckets.length > 0) return <Table buckets={buckets} />;
+          if (isFirst) return <FirstBucket />;
+          return (
+            !hasPlaces && (
+              <Empty
+                icon={Database}
+                title="You have no access to any bucket"
+                text="Ask your administrator for a policy that names one."
+              />
+            )
+          );
+        }}
       </Loaded>
+      {isCreating && !isFirst && (
+        <Dialog title="Create a bucket" onClose={() => setCreating("")}>
+          <CreateBucketForm onCancel={() => setCreating("")} />
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+function FirstBucket() {
+  return (
+    <div className="page">
+      <section className="card first stack">
+        <h2>Create your first bucket</h2>
+        <p className="soft">A bucket holds files and folders. Each application or project usually gets its own.</p>
+        <CreateBucketForm />
+      </section>
+    </div>
+  );
+}
+
+function Table({ buckets }: { buckets: readonly BucketInfo[] }) {
+  const rights = useRights();
+  const [dialog, open] = useDialog();
+  const [filter, setFilter] = useParam("filter");
+  const [only, setOnly] = useParam("only");
+  const rows = useMemo(
+    () => buckets.filter((one) => one.name.includes(filter.toLowerCase()) && (FILTERS[only]?.(one) ?? true)),
+    [buckets, filter, only],
+  );
+  const total = (field: "size" | "objects") => rows.reduce((sum, one) => sum + one[field], 0);
+  const menu = ({ name }: BucketInfo) => (
+    <ActionMenu
+      label={`Actions for ${name}`}
+      actions={[
+        {
+          label: "Connect an application",
+          icon: Plug,
+          run: () => open((close) => <ConnectDialog bucket={name} onClose={close} />),
+        },
+        {
+          label: "Delete",
+          icon: Trash2,
+          isDanger: true,
+          denied: rights.denied("s3:DeleteBucket", name),
+          run: () => open((close) => <DeleteBucketDialog bucket={name} onClose={close} />),
+        },
+      ]}
+    />
+  );
+  return (
+    <>
+      <div className="tools">
+        <SearchBox label="Filter by name" value={filter} onChange={setFilter} />
+        <span className="chips optional">
+          {Object.entries(FILTERS).map(([name, test]) => {
+            const count = buckets.filter(test).length;
+            return (
+              (count > 0 || only === name) && (
+                <Chip key={name} isOn={only === name} onChange={(isOn) => setOnly(isOn ? name : "")}>
+                  {name} <b>{formatCount(count)}</b>
+                </Chip>
+              )
+            );
+          })}
+        </span>
+        <span className="push soft optional">
+          {plural(rows.length, "bucket")}, {formatBytes(total("size"))}
+        </span>
+      </div>
+      {rows.length === 0 ? (
+        <Empty icon={SearchX} title="No bucket matches">
+          <a className="btn" href="#/buckets">
+            Show all buckets
+          </a>
+        </Empty>
+      ) : (
+        <DataTable
+          label="Buckets"
+          rows={rows}
+          keyOf={({ name }) => name}
+          columns={[...COLUMNS, { title: "Actions", className: "actions", cell: menu }]}
+          onOpen={({ name }) => navigate(href(`/buckets/${name}/`))}
+        />
+      )}
+      <footer className="foot">
+        <span>{plural(total("objects"), "object")}</span>
+        <span className="optional">Sizes include old versions</span>
+      </footer>
+      {dialog}
     </>
   );
 }

@@ -1,0 +1,227 @@
+/** Listing, copying and deleting objects and their versions. All functions throw ApiError. */
+import { ApiError, orElse } from "./errors.ts";
+import { pathOf, s3, s3Xml } from "./s3.ts";
+import type { Query } from "./sign.ts";
+import { childrenOf, element, textOf } from "./xml.ts";
+
+/** The limit of CopyObject. Larger objects are copied in parts. */
+const COPY_BYTES_MAX = 5 * 1024 ** 3;
+const COPY_PART_BYTES = 1024 ** 3;
+/** The headers that describe an object. A copy in parts must repeat them. */
+const DESCRIBING = /^(?:content-(?:type|encoding|language|disposition)|cache-control|expires|x-amz-meta-.*)$/;
+
+/** An object, a version, a delete marker, or a folder (a common prefix). */
+export interface Entry {
+  readonly key: string;
+  readonly kind: "object" | "marker" | "folder";
+  readonly size: number;
+  /** NaN for a folder. */
+  readonly modifiedMs: number;
+  readonly etag: string;
+  /** Only in listings of versions. */
+  readonly versionId?: string;
+  readonly isLatest: boolean;
+}
+
+export interface Listing {
+  readonly prefix: string;
+  /** Whether to list below folders, instead of the folders themselves. */
+  readonly isDeep?: boolean;
+  readonly withVersions?: boolean;
+  readonly startAfter?: string;
+  readonly max?: number;
+}
+
+export interface ListPage {
+  readonly entries: readonly Entry[];
+  /** The parameters that continue the listing, or null at its end. */
+  readonly next: Query | null;
+}
+
+const KINDS: Readonly<Record<string, Entry["kind"]>> = {
+  Contents: "object",
+  Version: "object",
+  DeleteMarker: "marker",
+  CommonPrefixes: "folder",
+};
+
+/** Returns one page of up to 1,000 entries, folders first. */
+export async function listPage(
+  bucket: string,
+  listing: Listing,
+  from?: Query,
+  signal?: AbortSignal,
+): Promise<ListPage> {
+  const { prefix, isDeep, withVersions, startAfter, max } = listing;
+  const query = {
+    ...(withVersions ? { versions: "", "key-marker": startAfter } : { "list-type": "2", "start-after": startAfter }),
+    ...{ prefix, delimiter: isDeep ? undefined : "/", "encoding-type": "url", "max-keys": max?.toString() },
+    ...from,
+  };
+  const root = await s3Xml("GET", bucket, { query, signal });
+  const entries = [...root.children].flatMap((node) => entryOf(node) ?? []);
+  entries.sort((a, b) => Number(b.kind === "folder") - Number(a.kind === "folder"));
+  const next = withVersions
+    ? {
+        "key-marker": decodeURIComponent(textOf(root, "NextKeyMarker")),
+        "version-id-marker": textOf(root, "NextVersionIdMarker") || undefined,
+      }
+    : { "continuation-token": textOf(root, "NextContinuationToken") };
+  return { entries, next: textOf(root, "IsTruncated") === "true" ? next : null };
+}
+
+function entryOf(node: Element): Entry | null {
+  const kind = KINDS[node.localName];
+  if (kind === undefined) return null;
+  return {
+    key: decodeURIComponent(textOf(node, kind === "folder" ? "Prefix" : "Key")),
+    kind,
+    size: Number(textOf(node, "Size")),
+    modifiedMs: Date.parse(textOf(node, "LastModified")),
+    etag: textOf(node, "ETag"),
+    versionId: textOf(node, "VersionId") || undefined,
+    isLatest: textOf(node, "IsLatest") !== "false",
+  };
+}
+
+/** Yields all pages of a listing. */
+export async function* listAll(
+  bucket: string,
+  listing: Listing,
+  signal?: AbortSignal,
+): AsyncGenerator<readonly Entry[]> {
+  for (let from: Query | null = {}; from !== null; ) {
+    const page: ListPage = await listPage(bucket, listing, from, signal);
+    yield page.entries;
+    from = page.next;
+  }
+}
+
+/** Yields, in batches of up to 1,000, the objects among `entries` and all objects in the folders among them. */
+export async function* objectsIn(
+  bucket: string,
+  entries: readonly Entry[],
+  signal?: AbortSignal,
+): AsyncGenerator<readonly Entry[]> {
+  const objects = entries.filter(({ kind }) => kind === "object");
+  for (let at = 0; at < objects.length; at += 1000) yield objects.slice(at, at + 1000);
+  for (const { key } of entries.filter(({ kind }) => kind === "folder"))
+    yield* listAll(bucket, { prefix: key, isDeep: true }, signal);
+}
+
+/** Returns the newest 1,000 versions of a key, newest first. */
+export async function versionsOf(bucket: string, key: string): Promise<Entry[]> {
+  const { entries } = await listPage(bucket, { prefix: key, withVersions: true, isDeep: key.endsWith("/") });
+  return entries.filter((entry) => entry.key === key);
+}
+
+/** Whether every overwritten or deleted object can be restored. It asks the server: a cached answer could lose data. */
+export async function keepsVersions(bucket: string): Promise<boolean> {
+  const root = await orElse(s3Xml("GET", bucket, { query: { versioning: "" } }), undefined, "AccessDenied");
+  return textOf(root, "Status") === "Enabled" && childrenOf(root, "ExcludedPrefixes").length === 0;
+}
+
+export type VersionName = Pick<Entry, "key" | "versionId">;
+
+/** Deletes up to 1,000 keys or versions. Returns the delete markers that this made, and the refusals. */
+export async function deleteObjects(bucket: string, names: readonly VersionName[], signal?: AbortSignal) {
+  const markers: VersionName[] = [];
+  const errors: ApiError[] = [];
+  // XML cannot carry control characters.
+  const { plain = [], odd = [] } = Object.groupBy(names, ({ key }) =>
+    /[\p{Cc}\ufffe\uffff]/u.test(key) ? "odd" : "plain",
+  );
+  for (const { key, versionId } of odd) {
+    const { headers } = await s3("DELETE", bucket, { key, query: { versionId }, signal });
+    if (headers.has("x-amz-delete-marker")) markers.push({ key, versionId: headers.get("x-amz-version-id") ?? "" });
+  }
+  if (plain.length === 0) return { markers, errors };
+  const objects = plain.map(({ key, versionId }) =>
+    element("Object", [element("Key", key), versionId === undefined ? "" : element("VersionId", versionId)]),
+  );
+  const root = await s3Xml("POST", bucket, { query: { delete: "" }, body: element("Delete", objects), signal });
+  for (const node of childrenOf(root, "Deleted")) {
+    const versionId = textOf(node, "DeleteMarkerVersionId");
+    if (versionId !== "") markers.push({ key: textOf(node, "Key"), versionId });
+  }
+  for (const node of childrenOf(root, "Error"))
+    errors.push(new ApiError(400, textOf(node, "Code"), `${textOf(node, "Key")}: ${textOf(node, "Message")}`));
+  return { markers, errors };
+}
+
+export interface CopyTarget {
+  readonly bucket: string;
+  readonly key: string;
+  /** Without it, the copy fails with PreconditionFailed if the key exists. */
+  readonly mayReplace: boolean;
+}
+
+/** Copies an object or version on the server, with its metadata and tags, unless it has changed since it was listed. */
+export async function copyObject(bucket: string, from: Entry, to: CopyTarget, signal?: AbortSignal): Promise<void> {
+  const source = {
+    "x-amz-copy-source": pathOf(bucket, from.key) + (from.versionId ? `?versionId=${from.versionId}` : ""),
+    "x-amz-copy-source-if-match": from.etag,
+  };
+  const guard: Record<string, string> = to.mayReplace ? {} : { "if-none-match": "*" };
+  const { key } = to;
+  if (from.size <= COPY_BYTES_MAX) {
+    await s3Xml("PUT", to.bucket, { key, headers: { ...source, ...guard }, signal });
+    return;
+  }
+  const head = await s3("HEAD", bucket, { key: from.key, query: { versionId: from.versionId }, signal });
+  const headers = Object.fromEntries([...head.headers].filter(([name]) => DESCRIBING.test(name)));
+  delete headers["cache-control"]; // the gateway's, not the object's
+  const tags = await orElse(tagsOf(bucket, from.key, from.versionId), [], "AccessDenied");
+  if (tags.length > 0) headers["x-amz-tagging"] = new URLSearchParams(tags).toString();
+  const uploadId = textOf(await s3Xml("POST", to.bucket, { key, query: { uploads: "" }, headers, signal }), "UploadId");
+  try {
+    const parts: string[] = [];
+    for (let at = 0; at < from.size; at += COPY_PART_BYTES) {
+      const range = { "x-amz-copy-source-range": `bytes=${at}-${Math.min(at + COPY_PART_BYTES, from.size) - 1}` };
+      const query = { uploadId, partNumber: String(parts.length + 1) };
+      const part = await s3Xml("PUT", to.bucket, { key, query, headers: { ...source, ...range }, signal });
+      parts.push(element("Part", [element("PartNumber", query.partNumber), element("ETag", textOf(part, "ETag"))]));
+    }
+    const body = element("CompleteMultipartUpload", parts);
+    await s3Xml("POST", to.bucket, { key, query: { uploadId }, headers: guard, body, signal });
+  } catch (error) {
+    await Promise.allSettled([s3("DELETE", to.bucket, { key, query: { uploadId } })]);
+    throw error;
+  }
+}
+
+/** Makes an old version the current one by copying it, so that no version is lost. */
+export function restoreVersion(bucket: string, version: Entry, signal?: AbortSignal): Promise<void> {
+  return copyObject(bucket, version, { bucket, key: version.key, mayReplace: true }, signal);
+}
+
+/** Brings a deleted object back by removing the delete markers on top of it. */
+export async function undelete(bucket: string, key: string): Promise<void> {
+  const versions = await versionsOf(bucket, key);
+  const newest = versions.findIndex(({ kind }) => kind === "object");
+  if (newest < 0) throw new Error(`${key} has no version to restore.`);
+  const { errors } = await deleteObjects(bucket, versions.slice(0, newest));
+  if (errors[0] !== undefined) throw errors[0];
+}
+
+/** Returns the tags of an object as pairs of name and value. */
+export async function tagsOf(bucket: string, key: string, versionId?: string): Promise<[string, string][]> {
+  const root = await s3Xml("GET", bucket, { key, query: { tagging: "", versionId } });
+  return childrenOf(childrenOf(root, "TagSet")[0], "Tag").map((tag) => [textOf(tag, "Key"), textOf(tag, "Value")]);
+}
+
+/** Replaces the tags of an object. */
+export async function putTags(
+  bucket: string,
+  key: string,
+  tags: readonly (readonly [string, string])[],
+): Promise<void> {
+  const set = tags.map(([name, value]) => element("Tag", [element("Key", name), element("Value", value)]));
+  await s3("PUT", bucket, { key, query: { tagging: "" }, body: element("Tagging", [element("TagSet", set)]) });
+}
+
+/** Splits a key into its folder and its name: "a/b/c/" is ["a/b/", "c/"]. */
+export function splitKey(key: string): [folder: string, name: string] {
+  const at = key.length < 2 ? 0 : key.lastIndexOf("/", key.length - 2) + 1;
+  return [key.slice(0, at), key.slice(at)];
+}

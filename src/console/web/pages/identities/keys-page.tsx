@@ -1,0 +1,108 @@
+/** Access keys: one's own, and for administrators those of any user. */
+import { useQuery } from "@tanstack/react-query";
+import { Ban, CircleCheck, KeyRound, Pencil, Plus, Trash2 } from "lucide-react";
+import { type AccessKey, deleteAccessKey, expiryOf, LINK_NAME, listAccessKeys } from "../../api/access-keys.ts";
+import { useRights } from "../../api/account.ts";
+import { admin } from "../../api/admin.ts";
+import { serverNowMs } from "../../api/server.ts";
+import { session } from "../../api/session.ts";
+import { Button, Icon, Name, SearchBox, Time } from "../../ui/controls.tsx";
+import { type Column, DataTable } from "../../ui/data-table.tsx";
+import { ConfirmDialog, useDialog } from "../../ui/dialog.tsx";
+import { plural, visibleName } from "../../ui/format.ts";
+import { ActionMenu } from "../../ui/menu.tsx";
+import { PageHead } from "../../ui/page.tsx";
+import { runChange } from "../../ui/queries.ts";
+import { useParam } from "../../ui/route.ts";
+import { Empty, Loaded } from "../../ui/states.tsx";
+import { EditKeyDialog, NewKeyDialog } from "./key-dialogs.tsx";
+import { Status } from "./name-tags.tsx";
+
+/** Queries the keys of a user, or with "" those of the signed-in person. */
+export function useAccessKeys(user: string) {
+  return useQuery({ queryKey: ["keys", user], queryFn: () => listAccessKeys(user) });
+}
+
+/** Lets administrators choose among the users who have keys. The choice is the route's parameter `user`. */
+export function OwnerSelect() {
+  const rights = useRights();
+  const [user, setUser] = useParam("user");
+  const { data } = useQuery({
+    queryKey: ["key owners"],
+    queryFn: () => admin<object>("GET", "list-access-keys-bulk", { query: { all: "true", listType: "svcacc-only" } }),
+    enabled: rights.may("admin:ListUsers") && rights.may("admin:ListServiceAccounts"),
+  });
+  const others = [...new Set([...Object.keys(data ?? {}), user])].filter((name) => name !== "" && name !== session.get()?.parent).sort();
+  if (others.length === 0) return null;
+  return (
+    <span className="input">
+      <select aria-label="Owner" value={user} onChange={(event) => setUser(event.target.value)}>
+        <option value="">Mine</option>
+        {others.map((name) => <option key={name} value={name}>{visibleName(name)}</option>)}
+      </select>
+    </span>
+  );
+}
+
+export function Expiry({ of }: { of: AccessKey }) {
+  const ms = expiryOf(of);
+  if (!Number.isFinite(ms)) return <span className="quiet">Never</span>;
+  return ms < serverNowMs() ? <span className="tag">Expired</span> : <Time ms={ms} />;
+}
+
+export function KeysPage() {
+  const rights = useRights();
+  const [user] = useParam("user");
+  const [filter, setFilter] = useParam("filter");
+  const [dialog, open] = useDialog();
+  const menu = (key: AccessKey) => {
+    const { accessKey, name = accessKey } = key;
+    const isOn = key.accountStatus === "on";
+    const denied = rights.denied("admin:UpdateServiceAccount");
+    const toggle = () => runChange(admin("POST", "update-service-account", { query: { accessKey }, sealed: { newStatus: isOn ? "off" : "on" } }));
+    const confirm = (close: () => void) => (
+      <ConfirmDialog title={`Delete ${name}?`} action="Delete key" onSubmit={() => deleteAccessKey(accessKey)} onClose={close}>
+        <p className="soft">Applications that use this key lose their access at once.</p>
+      </ConfirmDialog>
+    );
+    return (
+      <ActionMenu label={`Actions for ${name}`} actions={[
+        { label: "Edit", icon: Pencil, denied, run: () => open((close) => <EditKeyDialog of={key} onClose={close} />) },
+        { label: isOn ? "Disable" : "Enable", icon: isOn ? Ban : CircleCheck, denied, run: toggle },
+        { label: "Delete", icon: Trash2, isDanger: true, run: () => open(confirm) },
+      ]} />
+    );
+  };
+  const columns: Column<AccessKey>[] = [
+    { title: "Name", sortBy: ({ name }) => name ?? "", cell: ({ name, accessKey }) => <span className="name"><Icon of={KeyRound} /><Name>{name ?? accessKey}</Name></span> },
+    { title: "Access key", className: "soft optional", width: 200, cell: ({ accessKey }) => <code><Name>{accessKey}</Name></code> },
+    { title: "Permissions", className: "soft wide", cell: ({ impliedPolicy, description }) => <Name>{impliedPolicy ? "All of its user" : (description ?? "Restricted")}</Name> },
+    { title: "Expires", className: "soft optional", width: 150, sortBy: expiryOf, cell: (key) => <Expiry of={key} /> },
+    { title: "Status", width: 100, cell: ({ accountStatus }) => <Status isEnabled={accountStatus === "on"} /> },
+    { title: "Actions", className: "actions", cell: menu },
+  ];
+  return (
+    <>
+      <PageHead title="Access keys">
+        <Button kind="primary" icon={Plus} onClick={() => open((close) => <NewKeyDialog user={user} onClose={close} />)}>Create key</Button>
+      </PageHead>
+      <div className="tools">
+        <SearchBox label="Filter by name or key" value={filter} onChange={setFilter} />
+        <OwnerSelect />
+      </div>
+      <Loaded query={useAccessKeys(user)} needs="admin:ListServiceAccounts">
+        {(all) => {
+          const rows = all.filter(({ name = "", accessKey }) => !LINK_NAME.test(name) && `${name} ${accessKey}`.toLowerCase().includes(filter.toLowerCase()));
+          if (rows.length === 0) return <Empty icon={KeyRound} title={filter === "" ? "There are no access keys yet" : "No key matches"} text="Give each application its own key, so that you can end its access without affecting others." />;
+          return (
+            <>
+              <DataTable label="Access keys" rows={rows} columns={columns} keyOf={({ accessKey }) => accessKey} />
+              <footer className="foot">{plural(rows.length, "key")}</footer>
+            </>
+          );
+        }}
+      </Loaded>
+      {dialog}
+    </>
+  );
+}

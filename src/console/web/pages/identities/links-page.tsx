@@ -1,0 +1,53 @@
+/** Shared links. Each is an access key whose description is the path of its object (`objects/share-dialog.tsx`). */
+import { Link } from "lucide-react";
+import { type AccessKey, deleteAccessKey, expiryOf, LINK_NAME } from "../../api/access-keys.ts";
+import { splitKey } from "../../api/objects.ts";
+import { Button, Icon, Name, SearchBox } from "../../ui/controls.tsx";
+import { type Column, DataTable } from "../../ui/data-table.tsx";
+import { ConfirmDialog, useDialog } from "../../ui/dialog.tsx";
+import { PageHead } from "../../ui/page.tsx";
+import { href, useParam } from "../../ui/route.ts";
+import { Empty, Loaded } from "../../ui/states.tsx";
+import { Expiry, OwnerSelect, useAccessKeys } from "./keys-page.tsx";
+
+export function LinksPage() {
+  const [user] = useParam("user");
+  const [filter, setFilter] = useParam("filter");
+  const [dialog, open] = useDialog();
+  const end = ({ accessKey, description = "" }: AccessKey) =>
+    open((close) => (
+      <ConfirmDialog title="End this link?" action="End link" onSubmit={() => deleteAccessKey(accessKey)} onClose={close}>
+        <p className="soft">The link to <Name>{description}</Name> stops working at once. The file stays.</p>
+      </ConfirmDialog>
+    ));
+  const file = ({ description = "" }: AccessKey) => {
+    const [folder, name] = splitKey(description);
+    return <span className="name"><Icon of={Link} /><a href={href(`/buckets/${folder}`, { open: name })}><Name>{description}</Name></a></span>;
+  };
+  const columns: Column<AccessKey>[] = [
+    { title: "File", sortBy: ({ description }) => description ?? "", cell: file },
+    { title: "Expires", className: "soft optional", width: 170, sortBy: expiryOf, cell: (key) => <Expiry of={key} /> },
+    { title: "End", className: "num", width: 96, cell: (key) => <Button small onClick={() => end(key)}>End</Button> },
+  ];
+  return (
+    <>
+      <PageHead title="Shared links" />
+      <div className="tools">
+        <SearchBox label="Filter by file" value={filter} onChange={setFilter} />
+        <OwnerSelect />
+      </div>
+      <Loaded query={useAccessKeys(user)} needs="admin:ListServiceAccounts">
+        {(all) => {
+          const rows = all.filter(({ name = "", description = "" }) => LINK_NAME.test(name) && description.toLowerCase().includes(filter.toLowerCase()));
+          if (rows.length > 0) return <DataTable label="Shared links" rows={rows} columns={columns} keyOf={({ accessKey }) => accessKey} />;
+          return (
+            <Empty icon={Link} title={filter === "" ? "No files are shared" : "No link matches"} text="Open a file and choose Share. Its link is listed here until it expires.">
+              <a className="btn" href="#/buckets">Go to the buckets</a>
+            </Empty>
+          );
+        }}
+      </Loaded>
+      {dialog}
+    </>
+  );
+}

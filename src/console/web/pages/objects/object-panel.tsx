@@ -1,0 +1,200 @@
+/** The panel beside the list: one object's preview, details, versions and tags. */
+import { useQuery } from "@tanstack/react-query";
+import { Download, Maximize2, Minimize2, Trash2, X } from "lucide-react";
+import { useState } from "react";
+import { useRights } from "../../api/account.ts";
+import { background } from "../../api/background.ts";
+import { orElse } from "../../api/errors.ts";
+import { type Entry, restoreVersion, splitKey, tagsOf, undelete, versionsOf } from "../../api/objects.ts";
+import { s3 } from "../../api/s3.ts";
+import { Button, classes, Name, Time } from "../../ui/controls.tsx";
+import { ConfirmDialog, useDialog } from "../../ui/dialog.tsx";
+import { formatBytes, formatTime } from "../../ui/format.ts";
+import { ActionButton, ActionMenu } from "../../ui/menu.tsx";
+import { Tabs } from "../../ui/page.tsx";
+import { useChange } from "../../ui/queries.ts";
+import { hrefWith, useRoute } from "../../ui/route.ts";
+import { useShortcuts } from "../../ui/shortcuts.ts";
+import { Failure, Loaded } from "../../ui/states.tsx";
+import { notify } from "../../ui/toasts.tsx";
+import { downloadObject } from "./download.ts";
+import type { ActionsOf } from "./object-actions.tsx";
+import { Details, TagsForm } from "./object-details.tsx";
+import { Preview } from "./preview.tsx";
+
+interface PanelProps {
+  bucket: string;
+  objectKey: string;
+  actionsOf: ActionsOf;
+  onClose: () => void;
+}
+
+/** Returns the current object with its headers, or null if there is none. */
+async function describe(bucket: string, key: string) {
+  const response = await orElse(s3("HEAD", bucket, { key }), null, "NoSuchKey", "HTTP 404");
+  if (response === null) return null;
+  const headers = Object.fromEntries(response.headers);
+  const modifiedMs = Date.parse(headers["last-modified"] ?? "");
+  const entry: Entry = {
+    key,
+    kind: "object",
+    size: Number(headers["content-length"]),
+    modifiedMs,
+    etag: headers["etag"] ?? "",
+    isLatest: true,
+  };
+  return { entry, headers };
+}
+
+export function ObjectPanel({ bucket, objectKey: key, actionsOf, onClose }: PanelProps) {
+  const [isLarge, setLarge] = useState(false);
+  const head = useQuery({ queryKey: ["head", bucket, key], queryFn: () => describe(bucket, key) });
+  const versions = useQuery({ queryKey: ["versions", bucket, key], queryFn: () => versionsOf(bucket, key) });
+  const tags = useQuery({ queryKey: ["tags", bucket, key], queryFn: () => tagsOf(bucket, key), enabled: !!head.data });
+  const tab = useRoute().params.get("view") ?? ((versions.data?.length ?? 0) > 1 ? "versions" : "details");
+  const entry = head.data?.entry;
+  const { download, share, ...more } = actionsOf(entry === undefined ? [] : [entry]);
+  useShortcuts({
+    Escape: isLarge ? () => setLarge(false) : onClose,
+    d: download ? download.run : undefined,
+    s: share ? share.run : undefined,
+  });
+  const tabs = [
+    { id: "details", text: "Details" },
+    { id: "versions", text: "Versions", count: versions.data?.length },
+    { id: "tags", text: "Tags", count: tags.data?.length || undefined },
+  ].map((one) => ({ ...one, href: hrefWith({ view: one.id }) }));
+  const gone = <p className="panel-body soft">This object does not exist, or it has been deleted.</p>;
+  return (
+    <aside className={classes("panel", isLarge && "large")} aria-label="Object">
+      <header>
+        {entry && (
+          <Preview
+            key={entry.etag}
+            bucket={bucket}
+            entry={entry}
+            contentType={head.data?.headers["content-type"] ?? ""}
+          />
+        )}
+        <div className="row">
+          <h2>
+            <Name>{splitKey(key)[1]}</Name>
+          </h2>
+          <span className="push row">
+            {entry && (
+              <Button
+                kind="plain"
+                small
+                className="optional"
+                icon={isLarge ? Minimize2 : Maximize2}
+                label={isLarge ? "Shrink" : "Enlarge"}
+                onClick={() => setLarge(!isLarge)}
+              />
+            )}
+            <Button kind="plain" small icon={X} label="Close" onClick={onClose} />
+          </span>
+        </div>
+        {entry && (
+          <div className="row">
+            <ActionButton action={download} />
+            <ActionButton action={share} />
+            <ActionMenu label="More actions" className="only" actions={Object.values(more)} />
+          </div>
+        )}
+      </header>
+      <Tabs label="Object" tabs={tabs} current={tab} />
+      {tab === "versions" ? (
+        <Loaded query={versions} needs={`s3:ListBucketVersions on ${bucket}`}>
+          {(all) => <Versions bucket={bucket} versions={all} />}
+        </Loaded>
+      ) : head.data === null ? (
+        gone
+      ) : tab === "tags" ? (
+        <Loaded query={tags} needs={`s3:GetObjectTagging on ${bucket}/${key}`}>
+          {(all) => <TagsForm bucket={bucket} objectKey={key} tags={all} />}
+        </Loaded>
+      ) : (
+        <Loaded query={head} needs={`s3:GetObject on ${bucket}/${key}`}>
+          {(found) => found && <Details bucket={bucket} {...found} />}
+        </Loaded>
+      )}
+    </aside>
+  );
+}
+
+function Versions({ bucket, versions }: { bucket: string; versions: readonly Entry[] }) {
+  const rights = useRights();
+  const [dialog, open] = useDialog();
+  const restore = useChange(async (version: Entry) => {
+    const isBelowMarkers = versions.find(({ kind }) => kind === "object") === version;
+    await (isBelowMarkers ? undelete(bucket, version.key) : restoreVersion(bucket, version));
+    notify(`Restored the version of: ${formatTime(version.modifiedMs)}.`);
+  });
+  const destroy = ({ key, versionId, modifiedMs }: Entry) =>
+    open((close) => (
+      <ConfirmDialog
+        title="Delete this version for good?"
+        action="Delete version"
+        needs={`s3:DeleteObjectVersion on ${bucket}/${key}`}
+        onSubmit={() => s3("DELETE", bucket, { key, query: { versionId } })}
+        onClose={close}
+      >
+        <p className="soft">
+          The version of <Time ms={modifiedMs} /> cannot be restored afterwards.
+        </p>
+      </ConfirmDialog>
+    ));
+  return (
+    <>
+      {restore.error && <Failure error={restore.error} />}
+      <ol className="versions">
+        {versions.map((version) => {
+          const { key, versionId, kind, isLatest, size, modifiedMs } = version;
+          return (
+            <li key={versionId}>
+              <span className={classes("dot", kind === "marker" ? "gone" : isLatest && "now")} />
+              <span className="when">
+                <Time ms={modifiedMs} />
+                {isLatest && <span className="tag cobalt">Current</span>}
+              </span>
+              <span className="what">{kind === "marker" ? "Deleted" : formatBytes(size)}</span>
+              {kind === "object" && (
+                <span className="acts">
+                  {!isLatest && (
+                    <Button
+                      small
+                      disabled={restore.isPending}
+                      denied={rights.denied("s3:PutObject", `${bucket}/${key}`)}
+                      onClick={() => restore.mutate(version)}
+                    >
+                      Restore
+                    </Button>
+                  )}
+                  <Button
+                    kind="plain"
+                    small
+                    icon={Download}
+                    label="Download this version"
+                    onClick={() => background(downloadObject(bucket, key, versionId))}
+                  />
+                  <Button
+                    kind="plain"
+                    small
+                    icon={Trash2}
+                    label="Delete this version"
+                    onClick={() => destroy(version)}
+                  />
+                </span>
+              )}
+            </li>
+          );
+        })}
+      </ol>
+      <footer className="foot">
+        {formatBytes(versions.reduce((sum, { size }) => sum + size, 0))} in{" "}
+        {versions.length < 1000 ? "all versions" : "the newest 1,000 versions"}
+      </footer>
+      {dialog}
+    </>
+  );
+}

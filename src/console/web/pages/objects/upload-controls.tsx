@@ -1,0 +1,84 @@
+/** The ways to start an upload: buttons, dropping, and pasting. */
+import { ChevronDown, FileUp, FolderUp, Upload } from "lucide-react";
+import { useEffect, useState } from "react";
+import { useRights } from "../../api/account.ts";
+import { background } from "../../api/background.ts";
+import { chosenFiles, transferredFiles, uploadFiles } from "../../tasks/local-files.ts";
+import { Button, Name } from "../../ui/controls.tsx";
+import { ActionMenu } from "../../ui/menu.tsx";
+import { useShortcuts } from "../../ui/shortcuts.ts";
+
+interface Target {
+  bucket: string;
+  prefix: string;
+}
+
+/** Opens the browser's dialog for files or for a folder, and uploads what is chosen. */
+export function chooseUploads({ bucket, prefix }: Target, what: "files" | "folder"): void {
+  const input = document.createElement("input");
+  Object.assign(input, { type: "file", multiple: true, hidden: true, webkitdirectory: what === "folder" });
+  input.oncancel = () => input.remove();
+  input.onchange = () => {
+    background(uploadFiles(bucket, prefix, chosenFiles(input.files)));
+    input.remove();
+  };
+  document.body.append(input); // some browsers drop the choice of an input that is not in the document
+  input.click();
+}
+
+export function UploadButton(target: Target) {
+  const denied = useRights().denied("s3:PutObject", `${target.bucket}/${target.prefix}*`);
+  const files = () => chooseUploads(target, "files");
+  useShortcuts({ u: denied === undefined ? files : undefined });
+  return (
+    <span className="split">
+      <Button kind="primary" icon={Upload} denied={denied} onClick={files}>
+        Upload
+      </Button>
+      <ActionMenu
+        label="Upload files or a folder"
+        icon={ChevronDown}
+        className="primary"
+        actions={[
+          { label: "Upload files", icon: FileUp, denied, run: files },
+          { label: "Upload a folder", icon: FolderUp, denied, run: () => chooseUploads(target, "folder") },
+        ]}
+      />
+    </span>
+  );
+}
+
+/** Accepts files that are dropped or pasted anywhere in the window. */
+export function DropTarget({ bucket, prefix }: Target) {
+  const [isOver, setOver] = useState(false);
+  useEffect(() => {
+    const listening = new AbortController();
+    const { signal } = listening;
+    const hasFiles = (data: DataTransfer | null): data is DataTransfer => data?.types.includes("Files") === true;
+    const take = (event: Event, data: DataTransfer | null) => {
+      setOver(false);
+      if (!hasFiles(data)) return;
+      event.preventDefault();
+      background(transferredFiles(data).then((files) => uploadFiles(bucket, prefix, files)));
+    };
+    const over = (event: DragEvent) => {
+      if (!hasFiles(event.dataTransfer)) return;
+      event.preventDefault();
+      setOver(true);
+    };
+    document.addEventListener("dragover", over, { signal });
+    document.addEventListener("dragleave", (event) => event.relatedTarget === null && setOver(false), { signal });
+    document.addEventListener("drop", (event) => take(event, event.dataTransfer), { signal });
+    document.addEventListener("paste", (event) => take(event, event.clipboardData), { signal });
+    return () => listening.abort();
+  }, [bucket, prefix]);
+  return (
+    isOver && (
+      <div className="drop">
+        <p>
+          Drop to upload to <Name>{`${bucket}/${prefix}`}</Name>
+        </p>
+      </div>
+    )
+  );
+}

@@ -1,0 +1,28 @@
+/** Lets a user replace their own secret key. A session may not do that, so the request is signed with the old key. */
+import { useState } from "react";
+import { adminWith } from "../api/admin.ts";
+import { signInProblem } from "../sign-in/form.ts";
+import { FormDialog } from "../ui/dialog.tsx";
+import { Field } from "../ui/fields.tsx";
+import { notify } from "../ui/toasts.tsx";
+
+export function ChangeSecretDialog({ name, onClose }: { name: string; onClose: () => void }) {
+  const [old, setOld] = useState("");
+  const [secretKey, setSecretKey] = useState("");
+  const [repeated, setRepeated] = useState("");
+  const change = async () => {
+    try {
+      await adminWith({ accessKeyId: name, secretAccessKey: old }, "PUT", "add-user", { query: { accessKey: name }, sealed: { secretKey } });
+    } catch (cause) {
+      throw new Error(signInProblem(cause), { cause });
+    }
+    notify("Your secret key is changed.");
+  };
+  return (
+    <FormDialog title="Change your secret key" action="Change" onSubmit={change} onClose={onClose}>
+      <Field label="Current secret key" type="password" autoComplete="current-password" value={old} onChange={setOld} required autoFocus />
+      <Field label="New secret key" type="password" autoComplete="new-password" value={secretKey} onChange={setSecretKey} problem={secretKey.length < 8 ? "Use at least 8 characters." : null} />
+      <Field label="Repeat it" type="password" autoComplete="new-password" value={repeated} onChange={setRepeated} problem={repeated === secretKey ? null : "The two do not match."} />
+    </FormDialog>
+  );
+}

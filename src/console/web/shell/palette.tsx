@@ -1,0 +1,184 @@
+/** Ctrl K: goes to a page, a bucket, a folder or an object. It also takes `s3://bucket/key`. */
+import { useQuery } from "@tanstack/react-query";
+import { Database, File, Folder, type LucideIcon, Plus, Search, ShieldCheck, User } from "lucide-react";
+import { type KeyboardEvent, useEffect, useRef, useState } from "react";
+import { useAccount, useRights } from "../api/account.ts";
+import { listPage, splitKey } from "../api/objects.ts";
+import { Icon, Name } from "../ui/controls.tsx";
+import { Dialog } from "../ui/dialog.tsx";
+import { href, navigate } from "../ui/route.ts";
+import { useShortcuts } from "../ui/shortcuts.ts";
+import { isOffered, PAGES } from "./pages.ts";
+
+const SHOWN_MAX = 12;
+const SHORTCUTS = [
+  ["Ctrl K", "Go to or find"],
+  ["/", "Filter the list"],
+  ["g, then b, h, t or p", "Buckets, Health, Trace, Policies"],
+  ["↑ ↓ Home End", "Move in a list"],
+  ["Enter", "Open"],
+  ["Backspace", "Go up one folder"],
+  ["Space, Ctrl A", "Select one row, or all loaded rows"],
+  ["u", "Upload"],
+  ["d, s", "Download or share the open object"],
+  ["Delete", "Delete the selection"],
+  ["Esc", "Close"],
+] as const;
+
+interface Target {
+  readonly text: string;
+  readonly icon: LucideIcon;
+  readonly href: string;
+}
+
+/** The button in the rail, and the shortcuts that work on every page. */
+export function Jump() {
+  const [shown, setShown] = useState<"palette" | "shortcuts" | null>(null);
+  const goPressedMs = useRef(Number.NEGATIVE_INFINITY);
+  const go = (id: string) => () => performance.now() - goPressedMs.current < 1_500 && navigate(`#/${id}`);
+  useShortcuts({
+    g: () => (goPressedMs.current = performance.now()),
+    b: go("buckets"),
+    h: go("health"),
+    t: go("trace"),
+    p: go("policies"),
+    "?": () => setShown("shortcuts"),
+  });
+  useEffect(() => {
+    const pressed = (event: globalThis.KeyboardEvent) => {
+      if (event.key !== "k" || !(event.ctrlKey || event.metaKey)) return;
+      event.preventDefault();
+      setShown("palette");
+    };
+    document.addEventListener("keydown", pressed);
+    return () => document.removeEventListener("keydown", pressed);
+  }, []);
+  return (
+    <>
+      <button type="button" className="jump" onClick={() => setShown("palette")}>
+        <Icon of={Search} />
+        Go to or find…<kbd>Ctrl K</kbd>
+      </button>
+      {shown === "palette" && <Palette onClose={() => setShown(null)} />}
+      {shown === "shortcuts" && (
+        <Dialog title="Keyboard shortcuts" onClose={() => setShown(null)}>
+          <dl className="pairs">
+            {SHORTCUTS.flatMap(([keys, what]) => [
+              <dt key={keys}>
+                <kbd>{keys}</kbd>
+              </dt>,
+              <dd key={what}>{what}</dd>,
+            ])}
+          </dl>
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+function useTargets(text: string): Target[] {
+  const rights = useRights();
+  const buckets = useAccount().data?.Buckets ?? [];
+  const [, bucket = "", prefix] = /^(?:s3:\/\/)?([^/]*)(?:\/(.*))?$/s.exec(text) ?? [];
+  const { data } = useQuery({
+    queryKey: ["palette", bucket, prefix],
+    queryFn: ({ signal }) => listPage(bucket, { prefix: prefix ?? "", max: SHOWN_MAX }, {}, signal),
+    enabled: bucket !== "" && prefix !== undefined,
+    gcTime: 0,
+  });
+  if (prefix !== undefined) {
+    const folder = prefix === "" || prefix.endsWith("/") ? [{ kind: "folder", key: prefix }] : [];
+    return [...folder, ...(data?.entries ?? []).filter(({ key }) => key !== folder[0]?.key)].map(({ kind, key }) => {
+      const [parent, open] = kind === "folder" ? [key, null] : splitKey(key);
+      return {
+        text: `${bucket}/${key}`,
+        icon: open === null ? Folder : File,
+        href: href(`/buckets/${bucket}/${parent}`, { open }),
+      };
+    });
+  }
+  const named: Target[] = [
+    ...PAGES.filter((page) => isOffered(page, rights)).map(({ id, title, icon }) => ({
+      text: title,
+      icon,
+      href: `#/${id}`,
+    })),
+    ...(rights.mayAnywhere("s3:CreateBucket")
+      ? [{ text: "Create bucket", icon: Plus, href: "#/buckets?create=1" }]
+      : []),
+    ...buckets.map(({ name }) => ({ text: name, icon: Database, href: href(`/buckets/${name}/`) })),
+  ];
+  const searches = [
+    rights.may("admin:ListUsers") && {
+      text: `Find the user “${text}”`,
+      icon: User,
+      href: href("/users", { filter: text }),
+    },
+    rights.may("admin:ListUserPolicies") && {
+      text: `Find the policy “${text}”`,
+      icon: ShieldCheck,
+      href: href("/policies", { filter: text }),
+    },
+  ].filter((target) => target !== false);
+  const found = named.filter((target) => target.text.toLowerCase().includes(bucket.toLowerCase()));
+  return [...found.slice(0, SHOWN_MAX), ...(text === "" ? [] : searches)];
+}
+
+function Palette({ onClose }: { onClose: () => void }) {
+  const [text, setText] = useState("");
+  const [wanted, setWanted] = useState(0);
+  const targets = useTargets(text);
+  const index = Math.min(wanted, targets.length - 1);
+  const choose = (target: Target | undefined) => {
+    if (target === undefined) return;
+    navigate(target.href);
+    onClose();
+  };
+  const pressed = (event: KeyboardEvent) => {
+    if (event.key === "Enter") choose(targets[index]);
+    else if (event.key === "ArrowDown") setWanted((index + 1) % targets.length || 0);
+    else if (event.key === "ArrowUp") setWanted((index + targets.length - 1) % targets.length || 0);
+    else return;
+    event.preventDefault();
+  };
+  return (
+    <Dialog title="Go to or find" onClose={onClose}>
+      <span className="input">
+        <Icon of={Search} />
+        <input
+          autoFocus
+          role="combobox"
+          aria-label="Page, bucket or path"
+          aria-expanded
+          aria-controls="targets"
+          aria-activedescendant={index < 0 ? undefined : `target-${index}`}
+          placeholder="A page, a bucket, or bucket/folder/file"
+          spellCheck={false}
+          value={text}
+          onKeyDown={pressed}
+          onChange={(event) => {
+            setText(event.target.value);
+            setWanted(0);
+          }}
+        />
+      </span>
+      <div id="targets" className="targets" role="listbox" aria-label="Results">
+        {targets.map((target, i) => (
+          // biome-ignore lint/a11y/useKeyWithClickEvents: the text field handles the keyboard
+          <div
+            key={target.href}
+            id={`target-${i}`}
+            className="item name"
+            role="option"
+            tabIndex={-1}
+            aria-selected={i === index}
+            onClick={() => choose(target)}
+          >
+            <Icon of={target.icon} />
+            <Name>{target.text}</Name>
+          </div>
+        ))}
+      </div>
+    </Dialog>
+  );
+}

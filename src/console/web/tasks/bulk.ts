@@ -1,0 +1,126 @@
+/** Tasks on many objects: delete, copy, move, restore. They list page by page, so their memory stays bounded. */
+import { ApiError } from "../api/errors.ts";
+import {
+  copyObject,
+  deleteObjects,
+  type Entry,
+  keepsVersions,
+  objectsIn,
+  restoreVersion,
+  type VersionName,
+} from "../api/objects.ts";
+import { s3 } from "../api/s3.ts";
+import { formatCount, plural } from "../ui/format.ts";
+import { notify } from "../ui/toasts.tsx";
+import { tasks } from "./queue.ts";
+
+/** Larger deletions are not offered for undoing. "Restore as of" still undoes them. */
+const UNDO_MAX = 100_000;
+
+type Batches<T> = (signal: AbortSignal) => AsyncIterable<readonly T[]> | Iterable<readonly T[]>;
+
+function enqueue(name: string, run: (signal: AbortSignal, report: (note: string) => void) => Promise<void>): void {
+  const task = {
+    name,
+    totalBytes: 0,
+    doneBytes: 0,
+    note: "",
+    run: (signal: AbortSignal): Promise<void> => run(signal, (note) => (task.note = note)),
+  };
+  tasks.add([task]);
+}
+
+function throwIfAny(errors: { count: number; first?: Error }, what: string): void {
+  if (errors.count > 0)
+    throw new Error(`${plural(errors.count, "object")} could not be ${what}. ${errors.first?.message}`);
+}
+
+/** Deletes keys or versions. An object that is refused does not stop the others. Resolves to the new delete markers. */
+export async function deleteAll(
+  bucket: string,
+  batches: Batches<VersionName>,
+  signal: AbortSignal,
+  report: (note: string) => void,
+) {
+  const markers: VersionName[] = [];
+  const errors: { count: number; first?: Error } = { count: 0 };
+  let count = 0;
+  for await (const batch of batches(signal)) {
+    const outcome = await tasks.request(signal, () => deleteObjects(bucket, batch, signal));
+    if (markers.length <= UNDO_MAX) markers.push(...outcome.markers);
+    errors.count += outcome.errors.length;
+    errors.first ??= outcome.errors[0];
+    count += batch.length - outcome.errors.length;
+    report(`${formatCount(count)} deleted`);
+  }
+  throwIfAny(errors, "deleted");
+  return { count, markers };
+}
+
+/** Deletes objects and folders. In a bucket with versions, a notification offers to undo that. */
+export function queueDelete(bucket: string, entries: readonly Entry[], what: string): void {
+  async function* keys(signal: AbortSignal) {
+    // Without version IDs: with one, the version itself would be destroyed.
+    for await (const batch of objectsIn(bucket, entries, signal)) yield batch.map(({ key }) => ({ key }));
+  }
+  enqueue(`Delete ${what}`, async (signal, report) => {
+    const { count, markers } = await deleteAll(bucket, keys, signal, report);
+    const batches = () =>
+      Array.from({ length: Math.ceil(count / 1000) }, (_, i) => markers.slice(i * 1000, (i + 1) * 1000));
+    const undo = (): void =>
+      enqueue(`Restore ${what}`, async (signal) => {
+        await deleteAll(bucket, batches, signal, () => "");
+      });
+    // A marker with the ID "null" has replaced the object, in a bucket whose versioning is suspended.
+    const canUndo = markers.length === count && markers.every(({ versionId }) => versionId !== "null");
+    notify(`Deleted ${what}.`, canUndo ? { action: { label: "Undo", run: undo } } : {});
+  });
+}
+
+export interface Transfer {
+  readonly bucket: string;
+  readonly entries: readonly Entry[];
+  /** The beginning of the keys that `to.prefix` replaces. */
+  readonly prefix: string;
+  readonly to: { readonly bucket: string; readonly prefix: string };
+  readonly isMove: boolean;
+}
+
+/** Copies or moves objects and folders. It replaces nothing that could not be restored. */
+export function queueTransfer({ bucket, entries, prefix, to, isMove }: Transfer, what: string): void {
+  const verb = isMove ? "moved" : "copied";
+  enqueue(`${isMove ? "Move" : "Copy"} ${what}`, async (signal, report) => {
+    const mayReplace = await keepsVersions(to.bucket);
+    const errors: { count: number; first?: Error } = { count: 0 };
+    let count = 0;
+    const transfer = async (entry: Entry): Promise<void> => {
+      const target = { bucket: to.bucket, key: to.prefix + entry.key.slice(prefix.length), mayReplace };
+      try {
+        await tasks.request(signal, () => copyObject(bucket, entry, target, signal));
+        // If-Match keeps an object that somebody has written since it was copied.
+        const headers = { "if-match": entry.etag };
+        if (isMove) await tasks.request(signal, () => s3("DELETE", bucket, { key: entry.key, headers, signal }));
+        report(`${formatCount(++count)} ${verb}`);
+      } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        const isTaken = error.code === "PreconditionFailed";
+        errors.count++;
+        errors.first ??= isTaken ? new Error(`${target.key} exists already, or ${entry.key} has changed.`) : error;
+      }
+    };
+    for await (const batch of objectsIn(bucket, entries, signal))
+      for (let at = 0; at < batch.length; at += 12) await Promise.all(batch.slice(at, at + 12).map(transfer));
+    throwIfAny(errors, verb);
+  });
+}
+
+/** Makes each of these versions the current one. */
+export function queueRestore(bucket: string, versions: readonly Entry[]): void {
+  let done = 0; // a second run continues where the first one failed
+  enqueue(`Restore ${plural(versions.length, "object")}`, async (signal, report) => {
+    for (const version of versions.slice(done)) {
+      await tasks.request(signal, () => restoreVersion(bucket, version, signal));
+      report(`${formatCount(++done)} restored`);
+    }
+  });
+}

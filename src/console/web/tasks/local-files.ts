@@ -1,0 +1,49 @@
+/** Turns chosen, pasted and dropped files and folders into uploads. */
+import { keepsVersions } from "../api/objects.ts";
+import { tasks } from "./queue.ts";
+import { Upload } from "./upload.ts";
+
+/** A path below the target folder, and its content. The path of an empty folder ends with "/". */
+type LocalFile = readonly [path: string, content: Blob];
+
+/** Returns the files of a file dialog. */
+export function chosenFiles(files: FileList | null): LocalFile[] {
+  return [...(files ?? [])].map((file) => [file.webkitRelativePath || file.name, file]);
+}
+
+/** Returns the files of a drop or a paste, with everything in its folders. Call it during the event. */
+export async function transferredFiles({ items }: DataTransfer): Promise<LocalFile[]> {
+  // The items are gone after the first `await`.
+  const roots = [...items].map((item) => item.webkitGetAsEntry() ?? item.getAsFile());
+  const found: LocalFile[] = [];
+  for (const root of roots) {
+    if (root instanceof File) found.push([root.name, root]);
+    else if (root !== null) await collect(root, found);
+  }
+  return found;
+}
+
+async function collect(entry: FileSystemEntry, found: LocalFile[]): Promise<void> {
+  const path = entry.fullPath.slice(1);
+  if (entry.isFile) {
+    found.push([
+      path,
+      await new Promise<File>((resolve, reject) => (entry as FileSystemFileEntry).file(resolve, reject)),
+    ]);
+    return;
+  }
+  const [reader, before] = [(entry as FileSystemDirectoryEntry).createReader(), found.length];
+  // Each call returns only some of the entries.
+  const read = (): Promise<FileSystemEntry[]> => new Promise((resolve, reject) => reader.readEntries(resolve, reject));
+  for (let batch = await read(); batch.length > 0; batch = await read())
+    await Promise.all(batch.map((child) => collect(child, found)));
+  if (found.length === before) found.push([`${path}/`, new Blob()]);
+}
+
+/** Queues uploads into a folder. Unless the bucket keeps versions, they ask before they replace an object. */
+export async function uploadFiles(bucket: string, prefix: string, files: readonly LocalFile[]): Promise<void> {
+  if (files.length === 0) return;
+  const [versioning] = await Promise.allSettled([keepsVersions(bucket)]);
+  const mayReplace = versioning.status === "fulfilled" && versioning.value;
+  tasks.add(files.map(([path, file]) => new Upload(bucket, prefix + path, file, mayReplace || path.endsWith("/"))));
+}
