@@ -156,3 +156,14 @@ export async function inspect(page: Page, name: string): Promise<void> {
   }
   await page.setViewportSize(DESKTOP);
 }
+
+/** Clicks the locators one after the other, and fails if a task takes more clicks than `budget`. */
+export async function clicks(budget: number, ...steps: (Locator | (() => Promise<unknown>))[]): Promise<void> {
+  expect(steps.filter((step) => typeof step !== "function").length).toBeLessThanOrEqual(budget);
+  for (const step of steps) await (typeof step === "function" ? step() : step.click());
+}
+
+/** Returns the path and query of a request through the gateway, or "" for any other URL. */
+export function targetOf(url: URL | string): string {
+  return Buffer.from(new URL(url).searchParams.get("t") ?? "", "base64url").toString();
+}

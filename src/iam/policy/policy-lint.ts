@@ -7,10 +7,9 @@ import { Glob } from "../../core/formats/glob.ts";
 import { isObject } from "../documents.ts";
 import type { Policy, Statement } from "./policy.ts";
 import { malformed } from "./policy-error.ts";
-import { reachOf } from "./s3-actions.ts";
+import { reachOf, S3_ACTION_NAMES } from "./s3-actions.ts";
 
-const named = (service: string, names: string): string[] =>
-  names.split(/\s+/).map((name) => `${service}:${name}`.toLowerCase());
+const named = (service: string, names: string): string[] => names.split(/\s+/).map((name) => `${service}:${name}`);
 
 /** Also the actions of operations that only MinIO has, because policies move between the two. */
 const OTHER_ACTIONS: readonly string[] = [
@@ -36,31 +35,36 @@ const OTHER_ACTIONS: readonly string[] = [
   ...named("s3express", "CreateSession"),
 ];
 
+/** All actions that a policy may name, as they are spelled. */
+export const ACTION_NAMES: readonly string[] = [...S3_ACTION_NAMES, ...OTHER_ACTIONS];
+
 /**
  * Includes AWS keys that requests to sherd never have. A condition on one behaves as it does on AWS when the key is
  * absent.
  */
-const CONDITION_KEYS: ReadonlySet<string> = new Set([
-  ...named(
-    "aws",
-    `CalledVia CalledViaFirst CalledViaLast CurrentTime EpochTime FederatedProvider groups MultiFactorAuthAge
+const CONDITION_KEYS: ReadonlySet<string> = new Set(
+  [
+    ...named(
+      "aws",
+      `CalledVia CalledViaFirst CalledViaLast CurrentTime EpochTime FederatedProvider groups MultiFactorAuthAge
     MultiFactorAuthPresent PrincipalAccount PrincipalArn PrincipalIsAWSService PrincipalOrgID PrincipalOrgPaths
     PrincipalServiceName PrincipalServiceNamesList PrincipalTag PrincipalType Referer RequestedRegion RequestTag
     ResourceAccount ResourceOrgID ResourceOrgPaths ResourceTag SecureTransport SourceAccount SourceArn SourceIdentity
     SourceIp SourceOrgID SourceOrgPaths SourceOwner SourceVpc SourceVpce TagKeys TokenIssueTime UserAgent userid
     username ViaAWSService VpcSourceIp`,
-  ),
-  ...named(
-    "s3",
-    `AccessPointNetworkOrigin authType DataAccessPointAccount DataAccessPointArn delimiter ExistingObjectTag if-match
+    ),
+    ...named(
+      "s3",
+      `AccessPointNetworkOrigin authType DataAccessPointAccount DataAccessPointArn delimiter ExistingObjectTag if-match
     if-none-match LocationConstraint max-keys object-lock-legal-hold object-lock-mode
     object-lock-remaining-retention-days object-lock-retain-until-date ObjectCreationOperation prefix RequestObjectTag
     RequestObjectTagKeys ResourceAccount signatureAge signatureversion TlsVersion versionid`,
-  ),
-  ...named("ldap", "groups user username"),
-  "sts:durationseconds",
-  "svc:durationseconds",
-]);
+    ),
+    ...named("ldap", "groups user username"),
+    "sts:durationseconds",
+    "svc:durationseconds",
+  ].map((key) => key.toLowerCase()),
+);
 const OPEN_KEYS = /^(?:jwt:|s3:x-amz-)/;
 const ELEMENTS = [
   "Sid",
@@ -98,7 +102,7 @@ function demandKnownElements(statement: Readonly<Record<string, unknown>>): void
 
 function isOther(action: string): boolean {
   const pattern = Glob.of(action.toLowerCase());
-  return OTHER_ACTIONS.some((name) => pattern.matches(name));
+  return OTHER_ACTIONS.some((name) => pattern.matches(name.toLowerCase()));
 }
 
 function demandAction(action: string): void {

@@ -96,6 +96,8 @@ const OF_OBJECTS = [
   "UpdateObjectEncryption",
 ];
 
+export const S3_ACTION_NAMES: readonly string[] = [...OF_BUCKETS, ...OF_OBJECTS].map((name) => `s3:${name}`).sort();
+
 const asWritten = (names: readonly string[]): readonly string[] => names.map((name) => `s3:${name}`.toLowerCase());
 const BUCKET_ACTIONS = asWritten(OF_BUCKETS);
 const OBJECT_ACTIONS = asWritten(OF_OBJECTS);

@@ -27,9 +27,17 @@ function useIdentities<T>(name: string, action: string, queryFn: () => Promise<T
 /** All users, by name. */
 export function useUsers() {
   return useIdentities("users", "admin:ListUsers", async (): Promise<User[]> => {
-    const all = await admin<Record<string, { status: string; policyName?: string; memberOf?: string[] }>>("GET", "list-users");
+    const all = await admin<Record<string, { status: string; policyName?: string; memberOf?: string[] }>>(
+      "GET",
+      "list-users",
+    );
     return Object.entries(all)
-      .map(([name, user]) => ({ name, isEnabled: user.status === "enabled", policies: namesOf(user.policyName), groups: user.memberOf ?? [] }))
+      .map(([name, user]) => ({
+        name,
+        isEnabled: user.status === "enabled",
+        policies: namesOf(user.policyName),
+        groups: user.memberOf ?? [],
+      }))
       .sort((a, b) => (a.name < b.name ? -1 : 1));
   });
 }
@@ -52,12 +60,18 @@ export function useHolders() {
   return useIdentities("holders", "admin:ListGroups", async () => {
     type Mapping = { policy: string; users: string[] | null; groups: string[] | null };
     const { policyMappings = [] } = await admin<{ policyMappings?: Mapping[] }>("GET", "idp/builtin/policy-entities");
-    return new Map<string, Holders>(policyMappings.map(({ policy, users, groups }) => [policy, { users: users ?? [], groups: groups ?? [] }]));
+    return new Map<string, Holders>(
+      policyMappings.map(({ policy, users, groups }) => [policy, { users: users ?? [], groups: groups ?? [] }]),
+    );
   });
 }
 
 /** Returns the policies that a user or a group holds directly. */
-export function policiesHeldBy(holders: ReadonlyMap<string, Holders> | undefined, kind: keyof Holders, name: string): string[] {
+export function policiesHeldBy(
+  holders: ReadonlyMap<string, Holders> | undefined,
+  kind: keyof Holders,
+  name: string,
+): string[] {
   return [...(holders ?? [])].filter(([, held]) => held[kind].includes(name)).map(([policy]) => policy);
 }
 
@@ -74,8 +88,10 @@ export async function changePolicies(
   provider: "builtin" | "ldap" = "builtin",
 ): Promise<void> {
   // Attach first: a new policy may hold the Deny that an old one had.
-  if (added.length > 0) await admin("POST", `idp/${provider}/policy/attach`, { sealed: { ...holder, policies: added } });
-  if (removed.length > 0) await admin("POST", `idp/${provider}/policy/detach`, { sealed: { ...holder, policies: removed } });
+  if (added.length > 0)
+    await admin("POST", `idp/${provider}/policy/attach`, { sealed: { ...holder, policies: added } });
+  if (removed.length > 0)
+    await admin("POST", `idp/${provider}/policy/detach`, { sealed: { ...holder, policies: removed } });
 }
 
 /** Adding members creates the group if necessary. Removing none deletes an empty group. */

@@ -12,7 +12,10 @@ export function ChangeSecretDialog({ name, onClose }: { name: string; onClose: (
   const [repeated, setRepeated] = useState("");
   const change = async () => {
     try {
-      await adminWith({ accessKeyId: name, secretAccessKey: old }, "PUT", "add-user", { query: { accessKey: name }, sealed: { secretKey } });
+      await adminWith({ accessKeyId: name, secretAccessKey: old }, "PUT", "add-user", {
+        query: { accessKey: name },
+        sealed: { secretKey },
+      });
     } catch (cause) {
       throw new Error(signInProblem(cause), { cause });
     }
@@ -20,9 +23,31 @@ export function ChangeSecretDialog({ name, onClose }: { name: string; onClose: (
   };
   return (
     <FormDialog title="Change your secret key" action="Change" onSubmit={change} onClose={onClose}>
-      <Field label="Current secret key" type="password" autoComplete="current-password" value={old} onChange={setOld} required autoFocus />
-      <Field label="New secret key" type="password" autoComplete="new-password" value={secretKey} onChange={setSecretKey} problem={secretKey.length < 8 ? "Use at least 8 characters." : null} />
-      <Field label="Repeat it" type="password" autoComplete="new-password" value={repeated} onChange={setRepeated} problem={repeated === secretKey ? null : "The two do not match."} />
+      <Field
+        label="Current secret key"
+        type="password"
+        autoComplete="current-password"
+        value={old}
+        onChange={setOld}
+        required
+        autoFocus
+      />
+      <Field
+        label="New secret key"
+        type="password"
+        autoComplete="new-password"
+        value={secretKey}
+        onChange={setSecretKey}
+        problem={secretKey.length < 8 ? "Use at least 8 characters." : null}
+      />
+      <Field
+        label="Repeat it"
+        type="password"
+        autoComplete="new-password"
+        value={repeated}
+        onChange={setRepeated}
+        problem={repeated === secretKey ? null : "The two do not match."}
+      />
     </FormDialog>
   );
 }

@@ -1,5 +1,5 @@
 /** The table of pages. Each row is an entry of the navigation, and a route `#/<id>/…`. Pages load when first opened. */
-import { Database, KeyRound, Link, ShieldCheck, Users, type LucideIcon } from "lucide-react";
+import { Database, KeyRound, Link, type LucideIcon, ShieldCheck, Users } from "lucide-react";
 import { type ComponentType, lazy } from "react";
 import type { Rights } from "../api/account.ts";
 
@@ -23,19 +23,35 @@ export const PAGES: readonly Page[] = [
     component: lazy(async () => ({ default: (await import("../pages/buckets/buckets-page.tsx")).BucketsPage })),
   },
   {
-    id: "links", group: "Storage", title: "Shared links", icon: Link, needs: [],
+    id: "links",
+    group: "Storage",
+    title: "Shared links",
+    icon: Link,
+    needs: [],
     component: lazy(async () => ({ default: (await import("../pages/identities/links-page.tsx")).LinksPage })),
   },
   {
-    id: "users", group: "Access", title: "Users and groups", icon: Users, needs: ["admin:ListUsers"],
+    id: "users",
+    group: "Access",
+    title: "Users and groups",
+    icon: Users,
+    needs: ["admin:ListUsers"],
     component: lazy(async () => ({ default: (await import("../pages/identities/users-page.tsx")).UsersPage })),
   },
   {
-    id: "policies", group: "Access", title: "Policies", icon: ShieldCheck, needs: ["admin:ListUserPolicies"],
+    id: "policies",
+    group: "Access",
+    title: "Policies",
+    icon: ShieldCheck,
+    needs: ["admin:ListUserPolicies"],
     component: lazy(async () => ({ default: (await import("../pages/policies/policies-page.tsx")).PoliciesPage })),
   },
   {
-    id: "keys", group: "Access", title: "Access keys", icon: KeyRound, needs: [],
+    id: "keys",
+    group: "Access",
+    title: "Access keys",
+    icon: KeyRound,
+    needs: [],
     component: lazy(async () => ({ default: (await import("../pages/identities/keys-page.tsx")).KeysPage })),
   },
 ];

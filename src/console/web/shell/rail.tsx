@@ -95,7 +95,11 @@ function Me() {
         className="plain small only push"
         actions={[
           { label: "Appearance", icon: Palette, run: () => open((close) => <Appearance onClose={close} />) },
-          kind === "builtin" && { label: "Change secret key", icon: KeyRound, run: () => open((close) => <ChangeSecretDialog name={name} onClose={close} />) },
+          kind === "builtin" && {
+            label: "Change secret key",
+            icon: KeyRound,
+            run: () => open((close) => <ChangeSecretDialog name={name} onClose={close} />),
+          },
           { label: "Sign out", icon: LogOut, run: () => background(signOut()) },
           kind !== "access key" && {
             label: "Sign out everywhere",

@@ -77,7 +77,9 @@ export function createEditor(host: HTMLElement, options: () => Options): Editor 
     show(text, highlight) {
       const { doc } = view.state;
       if (text !== doc.toString()) view.dispatch({ changes: { from: 0, to: doc.length, insert: text } });
-      view.dispatch({ effects: highlighted.reconfigure(EditorView.decorations.of(linesOf(view.state.doc, highlight))) });
+      view.dispatch({
+        effects: highlighted.reconfigure(EditorView.decorations.of(linesOf(view.state.doc, highlight))),
+      });
     },
     destroy: () => view.destroy(),
   };

@@ -6,17 +6,29 @@ import { formatCount, visibleName } from "./format.ts";
 const SHOWN_MAX = 50;
 
 /** Enter in its filter ticks the exact match, or else the first one. */
-export function Picker(props: { label: string; names: readonly string[]; chosen: readonly string[]; onChange: (chosen: string[]) => void }) {
+export function Picker(props: {
+  label: string;
+  names: readonly string[];
+  chosen: readonly string[];
+  onChange: (chosen: string[]) => void;
+}) {
   const { label, names, chosen, onChange } = props;
   const [filter, setFilter] = useState("");
-  const matching = [...new Set([...names, ...chosen])].filter((name) => name.toLowerCase().includes(filter.toLowerCase()));
+  const matching = [...new Set([...names, ...chosen])].filter((name) =>
+    name.toLowerCase().includes(filter.toLowerCase()),
+  );
   const shown = matching.filter((name, i) => i < SHOWN_MAX || chosen.includes(name));
-  const set = (name: string, isOn: boolean) => onChange([...chosen.filter((other) => other !== name), ...(isOn ? [name] : [])]);
+  const set = (name: string, isOn: boolean) =>
+    onChange([...chosen.filter((other) => other !== name), ...(isOn ? [name] : [])]);
   return (
     <fieldset className="picker">
       <legend className="label">{label}</legend>
       <span className="input">
-        <input aria-label={`Filter ${label.toLowerCase()}`} placeholder="Filter" value={filter} onChange={(event) => setFilter(event.target.value)}
+        <input
+          aria-label={`Filter ${label.toLowerCase()}`}
+          placeholder="Filter"
+          value={filter}
+          onChange={(event) => setFilter(event.target.value)}
           onKeyDown={(event) => {
             if (event.key !== "Enter") return;
             event.preventDefault();
@@ -27,7 +39,14 @@ export function Picker(props: { label: string; names: readonly string[]; chosen:
         />
       </span>
       <div>
-        {shown.map((name) => <Checkbox key={name} label={visibleName(name)} checked={chosen.includes(name)} onChange={(isOn) => set(name, isOn)} />)}
+        {shown.map((name) => (
+          <Checkbox
+            key={name}
+            label={visibleName(name)}
+            checked={chosen.includes(name)}
+            onChange={(isOn) => set(name, isOn)}
+          />
+        ))}
         {matching.length > shown.length && <p className="quiet">{formatCount(matching.length - shown.length)} more</p>}
         {matching.length === 0 && <p className="quiet">None</p>}
       </div>

@@ -20,19 +20,59 @@ export function DirectoryList() {
   const [dialog, open] = useDialog();
   const edit = (mapping: Mapping) => open((close) => <DirectoryDialog mapping={mapping} onClose={close} />);
   const columns: Column<Mapping>[] = [
-    { title: "Name", cell: ({ kind, dn }) => <span className="name"><Icon of={kind === "user" ? User : Users} /><Name>{dn}</Name></span> },
+    {
+      title: "Name",
+      cell: ({ kind, dn }) => (
+        <span className="name">
+          <Icon of={kind === "user" ? User : Users} />
+          <Name>{dn}</Name>
+        </span>
+      ),
+    },
     { title: "Policies", className: "optional", cell: ({ policies }) => <NameTags names={policies} /> },
-    { title: "Edit", className: "num", width: 96, cell: (mapping) => <Button small onClick={() => edit(mapping)}>Edit</Button> },
+    {
+      title: "Edit",
+      className: "num",
+      width: 96,
+      cell: (mapping) => (
+        <Button small onClick={() => edit(mapping)}>
+          Edit
+        </Button>
+      ),
+    },
   ];
   return (
     <>
       <Loaded query={useHolders()} needs="admin:ListUserPolicies">
         {(holders) => {
           // The names of the server's own users cannot contain "=".
-          const pairs = [...holders].flatMap(([policy, { users, groups }]) => [...users.map((dn) => ({ kind: "user" as const, dn, policy })), ...groups.map((dn) => ({ kind: "group" as const, dn, policy }))]);
-          const rows = [...Map.groupBy(pairs.filter(({ dn }) => dn.includes("=")), ({ dn }) => dn)].map(([dn, all]) => ({ dn, kind: all[0]?.kind ?? "user", policies: all.map(({ policy }) => policy) }));
-          if (rows.length === 0) return <Empty icon={BookUser} title="Nobody in the directory has a policy" text="People can sign in once they or one of their groups have one." />;
-          return <DataTable label="Directory users and groups" rows={rows} columns={columns} keyOf={({ dn }) => dn} onOpen={edit} />;
+          const pairs = [...holders].flatMap(([policy, { users, groups }]) => [
+            ...users.map((dn) => ({ kind: "user" as const, dn, policy })),
+            ...groups.map((dn) => ({ kind: "group" as const, dn, policy })),
+          ]);
+          const rows = [
+            ...Map.groupBy(
+              pairs.filter(({ dn }) => dn.includes("=")),
+              ({ dn }) => dn,
+            ),
+          ].map(([dn, all]) => ({ dn, kind: all[0]?.kind ?? "user", policies: all.map(({ policy }) => policy) }));
+          if (rows.length === 0)
+            return (
+              <Empty
+                icon={BookUser}
+                title="Nobody in the directory has a policy"
+                text="People can sign in once they or one of their groups have one."
+              />
+            );
+          return (
+            <DataTable
+              label="Directory users and groups"
+              rows={rows}
+              columns={columns}
+              keyOf={({ dn }) => dn}
+              onOpen={edit}
+            />
+          );
         }}
       </Loaded>
       {dialog}
@@ -44,12 +84,38 @@ export function DirectoryDialog({ mapping, onClose }: { mapping?: Mapping; onClo
   const [kind, setKind] = useState(mapping?.kind ?? "group");
   const [dn, setDn] = useState(mapping?.dn ?? "");
   const [policies, setPolicies] = useState(mapping?.policies ?? []);
-  const save = () => changePolicies(kind === "user" ? { user: dn } : { group: dn }, difference(mapping?.policies ?? [], policies), "ldap");
+  const save = () =>
+    changePolicies(
+      kind === "user" ? { user: dn } : { group: dn },
+      difference(mapping?.policies ?? [], policies),
+      "ldap",
+    );
   return (
     <FormDialog title="Policies for the directory" action="Save" onSubmit={save} onClose={onClose}>
-      {mapping === undefined && <Choice label="For" value={kind} onChange={setKind} options={[["group", "A group"], ["user", "A user"]]} />}
-      <Field label={kind === "user" ? "Login name or distinguished name" : "Distinguished name"} value={dn} onChange={mapping ? undefined : setDn} required autoFocus />
-      <Picker label="Policies" names={[...(usePolicies().data?.keys() ?? [])]} chosen={policies} onChange={setPolicies} />
+      {mapping === undefined && (
+        <Choice
+          label="For"
+          value={kind}
+          onChange={setKind}
+          options={[
+            ["group", "A group"],
+            ["user", "A user"],
+          ]}
+        />
+      )}
+      <Field
+        label={kind === "user" ? "Login name or distinguished name" : "Distinguished name"}
+        value={dn}
+        onChange={mapping ? undefined : setDn}
+        required
+        autoFocus
+      />
+      <Picker
+        label="Policies"
+        names={[...(usePolicies().data?.keys() ?? [])]}
+        chosen={policies}
+        onChange={setPolicies}
+      />
     </FormDialog>
   );
 }

@@ -4,7 +4,15 @@ import { Ban, CircleCheck, Pencil, SearchX, Trash2, Users } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
-import { changeMembers, changePolicies, difference, namesOf, useGroups, usePolicies, useUsers } from "../../api/identities.ts";
+import {
+  changeMembers,
+  changePolicies,
+  difference,
+  namesOf,
+  useGroups,
+  usePolicies,
+  useUsers,
+} from "../../api/identities.ts";
 import { Icon, Name, SearchBox } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";
 import { ConfirmDialog, Dialog, Form, useDialog } from "../../ui/dialog.tsx";
@@ -30,8 +38,16 @@ function useGroup(group: string) {
     queryKey: ["identities", "group", group],
     staleTime: 5_000,
     async queryFn({ signal }): Promise<Group> {
-      const found = await admin<{ status: string; members: string[] | null; policy: string }>("GET", "group", { query: { group }, signal });
-      return { name: group, isEnabled: found.status === "enabled", members: found.members ?? [], policies: namesOf(found.policy) };
+      const found = await admin<{ status: string; members: string[] | null; policy: string }>("GET", "group", {
+        query: { group },
+        signal,
+      });
+      return {
+        name: group,
+        isEnabled: found.status === "enabled",
+        members: found.members ?? [],
+        policies: namesOf(found.policy),
+      };
     },
   });
 }
@@ -55,34 +71,79 @@ export function GroupList() {
     };
     const confirm = (close: () => void) => (
       <ConfirmDialog title={`Delete ${visibleName(name)}?`} action="Delete group" onSubmit={remove} onClose={close}>
-        <p className="soft">Its {plural(members.length, "member")} keep their accounts, and lose the group's policies.</p>
+        <p className="soft">
+          Its {plural(members.length, "member")} keep their accounts, and lose the group's policies.
+        </p>
       </ConfirmDialog>
     );
     return (
-      <ActionMenu label={`Actions for ${name}`} actions={[
-        { label: "Edit", icon: Pencil, run: () => setOpened(name) },
-        { label: isEnabled ? "Disable, with all members" : verb, icon: isEnabled ? Ban : CircleCheck, denied: rights.denied(`admin:${verb}Group`), run: () => runChange(admin("PUT", "set-group-status", { query: { group: name, status: `${verb.toLowerCase()}d` } })) },
-        { label: "Delete", icon: Trash2, isDanger: true, denied: rights.denied("admin:RemoveUserFromGroup"), run: () => open(confirm) },
-      ]} />
+      <ActionMenu
+        label={`Actions for ${name}`}
+        actions={[
+          { label: "Edit", icon: Pencil, run: () => setOpened(name) },
+          {
+            label: isEnabled ? "Disable, with all members" : verb,
+            icon: isEnabled ? Ban : CircleCheck,
+            denied: rights.denied(`admin:${verb}Group`),
+            run: () =>
+              runChange(admin("PUT", "set-group-status", { query: { group: name, status: `${verb.toLowerCase()}d` } })),
+          },
+          {
+            label: "Delete",
+            icon: Trash2,
+            isDanger: true,
+            denied: rights.denied("admin:RemoveUserFromGroup"),
+            run: () => open(confirm),
+          },
+        ]}
+      />
     );
   };
   const cell = (show: (group: Group) => ReactNode) => (name: string) => <GroupCell name={name} show={show} />;
   const columns: Column<string>[] = [
-    { title: "Name", cell: (name) => <span className="name"><Icon of={Users} /><a href={hrefWith({ open: name })} tabIndex={-1}><Name>{name}</Name></a></span> },
+    {
+      title: "Name",
+      cell: (name) => (
+        <span className="name">
+          <Icon of={Users} />
+          <a href={hrefWith({ open: name })} tabIndex={-1}>
+            <Name>{name}</Name>
+          </a>
+        </span>
+      ),
+    },
     { title: "Policies", className: "optional", cell: cell(({ policies }) => <NameTags names={policies} />) },
-    { title: "Members", className: "soft optional", width: 140, cell: cell(({ members }) => plural(members.length, "user")) },
+    {
+      title: "Members",
+      className: "soft optional",
+      width: 140,
+      cell: cell(({ members }) => plural(members.length, "user")),
+    },
     { title: "Status", width: 100, cell: cell(({ isEnabled }) => <Status isEnabled={isEnabled} />) },
     { title: "Actions", className: "actions", cell: cell(menu) },
   ];
   if (!rights.may("admin:ListGroups")) return <Failure error="You need the permission admin:ListGroups." />;
   return (
     <>
-      <div className="tools"><SearchBox label="Filter by name" value={filter} onChange={setFilter} /></div>
+      <div className="tools">
+        <SearchBox label="Filter by name" value={filter} onChange={setFilter} />
+      </div>
       <Loaded query={groups} needs="admin:ListGroups">
         {(all) => {
           const rows = all.filter((name) => name.toLowerCase().includes(filter.toLowerCase()));
-          if (all.length === 0) return <Empty icon={Users} title="There are no groups yet" text="A group gives the same policies to all its members." />;
-          return rows.length === 0 ? <Empty icon={SearchX} title="No group matches" /> : <DataTable label="Groups" rows={rows} columns={columns} keyOf={String} onOpen={setOpened} />;
+          if (all.length === 0)
+            return (
+              <Empty
+                icon={Users}
+                title="There are no groups yet"
+                text="A group gives the same policies to all its members."
+              />
+            );
+          return rows.length === 0 ? (
+            <Empty icon={SearchX} title="No group matches" />
+          ) : (
+            <DataTable label="Groups" rows={rows} columns={columns} keyOf={String} onOpen={setOpened} />
+          );
         }}
       </Loaded>
       {opened !== "" && <EditGroup name={opened} onClose={() => setOpened("")} />}
@@ -94,13 +155,19 @@ export function GroupList() {
 function EditGroup({ name, onClose }: { name: string; onClose: () => void }) {
   return (
     <Dialog title={`Edit ${visibleName(name)}`} onClose={onClose}>
-      <Loaded query={useGroup(name)} needs="admin:GetGroup">{(group) => <GroupForm group={group} onClose={onClose} />}</Loaded>
+      <Loaded query={useGroup(name)} needs="admin:GetGroup">
+        {(group) => <GroupForm group={group} onClose={onClose} />}
+      </Loaded>
     </Dialog>
   );
 }
 
 export function GroupDialog({ onClose }: { onClose: () => void }) {
-  return <Dialog title="Create a group" onClose={onClose}><GroupForm onClose={onClose} /></Dialog>;
+  return (
+    <Dialog title="Create a group" onClose={onClose}>
+      <GroupForm onClose={onClose} />
+    </Dialog>
+  );
 }
 
 function GroupForm({ group, onClose }: { group?: Group; onClose: () => void }) {
@@ -122,7 +189,16 @@ function GroupForm({ group, onClose }: { group?: Group; onClose: () => void }) {
   const problem = saved === undefined && allGroups?.includes(name) ? "A group with this name exists." : null;
   return (
     <Form action={group ? "Save" : "Create group"} onSubmit={save} onCancel={onClose}>
-      {group === undefined && <Field label="Group name" value={name} onChange={saved ? undefined : setName} problem={problem} required autoFocus />}
+      {group === undefined && (
+        <Field
+          label="Group name"
+          value={name}
+          onChange={saved ? undefined : setName}
+          problem={problem}
+          required
+          autoFocus
+        />
+      )}
       <Picker label="Members" names={allUsers.map((user) => user.name)} chosen={members} onChange={setMembers} />
       <Picker label="Policies" names={[...(allPolicies?.keys() ?? [])]} chosen={policies} onChange={setPolicies} />
     </Form>

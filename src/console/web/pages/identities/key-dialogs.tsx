@@ -13,8 +13,19 @@ import { Loaded } from "../../ui/states.tsx";
 import { keyNameProblem, NewCredentials } from "../buckets/connect.tsx";
 import { lineAt, mistakesIn, policyText } from "../policies/policy-text.ts";
 
-const DAYS = [["", "Never"], ["7", "7 days"], ["30", "30 days"], ["90", "90 days"], ["364", "1 year"]] as const;
-const SCOPES = [["write", "Read and write one bucket"], ["read", "Read one bucket"], ["all", "Everything that its user may do"], ["policy", "What a policy allows"]] as const;
+const DAYS = [
+  ["", "Never"],
+  ["7", "7 days"],
+  ["30", "30 days"],
+  ["90", "90 days"],
+  ["364", "1 year"],
+] as const;
+const SCOPES = [
+  ["write", "Read and write one bucket"],
+  ["read", "Read one bucket"],
+  ["all", "Everything that its user may do"],
+  ["policy", "What a policy allows"],
+] as const;
 
 const expiresMsOf = (days: string) => (days === "" ? undefined : serverNowMs() + Number(days) * 86_400_000);
 
@@ -25,7 +36,14 @@ function documentOf(text: string): unknown {
 }
 
 function PolicyField({ text, onChange }: { text: string; onChange: (text: string) => void }) {
-  return <JsonEditor label="Policy of the key" value={text} onChange={onChange} lint={(now) => mistakesIn(now).map((one) => ({ ...one, severity: "error" }))} />;
+  return (
+    <JsonEditor
+      label="Policy of the key"
+      value={text}
+      onChange={onChange}
+      lint={(now) => mistakesIn(now).map((one) => ({ ...one, severity: "error" }))}
+    />
+  );
 }
 
 /** `user` is "" for the signed-in person. */
@@ -44,12 +62,25 @@ export function NewKeyDialog({ user, onClose }: { user: string; onClose: () => v
     setKeys(await createAccessKey({ name, description, policy, expiresMs: expiresMsOf(days), targetUser: user }));
   };
   return (
-    <Dialog title={user === "" ? "Create an access key" : `Create an access key for ${user}`} large={keys !== undefined || scope === "policy"} onClose={onClose}>
+    <Dialog
+      title={user === "" ? "Create an access key" : `Create an access key for ${user}`}
+      large={keys !== undefined || scope === "policy"}
+      onClose={onClose}
+    >
       {keys === undefined ? (
         <Form action="Create key" onSubmit={create} onCancel={onClose} needs="admin:CreateServiceAccount">
-          <Field label="Name" value={name} onChange={setName} problem={keyNameProblem(name)} hint="Optional. For example, the application that uses it." autoFocus />
+          <Field
+            label="Name"
+            value={name}
+            onChange={setName}
+            problem={keyNameProblem(name)}
+            hint="Optional. For example, the application that uses it."
+            autoFocus
+          />
           <Select label="It may" value={scope} onChange={setScope} options={SCOPES} />
-          {isForBucket && <Select label="Bucket" value={bucket} onChange={setBucket} options={buckets.map((one) => [one, one])} />}
+          {isForBucket && (
+            <Select label="Bucket" value={bucket} onChange={setBucket} options={buckets.map((one) => [one, one])} />
+          )}
           {scope === "policy" && <PolicyField text={text} onChange={setText} />}
           <Choice label="Expires" value={days} onChange={setDays} options={DAYS} />
         </Form>
@@ -62,10 +93,16 @@ export function NewKeyDialog({ user, onClose }: { user: string; onClose: () => v
 
 export function EditKeyDialog({ of, onClose }: { of: AccessKey; onClose: () => void }) {
   const { accessKey } = of;
-  const info = useQuery({ queryKey: ["key", accessKey], queryFn: () => admin<{ policy: string }>("GET", "info-service-account", { query: { accessKey } }), gcTime: 0 });
+  const info = useQuery({
+    queryKey: ["key", accessKey],
+    queryFn: () => admin<{ policy: string }>("GET", "info-service-account", { query: { accessKey } }),
+    gcTime: 0,
+  });
   return (
     <Dialog title={`Edit ${of.name ?? accessKey}`} large={!of.impliedPolicy} onClose={onClose}>
-      <Loaded query={info}>{({ policy }) => <EditKeyForm of={of} stored={policyText(JSON.parse(policy))} onClose={onClose} />}</Loaded>
+      <Loaded query={info}>
+        {({ policy }) => <EditKeyForm of={of} stored={policyText(JSON.parse(policy))} onClose={onClose} />}
+      </Loaded>
     </Dialog>
   );
 }
@@ -78,7 +115,10 @@ function EditKeyForm({ of, stored, onClose }: { of: AccessKey; stored: string; o
     const expiresMs = expiresMsOf(days);
     const newExpiration = expiresMs && new Date(expiresMs).toISOString();
     const policy = text === stored ? {} : { newPolicy: documentOf(text), newDescription: "Restricted" };
-    await admin("POST", "update-service-account", { query: { accessKey: of.accessKey }, sealed: { newName: name, newExpiration, ...policy } });
+    await admin("POST", "update-service-account", {
+      query: { accessKey: of.accessKey },
+      sealed: { newName: name, newExpiration, ...policy },
+    });
     onClose();
   };
   return (

@@ -32,13 +32,19 @@ export function OwnerSelect() {
     queryFn: () => admin<object>("GET", "list-access-keys-bulk", { query: { all: "true", listType: "svcacc-only" } }),
     enabled: rights.may("admin:ListUsers") && rights.may("admin:ListServiceAccounts"),
   });
-  const others = [...new Set([...Object.keys(data ?? {}), user])].filter((name) => name !== "" && name !== session.get()?.parent).sort();
+  const others = [...new Set([...Object.keys(data ?? {}), user])]
+    .filter((name) => name !== "" && name !== session.get()?.parent)
+    .sort();
   if (others.length === 0) return null;
   return (
     <span className="input">
       <select aria-label="Owner" value={user} onChange={(event) => setUser(event.target.value)}>
         <option value="">Mine</option>
-        {others.map((name) => <option key={name} value={name}>{visibleName(name)}</option>)}
+        {others.map((name) => (
+          <option key={name} value={name}>
+            {visibleName(name)}
+          </option>
+        ))}
       </select>
     </span>
   );
@@ -59,24 +65,64 @@ export function KeysPage() {
     const { accessKey, name = accessKey } = key;
     const isOn = key.accountStatus === "on";
     const denied = rights.denied("admin:UpdateServiceAccount");
-    const toggle = () => runChange(admin("POST", "update-service-account", { query: { accessKey }, sealed: { newStatus: isOn ? "off" : "on" } }));
+    const toggle = () =>
+      runChange(
+        admin("POST", "update-service-account", { query: { accessKey }, sealed: { newStatus: isOn ? "off" : "on" } }),
+      );
     const confirm = (close: () => void) => (
-      <ConfirmDialog title={`Delete ${name}?`} action="Delete key" onSubmit={() => deleteAccessKey(accessKey)} onClose={close}>
+      <ConfirmDialog
+        title={`Delete ${name}?`}
+        action="Delete key"
+        onSubmit={() => deleteAccessKey(accessKey)}
+        onClose={close}
+      >
         <p className="soft">Applications that use this key lose their access at once.</p>
       </ConfirmDialog>
     );
     return (
-      <ActionMenu label={`Actions for ${name}`} actions={[
-        { label: "Edit", icon: Pencil, denied, run: () => open((close) => <EditKeyDialog of={key} onClose={close} />) },
-        { label: isOn ? "Disable" : "Enable", icon: isOn ? Ban : CircleCheck, denied, run: toggle },
-        { label: "Delete", icon: Trash2, isDanger: true, run: () => open(confirm) },
-      ]} />
+      <ActionMenu
+        label={`Actions for ${name}`}
+        actions={[
+          {
+            label: "Edit",
+            icon: Pencil,
+            denied,
+            run: () => open((close) => <EditKeyDialog of={key} onClose={close} />),
+          },
+          { label: isOn ? "Disable" : "Enable", icon: isOn ? Ban : CircleCheck, denied, run: toggle },
+          { label: "Delete", icon: Trash2, isDanger: true, run: () => open(confirm) },
+        ]}
+      />
     );
   };
   const columns: Column<AccessKey>[] = [
-    { title: "Name", sortBy: ({ name }) => name ?? "", cell: ({ name, accessKey }) => <span className="name"><Icon of={KeyRound} /><Name>{name ?? accessKey}</Name></span> },
-    { title: "Access key", className: "soft optional", width: 200, cell: ({ accessKey }) => <code><Name>{accessKey}</Name></code> },
-    { title: "Permissions", className: "soft wide", cell: ({ impliedPolicy, description }) => <Name>{impliedPolicy ? "All of its user" : (description ?? "Restricted")}</Name> },
+    {
+      title: "Name",
+      sortBy: ({ name }) => name ?? "",
+      cell: ({ name, accessKey }) => (
+        <span className="name">
+          <Icon of={KeyRound} />
+          <Name>{name ?? accessKey}</Name>
+        </span>
+      ),
+    },
+    {
+      title: "Access key",
+      className: "soft optional",
+      width: 200,
+      cell: ({ accessKey }) => (
+        <code>
+          <Name>{accessKey}</Name>
+        </code>
+      ),
+    },
+    {
+      title: "Permissions",
+      className: "soft wide",
+      cell: ({ impliedPolicy, description }) => (
+        <Name>{impliedPolicy ? "All of its user" : (description ?? "Restricted")}</Name>
+      ),
+    },
     { title: "Expires", className: "soft optional", width: 150, sortBy: expiryOf, cell: (key) => <Expiry of={key} /> },
     { title: "Status", width: 100, cell: ({ accountStatus }) => <Status isEnabled={accountStatus === "on"} /> },
     { title: "Actions", className: "actions", cell: menu },
@@ -84,7 +130,13 @@ export function KeysPage() {
   return (
     <>
       <PageHead title="Access keys">
-        <Button kind="primary" icon={Plus} onClick={() => open((close) => <NewKeyDialog user={user} onClose={close} />)}>Create key</Button>
+        <Button
+          kind="primary"
+          icon={Plus}
+          onClick={() => open((close) => <NewKeyDialog user={user} onClose={close} />)}
+        >
+          Create key
+        </Button>
       </PageHead>
       <div className="tools">
         <SearchBox label="Filter by name or key" value={filter} onChange={setFilter} />
@@ -92,8 +144,18 @@ export function KeysPage() {
       </div>
       <Loaded query={useAccessKeys(user)} needs="admin:ListServiceAccounts">
         {(all) => {
-          const rows = all.filter(({ name = "", accessKey }) => !LINK_NAME.test(name) && `${name} ${accessKey}`.toLowerCase().includes(filter.toLowerCase()));
-          if (rows.length === 0) return <Empty icon={KeyRound} title={filter === "" ? "There are no access keys yet" : "No key matches"} text="Give each application its own key, so that you can end its access without affecting others." />;
+          const rows = all.filter(
+            ({ name = "", accessKey }) =>
+              !LINK_NAME.test(name) && `${name} ${accessKey}`.toLowerCase().includes(filter.toLowerCase()),
+          );
+          if (rows.length === 0)
+            return (
+              <Empty
+                icon={KeyRound}
+                title={filter === "" ? "There are no access keys yet" : "No key matches"}
+                text="Give each application its own key, so that you can end its access without affecting others."
+              />
+            );
           return (
             <>
               <DataTable label="Access keys" rows={rows} columns={columns} keyOf={({ accessKey }) => accessKey} />

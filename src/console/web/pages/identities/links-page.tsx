@@ -16,18 +16,41 @@ export function LinksPage() {
   const [dialog, open] = useDialog();
   const end = ({ accessKey, description = "" }: AccessKey) =>
     open((close) => (
-      <ConfirmDialog title="End this link?" action="End link" onSubmit={() => deleteAccessKey(accessKey)} onClose={close}>
-        <p className="soft">The link to <Name>{description}</Name> stops working at once. The file stays.</p>
+      <ConfirmDialog
+        title="End this link?"
+        action="End link"
+        onSubmit={() => deleteAccessKey(accessKey)}
+        onClose={close}
+      >
+        <p className="soft">
+          The link to <Name>{description}</Name> stops working at once. The file stays.
+        </p>
       </ConfirmDialog>
     ));
   const file = ({ description = "" }: AccessKey) => {
     const [folder, name] = splitKey(description);
-    return <span className="name"><Icon of={Link} /><a href={href(`/buckets/${folder}`, { open: name })}><Name>{description}</Name></a></span>;
+    return (
+      <span className="name">
+        <Icon of={Link} />
+        <a href={href(`/buckets/${folder}`, { open: name })}>
+          <Name>{description}</Name>
+        </a>
+      </span>
+    );
   };
   const columns: Column<AccessKey>[] = [
     { title: "File", sortBy: ({ description }) => description ?? "", cell: file },
     { title: "Expires", className: "soft optional", width: 170, sortBy: expiryOf, cell: (key) => <Expiry of={key} /> },
-    { title: "End", className: "num", width: 96, cell: (key) => <Button small onClick={() => end(key)}>End</Button> },
+    {
+      title: "End",
+      className: "num",
+      width: 96,
+      cell: (key) => (
+        <Button small onClick={() => end(key)}>
+          End
+        </Button>
+      ),
+    },
   ];
   return (
     <>
@@ -38,11 +61,23 @@ export function LinksPage() {
       </div>
       <Loaded query={useAccessKeys(user)} needs="admin:ListServiceAccounts">
         {(all) => {
-          const rows = all.filter(({ name = "", description = "" }) => LINK_NAME.test(name) && description.toLowerCase().includes(filter.toLowerCase()));
-          if (rows.length > 0) return <DataTable label="Shared links" rows={rows} columns={columns} keyOf={({ accessKey }) => accessKey} />;
+          const rows = all.filter(
+            ({ name = "", description = "" }) =>
+              LINK_NAME.test(name) && description.toLowerCase().includes(filter.toLowerCase()),
+          );
+          if (rows.length > 0)
+            return (
+              <DataTable label="Shared links" rows={rows} columns={columns} keyOf={({ accessKey }) => accessKey} />
+            );
           return (
-            <Empty icon={Link} title={filter === "" ? "No files are shared" : "No link matches"} text="Open a file and choose Share. Its link is listed here until it expires.">
-              <a className="btn" href="#/buckets">Go to the buckets</a>
+            <Empty
+              icon={Link}
+              title={filter === "" ? "No files are shared" : "No link matches"}
+              text="Open a file and choose Share. Its link is listed here until it expires."
+            >
+              <a className="btn" href="#/buckets">
+                Go to the buckets
+              </a>
             </Empty>
           );
         }}

@@ -3,7 +3,15 @@ import { Name } from "../../ui/controls.tsx";
 
 export function NameTags({ names }: { names: readonly string[] }) {
   if (names.length === 0) return <span className="quiet">–</span>;
-  return <span className="tags">{names.map((name) => <span className="tag" key={name}><Name>{name}</Name></span>)}</span>;
+  return (
+    <span className="tags">
+      {names.map((name) => (
+        <span className="tag" key={name}>
+          <Name>{name}</Name>
+        </span>
+      ))}
+    </span>
+  );
 }
 
 export function Status({ isEnabled }: { isEnabled: boolean }) {

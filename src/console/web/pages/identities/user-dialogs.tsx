@@ -3,7 +3,15 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { listAccessKeys, newSecretKey } from "../../api/access-keys.ts";
 import { admin } from "../../api/admin.ts";
-import { changeMembers, changePolicies, difference, type User, useGroups, usePolicies, useUsers } from "../../api/identities.ts";
+import {
+  changeMembers,
+  changePolicies,
+  difference,
+  type User,
+  useGroups,
+  usePolicies,
+  useUsers,
+} from "../../api/identities.ts";
 import { ConfirmDialog, Dialog, Form } from "../../ui/dialog.tsx";
 import { Field } from "../../ui/fields.tsx";
 import { plural, visibleName } from "../../ui/format.ts";
@@ -24,7 +32,8 @@ export function UserDialog({ user, onClose }: { user?: User; onClose: () => void
   const save = async () => {
     if (saved === undefined) {
       // add-user would replace the secret key of an existing user.
-      if ((await users.refetch({ throwOnError: true })).data?.some((one) => one.name === name)) throw new Error("A user with this name exists.");
+      if ((await users.refetch({ throwOnError: true })).data?.some((one) => one.name === name))
+        throw new Error("A user with this name exists.");
       await admin("PUT", "add-user", { query: { accessKey: name }, sealed: { secretKey, status: "enabled" } });
     }
     const before = saved ?? { policies: [], groups: [] };
@@ -38,14 +47,30 @@ export function UserDialog({ user, onClose }: { user?: User; onClose: () => void
     else onClose();
   };
   const isTaken = saved === undefined && users.data?.some((one) => one.name === name);
-  const problem = isTaken ? "A user with this name exists." : name.length < 3 || /[=,]/.test(name) ? "Use at least 3 characters, without = or a comma." : null;
+  const problem = isTaken
+    ? "A user with this name exists."
+    : name.length < 3 || /[=,]/.test(name)
+      ? "Use at least 3 characters, without = or a comma."
+      : null;
   return (
-    <Dialog title={user ? `Edit ${visibleName(name)}` : isDone ? `${name} can sign in now` : "Create a user"} onClose={onClose}>
+    <Dialog
+      title={user ? `Edit ${visibleName(name)}` : isDone ? `${name} can sign in now` : "Create a user"}
+      onClose={onClose}
+    >
       {isDone ? (
         <NewCredentials keys={{ accessKeyId: name, secretAccessKey: secretKey }} onClose={onClose} />
       ) : (
         <Form action={user ? "Save" : "Create user"} onSubmit={save} onCancel={onClose}>
-          {user === undefined && <Field label="User name" value={name} onChange={saved ? undefined : setName} problem={problem} hint="A secret key is generated for them." autoFocus />}
+          {user === undefined && (
+            <Field
+              label="User name"
+              value={name}
+              onChange={saved ? undefined : setName}
+              problem={problem}
+              hint="A secret key is generated for them."
+              autoFocus
+            />
+          )}
           <Picker label="Policies" names={allPolicies} chosen={policies} onChange={setPolicies} />
           {allGroups.length > 0 && <Picker label="Groups" names={allGroups} chosen={groups} onChange={setGroups} />}
         </Form>
@@ -78,9 +103,18 @@ export function DeleteUserDialog({ name, onClose }: { name: string; onClose: () 
   const keys = useQuery({ queryKey: ["keys", name], queryFn: () => listAccessKeys(name) }).data;
   const names = keys?.slice(0, 10).map((key) => key.name ?? key.accessKey) ?? [];
   return (
-    <ConfirmDialog title={`Delete ${visibleName(name)}?`} action="Delete user" onSubmit={() => admin("DELETE", "remove-user", { query: { accessKey: name } })} onClose={onClose}>
+    <ConfirmDialog
+      title={`Delete ${visibleName(name)}?`}
+      action="Delete user"
+      onSubmit={() => admin("DELETE", "remove-user", { query: { accessKey: name } })}
+      onClose={onClose}
+    >
       <p className="soft">
-        The user's objects stay. {keys === undefined ? "All their access keys and shared links end." : keys.length > 0 && `${plural(keys.length, "access key or shared link ends", "access keys and shared links end")} too: ${names.join(", ")}.`}
+        The user's objects stay.{" "}
+        {keys === undefined
+          ? "All their access keys and shared links end."
+          : keys.length > 0 &&
+            `${plural(keys.length, "access key or shared link ends", "access keys and shared links end")} too: ${names.join(", ")}.`}
       </p>
     </ConfirmDialog>
   );

@@ -15,7 +15,13 @@ import { UserList } from "./users.tsx";
 const TABS = {
   users: { text: "Users", List: UserList, New: UserDialog, action: "Create user", needs: "admin:CreateUser" },
   groups: { text: "Groups", List: GroupList, New: GroupDialog, action: "Create group", needs: "admin:AddUserToGroup" },
-  directory: { text: "Directory (LDAP)", List: DirectoryList, New: DirectoryDialog, action: "Attach policies", needs: "admin:AttachUserOrGroupPolicy" },
+  directory: {
+    text: "Directory (LDAP)",
+    List: DirectoryList,
+    New: DirectoryDialog,
+    action: "Attach policies",
+    needs: "admin:AttachUserOrGroupPolicy",
+  },
 };
 
 export function UsersPage() {
@@ -23,7 +29,10 @@ export function UsersPage() {
   const current = wanted === "groups" || wanted === "directory" ? wanted : "users";
   const { List, New, action, needs } = TABS[current];
   const [dialog, open] = useDialog();
-  const counts: Record<string, number | undefined> = { users: useUsers().data?.length, groups: useGroups().data?.length };
+  const counts: Record<string, number | undefined> = {
+    users: useUsers().data?.length,
+    groups: useGroups().data?.length,
+  };
   const hasDirectory = hello.get().providers.some(({ kind }) => kind === "ldap");
   const tabs = Object.entries(TABS)
     .filter(([id]) => id !== "directory" || hasDirectory)
@@ -31,7 +40,14 @@ export function UsersPage() {
   return (
     <>
       <PageHead title="Users and groups">
-        <Button kind="primary" icon={Plus} denied={useRights().denied(needs)} onClick={() => open((close) => <New onClose={close} />)}>{action}</Button>
+        <Button
+          kind="primary"
+          icon={Plus}
+          denied={useRights().denied(needs)}
+          onClick={() => open((close) => <New onClose={close} />)}
+        >
+          {action}
+        </Button>
       </PageHead>
       <Tabs label="Users and groups" tabs={tabs} current={current} />
       <List />

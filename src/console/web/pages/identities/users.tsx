@@ -22,36 +22,105 @@ export function UserList() {
   const [filter, setFilter] = useParam("filter");
   const [opened] = useParam("open");
   const [dialog, open] = useDialog();
-  const rows = useMemo(() => (users.data ?? []).filter(({ name, policies, groups }) => [name, ...policies, ...groups].join(" ").toLowerCase().includes(filter.toLowerCase())), [users.data, filter]);
+  const rows = useMemo(
+    () =>
+      (users.data ?? []).filter(({ name, policies, groups }) =>
+        [name, ...policies, ...groups].join(" ").toLowerCase().includes(filter.toLowerCase()),
+      ),
+    [users.data, filter],
+  );
   const actionsOf = (user: User): Action[] => {
     const { name, isEnabled } = user;
     const verb = isEnabled ? "Disable" : "Enable";
     const query = { accessKey: name, status: isEnabled ? "disabled" : "enabled" };
     return [
-      { label: "Edit", icon: Pencil, denied: rights.denied("admin:AttachUserOrGroupPolicy"), run: () => open((close) => <UserDialog user={user} onClose={close} />) },
-      { label: "Access keys", icon: KeyRound, denied: rights.denied("admin:ListServiceAccounts"), run: () => navigate(href("/keys", { user: name })) },
-      { label: "New secret key", icon: RotateCw, denied: rights.denied("admin:CreateUser"), run: () => open((close) => <NewSecretDialog name={name} onClose={close} />) },
-      { label: verb, icon: isEnabled ? Ban : CircleCheck, denied: rights.denied(`admin:${verb}User`), run: () => runChange(admin("PUT", "set-user-status", { query })) },
-      { label: "Delete", icon: Trash2, isDanger: true, denied: rights.denied("admin:DeleteUser"), run: () => open((close) => <DeleteUserDialog name={name} onClose={close} />) },
+      {
+        label: "Edit",
+        icon: Pencil,
+        denied: rights.denied("admin:AttachUserOrGroupPolicy"),
+        run: () => open((close) => <UserDialog user={user} onClose={close} />),
+      },
+      {
+        label: "Access keys",
+        icon: KeyRound,
+        denied: rights.denied("admin:ListServiceAccounts"),
+        run: () => navigate(href("/keys", { user: name })),
+      },
+      {
+        label: "New secret key",
+        icon: RotateCw,
+        denied: rights.denied("admin:CreateUser"),
+        run: () => open((close) => <NewSecretDialog name={name} onClose={close} />),
+      },
+      {
+        label: verb,
+        icon: isEnabled ? Ban : CircleCheck,
+        denied: rights.denied(`admin:${verb}User`),
+        run: () => runChange(admin("PUT", "set-user-status", { query })),
+      },
+      {
+        label: "Delete",
+        icon: Trash2,
+        isDanger: true,
+        denied: rights.denied("admin:DeleteUser"),
+        run: () => open((close) => <DeleteUserDialog name={name} onClose={close} />),
+      },
     ];
   };
   const columns: Column<User>[] = [
-    { title: "Name", cell: ({ name }) => <span className="name"><Icon of={UserIcon} /><a href={hrefWith({ open: name })} tabIndex={-1}><Name>{name}</Name></a></span> },
+    {
+      title: "Name",
+      cell: ({ name }) => (
+        <span className="name">
+          <Icon of={UserIcon} />
+          <a href={hrefWith({ open: name })} tabIndex={-1}>
+            <Name>{name}</Name>
+          </a>
+        </span>
+      ),
+    },
     { title: "Policies", className: "optional", cell: ({ policies }) => <NameTags names={policies} /> },
     { title: "Groups", className: "wide", cell: ({ groups }) => <NameTags names={groups} /> },
-    { title: "Status", width: 100, sortBy: ({ isEnabled }) => Number(isEnabled), cell: ({ isEnabled }) => <Status isEnabled={isEnabled} /> },
-    { title: "Actions", className: "actions", cell: (user) => <ActionMenu label={`Actions for ${user.name}`} actions={actionsOf(user)} /> },
+    {
+      title: "Status",
+      width: 100,
+      sortBy: ({ isEnabled }) => Number(isEnabled),
+      cell: ({ isEnabled }) => <Status isEnabled={isEnabled} />,
+    },
+    {
+      title: "Actions",
+      className: "actions",
+      cell: (user) => <ActionMenu label={`Actions for ${user.name}`} actions={actionsOf(user)} />,
+    },
   ];
   const shown = users.data?.find(({ name }) => name === opened);
   return (
     <div className="body">
       <div className="list">
-        <div className="tools"><SearchBox label="Name, policy or group" value={filter} onChange={setFilter} /></div>
+        <div className="tools">
+          <SearchBox label="Name, policy or group" value={filter} onChange={setFilter} />
+        </div>
         <Loaded query={users} needs="admin:ListUsers">
           {(all) => {
-            if (all.length === 0) return <Empty icon={UserIcon} title="There are no users yet" text="Create one for each person, so that nobody needs the root credentials." />;
+            if (all.length === 0)
+              return (
+                <Empty
+                  icon={UserIcon}
+                  title="There are no users yet"
+                  text="Create one for each person, so that nobody needs the root credentials."
+                />
+              );
             if (rows.length === 0) return <Empty icon={SearchX} title="No user matches" />;
-            return <DataTable label="Users" rows={rows} columns={columns} keyOf={({ name }) => name} current={opened} onOpen={({ name }) => navigate(hrefWith({ open: name }))} />;
+            return (
+              <DataTable
+                label="Users"
+                rows={rows}
+                columns={columns}
+                keyOf={({ name }) => name}
+                current={opened}
+                onOpen={({ name }) => navigate(hrefWith({ open: name }))}
+              />
+            );
           }}
         </Loaded>
       </div>
@@ -70,7 +139,9 @@ function UserPanel({ user, actions: [edit, keys, ...more] }: { user: User; actio
     <aside className="panel" aria-label="User">
       <header>
         <div className="row">
-          <h2><Name>{user.name}</Name></h2>
+          <h2>
+            <Name>{user.name}</Name>
+          </h2>
           {!user.isEnabled && <Status isEnabled={false} />}
           <Button kind="plain" small icon={X} label="Close" className="push" onClick={close} />
         </div>
@@ -85,7 +156,9 @@ function UserPanel({ user, actions: [edit, keys, ...more] }: { user: User; actio
         {policies.length === 0 && <p className="soft">None. This user cannot do anything yet.</p>}
         {policies.map((name) => (
           <p key={name}>
-            <a href={href(`/policies/${name}`)}><Name>{name}</Name></a>
+            <a href={href(`/policies/${name}`)}>
+              <Name>{name}</Name>
+            </a>
             {!user.policies.includes(name) && <span className="quiet"> through a group</span>}
           </p>
         ))}

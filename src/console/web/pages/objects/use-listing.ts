@@ -37,7 +37,10 @@ export function useListing(view: ListingView, isStopped: boolean) {
       const matches = searchTest(isSearch ? filter : "", prefix, serverNowMs());
       // An empty object with the folder's own name only makes the folder exist.
       const isShown = (entry: Entry) => entry.isLatest && (entry.key !== prefix || entry.size > 0) && matches(entry);
-      const lastKey = entries.map(({ key }) => key).sort().at(-1);
+      const lastKey = entries
+        .map(({ key }) => key)
+        .sort()
+        .at(-1);
       return { rows: entries.filter(isShown), seen: entries.length, lastKey, next };
     },
     getNextPageParam: ({ next }) => next,

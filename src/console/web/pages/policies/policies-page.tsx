@@ -23,10 +23,17 @@ export function PoliciesPage() {
   return (
     <Loaded query={usePolicies()} needs="admin:ListUserPolicies">
       {(all) => {
-        if (params.has("new")) return <PolicyEditor key="" name="" stored={policyText(all.get(params.get("from") ?? "") ?? example)} />;
+        if (params.has("new"))
+          return <PolicyEditor key="" name="" stored={policyText(all.get(params.get("from") ?? "") ?? example)} />;
         if (name === "") return <PolicyList all={all} />;
         if (all.has(name)) return <PolicyEditor key={name} name={name} stored={policyText(all.get(name))} />;
-        return <Empty icon={SearchX} title="There is no such policy"><a className="btn" href="#/policies">Show all policies</a></Empty>;
+        return (
+          <Empty icon={SearchX} title="There is no such policy">
+            <a className="btn" href="#/policies">
+              Show all policies
+            </a>
+          </Empty>
+        );
       }}
     </Loaded>
   );
@@ -40,32 +47,83 @@ function PolicyList({ all }: { all: ReadonlyMap<string, unknown> }) {
   const rows = [...all.keys()].filter((name) => name.toLowerCase().includes(filter.toLowerCase()));
   const remove = (name: string) =>
     open((close) => (
-      <ConfirmDialog title={`Delete ${name}?`} action="Delete policy" onSubmit={() => admin("DELETE", "remove-canned-policy", { query: { name } })} onClose={close}>
+      <ConfirmDialog
+        title={`Delete ${name}?`}
+        action="Delete policy"
+        onSubmit={() => admin("DELETE", "remove-canned-policy", { query: { name } })}
+        onClose={close}
+      >
         <p className="soft">This cannot be undone. A policy that somebody holds must be detached first.</p>
       </ConfirmDialog>
     ));
-  const places = (name: string) => placesOf(rulesOf(name, JSON.stringify(all.get(name)))).map((place) => (place === "*" ? "all buckets" : place));
+  const places = (name: string) =>
+    placesOf(rulesOf(name, JSON.stringify(all.get(name)))).map((place) => (place === "*" ? "all buckets" : place));
   const columns: Column<string>[] = [
-    { title: "Name", cell: (name) => <span className="name"><Icon of={ShieldCheck} /><a href={href(`/policies/${name}`)} tabIndex={-1}><Name>{name}</Name></a></span> },
+    {
+      title: "Name",
+      cell: (name) => (
+        <span className="name">
+          <Icon of={ShieldCheck} />
+          <a href={href(`/policies/${name}`)} tabIndex={-1}>
+            <Name>{name}</Name>
+          </a>
+        </span>
+      ),
+    },
     { title: "Applies to", className: "soft optional", cell: (name) => visibleName(places(name).join(", ")) },
     { title: "Used by", className: "soft", width: 160, cell: (name) => holders && holdersText(holders.get(name)) },
-    { title: "Actions", className: "actions", cell: (name) => (
-      <ActionMenu label={`Actions for ${name}`} actions={[
-        { label: "Duplicate", icon: Copy, denied: rights.denied("admin:CreatePolicy"), run: () => navigate(href("/policies", { new: "1", from: name })) },
-        { label: "Delete", icon: Trash2, isDanger: true, denied: rights.denied("admin:DeletePolicy"), run: () => remove(name) },
-      ]} />
-    ) },
+    {
+      title: "Actions",
+      className: "actions",
+      cell: (name) => (
+        <ActionMenu
+          label={`Actions for ${name}`}
+          actions={[
+            {
+              label: "Duplicate",
+              icon: Copy,
+              denied: rights.denied("admin:CreatePolicy"),
+              run: () => navigate(href("/policies", { new: "1", from: name })),
+            },
+            {
+              label: "Delete",
+              icon: Trash2,
+              isDanger: true,
+              denied: rights.denied("admin:DeletePolicy"),
+              run: () => remove(name),
+            },
+          ]}
+        />
+      ),
+    },
   ];
   return (
     <>
       <PageHead title="Policies">
-        <Button kind="primary" icon={Plus} denied={rights.denied("admin:CreatePolicy")} onClick={() => navigate("#/policies?new=1")}>Create policy</Button>
+        <Button
+          kind="primary"
+          icon={Plus}
+          denied={rights.denied("admin:CreatePolicy")}
+          onClick={() => navigate("#/policies?new=1")}
+        >
+          Create policy
+        </Button>
       </PageHead>
       <div className="tools">
         <SearchBox label="Filter by name" value={filter} onChange={setFilter} />
         <span className="push soft optional">{plural(rows.length, "policy", "policies")}</span>
       </div>
-      {rows.length === 0 ? <Empty icon={SearchX} title="No policy matches" /> : <DataTable label="Policies" rows={rows} columns={columns} keyOf={String} onOpen={(name) => navigate(href(`/policies/${name}`))} />}
+      {rows.length === 0 ? (
+        <Empty icon={SearchX} title="No policy matches" />
+      ) : (
+        <DataTable
+          label="Policies"
+          rows={rows}
+          columns={columns}
+          keyOf={String}
+          onOpen={(name) => navigate(href(`/policies/${name}`))}
+        />
+      )}
       {dialog}
     </>
   );

@@ -21,7 +21,10 @@ import { lineAt, mistakesIn, type Span } from "./policy-text.ts";
 import { rulesOf } from "./simulation.ts";
 import { Reach, TryIt } from "./try-it.tsx";
 
-const OTHER_WORDS = "Effect Allow Deny Action NotAction Resource NotResource Condition Sid StringEquals StringLike IpAddress Bool s3:prefix aws:username aws:SourceIp aws:SecureTransport".split(" ");
+const OTHER_WORDS =
+  "Effect Allow Deny Action NotAction Resource NotResource Condition Sid StringEquals StringLike IpAddress Bool s3:prefix aws:username aws:SourceIp aws:SecureTransport".split(
+    " ",
+  );
 
 /** Unsaved texts by the name of the policy, "" for a new one. They survive a visit to another page. */
 const drafts = new Store<ReadonlyMap<string, string>>(new Map());
@@ -35,14 +38,21 @@ function setDraft(name: string, text: string | null): void {
 
 /** Returns who holds a policy, in words. */
 export function holdersText({ users, groups }: Holders = { users: [], groups: [] }): string {
-  return [groups.length > 0 && plural(groups.length, "group"), users.length > 0 && plural(users.length, "user")].filter(Boolean).join(", ") || "nobody";
+  return (
+    [groups.length > 0 && plural(groups.length, "group"), users.length > 0 && plural(users.length, "user")]
+      .filter(Boolean)
+      .join(", ") || "nobody"
+  );
 }
 
 function lint(text: string): Diagnostic[] {
   return mistakesIn(text).map(({ fix, ...mistake }) => ({
     ...mistake,
     severity: "error",
-    actions: fix === undefined ? [] : [{ name: `Use ${fix}`, apply: (view, from, to) => view.dispatch({ changes: { from, to, insert: fix } }) }],
+    actions:
+      fix === undefined
+        ? []
+        : [{ name: `Use ${fix}`, apply: (view, from, to) => view.dispatch({ changes: { from, to, insert: fix } }) }],
   }));
 }
 
@@ -62,16 +72,37 @@ export function PolicyEditor({ name, stored }: { name: string; stored: string })
   }, [text, stored]);
   const tabs = [
     { id: "rules", text: "Rules", href: hrefWith({ tab: null }) },
-    ...(name === "" ? [] : [{ id: "holders", text: "Used by", count: holdersText(holders), href: hrefWith({ tab: "holders" }) }]),
+    ...(name === ""
+      ? []
+      : [{ id: "holders", text: "Used by", count: holdersText(holders), href: hrefWith({ tab: "holders" }) }]),
   ];
   return (
     <>
-      <PageHead title={name || "New policy"} parents={[{ text: "Policies", href: "#/policies" }]} badge={isChanged && <span className="tag gold">Not saved</span>}>
-        {text !== stored && <Button kind="plain" onClick={() => setDraft(name, null)}>Discard</Button>}
-        <Button kind="primary" disabled={!isChanged || !isValid} denied={denied} onClick={() => open((close) => <SaveDialog name={name} stored={stored} text={text} onClose={close} />)}>Save</Button>
+      <PageHead
+        title={name || "New policy"}
+        parents={[{ text: "Policies", href: "#/policies" }]}
+        badge={isChanged && <span className="tag gold">Not saved</span>}
+      >
+        {text !== stored && (
+          <Button kind="plain" onClick={() => setDraft(name, null)}>
+            Discard
+          </Button>
+        )}
+        <Button
+          kind="primary"
+          disabled={!isChanged || !isValid}
+          denied={denied}
+          onClick={() => open((close) => <SaveDialog name={name} stored={stored} text={text} onClose={close} />)}
+        >
+          Save
+        </Button>
       </PageHead>
       <Tabs label="Policy" tabs={tabs} current={tab} />
-      {tab === "holders" ? <HolderList holders={holders} /> : <Rules name={name} text={text} onChange={(next) => setDraft(name, next === stored ? null : next)} />}
+      {tab === "holders" ? (
+        <HolderList holders={holders} />
+      ) : (
+        <Rules name={name} text={text} onChange={(next) => setDraft(name, next === stored ? null : next)} />
+      )}
       {dialog}
     </>
   );
@@ -79,13 +110,27 @@ export function PolicyEditor({ name, stored }: { name: string; stored: string })
 
 function Rules({ name, text, onChange }: { name: string; text: string; onChange: (text: string) => void }) {
   const buckets = useAccount().data?.Buckets;
-  const words = useMemo(() => [...ACTION_NAMES, ...OTHER_WORDS, ...(buckets ?? []).flatMap((one) => [`arn:aws:s3:::${one.name}`, `arn:aws:s3:::${one.name}/*`])], [buckets]);
+  const words = useMemo(
+    () => [
+      ...ACTION_NAMES,
+      ...OTHER_WORDS,
+      ...(buckets ?? []).flatMap((one) => [`arn:aws:s3:::${one.name}`, `arn:aws:s3:::${one.name}/*`]),
+    ],
+    [buckets],
+  );
   const [mistakes, rules] = useMemo(() => [mistakesIn(text), rulesOf(name, text)] as const, [name, text]);
   const [decisive, setDecisive] = useState<Span | null>(null);
   const decided = useCallback((from: number, to: number) => setDecisive(from < 0 ? null : { from, to }), []);
   return (
     <div className="editor">
-      <JsonEditor label="Policy document" value={text} onChange={onChange} lint={lint} words={words} highlight={decisive} />
+      <JsonEditor
+        label="Policy document"
+        value={text}
+        onChange={onChange}
+        lint={lint}
+        words={words}
+        highlight={decisive}
+      />
       <aside className="side" aria-label="Analysis">
         <section>
           <h2>What it allows</h2>
@@ -98,11 +143,20 @@ function Rules({ name, text, onChange }: { name: string; text: string; onChange:
               <Icon of={CircleAlert} className="bad" />
               <span>
                 Line {lineAt(text, from)}: {message}{" "}
-                {fix && <Button small onClick={() => onChange(text.slice(0, from) + fix + text.slice(to))}>Use {JSON.parse(fix)}</Button>}
+                {fix && (
+                  <Button small onClick={() => onChange(text.slice(0, from) + fix + text.slice(to))}>
+                    Use {JSON.parse(fix)}
+                  </Button>
+                )}
               </span>
             </p>
           ))}
-          {mistakes.length === 0 && <p className="note"><Icon of={CircleCheck} className="ok" />No mistakes were found.</p>}
+          {mistakes.length === 0 && (
+            <p className="note">
+              <Icon of={CircleCheck} className="ok" />
+              No mistakes were found.
+            </p>
+          )}
         </section>
         <section>
           <h2>Try it</h2>
@@ -115,15 +169,32 @@ function Rules({ name, text, onChange }: { name: string; text: string; onChange:
 
 function HolderList({ holders }: { holders: Holders | undefined }) {
   if (holders === undefined)
-    return <Empty icon={Users} title="Nobody has this policy"><a className="btn" href="#/users">Attach it to a user or a group</a></Empty>;
+    return (
+      <Empty icon={Users} title="Nobody has this policy">
+        <a className="btn" href="#/users">
+          Attach it to a user or a group
+        </a>
+      </Empty>
+    );
   const list = (title: string, names: readonly string[], tab: string) =>
     names.length > 0 && (
       <section className="places">
         <h2>{title}</h2>
-        {names.map((name) => <p className="name" key={name}><a href={href("/users", { tab, open: name })}><Name>{name}</Name></a></p>)}
+        {names.map((name) => (
+          <p className="name" key={name}>
+            <a href={href("/users", { tab, open: name })}>
+              <Name>{name}</Name>
+            </a>
+          </p>
+        ))}
       </section>
     );
-  return <div className="scroll">{list("Groups", holders.groups, "groups")}{list("Users", holders.users, "")}</div>;
+  return (
+    <div className="scroll">
+      {list("Groups", holders.groups, "groups")}
+      {list("Users", holders.users, "")}
+    </div>
+  );
 }
 
 /** Returns the lines between the common beginning and end of two texts, marked as removed or added. */
@@ -134,7 +205,17 @@ function changedLines(before: string, after: string): string {
   return [...old.map((line) => `− ${line}`), ...next.map((line) => `+ ${line}`)].join("\n");
 }
 
-function SaveDialog({ name, stored, text, onClose }: { name: string; stored: string; text: string; onClose: () => void }) {
+function SaveDialog({
+  name,
+  stored,
+  text,
+  onClose,
+}: {
+  name: string;
+  stored: string;
+  text: string;
+  onClose: () => void;
+}) {
   const [newName, setNewName] = useState("");
   const policies = usePolicies();
   const holders = useHolders().data?.get(name);
@@ -145,15 +226,28 @@ function SaveDialog({ name, stored, text, onClose }: { name: string; stored: str
     notify(`Saved ${name || newName}.`);
     navigate(href(`/policies/${name || newName}`), { replace: true });
   };
-  const problem = policies.data?.has(newName) ? "A policy with this name exists." : /[,/\s]/.test(newName) ? "A name cannot contain spaces, commas or slashes." : null;
+  const problem = policies.data?.has(newName)
+    ? "A policy with this name exists."
+    : /[,/\s]/.test(newName)
+      ? "A name cannot contain spaces, commas or slashes."
+      : null;
   return (
-    <FormDialog title={name === "" ? "Save the new policy" : `Save ${name}?`} large={name !== ""} action="Save policy" needs="admin:CreatePolicy, and all that this policy grants" onSubmit={save} onClose={onClose}>
+    <FormDialog
+      title={name === "" ? "Save the new policy" : `Save ${name}?`}
+      large={name !== ""}
+      action="Save policy"
+      needs="admin:CreatePolicy, and all that this policy grants"
+      onSubmit={save}
+      onClose={onClose}
+    >
       {name === "" ? (
         <Field label="Policy name" value={newName} onChange={setNewName} problem={problem} required autoFocus />
       ) : (
         <>
           <p className="soft">The change takes effect at once, for {holdersText(holders)}.</p>
-          <div className="snippet"><pre tabIndex={0}>{changedLines(stored, text)}</pre></div>
+          <div className="snippet">
+            <pre tabIndex={0}>{changedLines(stored, text)}</pre>
+          </div>
         </>
       )}
     </FormDialog>

@@ -52,7 +52,13 @@ export function mistakesIn(text: string, kind: PolicyKind = "identity"): Mistake
   } catch (error) {
     const { message } = error as SyntaxError;
     const from = Math.min(text.length, Number(/position (\d+)/.exec(message)?.[1] ?? 0));
-    return [{ from, to: Math.min(text.length, from + 1), message: `This is not valid JSON: ${message.replace(/ in JSON at.*/s, "")}` }];
+    return [
+      {
+        from,
+        to: Math.min(text.length, from + 1),
+        message: `This is not valid JSON: ${message.replace(/ in JSON at.*/s, "")}`,
+      },
+    ];
   }
   const ofWhole = problemOf(text, kind);
   if (ofWhole === null) return [];
@@ -80,7 +86,8 @@ function editDistance(a: string, b: string): number {
   let row = Array.from({ length: b.length + 1 }, (_, j) => j);
   for (let i = 0; i < a.length; i++) {
     const next = [i + 1];
-    for (let j = 0; j < b.length; j++) next.push(Math.min(next[j]! + 1, row[j + 1]! + 1, row[j]! + Number(a[i] !== b[j])));
+    for (let j = 0; j < b.length; j++)
+      next.push(Math.min(next[j]! + 1, row[j + 1]! + 1, row[j]! + Number(a[i] !== b[j])));
     row = next;
   }
   return row[b.length]!;

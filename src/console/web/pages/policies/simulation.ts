@@ -45,18 +45,29 @@ export function simulate(rules: readonly Rule[], { user, action, path }: Questio
     ...(isListing ? { "s3:prefix": key, "s3:delimiter": "/" } : {}),
   };
   const values = { get: (name: string) => (known[name] === undefined ? undefined : [known[name]]) };
-  const request = { action, resource: `arn:aws:s3:::${isListing || key === "" ? bucket : `${bucket}/${key}`}`, principalNames: [], values };
+  const request = {
+    action,
+    resource: `arn:aws:s3:::${isListing || key === "" ? bucket : `${bucket}/${key}`}`,
+    principalNames: [],
+    values,
+  };
   const { deny = [], allow = [] } = Object.groupBy(rules, ({ policy }) => evaluate([policy], request));
   const verdict: Verdict = deny.length > 0 ? "deny" : allow.length > 0 ? "allow" : "none";
-  const needed = rules.flatMap(({ policy }) => policy.statements.flatMap(({ conditions }) => conditions.flatMap(({ needs }) => needs)));
-  const unknownKeys = [...new Set(needed)].filter((name) => !(name in known) && !["s3:prefix", "s3:delimiter"].includes(name));
+  const needed = rules.flatMap(({ policy }) =>
+    policy.statements.flatMap(({ conditions }) => conditions.flatMap(({ needs }) => needs)),
+  );
+  const unknownKeys = [...new Set(needed)].filter(
+    (name) => !(name in known) && !["s3:prefix", "s3:delimiter"].includes(name),
+  );
   return { verdict, deny, allow, unknownKeys };
 }
 
 /** Returns the places that the rules name, such as "photos/*" and "photos/2026/*". */
 export function placesOf(rules: readonly Rule[]): string[] {
   const sources = rules.flatMap(({ policy }) => policy.statements.flatMap(({ resources }) => resources?.list ?? []));
-  const paths = sources.flatMap(({ source }) => (source === "*" ? "*" : (/^arn:aws:s3:::(.+)/.exec(source)?.[1] ?? [])));
+  const paths = sources.flatMap(({ source }) =>
+    source === "*" ? "*" : (/^arn:aws:s3:::(.+)/.exec(source)?.[1] ?? []),
+  );
   const isCovered = (path: string): boolean => paths.some((other) => other.startsWith(`${path}/`));
   return [...new Set(paths.filter((path) => path.includes("/") || !isCovered(path)))].sort();
 }

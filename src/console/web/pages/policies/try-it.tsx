@@ -10,8 +10,18 @@ import { placesOf, type Rule, rulesOf, simulate } from "./simulation.ts";
 const COLUMNS = { List: "s3:ListBucket", Read: "s3:GetObject", Write: "s3:PutObject", Delete: "s3:DeleteObject" };
 const PLACES_MAX = 30;
 const MARKS = {
-  allow: <><Icon of={Check} className="ok" /><span className="visually-hidden">allowed</span></>,
-  deny: <><Icon of={Ban} className="bad" /><span className="visually-hidden">denied</span></>,
+  allow: (
+    <>
+      <Icon of={Check} className="ok" />
+      <span className="visually-hidden">allowed</span>
+    </>
+  ),
+  deny: (
+    <>
+      <Icon of={Ban} className="bad" />
+      <span className="visually-hidden">denied</span>
+    </>
+  ),
   none: <span className="quiet">–</span>,
 };
 
@@ -19,7 +29,10 @@ const MARKS = {
 export function useRulesOf(name: string): Rule[] {
   const user = useUsers().data?.find((one) => one.name === name);
   const [documents, holders] = [usePolicies().data, useHolders().data];
-  const names = [...(user?.policies ?? []), ...(user?.groups ?? []).flatMap((group) => policiesHeldBy(holders, "groups", group))];
+  const names = [
+    ...(user?.policies ?? []),
+    ...(user?.groups ?? []).flatMap((group) => policiesHeldBy(holders, "groups", group)),
+  ];
   return [...new Set(names)].flatMap((policy) => rulesOf(policy, policyText(documents?.get(policy) ?? {})));
 }
 
@@ -27,21 +40,41 @@ export function Reach({ rules, user }: { rules: readonly Rule[]; user: string })
   const places = placesOf(rules).slice(0, PLACES_MAX);
   const row = (place: string) => {
     // Each place is tried with a name that no other pattern matches by accident.
-    const path = (place.includes("/") ? place : `${place}/*`).replace(/\$\{aws:username\}/g, () => user).replace(/[*?]/g, "\u2400");
-    return Object.values(COLUMNS).map((action) => <td key={action}>{MARKS[simulate(rules, { user, action, path }).verdict]}</td>);
+    const path = (place.includes("/") ? place : `${place}/*`)
+      .replace(/\$\{aws:username\}/g, () => user)
+      .replace(/[*?]/g, "\u2400");
+    return Object.values(COLUMNS).map((action) => (
+      <td key={action}>{MARKS[simulate(rules, { user, action, path }).verdict]}</td>
+    ));
   };
-  const isAdministrator = ACTION_NAMES.some((action) => action.startsWith("admin:") && simulate(rules, { user, action, path: "" }).verdict === "allow");
+  const isAdministrator = ACTION_NAMES.some(
+    (action) => action.startsWith("admin:") && simulate(rules, { user, action, path: "" }).verdict === "allow",
+  );
   return (
     <>
       <table className="inner reach">
         <thead>
-          <tr>{["In", ...Object.keys(COLUMNS)].map((title) => <th key={title}>{title}</th>)}</tr>
+          <tr>
+            {["In", ...Object.keys(COLUMNS)].map((title) => (
+              <th key={title}>{title}</th>
+            ))}
+          </tr>
         </thead>
         <tbody>
-          {places.filter((place) => place !== "*").map((place) => (
-            <tr key={place}><td className="mono"><Name>{place}</Name></td>{row(place)}</tr>
-          ))}
-          <tr><td className="soft">{places.some((place) => place !== "*") ? "everything else" : "all buckets"}</td>{row("*")}</tr>
+          {places
+            .filter((place) => place !== "*")
+            .map((place) => (
+              <tr key={place}>
+                <td className="mono">
+                  <Name>{place}</Name>
+                </td>
+                {row(place)}
+              </tr>
+            ))}
+          <tr>
+            <td className="soft">{places.some((place) => place !== "*") ? "everything else" : "all buckets"}</td>
+            {row("*")}
+          </tr>
         </tbody>
       </table>
       {isAdministrator && <p className="mending">Also allows administrative actions.</p>}
@@ -70,18 +103,44 @@ export function TryIt({ draft, user: fixedUser, onDecided }: TryItProps) {
   const decisive = isAsked ? (deny[0] ?? allow[0]) : undefined;
   const { from, to } = decisive !== undefined && decisive.source === draft?.name ? decisive.span : { from: -1, to: -1 };
   useEffect(() => onDecided?.(from, to), [from, to, onDecided]);
-  const named = (rule: Rule) => (rule.source === draft?.name ? rule.title : `the policy ${rule.source} (${rule.title})`);
+  const named = (rule: Rule) =>
+    rule.source === draft?.name ? rule.title : `the policy ${rule.source} (${rule.title})`;
   const isAllowed = verdict === "allow" && !isDisabled;
   return (
     <div className="try">
       <div className={fixedUser === undefined ? "two" : undefined}>
         {fixedUser === undefined && (
-          <span className="input"><input aria-label="As user" placeholder="Any user" value={typedUser} onChange={(event) => setUser(event.target.value)} /></span>
+          <span className="input">
+            <input
+              aria-label="As user"
+              placeholder="Any user"
+              value={typedUser}
+              onChange={(event) => setUser(event.target.value)}
+            />
+          </span>
         )}
-        <span className="input"><input aria-label="Action" list="actions" value={action} onChange={(event) => setAction(event.target.value)} /></span>
-        <datalist id="actions">{ACTION_NAMES.map((name) => <option key={name} value={name} />)}</datalist>
+        <span className="input">
+          <input
+            aria-label="Action"
+            list="actions"
+            value={action}
+            onChange={(event) => setAction(event.target.value)}
+          />
+        </span>
+        <datalist id="actions">
+          {ACTION_NAMES.map((name) => (
+            <option key={name} value={name} />
+          ))}
+        </datalist>
       </div>
-      <span className="input mono"><input aria-label="On object" placeholder="bucket/folder/file" value={path} onChange={(event) => setPath(event.target.value)} /></span>
+      <span className="input mono">
+        <input
+          aria-label="On object"
+          placeholder="bucket/folder/file"
+          value={path}
+          onChange={(event) => setPath(event.target.value)}
+        />
+      </span>
       {isAsked && (
         <div className={isAllowed ? "verdict yes" : "verdict no"} role="status">
           <Icon of={isAllowed ? CircleCheck : Ban} />

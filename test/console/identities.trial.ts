@@ -1,0 +1,170 @@
+/** Users, groups, access keys and policies, and what a person with few permissions sees. */
+import { beforeAll, expect, test } from "bun:test";
+import type { Page } from "playwright-core";
+import { button, clicks, inspect, link, sees, useConsole } from "./harness.ts";
+
+const web = useConsole({ env: { MINIO_SITE_NAME: "atlas" } });
+const EDITORS = {
+  Version: "2012-10-17",
+  Statement: [
+    {
+      Sid: "BrowseInterviews",
+      Effect: "Allow",
+      Action: ["s3:ListBucket"],
+      Resource: ["arn:aws:s3:::media"],
+      Condition: { StringLike: { "s3:prefix": ["interviews/*"] } },
+    },
+    {
+      Sid: "ReadAndWrite",
+      Effect: "Allow",
+      Action: ["s3:GetObject", "s3:PutObject", "s3:DeleteObject"],
+      Resource: ["arn:aws:s3:::media/interviews/*"],
+    },
+    {
+      Sid: "KeepFinalCuts",
+      Effect: "Deny",
+      Action: ["s3:DeleteObject*"],
+      Resource: ["arn:aws:s3:::media/interviews/final/*"],
+    },
+  ],
+};
+
+beforeAll(async () => {
+  await web.s3("PUT", "/media");
+  await web.s3("PUT", "/media/interviews/final/cut.txt", { body: "cut" });
+  await web.admin.call("PUT", "add-canned-policy", { query: "name=editors", plain: EDITORS });
+  await web.admin.call("PUT", "add-user", {
+    query: "accessKey=jonas",
+    sealed: { secretKey: "jonas-secret", policy: "editors" },
+  });
+});
+
+async function shownKeys(page: Page, nameLabel: string) {
+  const value = (name: string) => page.getByRole("textbox", { name, exact: true }).inputValue();
+  const secret = await value("Secret key");
+  return { user: await value(nameLabel), secret, region: "us-east-1" };
+}
+
+async function act(page: Page, name: string, action: string): Promise<void> {
+  await button(page, `Actions for ${name}`).click();
+  await page.getByRole("menuitem", { name: action }).click();
+}
+
+test("a person gets an account with a policy, joins a group, is disabled and deleted", async () => {
+  const page = await web.open();
+  const dialog = page.getByRole("dialog");
+  const type = async () => {
+    await page.getByLabel("User name").fill("jonas");
+    await sees(page, "A user with this name exists.");
+    await page.getByLabel("User name").fill("marta");
+    await page.getByLabel("Filter policies").fill("readonly");
+    await page.keyboard.press("Enter");
+    await inspect(page, "create-user");
+  };
+  await clicks(3, link(page, "Users and groups"), button(page, "Create user"), type, button(dialog, "Create user"));
+  const keys = await shownKeys(page, "User name");
+  await button(page, "Done").click();
+  const statusOf = async (method: string) => (await web.s3(method, "/media/interviews/final/cut.txt", { keys })).status;
+  expect([await statusOf("GET"), await statusOf("PUT")]).toEqual([200, 403]);
+
+  await page.getByRole("link", { name: /^Groups/ }).click();
+  await button(page, "Create group").click();
+  await page.getByLabel("Group name").fill("agency");
+  for (const name of ["marta", "editors"]) await dialog.getByLabel(name).check();
+  await button(dialog, "Create group").click();
+  await dialog.waitFor({ state: "detached" });
+  await sees(page.getByRole("grid"), "editors");
+  await inspect(page, "groups");
+  expect(await statusOf("PUT")).toBe(200);
+
+  await link(page, "Buckets").click();
+  await clicks(2, link(page, "Users and groups"), link(page, "marta"));
+  await page.getByLabel("Action", { exact: true }).fill("s3:DeleteObject");
+  await page.getByLabel("On object").fill("media/interviews/final/cut.txt");
+  await sees(page, "Denied by the policy editors (KeepFinalCuts");
+  await inspect(page, "users");
+
+  await act(page, "marta", "Disable");
+  await sees(page.getByRole("grid"), "Disabled");
+  expect(await statusOf("GET")).toBe(403);
+  await act(page, "marta", "Delete");
+  await button(page, "Delete user").click();
+  await link(page, "marta").waitFor({ state: "detached" });
+});
+
+test("the editor finds a misspelt action, tries a request, and saves", async () => {
+  const page = await web.open("/policies");
+  await sees(page, "1 user");
+  await inspect(page, "policies");
+  await link(page, "editors").click();
+  await page.getByLabel("Policy document").click();
+  await page.keyboard.press("Control+a");
+  await page.keyboard.insertText(
+    JSON.stringify(EDITORS, null, 2).replace('"s3:PutObject"', '"s3:PutObject", "s3:GetObjectTag"'),
+  );
+  await sees(page, "There is no action s3:GetObjectTag.");
+  expect(await button(page, "Save").isDisabled()).toBe(true);
+  await page.getByLabel("As user").fill("jonas");
+  await page.getByLabel("Action", { exact: true }).fill("s3:DeleteObject");
+  await page.getByLabel("On object").fill("media/interviews/final/cut.txt");
+  await sees(page, "Denied by KeepFinalCuts");
+  await inspect(page, "policy");
+  await button(page.getByLabel("Analysis"), "Use s3:GetObjectTagging").click();
+  await button(page, "Save").click();
+  await sees(page, "takes effect at once, for 1 user");
+  await button(page, "Save policy").click();
+  await sees(page, "Saved editors.");
+  expect((await web.admin.call("GET", "info-canned-policy", { query: "name=editors" })).text).toContain(
+    "s3:GetObjectTagging",
+  );
+});
+
+test("an access key keeps its restriction when it is renamed, can sign in, and ends when it is deleted", async () => {
+  const page = await web.open("/keys");
+  await button(page, "Create key").click();
+  await page.getByLabel("Name", { exact: true }).fill("backup");
+  await page.getByLabel("It may").selectOption("read");
+  await button(page.getByRole("dialog"), "Create key").click();
+  const keys = await shownKeys(page, "Access key");
+  await button(page, "Done").click();
+  await act(page, "backup", "Edit");
+  await page.getByLabel("Name", { exact: true }).fill("nightly");
+  await button(page, "Save").click();
+  await button(page, "Actions for nightly").waitFor();
+  await inspect(page, "keys");
+  expect((await web.s3("GET", "/media", { keys })).status).toBe(200);
+  expect((await web.s3("PUT", "/media/x", { keys })).status).toBe(403);
+  await link(await web.open("/", { as: keys }), "media").waitFor();
+  await act(page, "nightly", "Delete");
+  await button(page, "Delete key").click();
+  await sees(page, "There are no access keys yet");
+  expect((await web.s3("GET", "/media", { keys })).status).toBe(403);
+});
+
+test("a person with rights to one folder is offered it, and told what is missing elsewhere", async () => {
+  const page = await web.open("/users", { as: { user: "jonas", secret: "jonas-secret" } });
+  await sees(page, "You need the permission admin:ListUsers.");
+  expect(await link(page, "Policies").count()).toBe(0);
+  await link(page, "Buckets").click();
+  await link(page, "media/interviews/").click();
+  await link(page, "final/").click();
+  await button(page, "Actions for cut.txt").click();
+  await sees(
+    page.getByRole("menuitem", { name: "Delete" }).last(),
+    "You need the permission s3:DeleteObject on media/interviews/final/cut.txt.",
+  );
+  await page.keyboard.press("Escape");
+  await link(page, "media").click();
+  await sees(page, "You need the permission s3:ListBucket on media/.");
+  await link(page, "media/interviews/").waitFor();
+  await inspect(page, "no-right");
+
+  await button(page, "Account and appearance").click();
+  await page.getByRole("menuitem", { name: "Change secret key" }).click();
+  await page.getByLabel("Current secret key").fill("jonas-secret");
+  for (const label of ["New secret key", "Repeat it"]) await page.getByLabel(label).fill("another-secret");
+  await button(page, "Change").click();
+  await sees(page, "Your secret key is changed.");
+  const keys = { user: "jonas", secret: "another-secret", region: "us-east-1" };
+  expect((await web.s3("GET", "/media/interviews/final/cut.txt", { keys })).status).toBe(200);
+});

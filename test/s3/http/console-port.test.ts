@@ -1,0 +1,126 @@
+/** The console's port without a browser: its files, the gateway's rules, sessions, and a port that is taken. */
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { createHmac } from "node:crypto";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { CONSOLE_HEADER, SESSION_PROOF_TEXT, SIGNED_HOST } from "../../../src/console/protocol.ts";
+import { SECRET, ServerProcess, USER } from "../../cluster/server-process.ts";
+import { sealedWith } from "../admin-client.ts";
+import { exchange } from "../raw-http.ts";
+import { type Options, requestOf, texts } from "../server.ts";
+
+const ROOT = { user: USER, secret: SECRET, region: "us-east-1" };
+const FORM = { "content-type": "application/x-www-form-urlencoded" };
+const ASSUME_ROLE = "Action=AssumeRole&Version=2011-06-15&TokenRevokeType=test";
+const folder = mkdtempSync(join(tmpdir(), "sherd-console-"));
+let server: ServerProcess;
+let url: string;
+
+beforeAll(async () => {
+  server = await ServerProcess.start({ cwd: folder, env: { MINIO_BROWSER: "on", MINIO_DOMAIN: "s3.test" } });
+  url = String(server.log().find(({ event }) => event === "listening")?.["console"]);
+  await server.client.put("/bucket", "");
+  const Statement = [{ Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: "arn:aws:s3:::bucket/*" }];
+  await gateway("PUT", "/bucket", { query: "policy", body: JSON.stringify({ Version: "2012-10-17", Statement }) });
+});
+afterAll(async () => {
+  await server.kill();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+/** Sends a request as the browser does, under a host name that would otherwise name a bucket. */
+async function gateway(method: string, path: string, options: Options = {}) {
+  const at = { host: "127.0.0.1", port: Number(new URL(url).port) };
+  const { head, body } = requestOf(at, method, path, { keys: ROOT, host: SIGNED_HOST, ...options });
+  const wrapped = head
+    .replace(/ (\S+) /, (_, target) => ` /-/s3?t=${Buffer.from(target).toString("base64url")} `)
+    .replace(`host: ${SIGNED_HOST}`, "host: console.s3.test");
+  const response = await exchange(at, [wrapped, body]);
+  return { ...response, text: response.body.toString() };
+}
+
+function sessionCall(method: string, cookie: string, json?: unknown): Promise<Response> {
+  const headers = { [CONSOLE_HEADER]: "1", cookie };
+  return fetch(`${url}/-/session`, { method, headers, ...(json === undefined ? {} : { body: JSON.stringify(json) }) });
+}
+
+function ticketOf(accessKey: string, secret: string): string {
+  return `${accessKey}.${createHmac("sha256", secret).update(SESSION_PROOF_TEXT).digest("hex")}`;
+}
+
+test.each(["br", "gzip", "identity"])("the page and what it names are served with %s", async (encoding) => {
+  const headers = { "accept-encoding": encoding };
+  const page = await fetch(url, { headers });
+  expect(page.headers.get("content-security-policy")).toContain("script-src 'self';");
+  const names = [...(await page.text()).matchAll(/(?:src|href)="([^"]+)"/g)].map(([, name]) => name);
+  expect(names.length).toBeGreaterThan(2);
+  for (const name of names) {
+    const file = await fetch(`${url}/${name}`, { headers });
+    expect([name, file.status, (await file.bytes()).length > 100]).toEqual([name, 200, true]);
+  }
+});
+
+test("an uploaded page or script cannot run at the console's origin", async () => {
+  await gateway("PUT", "/bucket/a/../page", { body: "alert(1)", headers: { "content-type": "text/html" } });
+  const page = await gateway("GET", "/bucket/a/../page", { presignSeconds: 60 });
+  expect([page.status, page.text]).toEqual([200, "alert(1)"]);
+  expect(page.headers.get("content-security-policy")).toBe("sandbox; default-src 'none'");
+  expect(page.headers.get("x-content-type-options")).toBe("nosniff");
+  const script = await gateway("GET", "/bucket/a/../page", { query: "response-content-type=text%2Fjavascript" });
+  expect(script.headers.get("content-type")).toBe("text/plain");
+});
+
+test("the gateway passes on nothing anonymous, not even for a public object", async () => {
+  await server.client.put("/bucket/public", "content");
+  expect((await fetch(`${server.url}/bucket/public`)).status).toBe(200);
+  for (const query of ["", "X-Amz-Signature=", "a=X-Amz-Signature=1"])
+    expect((await gateway("GET", "/bucket/public", { anonymous: true, query })).status).toBeOneOf([400, 403]);
+  expect((await fetch(`${url}/-/s3?t=${btoa("/a\r\nb: c")}`)).status).toBe(400);
+});
+
+test("a cookie yields its session's keys until they are revoked, and only with the console's header", async () => {
+  const { text } = await gateway("POST", "/", { headers: FORM, body: ASSUME_ROLE });
+  const [accessKeyId = "", secretAccessKey = ""] = ["AccessKeyId", "SecretAccessKey"].map(
+    (name) => texts(text, name)[0],
+  );
+  expect((await sessionCall("POST", "", { ticket: ticketOf(accessKeyId, "guessed") })).status).toBe(403);
+  const set =
+    (await sessionCall("POST", "", { ticket: ticketOf(accessKeyId, secretAccessKey) })).headers.get("set-cookie") ?? "";
+  expect(set).toEndWith("; HttpOnly; SameSite=Strict");
+  const cookie = set.slice(0, set.indexOf(";"));
+  expect(await (await sessionCall("GET", cookie)).json()).toMatchObject({ accessKeyId, secretAccessKey });
+  expect((await fetch(`${url}/-/session`, { headers: { cookie } })).status).toBe(403);
+  await gateway("POST", "/minio/admin/v3/revoke-tokens/builtin", { query: "tokenRevokeType=test" });
+  expect(await (await sessionCall("GET", cookie)).json()).toBeNull();
+});
+
+test("a permanent secret never becomes a session", async () => {
+  const body = await sealedWith(SECRET, { secretKey: "permanent-secret", status: "enabled" });
+  expect((await gateway("PUT", "/minio/admin/v3/add-user", { query: "accessKey=anna", body })).status).toBe(200);
+  expect((await sessionCall("POST", "", { ticket: ticketOf("anna", "permanent-secret") })).status).toBe(403);
+});
+
+test("wrong secrets are throttled", async () => {
+  const attempt = () => gateway("POST", "/", { headers: FORM, body: ASSUME_ROLE, keys: { ...ROOT, user: "mallory" } });
+  const statuses = (await Promise.all(Array.from({ length: 20 }, attempt))).map(({ status }) => status);
+  expect(new Set(statuses)).toEqual(new Set([403, 429]));
+});
+
+test("a browser that opens the S3 port is redirected; clients and virtual hosts are not", async () => {
+  const get = (headers: Record<string, string>) => fetch(server.url, { headers, redirect: "manual" });
+  expect((await get({ accept: "text/html" })).headers.get("location")).toBe(`${url}/`);
+  expect((await get({})).status).toBe(403);
+  expect((await get({ accept: "text/html", host: "bucket.s3.test" })).status).toBe(403);
+});
+
+test("a server starts although its console's port is taken", async () => {
+  await using other = await ServerProcess.start({
+    cwd: folder,
+    endpoints: ["./other"],
+    flags: ["--console-address", new URL(url).host],
+    env: { MINIO_BROWSER: "on" },
+  });
+  expect(await other.until(({ event }) => event === "console address unavailable")).not.toBeNull();
+  expect((await other.client.put("/bucket", "")).status).toBe(200);
+});
