@@ -4,7 +4,7 @@ export PATH := $(CURDIR)/.tools/bin:$(CURDIR)/node_modules/.bin:$(PATH)
 # The architecture of `image` and `deb`: amd64 or arm64. Either can be built on both.
 ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
 .PHONY: run unit test test-busy check build image deb release packages bench model model-pools sim sim-cluster sim-sites sim-planted fuzz fuzz-native native crash memory memory-limit \
-	cluster compat differential interop console-test s3-tests coverage ci setup reference format clean
+	cluster compat targets differential interop console-test s3-tests coverage ci setup reference format clean
 
 run: build ## a server on ./data{1...4}; NODES=4: a four-node cluster, on ports 9000 to 9003; SITES=2: two stores that replicate a bucket
 	@NODES=$(NODES) SITES=$(SITES) scripts/run.sh
@@ -84,6 +84,9 @@ memory-limit: build ## the peak memory of dist/sherd under a limit: ARGS="--limi
 
 compat: build ## real clients and MinIO's drives against dist/sherd; SUITES="aws rclone" picks some, NODES=4 runs four nodes
 	@test/compat/run.sh $(SUITES)
+
+targets: build ## events to real servers, naming those that are not installed: TARGETS="redis nats" picks some, KAFKA_LIBS=DIR has Kafka's jars
+	@SHERD_BIN=$(CURDIR)/dist/sherd TARGETS='$(TARGETS)' scripts/test-summary.sh test/targets/targets.trial.ts
 
 differential: setup ## the same requests to sherd and to MinIO (`minio` on the PATH, or MINIO=FILE): SEED=n, SEEDS=n (3), ONLY=regex, VERBOSE=1
 	@scripts/codec.sh && MINIO='$(MINIO)' SEED=$(SEED) SEEDS=$(SEEDS) ONLY='$(ONLY)' VERBOSE=$(VERBOSE) bun test/differential/main.ts

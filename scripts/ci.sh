@@ -55,6 +55,7 @@ if command -v chromium > /dev/null; then
 else
   echo "skip chromium: not installed" && echo "0 0 1" >> "$work/sums"
 fi
+step targets TARGETS="webhook redis postgresql nats jetstream mqtt elasticsearch"
 step cluster SHORT=1
 SHORT=1 step packages
 

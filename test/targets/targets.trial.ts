@@ -1,0 +1,81 @@
+/** Each type of event target against its real server. TARGETS="redis nats" picks some. Run by `make targets`. */
+import { expect, test } from "bun:test";
+import { AdminClient } from "../s3/admin-client.ts";
+import { md5Header, startServer } from "../s3/server.ts";
+import { notificationRule } from "../s3/webhook-receiver.ts";
+import { eventually, Link, LOGIN, Sandbox } from "./real-server.ts";
+import { SERVERS, type TargetServer } from "./servers.ts";
+
+const WANTED = process.env["TARGETS"]?.split(" ").filter(Boolean) ?? [];
+const EVENTS = ["ObjectCreated:*", "ObjectRemoved:*"];
+
+for (const name of WANTED.length === 0 ? Object.keys(SERVERS) : WANTED) {
+  const server = SERVERS[name];
+  if (server === undefined) throw new Error(`unknown target ${name}: there are ${Object.keys(SERVERS).join(" ")}`);
+  if (server.missing !== null) console.log(`skip ${server.missing} is not installed`);
+  else
+    test(`${name} checks password and certificate, and gets every event across a broken connection`, () =>
+      trial(server));
+}
+
+async function trial(server: TargetServer): Promise<void> {
+  await using box = new Sandbox();
+  using link = new Link();
+  await using cleanup = new AsyncDisposableStack();
+  const at = { host: "localhost", port: await link.listen(), password: LOGIN.password };
+  const running = await server.start(box, at.port);
+  cleanup.defer(async () => void (await running.close()));
+  link.to = running.port;
+  const s3 = await startServer({ SHERD_CERTS_DIR: box.certsDir });
+  cleanup.defer(() => s3.stop());
+  const configure = async (name: string, other: Partial<typeof at> = {}): Promise<string> => {
+    const sealed = server.setting(name, { ...at, ...other });
+    const { status, json } = await new AdminClient(s3).call("PUT", "set-config-kv", { sealed });
+    return status === 200 ? "accepted" : json.Message;
+  };
+  const makeBucket = async (name: string): Promise<void> => {
+    expect(await configure(name)).toBe("accepted");
+    await s3.call("PUT", `/${name}`);
+    const body = notificationRule(`${name}:${server.type}`, EVENTS);
+    expect((await s3.call("PUT", `/${name}`, { query: "notification", body, headers: md5Header(body) })).status).toBe(
+      200,
+    );
+  };
+
+  const refusal = new RegExp(`^error \\(access:${server.type}\\): .`);
+  const reasons = [await configure("access", { host: "127.0.0.1" })]; // the certificate is for another name
+  // A webhook is not sent a request before there is an event.
+  if (server.type !== "webhook") reasons.push(await configure("access", { password: "wrong-password" }));
+  for (const reason of reasons)
+    expect([reason, reason.includes("wrong-password")]).toEqual([expect.stringMatching(refusal), false]);
+  if (process.env["VERBOSE"]) console.log(reasons);
+
+  await makeBucket("access");
+  const put = (bucket: string, key: string) => s3.call("PUT", `/${bucket}/${encodeURIComponent(key)}`, { body: "x" });
+  const arrival = (keys: readonly string[]) =>
+    eventually(async () => {
+      const arrived = new Set((await running.records()).map(({ s3 }) => decodeURIComponent(s3.object.key)));
+      return keys.every((key) => arrived.has(key));
+    });
+  const first = ['quote"and\\ü😀', ...Array.from({ length: 30 }, (_, i) => `first-${i}`)];
+  await Promise.all(first.map((key) => put("access", key)));
+  await arrival(first);
+
+  // These are sent into a connection that leads nowhere, which then breaks.
+  const swallowed = Promise.withResolvers<void>();
+  link.onSwallowed = swallowed.resolve;
+  const second = Array.from({ length: 30 }, (_, i) => `second-${i}`);
+  await Promise.all(second.map((key) => put("access", key)));
+  await swallowed.promise;
+  link.cut();
+  link.onSwallowed = null;
+  await arrival(second);
+
+  const { keys } = running;
+  if (keys === undefined) return;
+  await makeBucket("namespace");
+  for (const key of ["kept", "kept", "gone-ü"]) await put("namespace", key);
+  await eventually(async () => (await keys()).length === 2);
+  await s3.call("DELETE", `/namespace/${encodeURIComponent("gone-ü")}`);
+  await eventually(async () => (await keys()).join() === "namespace/kept");
+}
