@@ -9,7 +9,7 @@ const SEND_TIMEOUT_MS = 30_000;
 const LANES = { min: 4, max: 32, eventsEach: 8 };
 
 /** Aborting the signal closes the connection. */
-export type Connector = (signal: AbortSignal) => Promise<Connection>;
+export type Connector = (signal: AbortSignal, onBroken: (error: Error) => void) => Promise<Connection>;
 
 /** Receives the result for the message at an index. A message without a result was not sent, or its fate is unknown. */
 export type OnResult = (index: number, rejection: MessageRejected | null) => void;
@@ -32,7 +32,11 @@ export class TargetLink {
 
   /** Throws the reason if the target cannot be reached. */
   async connect(): Promise<Connection> {
-    this.connection ??= await this.within(CONNECT_TIMEOUT_MS, this.connector);
+    this.connection ??= await this.within(CONNECT_TIMEOUT_MS, async (signal) => {
+      const connection = await this.connector(signal, (error) => signal.aborted || this.close(error));
+      signal.throwIfAborted();
+      return connection;
+    });
     return this.connection;
   }
 

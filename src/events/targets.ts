@@ -132,7 +132,7 @@ export class Targets {
   private linkTo(type: TargetType, values: Values): TargetLink {
     const { trust, hash, clock } = this.deps;
     const setting = (key: string): string => values.get(key) ?? "";
-    return new TargetLink((signal) => type.connect({ setting, trust, hash, signal }), clock);
+    return new TargetLink((signal, onBroken) => type.connect({ setting, trust, hash, signal, onBroken }), clock);
   }
 
   /** Throws SettingsError unless the target accepts a connection with these settings. */

@@ -1,6 +1,5 @@
 /** How to start each type of target with TLS and a password, how to configure it, and how to read what it holds. */
 import { writeFileSync } from "node:fs";
-import { userInfo } from "node:os";
 import { join } from "node:path";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connect as connectNats } from "@nats-io/transport-node";
@@ -122,7 +121,7 @@ const mysql: TargetServer = {
     `notify_mysql:${name} table=t_${name} format=${name} dsn_string=${user}:${at.password}@tcp(${at.host}:${at.port})/events?tls=true`,
   async start(box) {
     const port = await freePort();
-    const common = `--no-defaults --datadir=${box.dir}/my --user=${userInfo().username} --innodb-log-file-size=8M`;
+    const common = `--no-defaults --datadir=${box.dir}/my --user=${box.run("id -un").trim()} --innodb-log-file-size=8M`;
     box.run(`mariadb-install-db ${common} --skip-test-db`);
     const init = `CREATE DATABASE events;\nGRANT ALL ON events.* TO ${user}@'%' IDENTIFIED BY '${password}' REQUIRE SSL;\n`;
     writeFileSync(join(box.dir, "init.sql"), init);
@@ -164,7 +163,7 @@ const mqtt: TargetServer = {
     const port = await freePort();
     box.run(`mosquitto_passwd -c -b passwords ${user} ${password}`);
     const lines = [`listener ${port} 127.0.0.1`, `certfile ${box.certFile}`, `keyfile ${box.keyFile}`];
-    lines.push(`password_file ${box.dir}/passwords`, "max_queued_messages 0", `user ${userInfo().username}`);
+    lines.push(`password_file ${box.dir}/passwords`, "max_queued_messages 0", `user ${box.run("id -un").trim()}`);
     writeFileSync(join(box.dir, "mqtt.conf"), `${lines.join("\n")}\n`);
     const options = { protocol: "mqtts", host: "localhost", port, username: user, password, ca: box.ca } as const;
     const client = await box.start("mosquitto -c mqtt.conf", () => connectAsync({ ...options, reconnectPeriod: 0 }));

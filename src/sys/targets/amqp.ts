@@ -1,17 +1,17 @@
 /** Publishes events to an exchange of an AMQP 0-9-1 broker such as RabbitMQ, always with publisher confirms. */
 import { connect } from "amqplib";
-import { type Connect, closeOnAbort, envelopeOf, ignoreError, tlsOptions } from "./connection.ts";
+import { type Connect, closeOnAbort, envelopeOf, tlsOptions } from "./connection.ts";
 
-export const connectAmqp: Connect = async ({ setting, trust, signal }) => {
+export const connectAmqp: Connect = async ({ setting, trust, signal, onBroken }) => {
   const isOn = (key: string): boolean => setting(key) === "on";
   const tls = setting("url").startsWith("amqps:") ? await tlsOptions(trust, {}) : {};
   // The signal reaches the socket, which an orderly close would leave open as long as the broker is frozen.
   const socket = { ...tls, signal, noDelay: true };
   const connection = await connect(setting("url"), socket);
-  connection.on("error", ignoreError);
+  connection.on("error", onBroken).on("close", () => onBroken(new Error("the broker closed the connection")));
   closeOnAbort(signal, () => connection.close());
   const channel = await connection.createConfirmChannel();
-  channel.on("error", ignoreError);
+  channel.on("error", onBroken);
   const exchange = setting("exchange");
   if (exchange !== "" && setting("exchange_type") === "") await channel.checkExchange(exchange);
   else if (exchange !== "")

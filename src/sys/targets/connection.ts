@@ -43,6 +43,8 @@ export interface ConnectOptions {
   readonly trust: TrustStore;
   /** Aborting it closes the connection, also while it is being opened. */
   readonly signal: AbortSignal;
+  /** Reports a broken connection, which fails the running call: some libraries would leave it pending. */
+  readonly onBroken: (error: Error) => void;
   /** HighwayHash-256 with MinIO's key. */
   readonly hash: (data: Uint8Array) => Uint8Array;
 }

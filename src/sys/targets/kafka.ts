@@ -21,7 +21,11 @@ export const connectKafka: Connect = async (options) => {
 };
 
 /** Connects with the settings of `notify_kafka` or `audit_kafka`. The result behaves like `Connection.send`. */
-export async function openProducer({ setting, trust, signal }: Omit<ConnectOptions, "hash">): Promise<Produce> {
+export async function openProducer({
+  setting,
+  trust,
+  signal,
+}: Pick<ConnectOptions, "setting" | "trust" | "signal">): Promise<Produce> {
   const topic = setting("topic");
   if (topic === "") throw new Error("the topic is not set");
   const skipVerify = setting("tls_skip_verify") === "on";

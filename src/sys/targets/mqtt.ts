@@ -5,7 +5,7 @@ import { type Connect, closeOnAbort, envelopeOf, splitAddress, tlsOptions } from
 /** The other schemes mean TLS. */
 const PROTOCOLS: Readonly<Record<string, "mqtt" | "ws" | "wss">> = { "tcp:": "mqtt", "ws:": "ws", "wss:": "wss" };
 
-export const connectMqtt: Connect = async ({ setting, trust, signal }) => {
+export const connectMqtt: Connect = async ({ setting, trust, signal, onBroken }) => {
   const url = new URL(setting("broker"));
   const protocol = PROTOCOLS[url.protocol] ?? "mqtts";
   const client = connect({
@@ -17,21 +17,10 @@ export const connectMqtt: Connect = async ({ setting, trust, signal }) => {
     ...(protocol === "mqtts" || protocol === "wss" ? await tlsOptions(trust, {}) : {}),
   });
   closeOnAbort(signal, () => client.end(true));
-  // The library leaves the promise of a publication pending when the connection breaks.
-  let failure: Error | null = null;
-  let fail: (error: Error) => void = () => undefined;
-  const failed = (error: Error): void => fail((failure ??= error));
-  client.on("error", failed).on("close", () => failed(new Error("the broker closed the connection")));
-  const unlessBroken = (work: () => Promise<unknown>): Promise<unknown> =>
-    new Promise((resolve, reject) => {
-      fail = reject;
-      if (failure === null) work().then(resolve, reject);
-      else reject(failure);
-    });
-  await unlessBroken(() => new Promise((resolve) => client.once("connect", resolve)));
+  client.on("error", onBroken).on("close", () => onBroken(new Error("the broker closed the connection")));
+  await new Promise((resolve) => client.once("connect", resolve));
   const [topic, qos] = [setting("topic"), setting("qos") === "2" ? 2 : 1] as const;
   return {
-    send: (messages) =>
-      unlessBroken(() => Promise.all(messages.map((one) => client.publishAsync(topic, envelopeOf(one), { qos })))),
+    send: (messages) => Promise.all(messages.map((one) => client.publishAsync(topic, envelopeOf(one), { qos }))),
   };
 };

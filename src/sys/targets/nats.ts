@@ -3,7 +3,7 @@ import { jetstream } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { type Connect, closeOnAbort, envelopeOf, MessageRejected, tlsOptions } from "./connection.ts";
 
-export const connectNats: Connect = async ({ setting, trust, signal }) => {
+export const connectNats: Connect = async ({ setting, trust, signal, onBroken }) => {
   if (setting("streaming") === "on") throw new Error("NATS Streaming is not supported: use jetstream=on");
   const tls = await tlsOptions(trust, {
     ca: setting("cert_authority"),
@@ -23,11 +23,12 @@ export const connectNats: Connect = async ({ setting, trust, signal }) => {
   const subject = setting("subject");
   const stream = setting("jetstream") === "on" ? jetstream(client, { timeout: 30_000 }) : null;
   // The server reports a denied publication with an error of its own, which precedes the response to the flush.
-  let failure: Error | null = null;
-  const watchErrors = async (): Promise<void> => {
-    for await (const status of client.status()) if (status.type === "error") failure = status.error;
+  const firstError = async (): Promise<Error> => {
+    for await (const status of client.status()) if (status.type === "error") return status.error;
+    return new Error("the server closed the connection");
   };
-  watchErrors().catch((error: Error) => (failure = error));
+  firstError().then(onBroken, onBroken);
+  client.closed().then((error) => onBroken(error ?? new Error("the server closed the connection")), onBroken);
   return {
     async send(messages) {
       const bodies = messages.map((message) => Buffer.from(envelopeOf(message)));
@@ -36,9 +37,7 @@ export const connectNats: Connect = async ({ setting, trust, signal }) => {
       if (stream !== null) return await Promise.all(bodies.map((body) => stream.publish(subject, body)));
       for (const body of bodies) client.publish(subject, body);
       await client.flush();
-      await new Promise(setImmediate);
-      if (failure !== null) throw failure;
-      return null;
+      return await new Promise(setImmediate); // lets `firstError` report first
     },
   };
 };

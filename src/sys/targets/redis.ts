@@ -5,7 +5,7 @@ import { probe } from "./probe.ts";
 
 const TLS_SCHEME = "rediss://";
 
-export const connectRedis: Connect = async ({ setting, trust, signal }) => {
+export const connectRedis: Connect = async ({ setting, trust, signal, onBroken }) => {
   const tls = setting("address").startsWith(TLS_SCHEME) ? await tlsOptions(trust, {}) : null;
   const address = setting("address").slice(tls === null ? 0 : TLS_SCHEME.length);
   // The client reports every failure as "Connection closed". The probe tells those of the network and of TLS apart.
@@ -23,6 +23,7 @@ export const connectRedis: Connect = async ({ setting, trust, signal }) => {
       cause,
     });
   });
+  client.onclose = onBroken;
   const key = setting("key");
   const wanted = setting("format") === "access" ? "list" : "hash";
   const type = String(await client.send("TYPE", [key]));
