@@ -93,6 +93,7 @@ differential: setup ## the same requests to sherd and to MinIO (`minio` on the P
 
 interop: setup ## site replication with mc, and import from a real MinIO (`minio` on the PATH, or MINIO=FILE)
 	@scripts/codec.sh && MINIO='$(MINIO)' IMPORT_FROM=minio scripts/test-summary.sh test/s3/import.test.ts
+	@scripts/test-summary.sh test/targets/minio-client.trial.ts
 	@MINIO='$(MINIO)' test/compat/sites.sh
 
 console-test: build ## the web console in Chromium (`chromium` on the PATH, or CHROMIUM=FILE): ONLY="objects users" picks files

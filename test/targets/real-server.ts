@@ -23,7 +23,7 @@ export function isInstalled(program: string): boolean {
 /** Polls until `probe` returns a value other than false. It may throw until then. */
 export async function eventually<T>(probe: () => Promise<T | false>, hasFailed = () => false): Promise<T> {
   for (const untilMs = Date.now() + START_MS; ; await Bun.sleep(50)) {
-    const outcome = await probe().catch((error: unknown) =>
+    const outcome = await Promise.try(probe).catch((error: unknown) =>
       error instanceof Error ? error : new Error(String(error)),
     );
     if (outcome !== false && !(outcome instanceof Error)) return outcome;
@@ -74,6 +74,13 @@ export class Sandbox implements AsyncDisposable {
     return await eventually(ready, () => child.exitCode !== null).catch((cause: unknown) => {
       throw new Error(`${command} did not start: ${cause}\n${readFileSync(log, "utf8").slice(-2000)}`);
     });
+  }
+
+  /** Stops the process that was started last, in an orderly way. */
+  async stopLast(): Promise<void> {
+    const child = this.processes.at(-1);
+    child?.kill("SIGTERM");
+    await child?.exited;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
