@@ -1,6 +1,6 @@
 /**
- * The batch job `expire` removes versions for good. The key index only suggests keys: each commit matches the rules
- * again under the key's lock, so a key that was written, tagged or locked meanwhile is judged as it is now.
+ * The batch job `expire` removes versions permanently. The key index only suggests keys: each commit matches the rules
+ * again under the key's lock, so a key that was written, tagged or locked meanwhile is evaluated as it is now.
  */
 import { isProtected } from "../bucket/object-lock.ts";
 import type { StoredVersion } from "../erasure/store.ts";

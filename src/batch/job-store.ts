@@ -23,7 +23,7 @@ const RECORD = z.object({
   /** As `readYaml` returned it. */
   document: z.unknown(),
   bucket: z.string(),
-  /** Tells the bucket from a later one of the same name. In ns since 1970. */
+  /** Distinguishes the bucket from a later one of the same name. In ns since 1970. */
   bucketCreated: z.string(),
   user: z.string(),
   /** The key whose permissions the job has. Null stands for root, whose key may change. */

@@ -215,7 +215,7 @@ try {
   const staged = ["d1", "d2", "d3", "d4"].flatMap((d) =>
     readdirSync(join(root, d, ".minio.sys/tmp")).filter((n) => n !== ".trash" && n !== "sherd-index"),
   );
-  check("the clients that went away left nothing", staged.length === 0, staged.join(" "));
+  check("the clients that disconnected left nothing", staged.length === 0, staged.join(" "));
 } finally {
   rmSync(root, { recursive: true, force: true });
 }

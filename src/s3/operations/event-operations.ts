@@ -72,7 +72,7 @@ export function publishAccess(call: Call, kind: string, info: VersionInfo): void
       .catch(() => "the rules cannot be read, and a read must not fail for that");
 }
 
-/** Tells listeners that the call has created or removed its bucket. */
+/** Notifies listeners that the call has created or removed its bucket. */
 export function publishBucketEvent(call: Call, name: "s3:BucketCreated:*" | "s3:BucketRemoved:*"): void {
   call.objects.hooks.events.publishLater({
     name,

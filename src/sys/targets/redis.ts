@@ -8,7 +8,7 @@ const TLS_SCHEME = "rediss://";
 export const connectRedis: Connect = async ({ setting, trust, signal, onBroken }) => {
   const tls = setting("address").startsWith(TLS_SCHEME) ? await tlsOptions(trust, {}) : null;
   const address = setting("address").slice(tls === null ? 0 : TLS_SCHEME.length);
-  // The client reports every failure as "Connection closed". The probe tells those of the network and of TLS apart.
+  // The client reports every failure as "Connection closed". The probe distinguishes network errors from TLS errors.
   await probe(splitAddress(address, 6379), tls, signal);
   const [user, password] = [setting("user") || "default", setting("password")].map(encodeURIComponent);
   const url = `${tls === null ? "redis://" : TLS_SCHEME}${password === "" ? "" : `${user}:${password}@`}${address}`;
