@@ -16,7 +16,7 @@ export interface Labels {
 export interface Version extends Labels {
   readonly id: string;
   /** The stamp of the put. */
-  readonly born: Stamp;
+  readonly writeStamp: Stamp;
   /**
    * The modification time, which orders different ids. It equals the write stamp unless the version was given a time.
    */
@@ -33,7 +33,7 @@ export type Versions = readonly Version[];
 export type Change =
   | { readonly kind: "put"; readonly version: Version }
   | { readonly kind: "remove"; readonly ids: readonly string[] }
-  | { readonly kind: "patch"; readonly id: string; readonly born: Stamp; readonly set: Partial<Version> }
+  | { readonly kind: "patch"; readonly id: string; readonly writeStamp: Stamp; readonly set: Partial<Version> }
   | { readonly kind: "replace"; readonly versions: Versions };
 
 export interface Held {
@@ -81,7 +81,7 @@ function applied(versions: Versions, change: Change): Versions | null {
     return left.length === versions.length ? null : left;
   }
   const found = versions.find(({ id }) => id === change.id);
-  if (found?.born !== change.born) return null;
+  if (found?.writeStamp !== change.writeStamp) return null;
   return versions.map((version) => (version === found ? { ...found, ...change.set } : version));
 }
 
@@ -206,6 +206,6 @@ export class Drive {
     this.forgotten = this.plant === "forgotten-is-gone" ? 0 : floor;
     if (!isApplied || this.prev !== null) return;
     const { versions } = this.cur;
-    this.cur = { versions, stamp: Math.max(0, ...versions.map(({ born }) => born)) };
+    this.cur = { versions, stamp: Math.max(0, ...versions.map(({ writeStamp }) => writeStamp)) };
   }
 }

@@ -3,10 +3,10 @@
  * src/erasure/repair/gone-versions.ts.
  */
 import type { State, Version, Versions } from "./drive.ts";
-import { areSame, count, highestOf, majority, type Reading } from "./judge.ts";
-import { look, readKey } from "./read.ts";
+import { areSame, count, highestOf, majority, type Reading } from "./evidence.ts";
+import { readKey, readRound } from "./read.ts";
 import { fenceAll, resolve } from "./resolve.ts";
-import type { Answers, Coordinator, Steps } from "./world.ts";
+import type { Coordinator, Responses, Steps } from "./world.ts";
 
 export function* heal(by: Coordinator): Steps<void> {
   for (let round = 0; round < by.world.shape.size; round++) if ((yield* resolve(by)) === "clear") break;
@@ -20,10 +20,10 @@ export function* heal(by: Coordinator): Steps<void> {
     if (versions === null || now === undefined || now.stamp !== reading.states[position]?.stamp) continue;
     const stamp = by.stampAbove(Math.max(now.promised, now.stamp));
     const terms = { stamp, prior: now.stamp, promised: now.promised, settles: [] };
-    const answers = yield* by.ask(`heal ${stamp}`, (asked) =>
+    const responses = yield* by.query(`heal ${stamp}`, (asked) =>
       asked === position ? (drive) => drive.commit({ kind: "replace", versions }, terms) : null,
     );
-    if (answers[position]?.vote === "accepted")
+    if (responses[position]?.vote === "accepted")
       by.send(`settle ${stamp}`, (asked) => (asked === position ? (drive) => drive.settle(stamp) : null));
   }
 }
@@ -33,10 +33,10 @@ function healedVersions({ world }: Coordinator, reading: Reading, position: numb
   const { states, versions, undecided } = reading;
   const [own, view] = [states[position], reading.views[position]];
   if (own === undefined || view === undefined) return null;
-  const isProvenGone = ({ id, born }: Version): boolean => {
+  const isProvenGone = ({ id, writeStamp }: Version): boolean => {
     if (own.prev !== null || undecided.some((version) => version.id === id)) return false;
-    if (world.removals.some((removal) => removal.id === id && born <= removal.stamp)) return true;
-    const since = Math.max(born, own.stamp);
+    if (world.removals.some((removal) => removal.id === id && writeStamp <= removal.stamp)) return true;
+    const since = Math.max(writeStamp, own.stamp);
     const empty = count(states, (state) => state?.versions.length === 0 && state.prev === null && state.stamp > since);
     return empty >= majority(states.length);
   };
@@ -46,10 +46,10 @@ function healedVersions({ world }: Coordinator, reading: Reading, position: numb
 }
 
 /** What the drives have, if the key is as it was read, nothing is in doubt, and no removal can be superseded. */
-function* unchanged(by: Coordinator, before: Reading): Steps<Answers<State> | null> {
+function* unchanged(by: Coordinator, before: Reading): Steps<Responses<State> | null> {
   for (let looks = 0; looks < 2; looks++) {
-    const now = yield* look(by);
-    if ((yield* look(by)).some((state) => state?.prev != null)) return null;
+    const now = yield* readRound(by);
+    if ((yield* readRound(by)).some((state) => state?.prev != null)) return null;
     const after = yield* readKey(by, false);
     if (after === null || !areSame(after.versions, before.versions)) return null;
     const isTarget = (position: number): boolean => healedVersions(by, before, position) !== null;

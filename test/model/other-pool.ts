@@ -4,7 +4,7 @@
  * src/erasure/protocol/other-pools.ts.
  */
 import type { Change, Fenced, Stamp, Version, Versions } from "./drive.ts";
-import { areSame, count, half, hasCopy, highestOf, isSame, majority, type Reading } from "./judge.ts";
+import { areSame, count, half, hasCopy, highestOf, isSame, majority, type Reading } from "./evidence.ts";
 import { readKey } from "./read.ts";
 import { fenceAll } from "./resolve.ts";
 import type { Coordinator, Steps } from "./world.ts";

@@ -1,20 +1,20 @@
 /** How a coordinator reads the key (docs/protocol.md §3.3, §3.6). The code is src/erasure/protocol/read-version.ts. */
 import type { State } from "./drive.ts";
-import { agreeing, half, judgeKey, mayBeMoving, type Reading } from "./judge.ts";
+import { agreeing, half, mayBeMoving, type Reading, reconcileKey } from "./evidence.ts";
 import { resolve } from "./resolve.ts";
-import type { Answers, Coordinator, Steps } from "./world.ts";
+import type { Coordinator, Responses, Steps } from "./world.ts";
 
 const LOOKS_MAX = 4;
 const TRIES = 2;
 
-export function look(by: Coordinator, isAsked = (_position: number) => true): Steps<Answers<State>> {
-  return by.ask("read", (position) => (isAsked(position) ? (drive) => drive.read() : null));
+export function readRound(by: Coordinator, isAsked = (_position: number) => true): Steps<Responses<State>> {
+  return by.query("read", (position) => (isAsked(position) ? (drive) => drive.read() : null));
 }
 
 /** `isQuick`: a minimal quorum is queried first. Null: the response is 503. */
 export function* readKey(by: Coordinator, isQuick: boolean): Steps<Reading | null> {
   for (let tries = 0; tries < TRIES; tries++) {
-    const found = yield* isQuick ? readFew(by) : verdict(by, yield* look(by));
+    const found = yield* isQuick ? readFew(by) : verdict(by, yield* readRound(by));
     if (found === "too few") return null;
     if (found !== "doubt") return found;
     yield* by.pause(30);
@@ -23,15 +23,15 @@ export function* readKey(by: Coordinator, isQuick: boolean): Steps<Reading | nul
   return null;
 }
 
-function* readFew(by: Coordinator): Steps<ReturnType<typeof judgeKey>> {
+function* readFew(by: Coordinator): Steps<ReturnType<typeof reconcileKey>> {
   const { size, classes } = by.world.shape;
   const few = Math.max(classes[0], half(size));
   const from = Math.floor(by.world.next() * size);
   const isFirst = (position: number): boolean => (position + from) % size < few;
-  const first = yield* look(by, isFirst);
+  const first = yield* readRound(by, isFirst);
   const quick = agreeing(first, few);
   if (quick !== null && quick.versions.length > 0) return quick;
-  const rest = yield* look(by, (position) => !isFirst(position));
+  const rest = yield* readRound(by, (position) => !isFirst(position));
   return yield* verdict(
     by,
     first.map((state, position) => state ?? rest[position]),
@@ -44,17 +44,17 @@ function isUnchanged({ world }: Coordinator, one: State | undefined, other: Stat
 }
 
 /** Reconciles the responses. While they may straddle a change, it rereads until two reads agree. */
-function* verdict(by: Coordinator, first: Answers<State>): Steps<ReturnType<typeof judgeKey>> {
+function* verdict(by: Coordinator, first: Responses<State>): Steps<ReturnType<typeof reconcileKey>> {
   let found = agreeing(first, first.length);
   if (found !== null) return found;
-  let [before, states]: [Answers<State> | null, Answers<State>] = [null, first];
+  let [before, states]: [Responses<State> | null, Responses<State>] = [null, first];
   for (let looks = 0; looks <= LOOKS_MAX; looks++) {
-    const judged = judgeKey(by.world, states);
+    const judged = reconcileKey(by.world, states);
     if (typeof judged === "string") return judged;
     found = judged;
     const isStill = before?.every((state, position) => isUnchanged(by, state, states[position])) === true;
     if (isStill || !mayBeMoving(by.world, found)) return found;
-    [before, states] = [states, yield* look(by)];
+    [before, states] = [states, yield* readRound(by)];
   }
   return "too few";
 }

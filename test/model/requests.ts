@@ -4,19 +4,19 @@
  */
 import { type Action, type KeyOperation, NOTHING } from "../sim/cluster/key-history.ts";
 import type { Stamp, Version } from "./drive.ts";
-import { agreeing, copiesOf, hasShards, majority, pickVersion, quorumOf, type Reading } from "./judge.ts";
-import { look, readKey } from "./read.ts";
+import { agreeing, copiesOf, hasShards, majority, pickVersion, quorumOf, type Reading } from "./evidence.ts";
+import { readKey, readRound } from "./read.ts";
 import { patchBetween } from "./resolve.ts";
 import type { Coordinator, Steps } from "./world.ts";
 import { commitChange, type Plan } from "./write.ts";
 
-export type Told = Pick<KeyOperation, "outcome" | "seen">;
-type Outcome = Told["outcome"];
+export type ClientResult = Pick<KeyOperation, "outcome" | "seen">;
+type Outcome = ClientResult["outcome"];
 type Write = Exclude<Action, { kind: "get" }>;
 
 const READINGS_MAX = 3;
 
-export function* perform(by: Coordinator, action: Action): Steps<Told> {
+export function* perform(by: Coordinator, action: Action): Steps<ClientResult> {
   if (action.kind !== "get") return { outcome: yield* change(by, action), seen: null };
   const reading = yield* readKey(by, true);
   const found = reading === null ? "undecided" : pickVersion(reading, action.id);
@@ -41,7 +41,8 @@ function* writeOnRead(by: Coordinator, action: Write, only?: Version): Steps<Out
     const reading = yield* readKey(by, false);
     if (reading === null) return "failed";
     const current = pickVersion(reading, action.kind === "remove" ? action.id : null);
-    if (current === "undecided" || (only !== undefined && (current ?? only).born !== only.born)) return "failed";
+    if (current === "undecided" || (only !== undefined && (current ?? only).writeStamp !== only.writeStamp))
+      return "failed";
     const others = action.kind === "remove" ? (action.also ?? []).map((id) => pickVersion(reading, id)) : [];
     if (others.includes("undecided")) return "failed";
     const plan = others.includes(undefined) ? null : planOf(by, action, reading, current);
@@ -56,7 +57,7 @@ function* writeOnRead(by: Coordinator, action: Write, only?: Version): Steps<Out
 function* removePlainly(by: Coordinator, action: Extract<Action, { kind: "remove" }>): Steps<Outcome> {
   const { size } = by.world.shape;
   const own = Math.floor(by.world.next() * size);
-  const state = (yield* look(by, (position) => position === own))[own];
+  const state = (yield* readRound(by, (position) => position === own))[own];
   const guess = agreeing(new Array(size).fill(state), size);
   const [only, other] = guess?.versions ?? [];
   if (guess === null || only?.id !== action.id || other !== undefined) return yield* writeOnRead(by, action);
@@ -80,7 +81,7 @@ function planOf(by: Coordinator, action: Write, reading: Reading | null, current
   if (action.kind === "tag") {
     if (current === undefined || current.content === 0) return null;
     const from = (position: number): Version => {
-      const own = reading?.views[position]?.find(({ born }) => born === current.born);
+      const own = reading?.views[position]?.find(({ writeStamp }) => writeStamp === current.writeStamp);
       return by.world.plant === "patch-on-old-metadata" ? current : (own ?? current);
     };
     const next = { ...current, [action.name]: action.value };
@@ -88,7 +89,7 @@ function planOf(by: Coordinator, action: Write, reading: Reading | null, current
   }
   if (action.kind === "put" && action.over !== null && action.over !== (current?.content ?? 0)) return null;
   const [content, k] = action.kind === "put" ? [action.content, by.world.pick(classes)] : [0, 0];
-  const version = { id: action.id, born: 0, changed: 0, time: 0, content, k, tag: 0, note: 0 };
+  const version = { id: action.id, writeStamp: 0, changed: 0, time: 0, content, k, tag: 0, note: 0 };
   return putPlan(by, reading, version, action.age === undefined ? undefined : -action.age);
 }
 
@@ -98,8 +99,8 @@ function putPlan(by: Coordinator, reading: Reading | null, version: Version, tim
   const quorum = quorumOf(version, size);
   const fastQuorum = Math.max(quorum, Math.min(size, copiesOf(version, size) + spare));
   const changeAt: Plan["changeAt"] = (stamp) => {
-    const born = by.world.plant === "time-for-stamp" ? Math.abs(time ?? stamp) : stamp;
-    return { kind: "put", version: { ...version, born, changed: born, time: time ?? stamp } };
+    const writeStamp = by.world.plant === "time-for-stamp" ? Math.abs(time ?? stamp) : stamp;
+    return { kind: "put", version: { ...version, writeStamp, changed: writeStamp, time: time ?? stamp } };
   };
   return { quorum, fastQuorum, removes: null, isPlain: false, reading, changeAt };
 }

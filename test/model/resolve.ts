@@ -15,11 +15,11 @@ import {
   hasRival,
   highestOf,
   majority,
-} from "./judge.ts";
-import type { Answers, Coordinator, Steps } from "./world.ts";
+} from "./evidence.ts";
+import type { Coordinator, Responses, Steps } from "./world.ts";
 
-export function fenceAll(by: Coordinator, fence: Stamp): Steps<Answers<Fenced>> {
-  return by.ask(`fence ${fence}`, () => (drive) => drive.fence(fence));
+export function fenceAll(by: Coordinator, fence: Stamp): Steps<Responses<Fenced>> {
+  return by.query(`fence ${fence}`, () => (drive) => drive.fence(fence));
 }
 
 export function settleAll(by: Coordinator, stamp: Stamp, removed: readonly string[]): void {
@@ -29,7 +29,7 @@ export function settleAll(by: Coordinator, stamp: Stamp, removed: readonly strin
 
 /** Returns the stamp of the operation if it is settled, "clear" if nothing is in doubt, else "open". */
 export function* resolve(by: Coordinator): Steps<Stamp | "clear" | "open"> {
-  const states = yield* by.ask("read", () => (drive) => drive.read());
+  const states = yield* by.query("read", () => (drive) => drive.read());
   const doubts = states.filter((state): state is State => state?.prev != null).sort((a, b) => b.stamp - a.stamp);
   const [newest] = doubts;
   if (newest === undefined) return "clear";
@@ -49,24 +49,24 @@ function isRivalled({ world }: Coordinator, state: State, of: State): boolean {
 
 function* decide(by: Coordinator, doubt: State, fence: Stamp): Steps<Stamp | "open" | "blocked"> {
   const { world } = by;
-  const answers = yield* fenceAll(by, fence);
-  const evidence = answers.map((answer) => answer && evidenceOf(world, answer.state, doubt));
+  const responses = yield* fenceAll(by, fence);
+  const evidence = responses.map((answer) => answer && evidenceOf(world, answer.state, doubt));
   const promised = evidence.map((found, position) =>
-    answers[position]?.hasPromised === true && !isRivalled(by, answers[position].state, doubt) ? found : undefined,
+    responses[position]?.hasPromised === true && !isRivalled(by, responses[position].state, doubt) ? found : undefined,
   );
   const holders = count(promised, (found) => found === "taken" || found === "absent");
   const without = [...promised.keys()].filter((position) => promised[position] === "not");
   const quorum = doubtQuorum(world, doubt);
-  const takers = answers.flatMap((answer, position) =>
+  const takers = responses.flatMap((answer, position) =>
     answer && promised[position] === "taken" ? [answer.state] : [],
   );
   const { fast, precommitted, needsPrecommit, isReached } = fastRule(takers, quorum);
   let isCommitted = evidence.includes("settled") || (needsPrecommit ? isReached : holders >= quorum);
-  const missedFast = without.length > (world.plant === "resolver-undoes-unsure" ? 0 : answers.length - fast);
-  const missedSlow = !needsPrecommit || without.length + holders - precommitted > answers.length - quorum;
+  const missedFast = without.length > (world.plant === "resolver-undoes-unsure" ? 0 : responses.length - fast);
+  const missedSlow = !needsPrecommit || without.length + holders - precommitted > responses.length - quorum;
   if (!isCommitted && missedFast && missedSlow) {
-    yield* by.ask(`restore ${doubt.stamp}`, (position) =>
-      answers[position]?.hasPromised === true && answers[position].state.stamp !== doubt.stamp
+    yield* by.query(`restore ${doubt.stamp}`, (position) =>
+      responses[position]?.hasPromised === true && responses[position].state.stamp !== doubt.stamp
         ? null
         : (drive) => drive.rollBack(fence, doubt.stamp),
     );
@@ -75,13 +75,13 @@ function* decide(by: Coordinator, doubt: State, fence: Stamp): Steps<Stamp | "op
   // Drives that lack the version are no source for a roll-forward: the writer may have rolled its removal back.
   const sources = world.plant === "help-without-holder" ? [doubt] : takers;
   const mayFinish = !isCommitted && holders >= doubtCopies(world, doubt);
-  const areFew = holders < half(answers.length);
+  const areFew = holders < half(responses.length);
   if (mayFinish && (!areFew || (yield* isBasisIntact(by, fence, doubt.stamp, takers)))) {
     const isAble = (answer: Fenced | undefined, holder: State): boolean =>
       mayRollForward(by, answer, holder) && (!areFew || hasAllBefore(by, answer as Fenced, holder));
-    const able = without.filter((position) => sources.some((holder) => isAble(answers[position], holder)));
+    const able = without.filter((position) => sources.some((holder) => isAble(responses[position], holder)));
     const changeFor = (position: number): Change | null =>
-      derivedChange(by, doubt, (answers[position] as Fenced).state);
+      derivedChange(by, doubt, (responses[position] as Fenced).state);
     isCommitted = yield* rollForward(by, { fence, stamp: doubt.stamp, able, wanted: quorum - holders, changeFor });
     if (isCommitted && needsPrecommit && world.plant !== "resolver-skips-precommit")
       isCommitted = yield* precommit(by, fence, doubt.stamp, quorum);
@@ -117,8 +117,8 @@ function isNewestOfAllPools({ world }: Coordinator, fence: Stamp, stamp: Stamp):
  * The second round of a write that missed its fast quorum. True: W drives have accepted it, so the write is committed.
  */
 export function* precommit(by: Coordinator, fence: Stamp, stamp: Stamp, quorum: number): Steps<boolean> {
-  const answers = yield* by.ask(`precommit ${stamp}`, () => (drive) => drive.precommit(fence, stamp));
-  return count(answers, (isTaken) => isTaken === true) >= quorum;
+  const responses = yield* by.query(`precommit ${stamp}`, () => (drive) => drive.precommit(fence, stamp));
+  return count(responses, (isTaken) => isTaken === true) >= quorum;
 }
 
 /** True if the drive has promised, and has what the holder had before the operation, or something older. */
@@ -133,7 +133,7 @@ export function mayRollForward({ world }: Coordinator, answer: Fenced | undefine
 
 /** A removal can commit without the few holders, and a drive that has forgotten its stamp seems merely behind. */
 function hasAllBefore({ world }: Coordinator, { state }: Fenced, { prev }: State): boolean {
-  const isHeld = ({ born }: Version): boolean => state.versions.some((held) => held.born === born);
+  const isHeld = ({ writeStamp }: Version): boolean => state.versions.some((held) => held.writeStamp === writeStamp);
   return world.plant === "few-pass-removal" || (prev as Held).versions.every(isHeld);
 }
 
@@ -153,10 +153,10 @@ function* rollForward(by: Coordinator, { fence, stamp, able, wanted, changeFor }
   for (const position of able) {
     const change = changeFor(position);
     if (change === null) return false;
-    const answers = yield* by.ask(`help ${stamp}`, (asked) =>
+    const responses = yield* by.query(`help ${stamp}`, (asked) =>
       asked === position ? (drive) => drive.rollForward(fence, stamp, change) : null,
     );
-    if (answers[position] === true && ++taken === wanted) return true;
+    if (responses[position] === true && ++taken === wanted) return true;
   }
   return false;
 }
@@ -167,14 +167,14 @@ function derivedChange({ world }: Coordinator, doubt: State, helped: State): Cha
   const [version] = put;
   if (version === undefined) return removed.length === 0 ? null : { kind: "remove", ids: removed };
   if (put.length > 1) return null;
-  const before = doubt.prev?.versions.find(({ born }) => born === version.born);
+  const before = doubt.prev?.versions.find(({ writeStamp }) => writeStamp === version.writeStamp);
   if (before === undefined) return { kind: "put", version };
-  const own = helped.versions.find(({ born }) => born === version.born);
+  const own = helped.versions.find(({ writeStamp }) => writeStamp === version.writeStamp);
   return patchBetween(world.plant === "help-patches-the-holder" ? before : (own ?? before), version);
 }
 
 /** Names only what differs. */
-export function patchBetween(from: Version, { id, born, changed, tag, note }: Version): Change {
+export function patchBetween(from: Version, { id, writeStamp, changed, tag, note }: Version): Change {
   const set = { changed, ...(tag === from.tag ? {} : { tag }), ...(note === from.note ? {} : { note }) };
-  return { kind: "patch", id, born, set };
+  return { kind: "patch", id, writeStamp, set };
 }

@@ -1,7 +1,7 @@
 /** One run of the model by its seed: clients, healers and faults, and the check of the clients' history. */
 import { type Action, type Aged, canBe, describe, type KeyOperation } from "../sim/cluster/key-history.ts";
+import { count } from "./evidence.ts";
 import { heal } from "./heal.ts";
-import { count } from "./judge.ts";
 import { FencedSet } from "./other-pool.ts";
 import type { Plant } from "./plants.ts";
 import { perform, rewrite } from "./requests.ts";
@@ -145,10 +145,10 @@ class Run {
     const begun = { node: this.coordinators, action, start: world.now, end: Infinity };
     const op: KeyOperation = { ...begun, outcome: "unknown", seen: null, words: "" };
     this.history.push(op);
-    world.tell(() => `${by.name} begins ${JSON.stringify(action)}`);
+    world.logEvent(() => `${by.name} begins ${JSON.stringify(action)}`);
     Object.assign(op, yield* perform(by, action));
     if (op.outcome !== "unknown") op.end = world.now;
-    world.tell(() => `${by.name} ends ${op.outcome} ${JSON.stringify(op.seen ?? "")}`);
+    world.logEvent(() => `${by.name} ends ${op.outcome} ${JSON.stringify(op.seen ?? "")}`);
   }
 
   /** Makes one request after the other, each through another coordinator, which may die. */
@@ -183,7 +183,7 @@ class Run {
       world.after(world.next() * 500, () => {
         const drive = world.pick(world.drives);
         drive.forget(world.chance(0.5) ? 0 : world.stampAbove(0, 0), world.chance(0.7));
-        world.tell(() => `drive ${world.drives.indexOf(drive)} forgets`);
+        world.logEvent(() => `drive ${world.drives.indexOf(drive)} forgets`);
       });
   }
 
@@ -215,14 +215,14 @@ function* then(steps: Steps<void>, next: () => void): Steps<void> {
   next();
 }
 
-export function runModel(seed: number, plant: Plant | null = null, isTold = false): Verdict {
-  if (seed >= FIRST_SEED.twoSets) return { ...runTwoSets(seed, plant, isTold), history: [] };
+export function runModel(seed: number, plant: Plant | null = null, isTraced = false): Verdict {
+  if (seed >= FIRST_SEED.twoSets) return { ...runTwoSets(seed, plant, isTraced), history: [] };
   const hasBatches = seed >= FIRST_SEED.batches && seed < FIRST_SEED.spare;
   const hasOtherPools = seed >= FIRST_SEED.batches ? seed % 4 === 0 : seed >= FIRST_SEED.pools;
   const hasGivenTimes = seed >= FIRST_SEED.times;
   const shapes = seed < FIRST_SEED.spare || (hasGivenTimes && seed % 5 < 3) ? SHAPES : SPARE_SHAPES;
   const shape = { ...(shapes[seed % shapes.length] as Shape), hasOtherPools, hasBatches, hasGivenTimes };
-  const world = new World(seed, shape, plant, isTold);
+  const world = new World(seed, shape, plant, isTraced);
   const run = new Run(world);
   const gapMs = world.pick([2, 20, 100]);
   run.client(1, gapMs, "put");

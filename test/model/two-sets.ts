@@ -3,8 +3,8 @@
  * (docs/protocol.md §3.7). Every change is conditional on both pools being as they were read.
  */
 import { type Change, Drive, type Stamp, type Version, type Versions } from "./drive.ts";
+import { highestOf, majority } from "./evidence.ts";
 import { heal } from "./heal.ts";
-import { highestOf, majority } from "./judge.ts";
 import { keepUnchanged } from "./other-pool.ts";
 import type { Plant } from "./plants.ts";
 import { readKey } from "./read.ts";
@@ -23,8 +23,8 @@ interface Write {
   readonly read: Versions;
 }
 
-function marker(id: string, born: Stamp): Version {
-  return { id, born, changed: born, time: born, content: 0, k: 0, tag: 0, note: 0 };
+function marker(id: string, writeStamp: Stamp): Version {
+  return { id, writeStamp, changed: writeStamp, time: writeStamp, content: 0, k: 0, tag: 0, note: 0 };
 }
 
 function hasEffect({ id, removes }: Write, versions: Versions): boolean {
@@ -143,10 +143,10 @@ function* discarding(steps: Steps<unknown>): Steps<void> {
 export function runTwoSets(
   seed: number,
   plant: Plant | null,
-  isTold: boolean,
+  isTraced: boolean,
 ): { readonly problem: string | null; readonly story: readonly string[] } {
   const size = SIZES[seed % SIZES.length] as number;
-  const world = new World(seed, { size, classes: [majority(size)] }, plant, isTold);
+  const world = new World(seed, { size, classes: [majority(size)] }, plant, isTraced);
   const run = new TwoSets(world);
   run.start();
   world.run();

@@ -9,7 +9,7 @@ import type { Plant } from "./plants.ts";
 /** A coroutine. Each value that it yields is called with the function that resumes it. */
 export type Steps<T> = Generator<(resume: () => void) => void, T, void>;
 /** By drive; undefined = no response. */
-export type Answers<T> = readonly (T | undefined)[];
+export type Responses<T> = readonly (T | undefined)[];
 
 export interface Shape {
   readonly size: number;
@@ -49,7 +49,7 @@ export class World {
     seed: number,
     readonly shape: Shape,
     readonly plant: Plant | null,
-    private readonly isTold: boolean,
+    private readonly isTraced: boolean,
   ) {
     this.next = seededRng(seed).next;
     this.drives = Array.from({ length: shape.size }, () => new Drive(plant));
@@ -88,8 +88,8 @@ export class World {
     }
   }
 
-  tell(words: () => string): void {
-    if (this.isTold) this.story.push(`${this.now.toFixed(1).padStart(7)} ${words()}`);
+  logEvent(words: () => string): void {
+    if (this.isTraced) this.story.push(`${this.now.toFixed(1).padStart(7)} ${words()}`);
   }
 
   travelMs(): number {
@@ -133,8 +133,8 @@ export class Coordinator {
   }
 
   /** Calls the drives, and waits for all responses, for the timeout, or until `isEnough`. */
-  *ask<T>(what: string, call: Call<T>, isEnough?: (answers: Answers<T>) => boolean): Steps<Answers<T>> {
-    const answers = new Array<T | undefined>(this.world.shape.size).fill(undefined);
+  *query<T>(what: string, call: Call<T>, isEnough?: (responses: Responses<T>) => boolean): Steps<Responses<T>> {
+    const responses = new Array<T | undefined>(this.world.shape.size).fill(undefined);
     yield (resume) => {
       const heard: boolean[] = [];
       let isOver = false;
@@ -146,12 +146,12 @@ export class Coordinator {
       let open = this.send(what, call, (position, answer) => {
         if (isOver || position in heard) return;
         heard[position] = true;
-        answers[position] = answer;
-        if (--open === 0 || isEnough?.(answers) === true) end();
+        responses[position] = answer;
+        if (--open === 0 || isEnough?.(responses) === true) end();
       });
       this.world.after(open === 0 ? 0 : this.world.timeoutMs, end);
     };
-    return answers;
+    return responses;
   }
 
   /** Sends without waiting. Returns how many drives were called. */
@@ -170,7 +170,9 @@ export class Coordinator {
           return;
         }
         const answer = step(drive);
-        world.tell(() => `  ${this.name} → ${position} ${what}: ${wordsFor(answer)}  ${describeState(drive.read())}`);
+        world.logEvent(
+          () => `  ${this.name} → ${position} ${what}: ${wordsFor(answer)}  ${describeState(drive.read())}`,
+        );
         if (heard !== undefined && !world.chance(loss)) world.after(world.travelMs(), () => heard(position, answer));
       };
       for (let copies = world.chance(doubling) ? 2 : 1; copies > 0; copies--)

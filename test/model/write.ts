@@ -3,10 +3,10 @@
  * src/erasure/protocol/commit-version.ts and src/erasure/protocol/write-outcome.ts.
  */
 import type { Change, CommitResponse, Fenced, Stamp, State, Terms, Version, Versions } from "./drive.ts";
-import { allOf, count, fastRule, half, hasCopy, highestOf, holdersMin, isLevel, type Reading } from "./judge.ts";
-import { look } from "./read.ts";
+import { allOf, count, fastRule, half, hasCopy, highestOf, holdersMin, isLevel, type Reading } from "./evidence.ts";
+import { readRound } from "./read.ts";
 import { fenceAll, mayRollForward, precommit, resolve, settleAll } from "./resolve.ts";
-import type { Answers, Coordinator, Steps } from "./world.ts";
+import type { Coordinator, Responses, Steps } from "./world.ts";
 
 const TRIES = 2;
 const FATE_LOOKS = 2;
@@ -54,14 +54,14 @@ export function* commitChange(by: Coordinator, plan: Plan): Steps<Ending> {
   for (let tries = 0; tries < TRIES; tries++) {
     const stamp = by.stampAbove(floor);
     if (plan.elsewhere !== undefined && !(yield* plan.elsewhere.keep(stamp))) return "overtaken";
-    const { votes, answers } = yield* broadcast(by, plan, stamp, [...settles]);
+    const { votes, responses } = yield* broadcast(by, plan, stamp, [...settles]);
     const writeOutcome = yield* endOf(by, { plan, stamp, votes });
     if (writeOutcome === "committed") settleAll(by, stamp, plan.removes ?? []);
     if (writeOutcome !== "gone") return writeOutcome;
-    const decided = answers.some((answer) => answer?.vote === "doubt") ? yield* resolve(by) : "clear";
+    const decided = responses.some((answer) => answer?.vote === "doubt") ? yield* resolve(by) : "clear";
     if (typeof decided === "number") settles.push(decided);
-    if (answers.some((answer) => answer?.vote === "prior")) return "overtaken";
-    floor = Math.max(floor, ...answers.map((answer) => answer?.highest ?? 0));
+    if (responses.some((answer) => answer?.vote === "prior")) return "overtaken";
+    floor = Math.max(floor, ...responses.map((answer) => answer?.highest ?? 0));
     yield* by.pause(20);
   }
   return "failed";
@@ -83,13 +83,13 @@ function* broadcast(
   plan: Plan,
   stamp: Stamp,
   settles: readonly Stamp[],
-): Steps<{ readonly votes: readonly Vote[]; readonly answers: Answers<CommitResponse> }> {
+): Steps<{ readonly votes: readonly Vote[]; readonly responses: Responses<CommitResponse> }> {
   const conditions = by.world.drives.map((_, position) => conditionFor(by, plan, position));
   const voteOf = (answer: CommitResponse | undefined, position: number): Vote => {
     if (answer === undefined) return conditions[position] === null ? "untouched" : "unknown";
     return answer.vote === "accepted" || (answer.vote === "missing" && plan.removes !== null) ? answer.vote : "refused";
   };
-  const answers = yield* by.ask(
+  const responses = yield* by.query(
     `commit ${stamp}`,
     (position) => {
       const condition = conditions[position] ?? null;
@@ -99,7 +99,7 @@ function* broadcast(
     },
     (some) => count(some.map(voteOf), isDone) >= plan.fastQuorum,
   );
-  return { votes: answers.map(voteOf), answers };
+  return { votes: responses.map(voteOf), responses };
 }
 
 function isDone(vote: Vote | undefined): boolean {
@@ -112,7 +112,7 @@ function* endOf(by: Coordinator, attempt: Attempt): Steps<WriteOutcome> {
   if (count(votes, isDone) >= plan.fastQuorum) return "committed";
   const isRefused = count(votes, (vote) => vote === "refused" || vote === "untouched") > votes.length - plan.fastQuorum;
   if (isRefused || plant === "writer-undoes-unsure") {
-    const back = yield* by.ask(`restore ${stamp}`, (position) =>
+    const back = yield* by.query(`restore ${stamp}`, (position) =>
       mayHold(votes[position]) ? (drive) => drive.rollBack(stamp, stamp) : null,
     );
     if (votes.every((vote, position) => !mayHold(vote) || back[position] === true)) return "gone";
@@ -139,7 +139,7 @@ function* collectVotes(by: Coordinator, { plan, stamp, votes }: Attempt, fence: 
   const isClosed = fences.map(
     (fenced) => fenced !== undefined && (fenced.hasPromised || (fenced.state.prev ?? fenced.state).stamp > stamp),
   );
-  const again = yield* by.ask(`commit ${stamp} again`, (position) =>
+  const again = yield* by.query(`commit ${stamp} again`, (position) =>
     isClosed[position] && !isShown(position) ? (drive) => drive.commit(plan.changeAt(stamp, position), terms) : null,
   );
   const has = again.map(
@@ -148,7 +148,7 @@ function* collectVotes(by: Coordinator, { plan, stamp, votes }: Attempt, fence: 
   // A drive that has forgotten the write refuses it too. Only a rollback reveals the difference. It names no fence: if
   // it arrived late, it would undo a roll-forward made under that fence.
   const authority = by.world.plant === "question-undoes-help" ? fence : stamp;
-  const isSure = yield* by.ask(`restore ${stamp}`, (position) =>
+  const isSure = yield* by.query(`restore ${stamp}`, (position) =>
     has[position] === false ? (drive) => drive.rollBack(authority, stamp) : null,
   );
   return fences.map((fenced, position) => ({
@@ -162,7 +162,7 @@ function* collectVotes(by: Coordinator, { plan, stamp, votes }: Attempt, fence: 
     keeps:
       fenced &&
       !isShown(position) &&
-      allOf(fenced.state).some(({ id, born }) => plan.removes?.includes(id) && born < stamp),
+      allOf(fenced.state).some(({ id, writeStamp }) => plan.removes?.includes(id) && writeStamp < stamp),
   }));
 }
 
@@ -170,9 +170,9 @@ function* outcomeOf(by: Coordinator, attempt: Attempt): Steps<WriteOutcome> {
   const { plan, stamp } = attempt;
   for (let looks = 0; looks < FATE_LOOKS; looks++) {
     yield* by.pause(20);
-    const fence = by.stampAbove(Math.max(stamp, highestOf(yield* look(by))));
+    const fence = by.stampAbove(Math.max(stamp, highestOf(yield* readRound(by))));
     const voters = yield* collectVotes(by, attempt, fence);
-    const found = (plan.removes === null ? judgeWrite : judgeRemoval)(by, plan, voters);
+    const found = (plan.removes === null ? evaluateWrite : evaluateRemoval)(by, plan, voters);
     if (found === "committed") return found;
     if (found === "short" && (yield* isGone(by, attempt, fence, voters))) return "gone";
     if (found === "open" && (yield* finish(by, attempt, fence, voters))) return "committed";
@@ -187,7 +187,7 @@ function isSettled({ has, isInDoubt }: DriveVote): boolean {
   return has === true && !isInDoubt;
 }
 
-function judgeWrite({ world }: Coordinator, { quorum, fastQuorum }: Plan, voters: readonly DriveVote[]): Finding {
+function evaluateWrite({ world }: Coordinator, { quorum, fastQuorum }: Plan, voters: readonly DriveVote[]): Finding {
   const holders = count(voters, ({ has }) => has === true);
   const isProof = holders >= half(voters.length) || world.plant === "settled-once";
   if ((holders >= quorum && fastQuorum === quorum) || (isProof && voters.some(isSettled))) return "committed";
@@ -205,7 +205,7 @@ function fencedHolders(voters: readonly DriveVote[]): readonly State[] {
  * Drives that lack the version count for every removal of it, so a committed removal does not show which writer removed
  * it.
  */
-function judgeRemoval({ world }: Coordinator, plan: Plan, voters: readonly DriveVote[]): Finding {
+function evaluateRemoval({ world }: Coordinator, plan: Plan, voters: readonly DriveVote[]): Finding {
   const { quorum, removes } = plan;
   const isNamed = ({ id }: Version): boolean => removes?.includes(id) === true;
   if (count(voters, ({ has, vote }) => has === true || vote === "missing") >= quorum) return "committed";
@@ -240,7 +240,7 @@ function* isGone(
   voters: readonly DriveVote[],
 ): Steps<boolean> {
   const mayKeep = ({ vote, has }: DriveVote): boolean => mayHold(vote) && has !== false;
-  const back = yield* by.ask(`restore ${stamp}`, (position) =>
+  const back = yield* by.query(`restore ${stamp}`, (position) =>
     mayKeep(voters[position] as DriveVote) ? (drive) => drive.rollBack(fence, stamp) : null,
   );
   const keepers = voters.filter((voter, position) => mayKeep(voter) && back[position] !== true);
@@ -275,7 +275,7 @@ function* finish(
   const able = voters.map(({ has, fenced }) => has === false && holders.some((one) => mayRollForward(by, fenced, one)));
   const wanted = plan.quorum - holders.length;
   if (count(able, (isAble) => isAble) < wanted) return false;
-  const taken = yield* by.ask(`help ${stamp}`, (position) =>
+  const taken = yield* by.query(`help ${stamp}`, (position) =>
     wanted > 0 && able[position] === true
       ? (drive) => drive.rollForward(fence, stamp, plan.changeAt(stamp, position))
       : null,

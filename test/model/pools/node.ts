@@ -163,7 +163,7 @@ export class Node {
 
   *put({ id, content, over }: Action & { kind: "put" }, pool = this.target(), upload?: number): Steps<Outcome> {
     if (pool === undefined) return "failed";
-    const versionAt = (born: number) => ({ id, content, tag: 0, born, changed: born });
+    const versionAt = (writeStamp: number) => ({ id, content, tag: 0, writeStamp, changed: writeStamp });
     if (this.pools.length === 1 && over === null && upload === undefined) {
       const stamp = this.stampAbove(0); // with one pool a PUT reads nothing
       const version = { ...versionAt(stamp), isMarked: false };
@@ -215,17 +215,19 @@ export class Node {
     const first = yield* this.readOnce(this.pools);
     const staged = first === null ? undefined : world.pick(sourceIn(first));
     yield* this.change(false, (reading) => {
-      const source = sourceIn(reading).find(({ id, born }) => id === staged?.id && born === staged.born);
+      const source = sourceIn(reading).find(
+        ({ id, writeStamp }) => id === staged?.id && writeStamp === staged.writeStamp,
+      );
       const [shadowed] = shadowedIn(reading);
       if (shadowed !== undefined && !(source !== undefined && world.has("copy-of-shadowed")))
         return removalStep(shadowed, false);
       if (source === undefined) return null;
-      const { id, content, born, changed, tag } = world.has("copy-of-old-metadata") ? (staged as Copy) : source;
+      const { id, content, writeStamp, changed, tag } = world.has("copy-of-old-metadata") ? (staged as Copy) : source;
       const copyAt = (stamp: number) => ({
         id,
         content,
         tag,
-        born,
+        writeStamp,
         changed: world.has("copy-without-stamp") ? changed : stamp,
       });
       return { ...this.putStep(reading, to, id, copyAt), isClients: false, unfenced: "copy-unfenced" };

@@ -1,12 +1,12 @@
 /** The key's erasure set in one pool, as a register, and what pools show together. */
 import type { World } from "./world.ts";
 
-/** `content` 0 is a delete marker. `born` is the modTime, `changed` the stamp of the last change. */
+/** `content` 0 is a delete marker. `writeStamp` is the modTime, `changed` the stamp of the last change. */
 export interface Version {
   id: string;
   content: number;
   tag: number;
-  born: number;
+  writeStamp: number;
   changed: number;
   isMarked: boolean;
 }
@@ -80,7 +80,7 @@ export class Pool {
     const { versions, promised } = this.state;
     this.state = {
       versions,
-      stamp: Math.max(0, ...versions.map(({ born }) => born)),
+      stamp: Math.max(0, ...versions.map(({ writeStamp }) => writeStamp)),
       promised: Math.max(promised, floor),
     };
   }
@@ -95,7 +95,7 @@ export type Reading = ReadonlyMap<number, State>;
 /** All copies, the newest first. Of equal ones, that of the first pool comes first. */
 export function copiesIn(reading: Reading): Copy[] {
   const all = [...reading].flatMap(([pool, { versions }]) => versions.map((version) => ({ ...version, pool })));
-  return all.sort((a, b) => b.born - a.born || b.changed - a.changed || a.pool - b.pool);
+  return all.sort((a, b) => b.writeStamp - a.writeStamp || b.changed - a.changed || a.pool - b.pool);
 }
 const isFirstOfId = (copy: Copy, i: number, all: Copy[]): boolean => all.findIndex(({ id }) => id === copy.id) === i;
 export const shownIn = (reading: Reading): Copy[] => copiesIn(reading).filter(isFirstOfId);

@@ -78,7 +78,7 @@ function* listed(node: Node): Steps<void> {
   node.world.count("listings");
   const views = node.world.views.slice(from);
   const isIn = (all: readonly Copy[], one: Copy): boolean =>
-    all.some(({ id, born }) => id === one.id && born === one.born);
+    all.some(({ id, writeStamp }) => id === one.id && writeStamp === one.writeStamp);
   if (rows.length === 0 && views.every((view) => view.length > 0))
     throw new Violation("a listing lacks a key that stayed");
   if (views[0]?.some((one) => views.every((view) => isIn(view, one)) && !isIn(rows, one)))
@@ -108,20 +108,20 @@ export function run(seed: number, plant?: Plant, trace?: (line: string) => void)
   world.layout = pools.map((_, pool) => (pool < named ? "open" : "unlisted"));
   for (let n = 0; n < 3; n++) nodes.push(newNode(named));
   // What MinIO leaves: older copies, versions in several pools, one version twice.
-  for (let born = 1; born <= 3; born++) {
+  for (let writeStamp = 1; writeStamp <= 3; writeStamp++) {
     const version = {
-      id: isVersioned && born > 1 ? `m${born}` : "null",
-      content: -born,
+      id: isVersioned && writeStamp > 1 ? `m${writeStamp}` : "null",
+      content: -writeStamp,
       tag: 0,
-      born,
-      changed: born,
+      writeStamp,
+      changed: writeStamp,
       isMarked: false,
     };
     for (const pool of pools.slice(0, named))
       if (world.next() < 0.35)
         pool.state = {
           versions: [...pool.state.versions.filter(({ id }) => id !== version.id), version],
-          stamp: born,
+          stamp: writeStamp,
           promised: 0,
         };
   }

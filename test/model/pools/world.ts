@@ -84,8 +84,8 @@ export class World {
       node.withoutLastPool -= weight;
       done(result);
     };
-    const resume = (answers: unknown[]): void => {
-      const { done: isOver, value: calls } = steps.next(answers);
+    const resume = (responses: unknown[]): void => {
+      const { done: isOver, value: calls } = steps.next(responses);
       if (isOver) finish(calls as T);
       else
         this.send(node, calls, weight, (got) =>
@@ -95,7 +95,7 @@ export class World {
     resume([]);
   }
 
-  private send(node: Node, calls: readonly Call[], weight: number, done: (answers: unknown[]) => void): void {
+  private send(node: Node, calls: readonly Call[], weight: number, done: (responses: unknown[]) => void): void {
     const got = new Array(calls.length).fill(undefined);
     let open = calls.length + 1;
     const answered = (): void => {

@@ -3,7 +3,7 @@
  * src/erasure/protocol/doubts.ts, src/erasure/set/quorum.ts and src/erasure/protocol/reconcile-key.ts.
  */
 import { PRECOMMITTED, type Stamp, type State, type Version, type Versions } from "./drive.ts";
-import type { Answers, World } from "./world.ts";
+import type { Responses, World } from "./world.ts";
 
 type Setting = Pick<World, "shape" | "plant">;
 
@@ -26,12 +26,12 @@ export function count<T>(of: readonly T[], isCounted: (one: T, position: number)
   return of.filter(isCounted).length;
 }
 export function isSame(a: Version, b: Version): boolean {
-  return a.born === b.born && a.changed === b.changed && a.tag === b.tag && a.note === b.note;
+  return a.writeStamp === b.writeStamp && a.changed === b.changed && a.tag === b.tag && a.note === b.note;
 }
 export function areSame(a: Versions, b: Versions): boolean {
   return a.length === b.length && a.every((one) => b.some((other) => isSame(one, other)));
 }
-export function highestOf(states: Answers<State>): Stamp {
+export function highestOf(states: Responses<State>): Stamp {
   return Math.max(0, ...states.map((state) => Math.max(state?.stamp ?? 0, state?.promised ?? 0)));
 }
 
@@ -46,7 +46,7 @@ export function changeOf({ versions, prev }: State): { readonly put: Versions; r
 }
 
 function brought({ versions, prev }: State): Versions {
-  return versions.filter((one) => !prev?.versions.some(({ born }) => born === one.born));
+  return versions.filter((one) => !prev?.versions.some(({ writeStamp }) => writeStamp === one.writeStamp));
 }
 export function doubtQuorum({ shape: { size }, plant }: Setting, doubt: State): number {
   if (plant === "one-quorum") return majority(size);
@@ -87,7 +87,9 @@ export function evidenceOf({ plant }: Setting, state: State, doubt: State): "set
   const { put, removed } = changeOf(doubt);
   const own = plant === "rival-is-evidence" ? state.versions : (state.prev ?? state).versions;
   const follows = (held: Version, version: Version): boolean =>
-    held.born === version.born ? isSame(held, version) || held.changed > version.changed : held.born > stamp;
+    held.writeStamp === version.writeStamp
+      ? isSame(held, version) || held.changed > version.changed
+      : held.writeStamp > stamp;
   const isOutlived = (version: Version): boolean =>
     own.some((held) => held.id === version.id && follows(held, version));
   if (put.length > 0 && put.every(isOutlived)) return "settled";
@@ -103,7 +105,7 @@ export function hasRival(state: State, removed: readonly string[]): boolean {
 }
 
 /** The stamps of the operations in doubt that do not count. Null: it depends on a drive that did not respond. */
-function judgeDoubts(setting: Setting, states: Answers<State>): ReadonlySet<Stamp> | null {
+function evaluateDoubts(setting: Setting, states: Responses<State>): ReadonlySet<Stamp> | null {
   let known = states.filter((state) => state !== undefined);
   const silent = states.length - known.length;
   const doubts = new Map(known.filter(({ prev }) => prev !== null).map((state) => [state.stamp, state]));
@@ -131,9 +133,9 @@ function judgeDoubts(setting: Setting, states: Answers<State>): ReadonlySet<Stam
 // ---- versions
 
 export interface Reading {
-  readonly states: Answers<State>;
+  readonly states: Responses<State>;
   /** What each drive has, without the operations in doubt that do not count. */
-  readonly views: Answers<Versions>;
+  readonly views: Responses<Versions>;
   readonly rolledBack: ReadonlySet<Stamp>;
   /** The committed versions, newest first. */
   readonly versions: Versions;
@@ -146,7 +148,7 @@ export interface Reading {
 }
 
 /** The reading if at least `few` drives have responded, all have the same, and nothing is in doubt. */
-export function agreeing(states: Answers<State>, few: number): Reading | null {
+export function agreeing(states: Responses<State>, few: number): Reading | null {
   const known = states.filter((state) => state !== undefined);
   const [first] = known;
   if (first === undefined || known.length < few || first.versions.some(({ k }) => k > few)) return null;
@@ -164,15 +166,15 @@ function lastChanged({ plant }: Setting, copies: Versions): Version {
 }
 
 /** "doubt": an operation must be resolved first. "too few": the responding drives are inconclusive. */
-export function judgeKey(setting: Setting, states: Answers<State>): Reading | "doubt" | "too few" {
+export function reconcileKey(setting: Setting, states: Responses<State>): Reading | "doubt" | "too few" {
   const { size } = setting.shape;
-  const rolledBack = judgeDoubts(setting, states);
+  const rolledBack = evaluateDoubts(setting, states);
   if (rolledBack === null) return "doubt";
   const views = states.map((state) => (state && rolledBack.has(state.stamp) ? (state.prev ?? state) : state)?.versions);
   const silent = count(views, (view) => view === undefined);
   const groups = Map.groupBy(
     views.flatMap((view) => view ?? []),
-    ({ born }) => born,
+    ({ writeStamp }) => writeStamp,
   );
   const counted = new Map<string, Version>();
   const dropped: Version[] = [];
@@ -182,11 +184,11 @@ export function judgeKey(setting: Setting, states: Answers<State>): Reading | "d
     if (copies.length < half(size) && setting.plant !== "one-copy-counts") {
       dropped.push(version);
       if (copies.length + silent >= quorumOf(version, size)) undecided.push(version);
-    } else if (version.born > (counted.get(version.id)?.born ?? 0)) counted.set(version.id, version);
+    } else if (version.writeStamp > (counted.get(version.id)?.writeStamp ?? 0)) counted.set(version.id, version);
   }
   if (counted.size === 0 && silent >= (setting.plant === "read-no-quorum" ? size : half(size))) return "too few";
   const versions = [...counted.values()].sort((a, b) => b.time - a.time);
-  const hasTraces = dropped.some(({ id, born }) => born > (counted.get(id)?.born ?? 0));
+  const hasTraces = dropped.some(({ id, writeStamp }) => writeStamp > (counted.get(id)?.writeStamp ?? 0));
   return { states, views, rolledBack, versions, undecided, hasTraces };
 }
 
@@ -195,12 +197,13 @@ export function pickVersion({ versions, undecided }: Reading, id: string | null)
   const isAsked = (version: Version): boolean => id === null || version.id === id;
   const found = versions.find(isAsked);
   const hides = (version: Version): boolean =>
-    found === undefined || (version.id === found.id ? version.born > found.born : version.time > found.time);
+    found === undefined ||
+    (version.id === found.id ? version.writeStamp > found.writeStamp : version.time > found.time);
   return undecided.some((version) => isAsked(version) && hides(version)) ? "undecided" : found;
 }
 
 export function hasCopy(view: Versions | undefined, version: Version): boolean {
-  return view?.some(({ born }) => born === version.born) === true;
+  return view?.some(({ writeStamp }) => writeStamp === version.writeStamp) === true;
 }
 
 /** False: the version counts, but the drives that responded have too few of its shards. */
