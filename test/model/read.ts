@@ -49,9 +49,9 @@ function* verdict(by: Coordinator, first: Responses<State>): Steps<ReturnType<ty
   if (found !== null) return found;
   let [before, states]: [Responses<State> | null, Responses<State>] = [null, first];
   for (let looks = 0; looks <= LOOKS_MAX; looks++) {
-    const judged = reconcileKey(by.world, states);
-    if (typeof judged === "string") return judged;
-    found = judged;
+    const reconciled = reconcileKey(by.world, states);
+    if (typeof reconciled === "string") return reconciled;
+    found = reconciled;
     const isStill = before?.every((state, position) => isUnchanged(by, state, states[position])) === true;
     if (isStill || !mayBeMoving(by.world, found)) return found;
     [before, states] = [states, yield* readRound(by)];

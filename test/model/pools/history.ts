@@ -41,7 +41,7 @@ function after({ action, outcome }: Operation, versions: readonly Seen[]): reado
 
 /** Many writes of unknown outcome have too many orders. Such runs are counted, and pass. */
 const ORDERS_MAX = 300_000;
-const UNCHECKED = "histories that were too large to judge";
+const UNCHECKED = "histories that were too large to check";
 
 export function hasOrder(left: readonly Operation[], versions: readonly Seen[], tried = new Set<string>()): boolean {
   const firstEnd = Math.min(...left.map(({ outcome, end }) => (outcome === "unknown" ? Infinity : end)));
