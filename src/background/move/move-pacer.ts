@@ -19,6 +19,8 @@ const LATE_REST_MS = 100;
 /** The longest sleep before the limit is read again. */
 const RECHECK_MS = 1_000;
 const BURST_SECONDS = 0.25;
+/** While clients are active, bytes flow evenly: a burst occupies all cores and drives for its duration. */
+const BUSY_BURST_SECONDS = 0.005;
 
 export interface PacerDeps {
   readonly clock: Clock;
@@ -44,8 +46,9 @@ export class MovePacer {
     const rate = bytesPerSecond();
     if (rate === 0 || bytes === 0) return;
     const nowMs = clock.elapsedMs();
-    if (this.bucket?.rate !== rate) this.bucket = { tokens: new TokenBucket(rate * BURST_SECONDS, nowMs), rate };
-    const untilMs = nowMs + this.bucket.tokens.spend(bytes, rate, nowMs);
+    if (this.bucket?.rate !== rate) this.bucket = { tokens: new TokenBucket(rate * BUSY_BURST_SECONDS, nowMs), rate };
+    const burst = this.hasClients() ? 0 : rate * BURST_SECONDS;
+    const untilMs = nowMs + this.bucket.tokens.spend(bytes, rate, nowMs, burst);
     while (clock.elapsedMs() < untilMs && bytesPerSecond() === rate)
       await clock.sleep(Math.ceil(Math.min(RECHECK_MS, untilMs - clock.elapsedMs())), signal);
   }

@@ -5,7 +5,7 @@
  */
 
 import { QuorumError } from "../../core/quorum-error.ts";
-import type { Semaphore } from "../../core/semaphore.ts";
+import { Semaphore } from "../../core/semaphore.ts";
 import { type MoveControl, moveKey } from "../../erasure/move/move-key.ts";
 import { bucketDirectoryTime } from "../../erasure/pools/bucket-directories.ts";
 import type { Pool } from "../../erasure/pools/pool-layout.ts";
@@ -14,7 +14,7 @@ import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { deleteQuorum } from "../../erasure/set/quorum.ts";
 import type { Entry, Job, Pass } from "../../jobs/job.ts";
 import type { JobKind, RunnerDeps } from "../../jobs/runner.ts";
-import { hasPassed, type JobStatus, noteOf, saveStatus } from "../../jobs/status.ts";
+import { type FailedKey, hasPassed, type JobStatus, noteOf, saveStatus } from "../../jobs/status.ts";
 import { walkKeys } from "../../jobs/walk-keys.ts";
 import type { Span } from "../../observe/live/trace.ts";
 import { nameOf } from "../../storage/drive/drive.ts";
@@ -29,6 +29,10 @@ const MIB = 1024 * 1024;
 /** Larger objects hold buffers for long, so a node copies only STREAMS_MAX of them at once. */
 const LARGE_BYTES = 8 * MIB;
 export const STREAMS_MAX = 4;
+/** A key waits for four fsyncs in a row. Keys that move together share them, and the wake-ups of I/O threads. */
+const DRAIN_KEYS_MAX = 48;
+/** Objects of one set that are copied from files at once, each with its buffers. */
+const FILES_MAX = 8;
 const PAUSE_MS_MAX = 15_000;
 const RATE_MS = 5_000;
 /** A rebalance measures the free space again after this many bytes, or after RATE_MS. */
@@ -50,15 +54,17 @@ export interface MoveDeps extends ConcludeDeps, Pick<RunnerDeps, "load" | "laten
 class Withdrawn extends Error {}
 
 export class MoveJob implements Job {
-  readonly concurrency = 8;
   /** Operators follow the progress in the saved status. */
   readonly checkpointMs = 1_000;
   private readonly pool: Pool;
   private readonly pacer: MovePacer;
+  private readonly files = new Semaphore(FILES_MAX);
   /** For the current pass. */
   private commits = 0;
   private uploads: string[] = [];
   private uploadCount = 0;
+  /** The failures from before this pass. A visit replaces or removes a key's entry. */
+  private earlierFailures: ReadonlySet<FailedKey> = new Set();
   private record: MoveRecord | null = null;
   private sample = { atMs: 0, versions: 0, bytes: 0 };
   /** The sets that a rebalance has filled to its target utilization. */
@@ -81,6 +87,10 @@ export class MoveJob implements Job {
       : { type: "decommission", name: "decommission.DecommissionObject" };
   }
 
+  /** A rebalance overshoots its target by the keys that are in flight. */
+  get concurrency(): number {
+    return this.isRebalanceSource ? FILES_MAX : DRAIN_KEYS_MAX;
+  }
   private get moveId(): string | null {
     return moveIdOf(this.deps.pools.layout.current, this.pool);
   }
@@ -105,6 +115,7 @@ export class MoveJob implements Job {
     this.sample = { atMs: this.set.clock.elapsedMs(), versions: record.versions, bytes: 0 };
     [this.commits, this.uploadCount, this.uploads, this.lastBucket] = [0, 0, [], null];
     this.filled = new Set();
+    this.earlierFailures = new Set(status.bucket === "" ? status.failed : []);
   }
 
   private recordOf(status: JobStatus): MoveRecord {
@@ -194,7 +205,8 @@ export class MoveJob implements Job {
         if (sizeBytes <= LARGE_BYTES) {
           await pace(sizeBytes); // in advance, so that no buffer is held while the limit is waited for
           prepaid = sizeBytes;
-          return null;
+          await this.files.acquire(1);
+          return { [Symbol.dispose]: () => this.files.release(1) };
         }
         // The blocks of several streams would queue up in front of the clients' small requests.
         const slots = this.pacer.hasClients() ? STREAMS_MAX : 1;
@@ -249,6 +261,8 @@ export class MoveJob implements Job {
   end({ status }: Pass): void {
     const { poolIndex: pool, setIndex: set, clock } = this.set;
     if (this.moveId !== status.id) return;
+    // A whole pass has not found these keys, so they were deleted. Their backoff would hold up the drain for an hour.
+    status.failed = status.failed.filter((failed) => !this.earlierFailures.has(failed));
     const record = this.recordOf(status);
     if (this.uploadCount > 0 && record.uploads === 0)
       this.deps.log.info("a drain waits for uploads", {

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { present } from "../../../src/core/assert.ts";
 import { good } from "../../../src/core/fan-out.ts";
+import { QuorumError } from "../../../src/core/quorum-error.ts";
 import type { Pool } from "../../../src/erasure/pools/pool-layout.ts";
 import { readKey } from "../../../src/erasure/protocol/read-version.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
@@ -130,6 +131,23 @@ test("a key that cannot be read is named and retried, and does not stop the rest
   expect(first?.drain?.bytes).toBeGreaterThanOrEqual(5 * 50_000);
   for (const lift of mend) lift();
   await lab.until("drained,open");
+});
+
+test("a drain ends soon after the key that it cannot move is deleted, whatever its backoff", async () => {
+  const lab = await Lab.start();
+  await lab.fill(1, 50_000);
+  const { pools } = lab.all.store(1);
+  pools.chooser.choose = (sets, { bucket }) =>
+    bucket === "bucket"
+      ? Promise.reject(new QuorumError("StorageFull", "full"))
+      : Promise.resolve(sets[1] as ErasureSet);
+  await lab.do(drain(lab.all.store(1), lab.pool(0), "drain"));
+  await lab.all.time.pass(30_000);
+  expect((await lab.do(lab.moves().status()))[0]?.drain?.failedKeys).toBe(1);
+  const decide = () => ({ kind: "delete-version", versionId: "null" }) as const;
+  await lab.do(pools.commit({ bucket: "bucket", key: "k0", reads: "latest", signal: NO_SIGNAL, decide }));
+  await lab.all.time.pass(20_000);
+  expect(await lab.states()).toBe("drained,open");
 });
 
 test("a drain is refused with the figures if the other pools lack space", async () => {
