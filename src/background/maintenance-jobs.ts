@@ -39,6 +39,8 @@ export class MaintenanceJobs {
   readonly scanner: JobRunner<ScanJob>;
   /** Null: it is turned off. */
   readonly scrub: JobRunner<ScrubJob> | null;
+  /** Null: the store has one pool. */
+  private readonly marking: JobRunner<MarkJob> | null = null;
   private readonly runners: JobRunner<Job>[] = [];
   private readonly workers: Pick<RoundWorker, "start" | "stop">[] = [];
 
@@ -63,6 +65,7 @@ export class MaintenanceJobs {
     const streams = new Semaphore(STREAMS_MAX);
     const mover = this.add(MOVE, ({ set }) => new MoveJob(set, { ...options, ...moving, streams }));
     const marking = this.add(MARKING, ({ set }) => new MarkJob(set, { pools: moving.pools, log: options.log }));
+    this.marking = marking;
     moving.pools.layout.changes.listen(() => {
       mover.wake();
       marking.wake();
@@ -122,6 +125,7 @@ export class MaintenanceJobs {
       belowFull,
       secondsLeft,
       jobs: this.runners.flatMap(factsOf),
+      marking: this.marking?.loops.flatMap(({ job, status }) => (status && job.factsOf(status)) ?? []) ?? [],
       replay: { ...sumOf({ settled: 0, failed: 0 }, replay), comparisons },
       scan: { ...this.scanned, sets: progressOf(scanner) },
       scrub:

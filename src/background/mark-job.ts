@@ -11,6 +11,7 @@ import type { Entry, Job, Pass } from "../jobs/job.ts";
 import type { JobKind } from "../jobs/runner.ts";
 import { hasPassed, type JobStatus } from "../jobs/status.ts";
 import type { Log } from "../observe/log.ts";
+import type { MarkingFacts } from "../observe/maintenance-families.ts";
 import { isPoolLocal, isUploadKey, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 
 /** A key loses its mark when the marked version is deleted, and gets it back with the next version or pass. */
@@ -34,14 +35,27 @@ export class MarkJob implements Job {
 
   /** A new pass begins with each era, and whenever a drain or a rebalance has begun or ended. */
   due({ id, endedMs, startedMs }: JobStatus): string | null {
-    const { markEra, layout } = this.deps.pools;
     if (!this.isWanted) return null;
+    const { passId } = this;
+    return id !== passId || endedMs === null || hasPassed(REPEAT_MS, startedMs, this.set.clock.nowMs()) ? passId : null;
+  }
+
+  /** Null: the set's keys are not to be marked. While a mover runs, unmarked keys keep arriving. */
+  factsOf({ id, endedMs, keys, found, failed, dropped }: JobStatus): MarkingFacts | null {
+    const { allSets, layout } = this.deps.pools;
+    if (!this.isWanted || !allSets.includes(this.set)) return null;
+    const isStable = !layout.current.pools.some(({ state }) => isMoving(state));
+    const isDone = isStable && id === this.passId && endedMs !== null && failed.length + dropped === 0;
+    return { pool: this.set.poolIndex, set: this.set.setIndex, keys, spreadKeys: found, isDone };
+  }
+
+  private get passId(): string {
+    const { markEra, layout } = this.deps.pools;
     const moves = layout.current.pools.flatMap(({ state, drain }) => (drain === null ? [] : [`${drain.id} ${state}`]));
     const givers = layout.current.rebalance?.givers.map(({ endedMs: ms }) => ms);
-    const wanted = Bun.hash
+    return Bun.hash
       .xxHash64(JSON.stringify([markEra, moves, givers, layout.current.rebalance?.stoppedMs]))
       .toString(16);
-    return id !== wanted || endedMs === null || hasPassed(REPEAT_MS, startedMs, this.set.clock.nowMs()) ? wanted : null;
   }
 
   /** In a rebalance source, the mover would have to remove each mark again. */

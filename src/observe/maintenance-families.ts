@@ -24,8 +24,19 @@ export interface JobFacts {
   readonly isSuspended: boolean;
   readonly failedKeys: number;
 }
+/** The current or last pass of the marking job over a set. */
+export interface MarkingFacts {
+  readonly pool: number;
+  readonly set: number;
+  readonly keys: number;
+  /** Keys that cannot be marked, because their versions lie in several pools. */
+  readonly spreadKeys: number;
+  readonly isDone: boolean;
+}
 export interface MaintenanceFacts {
   readonly jobs: readonly JobFacts[];
+  /** For the sets whose jobs this node runs. Empty with one pool. */
+  readonly marking: readonly MarkingFacts[];
   readonly hints: readonly {
     readonly endpoint: string;
     readonly bytes: number;
@@ -120,8 +131,21 @@ export function maintenanceFamilies({ gauge, counter }: Families, facts: Mainten
     [{}, facts.quarantined],
   ]);
   jobFamilies(gauge, facts.jobs);
+  markingFamilies(gauge, facts.marking);
   scanFamilies({ gauge, counter }, facts.scan);
   if (facts.scrub !== null) scrubFamilies({ gauge, counter }, facts.scrub);
+}
+
+function markingFamilies(gauge: Families["gauge"], sets: readonly MarkingFacts[]): void {
+  const each = (field: keyof MarkingFacts): Row[] =>
+    sets.map((one) => [{ pool: String(one.pool), set: String(one.set) }, Number(one[field])]);
+  gauge("sherd_pool_marking_done", "1 if the set's keys are marked, so that they need no other pool", each("isDone"));
+  gauge("sherd_pool_marking_keys", "Keys that the marking job has visited in its current or last pass", each("keys"));
+  gauge(
+    "sherd_pool_marking_spread_keys",
+    "Keys that need all pools, because their versions lie in several",
+    each("spreadKeys"),
+  );
 }
 
 function jobFamilies(gauge: Families["gauge"], jobs: readonly JobFacts[]): void {

@@ -19,6 +19,7 @@ const UPKEEP: MaintenanceFacts = {
     ...{ objects: 20, directories: 4, versions: 25, damaged: 0, orphans: 1, uploads: 0, staged: 0, quarantined: 0 },
     ...{ indexRows: 0, rounds: 1, buckets: 7, sets: [ROUND] },
   },
+  marking: [{ pool: 0, set: 0, keys: 20, spreadKeys: 1, isDone: true }],
   scrub: { objects: 20, bytes: 1e6, damaged: 1, rounds: 1, sets: [ROUND] },
   quarantined: 0,
 };
