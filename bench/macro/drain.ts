@@ -73,7 +73,8 @@ class Bench implements AsyncDisposable {
   }
 
   private admin(method: "GET" | "POST", path: string): Promise<string> {
-    return this.send({ method, path: `/minio/admin/v3/pools/${path}`, query: "by-id=true&pool=0" }, true);
+    const query = `pool=${encodeURIComponent(this.pools[0] as string)}`; // MinIO refuses `by-id` for a decommission
+    return this.send({ method, path: `/minio/admin/v3/pools/${path}`, query }, true);
   }
 
   /** Resolves when the drain is complete, or after `ms`. */
