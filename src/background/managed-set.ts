@@ -6,7 +6,7 @@
 import { Emitter } from "../core/emitter.ts";
 import { HintStore } from "../erasure/repair/hint-store.ts";
 import type { BackgroundWork } from "../erasure/set/background-work.ts";
-import { ErasureSet, type SetResources } from "../erasure/set/erasure-set.ts";
+import { ErasureSet, type SetLinks, type SetResources } from "../erasure/set/erasure-set.ts";
 import type { Log } from "../observe/log.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import { unmarkRebuild } from "../storage/repair/rebuild-mark.ts";
@@ -21,6 +21,7 @@ export interface ManagedSetOptions {
   readonly standardParity: number;
   readonly reducedParity: number;
   readonly resources: SetResources;
+  readonly links: Omit<SetLinks, "hintsOf">;
   readonly background: BackgroundWork;
   readonly log: Log;
   /** Size limit for each drive's hints. */
@@ -44,7 +45,10 @@ export class ManagedSet implements SetOfSlot {
     const seen = drives.map((drive, i) => (shape.seenAs === undefined ? drive : shape.seenAs(drive, i)));
     const { poolIndex, setIndex, standardParity, reducedParity } = shape;
     const hintsOf = (set: ErasureSet): HintStore => new HintStore(set, background, shape.hintBytesMax);
-    this.set = new ErasureSet(poolIndex, setIndex, seen, standardParity, reducedParity, resources, hintsOf);
+    this.set = new ErasureSet(poolIndex, setIndex, seen, standardParity, reducedParity, resources, {
+      ...shape.links,
+      hintsOf,
+    });
     this.hintStore = this.set.hints as HintStore;
     // Before any operation is resolved: a drive that lacks keys must not vote on them.
     for (const [position, slot] of this.slots.entries()) if (slot.isIncomplete) this.set.rebuilding.add(position);

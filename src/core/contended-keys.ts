@@ -23,10 +23,10 @@ export class ContendedKeys {
   private readonly keys = new Generations<{ readonly fromMs: number; readonly untilMs: number }>(KEYS_MAX);
   private readonly claimed = new Set<string>();
 
-  /** `voters`: the numbers of the nodes that have drives of the set. */
+  /** `voters` returns the numbers of the nodes that have drives of the set. They are assigned after it is opened. */
   constructor(
     private readonly locks: NodeLocks,
-    private readonly voters: readonly number[],
+    private readonly voters: () => readonly number[],
     private readonly clock: Clock,
   ) {}
 
@@ -49,7 +49,7 @@ export class ContendedKeys {
 
   /** Waits for the lock. Returns null on timeout. */
   async lock(name: string): Promise<Disposable | null> {
-    const claim = this.locks.claim({ name, purpose: "contended key", voters: this.voters });
+    const claim = this.locks.claim({ name, purpose: "contended key", voters: this.voters() });
     this.claimed.add(name);
     claim.lost.addEventListener("abort", () => this.claimed.delete(name));
     const stop = this.clock.after(WAIT_MS, () => claim[Symbol.dispose]());

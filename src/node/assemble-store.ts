@@ -78,18 +78,18 @@ export async function assembleStore(
   const syncs = new GroupSyncs(disk);
   const driveDeps: DriveDeps = { ...deps, syncs, warn: (message) => log.warn("drive", { message }) };
   const returns = new Emitter();
-  const opening = { deps, settings, resources, driveDeps, background, returns };
+  const peers = deps.peers ?? NO_PEERS;
+  const nodeLocks = new QuorumLocks(peers, clock, deps.rng);
+  const nodesOf = (set: ErasureSet): readonly number[] =>
+    deps.nodesWith?.(set.drives.flatMap((drive) => drive?.endpoint ?? [])) ?? nodeNumbers(peers);
+  const contendedOf = (set: ErasureSet): ContendedKeys | null =>
+    set.isShared ? new ContendedKeys(nodeLocks, () => nodesOf(set), clock) : null;
+  const opening = { deps, settings, resources, driveDeps, background, returns, contendedOf };
   const { pools, sets, reports, isFirstStart } = await openPools(layouts, opening);
   healQueue.start(healerOf(pools, log));
   const slots = sets.flatMap((one) => one.slots);
   const drives = (): LocalDrive[] => slots.flatMap(({ drive }) => (drive === null ? [] : [drive]));
   for (const drive of drives()) background.track(drive.sweep().then(() => undefined));
-  const peers = deps.peers ?? NO_PEERS;
-  const nodeLocks = new QuorumLocks(peers, clock, deps.rng);
-  const nodesOf = (set: ErasureSet): readonly number[] =>
-    deps.nodesWith?.(set.drives.flatMap((drive) => drive?.endpoint ?? [])) ?? nodeNumbers(peers);
-  if (pools.isShared)
-    for (const set of pools.everySet) set.contended = new ContendedKeys(nodeLocks, nodesOf(set), clock);
   const { register, layoutStore } = await startDocuments(pools, reports, deps);
   const membership = new PoolMembership({ pools, layoutStore, peers, nodesOf, clock, log });
   await membership.start();

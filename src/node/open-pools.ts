@@ -3,7 +3,6 @@
  * cluster needs one pool whose pool.bin it can read: that file records which of the others are new, drained or only
  * offline, so that a rolling restart can change the arguments (ADR 0088).
  */
-
 import { ManagedSet } from "../background/managed-set.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
 import type { Emitter } from "../core/emitter.ts";
@@ -16,7 +15,7 @@ import { type Reports, readReports } from "../erasure/pools/pool-report.ts";
 import { Pools } from "../erasure/pools/pools.ts";
 import { resolveAll } from "../erasure/protocol/resolve-doubt.ts";
 import type { BackgroundWork } from "../erasure/set/background-work.ts";
-import type { SetResources } from "../erasure/set/erasure-set.ts";
+import type { SetLinks, SetResources } from "../erasure/set/erasure-set.ts";
 import type { DriveFormat } from "../storage/slot/format.ts";
 import {
   classifiedBy,
@@ -45,7 +44,7 @@ import {
 } from "./seen-pools.ts";
 import type { StoreDeps, StoreSettings } from "./store-deps.ts";
 
-export interface Opening {
+export interface Opening extends Pick<SetLinks, "contendedOf"> {
   readonly deps: StoreDeps;
   readonly settings: StoreSettings;
   readonly resources: SetResources;
@@ -105,6 +104,8 @@ class PoolOpener {
   private opened: readonly Opened[] = [];
   private readonly met = new Set<Opened>();
   private isFirstStart = false;
+  /** The store over the pools that are open so far, in which a set finds the other sets of a key. */
+  private store: Pools | null = null;
 
   constructor(
     private readonly layouts: readonly PoolLayout[],
@@ -128,8 +129,7 @@ class PoolOpener {
       for (const one of some) opened.push(await this.open(one, one.pool));
       await this.awaitQuorum(opened);
       // pool.bin itself may be in doubt, so writes are resolved before the layout is known.
-      const soFar = new Pools({ deploymentId: this.deploymentId ?? "", background, pools: this.pools });
-      for (const set of soFar.everySet) set.otherPoolsOf = (key) => soFar.otherPoolsOf(set, key);
+      this.store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools: this.pools });
       for (const one of opened) await this.recover(one);
     };
     const formatted = seen.filter(({ pool }) => pool.verdict.kind === "ready");
@@ -283,7 +283,10 @@ class PoolOpener {
   private async open({ layout, places }: Omit<SeenLayout, "pool">, seen: SeenPool): Promise<Opened> {
     const drives = await openPool({ ...places, deploymentId: this.deploymentId }, seen);
     const { format } = drives;
-    const managed = setsOf(drives, this.layouts.indexOf(layout), layout, this.opening);
+    const managed = setsOf(drives, this.layouts.indexOf(layout), layout, {
+      ...this.opening,
+      otherPoolsOf: (set, key) => this.store?.otherPoolsOf(set, key) ?? [],
+    });
     const pool: Pool = {
       id: idOf(format),
       argument: layout.argument,
@@ -350,7 +353,8 @@ class PoolOpener {
     for (const { argument } of pools.filter((pool) => layout.stateOf(pool) === "drained"))
       deps.log.info("drained pool is still in the arguments", { pool: argument });
     const store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools, layout });
-    store.linkSets();
+    this.store = store;
+    store.addParityAfterRollForward();
     layout.needsNewEra = true; // until the drives have shown which server used them last
     return {
       pools: store,
@@ -371,9 +375,14 @@ function isEmpty(seen: SeenPool | UnseenPool): boolean {
   return "verdict" in seen && seen.verdict.kind === "fresh";
 }
 
-function setsOf(pool: OpenedPool, poolIndex: number, layout: PoolLayout, opening: Opening): ManagedSet[] {
+function setsOf(
+  pool: OpenedPool,
+  poolIndex: number,
+  layout: PoolLayout,
+  opening: Opening & Pick<SetLinks, "otherPoolsOf">,
+): ManagedSet[] {
   const { endpoints, setSize, setCount } = layout;
-  const { driveDeps, resources, background, returns, settings, deps } = opening;
+  const { driveDeps, resources, background, returns, settings, deps, contendedOf, otherPoolsOf } = opening;
   const { format, replaced } = pool;
   const onState = (endpoint: string, state: string): void => {
     deps.log.warn("drive state", { endpoint, state });
@@ -387,7 +396,7 @@ function setsOf(pool: OpenedPool, poolIndex: number, layout: PoolLayout, opening
   const { log, seenAs } = deps;
   return Array.from({ length: setCount }, (_, setIndex) => {
     const slots = places.slice(setIndex * setSize, (setIndex + 1) * setSize);
-    const shape = { poolIndex, setIndex, slots, standardParity, reducedParity };
+    const shape = { poolIndex, setIndex, slots, standardParity, reducedParity, links: { contendedOf, otherPoolsOf } };
     return new ManagedSet({ ...shape, resources, background, log, hintBytesMax, seenAs });
   });
 }

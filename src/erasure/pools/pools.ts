@@ -184,10 +184,9 @@ export class Pools implements Store {
     return this.layout.stateOf(this.poolOf(set));
   }
 
-  /** Makes the sets act as parts of this store. A view of one pool shares them with the store, and does not call it. */
-  linkSets(): void {
+  /** Re-encodes what resolvers commit without spare shards. A view of one pool must not call it: it cannot fence. */
+  addParityAfterRollForward(): void {
     for (const set of this.everySet) {
-      set.otherPoolsOf = (key) => this.otherPoolsOf(set, key);
       set.rolledForward.listen(({ key, stamp }) => {
         if (key.bucket !== SYSTEM_BUCKET) this.background.track(addParity(this, set, key, stamp), key.bucket);
       });

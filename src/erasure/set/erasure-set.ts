@@ -91,6 +91,15 @@ function positionsByNode(drives: readonly (Drive | null)[]): number[] {
   return [...Map.groupBy(positions, (position) => drives[position]?.node).values()].flat();
 }
 
+/** The parts of a set that need the set itself, or the rest of the store. */
+export interface SetLinks {
+  /** Called at the end of the set's constructor, like `contendedOf`. */
+  hintsOf(set: ErasureSet): HintSink;
+  /** Null: there are no other nodes. */
+  contendedOf(set: ErasureSet): ContendedKeys | null;
+  otherPoolsOf(set: ErasureSet, key: ObjectPath): readonly ErasureSet[];
+}
+
 export class ErasureSet {
   /** Names the set between nodes, whose arguments may have its pool at different indexes. A hash of 48 bits. */
   readonly id: number;
@@ -105,9 +114,7 @@ export class ErasureSet {
   /** Records the writes that drives missed; null = they are not recorded. */
   readonly hints: HintSink | null;
   /** Keys whose writes queue with those of other nodes; null = there are no other nodes. */
-  contended: ContendedKeys | null = null;
-  /** The sets of a key in the other pools. Writes there fence the key in this set. */
-  otherPoolsOf: (key: ObjectPath) => readonly ErasureSet[] = () => [];
+  readonly contended: ContendedKeys | null;
   /** Emits the writes that a resolver has rolled forward while drives were offline. They may lack spare shards. */
   readonly rolledForward = new Emitter<{ readonly key: ObjectPath; readonly stamp: Stamp }>();
   /** The last unsettled write of each key. The key's next commit carries its SETTLE. */
@@ -131,8 +138,7 @@ export class ErasureSet {
     readonly standardParity: number,
     readonly reducedParity: number,
     readonly resources: SetResources,
-    /** Builds the set's hint store, which needs the set itself. Called last. */
-    hintsOf?: (set: ErasureSet) => HintSink,
+    private readonly links: SetLinks,
   ) {
     this.id = Number(Bun.hash.xxHash64(drives[0]?.id ?? `${poolIndex}/${setIndex}`) >> 16n);
     this.positions = new Set(drives.keys());
@@ -160,7 +166,8 @@ export class ErasureSet {
     this.nodes = nodes.length > 1 ? nodes : [];
     this.distributions = drives.map((_, start) => distributionFrom(start, drives.length));
     assert(standardParity * 2 <= drives.length, "parity is at most half of the set");
-    this.hints = hintsOf?.(this) ?? null;
+    this.contended = links.contendedOf(this);
+    this.hints = links.hintsOf(this);
   }
 
   get size(): number {
@@ -204,6 +211,11 @@ export class ErasureSet {
   /** dist[i] = 1-based shard number of the drive at position i. */
   distribution(key: ObjectPath): readonly number[] {
     return this.distributions[distributionStart(nameOf(key), this.size)] as readonly number[];
+  }
+
+  /** The sets of a key in the other pools. Writes there fence the key in this set. */
+  otherPoolsOf(key: ObjectPath): readonly ErasureSet[] {
+    return this.links.otherPoolsOf(this, key);
   }
 
   /** Positions with a drive. */

@@ -146,7 +146,7 @@ export class SimulatedNode {
       write: (line) => cluster.log.push(`node ${number} ${line}`),
     });
     const store = await this.assemble(this.deps(rng, log));
-    if (cluster.shape.hasKeyLocks === false) for (const { set } of store.sets) set.contended = null;
+    if (cluster.shape.hasKeyLocks === false) for (const { set } of store.sets) Object.assign(set, { contended: null });
     if (cluster.shape.hasMarks === false) Object.defineProperty(store.pools, "markEra", { value: null });
     if (cluster.shape.scatters === true)
       store.pools.chooser.choose = (sets, _, { excludes }) => {
