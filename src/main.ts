@@ -32,6 +32,7 @@ import { type RunningSherd, startServer } from "./node/server.ts";
 import { createLog, type Log } from "./observe/log.ts";
 import { Progress } from "./observe/progress.ts";
 import { IdentitySettingError } from "./settings/identity-environment.ts";
+import { CHILD_COMMAND } from "./sftp/messages.ts";
 import { OwnerError } from "./storage/slot/drive-owners.ts";
 import { realClock } from "./sys/clock.ts";
 import { coreCount, homeFolder, processName } from "./sys/machine.ts";
@@ -46,6 +47,7 @@ const COMMANDS = { plan, heal, quarantine, "drive flush": flush, "drive repair":
 
 async function main(): Promise<void> {
   keepFilesPrivate();
+  if (process.argv[2] === CHILD_COMMAND) return await serveSftp();
   const command = parseCommandLine(process.argv.slice(2), process.env, readSettingFile);
   switch (command.name) {
     case "text":
@@ -106,6 +108,12 @@ async function main(): Promise<void> {
       holdProcess();
       exitFlushed(await COMMANDS[command.name](command, runtimeOf(command), print));
   }
+}
+
+/** Runs in the child process that `--sftp` starts. The server itself never loads the SSH library. */
+async function serveSftp(): Promise<void> {
+  await (await import("./sftp/child.ts")).runSftpChild(realClock());
+  process.exit(0);
 }
 
 function print(text: string): void {

@@ -22,6 +22,7 @@ import {
 import { type PoolCommand, poolCommandOf } from "./operands/pool-command.ts";
 import { type RemoteOperand, remoteOperandOf } from "./operands/remote-operand.ts";
 import { type GivenFlags, OPTION_ROWS, type OptionName, readOptions, type ServerOptions } from "./options.ts";
+import { SFTP_SEPARATOR } from "./sftp-options.ts";
 import { UsageError } from "./usage-error.ts";
 
 interface OnDrives {
@@ -109,6 +110,8 @@ function readArguments(argv: readonly string[]): Arguments {
       if (text === undefined) throw new UsageError(`--${typed} needs a value: ${option?.value ?? "see MinIO"}`);
     }
     if (key === null || isSizeOfLogFile(name, text ?? "")) ignored.push(`--${name}`);
+    else if (key === "sftp" && flags.has(key))
+      flags.set(key, { flag: name, text: `${flags.get(key)?.text}${SFTP_SEPARATOR}${text}` });
     else flags.set(key, { flag: name, text: text ?? "on" });
   }
   return { positional, flags, ignored, help, version };

@@ -23,8 +23,7 @@ const WITHOUT_EFFECT: Readonly<Record<string, boolean>> = {
 };
 
 const REFUSED: Readonly<Record<string, string>> = {
-  ftp: "there is no FTP server; clients use S3, for example rclone or s3fs",
-  sftp: "there is no SFTP server; clients use S3, for example rclone, which can serve SFTP itself",
+  ftp: "there is no FTP server; use --sftp, or an S3 client such as rclone",
   config: "YAML configuration is not supported; pass its settings as flags and variables",
 };
 

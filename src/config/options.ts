@@ -32,6 +32,7 @@ import {
   storageClassText,
 } from "./option-values.ts";
 import { PROTECTION_OPTIONS } from "./protection-options.ts";
+import { SFTP_OPTIONS } from "./sftp-options.ts";
 import { UsageError } from "./usage-error.ts";
 
 const OPTIONS = {
@@ -264,6 +265,7 @@ const OPTIONS = {
   ...DIAGNOSTIC_OPTIONS,
   ...LIFECYCLE_OPTIONS,
   ...PROTECTION_OPTIONS,
+  ...SFTP_OPTIONS,
   connectionsMax: row({
     flag: null,
     env: "CONNECTIONS_MAX",

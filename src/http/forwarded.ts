@@ -3,6 +3,7 @@
  * through those that it does not set. Only the one header configured by the operator is used, and only from trusted
  * proxies.
  */
+import { timingSafeEqual } from "node:crypto";
 import { type IpRange, isIpAddress } from "../core/formats/ip-range.ts";
 
 export const PROXY_HEADERS = ["x-forwarded-for", "x-real-ip", "forwarded"] as const;
@@ -12,6 +13,19 @@ export interface Proxies {
   readonly trustedProxies: readonly IpRange[];
   /** Names the client. With `forwarded` (RFC 7239) it names the scheme too; otherwise X-Forwarded-Proto does. */
   readonly proxyHeader: ProxyHeader;
+}
+
+/** A gateway is a process of this server, such as that of SFTP. It proves itself by a token, not by its address. */
+export function gatewayHeaders(token: string, client: string): Record<string, string> {
+  return { "x-sherd-gateway-token": token, "x-sherd-gateway-client": client };
+}
+
+/** The address of a gateway's client. Null if the request is not from a gateway. */
+export function gatewayClient(headers: Headers, token: string | undefined): string | null {
+  const given = token === undefined ? undefined : headers.get("x-sherd-gateway-token");
+  if (token === undefined || given?.length !== token.length) return null;
+  const isGateway = timingSafeEqual(Buffer.from(given, "latin1"), Buffer.from(token, "latin1"));
+  return isGateway ? (headers.get("x-sherd-gateway-client") ?? null) : null;
 }
 
 type Headers = ReadonlyMap<string, string>;

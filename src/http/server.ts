@@ -19,7 +19,7 @@ import { type BulkSender, NO_BULK_SENDER } from "./bulk-sender.ts";
 import { type ConnectionOwner, type ConnectionRules, HttpConnection } from "./connection.ts";
 import { ConnectionShares } from "./connection-shares.ts";
 import { HttpError } from "./error.ts";
-import { clientAddress, clientSpokeTls, isTrustedProxy, type ProxyHeader } from "./forwarded.ts";
+import { clientAddress, clientSpokeTls, gatewayClient, isTrustedProxy, type ProxyHeader } from "./forwarded.ts";
 import type { RequestHead } from "./head.ts";
 import { COST } from "./intake.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";
@@ -112,6 +112,8 @@ export interface HttpServerOptions extends ListenerOptions {
   readonly trustedProxies?: readonly IpRange[];
   /** Default: x-forwarded-for. */
   readonly proxyHeader?: ProxyHeader;
+  /** Lets a gateway name its client; see `gatewayHeaders`. Default: there is none. */
+  readonly gatewayToken?: string | undefined;
   readonly elapsedMs?: () => number;
   /** Notified when work for a request starts or resumes. */
   readonly work?: TurnWatch | undefined;
@@ -350,10 +352,13 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   }
 
   get remoteAddress(): string {
+    const behindGateway = gatewayClient(this.headers, this.options.gatewayToken);
+    if (behindGateway !== null) return behindGateway;
     return this.connection.isOfProxy ? clientAddress(this.peer, this.headers, this.options) : this.peer;
   }
 
   get isTls(): boolean {
+    if (gatewayClient(this.headers, this.options.gatewayToken) !== null) return true; // its client uses SSH
     const reported = this.connection.isOfProxy ? clientSpokeTls(this.peer, this.headers, this.options) : null;
     return reported ?? this.options.tls !== null;
   }

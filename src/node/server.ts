@@ -42,6 +42,8 @@ import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-st
 import { type ServerListener, serverListenerOf } from "./server-listener.ts";
 import { startStandby } from "./start-standby.ts";
 import { hasTiers, startTakeoverNotice } from "./takeover/takeover-notice.ts";
+import type { SftpService } from "../sftp/service.ts";
+import { openSftp } from "./open-sftp.ts";
 
 const HEADER_BYTES_MAX = 64 * 1024;
 /** A browser opens six connections. These come out of the descriptors that `descriptors.ts` reserves. */
@@ -106,7 +108,7 @@ async function prepare(options: ServerOptions, runtime: Runtime) {
   const trust = trustStoreOf(options, runtime);
   const { codec, native } = startCodec(options, runtime);
   const { kms, counted } = await masterKeysOf(options, { codec, rng, trust }, clock);
-  return { certificates, trust, codec, native, kms, counted };
+  return { certificates, trust, codec, native, kms, counted, sftp: await openSftp(options, runtime) };
 }
 
 export interface RunningSherd {
@@ -135,12 +137,12 @@ export async function startServer(
 ): Promise<RunningSherd> {
   const { runtime, observers, turns } = instrument(given);
   const { clock, log, work } = runtime;
-  const { certificates, trust, codec, native, kms, counted } = await prepare(options, runtime);
+  const { certificates, trust, codec, native, kms, counted, sftp } = await prepare(options, runtime);
 
   const slowClients = new SlowClients([]);
   const sendBulk = threadSender(codec, native);
   const returns = new Emitter();
-  const sockets = { ...runtime, tls: certificates, calls: codec, sendBulk, slowClients };
+  const sockets = { ...runtime, sftp, tls: certificates, calls: codec, sendBulk, slowClients };
   const { peerNodes, open } = await serverListenerOf(options, endpoints, {
     ...runtime,
     ...{ certificates, trust, codec, returns },
@@ -162,7 +164,7 @@ export async function startServer(
   const replication = await openReplication(store, objects, identities, { log, trust });
   const origin = (): string => `${scheme}://${reachableHost(options.address)}:${http.port}`;
   const jobs = openObjectJobs({ store, objects, maintenance, identities, log, trust, origin });
-  const sources = { ...metricSources(store, maintenance, peerNodes, counted, replication), ...jobs, notifier };
+  const sources = { ...metricSources(store, maintenance, peerNodes, counted, replication), ...jobs, notifier, sftp };
   const server = `${reachableHost(options.address)}:${options.address.port}`;
   const metrics = new Metrics({ sources, clock, lag: maintenance.lag, turns, server, version: VERSION });
 
@@ -208,9 +210,9 @@ async function driveTaken({ owners }: OpenedStore, log: Log): Promise<"drive loc
 
 /** What the listeners of the S3 port and of the console share. */
 type Sockets = Pick<HttpServerOptions, "tls" | "calls" | "sendBulk" | "work" | "slowClients"> &
-  Pick<Runtime, "clock" | "log" | "memoryLimitBytes">;
+  Pick<Runtime, "clock" | "log" | "memoryLimitBytes"> & { readonly sftp: SftpService | null };
 
-/** Starts serving the S3 port and the console. Returns both as one server. */
+/** Starts serving the S3 port, the console and SFTP. Returns them as one server. */
 function openPorts(
   front: FrontOptions,
   endpoints: readonly string[],
@@ -231,6 +233,7 @@ function openPorts(
     webConsole.redirecting(maintenance.load.counted(frontOf(front, port)));
   const s3 = open(handlerAt, identities.providers.certificates);
   webConsole.start(s3);
+  sockets.sftp?.serve({ ...identities, origin: `${front.scheme}://${reachableHost(options.address)}:${s3.port}` });
   const renewed = (): void => {
     s3.certificatesRenewed();
     webConsole.certificatesRenewed();
@@ -243,6 +246,7 @@ function openPorts(
     consoleUrl: webConsole.url,
     inspectCertificates: () => watch?.pollNow(),
     async stop(timeoutMs) {
+      await sockets.sftp?.stop();
       const finished = await Promise.all([s3.stop(timeoutMs), webConsole.stop(timeoutMs)]);
       watch?.stop();
       return finished.every(Boolean);
@@ -270,6 +274,7 @@ function listen(
     elapsedMs: () => by.clock.elapsedMs(),
     trustedProxies: options.trustedProxies,
     proxyHeader: options.proxyHeader,
+    gatewayToken: by.sftp?.options.gatewayToken,
     slowClients: by.slowClients,
     cutOff: ({ user, address }, message) => by.log.warn("slow client disconnected", { user, address, message }),
     handlerAt: by.handlerAt,

@@ -32,6 +32,7 @@ import {
   siteReplicationFamilies,
 } from "./replication-families.ts";
 import { type ApiCounter, RequestCounters, TTFB_SECONDS } from "./request-counters.ts";
+import { type SftpFacts, sftpFamilies } from "./sftp-families.ts";
 import { type SiteFacts, siteFamilies } from "./site-families.ts";
 import { type BucketUsageFacts, bucketUsageFamilies, clusterUsageFamilies, type UsageFacts } from "./usage-families.ts";
 
@@ -103,6 +104,7 @@ export interface MetricSources {
   healedMs(): number | null;
   /** Null if no KMS is configured. */
   kms(): Promise<KmsFacts | null>;
+  readonly sftp?: { facts(): SftpFacts } | null;
   readonly batch?: { facts(): BatchFacts };
   readonly tiers?: { facts(): TierFacts };
   readonly notifier?: { facts(): readonly TargetFacts[] };
@@ -187,6 +189,7 @@ export class Metrics {
       lastActivityFamilies(families, { scannedMs, healedMs: this.options.sources.healedMs() }, nowMs);
       const lifecycle = this.options.sources.lifecycle?.facts();
       if (lifecycle !== undefined) lifecycleFamilies(families, lifecycle);
+      if (this.options.sources.sftp) sftpFamilies(families, this.options.sources.sftp.facts());
       batchFamilies(families, this.options.sources.batch?.facts() ?? []);
       const tiers = this.options.sources.tiers?.facts();
       if (tiers !== undefined) tierFamilies(families, tiers);

@@ -38,6 +38,7 @@ sherd() {
   before=$URL
   URL=
   while [ -z "$URL" ] && read -r line <&3; do
+    case $line in *'"serving SFTP"'*) SFTP_PORT=$(sed 's/.*"address":"[^"]*://; s/".*//' <<< "$line") ;; esac
     case $line in *'"event":"listening"'*) URL=$(sed 's/.*"address":"//; s/".*//' <<< "$line") ;; esac
   done
   if [ -z "$URL" ]; then echo "the server did not start"; exit 1; fi
@@ -64,6 +65,7 @@ function scriptOf(page: string): string {
     .map(([, block = ""]) => block)
     .filter((block) => !LEFT_OUT.some((client) => new RegExp(`\\b${client} `).test(block)))
     .map((block) => block.replaceAll(/https?:\/\/127\.0\.0\.1:9000/g, "$URL").replaceAll("/mnt/", "./mnt-"))
+    .map((block) => block.replaceAll("127.0.0.1:8022", "127.0.0.1:0").replaceAll("8022", "$SFTP_PORT"))
     .map((block) => block.replaceAll("dist/sherd ", "sherd "));
   const isStarted = /^(?:sherd server|make run)/m.test(blocks.join(""));
   const sherd = PROGRAM.map((word) => `"${word}"`).join(" ");
@@ -82,6 +84,7 @@ test
     "docs/encryption.md",
     "docs/lifecycle.md",
     "docs/operations/monitoring.md",
+    ...(LEFT_OUT.includes("mc") || Bun.which("sftp") === null ? [] : ["docs/sftp.md"]),
     ...(LEFT_OUT.includes("mc")
       ? []
       : ["docs/identities.md", "docs/events.md", "docs/tiers.md", "docs/batch.md", "docs/operations/backup.md"]),

@@ -41,6 +41,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   replication: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
   tiers: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
   batch: ["core", "sys", "observe", "erasure", "jobs", "bucket", "iam", "object", "remote", "migration", "replication"],
+  sftp: ["core", "sys", "http", "observe", "jobs", "iam", "remote"],
   sites: ["core", "sys", "observe", "erasure", "bucket", "iam", "object", "remote", "replication"],
   events: ["core", "sys", "observe", "erasure", "jobs", "bucket", "object", "settings"],
   s3: ["core", "sys", "http", "observe", "codec", "bucket", "object", "select", "iam", "replication", "events"],

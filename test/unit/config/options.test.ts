@@ -105,7 +105,7 @@ describe("commands", () => {
     const named = ["--anonymous", "--no-compat", "--log-dir", "--log-size", "--conn-user-timeout", "--interface"];
     expect(options.ignoredFlags).toEqual(named);
     expect(refusal(["server", "--ftp=address=:8021", "/d"])).toContain("there is no FTP server");
-    expect(refusal(["server", "--sftp", "address=:8022", "/d"])).toContain("there is no SFTP server");
+    expect(refusal(["server", "--sftp", "address=:8022", "/d"])).toContain("the host key is missing");
     expect(refusal(["server", "--config", "/c.yaml"])).toContain("YAML");
     expect(refusal(["server", "/d", "--log-dir"])).toContain("needs a value");
     expect(serverOptions([], { MINIO_LOG_SIZE: "10485760" }).ignoredEnvironment).toEqual(["MINIO_LOG_SIZE"]);
@@ -151,6 +151,7 @@ describe("values", () => {
     expect(serverOptions([])).toEqual({
       address: { host: "", port: 9000 },
       consoleAddress: null,
+      sftp: null,
       browser: true,
       browserRedirect: true,
       browserRedirectUrl: null,

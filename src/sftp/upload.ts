@@ -1,0 +1,180 @@
+/**
+ * Upload turns the writes to one SFTP file into an object, which appears whole when the file is closed. Writes may
+ * arrive somewhat out of order, but must cover the file once and without gaps. Throws SftpError and RemoteError.
+ */
+import { textOf } from "../core/formats/xml.ts";
+import type { RemoteClient } from "../remote/client.ts";
+import { mediaTypeOf } from "../sys/media-type.ts";
+import { SftpError } from "./errors.ts";
+
+const MIB = 1024 * 1024;
+/** The size is not known in advance, so parts double after every 2,000. 10,000 of them hold 484 GiB. */
+const PART_BYTES = 8 * MIB;
+const PARTS_A_SIZE = 2_000;
+const AHEAD_BYTES_MAX = 32 * MIB;
+const BUFFERED_BYTES_MAX = 512 * MIB;
+/** What a write costs besides its data. */
+const WRITE_BYTES = 256;
+const BLOCK_BYTES = 256 * 1024;
+
+/** The bytes that all uploads of the process hold in memory. */
+export class UploadBudget {
+  bytes = 0;
+}
+
+export interface UploadTarget {
+  readonly bucket: string;
+  readonly key: string;
+  /** The client has asked to fail if the file exists. */
+  readonly isExclusive: boolean;
+  /** The size of an existing object that the client has not asked to truncate; otherwise null. */
+  readonly keptBytes: number | null;
+}
+
+export class Upload {
+  /** The bytes that have arrived without a gap. */
+  sizeBytes = 0;
+  private keptBytes: number | null;
+  private declaredBytes: number | null = null;
+  /** The bytes after the last part, in blocks of BLOCK_BYTES. */
+  private blocks: Buffer[] = [];
+  private bufferedBytes = 0;
+  /** Writes beyond `sizeBytes`, by offset. */
+  private readonly ahead = new Map<number, Buffer>();
+  private aheadBytes = 0;
+  private charged = 0;
+  private uploadId: string | undefined;
+  private readonly etags: string[] = [];
+  private failure: unknown = null;
+
+  constructor(
+    private readonly client: RemoteClient,
+    readonly target: UploadTarget,
+    private readonly budget: UploadBudget,
+  ) {
+    this.keptBytes = target.keptBytes;
+  }
+
+  /** After a failure every later call fails too, so that a file with a hole is never stored. */
+  async write(offset: number, data: Buffer): Promise<void> {
+    if (this.failure !== null) throw this.failure;
+    try {
+      this.accept(offset, data);
+      if (this.bufferedBytes >= PART_BYTES * 2 ** Math.floor(this.etags.length / PARTS_A_SIZE)) await this.sendPart();
+    } catch (error) {
+      this.failure = error;
+      await this.abort();
+      throw error;
+    }
+  }
+
+  /** The client sets the file's size, before or after its writes. */
+  truncate(sizeBytes: number): void {
+    this.declaredBytes = sizeBytes === 0 && this.sizeBytes === 0 ? null : sizeBytes;
+    this.keptBytes = null;
+  }
+
+  /** Stores the object. */
+  async finish(): Promise<void> {
+    const { client, sizeBytes, keptBytes } = this;
+    const { bucket, key, isExclusive } = this.target;
+    try {
+      if (this.failure !== null) throw this.failure;
+      if (this.ahead.size > 0 || sizeBytes < (this.declaredBytes ?? 0)) throw notSequential();
+      if (keptBytes !== null && sizeBytes === 0) return; // opened and closed, as by `touch`
+      if (sizeBytes < (keptBytes ?? 0) || sizeBytes > (this.declaredBytes ?? sizeBytes)) throw notSequential();
+      const headers = isExclusive ? { "if-none-match": "*" } : {};
+      if (this.uploadId === undefined) {
+        await client.call({ method: "PUT", bucket, key, headers: { ...headers, ...typeOf(key) }, body: this.take() });
+        return;
+      }
+      if (this.bufferedBytes > 0) await this.sendPart();
+      const parts = this.etags.map(
+        (etag, at) => `<Part><PartNumber>${at + 1}</PartNumber><ETag>${Bun.escapeHTML(etag)}</ETag></Part>`,
+      );
+      const body = Buffer.from(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`);
+      const query = { uploadId: this.uploadId };
+      await client.callXml({ method: "POST", bucket, key, query, headers, body }, "CompleteMultipartUploadResult");
+      this.uploadId = undefined;
+    } finally {
+      await this.abort();
+    }
+  }
+
+  /** Frees what was written. Returns false if parts stay behind, which the server then removes as a stale upload. */
+  async abort(): Promise<boolean> {
+    const { uploadId } = this;
+    [this.uploadId, this.blocks, this.bufferedBytes, this.aheadBytes] = [undefined, [], 0, 0];
+    this.ahead.clear();
+    this.charge();
+    if (uploadId === undefined) return true;
+    const { bucket, key } = this.target;
+    return await this.client.call({ method: "DELETE", bucket, key, query: { uploadId } }).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  private accept(offset: number, data: Buffer): void {
+    if (data.length === 0) return;
+    if (offset < this.sizeBytes || this.ahead.has(offset) || offset - this.sizeBytes > AHEAD_BYTES_MAX)
+      throw notSequential();
+    if (offset === this.sizeBytes) this.append(data);
+    else {
+      this.ahead.set(offset, Buffer.from(data));
+      this.aheadBytes += data.length + WRITE_BYTES;
+    }
+    for (let next = this.ahead.get(this.sizeBytes); next !== undefined; next = this.ahead.get(this.sizeBytes)) {
+      this.ahead.delete(this.sizeBytes);
+      this.aheadBytes -= next.length + WRITE_BYTES;
+      this.append(next);
+    }
+    this.charge();
+    if (this.aheadBytes > 2 * AHEAD_BYTES_MAX) throw notSequential();
+    if (this.budget.bytes > BUFFERED_BYTES_MAX) throw new SftpError("failure", "Too many uploads are running.");
+  }
+
+  private append(data: Buffer): void {
+    for (let at = 0; at < data.length; ) {
+      const used = this.bufferedBytes % BLOCK_BYTES;
+      if (used === 0) this.blocks.push(Buffer.allocUnsafe(BLOCK_BYTES));
+      const copied = data.copy(this.blocks.at(-1) as Buffer, used, at);
+      at += copied;
+      this.bufferedBytes += copied;
+    }
+    this.sizeBytes += data.length;
+  }
+
+  private charge(): void {
+    const bytes = this.blocks.length * BLOCK_BYTES + this.aheadBytes;
+    this.budget.bytes += bytes - this.charged;
+    this.charged = bytes;
+  }
+
+  private take(): Buffer {
+    const body = Buffer.concat(this.blocks, this.bufferedBytes);
+    [this.blocks, this.bufferedBytes] = [[], 0];
+    return body;
+  }
+
+  private async sendPart(): Promise<void> {
+    const { bucket, key } = this.target;
+    if (this.uploadId === undefined) {
+      const begin = { method: "POST", bucket, key, query: { uploads: "" }, headers: typeOf(key) } as const;
+      this.uploadId = textOf((await this.client.callXml(begin, "InitiateMultipartUploadResult")).xml, "UploadId");
+    }
+    const query = { uploadId: this.uploadId, partNumber: String(this.etags.length + 1) };
+    const { headers } = await this.client.call({ method: "PUT", bucket, key, query, body: this.take() });
+    this.etags.push(headers.get("etag") ?? "");
+    this.charge();
+  }
+}
+
+/** The error for writes that an object cannot take. */
+export function notSequential(): SftpError {
+  return new SftpError("unsupported", "A file must be written once, from its beginning to its end.");
+}
+
+function typeOf(key: string): Record<string, string> {
+  return { "content-type": mediaTypeOf(key) };
+}

@@ -1,0 +1,252 @@
+/**
+ * The SSH transport and the SFTP packets, by the `ssh2` package. It bounds connections and buffered bytes, and gives
+ * the requests of a connection to its handler one at a time, in order. There is no shell and no forwarding.
+ */
+import type { EventEmitter } from "node:events";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { Server } from "ssh2";
+import * as known from "ssh2/lib/protocol/constants.js";
+import { networkOf } from "../../core/formats/network-of.ts";
+
+const CONNECTIONS_MAX = 256;
+/** Connections of one network that have not logged in yet. */
+const PENDING_MAX = 32;
+const LOGIN_MS = 60_000;
+const LOGIN_ATTEMPTS_MAX = 12;
+const CHANNELS_MAX = 8;
+/** Above this many bytes of waiting requests the socket is not read. Each request counts as at least 1 KiB. */
+const QUEUED_BYTES_MAX = 2 * 1024 * 1024;
+/** A client that asks for more while it leaves this much unread is disconnected. */
+const UNREAD_BYTES_MAX = 32 * 1024 * 1024;
+const REQUESTS =
+  "OPEN READ WRITE CLOSE FSTAT FSETSTAT OPENDIR READDIR STAT LSTAT SETSTAT REMOVE MKDIR RMDIR RENAME REALPATH";
+
+/** Status codes of SFTP version 3. */
+export const STATUS = { ok: 0, eof: 1, noSuchFile: 2, permissionDenied: 3, failure: 4, unsupported: 8 } as const;
+
+/** Times are in seconds since 1970. */
+export type Attributes = Readonly<Record<"mode" | "size" | "uid" | "gid" | "atime" | "mtime", number>>;
+export interface Name {
+  readonly filename: string;
+  readonly longname: string;
+  readonly attrs: Partial<Attributes>;
+}
+export type SftpResponse =
+  | { readonly status: number; readonly message?: string }
+  | { readonly handle: Buffer }
+  | { readonly data: Buffer }
+  | { readonly attrs: Attributes }
+  | { readonly names: readonly Name[] };
+
+export interface SftpHandler {
+  /** `fields` are those of the request's packet after its id. Must not throw. */
+  handle(request: string, fields: readonly unknown[]): Promise<SftpResponse>;
+  /** Called once, after the last request. Must not throw. */
+  close(): Promise<void>;
+}
+
+export type Proof =
+  | { readonly password: string }
+  /** The client has signed `signed` with the key of its certificate. All three are in base64. */
+  | { readonly certificate: string; readonly signed: string; readonly signature: string };
+
+export interface ListenerOptions {
+  readonly address: { readonly host: string; readonly port: number };
+  readonly hostKey: string;
+  readonly methods: readonly ("password" | "publickey")[];
+  /** An empty list stands for the defaults. */
+  readonly algorithms: Readonly<Record<"key" | "kex" | "cipher" | "mac", readonly string[]>>;
+  /** Returns null if the login is refused. */
+  login(user: string, proof: Proof, address: string): Promise<SftpHandler | null>;
+  onConnections(count: number): void;
+}
+
+interface LoginAttempt {
+  readonly method: "password" | "publickey";
+  readonly username: string;
+  readonly password?: unknown;
+  readonly key?: { readonly algo: string; readonly data: Buffer };
+  readonly blob?: Buffer;
+  readonly signature?: Buffer;
+  accept(): void;
+  reject(methods: readonly string[]): void;
+}
+
+interface Channel extends EventEmitter {
+  /** Responses that wait for the client's window. The package has no public way to see them. */
+  readonly _buffer: readonly Buffer[];
+  status(id: number, code: number, message?: string): void;
+  handle(id: number, handle: Buffer): void;
+  data(id: number, data: Buffer): void;
+  attrs(id: number, attrs: Attributes): void;
+  name(id: number, names: readonly Name[]): void;
+  end(): void;
+}
+
+/** Resolves once it listens. Throws if the host key, the algorithms or the address cannot be used. */
+export async function listenSftp(options: ListenerOptions): Promise<{ port: number; stop(): Promise<void> }> {
+  const { algorithms, address } = options;
+  const connections = new Map<string, Connection>();
+  const config = {
+    ...{ hostKeys: [options.hostKey], ident: "sherd", keepaliveInterval: 60_000, keepaliveCountMax: 10 },
+    algorithms: {
+      kex: chosen(algorithms.kex, known.SUPPORTED_KEX, known.DEFAULT_KEX),
+      cipher: chosen(algorithms.cipher, known.SUPPORTED_CIPHER, known.DEFAULT_CIPHER),
+      hmac: chosen(algorithms.mac, known.SUPPORTED_MAC, known.DEFAULT_MAC),
+      compress: ["none"], // a small packet could inflate to any size
+    },
+  };
+  const ssh = new Server(config, (client, { ip, port }) => {
+    const connection = connections.get(`${ip} ${port}`);
+    client.on("error", () => connection?.socket.destroy());
+    connection?.serve(client);
+  });
+  const server = createServer({ noDelay: true }, (socket) => {
+    const name = `${socket.remoteAddress} ${socket.remotePort}`;
+    const connection = new Connection(socket, options);
+    const pending = [...connections.values()].filter(({ isLoggedIn }) => !isLoggedIn);
+    // The oldest one that has not logged in makes room, so that idle strangers cannot keep users out.
+    const own = pending.filter(({ network }) => network === connection.network);
+    const evicted =
+      own.length >= PENDING_MAX ? own[0] : connections.size >= CONNECTIONS_MAX ? (pending[0] ?? connection) : undefined;
+    evicted?.socket.destroy();
+    if (evicted === connection) return;
+    options.onConnections(connections.set(name, connection).size);
+    socket.on("close", () => {
+      connections.delete(name);
+      options.onConnections(connections.size);
+    });
+    ssh.injectSocket(socket);
+  });
+  await new Promise<void>((resolve, reject) => {
+    server
+      .on("error", reject)
+      .listen({ port: address.port, ...(address.host === "" ? {} : { host: address.host }) }, resolve);
+  });
+  return {
+    port: (server.address() as AddressInfo).port,
+    async stop() {
+      server.close();
+      await Promise.all([...connections.values()].map((connection) => connection.close()));
+    },
+  };
+}
+
+/** Names that this build lacks, such as ChaCha20, are left out, so that MinIO's flags keep working. */
+function chosen(wanted: readonly string[], supported: readonly string[], defaults: readonly string[]): string[] {
+  if (wanted.length === 0) return [...defaults];
+  const usable = wanted.filter((name) => supported.includes(name));
+  if (usable.length === 0) throw new Error(`none of ${wanted.join(",")} is supported; use ${supported.join(",")}`);
+  return usable;
+}
+
+class Connection {
+  readonly network: string;
+  private readonly address: string;
+  private handler: SftpHandler | null = null;
+  private attempts = 0;
+  private channels = 0;
+  private queuedBytes = 0;
+  private queue: Promise<void> = Promise.resolve();
+  private readonly loginTimer: ReturnType<typeof setTimeout>;
+
+  constructor(
+    readonly socket: Socket,
+    private readonly options: ListenerOptions,
+  ) {
+    this.address = (socket.remoteAddress ?? "").replace(/^::ffff:/, "");
+    this.network = networkOf(this.address);
+    this.loginTimer = setTimeout(() => socket.destroy(), LOGIN_MS);
+    socket.on("error", () => socket.destroy()).on("close", () => this.enqueue(() => this.release()));
+  }
+
+  get isLoggedIn(): boolean {
+    return this.handler !== null;
+  }
+
+  serve(client: EventEmitter): void {
+    client.on("authentication", (attempt: LoginAttempt) => this.enqueue(() => this.authenticate(attempt)));
+    client.on("session", (accept: () => EventEmitter, reject: () => void) => {
+      if (this.channels >= CHANNELS_MAX) return reject();
+      this.channels++;
+      const session = accept().on("close", () => this.channels--);
+      session.on("sftp", (open: () => Channel | undefined) => this.attach(open()));
+    });
+  }
+
+  close(): Promise<void> {
+    this.socket.destroy();
+    this.enqueue(() => this.release());
+    return this.queue;
+  }
+
+  private async release(): Promise<void> {
+    const { handler } = this;
+    this.handler = null;
+    clearTimeout(this.loginTimer);
+    await handler?.close();
+  }
+
+  /** An exception of the package ends this connection, not the process. */
+  private enqueue(step: () => Promise<void>): void {
+    this.queue = this.queue.then(step).catch(() => {
+      this.socket.destroy();
+    });
+  }
+
+  private async authenticate(attempt: LoginAttempt): Promise<void> {
+    const { methods, algorithms } = this.options;
+    const { username, password, key, blob, signature } = attempt;
+    if (++this.attempts > LOGIN_ATTEMPTS_MAX) throw new Error("too many attempts");
+    let proof: Proof | null = typeof password === "string" ? { password } : null;
+    const plain = key?.algo.replace("-cert-v01@openssh.com", "");
+    const isAllowed =
+      algorithms.key.length === 0 || algorithms.key.some((name) => name === plain || name === key?.algo);
+    if (key !== undefined && plain !== key.algo && isAllowed && methods.includes("publickey")) {
+      // Without a signature the client only asks whether to sign.
+      if (signature === undefined || blob === undefined) return attempt.accept();
+      proof = { certificate: key.data.toBase64(), signed: blob.toBase64(), signature: signature.toBase64() };
+    }
+    if (proof !== null && methods.includes(attempt.method))
+      this.handler = await this.options.login(username, proof, this.address);
+    if (this.handler === null) return attempt.reject(methods);
+    clearTimeout(this.loginTimer);
+    attempt.accept();
+  }
+
+  private attach(channel: Channel | undefined): void {
+    channel?.on("error", () => this.socket.destroy());
+    channel?.on("end", () => this.enqueue(() => Promise.resolve(endChannel(channel))));
+    for (const request of REQUESTS.split(" "))
+      channel?.on(request, (id: number, ...fields: unknown[]) => {
+        const bytes = fields.reduce<number>((sum, field) => sum + ((field as { length?: number })?.length ?? 0), 1024);
+        this.queuedBytes += bytes;
+        if (this.queuedBytes > QUEUED_BYTES_MAX) this.socket.pause();
+        this.enqueue(async () => {
+          const unread = channel._buffer.reduce((sum, { length }) => sum + length, this.socket.writableLength);
+          if (unread > UNREAD_BYTES_MAX || this.socket.destroyed) throw new Error("the client does not read");
+          respond(channel, id, await (this.handler as SftpHandler).handle(request, fields));
+          this.queuedBytes -= bytes;
+          if (this.queuedBytes <= QUEUED_BYTES_MAX / 2) this.socket.resume();
+        });
+      });
+  }
+}
+
+/** `scp` takes a channel that ends without an exit status for a failure. */
+function endChannel(channel: Channel): void {
+  const { _protocol, outgoing } = channel as unknown as {
+    _protocol: { exitStatus(channel: number, status: number): void };
+    outgoing: { id: number; state: string };
+  };
+  if (outgoing.state === "open") _protocol.exitStatus(outgoing.id, 0);
+  channel.end();
+}
+
+function respond(channel: Channel, id: number, response: SftpResponse): void {
+  if ("status" in response) channel.status(id, response.status, response.message);
+  else if ("handle" in response) channel.handle(id, response.handle);
+  else if ("data" in response) channel.data(id, response.data);
+  else if ("attrs" in response) channel.attrs(id, response.attrs);
+  else channel.name(id, response.names);
+}
