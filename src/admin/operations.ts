@@ -45,7 +45,6 @@ import {
   infoTemporaryAccount,
   listAccessKeys,
   listServiceAccounts,
-  revokeTokens,
 } from "./identities/access-keys.ts";
 import { exportIam, importIam, importIamV2 } from "./identities/iam-export.ts";
 import { deleteIdpConfig, getIdpConfig, listIdpConfigs, setIdpConfig } from "./identities/idp-config.ts";
@@ -58,6 +57,13 @@ import {
   removeCannedPolicy,
   setUserOrGroupPolicy,
 } from "./identities/policy-attachment.ts";
+import {
+  createLdapAccessKey,
+  listLdapAccessKeys,
+  listLdapAccessKeysBulk,
+  listOpenIdAccessKeys,
+  revokeProviderTokens,
+} from "./identities/provider-keys.ts";
 import {
   addUser,
   changeGroupStatus,
@@ -221,7 +227,11 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "info-access-key", own, infoAccessKey),
   op("GET", "temporary-account-info", "ListTemporaryAccounts", infoTemporaryAccount),
   op("GET", "list-access-keys-bulk", own, listAccessKeys),
-  op("POST", "revoke-tokens/*", own, revokeTokens),
+  op("PUT", "idp/ldap/add-service-account", own, createLdapAccessKey),
+  op("GET", "idp/ldap/list-access-keys", own, listLdapAccessKeys),
+  op("GET", "idp/ldap/list-access-keys-bulk", own, listLdapAccessKeysBulk),
+  op("GET", "idp/openid/list-access-keys-bulk", own, listOpenIdAccessKeys),
+  op("POST", "revoke-tokens/*", own, revokeProviderTokens),
   op("GET", "export-iam", "ExportIAM", exportIam),
   op("PUT", "import-iam", "ImportIAM", importIam),
   op("PUT", "import-iam-v2", "ImportIAM", importIamV2),
@@ -262,10 +272,6 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("DELETE", "tier/*", "SetTier", removeTier),
   op("POST", "tier/*/verify", "SetTier", surveyTier("verify")),
   op("POST", "tier/*/recall", "SetTier", surveyTier("recall")),
-  missing("GET", "idp/ldap/list-access-keys", "ListServiceAccounts"),
-  missing("GET", "idp/ldap/list-access-keys-bulk", "ListServiceAccounts"),
-  missing("PUT", "idp/ldap/add-service-account", "CreateServiceAccount"),
-  missing("GET", "idp/openid/list-access-keys-bulk", "ListServiceAccounts"),
   missing("GET", "healthinfo", "OBDInfo"),
   missing("GET", "obdinfo", "OBDInfo"),
   op("POST", "kms/status", "KMSKeyStatus", kmsStatus),

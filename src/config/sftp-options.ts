@@ -47,6 +47,6 @@ export const SFTP_OPTIONS = {
     schema: sftpSettings,
     fallback: "",
     value: "KEY=VALUE",
-    help: `serve SFTP; repeat it for each key: ${Object.keys(KEYS.shape).join(", ")}`,
+    help: "serve SFTP; repeat it for address, ssh-private-key (required), trusted-user-ca-key and the keys in docs/sftp.md",
   }),
 };

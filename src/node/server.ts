@@ -31,6 +31,7 @@ import { ConsoleListener } from "./console-listener.ts";
 import { connectionsMaxOf } from "./descriptors.ts";
 import { type FrontOptions, frontOf } from "./front.ts";
 import { makeInitialBuckets } from "./initial-buckets.ts";
+import { addLdapReview } from "./ldap-review-job.ts";
 import { Maintenance } from "./maintenance.ts";
 import { memoryBudget } from "./memory-budget.ts";
 import { metricSources } from "./metric-sources.ts";
@@ -161,6 +162,7 @@ export async function startServer(
   const notifier = await openEvents(store, objects, { config: identities.config, feeds: observers.feeds, trust, log });
   const clockOf = (job: string): Clock => namedWaits(clock, work, job);
   const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log });
+  addLdapReview(maintenance.jobs, pools, identities, log);
   const replication = await openReplication(store, objects, identities, { log, trust });
   const origin = (): string => `${scheme}://${reachableHost(options.address)}:${http.port}`;
   const jobs = openObjectJobs({ store, objects, maintenance, identities, log, trust, origin });

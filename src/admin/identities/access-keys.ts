@@ -17,30 +17,46 @@ import { removeSessions, sessionsOf } from "../../iam/sessions.ts";
 import { type AdminCall, type AdminReply, emptyReply, textField } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonArrayOf, jsonObjectOf } from "../long-json.ts";
-import { bucketStatements, demandDocument, demandToActAs, demandToRemoveKeysOf, holderOf } from "../rights.ts";
+import {
+  bucketStatements,
+  demandDocument,
+  demandToActAs,
+  demandToRemoveKeysOf,
+  type Holder,
+  holderOf,
+} from "../rights.ts";
 
 const NEVER = "1970-01-01T00:00:00Z";
 const NO_POLICY = { Version: "", Statement: null };
 
-export async function createServiceAccount(call: AdminCall): Promise<AdminReply> {
+/** A user of an identity provider, with what its keys must record. */
+export type ProviderUser = Required<Holder>;
+
+/** `findUser` looks up a target other than the caller at a provider. Without it, the target is a built-in user. */
+export async function createServiceAccount(
+  call: AdminCall,
+  findUser?: (target: string) => Promise<ProviderUser>,
+): Promise<AdminReply> {
   const body = await call.openedJson();
   const { iam } = call.context;
   const target = textField(body, "targetUser") || call.principal.accessKey;
-  const isOwn = target === call.principal.accessKey || target === call.ownUser;
+  const ownLogin = findUser === undefined ? undefined : call.principal.claims.get("ldap:username");
+  const isOwn = [call.principal.accessKey, call.ownUser, ownLogin].includes(target);
   const expiresNs = expiryFrom(textField(body, "expiration"));
   call.demand("CreateServiceAccount", isOwn, withDuration(call, expiresNs));
   const granted = isOwn ? null : await bucketStatements(call);
+  const provided = isOwn ? undefined : await findUser?.(target);
   const made = await call.change(async (change) => {
     const { state } = change;
     call.demand("CreateServiceAccount", isOwn, withDuration(call, expiresNs));
-    if (!isOwn && target !== iam.options.root.accessKey && !state.identities.user.has(target))
+    if (!isOwn && provided === undefined && target !== iam.options.root.accessKey && !state.identities.user.has(target))
       throw new IamError("NoSuchUser", `Specified target user ${target} does not exist`);
-    if (!isOwn) demandToActAs(call, { user: target }, granted);
+    if (!isOwn) demandToActAs(call, provided ?? { user: target }, granted);
     const own = isOwn ? state.find(call.principal.accessKey)?.identity : undefined;
     return await addServiceAccount(change, {
-      parent: isOwn ? call.ownUser : target,
-      groups: own?.groups ?? [],
-      claims: providerClaims(own),
+      parent: isOwn ? call.ownUser : (provided?.user ?? target),
+      groups: (provided ?? own)?.groups ?? [],
+      claims: provided?.claims ?? providerClaims(own),
       accessKey: textField(body, "accessKey"),
       secretKey: textField(body, "secretKey"),
       inlinePolicy: restrictionOf(call, own, inlinePolicy(body["policy"])),
@@ -240,11 +256,25 @@ export async function listAccessKeys(call: AdminCall): Promise<AdminReply> {
     : users.length === 0
       ? [call.ownUser]
       : users.filter(known);
-  const type = call.optional("listType");
-  if (!["users-only", "sts-only", "svcacc-only", "all"].includes(type))
-    throw new AdminError("InvalidRequest", "invalid list type");
-  const keys = (kind: "service" | "sts", user: string): readonly JsonObject[] | null => {
-    const found = state.childrenOf(kind, user);
+  const type = listTypeOf(call.optional("listType"));
+  const entries = requested.map((user) => [user, user] as const);
+  return await call.sealedText(await jsonObjectOf(call, entries, (user) => keysByType(call, user, type)));
+}
+
+const LIST_TYPES = ["users-only", "sts-only", "svcacc-only", "all"] as const;
+type ListType = (typeof LIST_TYPES)[number];
+
+/** Parses the parameter `listType`. Throws AdminError. */
+export function listTypeOf(text: string): ListType {
+  const type = LIST_TYPES.find((one) => one === text);
+  if (type === undefined) throw new AdminError("InvalidRequest", "invalid list type");
+  return type;
+}
+
+/** A user's keys as lists show them. Undefined if only one kind is asked for, and the user has none of it. */
+export function keysByType(call: AdminCall, user: string, type: ListType): JsonObject | undefined {
+  const keys = (kind: "service" | "sts"): readonly JsonObject[] | null => {
+    const found = call.context.iam.state.childrenOf(kind, user);
     if (found.length === 0) return null;
     return found.map((key) => ({
       parentUser: "",
@@ -254,23 +284,14 @@ export async function listAccessKeys(call: AdminCall): Promise<AdminReply> {
       expiration: expirationText(key),
     }));
   };
-  const shown = (user: string): JsonObject | undefined => {
-    const serviceAccounts = type === "svcacc-only" || type === "all" ? keys("service", user) : null;
-    const stsKeys = type === "sts-only" || type === "all" ? keys("sts", user) : null;
-    const isSkipped = type.endsWith("-only") && type !== "users-only" && serviceAccounts === null && stsKeys === null;
-    return isSkipped ? undefined : { serviceAccounts, stsKeys };
-  };
-  return await call.sealedText(
-    await jsonObjectOf(
-      call,
-      requested.map((user) => [user, user] as const),
-      shown,
-    ),
-  );
+  const serviceAccounts = type === "svcacc-only" || type === "all" ? keys("service") : null;
+  const stsKeys = type === "sts-only" || type === "all" ? keys("sts") : null;
+  const isSkipped = type !== "all" && type !== "users-only" && serviceAccounts === null && stsKeys === null;
+  return isSkipped ? undefined : { serviceAccounts, stsKeys };
 }
 
-export async function revokeTokens(call: AdminCall): Promise<AdminReply> {
-  const user = call.optional("user") || call.ownUser;
+/** Revokes the temporary keys of `user`: all, or those of the request's type. */
+export async function revokeTokens(call: AdminCall, user: string): Promise<AdminReply> {
   const isOwn = user === call.principal.accessKey || user === call.ownUser;
   call.demand("RemoveServiceAccount", isOwn);
   const type = call.optional("tokenRevokeType");

@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
 import { AdminClient } from "../admin-client.ts";
-import { type LdapServer, startLdapServer } from "../ldap-server.ts";
+import { type LdapEntry, type LdapServer, startLdapServer } from "../ldap-server.ts";
 import { type Answer, KEYS, type S3Server, startServer, texts } from "../server.ts";
 
 const CLIENT = "sherd-tests";
@@ -14,6 +14,7 @@ const ALICE = "uid=alice,ou=people,dc=example";
 let s3: S3Server;
 let root: AdminClient;
 let ldap: LdapServer;
+let directory: LdapEntry[];
 let idp: ReturnType<typeof Bun.serve>;
 /** The key that the provider signs with. Tests change it. */
 let signing: { kid: string; key: CryptoKey; jwk: object };
@@ -39,12 +40,13 @@ beforeAll(async () => {
     password,
     attributes: { uid: [name] },
   });
-  ldap = await startLdapServer([
+  directory = [
     { dn: "cn=lookup,dc=example", password: "lookup-password", attributes: {} },
     person("alice", "alice-password"),
     person("mallory", "mallory-password"),
     { dn: "cn=staff,ou=groups,dc=example", password: null, attributes: { member: [ALICE] } },
-  ]);
+  ];
+  ldap = await startLdapServer(directory);
   s3 = await startServer({
     MINIO_IDENTITY_OPENID_CONFIG_URL: `${idp.url.origin}/.well-known/openid-configuration`,
     MINIO_IDENTITY_OPENID_CLIENT_ID: CLIENT,
@@ -261,4 +263,46 @@ test("wrong and empty passwords, filters as names, and users without policies ar
   ] as const)
     expect((await ldapIdentity(name, password)).code).toBe("AccessDenied");
   expect((await ldapIdentity("alice", "")).code).toBe("MissingParameter");
+});
+
+test("LDAP users get access keys, which follow the directory's groups and end with their user", async () => {
+  const [bert, team] = ["uid=bert,ou=people,dc=example", "cn=team,ou=groups,dc=example"];
+  const carl = "uid=carl,ou=people,dc=example";
+  const members = [bert, carl];
+  directory.push(
+    { dn: team, password: null, attributes: { member: members } },
+    { dn: bert, password: "bert-password", attributes: { uid: ["bert"] } },
+    { dn: carl, password: null, attributes: { uid: ["carl"] } },
+  );
+  const create = async (by: AdminClient, targetUser: string, accessKey: string) => {
+    const sealed = { targetUser, accessKey, secretKey: "their-secret" };
+    return (await by.call("PUT", "idp/ldap/add-service-account", { sealed })).status;
+  };
+  const read = async (key: string) => (await new AdminClient(s3, key, "their-secret").s3("GET", "/bucket/k")).status;
+  expect(await create(root, "bert", "without-policy")).toBe(404);
+  await root.call("POST", "idp/ldap/policy/attach", { sealed: { group: team, policies: ["readonly"] } });
+  const session = clientOf(await ldapIdentity("bert", "bert-password"));
+  expect([await create(session, "carl", "stolen"), await create(root, "nobody", "unknown")]).toEqual([403, 404]);
+  expect([await create(session, "bert", "bert-key"), await create(root, carl, "carl-key")]).toEqual([200, 200]);
+  expect([await read("bert-key"), await read("carl-key")]).toEqual([200, 200]);
+
+  const list = (by: AdminClient, query: string) =>
+    by.call("GET", "idp/ldap/list-access-keys-bulk", { query: `listType=svcacc-only${query}` });
+  expect((await list(session, "")).json).toMatchObject({ [bert]: { serviceAccounts: [{ accessKey: "bert-key" }] } });
+  expect((await list(session, "&userDNs=carl")).status).toBe(403);
+  expect(Object.keys((await list(root, "&userDNs=carl")).json)).toEqual([carl]);
+  expect(Object.keys((await list(root, "&all=true")).json)).toContainValues([bert, carl]);
+  await root.call("POST", "revoke-tokens/ldap", { query: "fullRevoke=true&user=bert" });
+  expect((await session.s3("GET", "/bucket/k")).status).toBe(403);
+  const query = "all=true&allConfigs=true&listType=all";
+  const [{ users }] = (await root.call("GET", "idp/openid/list-access-keys-bulk", { query })).json;
+  expect(users[0]).toMatchObject({ ID: expect.any(String), stsKeys: expect.any(Array) });
+
+  members.shift();
+  directory.pop();
+  await s3.restart();
+  while ((await read("bert-key")) !== 403 || (await read("carl-key")) !== 403) await Bun.sleep(20);
+  const status = async (key: string) =>
+    (await root.call("GET", "info-service-account", { query: `accessKey=${key}` })).json.accountStatus;
+  expect([await status("bert-key"), await status("carl-key")]).toEqual(["on", "off"]);
 });

@@ -1,0 +1,62 @@
+/**
+ * Keeps the keys of LDAP users in step with the directory. An access key outlives the login that made it, so without
+ * this a user who has left would keep access.
+ */
+import type { Log } from "../observe/log.ts";
+import { type LdapDirectory, LdapError } from "../sys/net/ldap-directory.ts";
+import { type StoredIdentity, tokenClaims } from "./documents.ts";
+import type { IamStore } from "./iam-store.ts";
+import { normalDn } from "./ldap.ts";
+
+/** If this many users are all missing, the lookup account or the search settings are more likely to be wrong. */
+const IMPLAUSIBLE_USERS = 3;
+
+/** The login name of the LDAP user to whom a key belongs, or "". */
+export function ldapNameOf({ sessionToken, claims }: StoredIdentity): string {
+  const name = { ...tokenClaims(sessionToken), ...claims }["ldapUsername"];
+  return typeof name === "string" ? name : "";
+}
+
+/**
+ * Gives each key its user's current groups, and disables the keys of users whom the directory no longer finds. They are
+ * not deleted, so that a mistake in the directory can be undone. Throws LdapError and IamError.
+ */
+export async function reviewLdapKeys(iam: IamStore, ldap: LdapDirectory, log: Log, signal: AbortSignal): Promise<void> {
+  const keys: { kind: "service" | "sts"; accessKey: string; name: string }[] = [];
+  for (const kind of ["service", "sts"] as const)
+    for (const [at, key] of [...iam.state.identities[kind].values()].entries()) {
+      if (at % 256 === 0) await iam.options.clock.yieldNow();
+      const name = key.isEnabled ? ldapNameOf(key) : "";
+      if (name !== "") keys.push({ kind, accessKey: key.accessKey, name });
+    }
+  const users = new Map<string, Awaited<ReturnType<LdapDirectory["find"]>>>();
+  for (const name of new Set(keys.map((key) => key.name))) {
+    signal.throwIfAborted();
+    try {
+      users.set(name, await ldap.find(name));
+    } catch (error) {
+      if (!(error instanceof LdapError) || error.code !== "Ambiguous") throw error;
+    }
+  }
+  if (users.size >= IMPLAUSIBLE_USERS && users.values().every((user) => user === null))
+    throw new LdapError("Unreachable", "The LDAP server finds none of the users who have keys, so none is disabled.");
+  for (const { kind, accessKey, name } of keys) {
+    signal.throwIfAborted();
+    const user = users.get(name);
+    const revised = (key: StoredIdentity | undefined): StoredIdentity | null => {
+      if (key === undefined || user === undefined || ldapNameOf(key) !== name) return null;
+      const updatedNs = iam.options.clock.nowNs();
+      if (user === null || normalDn(user.dn).toLowerCase() !== normalDn(key.parentUser).toLowerCase())
+        return { ...key, isEnabled: false, updatedNs };
+      const groups = user.groups.map(normalDn);
+      return new Set(groups).symmetricDifference(new Set(key.groups)).size === 0 ? null : { ...key, groups, updatedNs };
+    };
+    if (revised(iam.state.identities[kind].get(accessKey)) === null) continue;
+    await iam.change(async (change) => {
+      const key = revised(change.state.identities[kind].get(accessKey));
+      if (key === null) return;
+      await change.putIdentity(kind, key);
+      if (!key.isEnabled) log.warn("access key of a removed LDAP user disabled", { accessKey, user: key.parentUser });
+    });
+  }
+}
