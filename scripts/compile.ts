@@ -11,7 +11,10 @@ export const SELF_CONTAINED: BunPlugin = {
   name: "self-contained",
   setup(build) {
     // An optional native add-on of ssh2, which only affects the order of its ciphers.
-    build.onLoad({ filter: /\/node_modules\/cpu-features\// }, () => ({ contents: "module.exports = () => {};", loader: "js" }));
+    build.onLoad({ filter: /\/node_modules\/cpu-features\// }, () => ({
+      contents: "module.exports = () => {};",
+      loader: "js",
+    }));
     build.onResolve({ filter: /^@platformatic\/wasm-utils$/ }, ({ path, importer }) => ({
       path: Bun.resolveSync(`${path}/bundled`, dirname(importer)),
     }));

@@ -24,6 +24,7 @@ import type { Log } from "../observe/log.ts";
 import { LongTurns, namedWaits } from "../observe/long-turns.ts";
 import { Metrics } from "../observe/metrics.ts";
 import { validateIdentityEnvironment } from "../settings/identity-environment.ts";
+import type { SftpService } from "../sftp/service.ts";
 import type { Clock } from "../sys/clock.ts";
 import { threadCpuMs } from "../sys/machine.ts";
 import { withSharedTurns } from "../sys/shared-turns.ts";
@@ -39,12 +40,11 @@ import { openEvents } from "./open-events.ts";
 import { openIdentities } from "./open-identities.ts";
 import { openObjectJobs } from "./open-object-jobs.ts";
 import { openReplication } from "./open-replication.ts";
+import { openSftp } from "./open-sftp.ts";
 import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-store.ts";
 import { type ServerListener, serverListenerOf } from "./server-listener.ts";
 import { startStandby } from "./start-standby.ts";
 import { hasTiers, startTakeoverNotice } from "./takeover/takeover-notice.ts";
-import type { SftpService } from "../sftp/service.ts";
-import { openSftp } from "./open-sftp.ts";
 
 const HEADER_BYTES_MAX = 64 * 1024;
 /** A browser opens six connections. These come out of the descriptors that `descriptors.ts` reserves. */
