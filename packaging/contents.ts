@@ -40,7 +40,8 @@ async function bundledPackages(): Promise<string[]> {
 }
 
 function npmPart(name: string, lock: string): Part {
-  const { version, license } = JSON.parse(readFileSync(resolve(ROOT, "node_modules", name, "package.json"), "utf8"));
+  const manifest = JSON.parse(readFileSync(resolve(ROOT, "node_modules", name, "package.json"), "utf8"));
+  const { version, license = manifest.licenses?.[0]?.type } = manifest;
   const entry = lock.split("\n").find((line) => line.includes(`["${name}@${version}"`));
   const digest = /"sha512-([^"]+)"\],?$/.exec(entry ?? "")?.[1];
   if (digest === undefined) throw new Error(`bun.lock has no digest of ${name}@${version}`);
