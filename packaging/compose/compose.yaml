@@ -10,6 +10,7 @@ services:
       SHERD_BUCKETS: first
     ports:
       - "9000:9000"
+      - "9001:9001" # the web console
     volumes:
       - drive1:/data1
       - drive2:/data2

@@ -6,7 +6,7 @@
 import type { HeaderList, HttpResponder } from "../http/response.ts";
 import type { HttpExchange, HttpHandler, HttpRequest } from "../http/server.ts";
 import type { LoginLimiter } from "../iam/login-limiter.ts";
-import { SIGNED_HOST } from "./protocol.ts";
+import { ORIGINAL_HEADER_PREFIX, SIGNED_HOST } from "./protocol.ts";
 import { ConsoleError, INERT_HEADERS } from "./reply.ts";
 
 /** A request target as the HTTP parser would accept it: absolute, printable ASCII. */
@@ -110,10 +110,11 @@ class InertResponder implements HttpResponder {
  * uploaded script must not be loadable from there.
  */
 function inert(headers: HeaderList): HeaderList {
-  const kept = headers
-    .filter(([name]) => !REPLACED_HEADERS.has(name.toLowerCase()))
-    .map(([name, value]): [string, string] =>
-      name.toLowerCase() === "content-type" && /script|css/i.test(value) ? [name, "text/plain"] : [name, value],
-    );
+  const kept = headers.flatMap(([name, value]): HeaderList => {
+    const original = [ORIGINAL_HEADER_PREFIX + name, value] as const;
+    if (REPLACED_HEADERS.has(name.toLowerCase())) return [original];
+    const isCode = name.toLowerCase() === "content-type" && /script|css/i.test(value);
+    return isCode ? [[name, "text/plain"], original] : [[name, value]];
+  });
   return [...kept, ...ADDED_HEADERS];
 }

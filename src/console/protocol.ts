@@ -9,6 +9,9 @@ export const SIGNED_HOST = "sherd-console";
 /** Required on requests that use cookies. Other origins cannot send it, because no preflight request succeeds. */
 export const CONSOLE_HEADER = "x-sherd-console";
 
+/** The gateway replaces some headers of an object, and repeats the original ones with this prefix. */
+export const ORIGINAL_HEADER_PREFIX = "x-sherd-original-";
+
 /** A session's cookie holds the HMAC-SHA256 of this text under the session's secret key. */
 export const SESSION_PROOF_TEXT = "sherd console session";
 

@@ -49,7 +49,12 @@ export class ConsoleHarness {
     const executablePath = process.env["CHROMIUM"] || Bun.which("chromium");
     if (executablePath === null) throw new Error("chromium is not installed: install it, or set CHROMIUM");
     // Under this name the server is not a secure context, like one in a local network.
-    const args = ["--host-resolver-rules=MAP nas.test 127.0.0.1", "--no-proxy-server", "--disable-gpu"];
+    const args = [
+      "--host-resolver-rules=MAP nas.test 127.0.0.1",
+      "--no-proxy-server",
+      "--disable-gpu",
+      "--disable-software-rasterizer",
+    ];
     [this.server, this.browser] = await Promise.all([
       ServerProcess.start({ cwd: this.folder, ...options, env: { ...WITH_CONSOLE, ...options.env } }),
       chromium.launch({ executablePath, args }),
@@ -140,7 +145,7 @@ export async function inspect(page: Page, name: string): Promise<void> {
   const views = [
     ["light", "light", DESKTOP, tags],
     ["dark", "dark", DESKTOP, ["color-contrast", "link-in-text-block"]],
-    ["phone", "light", PHONE, tags],
+    ["phone", "light", PHONE, ["target-size", "scrollable-region-focusable", "button-name", "link-name"]],
   ] as const;
   for (const [view, colorScheme, size, runOnly] of views) {
     await page.emulateMedia({ colorScheme });

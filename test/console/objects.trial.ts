@@ -8,7 +8,7 @@ import { SECRET, USER } from "../cluster/server-process.ts";
 import { requestOf, texts } from "../s3/server.ts";
 import { button, clicks, inspect, link, sees, targetOf, useConsole } from "./harness.ts";
 
-const web = useConsole({ env: { MINIO_SITE_NAME: "atlas" } });
+const web = useConsole({ env: { MINIO_SITE_NAME: "atlas", MINIO_KMS_SECRET_KEY: `key:${btoa("k".repeat(32))}` } });
 const VERSIONED = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
 
 async function bucketWith(bucket: string, objects: Record<string, string>, { versions = false } = {}): Promise<void> {
@@ -137,8 +137,9 @@ test("a folder is restored as it was", async () => {
   expect((await web.s3("GET", "/ransomed/a")).text).toBe("good");
 });
 
-test("without versions, a move replaces nothing, and a deletion asks first", async () => {
+test("without versions, a move keeps encryption and replaces nothing, and a deletion asks first", async () => {
   await bucketWith("plain", { "old/1": "1", "old/deep/2": "2", "a.txt": "a", "b.txt": "b", "odd%01%26": "odd" });
+  await web.s3("PUT", "/plain/old/1", { body: "1", headers: { "x-amz-server-side-encryption": "aws:kms" } });
   const page = await web.open("/buckets/plain/");
   await act(page, "a.txt", "Rename");
   await page.getByLabel("New name").fill("b.txt");
@@ -149,6 +150,7 @@ test("without versions, a move replaces nothing, and a deletion asks first", asy
   await page.keyboard.press("Enter");
   await link(page, "old/").waitFor({ state: "detached" });
   expect((await web.s3("GET", "/plain/new/deep/2")).text).toBe("2");
+  expect((await web.s3("HEAD", "/plain/new/1")).headers.get("x-amz-server-side-encryption")).toBe("aws:kms");
   expect((await web.s3("GET", "/plain/b.txt")).text).toBe("b");
 
   await page.getByLabel("Name starts with").fill("2");

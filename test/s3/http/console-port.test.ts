@@ -69,6 +69,7 @@ test("an uploaded page or script cannot run at the console's origin", async () =
   expect(page.headers.get("x-content-type-options")).toBe("nosniff");
   const script = await gateway("GET", "/bucket/a/../page", { query: "response-content-type=text%2Fjavascript" });
   expect(script.headers.get("content-type")).toBe("text/plain");
+  expect(script.headers.get("x-sherd-original-content-type")).toBe("text/javascript");
 });
 
 test("the gateway passes on nothing anonymous, not even for a public object", async () => {

@@ -1,4 +1,5 @@
 /** Listing, copying and deleting objects and their versions. All functions throw ApiError. */
+import { ORIGINAL_HEADER_PREFIX } from "../../protocol.ts";
 import { ApiError, orElse } from "./errors.ts";
 import { pathOf, s3, s3Xml } from "./s3.ts";
 import type { Query } from "./sign.ts";
@@ -9,6 +10,8 @@ const COPY_BYTES_MAX = 5 * 1024 ** 3;
 const COPY_PART_BYTES = 1024 ** 3;
 /** The headers that describe an object. A copy in parts must repeat them. */
 const DESCRIBING = /^(?:content-(?:type|encoding|language|disposition)|cache-control|expires|x-amz-meta-.*)$/;
+/** How an object is stored. S3 does not carry this over to a copy unless it is asked to. */
+const STORING = /^x-amz-server-side-encryption(?:-aws-kms-key-id)?: |^x-amz-storage-class: REDUCED_REDUNDANCY$/;
 
 /** An object, a version, a delete marker, or a folder (a common prefix). */
 export interface Entry {
@@ -149,6 +152,15 @@ export async function deleteObjects(bucket: string, names: readonly VersionName[
   return { markers, errors };
 }
 
+/** Returns the headers of an object or version, with names in lower case. */
+export async function headersOf(bucket: string, { key, versionId }: VersionName, signal?: AbortSignal) {
+  const headers = Object.fromEntries((await s3("HEAD", bucket, { key, query: { versionId }, signal })).headers);
+  delete headers["cache-control"]; // the gateway's
+  for (const [name, value] of Object.entries(headers))
+    if (name.startsWith(ORIGINAL_HEADER_PREFIX)) headers[name.slice(ORIGINAL_HEADER_PREFIX.length)] = value;
+  return headers;
+}
+
 export interface CopyTarget {
   readonly bucket: string;
   readonly key: string;
@@ -156,7 +168,7 @@ export interface CopyTarget {
   readonly mayReplace: boolean;
 }
 
-/** Copies an object or version on the server, with its metadata and tags, unless it has changed since it was listed. */
+/** Copies an object or version on the server, with its metadata, tags and encryption, unless it has changed. */
 export async function copyObject(bucket: string, from: Entry, to: CopyTarget, signal?: AbortSignal): Promise<void> {
   const source = {
     "x-amz-copy-source": pathOf(bucket, from.key) + (from.versionId ? `?versionId=${from.versionId}` : ""),
@@ -164,13 +176,13 @@ export async function copyObject(bucket: string, from: Entry, to: CopyTarget, si
   };
   const guard: Record<string, string> = to.mayReplace ? {} : { "if-none-match": "*" };
   const { key } = to;
+  const head = Object.entries(await headersOf(bucket, from, signal));
+  const storing = Object.fromEntries(head.filter((header) => STORING.test(header.join(": "))));
   if (from.size <= COPY_BYTES_MAX) {
-    await s3Xml("PUT", to.bucket, { key, headers: { ...source, ...guard }, signal });
+    await s3Xml("PUT", to.bucket, { key, headers: { ...source, ...storing, ...guard }, signal });
     return;
   }
-  const head = await s3("HEAD", bucket, { key: from.key, query: { versionId: from.versionId }, signal });
-  const headers = Object.fromEntries([...head.headers].filter(([name]) => DESCRIBING.test(name)));
-  delete headers["cache-control"]; // the gateway's, not the object's
+  const headers = { ...storing, ...Object.fromEntries(head.filter(([name]) => DESCRIBING.test(name))) };
   const tags = await orElse(tagsOf(bucket, from.key, from.versionId), [], "AccessDenied");
   if (tags.length > 0) headers["x-amz-tagging"] = new URLSearchParams(tags).toString();
   const uploadId = textOf(await s3Xml("POST", to.bucket, { key, query: { uploads: "" }, headers, signal }), "UploadId");

@@ -15,7 +15,7 @@ import { signInProblem } from "../sign-in/form.ts";
 import { Button } from "../ui/controls.tsx";
 import { FormDialog } from "../ui/dialog.tsx";
 import { Field } from "../ui/fields.tsx";
-import { formatTime } from "../ui/format.ts";
+import { formatMoment } from "../ui/format.ts";
 import { refreshAll } from "../ui/queries.ts";
 import { useStore } from "../ui/use-store.ts";
 import { signOut } from "./sign-out.ts";
@@ -41,7 +41,7 @@ export function Banners() {
       )}
       {isEnding && !current.hasEnded && (
         <p className="banner" role="status">
-          <span>You will be signed out: {formatTime(current.expiresMs)}.</span>
+          <span>You will be signed out {formatMoment(current.expiresMs)}.</span>
           <Button small onClick={() => setRenewing(true)}>
             Stay signed in
           </Button>

@@ -35,6 +35,13 @@ export function formatTime(timeMs: number): string {
   return `${near ?? DAY.format(time)}, ${CLOCK.format(time)}`;
 }
 
+/** A time inside a sentence: "today at 11:04", "16 Dec at 09:15". */
+export function formatMoment(timeMs: number): string {
+  return formatTime(timeMs)
+    .replace(/^[TY]/, (first) => first.toLowerCase())
+    .replace(", ", " at ");
+}
+
 /** "40 seconds", "5 minutes", "3 hours", "41 days". */
 export function formatDuration(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1000));

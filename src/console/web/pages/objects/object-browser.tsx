@@ -187,7 +187,8 @@ function Filters({
   const { filter, isSearch, showsDeleted } = view;
   const rows = listing.query.data;
   const folders = useMemo(() => rows?.filter(({ kind }) => kind === "folder").length ?? 0, [rows]);
-  const counts = [folders > 0 && plural(folders, "folder"), plural((rows?.length ?? 0) - folders, "object")]
+  const objects = (rows?.length ?? 0) - folders;
+  const counts = [folders > 0 && plural(folders, "folder"), (folders === 0 || objects > 0) && plural(objects, "object")]
     .filter(Boolean)
     .join(", ");
   const found = `${formatCount(listing.seen)} seen, ${formatCount(rows?.length ?? 0)} found`;

@@ -5,11 +5,11 @@ import { useState } from "react";
 import { useRights } from "../../api/account.ts";
 import { background } from "../../api/background.ts";
 import { orElse } from "../../api/errors.ts";
-import { type Entry, restoreVersion, splitKey, tagsOf, undelete, versionsOf } from "../../api/objects.ts";
+import { type Entry, headersOf, restoreVersion, splitKey, tagsOf, undelete, versionsOf } from "../../api/objects.ts";
 import { s3 } from "../../api/s3.ts";
 import { Button, classes, Name, Time } from "../../ui/controls.tsx";
 import { ConfirmDialog, useDialog } from "../../ui/dialog.tsx";
-import { formatBytes, formatTime } from "../../ui/format.ts";
+import { formatBytes } from "../../ui/format.ts";
 import { ActionButton, ActionMenu } from "../../ui/menu.tsx";
 import { Tabs } from "../../ui/page.tsx";
 import { useChange } from "../../ui/queries.ts";
@@ -31,9 +31,8 @@ interface PanelProps {
 
 /** Returns the current object with its headers, or null if there is none. */
 async function describe(bucket: string, key: string) {
-  const response = await orElse(s3("HEAD", bucket, { key }), null, "NoSuchKey", "HTTP 404");
-  if (response === null) return null;
-  const headers = Object.fromEntries(response.headers);
+  const headers = await orElse(headersOf(bucket, { key }), null, "NoSuchKey", "HTTP 404");
+  if (headers === null) return null;
   const modifiedMs = Date.parse(headers["last-modified"] ?? "");
   const entry: Entry = {
     key,
@@ -128,7 +127,7 @@ function Versions({ bucket, versions }: { bucket: string; versions: readonly Ent
   const restore = useChange(async (version: Entry) => {
     const isBelowMarkers = versions.find(({ kind }) => kind === "object") === version;
     await (isBelowMarkers ? undelete(bucket, version.key) : restoreVersion(bucket, version));
-    notify(`Restored the version of: ${formatTime(version.modifiedMs)}.`);
+    notify("The version is restored.");
   });
   const destroy = ({ key, versionId, modifiedMs }: Entry) =>
     open((close) => (

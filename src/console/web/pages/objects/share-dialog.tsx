@@ -15,7 +15,7 @@ import { copyText } from "../../ui/browser.ts";
 import { CopyButton, Icon } from "../../ui/controls.tsx";
 import { Dialog, Form } from "../../ui/dialog.tsx";
 import { Choice, Field } from "../../ui/fields.tsx";
-import { formatTime, visibleName } from "../../ui/format.ts";
+import { formatMoment, visibleName } from "../../ui/format.ts";
 import { asAttachment } from "./download.ts";
 
 const DURATIONS = [
@@ -78,7 +78,7 @@ export function ShareDialog({
           <p className="note" role="status">
             <Icon of={CircleCheck} className="ok" />
             <span className="soft">
-              {link.isCopied && "The link is copied. "}It works until: {formatTime(link.expiresMs)}.{" "}
+              {link.isCopied && "The link is copied. "}It works until {formatMoment(link.expiresMs)}.{" "}
               {link.hasOwnKey
                 ? "You can end it earlier under Shared links."
                 : "You may not create access keys, so it also ends when you sign out."}
