@@ -141,6 +141,8 @@ export function sees(within: Page | Locator, text: string | RegExp): Promise<voi
  */
 export async function inspect(page: Page, name: string): Promise<void> {
   if (await page.evaluate("window.axe === undefined")) await page.evaluate(`${AXE}; null`);
+  // Notifications go away by the clock, so what they cover would differ from run to run.
+  await page.evaluate(`document.querySelectorAll(".toast [aria-label=Dismiss]").forEach((one) => one.click())`);
   const tags = { type: "tag", values: ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"] };
   const views = [
     ["light", "light", DESKTOP, tags],

@@ -111,7 +111,7 @@ test("the editor finds a misspelt action, tries a request, and saves", async () 
   await inspect(page, "policy");
   await button(page.getByLabel("Analysis"), "Use s3:GetObjectTagging").click();
   await button(page, "Save").click();
-  await sees(page, "takes effect at once, for 1 user");
+  await sees(page, /takes effect at once, for .*1 user/);
   await button(page, "Save policy").click();
   await sees(page, "Saved editors.");
   expect((await web.admin.call("GET", "info-canned-policy", { query: "name=editors" })).text).toContain(

@@ -41,9 +41,9 @@ function Shell() {
             <CurrentPage id={id} />
           </Suspense>
         </PageBoundary>
+        <Toasts />
         <Tray />
       </main>
-      <Toasts />
     </div>
   );
 }

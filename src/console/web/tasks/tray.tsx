@@ -74,7 +74,7 @@ function Tasks() {
             </Button>
           )}
           <Button kind="plain" small onClick={() => tasks.clear()}>
-            {isComplete ? "Close" : "Cancel all"}
+            {isBusy ? "Cancel all" : "Close"}
           </Button>
           {!isComplete && (
             <Button

@@ -9,7 +9,6 @@ const SHOWN_MAX = 3;
 interface Toast {
   readonly id: number;
   readonly text: string;
-  /** An error stays until it is dismissed. */
   readonly isError?: boolean;
   readonly action?: { readonly label: string; readonly run: () => void };
 }
@@ -21,36 +20,43 @@ function dismiss(id: number): void {
   toasts.set(toasts.get().filter((toast) => toast.id !== id));
 }
 
-/** Shows a notification for ten seconds. */
+/** Shows a notification for ten seconds. One with an error or an action stays until it is dismissed. */
 export function notify(text: string, options: Omit<Toast, "id" | "text"> = {}): void {
   const id = ++lastId;
   toasts.set([...toasts.get().filter((toast) => toast.text !== text), { id, text, ...options }].slice(-SHOWN_MAX));
-  if (options.isError !== true) setTimeout(() => dismiss(id), SHOWN_MS);
+  if (options.isError !== true && options.action === undefined) setTimeout(() => dismiss(id), SHOWN_MS);
 }
 
 export function Toasts() {
   return (
-    <div className="toasts" role="status">
-      {useStore(toasts).map(({ id, text, isError, action }) => (
-        <div className="toast" key={id}>
-          <span className={isError ? "bad" : undefined}>{text}</span>
-          {action && (
+    <div className="above-tray">
+      <div className="toasts" role="status">
+        {useStore(toasts).map(({ id, text, isError, action }) => (
+          <div className="toast" key={id}>
+            <span className={isError ? "bad" : undefined}>{text}</span>
+            {action && (
+              <button
+                type="button"
+                className="btn small"
+                onClick={() => {
+                  dismiss(id);
+                  action.run();
+                }}
+              >
+                {action.label}
+              </button>
+            )}
             <button
               type="button"
-              className="btn small"
-              onClick={() => {
-                dismiss(id);
-                action.run();
-              }}
+              className="btn plain small only push"
+              aria-label="Dismiss"
+              onClick={() => dismiss(id)}
             >
-              {action.label}
+              <X className="icon" aria-hidden />
             </button>
-          )}
-          <button type="button" className="btn plain small only push" aria-label="Dismiss" onClick={() => dismiss(id)}>
-            <X className="icon" aria-hidden />
-          </button>
-        </div>
-      ))}
+          </div>
+        ))}
+      </div>
     </div>
   );
 }
