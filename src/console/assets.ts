@@ -33,7 +33,6 @@ const PAGE_POLICY = [
 ].join("; ");
 const PAGE_HEADERS: HeaderList = [
   ["Content-Security-Policy", PAGE_POLICY],
-  ["Cross-Origin-Opener-Policy", "same-origin"],
   ["Cache-Control", "no-cache"],
 ];
 /** The names of all other files contain a hash of their content. */

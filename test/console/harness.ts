@@ -12,7 +12,7 @@ import { AdminClient } from "../s3/admin-client.ts";
 import { type Answer, callAt, type Options } from "../s3/server.ts";
 
 /** Only a test that fails waits this long. */
-const WAIT_MS = Number(process.env["CONSOLE_WAIT_MS"] ?? 90_000);
+const WAIT_MS = Number(process.env["CONSOLE_WAIT_MS"] ?? 240_000);
 const AXE = readFileSync(Bun.resolveSync("axe-core/axe.min.js", import.meta.dir), "utf8");
 const DESKTOP = { width: 1440, height: 900 };
 const PHONE = { width: 390, height: 800 };

@@ -32,12 +32,12 @@ async function collect(entry: FileSystemEntry, found: LocalFile[]): Promise<void
     ]);
     return;
   }
-  const [reader, before] = [(entry as FileSystemDirectoryEntry).createReader(), found.length];
+  const reader = (entry as FileSystemDirectoryEntry).createReader();
   // Each call returns only some of the entries.
   const read = (): Promise<FileSystemEntry[]> => new Promise((resolve, reject) => reader.readEntries(resolve, reject));
-  for (let batch = await read(); batch.length > 0; batch = await read())
-    await Promise.all(batch.map((child) => collect(child, found)));
-  if (found.length === before) found.push([`${path}/`, new Blob()]);
+  let batch = await read();
+  if (batch.length === 0) found.push([`${path}/`, new Blob()]);
+  for (; batch.length > 0; batch = await read()) await Promise.all(batch.map((child) => collect(child, found)));
 }
 
 /** Queues uploads into a folder. Unless the bucket keeps versions, they ask before they replace an object. */

@@ -149,7 +149,7 @@ export function TryIt({ draft, user: fixedUser, onDecided }: TryItProps) {
             {isDisabled ? ": the user is disabled" : decisive ? ` by ${named(decisive)}` : ": no statement allows it"}
             {verdict === "deny" && allow[0] && <p>Without this statement it would be allowed by {named(allow[0])}.</p>}
             {unknownKeys.length > 0 && <p>Tried without a value for {unknownKeys.join(", ")}.</p>}
-            <p>A bucket's own policy can change this.</p>
+            {verdict !== "deny" && !isDisabled && <p>A bucket's own policy can change this.</p>}
           </div>
         </div>
       )}
