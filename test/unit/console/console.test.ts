@@ -13,8 +13,9 @@ import { consoleAddresses } from "../../../src/node/console-listener.ts";
 import { readConsoleArchive } from "../../../src/sys/console-archive.ts";
 import { realRng } from "../../../src/sys/rng.ts";
 
-describe("the built application", async () => {
-  const archive = await readConsoleArchive();
+const archive = await readConsoleArchive();
+
+describe("the built application", () => {
   const files = unzipSync(archive);
   const textOf = (name: string): string => brotliDecompressSync(files[name] as Uint8Array).toString();
   const named = (pattern: RegExp): string[] => Object.keys(files).filter((name) => pattern.test(name));

@@ -47,7 +47,7 @@ export function Details({ bucket, entry, headers }: Described) {
       </Field>
       <dl className="pairs">
         {facts
-          .filter(([, value]) => value)
+          .filter(([, value]) => Boolean(value))
           .map(([name, value]) => (
             <Fragment key={name}>
               <dt>{name.replace(METADATA, "")}</dt>
