@@ -35,7 +35,9 @@ async function bundledPackages(): Promise<string[]> {
   });
   const web = await Bun.build({ entrypoints: [resolve(ROOT, "src/console/web/main.ts")], metafile: true });
   const fonts = ["inter", "jetbrains-mono"].map((font) => `node_modules/@fontsource-variable/${font}/`);
-  const inputs = [...Object.keys({ ...metafile?.inputs, ...web.metafile?.inputs }), ...fonts];
+  // React Aria imports "client-only", which is an empty file.
+  const code = Object.entries({ ...metafile?.inputs, ...web.metafile?.inputs }).filter(([, { bytes }]) => bytes > 0);
+  const inputs = [...code.map(([path]) => path), ...fonts];
   return [...new Set(inputs.flatMap((path) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)\//.exec(path)?.[1] ?? []))].sort();
 }
 
