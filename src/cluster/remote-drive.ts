@@ -33,7 +33,7 @@ import type { CallClient, Request } from "./call-client.ts";
 import type { Lanes } from "./node-calls.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./wire/call-shapes.ts";
 import { change, commitResponse, terms } from "./wire/commit-shapes.ts";
-import { BULK_BYTES_MAX, DATA_CALL, framesRequest, stagedFile, WINDOW_BYTES } from "./wire/data-calls.ts";
+import { BULK_BYTES_MAX, DATA_CALL, framesRequest, HASH_BYTES, stagedFile, WINDOW_BYTES } from "./wire/data-calls.ts";
 import type { Frame } from "./wire/frame.ts";
 import { objectPath } from "./wire/name-shapes.ts";
 import type { Shape } from "./wire/shape.ts";
@@ -149,7 +149,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   }
 
   override async readFrames(file: ShardFile, frames: readonly ShardFrame[]): Promise<DriveOutcome<void>> {
-    const lengths = frames.map(({ slot }) => slot.length);
+    const lengths = frames.map(({ slot, withoutHash }) => slot.length + (withoutHash === true ? HASH_BYTES : 0));
     const offsets = frames.map(({ offset }) => offset);
     const total = lengths.reduce((sum, length) => sum + length, 0);
     if (!this.window.tryAcquire(total)) await this.window.acquire(total);
@@ -258,7 +258,8 @@ function readCommitResponse({ fields }: Frame): CommitResponse {
 function fill(frames: readonly ShardFrame[], region: Uint8Array | null, total: number): void {
   if (region?.length !== total) throw new FormatError("the response does not match the requested frames");
   let at = 0;
-  for (const { slot } of frames) {
+  for (const { slot, withoutHash } of frames) {
+    if (withoutHash === true) at += HASH_BYTES;
     slot.set(region.subarray(at, at + slot.length));
     at += slot.length;
   }

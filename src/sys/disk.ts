@@ -384,6 +384,15 @@ export const step = {
       layout.have + layout.want * 65536,
     ],
   }),
+  /**
+   * Computes the shards in the bit mask `want` from k of those in `have`, without hashes. `addresses`: a 64-bit address
+   * for each shard. The caller keeps that memory alive.
+   */
+  rebuild: (plan: number, addresses: Uint8Array, of: { shardBytes: number; have: number; want: number }): Step => ({
+    op: Op.rebuild,
+    flags: 0,
+    a: [plan, addresses, of.shardBytes, of.have, of.want],
+  }),
 } as const;
 
 /**

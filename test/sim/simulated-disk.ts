@@ -484,6 +484,8 @@ export class SimulatedDisk implements SharedDisk {
       const bytes = Number(symbols.sherd_s2_decode(at(0), number(1), at(2), number(3), number(4)));
       return must(bytes >= 0, Errno.EBADMSG) + bytes;
     }
+    if (op === Op.rebuild)
+      return must(symbols.sherd_rebuild(number(0), at(1), number(2), number(3), number(4)) === 0, Errno.EINVAL);
     if (op === Op.rebuildSlots)
       return must(
         symbols.sherd_rebuild_slots(number(0), at(1), number(2), number(3), number(4), 1) === 0,

@@ -1,13 +1,14 @@
 /**
- * Streams a range of a version's data to a sink. It reads k frames of each block, data shards first, and the drive's
- * task verifies their hashes. If a shard is missing or corrupt, another is read, the block is reconstructed, and the
- * damage is reported. A hung drive is hedged in the same way while other shards suffice, but is not reported. While one
- * block is sent, the next is read if memory allows. Source: docs/format.md §3, §4, §8.2.
+ * Streams a range of a version's data to a sink, from local and remote drives alike. It reads runs of blocks, and only
+ * the data shards that the range touches; the drive's task verifies their hashes. If a shard is missing or corrupt, k
+ * are read, the block is reconstructed, and the damage is reported. A hung drive is hedged in the same way while other
+ * shards suffice, but is not reported. While one run is sent, the next is read if memory allows.
+ * Source: docs/format.md §3, §4, §8.2.
  */
 import { HASH_BYTES } from "../../codec/bitrot.ts";
 import { assert } from "../../core/assert.ts";
 import type { Client } from "../../core/client-queue.ts";
-import { bad, isFulfilled } from "../../core/fan-out.ts";
+import { bad } from "../../core/fan-out.ts";
 import type { Block } from "../../core/memory/block-pool.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
@@ -22,7 +23,7 @@ const RUN_BLOCKS = 4;
  * The used fractions of the read pool up to which blocks are read in runs, and read ahead. Concurrent downloads keep
  * the threads busy without read-ahead, and what they send at once is still in the CPU cache.
  */
-const LENT_MAX = { run: 1 / 3, runAhead: 1 / 8 };
+const LENT_MAX = { run: 1 / 3, ahead: 1 / 8 };
 
 /** The location of one shard of every part: the drive's position, and the data directory on that drive. */
 export interface ShardPlace {
@@ -135,41 +136,29 @@ function* planPieces(layout: ShardLayout, offset: number, length: number): Gener
   }
 }
 
-/** The data that was read, to be sent in order. */
-interface Readable {
-  send(sink: ByteSink): Promise<void>;
-  release(): void;
-}
-
-/** Reads the blocks of a range in order, each into memory of the read pool. */
+/** Reads the blocks of a range in order, in runs, each into memory of the read pool. */
 class BlockReader {
-  /** Indices of shards that failed once. Other shards are tried before them. */
-  private readonly broken = new Set<number>();
-  /** True if the memory of a block must have room for parity shards. */
+  private readonly reading: ReadState;
+  /** True if the memory of a run must have room for parity shards. */
   private needsParity: boolean;
   private piece: Piece | undefined;
   /** Pieces of a run that could not be read together. */
   private readonly again: Piece[] = [];
-  /** The files of the data shards, from the first run on. */
-  private readonly files: KeptFile[] = [];
 
   constructor(
     private readonly set: ErasureSet,
     private readonly layout: ShardLayout,
     private readonly pieces: Iterator<Piece>,
-    private readonly how: {
-      /** Waits for drives that hang if there are no others. */
-      readonly waitsForAll: boolean;
-      readonly client: Client | undefined;
-    },
+    private readonly how: { readonly waitsForAll: boolean; readonly client: Client | undefined },
   ) {
     const hangs = (place: ShardPlace | null): boolean => place === null || set.readTimeout.isHanging(place.position);
     this.needsParity = layout.places.slice(0, layout.k).some(hangs);
+    this.reading = { set, layout, waitsForAll: how.waitsForAll, broken: new Set(), files: [] };
     this.advance();
   }
 
   close(): void {
-    for (const file of this.files) file.close();
+    for (const file of this.reading.files) file.close();
   }
 
   private advance(): void {
@@ -183,296 +172,252 @@ class BlockReader {
   }
 
   /** Starts reading the next block; null = the range is at its end. */
-  next(): Promise<Readable> | null {
+  next(): Promise<BlockRun> | null {
     const { piece } = this;
     if (piece === undefined) return null;
     this.advance();
-    return this.noted(this.acquire(piece).then((block) => this.readOne(piece, block)));
+    return handled(this.acquire(piece).then((block) => this.read([piece], block)));
   }
 
   /**
-   * Starts reading the next block while the one before is sent. Null if memory is under pressure: a slow client must
-   * not hold what others need.
+   * Starts reading the next blocks while those before are sent. Null if memory is scarce: a slow client must not hold
+   * what others need.
    */
-  ahead(): Promise<Readable> | null {
+  ahead(): Promise<BlockRun> | null {
     const { piece } = this;
     const { readBlocks } = this.set.resources;
-    if (piece === undefined || readBlocks.isUnderPressure) return null;
-    if (this.isUsual && readBlocks.lentBytes > readBlocks.capacityBytes * LENT_MAX.runAhead) return null;
+    if (piece === undefined || readBlocks.lentBytes > readBlocks.capacityBytes * LENT_MAX.ahead) return null;
     const run = this.run();
     if (run !== null) return run;
-    const block = readBlocks.tryAcquire(this.bytesOf(piece), this.how.client);
+    const block = readBlocks.tryAcquire(this.bytesOf(piece, 1), this.how.client);
     if (block === null) return null;
     this.advance();
-    return this.noted(this.readOne(piece, block));
+    return handled(this.read([piece], block));
   }
 
-  /** Whether all data shards are on drives of this process, and none of them has failed or hangs. */
-  private get isUsual(): boolean {
-    const { set, layout } = this;
-    if (this.needsParity || this.broken.size > 0 || this.again.length > 0) return false;
-    for (let shard = 0; shard < layout.k; shard++) {
-      const place = layout.places[shard] ?? null;
-      if (place === null || set.drives[place.position]?.local == null || set.readTimeout.isHanging(place.position))
-        return false;
-    }
-    return true;
-  }
-
-  private async readOne(piece: Piece, block: Block): Promise<Readable> {
-    if (!this.isUsual) return await this.read(piece, block);
-    return (await BlockRun.read(this.set, this.layout, [piece], block, this.files)) ?? (await this.oneByOne([piece]));
-  }
-
-  /** Starts reading several blocks together. Null: they are partial blocks, a drive is impaired, or memory is short. */
-  run(): Promise<Readable> | null {
-    const { set, layout, how, piece: first } = this;
-    const { readBlocks } = set.resources;
-    if (first === undefined || first.to < layout.blockBytes || !this.isUsual) return null;
+  /** Starts reading several blocks together. Null: they are partial blocks, have failed as a run, or memory is short. */
+  run(): Promise<BlockRun> | null {
+    const { layout, piece: first } = this;
+    const { readBlocks } = this.set.resources;
+    if (first === undefined || first.to < layout.blockBytes || this.again.length > 0) return null;
     if (readBlocks.lentBytes > readBlocks.capacityBytes * LENT_MAX.run) return null;
-    const block = readBlocks.tryAcquire(runBytes(layout, RUN_BLOCKS), how.client);
+    const block = readBlocks.tryAcquire(this.bytesOf(first, RUN_BLOCKS), this.how.client);
     if (block === null) return null;
-    while (this.files.length < layout.k) this.files.push(new KeptFile());
+    const { files } = this.reading;
+    while (files.length < layout.k) files.push(new KeptFile());
     const pieces = [first];
     this.advance();
     while (pieces.length < RUN_BLOCKS && this.piece?.part === first.part && this.piece.bytes === first.bytes) {
       pieces.push(this.piece);
       this.advance();
     }
-    return this.noted(
-      BlockRun.read(set, layout, pieces, block, this.files).then((run) => run ?? this.oneByOne(pieces)),
-    );
-  }
-
-  /** Reads the first of the pieces. The others come next. Nothing else is being read at this moment. */
-  private async oneByOne([first, ...others]: readonly Piece[]): Promise<Readable> {
-    if (this.piece !== undefined) others.push(this.piece);
-    this.again.push(...others);
-    this.needsParity = true;
-    this.advance();
-    return await this.read(first as Piece, await this.acquire(first as Piece));
+    return handled(this.read(pieces, block));
   }
 
   private acquire(piece: Piece): Promise<Block> {
-    return this.set.resources.readBlocks.acquire(this.bytesOf(piece), this.how.client);
+    return this.set.resources.readBlocks.acquire(this.bytesOf(piece, 1), this.how.client);
   }
 
-  private bytesOf(piece: Piece): number {
+  private bytesOf(piece: Piece, count: number): number {
     const { k, m } = this.layout;
-    return strideOf(Math.ceil(piece.bytes / k)) * (this.needsParity ? k + m : k);
+    return runBytes(Math.ceil(piece.bytes / k), count, this.needsParity ? k + m : k);
   }
 
-  /** Marks a failure as handled: the promise is awaited only after the block before it was sent. */
-  private noted(reading: Promise<Readable>): Promise<Readable> {
-    reading.then(ignore, ignore);
-    return reading;
-  }
-
-  private async read(piece: Piece, block: Block): Promise<ReadBlock> {
-    const { set, layout, broken } = this;
-    const { waitsForAll } = this.how;
-    const first = new ReadBlock(block, layout, piece);
+  /**
+   * Reads the pieces into `block`. If that fails, it reads only the first, with room for parity, and the others come
+   * next: shards that are damaged in different blocks can fail a run although each block can be read.
+   */
+  private async read(pieces: readonly Piece[], block: Block): Promise<BlockRun> {
+    const run = new BlockRun(this.reading, block, pieces);
     try {
-      if (await first.gather(set, { broken, waitsForAll })) return first;
+      if (await run.gather()) return run;
     } catch (error) {
-      first.release();
+      run.release();
       throw error;
     }
-    first.release(); // a data shard is bad, and the memory has no room for parity shards
+    run.release();
+    const [first, ...others] = pieces as readonly [Piece, ...Piece[]];
+    if (others.length > 0) {
+      this.again.unshift(...others, ...(this.piece === undefined ? [] : [this.piece]));
+      this.advance();
+    }
     this.needsParity = true;
-    const second = new ReadBlock(await this.acquire(piece), layout, piece);
-    try {
-      await second.gather(set, { broken, waitsForAll });
-      return second;
-    } catch (error) {
-      second.release();
-      throw error;
-    }
+    return await this.read([first], await this.acquire(first));
   }
 }
 
-/** The bytes that a run needs: the shards of each block consecutively, then all hashes. */
-function runBytes({ k, blockBytes }: ShardLayout, count: number): number {
-  return count * k * (Math.ceil(blockBytes / k) + HASH_BYTES);
+/** Marks a failure as handled: the promise is awaited only after the run before it was sent. */
+function handled(reading: Promise<BlockRun>): Promise<BlockRun> {
+  reading.then(ignore, ignore);
+  return reading;
+}
+
+/** What the runs of one range share. */
+interface ReadState {
+  readonly set: ErasureSet;
+  readonly layout: ShardLayout;
+  /** Waits for drives that hang if there are no others. */
+  readonly waitsForAll: boolean;
+  /** Indices of shards that failed once. Other shards are tried before them. */
+  readonly broken: Set<number>;
+  /** The open files of local data shards, from the first run of several blocks on. */
+  readonly files: KeptFile[];
+}
+
+function runBytes(shardBytes: number, blocks: number, shards: number): number {
+  return blocks * shards * (shardBytes + HASH_BYTES);
 }
 
 /**
- * Several blocks of a part, read with one call per drive and laid out as the client receives them. This is the fast
- * path for when all data shards are local and intact. ReadBlock handles every other case.
+ * Consecutive blocks of a part, read with one call for each drive. A shard that is corrupt, missing or slow is replaced
+ * by another. The memory has the data shards as the client receives them, then the parity shards, then the hashes.
  */
 class BlockRun {
-  private readonly shardBytes: number;
-
-  private constructor(
-    private readonly block: Block,
-    private readonly layout: ShardLayout,
-    private readonly pieces: readonly Piece[],
-  ) {
-    this.shardBytes = Math.ceil((pieces[0] as Piece).bytes / layout.k);
-  }
-
-  /** Reads the blocks into `block`, and releases it if they are not all there at once. Null: they are not. */
-  static async read(
-    set: ErasureSet,
-    layout: ShardLayout,
-    pieces: readonly Piece[],
-    block: Block,
-    files: readonly KeptFile[],
-  ): Promise<BlockRun | null> {
-    const run = new BlockRun(block, layout, pieces);
-    const readings = Array.from({ length: layout.k }, (_, shard) => run.readShard(set, shard, files[shard]));
-    const positions = layout.places.slice(0, layout.k).map((place) => place?.position ?? 0);
-    const { k, m } = layout;
-    const outcomes = m === 0 ? await Promise.all(readings) : await set.readTimeout.wait(positions, readings);
-    if (outcomes.length === k && outcomes.every((outcome) => outcome?.ok === true)) return run;
-    for (const reading of readings) if (!isFulfilled(reading)) block.holdUntil(reading.then(whenBuffersFreed));
-    for (const outcome of outcomes) {
-      const free = outcome === null ? undefined : whenBuffersFreed(outcome);
-      if (free !== undefined) block.holdUntil(free);
-    }
-    run.release();
-    return null;
-  }
-
-  private readShard(set: ErasureSet, shard: number, kept: KeptFile | undefined): Promise<DriveOutcome<void>> {
-    const { block, layout, pieces, shardBytes } = this;
-    const { position, dataDir } = layout.places[shard] as ShardPlace;
-    const local = set.drives[position]?.local;
-    const [first] = pieces as readonly [Piece];
-    const count = pieces.length;
-    const stride = shardBytes * layout.k;
-    const hashes = block.bytes.subarray(count * stride + shard * count * HASH_BYTES);
-    const shards = block.bytes.subarray(shard * shardBytes, count * stride);
-    const offset = first.block * (HASH_BYTES + Math.ceil(layout.blockBytes / layout.k));
-    const file = { ...layout.key, dataDir, part: first.part };
-    return local == null
-      ? Promise.resolve({ ok: false, error: set.noDrive(position) })
-      : local.readRun(file, { hashes, shards, stride, shardBytes, offset, count, kept });
-  }
-
-  async send(sink: ByteSink): Promise<void> {
-    const stride = this.shardBytes * this.layout.k;
-    let start: number | null = null;
-    for (const [i, { from, to }] of this.pieces.entries()) {
-      start ??= i * stride + from;
-      if (to === stride && i + 1 < this.pieces.length) continue; // there is no padding before the next block
-      await sink.write(this.block.bytes.subarray(start, i * stride + to));
-      start = null;
-    }
-  }
-
-  release(): void {
-    this.block[Symbol.dispose]();
-  }
-}
-
-/** Bytes from one slot of [hash][shard] to the next. Every slot is as well aligned as the block, up to 64 bytes. */
-function strideOf(shardBytes: number): number {
-  return Math.ceil((HASH_BYTES + shardBytes) / 64) * 64;
-}
-
-/** One block, read shard by shard. A shard that is bad, missing or slow is replaced by another. */
-class ReadBlock {
   /** True if a drive that hangs may still write into the block. */
   private isShared = false;
   /** Shards whose drives timed out. */
   private readonly slow: { readonly shard: number; readonly reading: Promise<DriveOutcome<void>> }[] = [];
   private readonly shardBytes: number;
-  private readonly stride: number;
+  /** The number of shards for which the memory has room: k, or k + m. */
+  private readonly slots: number;
+  /** Bit masks of the data shards that the range touches, and of the shards that were read. */
+  private readonly wanted: number;
+  private have = 0;
+  private count = 0;
 
   constructor(
+    private readonly state: ReadState,
     private block: Block,
-    private readonly layout: ShardLayout,
-    private readonly piece: Piece,
+    private readonly pieces: readonly Piece[],
   ) {
-    this.shardBytes = Math.ceil(piece.bytes / layout.k);
-    this.stride = strideOf(this.shardBytes);
+    const { k, m } = state.layout;
+    const { bytes, from, to } = pieces[0] as Piece;
+    this.shardBytes = Math.ceil(bytes / k);
+    this.slots = block.bytes.length >= runBytes(this.shardBytes, pieces.length, k + m) ? k + m : k;
+    const isWhole = pieces.length > 1 || to - from === bytes;
+    const [first, end] = isWhole ? [0, k] : [Math.floor(from / this.shardBytes), Math.ceil(to / this.shardBytes)];
+    this.wanted = (1 << end) - (1 << first);
   }
 
-  /** The number of slots in the memory: k, or k + m. */
-  private get slots(): number {
-    const { k, m } = this.layout;
-    return this.block.bytes.length >= this.stride * (k + m) ? k + m : k;
+  private isWanted(shard: number): boolean {
+    return (this.wanted & (1 << shard)) !== 0;
+  }
+  private get isEnough(): boolean {
+    return (this.have & this.wanted) === this.wanted || this.count >= this.state.layout.k;
   }
 
   /**
-   * Fills the slots of all data shards. False: a data shard is bad, and the memory has no room for parity shards.
-   * Throws QuorumError if fewer than k shards can be read.
+   * Fills the memory of the data shards that the range touches. False: that failed, but may succeed for a single block
+   * with room for parity. Throws QuorumError if fewer than k shards can be read.
    */
-  async gather(
-    set: ErasureSet,
-    { broken, waitsForAll }: { readonly broken: Set<number>; readonly waitsForAll: boolean },
-  ): Promise<boolean> {
-    const { k, m, places, key } = this.layout;
-    const { slots } = this;
-    const hasOthers = places.slice(slots).some((place) => place !== null);
-    const hangs = (shard: number): boolean => set.readTimeout.isHanging((places[shard] as ShardPlace).position);
+  async gather(): Promise<boolean> {
+    const { set, layout, broken, waitsForAll } = this.state;
+    const { k, m, places, key } = layout;
+    const hasOthers = places.slice(this.slots).some((place) => place !== null);
     // A hung drive pins every block that it is given, so it is used only as a last resort.
     const isLastResort = m === 0 || (waitsForAll && !hasOthers);
-    const candidates = [...places.keys()].filter(
-      (shard) => places[shard] !== null && shard < slots && (isLastResort || !hangs(shard)),
-    );
-    const readPenalty = (shard: number): number => (broken.has(shard) ? 2 : Number(hangs(shard)));
-    candidates.sort((a, b) => readPenalty(a) - readPenalty(b) || a - b);
+    const { candidates, firstCount } = this.candidates(isLastResort);
     const gone = new Set<number>();
-    let have = 0;
-    let count = 0;
-    for (let at = 0; count < k && at < candidates.length; ) {
-      const tried = candidates.slice(at, at + (k - count));
+    for (let at = 0; !this.isEnough && at < candidates.length; ) {
+      const tried = candidates.slice(at, at + (at === 0 ? firstCount : k - this.count));
       at += tried.length;
-      const readings = tried.map((shard) => this.readShard(set, shard));
-      const positions = tried.map((shard) => (places[shard] as ShardPlace).position);
-      const outcomes = m === 0 ? await Promise.all(readings) : await set.readTimeout.wait(positions, readings);
-      for (const [i, outcome] of outcomes.entries()) {
-        const shard = tried[i] as number;
-        if (outcome === null) this.leave(shard, readings[i] as Promise<DriveOutcome<void>>);
-        else if (outcome.ok) {
-          have |= 1 << shard;
-          count++;
-        } else {
-          broken.add(shard);
-          if (isShardGone(outcome.error)) gone.add((places[shard] as ShardPlace).position);
-          if (outcome.error.buffersFreed !== null) this.share(outcome.error.buffersFreed);
-        }
-      }
+      await this.readShards(tried, gone);
     }
     if (isLastResort)
-      for (const { shard, reading } of this.slow) {
-        if (count >= k) break;
-        if (!(await reading).ok) continue;
-        have |= 1 << shard;
-        count++;
-      }
+      for (const { shard, reading } of this.slow) if (!this.isEnough && (await reading).ok) this.received(shard);
     if (broken.size > 0) set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "shard" });
-    if (count < k && hasOthers) return false;
-    if (count < k) throw tooFewShards(set, this.layout, { part: this.piece.part, read: count, gone });
-    if (this.isShared) this.relocate(set);
-    await this.rebuild(set, have);
+    if (!this.isEnough && (hasOthers || this.pieces.length > 1)) return false;
+    if (!this.isEnough)
+      throw tooFewShards(set, layout, { part: (this.pieces[0] as Piece).part, read: this.count, gone });
+    if (this.isShared) this.relocate();
+    if ((this.have & this.wanted) !== this.wanted) await this.reconstruct();
     return true;
   }
 
-  /** Computes the data shards that were not read. */
-  private async rebuild(set: ErasureSet, have: number): Promise<void> {
-    const { k, m } = this.layout;
-    const want = ((1 << k) - 1) & ~have;
-    if (want === 0) return;
-    const plan = set.resources.codec.plan(k, m);
-    const { error } = await set.resources.jobs.run([
-      step.rebuildSlots(plan, this.block.bytes, { stride: this.stride, shardBytes: this.shardBytes, have, want }),
-    ]);
-    assert(error === 0, "k shards rebuild the others");
+  /** The shards in the order in which they are tried, and how many are read first: the wanted ones, or else k. */
+  private candidates(isLastResort: boolean): { readonly candidates: number[]; readonly firstCount: number } {
+    const { set, layout, broken } = this.state;
+    const { k, places } = layout;
+    const hangs = (shard: number): boolean => set.readTimeout.isHanging((places[shard] as ShardPlace).position);
+    const candidates = [...places.keys()].filter(
+      (shard) => places[shard] !== null && shard < this.slots && (isLastResort || !hangs(shard)),
+    );
+    const penalty = (shard: number): number =>
+      broken.has(shard) ? 3 : hangs(shard) ? 2 : Number(!this.isWanted(shard));
+    candidates.sort((a, b) => penalty(a) - penalty(b) || a - b);
+    const direct = candidates.filter((shard) => penalty(shard) === 0);
+    const isDirect = direct.reduce((mask, shard) => mask | (1 << shard), 0) === this.wanted;
+    return { candidates, firstCount: isDirect ? direct.length : k };
   }
 
-  private readShard(set: ErasureSet, shard: number): Promise<DriveOutcome<void>> {
-    const { layout } = this;
+  /** `gone` gets the positions of drives whose shard is missing or corrupt. */
+  private async readShards(shards: readonly number[], gone: Set<number>): Promise<void> {
+    const { set, layout, broken } = this.state;
+    const readings = shards.map((shard) => this.readShard(shard));
+    const positions = shards.map((shard) => (layout.places[shard] as ShardPlace).position);
+    const outcomes = layout.m === 0 ? await Promise.all(readings) : await set.readTimeout.wait(positions, readings);
+    for (const [i, outcome] of outcomes.entries()) {
+      const shard = shards[i] as number;
+      if (outcome === null) this.leave(shard, readings[i] as Promise<DriveOutcome<void>>);
+      else if (outcome.ok) this.received(shard);
+      else {
+        broken.add(shard);
+        if (isShardGone(outcome.error)) gone.add(positions[i] as number);
+        if (outcome.error.buffersFreed !== null) this.share(outcome.error.buffersFreed);
+      }
+    }
+  }
+
+  private received(shard: number): void {
+    this.have |= 1 << shard;
+    this.count++;
+  }
+
+  /** The offset in memory of a shard of the run's `n`th block. */
+  private offsetOf(shard: number, n: number): number {
+    const { k, m } = this.state.layout;
+    return this.shardBytes * (shard < k ? n * k + shard : this.pieces.length * k + n * m + shard - k);
+  }
+
+  private readShard(shard: number): Promise<DriveOutcome<void>> {
+    const { set, layout, files } = this.state;
+    const { pieces, shardBytes } = this;
+    const { bytes } = this.block;
     const { position, dataDir } = layout.places[shard] as ShardPlace;
     const drive = set.drives[position];
     if (drive == null) return Promise.resolve(bad(set.noDrive(position)));
-    const full = Math.ceil(layout.blockBytes / layout.k);
-    const slot = this.block.bytes.subarray(shard * this.stride, shard * this.stride + HASH_BYTES + this.shardBytes);
-    return drive.readFrames({ ...layout.key, dataDir, part: this.piece.part }, [
-      { slot, offset: this.piece.block * (HASH_BYTES + full) },
-    ]);
+    const [{ part, block }] = pieces as readonly [Piece];
+    const file = { ...layout.key, dataDir, part };
+    const frameBytes = HASH_BYTES + Math.ceil(layout.blockBytes / layout.k);
+    const count = pieces.length;
+    const start = this.offsetOf(shard, 0);
+    const stride = this.offsetOf(shard, 1) - start;
+    if (drive.local === null) {
+      const slotOf = (n: number): Uint8Array => bytes.subarray(start + n * stride, start + n * stride + shardBytes);
+      const frames = pieces.map((_, n) => ({ slot: slotOf(n), offset: (block + n) * frameBytes, withoutHash: true }));
+      return drive.readFrames(file, frames);
+    }
+    const hashes = bytes.subarray(count * (this.slots * shardBytes + shard * HASH_BYTES));
+    const [shards, offset] = [bytes.subarray(start), block * frameBytes];
+    return drive.local.readRun(file, { hashes, shards, stride, shardBytes, offset, count, kept: files[shard] });
+  }
+
+  /** Computes the wanted shards that were not read. */
+  private async reconstruct(): Promise<void> {
+    const { codec, jobs } = this.state.set.resources;
+    const { k, m } = this.state.layout;
+    const { shardBytes, have } = this;
+    const base = BigInt(codec.ptr(this.block.bytes));
+    const steps = this.pieces.map((_, n) => {
+      const addresses = new BigUint64Array(new ArrayBuffer(1024));
+      for (let shard = 0; shard < k + m; shard++) addresses[shard] = base + BigInt(this.offsetOf(shard, n));
+      return step.rebuild(codec.plan(k, m), new Uint8Array(addresses.buffer), {
+        shardBytes,
+        have,
+        want: this.wanted & ~have,
+      });
+    });
+    assert((await jobs.run(steps)).error === 0, "k shards rebuild the others");
   }
 
   /** Continues without a shard. Its drive still fills the slot when it responds. */
@@ -487,21 +432,21 @@ class ReadBlock {
   }
 
   /** Moves the shards to memory that no drive writes into. A drive that hangs may still fill its slot. */
-  private relocate(set: ErasureSet): void {
-    const fresh = set.resources.readBlocks.replace(this.block);
+  private relocate(): void {
+    const fresh = this.state.set.resources.readBlocks.replace(this.block);
     fresh.bytes.set(this.block.bytes.subarray(0, fresh.bytes.length));
     this.release();
     this.block = fresh;
   }
 
   async send(sink: ByteSink): Promise<void> {
-    const { from, to } = this.piece;
-    for (let at = from; at < to; ) {
-      const shard = Math.floor(at / this.shardBytes);
-      const end = Math.min(to, (shard + 1) * this.shardBytes);
-      const start = shard * this.stride + HASH_BYTES + (at - shard * this.shardBytes);
-      await sink.write(this.block.bytes.subarray(start, start + end - at));
-      at = end;
+    const stride = this.shardBytes * this.state.layout.k;
+    let start: number | null = null;
+    for (const [i, { from, to }] of this.pieces.entries()) {
+      start ??= i * stride + from;
+      if (to === stride && i + 1 < this.pieces.length) continue; // there is no padding before the next block
+      await sink.write(this.block.bytes.subarray(start, i * stride + to));
+      start = null;
     }
   }
 

@@ -201,6 +201,8 @@ export interface Frame {
   /** Memory for the hash of 32 bytes and the shard after it. The drive fills it. */
   readonly slot: Uint8Array;
   readonly offset: number;
+  /** The slot is for the shard alone. Its hash is verified all the same. */
+  readonly withoutHash?: boolean;
 }
 /** Consecutive frames of a shard file, with hashes and shards in separate buffers. */
 export interface FrameRun {

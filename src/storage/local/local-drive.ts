@@ -491,8 +491,9 @@ export class LocalDrive implements Drive {
 
   async readFrames(file: ShardFile, frames: readonly Frame[]): Promise<DriveOutcome<void>> {
     const steps: Step[] = [step.openRead(this.shardPath(file))];
-    for (const { slot, offset } of frames)
-      steps.push(step.readFrame(slot.subarray(0, HASH_BYTES), slot.subarray(HASH_BYTES), offset));
+    for (const { slot, offset, withoutHash } of frames)
+      if (withoutHash === true) steps.push(step.readFrame(new Uint8Array(new ArrayBuffer(1024)), slot, offset));
+      else steps.push(step.readFrame(slot.subarray(0, HASH_BYTES), slot.subarray(HASH_BYTES), offset));
     const { error } = await this.disk.run(steps);
     return this.files.outcome(`read ${file.bucket}/${file.path} part.${file.part}`, error);
   }

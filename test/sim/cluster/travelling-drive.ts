@@ -148,9 +148,9 @@ export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) impleme
   /** The frames come back as bytes, and are copied to the caller's memory before the call returns, never later. */
   private async readSlots(file: unknown, frames: readonly Frame[]): Answer {
     const asked = copied(file) as Parameters<Drive["readFrames"]>[0];
-    const sizes = frames.map(({ slot, offset }) => ({ bytes: slot.length, offset }));
+    const sizes = frames.map(({ slot, ...at }) => ({ bytes: slot.length, ...at }));
     const answer = await this.way.call<Uint8Array[]>(async (drive) => {
-      const slots = sizes.map(({ bytes, offset }) => ({ slot: new Uint8Array(bytes), offset }));
+      const slots = sizes.map(({ bytes, ...at }) => ({ slot: new Uint8Array(bytes), ...at }));
       const read = await drive.readFrames(asked, slots);
       return read.ok ? good(slots.map(({ slot }) => slot)) : sent(read);
     });

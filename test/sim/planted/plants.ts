@@ -425,8 +425,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "reads of data wait for a drive that hangs",
     file: "src/erasure/shards/read-shards.ts",
-    find: "as ShardPlace).position);\n      const outcomes = m === 0 ?",
-    replace: "as ShardPlace).position);\n      const outcomes = m >= 0 ?",
+    find: "as ShardPlace).position);\n      const outcomes = layout.m === 0 ?",
+    replace: "as ShardPlace).position);\n      const outcomes = layout.m >= 0 ?",
     by: "test/sim/faults/slow-reads.test.ts",
     test: "data that hang",
     isQuick: true,
