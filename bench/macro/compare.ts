@@ -7,6 +7,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { ENGINE_OPTIONS } from "../../src/sys/process-life.ts";
 import { S3Client } from "../../test/cluster/s3-client.ts";
 import { freePort } from "./server-process.ts";
 
@@ -61,6 +62,7 @@ class Build {
       const profile = `--cpu-prof --cpu-prof-dir=${resolve(values.profile ?? ".")} --cpu-prof-name=${basename(this.binary)}.cpuprofile`;
       const env = {
         ...{ MINIO_ROOT_USER: USER, MINIO_ROOT_PASSWORD: PASSWORD, MINIO_CI_CD: "1", MINIO_BROWSER: "off" },
+        ...ENGINE_OPTIONS, // so that the server does not restart itself, which ends a profile
         ...(node === 0 && values.profile !== undefined ? { BUN_OPTIONS: profile } : {}),
       };
       const command = [resolve(this.binary), "server", "--address", address, endpoints];
