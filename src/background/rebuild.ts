@@ -20,6 +20,9 @@ import type { ManagedSet } from "./managed-set.ts";
 /** Not throttled: redundancy takes priority over latency. */
 export const REBUILD: JobKind = { name: "rebuild", scope: "node", pollMs: 60_000, speed: null };
 
+/** A small key spends most of its heal waiting for fsyncs, which concurrent keys share. */
+const KEYS_AT_ONCE = 12;
+
 /** A drive that is being filled. */
 interface Target {
   readonly slot: DriveSlot;
@@ -45,7 +48,7 @@ export class RebuildJob extends DriveHeal implements Job {
     private readonly managed: ManagedSet,
     deps: RepairDeps,
   ) {
-    super(managed.set, { ...deps, deep: false });
+    super(managed.set, { ...deps, deep: false }, KEYS_AT_ONCE);
   }
 
   get isActive(): boolean {
