@@ -13,6 +13,8 @@ export interface View {
   readonly inDoubt: boolean;
   /** The drive missed a write of the key. What it holds may be out of date, and counts only if another drive agrees. */
   readonly isBehind?: boolean;
+  /** The drive is behind, but has lost nothing: a version that it lacks never reached it, or was removed. */
+  readonly isIntact?: boolean;
   readonly meta: XlMeta | null;
 }
 interface Vote {
@@ -63,7 +65,7 @@ export interface Merged {
  * last change wins.
  *
  * A drive that is behind corroborates others but proves nothing alone. What it holds may never have been committed, and
- * what it lacks may have been, because it may have overwritten an unreadable `xl.meta`.
+ * what it lacks may have been, unless it is known not to have overwritten an unreadable `xl.meta`.
  */
 export function mergeVersions(
   views: readonly View[],
@@ -98,8 +100,7 @@ export function mergeVersions(
       (isShort && !isLeftByLoss(votes, views, { needed, replaced, drives, had }))
     ) {
       dropped.push(header);
-      const inconclusive =
-        unresponsive + views.filter(({ drive, isBehind }) => isBehind === true && !holds(votes, drive)).length;
+      const inconclusive = unresponsive + views.filter((view) => mayHaveLost(view) && !holds(votes, view.drive)).length;
       if (had + inconclusive >= ackQuorum(header, drives, defaultData)) undecided.push(header);
       continue;
     }
@@ -135,6 +136,10 @@ function isLeftByLoss(
 function hasShards(version: XlVersion): boolean {
   const body = decodedVersion(version);
   return body.type === 1 && body.sizeBytes > 0;
+}
+
+function mayHaveLost({ isBehind, isIntact }: View): boolean {
+  return isBehind === true && isIntact !== true;
 }
 
 function holds(votes: readonly Vote[], drive: number): boolean {

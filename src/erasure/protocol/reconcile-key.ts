@@ -9,6 +9,7 @@ import { fingerprint } from "../../storage/index/index-row.ts";
 import { readMeta, type XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
+import type { HintSink } from "../set/damage.ts";
 import { deleteQuorum, readQuorum } from "../set/quorum.ts";
 import { doubtQuorum, evaluateDoubts } from "./doubts.ts";
 import { type Merged, type MergedVersion, mergeVersions, type View } from "./merge-versions.ts";
@@ -44,6 +45,7 @@ export interface SetShape {
   readonly dataShards: number;
   /** Positions of replaced drives that are being rebuilt. What such a drive lacks proves nothing. */
   readonly rebuilding: ReadonlySet<number>;
+  readonly hints?: Pick<HintSink, "hasOnlyMissed"> | null;
 }
 /** An operation is in doubt, and the responding drives cannot determine whether it committed. */
 export class InDoubt extends QuorumError {
@@ -156,8 +158,9 @@ export function reconcileKey(
     const meta = typeof found === "string" ? null : found;
     metas[i] = meta;
     const isBehind = behind?.has(i) === true;
+    const isIntact = isBehind && set.hints?.hasOnlyMissed(i, key) === true;
     if (found !== "unreadable")
-      views.push({ drive: i, stamp: state.stamp, inDoubt: state.prev !== null, isBehind, meta });
+      views.push({ drive: i, stamp: state.stamp, inDoubt: state.prev !== null, isBehind, isIntact, meta });
     if (state.stamp > highest) highest = state.stamp;
     if (state.promised > highest) highest = state.promised;
   }

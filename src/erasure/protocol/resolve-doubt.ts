@@ -200,7 +200,8 @@ async function settleEverywhere(set: ErasureSet, decided: Committed): Promise<bo
   const done = await callDrives(set, (drive) => drive.settle(key, stamp));
   set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
   const unresponsive = [...done.keys()].filter((i) => done[i]?.ok === false);
-  if (unresponsive.length > 0) set.hints?.addHint(decided, unresponsive); // a drive that does not respond may lack it
+  // A drive that does not respond may lack it.
+  if (unresponsive.length > 0) set.hints?.addHint(decided, unresponsive, true);
   return done.every((o, i) => set.drives[i] === null || o.ok);
 }
 

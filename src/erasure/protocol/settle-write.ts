@@ -96,12 +96,17 @@ export function addHintsForMissed(set: ErasureSet, done: Acknowledged, replacedD
   const missed = [...votes.keys()].filter((i) => (votes[i] !== "late" && !isDone(votes[i])) || replacedDamaged.has(i));
   if (replacedDamaged.size > 0)
     set.resources.damage.report({ bucket: plan.key.bucket, path: plan.key.path, why: "missed-write" });
-  if (missed.length > 0) addHint(set, done, missed);
+  if (missed.length > 0) addHint(set, done, missed, replacedDamaged.size === 0);
 }
 
 /** Records a hint. Only a delete must name versions: a put that is healed later replaces the same versions again. */
-function addHint(set: ErasureSet, { plan, stamp, changes }: Acknowledged, missed: readonly number[]): void {
-  set.hints?.addHint({ key: plan.key, stamp, removed: removedIn(changes) }, missed);
+function addHint(
+  set: ErasureSet,
+  { plan, stamp, changes }: Acknowledged,
+  missed: readonly number[],
+  isIntact: boolean,
+): void {
+  set.hints?.addHint({ key: plan.key, stamp, removed: removedIn(changes) }, missed, isIntact);
 }
 
 /** The ids of the versions that the changes remove, if they do. */
@@ -201,7 +206,7 @@ class LateVotes extends LateResponses implements Unsettled {
     const vote = voteOf(plan, response);
     if (!isDone(vote)) {
       this.isTakenByAll = false;
-      addHint(set, done, [position]);
+      addHint(set, done, [position], true);
       reportMissed(set, plan.key);
     }
     const drive = set.drives[position] ?? null;
@@ -246,7 +251,7 @@ async function settleDecided(set: ErasureSet, decided: Committed): Promise<void>
   set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
   const settled = await set.each((drive) => drive.settle(key, stamp));
   const unresponsive = [...settled.keys()].filter((i) => settled[i]?.ok === false);
-  if (unresponsive.length > 0) set.hints?.addHint(decided, unresponsive);
+  if (unresponsive.length > 0) set.hints?.addHint(decided, unresponsive, true);
   forgetUnsettled(set, nameOf(key), stamp);
 }
 

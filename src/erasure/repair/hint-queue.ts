@@ -18,6 +18,8 @@ export interface Missed {
   /** Id of the version that the operation removed or replaced; "" = none, or not known. */
   readonly removed: string;
   readonly sinceMs: number;
+  /** The drive has lost nothing that it had of the key. Not stored: a hint that was read from a note never says so. */
+  readonly isIntact?: boolean;
 }
 export interface Hint {
   readonly key: ObjectPath;
@@ -36,6 +38,8 @@ interface Entry {
   readonly sinceMs: number;
   /** Lines by the id of the removed version. */
   readonly lines: Map<string, Line>;
+  /** True if every hint for the key said so. */
+  isIntact: boolean;
 }
 export interface Segment {
   readonly number: number;
@@ -74,6 +78,9 @@ export class HintQueue {
   has(name: string): boolean {
     return this.entries.has(name);
   }
+  isIntact(name: string): boolean {
+    return this.entries.get(name)?.isIntact === true;
+  }
   get(name: string): Hint | null {
     const entry = this.entries.get(name);
     return entry === undefined ? null : hintOf(entry);
@@ -91,6 +98,8 @@ export class HintQueue {
    * operation.
    */
   add(missed: Missed): boolean {
+    const known = this.entries.get(nameOf(missed.key));
+    if (known !== undefined) known.isIntact &&= missed.isIntact === true;
     if (this.isIncomplete && !this.isCompared) return false;
     if (!this.isUnseen(missed)) return true;
     const text = textOf(missed);
@@ -196,7 +205,13 @@ export class HintQueue {
     segment.live++;
     this.bytes += bytes;
     const name = nameOf(line.key);
-    const entry = this.entries.get(name) ?? { key: line.key, sinceMs: line.sinceMs, lines: new Map<string, Line>() };
+    const entry = this.entries.get(name) ?? {
+      key: line.key,
+      sinceMs: line.sinceMs,
+      lines: new Map<string, Line>(),
+      isIntact: true,
+    };
+    entry.isIntact &&= line.isIntact === true;
     this.entries.set(name, entry);
     const before = entry.lines.get(line.removed);
     if (before !== undefined) this.drop(entry, before);

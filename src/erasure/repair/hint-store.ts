@@ -73,11 +73,11 @@ export class HintStore implements HintSink {
     return `${this.folder}/run`;
   }
 
-  addHint({ key, stamp, removed }: Committed, positions: readonly number[]): void {
+  addHint({ key, stamp, removed }: Committed, positions: readonly number[], isIntact = false): void {
     const sinceMs = this.set.resources.clock.nowMs();
     for (const position of positions)
       for (const id of removed.length === 0 ? [""] : removed)
-        this.queues[position]?.add({ key, stamp, removed: id, sinceMs });
+        this.queues[position]?.add({ key, stamp, removed: id, sinceMs, isIntact });
     this.flushLater();
   }
 
@@ -91,6 +91,11 @@ export class HintStore implements HintSink {
       found.add(position);
     }
     return found;
+  }
+
+  hasOnlyMissed(position: number, key: ObjectPath): boolean {
+    const queue = this.queues[position] as HintQueue;
+    return !queue.isIncomplete && !this.isUnsure(position) && queue.isIntact(nameOf(key));
   }
 
   unaccounted(): ReadonlySet<number> | null {

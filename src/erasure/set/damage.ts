@@ -23,8 +23,13 @@ export interface Committed {
   readonly removed: readonly string[];
 }
 export interface HintSink {
-  /** Records that the drives at these positions missed the write. */
-  addHint(committed: Committed, positions: readonly number[]): void;
+  /**
+   * Records that the drives at these positions missed the write. `isIntact`: the caller knows that they have lost
+   * nothing that they had before.
+   */
+  addHint(committed: Committed, positions: readonly number[], isIntact?: boolean): void;
+  /** True if the drive is behind on the key only because it missed writes, and has lost nothing of it. */
+  hasOnlyMissed(position: number, key: ObjectPath): boolean;
   /** Positions of the drives that missed a write of the key, so their state of it may be stale. Null = no drive. */
   behind(key: ObjectPath): ReadonlySet<number> | null;
   /** Positions of the drives that may have missed or lost more than their hints record. Null = no drive. */

@@ -4,6 +4,7 @@ import type { ManagedSet } from "../../../src/background/managed-set.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { listRequest, NO_SIGNAL, putBytes } from "../simulated-store.ts";
+import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const FOUR = { nodes: 4, drivesEach: 1, parity: 1, inlineBytesMax: 4096, hasMaintenance: false };
@@ -38,4 +39,29 @@ test("a listing fails rather than omit a key that is only on drives that are yet
     await all.time.finish(hintStore.joins(position, set.drives[position] as Drive, false));
   const listing = all.store(2).pools.list(listRequest({}));
   expect(await all.time.finish(listing.catch((error: { code: string }) => error.code))).toBe("ReadQuorum");
+});
+
+test("versions are listed while one drive has missed a removal, another a write, and a node is dead", async () => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...FOUR, parity: 2 });
+  all.network.hasLateCalls = false;
+  const clients = new KeyClients(all);
+  const put = (node: number): Promise<unknown> =>
+    all.time.finish(clients.put({ node, key: "k" }, 900, { isVersioned: true }));
+  const without = async (node: number, other: number, change: () => Promise<unknown>): Promise<void> => {
+    all.network.cut(node, other);
+    await all.time.pass(3_000);
+    await change();
+    await all.time.pass(3_000);
+    all.network.mend(node, other);
+    await all.time.pass(3_000);
+  };
+  await put(2);
+  await without(2, 1, () =>
+    all.time.finish(clients.remove({ node: 2, key: "k" }, clients.idsOf("k").at(-1) as string)),
+  );
+  await without(3, 2, () => put(3));
+  all.node(4).kill();
+  await all.time.pass(3_000);
+  const { entries } = await all.time.finish(all.store(3).pools.list(listRequest({ allVersions: true })));
+  expect(entries).toHaveLength(1);
 });

@@ -42,6 +42,7 @@ async function hung(seed: number): Promise<Hung> {
     },
     behind: () => null,
     unaccounted: () => null,
+    hasOnlyMissed: () => false,
     removed: () => null,
   };
   Object.assign(store.set, { hints });

@@ -53,6 +53,7 @@ async function late(
     addHint: (_: Committed, positions) => void hinted.push(...positions),
     behind: () => null,
     unaccounted: () => null,
+    hasOnlyMissed: () => false,
     removed: () => null,
   };
   Object.assign(store.set, { hints });
