@@ -55,13 +55,16 @@ test("versions are listed while one drive has missed a removal, another a write,
     all.network.mend(node, other);
     await all.time.pass(3_000);
   };
+  for (const { number } of all.nodes) await all.time.finish(all.store(number).healQueue.stop());
   await put(2);
+  await all.time.pass(1_000);
   await without(2, 1, () =>
     all.time.finish(clients.remove({ node: 2, key: "k" }, clients.idsOf("k").at(-1) as string)),
   );
   await without(3, 2, () => put(3));
   all.node(4).kill();
   await all.time.pass(3_000);
-  const { entries } = await all.time.finish(all.store(3).pools.list(listRequest({ allVersions: true })));
-  expect(entries).toHaveLength(1);
+  const { pools, sets } = all.store(3);
+  expect(sets[0]?.hintStore.behind({ bucket: "bucket", path: "k" })).toEqual(new Set([1]));
+  expect(await all.time.finish(pools.readAllVersions("bucket", "k"))).toHaveLength(1);
 });
