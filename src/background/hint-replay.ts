@@ -19,14 +19,18 @@ import { type HealWork, NO_WORK, WorkCounter } from "./heal/heal-work.ts";
 import { type RepairDeps, repairKey } from "./heal/repair-key.ts";
 import type { OrphanedHints } from "./orphaned-hints.ts";
 
-const RETRY_MS = 5_000;
-/** Maximum exponential backoff for a drive on which no hint could be replayed. */
+const POLL_MS = 5_000;
+/**
+ * Exponential backoff for a drive that keeps hints. It starts short: a heal fails whenever a client changes the key
+ * meanwhile, and until it succeeds, the versions that the drive missed would not survive the loss of another node.
+ */
+const RETRY_MS = 50;
 const RETRY_MS_MAX = 60_000;
 /** A bucket that only this drive has is not removed before it is this old, because it may be under construction. */
 const STRAY_BUCKET_MS = 60_000;
 
 /** The hint store is the durable list of its work. */
-export const REPLAY: JobKind = { name: "replay", scope: "memory", pollMs: RETRY_MS, speed: null };
+export const REPLAY: JobKind = { name: "replay", scope: "memory", pollMs: POLL_MS, speed: null };
 
 export interface ReplayDeps extends RepairDeps {
   /** Absent: no other node writes to the drives. */
@@ -50,6 +54,13 @@ export class ReplayJob implements Job {
     private readonly hintStore: HintStore,
     private readonly deps: ReplayDeps,
   ) {}
+
+  get dueInMs(): number {
+    const nowMs = this.set.clock.elapsedMs();
+    return Math.min(
+      ...[...this.backoffs.values()].map(({ untilMs }) => (untilMs > nowMs ? untilMs - nowMs + 1 : POLL_MS)),
+    );
+  }
 
   workOn(drive: Drive | null): HealWork {
     return this.work.get(drive)?.at(this.set.clock.elapsedMs()) ?? NO_WORK;
@@ -129,6 +140,7 @@ export class ReplayJob implements Job {
     for (const [position, drive] of set.drives.entries()) {
       if (drive === null || drive.state === "faulty" || !hintStore.hasHintsFor(position)) {
         this.work.delete(drive);
+        if (drive !== null) this.backoffs.delete(drive);
         continue;
       }
       const startedMs = set.clock.elapsedMs();
@@ -146,13 +158,12 @@ export class ReplayJob implements Job {
     const nowMs = this.set.clock.elapsedMs();
     const left = this.hintStore.facts()[position]?.keys ?? 0;
     if (left === 0) this.work.delete(drive);
-    if (settled === 0 && left > 0) {
-      const tries = work.retries + 1;
-      this.backoffs.set(drive, { untilMs: nowMs + Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** Math.min(tries, 8)), tries });
-      return;
-    }
-    this.backoffs.delete(drive);
     const ms = Math.round(nowMs - startedMs);
+    if (settled < before && left > 0) {
+      const tries = settled > 0 ? 0 : work.retries + 1;
+      this.backoffs.set(drive, { untilMs: nowMs + Math.min(RETRY_MS_MAX, Math.max(ms, RETRY_MS * 2 ** tries)), tries });
+    } else this.backoffs.delete(drive);
+    if (settled === 0 && left > 0) return;
     this.deps.log.info("missed writes replayed", { endpoint: drive.endpoint, before, settled, left, ms });
   }
 

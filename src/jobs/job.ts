@@ -50,6 +50,8 @@ export interface Job {
   readonly set: ErasureSet;
   /** Entries that are visited at the same time. */
   readonly concurrency: number;
+  /** In how many ms `due` should be asked again, if that is before the next poll. */
+  readonly dueInMs?: number;
   /** How often the status is saved during a pass. Default: every 30 s. */
   readonly checkpointMs?: number;
   /** The type and name under which `mc admin trace` shows visits of objects. Default: it does not. */

@@ -180,7 +180,7 @@ export class SetLoop<J extends Job> {
     if (this.errors > 0) return Math.min(pollMs, backoffMs(this.errors));
     const nowMs = this.clock.nowMs();
     const failed = this.lease?.aborted === false ? (this.status?.failed ?? []) : [];
-    return Math.min(pollMs, ...failed.map((key) => untilRetry(key, nowMs)));
+    return Math.min(pollMs, this.job.dueInMs ?? pollMs, ...failed.map((key) => untilRetry(key, nowMs)));
   }
 
   private failed({ bucket, path }: ObjectPath, error: unknown): void {
