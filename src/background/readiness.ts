@@ -1,7 +1,7 @@
 /**
  * Readiness decides when a starting node reports ready: once its drives have caught up with all nodes' hints. A rolling
  * update waits for that before it stops the next node. The node serves requests before then too (ADR 0051). Afterwards
- * it is unready only while it is partitioned (ADR 0061).
+ * it is unready only while it is partitioned, and until it has caught up after that (ADR 0061).
  */
 import type { Pools } from "../erasure/pools/pools.ts";
 import { type ClusterHealth, clusterHealth, isOnline, type SetHealth } from "../erasure/set/health.ts";
@@ -18,6 +18,10 @@ const REPORT_TIMEOUT_MS = 10_000;
 const STALLED_MS = 5 * 60_000;
 /** After a takeover no node is ready before the drives are compared, but a large store serves after this time. */
 const TAKEOVER_MS = 60_000;
+/** After an outage, the peers reconnect within this time. */
+const RECONNECT_MS = 3_000;
+/** A node that is catching up after an outage reports ready anyway if it makes no progress for this long. */
+const OUTAGE_STALLED_MS = 30_000;
 
 export interface ReadinessOptions {
   readonly sets: readonly ManagedSet[];
@@ -41,6 +45,8 @@ export class Readiness {
   private progressMs: number;
   private lastHintCount = Number.POSITIVE_INFINITY;
   private isLogged = false;
+  /** When a peer or a drive last came back. Null: this node has caught up since. */
+  private returnedMs: number | null = null;
 
   constructor(private readonly options: ReadinessOptions) {
     const { clock, log, isShared } = options;
@@ -60,6 +66,35 @@ export class Readiness {
   }
   stop(): Promise<void> {
     return this.worker.stop();
+  }
+
+  /** Called when a peer or a drive is back. For all that this node knows, it was the one that was offline. */
+  driveReturned(): void {
+    if (!this.isReady || !this.options.isShared) return;
+    this.returnedMs = this.progressMs = this.options.clock.elapsedMs();
+    this.lastHintCount = Number.POSITIVE_INFINITY;
+  }
+
+  /**
+   * Whether the node has caught up, since its start and since its last outage. Until then the writes that it missed
+   * lack its shards, so whoever waits for readiness before stopping another node must go on waiting.
+   */
+  async isCaughtUp(): Promise<boolean> {
+    if (!this.isReady || this.returnedMs === null) return this.isReady;
+    const { reports, sets, clock } = this.options;
+    const { drives } = await reports.survey();
+    const nowMs = clock.elapsedMs();
+    const sinceMs = nowMs - (this.returnedMs ?? Number.NEGATIVE_INFINITY);
+    // Younger hints are due to load. A peer that still has the drive offline cannot replay, and is not waited for.
+    const missed = drives.filter(
+      (one) => one.hintCount > 0 && one.oldestHintMs >= sinceMs && (!one.isOffline || sinceMs < RECONNECT_MS),
+    );
+    const hintCount = missed.reduce((sum, drive) => sum + drive.hintCount, 0);
+    if (hintCount < this.lastHintCount) this.progressMs = nowMs;
+    this.lastHintCount = hintCount;
+    if (nowMs - this.progressMs < OUTAGE_STALLED_MS && sets.some((set) => wasOffline(set, missed))) return false;
+    if (sinceMs >= RECONNECT_MS) this.returnedMs = null;
+    return true;
   }
 
   /** Whether requests that fail on this node for lack of drives may succeed on another one. */
@@ -143,9 +178,7 @@ export class Readiness {
   private lagging(drives: readonly DriveReport[], nowMs: number): readonly DriveReport[] {
     const own = drives.filter(({ set, position }) => {
       const slot = this.setWith(set)?.slots[position];
-      return (
-        slot?.remote === null && isOnline(slot.guard) && slot.guard.noSpaceErrors === 0 && !slot.drive?.writeFailure
-      );
+      return slot?.remote === null && canCatchUp(slot);
     });
     if (own.some(({ isOffline }) => isOffline)) this.offlineMs = nowMs;
     // A survey takes up to a second, and a node may have written without the drive until the next one.
@@ -155,4 +188,15 @@ export class Readiness {
         one.isOffline || one.needsComparison || one.needsRebuild || (one.hintCount > 0 && one.oldestHintMs >= backMs),
     );
   }
+}
+
+/** True if all local drives of the set missed writes, and most drives did not: half of the nodes stay ready. */
+function wasOffline({ set, slots }: ManagedSet, missed: readonly DriveReport[]): boolean {
+  const lagging = new Set(missed.filter((one) => one.set === set.id).map(({ position }) => position));
+  const own = [...slots.entries()].filter(([, slot]) => slot.remote === null && canCatchUp(slot));
+  return own.length > 0 && own.every(([position]) => lagging.has(position)) && 2 * lagging.size <= set.size;
+}
+
+function canCatchUp({ guard, drive }: ManagedSet["slots"][number]): boolean {
+  return isOnline(guard) && guard.noSpaceErrors === 0 && !drive?.writeFailure;
 }

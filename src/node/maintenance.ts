@@ -83,6 +83,7 @@ export class Maintenance {
     });
     queue.overflows.listen(() => jobs.scanner.wake("forced"));
     returns.listen(() => jobs.driveReturned());
+    returns.listen(() => this.readiness.driveReturned());
     REPLAY_HINTS.handle(peers, () => {
       jobs.replay.wake("forced");
       return {};

@@ -81,7 +81,7 @@ async function health(
 ): Promise<{ status: number; headers: [string, string][] }> {
   if (what === "ready" && kms !== null && !(await kms.status()).endpoints.some(({ online }) => online))
     return { status: 503, headers: [] };
-  if (what === "ready" && !readiness.isReady)
+  if (what === "ready" && !(await readiness.isCaughtUp()))
     return { status: 503, headers: [["x-minio-server-status", "catching-up"]] };
   if (what === "ready" && (await readiness.isCutOff()))
     return { status: 503, headers: [["x-minio-server-status", "no-quorum"]] };

@@ -1,5 +1,5 @@
 /** Healing in a cluster: the status that each node reports, admin heals, and readiness. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { AdminCall, type AdminRequest } from "../../../src/admin/call.ts";
 import type { AdminContext } from "../../../src/admin/context.ts";
 import type { AdminError } from "../../../src/admin/errors.ts";
@@ -12,7 +12,7 @@ import { PEER_TOPIC } from "../../../src/core/peers.ts";
 import type { HttpExchange } from "../../../src/http/server.ts";
 import type { Maintenance } from "../../../src/node/maintenance.ts";
 import { healthRoute } from "../../../src/node/probe-routes.ts";
-import { DriveError } from "../../../src/storage/drive/drive.ts";
+import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
 import { FOREIGN_NOTE } from "../../../src/storage/local/foreign-mark.ts";
 import { Errno, step } from "../../../src/sys/disk.ts";
 import { KeyClients } from "./key-clients.ts";
@@ -121,6 +121,41 @@ test.each(["its drive", "an empty drive"])("a node that returns with %s is ready
   expect(await at.becomesReady(4, 20_000)).toBe(true);
   expect(await at.keysOnLast()).toBe(16);
   expect([await at.health(4, "ready"), await at.health(3, "cluster", "maintenance=true")]).toEqual([200, 200]);
+});
+
+test("a node that was cut off is ready again when it has all keys, and the others stay ready", async () => {
+  const at = new Scene(await SimulatedCluster.start(codec, 1, FOUR));
+  const { time, network } = at.all;
+  const routes = [1, 2, 3].flatMap((other) => [[4, other] as const, [other, 4] as const]);
+  const ready = async (): Promise<number[]> => [await at.health(1, "ready"), await at.health(4, "ready")];
+  await time.pass(2_000);
+  const { replay } = at.maintenance(1).jobs;
+  await time.finish(replay.stop());
+  for (const [from, to] of routes) network.cut(from, to);
+  const clients = new KeyClients(at.all);
+  for (const key of KEYS) await time.finish(clients.put({ node: 1, key }, 900));
+  await time.pass(2_000);
+  for (const [from, to] of routes) network.mend(from, to);
+  const isConnected = (): boolean =>
+    at.all.store(4).pools.allSets[0]?.drives.every((one) => one?.state === "ok") === true;
+  await time.run(isConnected, 5_000);
+  for (const node of [1, 2, 3, 4]) at.all.store(node).returns.emit(); // as the listener does when a node connects
+  expect(await ready()).toEqual([200, 503]);
+  await time.finish(replay.round(new AbortController().signal));
+  expect([await at.keysOnLast(), ...(await ready())]).toEqual([16, 200, 200]);
+});
+
+test("a hint that could not be replayed is retried within a second", async () => {
+  const at = await Scene.missed();
+  await at.start(4);
+  let failures = 0;
+  const drive = at.all.store(4).drives()[0] as Drive;
+  const refusal = { ok: true, value: { accepted: false, reason: "prior", stamp: 0n } } as const;
+  const commit = spyOn(drive, "commit").mockImplementation(() => Promise.resolve(failures++).then(() => refusal));
+  await at.all.time.run(() => failures >= KEYS.length, 10_000);
+  commit.mockRestore();
+  await at.all.time.pass(1_000);
+  expect(await at.keysOnLast()).toBe(16);
 });
 
 test("after a loss of power, half of the nodes are ready without waiting for the comparison of drives", async () => {
