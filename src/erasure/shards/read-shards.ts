@@ -195,7 +195,7 @@ class BlockReader {
     return handled(this.read([piece], block));
   }
 
-  /** Starts reading several blocks together. Null: they are partial blocks, have failed as a run, or memory is short. */
+  /** Starts reading several blocks together. Null: they are partial blocks, a run has failed, or memory is short. */
   run(): Promise<BlockRun> | null {
     const { layout, piece: first } = this;
     const { readBlocks } = this.set.resources;

@@ -3,7 +3,7 @@
  * commits and DriveFiles for files. Every call is one or a few native tasks, so that nothing blocks the JavaScript
  * thread.
  */
-import { HASH_BYTES } from "../../codec/bitrot.ts";
+
 import { bad, good } from "../../core/fan-out.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, Errno, Ignore, PAGE_BYTES, type Step, step } from "../../sys/disk.ts";
@@ -39,6 +39,7 @@ import { isBucketDirectory, SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { BucketUsage } from "../drive/usage.ts";
 import { DirectWriter } from "../files/direct-writer.ts";
 import { DriveFiles } from "../files/drive-files.ts";
+import { readFrameStep } from "../files/frame-steps.ts";
 import type { GroupSync } from "../files/group-sync.ts";
 import { DriveIndex, type IndexOptions } from "../index/drive-index.ts";
 import type { Tree } from "../index/index-build.ts";
@@ -490,11 +491,7 @@ export class LocalDrive implements Drive {
   // ---- shards
 
   async readFrames(file: ShardFile, frames: readonly Frame[]): Promise<DriveOutcome<void>> {
-    const steps: Step[] = [step.openRead(this.shardPath(file))];
-    for (const { slot, offset, withoutHash } of frames)
-      if (withoutHash === true) steps.push(step.readFrame(new Uint8Array(new ArrayBuffer(1024)), slot, offset));
-      else steps.push(step.readFrame(slot.subarray(0, HASH_BYTES), slot.subarray(HASH_BYTES), offset));
-    const { error } = await this.disk.run(steps);
+    const { error } = await this.disk.run([step.openRead(this.shardPath(file)), ...frames.map(readFrameStep)]);
     return this.files.outcome(`read ${file.bucket}/${file.path} part.${file.part}`, error);
   }
 
