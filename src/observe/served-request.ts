@@ -37,6 +37,7 @@ export interface FinishedRequest {
   readonly api: string;
   readonly bucket: string;
   readonly key: string;
+  readonly objects: NamedObjects | undefined;
   readonly caller: Caller | null;
   readonly status: number;
   readonly refusal: Refusal | null;
@@ -45,11 +46,15 @@ export interface FinishedRequest {
   readonly firstByteMs: number;
 }
 
+/** The objects that the body of a request names. `versionText` is "" if no version is named. */
+export type NamedObjects = readonly { readonly key: string; readonly versionText: string }[];
+
 /** Who signed a request. */
 export interface Caller {
   readonly accessKey: string;
   /** The user who owns a service account or a session. Otherwise "". */
   readonly parentUser: string;
+  readonly claims: ReadonlyMap<string, string | readonly string[]>;
 }
 
 /** An error response. */
@@ -78,6 +83,7 @@ export class ServedRequest {
   /** The bucket in the request, or "". */
   bucket = "";
   key = "";
+  objects: NamedObjects | undefined = undefined;
   /** Null until the request is authenticated. */
   caller: Caller | null = null;
   private readonly startedMs: number;
@@ -119,10 +125,10 @@ export class ServedRequest {
   }
 
   private summary(family: Surface["family"], status: number, refusal: Refusal | null): FinishedRequest {
-    const { id, exchange, api, bucket, key, caller, startedMs } = this;
+    const { id, exchange, api, bucket, key, objects, caller, startedMs } = this;
     const { clientLeft, firstByteMs } = exchange.response;
     return {
-      ...{ id, exchange, family, api, bucket, key, caller, refusal },
+      ...{ id, exchange, family, api, bucket, key, objects, caller, refusal },
       status: clientLeft ? CANCELED : status,
       durationMs: this.deps.elapsedMs() - startedMs,
       firstByteMs: firstByteMs - startedMs,

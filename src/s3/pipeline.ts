@@ -161,11 +161,12 @@ class S3Surface implements Surface {
       if (objects !== call.objects) call = callOf(operation, { ...options, objects }, request, facts);
     }
     this.handled = call;
-    const handle = await operation.run(call);
-    if (handle === null) return 200; // the handler has sent the response
-    if (call.earlyResponse?.stop() === true) await call.earlyResponse.finish(String(handle.body));
-    else await response.send(handle.status, handle.headers.concat(commonHeaders), handle.body);
-    return handle.status;
+    const reply = await operation.run(call);
+    if (reply === null) return 200; // the handler has sent the response
+    served.objects = reply.objects;
+    if (call.earlyResponse?.stop() === true) await call.earlyResponse.finish(String(reply.body));
+    else await response.send(reply.status, reply.headers.concat(commonHeaders), reply.body);
+    return reply.status;
   }
 
   async refusal(cause: unknown): Promise<Refusal> {

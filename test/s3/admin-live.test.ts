@@ -41,7 +41,7 @@ test("the server filters by kind, error and duration", async () => {
   const failed = await errors.next((record) => record.path !== "/bucket/a b");
   expect(failed.path).toBe("/bucket/absent");
   expect(atob(failed.http.response.body)).toStartWith("NoSuchKey: ");
-  expect((await internal.next((record) => record.funcname !== "admin.trace")).funcname).toBe("admin.storageinfo");
+  expect((await internal.next((record) => record.funcname !== "admin.Trace")).funcname).toBe("admin.Storageinfo");
   expect(slow.text.trim()).toBe("");
   for (const query of ["os=true", "s3=true&threshold=soon"])
     expect((await root.call("GET", "trace", { query })).status).toBe(400);

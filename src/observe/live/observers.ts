@@ -3,8 +3,11 @@ import type { Peers } from "../../core/peers.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Log, LogFields } from "../log.ts";
 import type { FinishedRequest, RequestObserver } from "../served-request.ts";
+import type { ObserverFacts } from "../observer-families.ts";
+import { auditOfExpiry, auditOfRequest } from "../targets/audit-entry.ts";
+import type { LogTargets } from "../targets/log-targets.ts";
 import { type Feed, Feeds } from "./feed.ts";
-import { type LogEntry, type NodeIdentity, ServerLog } from "./server-log.ts";
+import { type LogEntry, logRecordOf, type NodeIdentity, ServerLog } from "./server-log.ts";
 import {
   openTraceFeed,
   type Span,
@@ -15,12 +18,16 @@ import {
   type TraceType,
 } from "./trace.ts";
 
+const REQUEST_TYPES = TRACE_TYPES.s3 | TRACE_TYPES.internal;
+
 export class Observers implements RequestObserver, SpanSink, NodeIdentity {
   node = "";
   deploymentId = "";
   readonly feeds: Feeds;
   readonly trace: Feed<Span, TraceFilter>;
   readonly serverLog: ServerLog;
+  /** Null during startup. */
+  targets: LogTargets | null = null;
   /** The TRACE_TYPES bits that any subscriber wants. */
   private tracedTypes = 0;
 
@@ -38,13 +45,23 @@ export class Observers implements RequestObserver, SpanSink, NodeIdentity {
     this.deploymentId = deploymentId;
   }
 
+  /** Logger targets first get the entries of the startup. */
+  sendTo(targets: LogTargets): void {
+    this.targets = targets;
+    for (const entry of [...this.serverLog.kept]) this.toLoggers(entry);
+  }
+
+  facts(): ObserverFacts {
+    return { feeds: this.feeds.stats(), targets: this.targets?.facts() ?? [] };
+  }
+
   /** Returns a Log that writes to `output` and also passes each entry to the observers, even with `--quiet`. */
   logTo(output: Log): Log {
     const both =
       (level: LogEntry["level"]) =>
       (event: string, fields: LogFields = {}): void => {
         output[level](event, fields);
-        this.serverLog.add({ timeMs: this.clock.nowMs(), level, event, fields });
+        this.toLoggers(this.serverLog.add({ timeMs: this.clock.nowMs(), level, event, fields }));
       };
     return {
       debug: (event, fields) => output.debug(event, fields),
@@ -54,23 +71,33 @@ export class Observers implements RequestObserver, SpanSink, NodeIdentity {
     };
   }
 
+  private toLoggers(entry: LogEntry): void {
+    if (this.targets?.wants.logger === true) this.targets.offer("logger", logRecordOf(entry, this));
+  }
+
+  private get isAudited(): boolean {
+    return this.targets?.wants.audit === true;
+  }
+
   // ---- RequestObserver
 
   get isActive(): boolean {
-    return (this.tracedTypes & (TRACE_TYPES.s3 | TRACE_TYPES.internal)) !== 0;
+    return this.isAudited || (this.tracedTypes & REQUEST_TYPES) !== 0;
   }
 
   finished(request: FinishedRequest): void {
-    this.trace.publish(spanOfRequest(request));
+    if (this.isAudited) this.targets?.offer("audit", auditOfRequest(request, this, this.clock.nowMs()));
+    if ((this.tracedTypes & REQUEST_TYPES) !== 0) this.trace.publish(spanOfRequest(request));
   }
 
   // ---- SpanSink
 
   wants(type: TraceType): boolean {
-    return this.tracedTypes !== 0 && (this.tracedTypes & TRACE_TYPES[type]) !== 0;
+    return (this.tracedTypes !== 0 && (this.tracedTypes & TRACE_TYPES[type]) !== 0) || (type === "ilm" && this.isAudited);
   }
 
   publish(span: Span): void {
+    if (span.type === "ilm" && this.isAudited) this.targets?.offer("audit", auditOfExpiry(span, this, this.clock.nowMs()));
     this.trace.publish(span);
   }
 }

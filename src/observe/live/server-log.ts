@@ -31,7 +31,8 @@ export interface NodeIdentity {
 
 export class ServerLog {
   readonly feed: Feed<LogEntry, LogFilter>;
-  private readonly kept: LogEntry[] = [];
+  /** Oldest first. */
+  readonly kept: LogEntry[] = [];
 
   constructor(feeds: Feeds, identity: NodeIdentity) {
     const isWanted = ({ node }: LogFilter): boolean =>

@@ -63,12 +63,34 @@ export function openTraceFeed(
   });
 }
 
+/** Where MinIO's name of an operation differs from AWS's. Filters and rules of log collectors match on MinIO's. */
+const MINIO_NAMES: ReadonlyMap<string, string> = new Map([
+  ["CreateBucket", "PutBucket"],
+  ["CreateMultipartUpload", "NewMultipartUpload"],
+  ["UploadPart", "PutObjectPart"],
+  ["UploadPartCopy", "CopyObjectPart"],
+  ["ListParts", "ListObjectParts"],
+  ["ListObjects", "ListObjectsV1"],
+  ["DeleteObjects", "DeleteMultipleObjects"],
+  ["PostObject", "PostPolicyBucket"],
+  ["RestoreObject", "PostRestoreObject"],
+  ["admin.info", "ServerInfo"],
+]);
+
+/** Admin operations are named after their path: `admin.set-config-kv` is SetConfigKV. */
+export function minioNameOf({ family, api }: FinishedRequest): string {
+  const name = MINIO_NAMES.get(api);
+  if (name !== undefined || family !== "admin") return name ?? api;
+  const words = api.replace(/^admin\./, "").split(/[-.]/);
+  return words.map((word) => (/^(?:kv|kms|iam|idp)$/.test(word) ? word.toUpperCase() : word.charAt(0).toUpperCase() + word.slice(1))).join("");
+}
+
 /** Converts an HTTP request. As in MinIO, only S3 calls have the type `s3`. */
 export function spanOfRequest(request: FinishedRequest): Span {
-  const { family, api, status, durationMs, exchange, refusal } = request;
+  const { family, status, durationMs, exchange, refusal } = request;
   return {
     type: family === "s3" ? "s3" : "internal",
-    name: api.startsWith(`${family}.`) ? api : `${family}.${api}`,
+    name: `${family}.${minioNameOf(request)}`,
     path: decodeLeniently(exchange.request.rawPath),
     durationMs,
     error: status >= 400 ? (refusal?.code ?? String(status)) : undefined,

@@ -10,6 +10,7 @@ import type { ObjectContext } from "../../object/context/context.ts";
 import type { Caller, Digests, Sender } from "../../object/context/types.ts";
 import type { BucketReplicationApi } from "../../replication/bucket-api.ts";
 import type { Access } from "../auth/access.ts";
+import type { NamedObjects } from "../../observe/served-request.ts";
 import type { Identity } from "../auth/authenticate.ts";
 import type { Check } from "../auth/request-permit.ts";
 import type { EarlyResponse } from "./early-response.ts";
@@ -64,6 +65,8 @@ export interface Reply {
   readonly status: number;
   readonly headers: HeaderList;
   readonly body: string | Uint8Array;
+  /** For the audit log. */
+  readonly objects?: NamedObjects;
 }
 
 /** Headers by name. Those without a value are left out. */

@@ -438,7 +438,7 @@ export async function deleteObjects(call: Call): Promise<Reply> {
   const groups = Map.groupBy(entries, (entry) => (entry.versionText === "" ? entry : entry.key)).values();
   await forEachLimit(groups, DELETES_AT_ONCE, (group) => deleteGroup(call, group, { outcomes, pause }));
   const results = entries.map((entry) => deleteResultXml(entry, outcomes.get(entry) as DeletionOutcome, quiet));
-  return xmlReply(200, xmlDocument("DeleteResult", results));
+  return { ...xmlReply(200, xmlDocument("DeleteResult", results)), objects: entries };
 }
 
 interface DeleteEntry {

@@ -1,0 +1,53 @@
+/** Metrics of live streams and of audit and log targets, under MinIO's names where it has the same metric. */
+import type { Families, Labels, Row } from "./families.ts";
+import type { FeedStats } from "./live/feed.ts";
+
+export interface LogTargetFacts {
+  readonly stream: "audit" | "logger";
+  /** The name after the colon in the configuration, or "_". */
+  readonly id: string;
+  readonly isKafka: boolean;
+  readonly endpoint: string;
+  /** Null until the first attempt. */
+  readonly isOnline: boolean | null;
+  readonly queued: number;
+  readonly offered: number;
+  readonly dropped: number;
+  readonly failures: number;
+}
+
+export interface ObserverFacts {
+  readonly feeds: readonly FeedStats[];
+  readonly targets: readonly LogTargetFacts[];
+}
+
+/** The name under which `mc admin info` and the metrics show a target. */
+export function targetName({ stream, id, isKafka }: LogTargetFacts): string {
+  return `${stream}-${isKafka ? "kafka-" : ""}${id}`;
+}
+
+export function observerFamilies({ gauge, counter }: Families, { feeds, targets }: ObserverFacts): void {
+  const eachFeed = (field: "subscribers" | "dropped"): Row[] => feeds.map((feed) => [{ stream: feed.name }, feed[field]]);
+  gauge("sherd_live_subscribers", "Clients of this node that follow a trace, the log or events", eachFeed("subscribers"));
+  counter("sherd_live_dropped_total", "Records dropped because such a client was too slow", eachFeed("dropped"));
+
+  const rowsOf =
+    (selected: readonly LogTargetFacts[], labelsOf: (target: LogTargetFacts) => Labels) =>
+    (of: (target: LogTargetFacts) => number | null): Row[] =>
+      selected.map((target) => [labelsOf(target), of(target)]);
+  const audit = rowsOf(targets.filter(({ stream }) => stream === "audit"), (target) => ({ target_id: targetName(target) }));
+  const webhook = rowsOf(targets.filter(({ isKafka }) => !isKafka), (target) => ({ name: targetName(target), endpoint: target.endpoint }));
+  const all = rowsOf(targets, (target) => ({ target: targetName(target) }));
+  const online = ({ isOnline }: LogTargetFacts): number | null => (isOnline === null ? null : Number(isOnline));
+  for (const [prefix, rows, queue] of [
+    ["minio_audit", audit, "target_queue_length"],
+    ["minio_cluster_webhook", webhook, "queue_length"],
+  ] as const) {
+    counter(`${prefix}_total_messages`, "Entries offered to the target", rows(({ offered }) => offered));
+    counter(`${prefix}_failed_messages`, "Entries that the target will never get", rows(({ dropped }) => dropped));
+    gauge(`${prefix}_${queue}`, "Entries that wait for the target", rows(({ queued }) => queued));
+  }
+  gauge("minio_cluster_webhook_online", "1 if the last request to the target succeeded", webhook(online));
+  gauge("sherd_log_target_online", "1 if the last attempt to reach the audit or log target succeeded", all(online));
+  counter("sherd_log_target_failures_total", "Failed attempts to send entries", all(({ failures }) => failures));
+}

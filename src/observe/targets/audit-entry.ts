@@ -1,0 +1,66 @@
+/** Audit entries, with MinIO's fields. Credentials are redacted. Source: docs/operations/audit.md. */
+import { STATUS_CODES } from "node:http";
+import { decodeLeniently, redactHeaders, redactQuery } from "../live/redact.ts";
+import type { NodeIdentity } from "../live/server-log.ts";
+import { minioNameOf, nanoseconds, type Span } from "../live/trace.ts";
+import type { FinishedRequest } from "../served-request.ts";
+
+/** No valid key or version id is longer. */
+const NAME_LENGTH_MAX = 1024;
+
+/** Returns the entry for a request to the S3, admin, KMS or STS API. */
+export function auditOfRequest(finished: FinishedRequest, { node, deploymentId }: NodeIdentity, nowMs: number): object {
+  const { exchange, caller, status, durationMs, firstByteMs } = finished;
+  const { request, response } = exchange;
+  const timing = (name: string, ms: number) =>
+    Number.isNaN(ms) ? {} : { [name]: `${nanoseconds(ms)}ns`, [`${name}InNS`]: String(nanoseconds(ms)) };
+  return {
+    version: "1",
+    deploymentid: deploymentId,
+    time: new Date(nowMs - durationMs).toISOString(),
+    event: "",
+    trigger: "incoming",
+    api: {
+      name: minioNameOf(finished),
+      bucket: finished.bucket || undefined,
+      object: finished.key || undefined,
+      objects: finished.objects?.map(({ key, versionText }) => ({
+        objectName: key.slice(0, NAME_LENGTH_MAX),
+        versionId: versionText.slice(0, NAME_LENGTH_MAX) || undefined,
+      })),
+      status: STATUS_CODES[status],
+      statusCode: status,
+      rx: exchange.receivedBytes,
+      tx: response.bytesSent,
+      ...timing("timeToFirstByte", firstByteMs),
+      ...timing("timeToResponse", durationMs),
+    },
+    remotehost: request.remoteAddress,
+    requestID: finished.id,
+    userAgent: request.headers.get("user-agent"),
+    requestPath: decodeLeniently(request.rawPath),
+    requestHost: request.headers.get("host"),
+    requestNode: node,
+    requestClaims: caller === null || caller.claims.size === 0 ? undefined : Object.fromEntries(caller.claims),
+    requestQuery: request.rawQuery === "" ? undefined : Object.fromEntries(new URLSearchParams(redactQuery(request.rawQuery))),
+    requestHeader: Object.fromEntries(redactHeaders(request.headers)),
+    responseHeader: Object.fromEntries(redactHeaders(response.headers)),
+    accessKey: caller?.accessKey || undefined,
+    parentUser: caller?.parentUser || undefined,
+    error: finished.refusal?.code,
+  };
+}
+
+/** Returns the entry for a version that a lifecycle rule has expired. */
+export function auditOfExpiry({ name, object, details }: Span, identity: NodeIdentity, nowMs: number): object {
+  return {
+    version: "1",
+    deploymentid: identity.deploymentId,
+    time: new Date(nowMs).toISOString(),
+    event: name,
+    trigger: name,
+    api: { name: "ILMExpiry", bucket: object?.bucket, object: object?.key, rx: 0, tx: 0 },
+    requestNode: identity.node,
+    tags: details,
+  };
+}

@@ -1,0 +1,151 @@
+/** LogTargets runs one LogTarget for each enabled `audit_webhook`, `audit_kafka` and `logger_webhook` setting. */
+import { parseGoDuration } from "../../core/formats/go-time.ts";
+import { messageOf } from "../../core/message-of.ts";
+import type { Clock } from "../../sys/clock.ts";
+import type { TrustStore } from "../../sys/net/trust-store.ts";
+import { type OpenSink, openKafkaSink, openWebhookSink } from "../../sys/targets/log-sinks.ts";
+import { Spool } from "../../sys/targets/spool.ts";
+import type { Log } from "../log.ts";
+import type { LogTargetFacts } from "../observer-families.ts";
+import { LogTarget } from "./log-target.ts";
+
+/** How long a shutdown waits for the last entries to be delivered. */
+const STOP_GRACE_MS = 5_000;
+const RELOAD_RETRY_MS = 5_000;
+const QUEUE_SIZE_DEFAULT = 100_000;
+const KAFKA_BATCH_SIZE = 100;
+const DURATION_MS = { min: 10, max: 3_600_000 };
+
+type Values = ReadonlyMap<string, string>;
+export type Stream = "audit" | "logger";
+
+const SUB_SYSTEMS: readonly { readonly subSystem: string; readonly stream: Stream; readonly open: OpenSink }[] = [
+  { subSystem: "audit_webhook", stream: "audit", open: openWebhookSink },
+  { subSystem: "audit_kafka", stream: "audit", open: openKafkaSink },
+  { subSystem: "logger_webhook", stream: "logger", open: openWebhookSink },
+];
+type Kind = (typeof SUB_SYSTEMS)[number];
+
+export interface LogTargetsOptions {
+  /** Reads the configuration: sub-system → target → key → value. */
+  readonly settings: () => Promise<(subSystem: string) => ReadonlyMap<string, Values>>;
+  /** Keeps the spools of several nodes on one machine apart. */
+  readonly nodeNumber: number;
+  /** Sent to webhooks. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly decompress: (block: Uint8Array) => Uint8Array;
+  readonly trust: TrustStore;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+interface Running {
+  readonly kind: Kind;
+  readonly id: string;
+  readonly values: Values;
+  readonly target: LogTarget;
+}
+
+export class LogTargets {
+  /** Whether any target takes the stream. Check it before building an entry. */
+  readonly wants: Record<Stream, boolean> = { audit: false, logger: false };
+  private readonly running = new Map<string, Running>();
+  private reloading: Promise<void> = Promise.resolve();
+  private cancelRetry: (() => void) | null = null;
+  private isStopped = false;
+
+  constructor(private readonly options: LogTargetsOptions) {}
+
+  offer(stream: Stream, entry: object): void {
+    const line = JSON.stringify(entry);
+    for (const { kind, target } of this.running.values()) if (kind.stream === stream) target.offer(line);
+  }
+
+  /** Resolves when every reload that has been requested is over. */
+  get reloaded(): Promise<void> {
+    return this.reloading;
+  }
+
+  /** Applies the current configuration. If it cannot be read, the targets stay, and it is tried again. */
+  reload(): void {
+    this.reloading = this.reloading
+      .then(() => this.apply())
+      .catch((error: unknown) => {
+        const { clock, log } = this.options;
+        if (this.cancelRetry === null) log.error("log targets cannot be loaded", { message: messageOf(error) });
+        this.cancelRetry?.();
+        this.cancelRetry = clock.after(RELOAD_RETRY_MS, () => this.reload());
+      });
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    await this.reloading;
+    this.cancelRetry?.();
+    await Promise.all([...this.running.keys()].map((name) => this.remove(name, STOP_GRACE_MS)));
+  }
+
+  facts(): LogTargetFacts[] {
+    return [...this.running.values()].map(({ kind, id, values, target }) => ({
+      ...{ stream: kind.stream, id, isOnline: target.isOnline, queued: target.length, ...target.totals },
+      // Only the origin, because the rest of a URL can hold a secret.
+      endpoint: values.get("brokers") ?? URL.parse(values.get("endpoint") ?? "")?.origin ?? "",
+      isKafka: kind.open === openKafkaSink,
+    }));
+  }
+
+  private async apply(): Promise<void> {
+    if (this.isStopped) return;
+    const targetsOf = await this.options.settings();
+    this.cancelRetry?.();
+    this.cancelRetry = null;
+    const enabled = SUB_SYSTEMS.flatMap((kind) =>
+      [...targetsOf(kind.subSystem)].flatMap(([id, values]) => (values.get("enable") === "on" ? [{ kind, id, values }] : [])),
+    );
+    const wanted = new Map(enabled.map((one) => [`${one.kind.subSystem}:${one.id}`, one]));
+    for (const [name, settings] of wanted) {
+      const before = this.running.get(name);
+      if (before !== undefined && Bun.deepEquals(before.values, settings.values)) continue;
+      // A target whose settings are corrected keeps its backlog. It takes entries until its successor exists.
+      await before?.target.stop(0);
+      const target = this.open(name, settings);
+      this.running.set(name, { ...settings, target });
+      this.wants[settings.kind.stream] = true;
+      for (const entry of before?.target.takeBacklog() ?? []) target.offer(entry);
+    }
+    const removed = [...this.running.keys()].filter((name) => !wanted.has(name));
+    await Promise.all(removed.map((name) => this.remove(name, STOP_GRACE_MS)));
+  }
+
+  private async remove(name: string, graceMs: number): Promise<void> {
+    const target = this.running.get(name)?.target;
+    this.running.delete(name);
+    for (const stream of ["audit", "logger"] as const)
+      this.wants[stream] = [...this.running.values()].some(({ kind }) => kind.stream === stream);
+    await target?.stop(graceMs);
+    const lost = target?.takeBacklog().length ?? 0;
+    if (lost > 0) this.options.log.error("log target drops entries", { target: name, message: `${lost} were not delivered before it was stopped` });
+  }
+
+  private open(name: string, { kind, id, values }: Omit<Running, "target">): LogTarget {
+    const { clock, log, trust, headers, decompress, nodeNumber } = this.options;
+    const setting = (key: string): string => values.get(key) ?? "";
+    const count = (key: string, fallback: number): number => (/^[1-9]\d*$/.test(setting(key)) ? Number(setting(key)) : fallback);
+    const durationMs = (key: string, fallback: number): number =>
+      Math.min(DURATION_MS.max, Math.max(DURATION_MS.min, parseGoDuration(setting(key)) || fallback));
+    const isKafka = kind.open === openKafkaSink;
+    const queueDir = setting("queue_dir");
+    const directory = `${queueDir}/sherd-${kind.subSystem}-${encodeURIComponent(id)}-${nodeNumber}`;
+    const minioDirectory = `${queueDir}/${isKafka ? "minio-kafka-audit" : `minio-http-${kind.stream}-${encodeURIComponent(id)}`}`;
+    return new LogTarget({
+      ...{ name, clock, log },
+      batchSize: isKafka ? KAFKA_BATCH_SIZE : count("batch_size", 1),
+      queueSize: count("queue_size", QUEUE_SIZE_DEFAULT),
+      attemptsMax: 1 + count("max_retry", Number.POSITIVE_INFINITY),
+      retryMs: durationMs("retry_interval", 3_000),
+      timeoutMs: durationMs("http_timeout", isKafka ? 15_000 : 5_000),
+      connect: (signal) => kind.open({ setting, trust, signal, headers }),
+      openSpool: queueDir === "" ? null : () => Spool.open({ directory, minioDirectory, decompress }),
+    });
+  }
+}
