@@ -31,6 +31,8 @@ export interface AdminRequest {
   valuesFor(principal: Principal): ConditionValues;
   readonly signal: Cancellation;
   body(bytesMax: number): Promise<Uint8Array>;
+  /** Reads and drops the body, without verifying it, for as long as `isWanted` holds. */
+  discardBody(isWanted: () => boolean): Promise<void>;
 }
 
 export interface AdminReply {

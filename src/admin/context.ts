@@ -22,6 +22,8 @@ import type { Clock } from "../sys/clock.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import type { Rng } from "../sys/rng.ts";
 import type { Tiers } from "../tiers/tiers.ts";
+import type { Log } from "../observe/log.ts";
+import type { SpeedTests } from "./speed/speed-tests.ts";
 import type { NodeSamples } from "./diagnostics/node-samples.ts";
 
 export interface AdminContext {
@@ -43,6 +45,8 @@ export interface AdminContext {
   readonly observers: Observers;
   readonly status: SharedResult<StatusSummary>;
   readonly samples: NodeSamples;
+  readonly speedTests: SpeedTests;
+  readonly log: Log;
   readonly nodeLocks: NodeLocks;
   readonly replicator: Replicator;
   readonly sites: SiteReplication;

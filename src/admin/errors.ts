@@ -81,6 +81,7 @@ export const ADMIN_ERRORS = {
   XMinioHealInvalidClientToken: 400,
   XMinioHealMissingBucket: 400,
   XMinioKMSKeyExists: 409,
+  XMinioSpeedtestInsufficientCapacity: 507,
   "KMS.NotFoundException": 400,
   ServiceUnavailable: 503,
   TooManyRequests: 503,

@@ -67,3 +67,13 @@ async function* follow<Item, Filter>(
     throw new AdminError("InvalidRequest", cause.message, {}, { cause });
   }
 }
+
+/** Yields blanks until `work` has ended, so that the connection does not time out, and then a line for each value. */
+export async function* withKeepAlive({ context }: AdminCall, work: Promise<readonly unknown[]>): AsyncGenerator<string> {
+  const lines = work.then((values) => values.map((value) => `${JSON.stringify(value)}\n`).join(""));
+  for (let piece = KEEP_ALIVE.text; piece === KEEP_ALIVE.text; yield piece) {
+    const tick = Promise.withResolvers<string>();
+    const cancel = context.clock.after(KEEP_ALIVE.everyMs, () => tick.resolve(KEEP_ALIVE.text));
+    piece = await Promise.race([lines, tick.promise]).finally(cancel);
+  }
+}

@@ -4,113 +4,38 @@
  * only MinIO has answer NotImplemented. Source: docs/admin.md §3.
  */
 import { trimEndOf } from "../core/formats/trim.ts";
-import {
-  BATCH_METRICS,
-  batchMetrics,
-  cancelJob,
-  describeJob,
-  generateJob,
-  jobStatus,
-  listJobs,
-  listJobTypes,
-  startJob,
-} from "./batch-operations.ts";
+import { BATCH_METRICS, batchMetrics, cancelJob, describeJob, generateJob, jobStatus, listJobs, listJobTypes, startJob } from "./batch-operations.ts";
 import { exportBucketMetadata } from "./bucket-export.ts";
 import { importBucketMetadata } from "./bucket-import.ts";
 import { getBucketQuota, setBucketQuota } from "./bucket-operations.ts";
 import type { AdminCall, AdminReply } from "./call.ts";
 import { accountInfo, backgroundHealStatus, dataUsageInfo, serverInfo, storageInfo } from "./cluster-info.ts";
-import {
-  clearConfigHistory,
-  deleteConfig,
-  exportConfig,
-  getConfig,
-  helpConfig,
-  importConfig,
-  listConfigHistory,
-  restoreConfigHistory,
-  setConfig,
-} from "./config-operations.ts";
+import { clearConfigHistory, deleteConfig, exportConfig, getConfig, helpConfig, importConfig, listConfigHistory, restoreConfigHistory, setConfig } from "./config-operations.ts";
 import { inspectKey } from "./diagnostics/inspect-operation.ts";
 import { realtimeMetrics } from "./diagnostics/realtime-metrics.ts";
 import { statusSummary } from "./diagnostics/status-collector.ts";
 import { AdminError } from "./errors.ts";
 import { heal } from "./heal-operations.ts";
-import {
-  changeServiceAccount,
-  createServiceAccount,
-  deleteServiceAccount,
-  infoAccessKey,
-  infoServiceAccount,
-  infoTemporaryAccount,
-  listAccessKeys,
-  listServiceAccounts,
-} from "./identities/access-keys.ts";
+import { changeServiceAccount, createServiceAccount, deleteServiceAccount, infoAccessKey, infoServiceAccount, infoTemporaryAccount, listAccessKeys, listServiceAccounts } from "./identities/access-keys.ts";
 import { exportIam, importIam, importIamV2 } from "./identities/iam-export.ts";
 import { deleteIdpConfig, getIdpConfig, listIdpConfigs, setIdpConfig } from "./identities/idp-config.ts";
-import {
-  addCannedPolicy,
-  changePolicies,
-  infoCannedPolicy,
-  listCannedPolicies,
-  policyEntities,
-  removeCannedPolicy,
-  setUserOrGroupPolicy,
-} from "./identities/policy-attachment.ts";
-import {
-  createLdapAccessKey,
-  listLdapAccessKeys,
-  listLdapAccessKeysBulk,
-  listOpenIdAccessKeys,
-  revokeProviderTokens,
-} from "./identities/provider-keys.ts";
-import {
-  addUser,
-  changeGroupStatus,
-  changeUserStatus,
-  deleteUser,
-  getGroup,
-  getUserInfo,
-  listGroups,
-  listUsers,
-  updateGroupMembers,
-} from "./identities/users.ts";
+import { addCannedPolicy, changePolicies, infoCannedPolicy, listCannedPolicies, policyEntities, removeCannedPolicy, setUserOrGroupPolicy } from "./identities/policy-attachment.ts";
+import { createLdapAccessKey, listLdapAccessKeys, listLdapAccessKeysBulk, listOpenIdAccessKeys, revokeProviderTokens } from "./identities/provider-keys.ts";
+import { addUser, changeGroupStatus, changeUserStatus, deleteUser, getGroup, getUserInfo, listGroups, listUsers, updateGroupMembers } from "./identities/users.ts";
 import { createKmsKey, kmsKeyStatus, kmsStatus, kmsVersion, listKmsKeys } from "./kms-operations.ts";
 import { lifecycleStatus, previewRules, startRules } from "./lifecycle-operations.ts";
 import { followLog, trace } from "./live-operations.ts";
 import { topLocks } from "./lock-operations.ts";
 import { listLostVersions } from "./lost-operations.ts";
-import {
-  cancelDecommission,
-  listPools,
-  poolMoves,
-  poolStatus,
-  rebalanceStatus,
-  setMoveBandwidth,
-  startDecommission,
-  startRebalance,
-  stopRebalance,
-} from "./pool-operations.ts";
+import { cancelDecommission, listPools, poolMoves, poolStatus, rebalanceStatus, setMoveBandwidth, startDecommission, startRebalance, stopRebalance } from "./pool-operations.ts";
 import { listRemoteTargets, removeRemoteTarget, setRemoteTarget } from "./remote-targets.ts";
-import {
-  listFailedVersions,
-  listFullBacklog,
-  listRecentBacklog,
-  retryFailedVersions,
-} from "./replication-operations.ts";
+import { listFailedVersions, listFullBacklog, listRecentBacklog, retryFailedVersions } from "./replication-operations.ts";
 import { service } from "./service-operations.ts";
 import { servePeer } from "./sites/peer-operations.ts";
-import {
-  addSiteReplication,
-  editSiteReplication,
-  refuseMinioPeer,
-  removeSiteReplication,
-  resyncMetrics,
-  resyncSite,
-  siteReplicationInfo,
-} from "./sites/site-operations.ts";
+import { addSiteReplication, editSiteReplication, refuseMinioPeer, removeSiteReplication, resyncMetrics, resyncSite, siteReplicationInfo } from "./sites/site-operations.ts";
 import { siteReplicationStatus } from "./sites/status-operation.ts";
 import { addTier, checkTier, editTier, listTiers, removeTier, surveyTier, tierStats } from "./tier-operations.ts";
+import { discardUpload, driveSpeed, netSpeed, objectSpeed, uploadOverhead } from "./speed/speed-operations.ts";
 
 export interface AdminOperation {
   readonly method: string;
@@ -141,8 +66,15 @@ function liveMetrics(call: AdminCall): Promise<AdminReply> {
 function noUpdate(): Promise<AdminReply> {
   throw new AdminError("MethodNotAllowed", "The server does not replace itself: update the package or the image.");
 }
-const missing = (method: string, path: string, action: string): AdminOperation =>
-  op(method, path, action, notImplemented);
+
+/** An operation that sherd leaves out on purpose. */
+function refused(method: string, path: string, action: string, reason: string): AdminOperation {
+  return op(method, path, action, () => {
+    throw new AdminError("NotImplemented", reason);
+  });
+}
+const NO_INSPECT = "The files of a drive are not exported. sherd inspect BUCKET/KEY shows what each drive has of a key.";
+const NO_DIAGNOSTICS = "This report is for the vendor of MinIO. sherd status --json describes the store.";
 
 export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "info", "ServerInfo", serverInfo),
@@ -252,11 +184,20 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("PUT", "import-bucket-metadata", "ImportBucketMetadata", importBucketMetadata),
 
   op("POST", "update", "ServerUpdate", noUpdate),
-  missing("POST", "force-unlock", "ForceUnlock"),
-  ...["", "/object", "/drive", "/net", "/site"].map((kind) => missing("POST", `speedtest${kind}`, "OBDInfo")),
-  missing("GET", "inspect-data", "InspectData"),
-  missing("POST", "inspect-data", "InspectData"),
-  missing("POST", "profile", "Profiling"),
+  op("POST", "speedtest", "OBDInfo", objectSpeed),
+  op("POST", "speedtest/object", "OBDInfo", objectSpeed),
+  op("POST", "speedtest/drive", "OBDInfo", driveSpeed),
+  op("POST", "speedtest/net", "OBDInfo", netSpeed),
+  op("POST", "speedtest/client/devnull", "BandwidthMonitor", discardUpload),
+  op("POST", "speedtest/client/devnull/extratime", "BandwidthMonitor", uploadOverhead),
+  refused("POST", "speedtest/site", "OBDInfo", "The links between sites are not tested. mc replicate status shows their rate."),
+  refused("POST", "force-unlock", "ForceUnlock", "Locks cannot be broken. One expires two seconds after its holder dies."),
+  refused("GET", "inspect-data", "InspectData", NO_INSPECT),
+  refused("POST", "inspect-data", "InspectData", NO_INSPECT),
+  refused("POST", "profile", "Profiling", "sherd is not written in Go, and has no pprof profiles."),
+  refused("GET", "healthinfo", "OBDInfo", NO_DIAGNOSTICS),
+  refused("GET", "obdinfo", "OBDInfo", NO_DIAGNOSTICS),
+  refused("GET", "scanner/status/*", "ServerInfo", "The scanner works by set, not by bucket. Leave out --bucket."),
   op("GET", "generate-job", "GenerateBatchJob", generateJob),
   op("GET", "list-supported-job-types", "ListBatchJobs", listJobTypes),
   op("POST", "start-job", "StartBatchJob", startJob),
@@ -272,8 +213,6 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("DELETE", "tier/*", "SetTier", removeTier),
   op("POST", "tier/*/verify", "SetTier", surveyTier("verify")),
   op("POST", "tier/*/recall", "SetTier", surveyTier("recall")),
-  missing("GET", "healthinfo", "OBDInfo"),
-  missing("GET", "obdinfo", "OBDInfo"),
   op("POST", "kms/status", "KMSKeyStatus", kmsStatus),
   op("POST", "kms/key/create", "KMSCreateKey", createKmsKey),
   op("GET", "kms/key/status", "KMSKeyStatus", kmsKeyStatus),

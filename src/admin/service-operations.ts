@@ -26,7 +26,7 @@ export function handleServiceRequests(peers: Peers, clock: Clock, control: Admin
 export async function service(call: AdminCall): Promise<AdminReply> {
   const action = call.optional("action");
   if (action === "freeze" || action === "unfreeze")
-    throw new AdminError("NotImplemented", "Freezing the server is not implemented.");
+    throw new AdminError("NotImplemented", "The server cannot be frozen. Stop it, or block its port.");
   if (action !== "restart" && action !== "stop")
     throw new AdminError("MalformedPOSTRequest", `Unrecognized service action ${action} requested`);
   call.demand(ACTIONS[action]);

@@ -44,6 +44,10 @@ export const PEER_TOPIC = {
   pollFeed: 90,
   /** Reports the state of the node's drives, network interface and scanner. */
   sampleNode: 91,
+  /** Starts a speed test, or fetches its result. */
+  speedTest: 92,
+  /** Bytes for the network speed test, which the receiver only counts. */
+  speedFiller: 93,
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 

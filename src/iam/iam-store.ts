@@ -63,6 +63,8 @@ export interface Requester {
 }
 
 export class IamStore implements Identities, IamWriter {
+  /** For the metrics. Times are monotonic. */
+  readonly reloads = { successes: 0, failures: 0, last: null as { startedMs: number; endedMs: number } | null };
   /** Emits after this node has changed a document. */
   readonly changes = new Emitter();
   private current = new IamState();
@@ -167,9 +169,17 @@ export class IamStore implements Identities, IamWriter {
 
   private async load(): Promise<boolean> {
     using _ = await this.locks.acquire(RELOAD_LOCK);
+    const { reloads } = this;
+    const startedMs = this.options.clock.elapsedMs();
     try {
-      while (!this.stopped) if (await this.loadOnce()) return true;
+      while (!this.stopped) {
+        if (!(await this.loadOnce())) continue;
+        reloads.successes++;
+        reloads.last = { startedMs, endedMs: this.options.clock.elapsedMs() };
+        return true;
+      }
     } catch (error) {
+      reloads.failures++;
       const why = messageOf(error);
       if (why !== this.why || this.loaded) this.options.log.error("identities cannot be read", { message: why });
       this.why = why;

@@ -54,6 +54,7 @@ export async function peerNodesOf(
     ciphers: new NativeRecordCiphers(deps.codec),
     hostOfDrive: (endpoint) => nodes.hostOf(endpoint).name,
     spareBuffers: new SpareBuffers(),
+    traffic: { sentBytes: 0, receivedBytes: 0 },
     facts: factsOf(options, layouts, nodes),
     trust: nodes.isTls ? deps.trust : null,
   });

@@ -29,6 +29,7 @@ import type { SiteReplication } from "../sites/site-replication.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import type { Tiers } from "../tiers/tiers.ts";
+import { speedTestsOf } from "./speed-tests.ts";
 import { diagnosticsOf } from "./diagnostics.ts";
 import type { Maintenance } from "./maintenance.ts";
 import { hostIdOf } from "./open-events.ts";
@@ -152,6 +153,8 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       ...(peerNodes === null ? {} : { nodes: peerNodes }),
       peers: store.peers,
       observers: shared.observers,
+      log: runtime.log,
+      speedTests: speedTestsOf(store, objects, () => shared.observers.feeds.isStopped),
       ...diagnosticsOf({ store, jobs: shared.maintenance.jobs, host: options.address.host, clock }),
       nodeLocks: store.nodeLocks,
       replicator: shared.replicator,

@@ -15,6 +15,8 @@ export interface LinkUser extends FrameReceiver {
 }
 
 export interface LinkOptions {
+  /** Counts the bytes of all links, for the metrics. */
+  readonly traffic?: { sentBytes: number; receivedBytes: number };
   readonly clock: Clock;
   readonly spareBuffers: SpareBuffers;
   /** Called for a frame that closes the connection, and for a failure that no response can report. */
@@ -34,9 +36,10 @@ export class FrameLink implements ConnectionEnd {
     private readonly options: LinkOptions,
   ) {
     const { clock, spareBuffers } = options;
-    this.writer = new FrameWriter(connection, (run) => {
+    const later = (run: () => void): void => {
       clock.yieldNow().then(run, broken);
-    });
+    };
+    this.writer = new FrameWriter(connection, later, options.traffic);
     this.reader = new FrameReader(user, spareBuffers);
   }
 
@@ -73,6 +76,7 @@ export class FrameLink implements ConnectionEnd {
 
   received(bytes: Uint8Array): void {
     this.hasTraffic = true;
+    if (this.options.traffic !== undefined) this.options.traffic.receivedBytes += bytes.length;
     try {
       this.reader.push(bytes);
     } catch (error) {

@@ -34,6 +34,7 @@ export class FrameWriter {
   constructor(
     private readonly connection: Connection,
     private readonly later: (run: () => void) => void,
+    private readonly traffic = { sentBytes: 0 },
   ) {}
 
   /**
@@ -104,6 +105,7 @@ export class FrameWriter {
       const { bytes, last } = this.queue[done++] as Piece;
       this.queuedBytes -= bytes.length;
       this.written = last;
+      this.traffic.sentBytes += bytes.length;
       this.connection.write(bytes);
       if (this.isOver) return;
     }

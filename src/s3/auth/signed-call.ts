@@ -33,6 +33,8 @@ export interface SignedCall {
   readonly signal: Cancellation;
   /** Reads the whole body. Throws if it is longer than `bytesMax` or if its hash is not the signed one. */
   body(bytesMax: number): Promise<Uint8Array>;
+  /** Reads and drops the body, without verifying it, for as long as `isWanted` holds. */
+  discardBody(isWanted: () => boolean): Promise<void>;
 }
 
 /** Authenticates a request. Anonymous requests and presigned URLs are refused. */
@@ -56,6 +58,9 @@ export function signedCall(request: HttpRequest, options: AuthOptions): SignedCa
     query,
     valuesFor: (principal) =>
       new RequestValues({ request, query: named, identity: { ...identity, principal }, region, nowMs, parameter }),
+    async discardBody(isWanted) {
+      for (let isOpen = true; isOpen && isWanted(); ) isOpen = (await request.body.next()) !== null;
+    },
     async body(bytesMax) {
       const body = await wholeBody(request, bytesMax, nowMs);
       if (new Bun.CryptoHasher("sha256").update(body).digest("hex") !== sha256)
