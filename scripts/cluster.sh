@@ -32,7 +32,7 @@ else
   lane latency
   lane kill drain replication &
   lane outage partition odd-requests &
-  lane freeze &
+  lane freeze observe &
   lane known-losses
 fi
 wait

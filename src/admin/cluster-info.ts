@@ -19,6 +19,7 @@ import { parsePolicy } from "../iam/policy/policy.ts";
 import { PolicyError } from "../iam/policy/policy-error.ts";
 import { isPublicPolicy } from "../iam/policy/public-policy.ts";
 import { ROOT_ACCOUNT_ID } from "../iam/principal.ts";
+import { type LogTargetFacts, targetName } from "../observe/observer-families.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import type { AdminContext } from "./context.ts";
 import { withHealInfo } from "./heal-info.ts";
@@ -124,6 +125,15 @@ async function usageOfAll({ pools }: AdminContext): Promise<Usage> {
   return { total: (await totalUsage(pools, names)).total, bucketCount: names.length };
 }
 
+/** The states of this node's audit and log targets. As in MinIO, one that has not been tried yet is offline. */
+function logTargetsOf({ observers }: AdminContext): JsonObject {
+  const streams = Map.groupBy(observers.facts().targets, ({ stream }) => stream);
+  const stateOf = (target: LogTargetFacts) => ({
+    [targetName(target)]: { status: target.isOnline === true ? "online" : "offline" },
+  });
+  return Object.fromEntries([...streams].map(([stream, targets]) => [stream, targets.map(stateOf)]));
+}
+
 export async function serverInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
   const { server } = context;
@@ -147,7 +157,7 @@ export async function serverInfo(call: AdminCall): Promise<AdminReply> {
     versions: { count: usage.total.versions },
     deletemarkers: { count: usage.total.deleteMarkers },
     usage: { size: usage.total.bytes },
-    services: { kms: {}, ldap: {}, ...(targets.length === 0 ? {} : { notifications }) },
+    services: { kms: {}, ldap: {}, ...logTargetsOf(context), ...(targets.length === 0 ? {} : { notifications }) },
     backend: {
       backendType: "Erasure",
       onlineDisks: online,

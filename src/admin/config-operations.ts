@@ -37,7 +37,10 @@ export async function getConfig(call: AdminCall): Promise<AdminReply> {
   return await call.sealedText(await call.context.config.text(call.parameter("key")));
 }
 export async function setConfig(call: AdminCall): Promise<AdminReply> {
-  return applied(await call.context.config.set(...(await openedChange(call))));
+  const isApplied = await call.context.config.set(...(await openedChange(call)));
+  // A new audit target must get this request and all that follow it on this node.
+  await call.context.observers.targets?.reloaded;
+  return applied(isApplied);
 }
 export async function deleteConfig(call: AdminCall): Promise<AdminReply> {
   return applied(await call.context.config.reset(...(await openedChange(call))));

@@ -14,6 +14,7 @@ import type { PasswordEnvelope } from "../iam/password-envelope.ts";
 import type { StsProviders } from "../iam/sts.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Observers } from "../observe/live/observers.ts";
+import type { Log } from "../observe/log.ts";
 import type { StatusSummary } from "../observe/status-summary.ts";
 import type { Replicator } from "../replication/replicator.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
@@ -22,9 +23,8 @@ import type { Clock } from "../sys/clock.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import type { Rng } from "../sys/rng.ts";
 import type { Tiers } from "../tiers/tiers.ts";
-import type { Log } from "../observe/log.ts";
-import type { SpeedTests } from "./speed/speed-tests.ts";
 import type { NodeSamples } from "./diagnostics/node-samples.ts";
+import type { SpeedTests } from "./speed/speed-tests.ts";
 
 export interface AdminContext {
   readonly iam: IamStore;

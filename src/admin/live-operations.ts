@@ -69,7 +69,10 @@ async function* follow<Item, Filter>(
 }
 
 /** Yields blanks until `work` has ended, so that the connection does not time out, and then a line for each value. */
-export async function* withKeepAlive({ context }: AdminCall, work: Promise<readonly unknown[]>): AsyncGenerator<string> {
+export async function* withKeepAlive(
+  { context }: AdminCall,
+  work: Promise<readonly unknown[]>,
+): AsyncGenerator<string> {
   const lines = work.then((values) => values.map((value) => `${JSON.stringify(value)}\n`).join(""));
   for (let piece = KEEP_ALIVE.text; piece === KEEP_ALIVE.text; yield piece) {
     const tick = Promise.withResolvers<string>();

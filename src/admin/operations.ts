@@ -34,6 +34,7 @@ import { service } from "./service-operations.ts";
 import { servePeer } from "./sites/peer-operations.ts";
 import { addSiteReplication, editSiteReplication, refuseMinioPeer, removeSiteReplication, resyncMetrics, resyncSite, siteReplicationInfo } from "./sites/site-operations.ts";
 import { siteReplicationStatus } from "./sites/status-operation.ts";
+import { discardUpload, driveSpeed, netSpeed, objectSpeed, uploadOverhead } from "./speed/speed-operations.ts";
 import { addTier, checkTier, editTier, listTiers, removeTier, surveyTier, tierStats } from "./tier-operations.ts";
 import { discardUpload, driveSpeed, netSpeed, objectSpeed, uploadOverhead } from "./speed/speed-operations.ts";
 
@@ -73,7 +74,8 @@ function refused(method: string, path: string, action: string, reason: string): 
     throw new AdminError("NotImplemented", reason);
   });
 }
-const NO_INSPECT = "The files of a drive are not exported. sherd inspect BUCKET/KEY shows what each drive has of a key.";
+const NO_INSPECT =
+  "The files of a drive are not exported. sherd inspect BUCKET/KEY shows what each drive has of a key.";
 const NO_DIAGNOSTICS = "This report is for the vendor of MinIO. sherd status --json describes the store.";
 
 export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
@@ -190,8 +192,18 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("POST", "speedtest/net", "OBDInfo", netSpeed),
   op("POST", "speedtest/client/devnull", "BandwidthMonitor", discardUpload),
   op("POST", "speedtest/client/devnull/extratime", "BandwidthMonitor", uploadOverhead),
-  refused("POST", "speedtest/site", "OBDInfo", "The links between sites are not tested. mc replicate status shows their rate."),
-  refused("POST", "force-unlock", "ForceUnlock", "Locks cannot be broken. One expires two seconds after its holder dies."),
+  refused(
+    "POST",
+    "speedtest/site",
+    "OBDInfo",
+    "The links between sites are not tested. mc replicate status shows their rate.",
+  ),
+  refused(
+    "POST",
+    "force-unlock",
+    "ForceUnlock",
+    "Locks cannot be broken. One expires two seconds after its holder dies.",
+  ),
   refused("GET", "inspect-data", "InspectData", NO_INSPECT),
   refused("POST", "inspect-data", "InspectData", NO_INSPECT),
   refused("POST", "profile", "Profiling", "sherd is not written in Go, and has no pprof profiles."),

@@ -9,8 +9,9 @@ import { UsageError } from "./usage-error.ts";
 
 /** Configuration of identity providers, which takes precedence over the stored one. `admin` checks its keys. */
 export const IDENTITY_VARIABLE = /^MINIO_IDENTITY_(?:OPENID|LDAP|TLS)_[A-Z0-9_]+$/;
-/** Configuration of event targets, which also takes precedence over the stored one. */
-export const TARGET_VARIABLE = /^MINIO_NOTIFY_(?:WEBHOOK|KAFKA|AMQP|NATS|MQTT|REDIS|POSTGRES|MYSQL|ELASTICSEARCH)_./;
+/** Configuration of event, audit and log targets, which also takes precedence over the stored one. */
+export const TARGET_VARIABLE =
+  /^MINIO_(?:NOTIFY_(?:WEBHOOK|KAFKA|AMQP|NATS|MQTT|REDIS|POSTGRES|MYSQL|ELASTICSEARCH)|AUDIT_(?:WEBHOOK|KAFKA)|LOGGER_WEBHOOK)_./;
 
 /**
  * Variables that Kubernetes and old Docker links set for each service, such as `MINIO_TLS_SERVICE_HOST` and

@@ -382,7 +382,7 @@ export type ServerOptions = {
   readonly ignoredFlags: readonly string[];
   /** `MINIO_IDENTITY_…` variables, which take precedence over the stored configuration. */
   readonly identityEnvironment: ReadonlyMap<string, string>;
-  /** `MINIO_NOTIFY_…` variables. */
+  /** `MINIO_NOTIFY_…`, `MINIO_AUDIT_…` and `MINIO_LOGGER_…` variables. */
   readonly targetEnvironment: ReadonlyMap<string, string>;
 };
 

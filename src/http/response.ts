@@ -93,8 +93,12 @@ export interface RequestTraits {
   readonly endsConnection: boolean;
 }
 
+export function statusText(status: number): string {
+  return STATUS_CODES[status] ?? "Unknown";
+}
+
 export function statusLine(status: number): string {
-  return `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "Unknown"}\r\n`;
+  return `HTTP/1.1 ${status} ${statusText(status)}\r\n`;
 }
 
 /** The headers that end every response head. */

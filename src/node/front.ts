@@ -29,7 +29,6 @@ import type { SiteReplication } from "../sites/site-replication.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import type { Tiers } from "../tiers/tiers.ts";
-import { speedTestsOf } from "./speed-tests.ts";
 import { diagnosticsOf } from "./diagnostics.ts";
 import type { Maintenance } from "./maintenance.ts";
 import { hostIdOf } from "./open-events.ts";
@@ -38,6 +37,7 @@ import type { OpenedStore, Runtime } from "./open-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
 import { healthRoute, metricsRoute } from "./probe-routes.ts";
 import { type Route, routerOf } from "./router.ts";
+import { speedTestsOf } from "./speed-tests.ts";
 
 export interface FrontOptions {
   readonly options: ServerOptions;

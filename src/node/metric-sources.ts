@@ -6,10 +6,13 @@
 import { healStatus } from "../background/heal/heal-status.ts";
 import { bucketNames, totalUsage, usageOfBuckets } from "../erasure/list/bucket-usage.ts";
 import { driveFactsOf } from "../erasure/pools/set-space.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { clusterHealth, rebuildingIn } from "../erasure/set/health.ts";
+import type { IamStore } from "../iam/iam-store.ts";
 import type { CountedKms } from "../kms/counted-kms.ts";
 import type { Metrics } from "../observe/metrics.ts";
 import { readProcessUsage } from "../observe/process-usage.ts";
+import type { StoreFacts } from "../observe/store-families.ts";
 import type { Maintenance } from "./maintenance.ts";
 import type { OpenedReplication } from "./open-replication.ts";
 import type { OpenedStore } from "./open-store.ts";
@@ -72,4 +75,17 @@ export function metricSources(
         .all()
         .reduce((sum, s) => ({ syncs: sum.syncs + s.syncs, served: sum.served + s.served }), { syncs: 0, served: 0 }),
   };
+}
+
+export function storeFacts(
+  { pools, resources }: OpenedStore,
+  { reloads }: IamStore,
+  peerNodes: PeerNodes | null,
+): StoreFacts {
+  const { standardParity, reducedParity } = pools.allSets[0] as ErasureSet;
+  const { successes, failures, last } = reloads;
+  const lastDurationMs = last === null ? null : last.endedMs - last.startedMs;
+  const sinceLastMs = last === null ? null : resources.clock.elapsedMs() - last.endedMs;
+  const identities = { successes, failures, lastDurationMs, sinceLastMs };
+  return { standardParity, reducedParity, identities, traffic: peerNodes?.traffic ?? null };
 }

@@ -15,8 +15,13 @@ export async function openLogTargets(observers: Observers, { config, codec, ...p
   const targets = new LogTargets({
     ...parts,
     settings: () => config.effectiveOfAll(),
+    initialSettings: config.effectiveOfEnvironment(),
     nodeNumber: observers.feeds.peers.place.number,
-    headers: { "X-Minio-Deployment-Id": observers.deploymentId, "X-Minio-Version": VERSION, "User-Agent": `sherd/${VERSION}` },
+    headers: {
+      "X-Minio-Deployment-Id": observers.deploymentId,
+      "X-Minio-Version": VERSION,
+      "User-Agent": `sherd/${VERSION}`,
+    },
     decompress: (block) => codec.decodeS2Block(block),
   });
   config.changes.listen(() => targets.reload());

@@ -108,6 +108,10 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   others(): ReturnType<NodesSeen["others"]> {
     return this.cluster.otherNodes();
   }
+  get traffic(): PeerNodesOptions["traffic"] {
+    return this.options.traffic;
+  }
+
   placeOf(endpoint: string): ReturnType<NodesSeen["placeOf"]> {
     const { hostOf, pathOf } = this.options.endpoints;
     return { node: this.isOwn(endpoint) ? this.cluster.name : hostOf(endpoint).name, path: pathOf(endpoint) };

@@ -35,7 +35,7 @@ import { makeInitialBuckets } from "./initial-buckets.ts";
 import { addLdapReview } from "./ldap-review-job.ts";
 import { Maintenance } from "./maintenance.ts";
 import { memoryBudget } from "./memory-budget.ts";
-import { metricSources } from "./metric-sources.ts";
+import { metricSources, storeFacts } from "./metric-sources.ts";
 import { openEvents } from "./open-events.ts";
 import { openIdentities } from "./open-identities.ts";
 import { openObjectJobs } from "./open-object-jobs.ts";
@@ -45,6 +45,7 @@ import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-st
 import { type ServerListener, serverListenerOf } from "./server-listener.ts";
 import { startStandby } from "./start-standby.ts";
 import { hasTiers, startTakeoverNotice } from "./takeover/takeover-notice.ts";
+import { openLogTargets } from "./open-log-targets.ts";
 
 const HEADER_BYTES_MAX = 64 * 1024;
 /** A browser opens six connections. These come out of the descriptors that `descriptors.ts` reserves. */
@@ -112,6 +113,27 @@ async function prepare(options: ServerOptions, runtime: Runtime) {
   return { certificates, trust, codec, native, kms, counted, sftp: await openSftp(options, runtime) };
 }
 
+/** Connects to the peers, if there are any, and opens the store. */
+async function joinStore(
+  options: ServerOptions,
+  endpoints: readonly string[],
+  runtime: Runtime,
+  { certificates, trust, codec, native, sftp }: Awaited<ReturnType<typeof prepare>>,
+) {
+  const slowClients = new SlowClients([]);
+  const sendBulk = threadSender(codec, native);
+  const returns = new Emitter();
+  const sockets = { ...runtime, sftp, tls: certificates, calls: codec, sendBulk, slowClients };
+  const { peerNodes, open } = await serverListenerOf(options, endpoints, {
+    ...runtime,
+    ...{ certificates, trust, codec, returns },
+    listen: (by) => listen(options, { ...sockets, ...by }),
+  });
+  const store = await openStore(options, endpoints, runtime, { codec, native }, peerNodes);
+  returns.listen(() => store.returns.emit());
+  return { store, peerNodes, open, sockets };
+}
+
 export interface RunningSherd {
   readonly url: string;
   /** Null if the console is turned off or could not listen. */
@@ -138,19 +160,9 @@ export async function startServer(
 ): Promise<RunningSherd> {
   const { runtime, observers, turns } = instrument(given);
   const { clock, log, work } = runtime;
-  const { certificates, trust, codec, native, kms, counted, sftp } = await prepare(options, runtime);
-
-  const slowClients = new SlowClients([]);
-  const sendBulk = threadSender(codec, native);
-  const returns = new Emitter();
-  const sockets = { ...runtime, sftp, tls: certificates, calls: codec, sendBulk, slowClients };
-  const { peerNodes, open } = await serverListenerOf(options, endpoints, {
-    ...runtime,
-    ...{ certificates, trust, codec, returns },
-    listen: (by) => listen(options, { ...sockets, ...by }),
-  });
-  const store = await openStore(options, endpoints, runtime, { codec, native }, peerNodes);
-  returns.listen(() => store.returns.emit());
+  const prepared = await prepare(options, runtime);
+  const { certificates, trust, codec, kms, counted, sftp } = prepared;
+  const { store, peerNodes, open, sockets } = await joinStore(options, endpoints, runtime, prepared);
   observers.connect(store.peers, store.pools.options.deploymentId);
   const standby = startStandby(store, { clock, log });
   const objects = await objectContext(options, store, kms, runtime);
@@ -159,14 +171,17 @@ export async function startServer(
   const { derivations } = memoryBudget(given.memoryLimitBytes);
   const identities = await openIdentities({ ...runtime, pools, register, codec, kms, trust, options, derivations });
 
-  const notifier = await openEvents(store, objects, { config: identities.config, feeds: observers.feeds, trust, log });
+  const { config } = identities;
+  await openLogTargets(observers, { config, codec, trust, clock, log });
+  const notifier = await openEvents(store, objects, { config, feeds: observers.feeds, trust, log });
   const clockOf = (job: string): Clock => namedWaits(clock, work, job);
   const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log });
   addLdapReview(maintenance.jobs, pools, identities, log);
   const replication = await openReplication(store, objects, identities, { log, trust });
   const origin = (): string => `${scheme}://${reachableHost(options.address)}:${http.port}`;
   const jobs = openObjectJobs({ store, objects, maintenance, identities, log, trust, origin });
-  const sources = { ...metricSources(store, maintenance, peerNodes, counted, replication), ...jobs, notifier, sftp };
+  const measured = { ...metricSources(store, maintenance, peerNodes, counted, replication), ...jobs, notifier, sftp };
+  const sources = { ...measured, observers, store: () => storeFacts(store, identities.iam, peerNodes) };
   const server = `${reachableHost(options.address)}:${options.address.port}`;
   const metrics = new Metrics({ sources, clock, lag: maintenance.lag, turns, server, version: VERSION });
 
@@ -174,11 +189,11 @@ export async function startServer(
   const serviceRequested = Promise.withResolvers<"restart" | "stop">();
   const parts = { store, maintenance, peerNodes, objects, identities, metrics, observers, ...jobs, ...replication };
   const front = { ...parts, notifier, options, runtime, trust, scheme, serviceRequested: serviceRequested.resolve };
-  slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
+  sockets.slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
   const http = openPorts(front, endpoints, open, sockets);
   maintenance.start();
   replication.start();
-  const notice = startTakeoverNotice({ objects, config: identities.config, sets: pools.allSets, log });
+  const notice = startTakeoverNotice({ objects, config, sets: pools.allSets, log });
 
   return {
     url: origin(),
@@ -196,7 +211,7 @@ export async function startServer(
       const finished = await http.stop(options.drainTimeoutMs);
       await Promise.all([identities.iam.stop(), objects.buckets.stop(), notice.stop(), replication.stop()]);
       await Promise.all([maintenance.stop(), standby.stop()]);
-      await notifier.targets.stop();
+      await Promise.all([notifier.targets.stop(), observers.targets?.stop()]);
       work.stop();
       await store.close();
       peerNodes?.cluster.stop();

@@ -38,9 +38,15 @@ async function measureDrives(
     const failed = (error: string) => ({ path, write: 0, read: 0, error });
     const space = await guard.space();
     if (!space.ok) return failed("the drive is offline");
-    const needed = (fileBytes * (isSerial ? 1 : own.filter((other) => other.device === device).length)) / FREE_SHARE_MAX;
+    const needed =
+      (fileBytes * (isSerial ? 1 : own.filter((other) => other.device === device).length)) / FREE_SHARE_MAX;
     if (space.value.freeBytes < needed) return failed(`the test needs ${bytesText(needed)} of free space`);
-    const request = { path: `${path}/${SYSTEM_BUCKET}/speed-test-${rng.uuid()}`, block, blocks: Math.ceil(fileBytes / blockBytes), signal };
+    const request = {
+      path: `${path}/${SYSTEM_BUCKET}/speed-test-${rng.uuid()}`,
+      block,
+      blocks: Math.ceil(fileBytes / blockBytes),
+      signal,
+    };
     return await measureDrive(request, clock).then(
       (rates) => ({ path, ...rates }),
       (error: unknown) => failed(messageOf(error)),

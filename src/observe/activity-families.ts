@@ -70,5 +70,8 @@ export function lastActivityFamilies(
 ): void {
   const since = (ms: number | null): Row[] => [[{}, ms === null ? null : Math.max(0, nowMs - ms) * 1_000_000]];
   gauge("minio_usage_last_activity_nano_seconds", "Time since the scanner last finished a pass", since(scannedMs));
+  gauge("sherd_scanner_last_activity_seconds", "Time since the scanner last finished a pass", [
+    [{}, scannedMs === null ? null : (nowMs - scannedMs) / 1000],
+  ]);
   gauge("minio_heal_time_last_activity_nano_seconds", "Time since an object was last healed", since(healedMs));
 }

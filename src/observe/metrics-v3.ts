@@ -10,7 +10,7 @@ interface Group {
   readonly path: string;
   /** The metrics of version 2 that have the figures. */
   readonly from: MetricsKind;
-  /** Name in version 2, without `minio_` → end of the name in version 3. */
+  /** Name in version 2, without `minio_` or `sherd_` → end of the name in version 3. */
   readonly names: Readonly<Record<string, string>>;
 }
 
@@ -34,6 +34,34 @@ const GROUPS: readonly Group[] = [
     path: "/api/requests",
     from: "node",
     names: { ...renamed("s3_requests_", `${REQUESTS} errors_total ${REJECTED}`), ...renamed("s3_", TRAFFIC) },
+  },
+  { path: "/audit", from: "node", names: renamed("audit_", "failed_messages total_messages target_queue_length") },
+  {
+    path: "/logger/webhook",
+    from: "node",
+    names: renamed("cluster_webhook_", "failed_messages total_messages queue_length"),
+  },
+  { path: "/cluster/config", from: "node", names: renamed("node_storage_class_", "standard_parity rrs_parity") },
+  {
+    path: "/cluster/iam",
+    from: "node",
+    names: renamed("node_iam_", "last_sync_duration_millis since_last_sync_millis sync_failures sync_successes"),
+  },
+  {
+    path: "/scanner",
+    from: "node",
+    names: {
+      scanner_last_activity_seconds: "last_activity_seconds",
+      ...renamed(
+        "node_scanner_",
+        "bucket_scans_finished bucket_scans_started directories_scanned objects_scanned versions_scanned",
+      ),
+    },
+  },
+  {
+    path: "/system/network/internode",
+    from: "node",
+    names: { inter_node_traffic_sent_bytes: "sent_bytes_total", inter_node_traffic_received_bytes: "recv_bytes_total" },
   },
   {
     path: BUCKET_API,
@@ -59,6 +87,7 @@ const GROUPS: readonly Group[] = [
       cluster_health_erasure_set_online_drives: "online_drives_count",
       cluster_health_erasure_set_healing_drives: "healing_drives_count",
       ...renamed("cluster_health_erasure_set_", "read_quorum write_quorum"),
+      ...renamed("erasure_set_", "read_tolerance write_tolerance read_health write_health"),
     },
   },
   {
@@ -154,11 +183,8 @@ const GROUPS: readonly Group[] = [
   },
 ];
 
-/** MinIO's other groups. They describe parts that sherd does not have, or figures that it shows in version 2 only. */
-const MISSING_GROUPS = [
-  ...["/audit", "/cluster/config", "/cluster/iam", "/debug/go", "/logger/webhook"],
-  ...["/scanner", "/system/network/internode"],
-];
+/** The group for Go's runtime. */
+const MISSING_GROUPS = ["/debug/go"];
 
 export interface V3Selection {
   readonly groups: readonly Group[];
@@ -191,7 +217,7 @@ export function translatedToV3(target: Families, kind: MetricsKind, selection: V
     (add: Family): Family =>
     (name, help, rows) => {
       for (const { path, from, names } of selection.groups) {
-        const end = from === kind ? names[name.slice("minio_".length)] : undefined;
+        const end = from === kind ? names[name.replace(/^(?:minio|sherd)_/, "")] : undefined;
         if (end === undefined) continue;
         const shown = path.startsWith("/bucket/")
           ? rows.filter(([labels]) => labels["bucket"] === selection.bucket)
@@ -210,7 +236,6 @@ function labelsOf(path: string, labels: Labels, { server, operations }: V3Labels
   const { api, pool, set, ...rest } = labels;
   if (pool !== undefined && set !== undefined) return { ...rest, pool_id: pool, set_id: set };
   if (path.startsWith("/cluster/")) return labels;
-  if (path.startsWith("/system/") || path.endsWith("/replication") || path === "/notification")
-    return { ...labels, server };
+  if (path !== "/api/requests" && path !== BUCKET_API) return { ...labels, server };
   return { ...rest, ...(api === undefined ? {} : { name: operations.get(api) ?? api }), type: "s3", server };
 }

@@ -22,6 +22,7 @@ import type { LongTurns } from "./long-turns.ts";
 import { type MaintenanceFacts, maintenanceFamilies } from "./maintenance-families.ts";
 import { translatedToV3, type V3Selection } from "./metrics-v3.ts";
 import { nodeFamilies, type OtherNodeFacts } from "./node-families.ts";
+import { type ObserverFacts, observerFamilies } from "./observer-families.ts";
 import { type PoolMoveFacts, poolFamilies } from "./pool-families.ts";
 import type { ProcessUsage } from "./process-usage.ts";
 import {
@@ -34,6 +35,7 @@ import {
 import { type ApiCounter, RequestCounters, TTFB_SECONDS } from "./request-counters.ts";
 import { type SftpFacts, sftpFamilies } from "./sftp-families.ts";
 import { type SiteFacts, siteFamilies } from "./site-families.ts";
+import { type StoreFacts, storeFamilies, toleranceFamilies } from "./store-families.ts";
 import { type BucketUsageFacts, bucketUsageFamilies, clusterUsageFamilies, type UsageFacts } from "./usage-families.ts";
 
 const KINDS: ReadonlySet<string> = new Set<MetricsKind>(["node", "cluster", "bucket", "resource"]);
@@ -107,6 +109,8 @@ export interface MetricSources {
   readonly sftp?: { facts(): SftpFacts } | null;
   readonly batch?: { facts(): BatchFacts };
   readonly tiers?: { facts(): TierFacts };
+  readonly observers?: { facts(): ObserverFacts };
+  store?(): StoreFacts;
   readonly notifier?: { facts(): readonly TargetFacts[] };
   readonly lifecycle?: { facts(): LifecycleFacts };
   driveCalls(): readonly DriveCallFacts[];
@@ -198,6 +202,9 @@ export class Metrics {
       logFamilies(families, this.options.sources.commitLogs());
       const replication = await this.options.sources.replication(false);
       nodeReplicationFamilies(families, replication);
+      const [observed, store] = [this.options.sources.observers?.facts(), this.options.sources.store?.()];
+      if (observed !== undefined) observerFamilies(families, observed);
+      if (store !== undefined) storeFamilies(families, store);
       eventFamilies(families, this.options.sources.notifier?.facts() ?? []);
       siteFamilies(families, this.options.sources.sites?.() ?? []);
       if (kind === "cluster") {
@@ -207,6 +214,7 @@ export class Metrics {
         if ((sources.sites?.() ?? []).length > 0) siteReplicationFamilies(families, await sources.replication(true));
         const { buckets = null, usage: used = null } = (await sources.contents()) ?? {};
         clusterFamilies(families, drives, { health: sources.health(), buckets });
+        toleranceFamilies(families, sources.health().sets);
         nodeFamilies(families, sources.otherNodes(), sources.refusedNodeConnections());
         if (used !== null) clusterUsageFamilies(families, used);
       }

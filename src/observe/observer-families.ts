@@ -27,27 +27,54 @@ export function targetName({ stream, id, isKafka }: LogTargetFacts): string {
 }
 
 export function observerFamilies({ gauge, counter }: Families, { feeds, targets }: ObserverFacts): void {
-  const eachFeed = (field: "subscribers" | "dropped"): Row[] => feeds.map((feed) => [{ stream: feed.name }, feed[field]]);
-  gauge("sherd_live_subscribers", "Clients of this node that follow a trace, the log or events", eachFeed("subscribers"));
+  const eachFeed = (field: "subscribers" | "dropped"): Row[] =>
+    feeds.map((feed) => [{ stream: feed.name }, feed[field]]);
+  gauge(
+    "sherd_live_subscribers",
+    "Clients of this node that follow a trace, the log or events",
+    eachFeed("subscribers"),
+  );
   counter("sherd_live_dropped_total", "Records dropped because such a client was too slow", eachFeed("dropped"));
 
   const rowsOf =
     (selected: readonly LogTargetFacts[], labelsOf: (target: LogTargetFacts) => Labels) =>
     (of: (target: LogTargetFacts) => number | null): Row[] =>
       selected.map((target) => [labelsOf(target), of(target)]);
-  const audit = rowsOf(targets.filter(({ stream }) => stream === "audit"), (target) => ({ target_id: targetName(target) }));
-  const webhook = rowsOf(targets.filter(({ isKafka }) => !isKafka), (target) => ({ name: targetName(target), endpoint: target.endpoint }));
+  const audit = rowsOf(
+    targets.filter(({ stream }) => stream === "audit"),
+    (target) => ({ target_id: targetName(target) }),
+  );
+  const webhook = rowsOf(
+    targets.filter(({ isKafka }) => !isKafka),
+    (target) => ({ name: targetName(target), endpoint: target.endpoint }),
+  );
   const all = rowsOf(targets, (target) => ({ target: targetName(target) }));
   const online = ({ isOnline }: LogTargetFacts): number | null => (isOnline === null ? null : Number(isOnline));
   for (const [prefix, rows, queue] of [
     ["minio_audit", audit, "target_queue_length"],
     ["minio_cluster_webhook", webhook, "queue_length"],
   ] as const) {
-    counter(`${prefix}_total_messages`, "Entries offered to the target", rows(({ offered }) => offered));
-    counter(`${prefix}_failed_messages`, "Entries that the target will never get", rows(({ dropped }) => dropped));
-    gauge(`${prefix}_${queue}`, "Entries that wait for the target", rows(({ queued }) => queued));
+    counter(
+      `${prefix}_total_messages`,
+      "Entries offered to the target",
+      rows(({ offered }) => offered),
+    );
+    counter(
+      `${prefix}_failed_messages`,
+      "Entries that the target will never get",
+      rows(({ dropped }) => dropped),
+    );
+    gauge(
+      `${prefix}_${queue}`,
+      "Entries that wait for the target",
+      rows(({ queued }) => queued),
+    );
   }
   gauge("minio_cluster_webhook_online", "1 if the last request to the target succeeded", webhook(online));
   gauge("sherd_log_target_online", "1 if the last attempt to reach the audit or log target succeeded", all(online));
-  counter("sherd_log_target_failures_total", "Failed attempts to send entries", all(({ failures }) => failures));
+  counter(
+    "sherd_log_target_failures_total",
+    "Failed attempts to send entries",
+    all(({ failures }) => failures),
+  );
 }

@@ -28,7 +28,9 @@ export function storeFamilies({ gauge, counter }: Families, facts: StoreFacts): 
   counter("minio_inter_node_traffic_received_bytes", "Bytes of RPCs received from peers", one(traffic?.receivedBytes));
 }
 
-type SetCounts = Readonly<Record<"poolIndex" | "setIndex" | "online" | "healing" | "readQuorum" | "writeQuorum", number>>;
+type SetCounts = Readonly<
+  Record<"poolIndex" | "setIndex" | "online" | "healing" | "readQuorum" | "writeQuorum", number>
+>;
 
 export function toleranceFamilies({ gauge }: Families, sets: readonly SetCounts[]): void {
   const tolerances = {
@@ -38,7 +40,15 @@ export function toleranceFamilies({ gauge }: Families, sets: readonly SetCounts[
   for (const [what, toleranceOf] of Object.entries(tolerances)) {
     const each = (of: (tolerance: number) => number): Row[] =>
       sets.map((set) => [{ pool: String(set.poolIndex), set: String(set.setIndex) }, of(toleranceOf(set))]);
-    gauge(`sherd_erasure_set_${what}_tolerance`, `Drives that may still fail before ${what}s stop`, each((count) => count));
-    gauge(`sherd_erasure_set_${what}_health`, `1 if the set has its ${what} quorum`, each((count) => Number(count >= 0)));
+    gauge(
+      `sherd_erasure_set_${what}_tolerance`,
+      `Drives that may still fail before ${what}s stop`,
+      each((count) => count),
+    );
+    gauge(
+      `sherd_erasure_set_${what}_health`,
+      `1 if the set has its ${what} quorum`,
+      each((count) => Number(count >= 0)),
+    );
   }
 }

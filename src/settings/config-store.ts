@@ -78,6 +78,11 @@ export class ConfigStore {
     return (subSystem) => this.effectiveOf(stored, subSystem);
   }
 
+  /** Like `effectiveOfAll`, as if nothing were stored. For a start while the document cannot be read. */
+  effectiveOfEnvironment(): (subSystem: string) => ReadonlyMap<string, Values> {
+    return (subSystem) => this.effectiveOf(new Map(), subSystem);
+  }
+
   /** Names the stored settings that have no effect here. */
   async ignored(): Promise<readonly string[]> {
     const bytes = await this.options.documents.read(PATH);

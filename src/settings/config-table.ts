@@ -97,27 +97,24 @@ export const SUB_SYSTEMS: ReadonlyMap<string, SubSystem> = new Map([
   ["policy_plugin", kept("authorization plug-in", "url auth_token enable_http2=off")],
   [
     "logger_webhook",
-    kept(
-      "log lines by HTTP",
+    eventTarget(
+      "the server log by HTTP",
       `${WEBHOOK} batch_size=1 queue_size=100000 queue_dir proxy max_retry=0 retry_interval=3s http_timeout=5s`,
-      true,
     ),
   ],
   [
     "audit_webhook",
-    kept(
-      "audit lines by HTTP",
+    eventTarget(
+      "audit entries by HTTP",
       `${WEBHOOK} batch_size=1 queue_size=100000 queue_dir proxy max_retry=0 retry_interval=3s http_timeout=5s`,
-      true,
     ),
   ],
   [
     "audit_kafka",
-    kept(
-      "audit lines to Kafka",
+    eventTarget(
+      "audit entries to Kafka",
       "enable=off topic brokers sasl=off sasl_username sasl_password sasl_mechanism=plain tls=off " +
         "tls_skip_verify=off tls_client_auth=0 client_tls_cert client_tls_key version queue_dir queue_size=0",
-      true,
     ),
   ],
   ["lambda_webhook", kept("transforming objects by HTTP", WEBHOOK, true)],

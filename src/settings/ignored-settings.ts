@@ -28,7 +28,7 @@ const SIGNIFICANT_KEYS: Readonly<Record<string, readonly string[]>> = {
   region: ["name"],
   api: ["root_access", "cors_allow_origin", "stale_uploads_expiry", "object_max_versions", "requests_max"],
 };
-const HONOURED = ["identity_openid", "identity_ldap", "identity_tls"];
+const HONOURED = ["identity_openid", "identity_ldap", "identity_tls", "audit_webhook", "audit_kafka", "logger_webhook"];
 /** A sub-system without `enable` is on if one of these keys has a value. */
 const ADDRESS_KEYS = ["endpoint", "endpoints", "url", "drives", "license", "api_key"];
 

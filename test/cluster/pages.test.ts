@@ -84,6 +84,8 @@ test
     "docs/encryption.md",
     "docs/lifecycle.md",
     "docs/operations/monitoring.md",
+    "docs/operations/status.md",
+    ...(LEFT_OUT.includes("mc") ? [] : ["trace", "audit", "speed"].map((page) => `docs/operations/${page}.md`)),
     ...(LEFT_OUT.includes("mc") || Bun.which("sftp") === null ? [] : ["docs/sftp.md"]),
     ...(LEFT_OUT.includes("mc")
       ? []

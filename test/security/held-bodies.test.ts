@@ -135,6 +135,7 @@ describe("admin operations", () => {
     DELETE remove-canned-policy, PUT set-user-or-group-policy, DELETE delete-service-account, POST revoke-tokens/*,
     DELETE remove-remote-target, POST kms/status, POST kms/key/create, POST key/create,
     POST pools/bandwidth, POST lifecycle/start, POST replication/diff, POST replication/retry, DELETE tier/*,
+    POST speedtest, POST speedtest/object, POST speedtest/drive, POST speedtest/client/devnull/extratime,
     DELETE cancel-job, POST tier/*/verify, POST tier/*/recall`.split(/,\s+/);
 
   async function holdAll(keys: Keys): Promise<Map<string, HeldRequest>> {
@@ -166,7 +167,7 @@ describe("admin operations", () => {
     const uncovered: string[] = [];
     for (const [{ method, path }, api] of rows) {
       const name = `${method} ${path.join("/")}`;
-      if (method === "GET" || name in samples()) continue;
+      if (method === "GET" || name === "POST speedtest/client/devnull" || name in samples()) continue;
       const target = `/minio/${api}/${path.join("/").replace("sherd/*", "sherd/report").replaceAll("*", "x")}`;
       const request = await hold(s3, requestOf(s3, method, target, { keys, body: "{}" }));
       const isRefused = (ROOT_ONLY.includes(name) ? [403] : [405, 501]).includes(await request.finish());

@@ -11,6 +11,9 @@ export function inspectKey(call: AdminCall): Promise<AdminReply> {
   const pace = (): Promise<void> => Promise.resolve(call.request.signal.throwIfAborted());
   const how = { deep: call.optional("deep") === "true", pace };
   const report = reportKey(call.context.pools, { bucket, key, versionId: call.optional("versionId") }, how);
-  const body = withKeepAlive(call, report.then((value) => [value]));
+  const body = withKeepAlive(
+    call,
+    report.then((value) => [value]),
+  );
   return Promise.resolve({ status: 200, headers: [["Content-Type", "application/json"]], body });
 }

@@ -1,4 +1,4 @@
-/** The network speed test on one node: it sends filler to all peers over the RPC connections, and counts what arrives. */
+/** The network speed test on one node: it sends filler to all peers by RPC, and counts what arrives. */
 import { PEER_TOPIC, type Peer, type Peers } from "../../core/peers.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { SpeedResult } from "./speed-tests.ts";

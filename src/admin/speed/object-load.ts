@@ -18,7 +18,12 @@ type ObjectSpec = Extract<SpeedSpec, { kind: "object" }>;
 type Operation = (worker: number, n: number) => Promise<number | undefined>;
 
 /** `node` keeps the keys of the nodes apart. Each worker overwrites its keys once it has written `keysEach`. */
-export async function measureObjects(ctx: ObjectContext, spec: ObjectSpec, node: number, signal: AbortSignal): Promise<SpeedResult> {
+export async function measureObjects(
+  ctx: ObjectContext,
+  spec: ObjectSpec,
+  node: number,
+  signal: AbortSignal,
+): Promise<SpeedResult> {
   const { bucket, sizeBytes, keysEach } = spec;
   const by: Caller = { accessKey: null, signal };
   const chunk = new Uint8Array(CHUNK_BYTES);
@@ -33,7 +38,11 @@ export async function measureObjects(ctx: ObjectContext, spec: ObjectSpec, node:
       return undefined;
     });
     const get = await runPhase(ctx, spec, signal, async (worker, n) => {
-      await using object = await openObject(ctx, { bucket, key: keyOf(worker, n % (written[worker] ?? 1)), by, conditions: {} });
+      await using object = await openObject(ctx, {
+        bucket,
+        key: keyOf(worker, n % (written[worker] ?? 1)),
+        conditions: {},
+      });
       let firstByteMs: number | undefined;
       const write = (): Promise<void> => {
         firstByteMs ??= ctx.clock.elapsedMs();
@@ -44,14 +53,24 @@ export async function measureObjects(ctx: ObjectContext, spec: ObjectSpec, node:
     });
     return { objects: { put, get } };
   } finally {
-    const cleanup = { bucket, by: { ...by, signal: new AbortController().signal }, bypassGovernance: false, conditions: {} };
+    const cleanup = {
+      bucket,
+      by: { ...by, signal: new AbortController().signal },
+      bypassGovernance: false,
+      conditions: {},
+    };
     await allWorkers(spec, async (worker) => {
       for (let n = 0; n < (written[worker] ?? 0); n++) await deleteObject(ctx, { ...cleanup, key: keyOf(worker, n) });
     });
   }
 }
 
-async function runPhase({ clock }: ObjectContext, spec: ObjectSpec, signal: AbortSignal, operation: Operation): Promise<Phase> {
+async function runPhase(
+  { clock }: ObjectContext,
+  spec: ObjectSpec,
+  signal: AbortSignal,
+  operation: Operation,
+): Promise<Phase> {
   const [latenciesMs, firstBytesMs]: [number[], number[]] = [[], []];
   const beganMs = clock.elapsedMs();
   let done = 0;

@@ -17,23 +17,38 @@ const FREE_SHARE_MAX = 0.25;
 
 export function driveSpeed(call: AdminCall): Promise<AdminReply> {
   const blockBytes = numberOf(call, "blocksize", { fallback: 4 * MIB, min: 4 * KIB, max: 64 * MIB });
-  const fileBytes = numberOf(call, "filesize", { fallback: GIB, min: blockBytes, max: 1024 * GIB });
+  const fileBytes = numberOf(call, "filesize", { min: blockBytes, max: 1024 * GIB });
   if (blockBytes % (4 * KIB) !== 0) throw new AdminError("InvalidArgument", "blocksize must be a multiple of 4 KiB.");
   const { version } = call.context.server;
-  const lines = run(call, { kind: "drive", blockBytes, fileBytes, isSerial: call.optional("serial") === "true" }).then((nodes) =>
-    nodes.map(({ endpoint, drives = [], error }) => {
-      const drivePerf = drives.map(({ write, read, ...drive }) => ({ ...drive, readThroughput: read, writeThroughput: write }));
-      return { version, endpoint, drivePerf, string: error };
-    }),
+  const lines = run(call, { kind: "drive", blockBytes, fileBytes, isSerial: call.optional("serial") === "true" }).then(
+    (nodes) =>
+      nodes.map(({ endpoint, drives = [], error }) => {
+        const drivePerf = drives.map(({ write, read, ...drive }) => ({
+          ...drive,
+          readThroughput: read,
+          writeThroughput: write,
+        }));
+        return { version, endpoint, drivePerf, string: error };
+      }),
   );
   return Promise.resolve(streamReply(withKeepAlive(call, lines)));
 }
 
 export function netSpeed(call: AdminCall): Promise<AdminReply> {
   if (call.context.peers.others.length === 0)
-    throw new AdminError("NotImplemented", "The network test measures the links between nodes, and this is the only node.");
+    throw new AdminError(
+      "NotImplemented",
+      "The network test measures the links between nodes, and this is the only node.",
+    );
   const lines = run(call, { kind: "net", durationMs: durationOf(call) }).then((nodes) => [
-    { nodeResults: nodes.map(({ endpoint, net, error }) => ({ endpoint, tx: net?.sent ?? 0, rx: net?.received ?? 0, error })) },
+    {
+      nodeResults: nodes.map(({ endpoint, net, error }) => ({
+        endpoint,
+        tx: net?.sent ?? 0,
+        rx: net?.received ?? 0,
+        error,
+      })),
+    },
   ]);
   return Promise.resolve(streamReply(withKeepAlive(call, lines)));
 }
@@ -41,20 +56,32 @@ export function netSpeed(call: AdminCall): Promise<AdminReply> {
 /** Runs in a new bucket, which is deleted afterwards. The concurrency is not tuned. */
 export async function objectSpeed(call: AdminCall): Promise<AdminReply> {
   const { pools, peers, objects, rng, server } = call.context;
-  const sizeBytes = numberOf(call, "size", { fallback: 64 * MIB, min: 1, max: 5 * GIB });
+  const sizeBytes = numberOf(call, "size", { min: 1, max: 5 * GIB });
   const workers = numberOf(call, "concurrent", { fallback: 32, min: 1, max: 256 });
   const durationMs = durationOf(call);
-  if (call.optional("bucket") !== "") throw new AdminError("InvalidArgument", "The test always uses a bucket of its own.");
+  if (call.optional("bucket") !== "")
+    throw new AdminError("InvalidArgument", "The test always uses a bucket of its own.");
   if (objects.hooks.requiresVersioning())
-    throw new AdminError("NotImplemented", "With site replication, the test's objects would be sent to the other sites.");
+    throw new AdminError(
+      "NotImplemented",
+      "With site replication, the test's objects would be sent to the other sites.",
+    );
   const bytesAtOnce = sizeBytes * workers * peers.place.count;
-  const keysEach = Math.min(KEYS_EACH_MAX, Math.floor((FREE_SHARE_MAX * (await usableSpaceOf(pools.allSets)).freeBytes) / bytesAtOnce));
+  const keysEach = Math.min(
+    KEYS_EACH_MAX,
+    Math.floor((FREE_SHARE_MAX * (await usableSpaceOf(pools.allSets)).freeBytes) / bytesAtOnce),
+  );
   if (keysEach === 0)
-    throw new AdminError("XMinioSpeedtestInsufficientCapacity", `The test needs ${bytesText(bytesAtOnce / FREE_SHARE_MAX)} of free space.`);
+    throw new AdminError(
+      "XMinioSpeedtestInsufficientCapacity",
+      `The test needs ${bytesText(bytesAtOnce / FREE_SHARE_MAX)} of free space.`,
+    );
   const bucket = `sherd-speed-test-${rng.uuid()}`;
   await createBucket(call.objects(), bucket);
   const lines = run(call, { kind: "object", bucket, sizeBytes, workers, keysEach, durationMs })
-    .finally(() => deleteBucket(objects, bucket).catch(() => call.context.log.warn("speed test left its bucket", { bucket })))
+    .finally(() =>
+      deleteBucket(objects, bucket).catch(() => call.context.log.warn("speed test left its bucket", { bucket })),
+    )
     .then((nodes) => [
       {
         ...{ version: server.version, servers: nodes.length, size: sizeBytes, concurrent: workers },
@@ -96,7 +123,9 @@ async function run(call: AdminCall, spec: SpeedSpec): Promise<NodeResult[]> {
   return [...results].map(([name, result]) => ({ endpoint: `${server.scheme}://${name}`, ...result }));
 }
 
-function numberOf(call: AdminCall, name: string, { fallback, min, max }: Record<"fallback" | "min" | "max", number>): number {
+/** Sizes have no fallback, so that a call without parameters cannot start a heavy load. */
+function numberOf(call: AdminCall, name: string, range: { fallback?: number; min: number; max: number }): number {
+  const { fallback = Number.NaN, min, max } = range;
   const value = Number(call.optional(name) || "0") || fallback;
   if (Number.isInteger(value) && value >= min && value <= max) return value;
   throw new AdminError("InvalidArgument", `${name} must be a number from ${min} to ${max}.`);
@@ -108,12 +137,19 @@ function durationOf(call: AdminCall): number {
 
 function statsOf(nodes: readonly NodeResult[], phase: "put" | "get", sizeBytes: number): object {
   const phases = nodes.flatMap(({ objects }): Phase[] => (objects === undefined ? [] : [objects[phase]]));
-  const ratesOf = (perSecond: number) => ({ throughputPerSec: Math.round(perSecond * sizeBytes), objectsPerSec: Math.round(perSecond) });
+  const ratesOf = (perSecond: number) => ({
+    throughputPerSec: Math.round(perSecond * sizeBytes),
+    objectsPerSec: Math.round(perSecond),
+  });
   return {
     ...ratesOf(phases.reduce((sum, { objectsPerSecond }) => sum + objectsPerSecond, 0)),
     responseTime: timingsOf(phases.flatMap(({ latenciesMs }) => latenciesMs)),
     ttfb: timingsOf(phases.flatMap(({ firstBytesMs }) => firstBytesMs)),
-    servers: nodes.map(({ endpoint, objects, error = "" }) => ({ endpoint, ...ratesOf(objects?.[phase].objectsPerSecond ?? 0), err: error })),
+    servers: nodes.map(({ endpoint, objects, error = "" }) => ({
+      endpoint,
+      ...ratesOf(objects?.[phase].objectsPerSecond ?? 0),
+      err: error,
+    })),
   };
 }
 
@@ -121,7 +157,8 @@ function statsOf(nodes: readonly NodeResult[], phase: "put" | "get", sizeBytes: 
 function timingsOf(samplesMs: readonly number[]): Record<string, number> {
   const sorted = Float64Array.from(samplesMs).sort();
   const at = (share: number): number => sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? 0;
-  const mean = (values: Float64Array): number => values.reduce((sum, value) => sum + value, 0) / Math.max(1, values.length);
+  const mean = (values: Float64Array): number =>
+    values.reduce((sum, value) => sum + value, 0) / Math.max(1, values.length);
   const [avg, tail] = [mean(sorted), Math.ceil(sorted.length / 20)];
   const timings = {
     ...{ avg, p50: at(0.5), p75: at(0.75), p95: at(0.95), p99: at(0.99), p999: at(0.999), max: at(1), min: at(0) },

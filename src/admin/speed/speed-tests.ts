@@ -15,7 +15,14 @@ const [count, text] = [z.number().nonnegative(), z.string()];
 const SPEC = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("drive"), blockBytes: count, fileBytes: count, isSerial: z.boolean() }),
   z.object({ kind: z.literal("net"), durationMs: count }),
-  z.object({ kind: z.literal("object"), bucket: text, sizeBytes: count, workers: count, keysEach: count, durationMs: count }),
+  z.object({
+    kind: z.literal("object"),
+    bucket: text,
+    sizeBytes: count,
+    workers: count,
+    keysEach: count,
+    durationMs: count,
+  }),
 ]);
 export type SpeedSpec = z.infer<typeof SPEC>;
 
@@ -67,7 +74,12 @@ export class SpeedTests {
    * Returns the results by node name, this node's first. A node that fails has a result with `error`. A cancelled
    * test is still polled until every node has cleaned up.
    */
-  async run(ownName: string, id: string, spec: SpeedSpec, isCancelled: () => boolean): Promise<ReadonlyMap<string, SpeedResult>> {
+  async run(
+    ownName: string,
+    id: string,
+    spec: SpeedSpec,
+    isCancelled: () => boolean,
+  ): Promise<ReadonlyMap<string, SpeedResult>> {
     const { peers, clock } = this.options;
     const resultOf = async (peer: Peer | null): Promise<SpeedResult> => {
       for (let respondedMs = clock.elapsedMs(); ; await clock.sleep(POLL_MS)) {
@@ -75,11 +87,14 @@ export class SpeedTests {
         const response = peer === null ? { result: this.poll(poll) } : await POLL.call(peer, poll);
         if (response?.result != null) return response.result;
         if (response !== null) respondedMs = clock.elapsedMs();
-        else if (peer?.isConnected !== true || clock.elapsedMs() - respondedMs > LEASE_MS) return { error: "the node did not respond" };
+        else if (peer?.isConnected !== true || clock.elapsedMs() - respondedMs > LEASE_MS)
+          return { error: "the node did not respond" };
       }
     };
     const nodes = [null, ...peers.others];
-    return new Map(await Promise.all(nodes.map(async (peer) => [peer?.name ?? ownName, await resultOf(peer)] as const)));
+    return new Map(
+      await Promise.all(nodes.map(async (peer) => [peer?.name ?? ownName, await resultOf(peer)] as const)),
+    );
   }
 
   private poll({ id, spec, cancel }: z.infer<typeof POLL.schemas.request>): SpeedResult | null {
@@ -98,7 +113,8 @@ export class SpeedTests {
     const { clock, measure, isStopping } = this.options;
     const controller = new AbortController();
     const watch = (): void => {
-      if (isStopping() || clock.elapsedMs() - running.polledMs > LEASE_MS) controller.abort(new Error("the test was cancelled"));
+      if (isStopping() || clock.elapsedMs() - running.polledMs > LEASE_MS)
+        controller.abort(new Error("the test was cancelled"));
       else if (running.result === null) clock.after(POLL_MS, watch);
     };
     watch();

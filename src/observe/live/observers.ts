@@ -2,8 +2,8 @@
 import type { Peers } from "../../core/peers.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Log, LogFields } from "../log.ts";
-import type { FinishedRequest, RequestObserver } from "../served-request.ts";
 import type { ObserverFacts } from "../observer-families.ts";
+import type { FinishedRequest, RequestObserver } from "../served-request.ts";
 import { auditOfExpiry, auditOfRequest } from "../targets/audit-entry.ts";
 import type { LogTargets } from "../targets/log-targets.ts";
 import { type Feed, Feeds } from "./feed.ts";
@@ -93,11 +93,14 @@ export class Observers implements RequestObserver, SpanSink, NodeIdentity {
   // ---- SpanSink
 
   wants(type: TraceType): boolean {
-    return (this.tracedTypes !== 0 && (this.tracedTypes & TRACE_TYPES[type]) !== 0) || (type === "ilm" && this.isAudited);
+    return (
+      (this.tracedTypes !== 0 && (this.tracedTypes & TRACE_TYPES[type]) !== 0) || (type === "ilm" && this.isAudited)
+    );
   }
 
   publish(span: Span): void {
-    if (span.type === "ilm" && this.isAudited) this.targets?.offer("audit", auditOfExpiry(span, this, this.clock.nowMs()));
+    if (span.type === "ilm" && this.isAudited)
+      this.targets?.offer("audit", auditOfExpiry(span, this, this.clock.nowMs()));
     this.trace.publish(span);
   }
 }

@@ -82,7 +82,11 @@ export function minioNameOf({ family, api }: FinishedRequest): string {
   const name = MINIO_NAMES.get(api);
   if (name !== undefined || family !== "admin") return name ?? api;
   const words = api.replace(/^admin\./, "").split(/[-.]/);
-  return words.map((word) => (/^(?:kv|kms|iam|idp)$/.test(word) ? word.toUpperCase() : word.charAt(0).toUpperCase() + word.slice(1))).join("");
+  return words
+    .map((word) =>
+      /^(?:kv|kms|iam|idp)$/.test(word) ? word.toUpperCase() : word.charAt(0).toUpperCase() + word.slice(1),
+    )
+    .join("");
 }
 
 /** Converts an HTTP request. As in MinIO, only S3 calls have the type `s3`. */

@@ -1,5 +1,5 @@
 /** Audit entries, with MinIO's fields. Credentials are redacted. Source: docs/operations/audit.md. */
-import { STATUS_CODES } from "node:http";
+import { statusText } from "../../http/response.ts";
 import { decodeLeniently, redactHeaders, redactQuery } from "../live/redact.ts";
 import type { NodeIdentity } from "../live/server-log.ts";
 import { minioNameOf, nanoseconds, type Span } from "../live/trace.ts";
@@ -28,7 +28,7 @@ export function auditOfRequest(finished: FinishedRequest, { node, deploymentId }
         objectName: key.slice(0, NAME_LENGTH_MAX),
         versionId: versionText.slice(0, NAME_LENGTH_MAX) || undefined,
       })),
-      status: STATUS_CODES[status],
+      status: statusText(status),
       statusCode: status,
       rx: exchange.receivedBytes,
       tx: response.bytesSent,
@@ -42,7 +42,8 @@ export function auditOfRequest(finished: FinishedRequest, { node, deploymentId }
     requestHost: request.headers.get("host"),
     requestNode: node,
     requestClaims: caller === null || caller.claims.size === 0 ? undefined : Object.fromEntries(caller.claims),
-    requestQuery: request.rawQuery === "" ? undefined : Object.fromEntries(new URLSearchParams(redactQuery(request.rawQuery))),
+    requestQuery:
+      request.rawQuery === "" ? undefined : Object.fromEntries(new URLSearchParams(redactQuery(request.rawQuery))),
     requestHeader: Object.fromEntries(redactHeaders(request.headers)),
     responseHeader: Object.fromEntries(redactHeaders(response.headers)),
     accessKey: caller?.accessKey || undefined,

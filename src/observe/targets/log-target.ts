@@ -196,8 +196,9 @@ export class LogTarget {
     }
   }
 
-  private pause(ms: number): Promise<unknown> {
-    return this.options.clock.sleep(ms, this.stopped.signal).catch(() => "stopped");
+  private async pause(ms: number): Promise<void> {
+    const { signal } = this.stopped;
+    if (!signal.aborted) await this.options.clock.sleep(ms, signal).catch(() => "stopped");
   }
 
   /** Logs only the first drop until the queue has emptied. The line itself is offered to logger targets. */
@@ -212,7 +213,8 @@ export class LogTarget {
     const { code = "failed" } = error as { readonly code?: string };
     const isNew = code !== this.lastSpoolError;
     this.lastSpoolError = code;
-    if (isNew) this.options.log.error("log target queue_dir failed", { target: this.options.name, message: messageOf(error) });
+    if (isNew)
+      this.options.log.error("log target queue_dir failed", { target: this.options.name, message: messageOf(error) });
     return null;
   }
 }

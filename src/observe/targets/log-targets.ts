@@ -17,6 +17,8 @@ const KAFKA_BATCH_SIZE = 100;
 const DURATION_MS = { min: 10, max: 3_600_000 };
 
 type Values = ReadonlyMap<string, string>;
+/** Sub-system → target → key → value. */
+type Settings = (subSystem: string) => ReadonlyMap<string, Values>;
 export type Stream = "audit" | "logger";
 
 const SUB_SYSTEMS: readonly { readonly subSystem: string; readonly stream: Stream; readonly open: OpenSink }[] = [
@@ -27,8 +29,9 @@ const SUB_SYSTEMS: readonly { readonly subSystem: string; readonly stream: Strea
 type Kind = (typeof SUB_SYSTEMS)[number];
 
 export interface LogTargetsOptions {
-  /** Reads the configuration: sub-system → target → key → value. */
-  readonly settings: () => Promise<(subSystem: string) => ReadonlyMap<string, Values>>;
+  readonly settings: () => Promise<Settings>;
+  /** In force until `settings` has succeeded once. */
+  readonly initialSettings: Settings;
   /** Keeps the spools of several nodes on one machine apart. */
   readonly nodeNumber: number;
   /** Sent to webhooks. */
@@ -52,6 +55,7 @@ export class LogTargets {
   private readonly running = new Map<string, Running>();
   private reloading: Promise<void> = Promise.resolve();
   private cancelRetry: (() => void) | null = null;
+  private hasLoaded = false;
   private isStopped = false;
 
   constructor(private readonly options: LogTargetsOptions) {}
@@ -69,7 +73,7 @@ export class LogTargets {
   /** Applies the current configuration. If it cannot be read, the targets stay, and it is tried again. */
   reload(): void {
     this.reloading = this.reloading
-      .then(() => this.apply())
+      .then(() => this.load())
       .catch((error: unknown) => {
         const { clock, log } = this.options;
         if (this.cancelRetry === null) log.error("log targets cannot be loaded", { message: messageOf(error) });
@@ -94,13 +98,23 @@ export class LogTargets {
     }));
   }
 
-  private async apply(): Promise<void> {
+  private async load(): Promise<void> {
     if (this.isStopped) return;
-    const targetsOf = await this.options.settings();
+    const settings = await this.options.settings().catch(async (error: unknown) => {
+      if (!this.hasLoaded) await this.apply(this.options.initialSettings);
+      throw error;
+    });
+    this.hasLoaded = true;
     this.cancelRetry?.();
     this.cancelRetry = null;
+    await this.apply(settings);
+  }
+
+  private async apply(targetsOf: Settings): Promise<void> {
     const enabled = SUB_SYSTEMS.flatMap((kind) =>
-      [...targetsOf(kind.subSystem)].flatMap(([id, values]) => (values.get("enable") === "on" ? [{ kind, id, values }] : [])),
+      [...targetsOf(kind.subSystem)].flatMap(([id, values]) =>
+        values.get("enable") === "on" ? [{ kind, id, values }] : [],
+      ),
     );
     const wanted = new Map(enabled.map((one) => [`${one.kind.subSystem}:${one.id}`, one]));
     for (const [name, settings] of wanted) {
@@ -124,13 +138,18 @@ export class LogTargets {
       this.wants[stream] = [...this.running.values()].some(({ kind }) => kind.stream === stream);
     await target?.stop(graceMs);
     const lost = target?.takeBacklog().length ?? 0;
-    if (lost > 0) this.options.log.error("log target drops entries", { target: name, message: `${lost} were not delivered before it was stopped` });
+    if (lost > 0)
+      this.options.log.error("log target drops entries", {
+        target: name,
+        message: `${lost} were not delivered before it was stopped`,
+      });
   }
 
   private open(name: string, { kind, id, values }: Omit<Running, "target">): LogTarget {
     const { clock, log, trust, headers, decompress, nodeNumber } = this.options;
     const setting = (key: string): string => values.get(key) ?? "";
-    const count = (key: string, fallback: number): number => (/^[1-9]\d*$/.test(setting(key)) ? Number(setting(key)) : fallback);
+    const count = (key: string, fallback: number): number =>
+      /^[1-9]\d*$/.test(setting(key)) ? Number(setting(key)) : fallback;
     const durationMs = (key: string, fallback: number): number =>
       Math.min(DURATION_MS.max, Math.max(DURATION_MS.min, parseGoDuration(setting(key)) || fallback));
     const isKafka = kind.open === openKafkaSink;

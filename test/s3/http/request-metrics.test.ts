@@ -102,5 +102,5 @@ test("version 3 shows the same figures by groups, under its own names and labels
   expect((await get("/bucket/api/bucket")).text).toContain('minio_bucket_api_total{bucket="bucket",name="PutObject"');
   expect((await get("/bucket/api/other")).text.trim()).toBe("");
   expect((await get("/system/drive", "list")).text).toContain("| `minio_system_drive_count` | `gauge` |");
-  expect([(await get("/audit")).status, (await get("/sys")).status]).toEqual([501, 404]);
+  expect([(await get("/debug/go")).status, (await get("/sys")).status]).toEqual([501, 404]);
 });

@@ -196,7 +196,6 @@ describe("credentials in variables", () => {
       MINIO_CONN_USER_TIMEOUT: "10m",
     };
     expect(options(env).ignoredEnvironment).toEqual([
-      "MINIO_AUDIT_WEBHOOK_CLIENT_KEY",
       "MINIO_CONN_USER_TIMEOUT",
       "MINIO_SERVER_ROOT_PASSWORD",
       "MINIO_USERNAME",

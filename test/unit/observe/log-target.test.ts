@@ -40,17 +40,20 @@ test("entries gather into batches", async () => {
   expect(receiver.batches).toEqual([["a", "b", "c"], ["d"]]);
 });
 
-test.each(["down", "hung"] as const)("a receiver that was %s gets every entry, and the log has two lines", async (state) => {
-  const { clock, logged, receiver, offer, received } = targetWith();
-  receiver.state = state;
-  offer("a", "b");
-  await clock.advance(60_000);
-  offer("c");
-  receiver.state = "up";
-  await clock.advance(10_000);
-  expect(received()).toEqual(["a", "b", "c"]);
-  expect(logged).toEqual(["log target offline", "log target online"]);
-});
+test.each(["down", "hung"] as const)(
+  "a receiver that was %s gets every entry, and the log has two lines",
+  async (state) => {
+    const { clock, logged, receiver, offer, received } = targetWith();
+    receiver.state = state;
+    offer("a", "b");
+    await clock.advance(60_000);
+    offer("c");
+    receiver.state = "up";
+    await clock.advance(10_000);
+    expect(received()).toEqual(["a", "b", "c"]);
+    expect(logged).toEqual(["log target offline", "log target online"]);
+  },
+);
 
 test("a full queue, a final rejection and the retry limit drop entries, and count them", async () => {
   const { clock, logged, receiver, target, offer, received } = targetWith({ queueSize: 3, attemptsMax: 2 });
@@ -79,7 +82,11 @@ test("a stop delivers what is queued, and does not wait longer for a hung receiv
 
 test("the spool keeps entries over a restart, and delivers MinIO's too", async () => {
   const root = mkdtempSync(`${tmpdir()}/sherd-spool-`);
-  const options = { directory: `${root}/own`, minioDirectory: `${root}/minio`, decompress: (block: Uint8Array) => block.subarray(1) };
+  const options = {
+    directory: `${root}/own`,
+    minioDirectory: `${root}/minio`,
+    decompress: (block: Uint8Array) => block.subarray(1),
+  };
   try {
     const first = targetWith({ openSpool: () => Spool.open(options) });
     first.receiver.state = "down";

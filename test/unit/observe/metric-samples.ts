@@ -65,6 +65,30 @@ export const SOURCES: MetricSources = {
   health: () => ({ writable: true, writeQuorum: 3, sets: [set] }),
   process: () => Promise.resolve(USAGE),
   contents: async () => ({ buckets: 1, usage: (await SOURCES.bucketUsage())[0] ?? null }),
+  store: () => ({
+    ...{ standardParity: 2, reducedParity: 1, traffic: { sentBytes: 10, receivedBytes: 20 } },
+    identities: { successes: 1, failures: 0, lastDurationMs: 3, sinceLastMs: 4 },
+  }),
+  observers: {
+    facts: () => ({
+      feeds: [{ name: "trace", subscribers: 1, dropped: 0 }],
+      targets: [
+        {
+          stream: "audit",
+          ...{
+            id: "siem",
+            isKafka: false,
+            endpoint: "http://siem",
+            isOnline: true,
+            queued: 1,
+            offered: 5,
+            dropped: 0,
+            failures: 2,
+          },
+        },
+      ],
+    }),
+  },
   notifier: {
     facts: () => [
       {
