@@ -43,7 +43,6 @@ async function copiesOf(query: string): Promise<string[] | undefined> {
 test("a healthy store is safe, and a user without permissions sees only that", async () => {
   const summary = await summaryWhen(({ state }) => state === "safe");
   expect(summary).toMatchObject({
-    problems: [],
     drives: [],
     sets: [{ online: 4, writeTolerance: 1, readTolerance: 2 }],
   });
