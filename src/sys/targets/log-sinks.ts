@@ -2,7 +2,7 @@
 import { type ConnectOptions, MessageRejected, splitCredentials, tlsOptions } from "./connection.ts";
 import { discardBody } from "./webhook.ts";
 
-export interface SinkOptions extends Omit<ConnectOptions, "hash"> {
+export interface SinkOptions extends Omit<ConnectOptions, "hash" | "onBroken"> {
   /** Sent with every HTTP request. */
   readonly headers: Readonly<Record<string, string>>;
 }
