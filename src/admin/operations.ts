@@ -34,9 +34,8 @@ import { service } from "./service-operations.ts";
 import { servePeer } from "./sites/peer-operations.ts";
 import { addSiteReplication, editSiteReplication, refuseMinioPeer, removeSiteReplication, resyncMetrics, resyncSite, siteReplicationInfo } from "./sites/site-operations.ts";
 import { siteReplicationStatus } from "./sites/status-operation.ts";
-import { discardUpload, driveSpeed, netSpeed, objectSpeed, uploadOverhead } from "./speed/speed-operations.ts";
+import { discardUpload, discardUpload, driveSpeed, driveSpeed, netSpeed, netSpeed, objectSpeed, objectSpeed, uploadOverhead, uploadOverhead } from "./speed/speed-operations.ts";
 import { addTier, checkTier, editTier, listTiers, removeTier, surveyTier, tierStats } from "./tier-operations.ts";
-import { discardUpload, driveSpeed, netSpeed, objectSpeed, uploadOverhead } from "./speed/speed-operations.ts";
 
 export interface AdminOperation {
   readonly method: string;

@@ -38,6 +38,7 @@ import { memoryBudget } from "./memory-budget.ts";
 import { metricSources, storeFacts } from "./metric-sources.ts";
 import { openEvents } from "./open-events.ts";
 import { openIdentities } from "./open-identities.ts";
+import { openLogTargets } from "./open-log-targets.ts";
 import { openObjectJobs } from "./open-object-jobs.ts";
 import { openReplication } from "./open-replication.ts";
 import { openSftp } from "./open-sftp.ts";
@@ -45,7 +46,6 @@ import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-st
 import { type ServerListener, serverListenerOf } from "./server-listener.ts";
 import { startStandby } from "./start-standby.ts";
 import { hasTiers, startTakeoverNotice } from "./takeover/takeover-notice.ts";
-import { openLogTargets } from "./open-log-targets.ts";
 
 const HEADER_BYTES_MAX = 64 * 1024;
 /** A browser opens six connections. These come out of the descriptors that `descriptors.ts` reserves. */

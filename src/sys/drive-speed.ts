@@ -1,6 +1,6 @@
 /** Measures the sequential speed of a drive with direct I/O, which bypasses the page cache. */
 import { constants } from "node:fs";
-import { open, unlink } from "node:fs/promises";
+import { open, rm } from "node:fs/promises";
 import type { Cancellation } from "../core/cancellation.ts";
 import type { Clock } from "./clock.ts";
 
@@ -19,8 +19,13 @@ export async function measureDrive(
   clock: Clock,
 ): Promise<{ readonly write: number; readonly read: number }> {
   const { O_RDWR, O_CREAT, O_EXCL, O_DIRECT } = constants;
+  await using file = await open(path, O_RDWR | O_CREAT | O_EXCL | O_DIRECT).catch(async (error: unknown) => {
+    // A file system without direct I/O creates the file before it refuses.
+    await rm(path, { force: true });
+    throw error;
+  });
   // Unlinked at once, so that not even a crash leaves the data behind.
-  await using file = await open(path, O_RDWR | O_CREAT | O_EXCL | O_DIRECT).finally(() => unlink(path).catch(String));
+  await rm(path);
   const rateOf = async (transfer: (offset: number) => Promise<number>): Promise<number> => {
     const startedMs = clock.elapsedMs();
     let bytes = 0;

@@ -78,18 +78,13 @@ export async function objectSpeed(call: AdminCall): Promise<AdminReply> {
     );
   const bucket = `sherd-speed-test-${rng.uuid()}`;
   await createBucket(call.objects(), bucket);
-  const lines = run(call, { kind: "object", bucket, sizeBytes, workers, keysEach, durationMs })
-    .finally(() =>
-      deleteBucket(objects, bucket).catch(() => call.context.log.warn("speed test left its bucket", { bucket })),
-    )
-    .then((nodes) => [
-      {
-        ...{ version: server.version, servers: nodes.length, size: sizeBytes, concurrent: workers },
-        disks: pools.allSets.reduce((sum, set) => sum + set.size, 0),
-        PUTStats: statsOf(nodes, "put", sizeBytes),
-        GETStats: statsOf(nodes, "get", sizeBytes),
-      },
-    ]);
+  // `run` does not throw: a node that fails has a result with an error.
+  const lines = run(call, { kind: "object", bucket, sizeBytes, workers, keysEach, durationMs }).then(async (nodes) => {
+    await deleteBucket(objects, bucket).catch(() => call.context.log.warn("speed test left its bucket", { bucket }));
+    const disks = pools.allSets.reduce((sum, set) => sum + set.size, 0);
+    const shape = { version: server.version, servers: nodes.length, disks, size: sizeBytes, concurrent: workers };
+    return [{ ...shape, PUTStats: statsOf(nodes, "put", sizeBytes), GETStats: statsOf(nodes, "get", sizeBytes) }];
+  });
   return streamReply(withKeepAlive(call, lines));
 }
 
