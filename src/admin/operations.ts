@@ -4,37 +4,113 @@
  * only MinIO has answer NotImplemented. Source: docs/admin.md §3.
  */
 import { trimEndOf } from "../core/formats/trim.ts";
-import { BATCH_METRICS, batchMetrics, cancelJob, describeJob, generateJob, jobStatus, listJobs, listJobTypes, startJob } from "./batch-operations.ts";
+import {
+  BATCH_METRICS,
+  batchMetrics,
+  cancelJob,
+  describeJob,
+  generateJob,
+  jobStatus,
+  listJobs,
+  listJobTypes,
+  startJob,
+} from "./batch-operations.ts";
 import { exportBucketMetadata } from "./bucket-export.ts";
 import { importBucketMetadata } from "./bucket-import.ts";
 import { getBucketQuota, setBucketQuota } from "./bucket-operations.ts";
 import type { AdminCall, AdminReply } from "./call.ts";
 import { accountInfo, backgroundHealStatus, dataUsageInfo, serverInfo, storageInfo } from "./cluster-info.ts";
-import { clearConfigHistory, deleteConfig, exportConfig, getConfig, helpConfig, importConfig, listConfigHistory, restoreConfigHistory, setConfig } from "./config-operations.ts";
+import {
+  clearConfigHistory,
+  deleteConfig,
+  exportConfig,
+  getConfig,
+  helpConfig,
+  importConfig,
+  listConfigHistory,
+  restoreConfigHistory,
+  setConfig,
+} from "./config-operations.ts";
 import { inspectKey } from "./diagnostics/inspect-operation.ts";
 import { realtimeMetrics } from "./diagnostics/realtime-metrics.ts";
 import { statusSummary } from "./diagnostics/status-collector.ts";
 import { AdminError } from "./errors.ts";
 import { heal } from "./heal-operations.ts";
-import { changeServiceAccount, createServiceAccount, deleteServiceAccount, infoAccessKey, infoServiceAccount, infoTemporaryAccount, listAccessKeys, listServiceAccounts } from "./identities/access-keys.ts";
+import {
+  changeServiceAccount,
+  createServiceAccount,
+  deleteServiceAccount,
+  infoAccessKey,
+  infoServiceAccount,
+  infoTemporaryAccount,
+  listAccessKeys,
+  listServiceAccounts,
+} from "./identities/access-keys.ts";
 import { exportIam, importIam, importIamV2 } from "./identities/iam-export.ts";
 import { deleteIdpConfig, getIdpConfig, listIdpConfigs, setIdpConfig } from "./identities/idp-config.ts";
-import { addCannedPolicy, changePolicies, infoCannedPolicy, listCannedPolicies, policyEntities, removeCannedPolicy, setUserOrGroupPolicy } from "./identities/policy-attachment.ts";
-import { createLdapAccessKey, listLdapAccessKeys, listLdapAccessKeysBulk, listOpenIdAccessKeys, revokeProviderTokens } from "./identities/provider-keys.ts";
-import { addUser, changeGroupStatus, changeUserStatus, deleteUser, getGroup, getUserInfo, listGroups, listUsers, updateGroupMembers } from "./identities/users.ts";
+import {
+  addCannedPolicy,
+  changePolicies,
+  infoCannedPolicy,
+  listCannedPolicies,
+  policyEntities,
+  removeCannedPolicy,
+  setUserOrGroupPolicy,
+} from "./identities/policy-attachment.ts";
+import {
+  createLdapAccessKey,
+  listLdapAccessKeys,
+  listLdapAccessKeysBulk,
+  listOpenIdAccessKeys,
+  revokeProviderTokens,
+} from "./identities/provider-keys.ts";
+import {
+  addUser,
+  changeGroupStatus,
+  changeUserStatus,
+  deleteUser,
+  getGroup,
+  getUserInfo,
+  listGroups,
+  listUsers,
+  updateGroupMembers,
+} from "./identities/users.ts";
 import { createKmsKey, kmsKeyStatus, kmsStatus, kmsVersion, listKmsKeys } from "./kms-operations.ts";
 import { lifecycleStatus, previewRules, startRules } from "./lifecycle-operations.ts";
 import { followLog, trace } from "./live-operations.ts";
 import { topLocks } from "./lock-operations.ts";
 import { listLostVersions } from "./lost-operations.ts";
-import { cancelDecommission, listPools, poolMoves, poolStatus, rebalanceStatus, setMoveBandwidth, startDecommission, startRebalance, stopRebalance } from "./pool-operations.ts";
+import {
+  cancelDecommission,
+  listPools,
+  poolMoves,
+  poolStatus,
+  rebalanceStatus,
+  setMoveBandwidth,
+  startDecommission,
+  startRebalance,
+  stopRebalance,
+} from "./pool-operations.ts";
 import { listRemoteTargets, removeRemoteTarget, setRemoteTarget } from "./remote-targets.ts";
-import { listFailedVersions, listFullBacklog, listRecentBacklog, retryFailedVersions } from "./replication-operations.ts";
+import {
+  listFailedVersions,
+  listFullBacklog,
+  listRecentBacklog,
+  retryFailedVersions,
+} from "./replication-operations.ts";
 import { service } from "./service-operations.ts";
 import { servePeer } from "./sites/peer-operations.ts";
-import { addSiteReplication, editSiteReplication, refuseMinioPeer, removeSiteReplication, resyncMetrics, resyncSite, siteReplicationInfo } from "./sites/site-operations.ts";
+import {
+  addSiteReplication,
+  editSiteReplication,
+  refuseMinioPeer,
+  removeSiteReplication,
+  resyncMetrics,
+  resyncSite,
+  siteReplicationInfo,
+} from "./sites/site-operations.ts";
 import { siteReplicationStatus } from "./sites/status-operation.ts";
-import { discardUpload, discardUpload, driveSpeed, driveSpeed, netSpeed, netSpeed, objectSpeed, objectSpeed, uploadOverhead, uploadOverhead } from "./speed/speed-operations.ts";
+import { discardUpload, driveSpeed, netSpeed, objectSpeed, uploadOverhead } from "./speed/speed-operations.ts";
 import { addTier, checkTier, editTier, listTiers, removeTier, surveyTier, tierStats } from "./tier-operations.ts";
 
 export interface AdminOperation {
