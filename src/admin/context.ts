@@ -13,6 +13,7 @@ import type { IamStore } from "../iam/iam-store.ts";
 import type { PasswordEnvelope } from "../iam/password-envelope.ts";
 import type { StsProviders } from "../iam/sts.ts";
 import type { ObjectContext } from "../object/context/context.ts";
+import type { MetricHistory } from "../observe/history/metric-history.ts";
 import type { Observers } from "../observe/live/observers.ts";
 import type { Log } from "../observe/log.ts";
 import type { StatusSummary } from "../observe/status-summary.ts";
@@ -42,6 +43,7 @@ export interface AdminContext {
   /** Absent on a single node. */
   readonly nodes?: NodesSeen;
   readonly peers: Peers;
+  readonly history: MetricHistory;
   readonly observers: Observers;
   readonly status: SharedResult<StatusSummary>;
   readonly samples: NodeSamples;

@@ -31,6 +31,7 @@ import {
   restoreConfigHistory,
   setConfig,
 } from "./config-operations.ts";
+import { metricHistory } from "./diagnostics/history-operation.ts";
 import { inspectKey } from "./diagnostics/inspect-operation.ts";
 import { realtimeMetrics } from "./diagnostics/realtime-metrics.ts";
 import { statusSummary } from "./diagnostics/status-collector.ts";
@@ -166,6 +167,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "trace", "ServerTrace", trace),
   op("GET", "log", "ConsoleLog", followLog),
   op("GET", "sherd/summary", own, statusSummary),
+  op("GET", "sherd/history", own, metricHistory),
   op("GET", "sherd/inspect", "InspectData", inspectKey),
 
   op("PUT", "site-replication/add", "SiteReplicationAdd", addSiteReplication),

@@ -48,6 +48,8 @@ export const PEER_TOPIC = {
   speedTest: 92,
   /** Bytes for the network speed test, which the receiver only counts. */
   speedFiller: 93,
+  /** Fetches the last hour of the node's metric history. */
+  recentMetrics: 110,
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 

@@ -11,6 +11,7 @@ import type { Notifier } from "../events/notifier.ts";
 import type { HttpHandler } from "../http/server.ts";
 import { LoginLimiter } from "../iam/login-limiter.ts";
 import type { ObjectContext } from "../object/context/context.ts";
+import type { MetricHistory } from "../observe/history/metric-history.ts";
 import type { Observers } from "../observe/live/observers.ts";
 import type { Metrics } from "../observe/metrics.ts";
 import { requestIds } from "../observe/request-ids.ts";
@@ -50,6 +51,7 @@ export interface FrontOptions {
   readonly notifier: Notifier;
   readonly identities: OpenedIdentities;
   readonly metrics: Metrics;
+  readonly history: MetricHistory;
   readonly observers: Observers;
   readonly replicator: Replicator;
   readonly sites: SiteReplication;
@@ -152,6 +154,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       control: serviceRequested,
       ...(peerNodes === null ? {} : { nodes: peerNodes }),
       peers: store.peers,
+      history: shared.history,
       observers: shared.observers,
       log: runtime.log,
       speedTests: speedTestsOf(store, objects, () => shared.observers.feeds.isStopped),

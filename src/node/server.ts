@@ -37,6 +37,7 @@ import { Maintenance } from "./maintenance.ts";
 import { memoryBudget } from "./memory-budget.ts";
 import { metricSources, storeFacts } from "./metric-sources.ts";
 import { openEvents } from "./open-events.ts";
+import { openHistory } from "./open-history.ts";
 import { openIdentities } from "./open-identities.ts";
 import { openLogTargets } from "./open-log-targets.ts";
 import { openObjectJobs } from "./open-object-jobs.ts";
@@ -231,7 +232,7 @@ type Sockets = Pick<HttpServerOptions, "tls" | "calls" | "sendBulk" | "work" | "
 
 /** Starts serving the S3 port, the console and SFTP. Returns them as one server. */
 function openPorts(
-  front: FrontOptions,
+  front: Omit<FrontOptions, "history">,
   endpoints: readonly string[],
   open: ServerListener["open"],
   sockets: Sockets,
@@ -246,8 +247,9 @@ function openPorts(
         { ...sockets, handlerAt: () => handler },
       ),
   });
+  const history = openHistory(store, front.metrics.requests, front.runtime);
   const handlerAt = (port: number): HttpHandler =>
-    webConsole.redirecting(maintenance.load.counted(frontOf(front, port)));
+    webConsole.redirecting(maintenance.load.counted(frontOf({ ...front, history }, port)));
   const s3 = open(handlerAt, identities.providers.certificates);
   webConsole.start(s3);
   sockets.sftp?.serve({ ...identities, origin: `${front.scheme}://${reachableHost(options.address)}:${s3.port}` });
@@ -266,6 +268,7 @@ function openPorts(
       await sockets.sftp?.stop();
       const finished = await Promise.all([s3.stop(timeoutMs), webConsole.stop(timeoutMs)]);
       watch?.stop();
+      await history.stop();
       return finished.every(Boolean);
     },
   };

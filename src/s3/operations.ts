@@ -33,6 +33,7 @@ import {
   restoreObject,
 } from "./operations/bucket-operations.ts";
 import { deleteBucketCors, getBucketCors, putBucketCors } from "./operations/cors.ts";
+import { downloadArchive } from "./operations/download-archive.ts";
 import { listenForEvents, putBucketNotification } from "./operations/event-operations.ts";
 import { extractArchive } from "./operations/extract-archive.ts";
 import { getBucketLifecycle, putBucketLifecycle } from "./operations/lifecycle-operations.ts";
@@ -111,6 +112,7 @@ import {
   toDelete,
   toDeleteBucket,
   toDeleteSome,
+  toDownloadSome,
   toHold,
   toListBuckets,
   toRead,
@@ -299,6 +301,11 @@ export const OPERATIONS: readonly Operation[] = [
     query: ["delete"],
     action: "s3:DeleteObject",
     rights: toDeleteSome,
+  }),
+  op("DownloadArchive", "POST", "bucket", downloadArchive, {
+    query: ["x-sherd-archive"],
+    action: "s3:GetObject",
+    rights: toDownloadSome,
   }),
   op("PostObject", "POST", "bucket", postObject, { action: "s3:PutObject", isForm: true, makesVersion: true }),
   op("HeadBucket", "HEAD", "bucket", headBucket, { rescue: "read", rights: orElse("s3:ListBucket") }),

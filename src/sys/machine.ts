@@ -28,3 +28,14 @@ export function processName(): { readonly host: string; readonly pid: number } {
 export function homeFolder(): string {
   return homedir();
 }
+
+/** Returns the CPU time of all threads of the process, user and system, in seconds. */
+export function processCpuSeconds(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1e6;
+}
+
+/** Returns the resident memory of the process, in bytes. */
+export function residentBytes(): number {
+  return process.memoryUsage.rss();
+}

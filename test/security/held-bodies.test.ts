@@ -252,6 +252,7 @@ describe("S3 operations", () => {
   const bodiesFor = (bucket: string, etag: string): Readonly<Record<string, string | Uint8Array>> => ({
     PutBucketPolicy: allowAll(bucket, "*"),
     PutBucketTagging: TAGS,
+    DownloadArchive: 'names=["k"]',
     PutBucketVersioning: xml("VersioningConfiguration", ENABLED),
     PutBucketLifecycle: xml(
       "LifecycleConfiguration",

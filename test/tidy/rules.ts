@@ -65,7 +65,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     "sites",
     "events",
   ],
-  console: ["core", "sys", "http", "iam"],
+  console: ["core", "sys", "http", "observe", "iam"],
   /** Puts the parts together: it imports anything, and only `main.ts` imports it. */
   node: ["any"],
 };

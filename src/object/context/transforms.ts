@@ -3,10 +3,12 @@
  * separate pools, because a copy holds a block from each and could otherwise deadlock with itself. The server has one
  * Transforms, built in node/server.ts.
  */
+
 import type { Codec } from "../../codec/native.ts";
 import { BlockPool } from "../../core/memory/block-pool.ts";
 import { MemoryPressure } from "../../core/memory/memory-pressure.ts";
 import type { SlowSenders } from "../../core/memory/slow-senders.ts";
+import { Semaphore } from "../../core/semaphore.ts";
 import type { DigestLanes } from "../../erasure/set/digest-lanes.ts";
 import type { Kms } from "../../kms/kms.ts";
 import type { Disk } from "../../sys/disk.ts";
@@ -44,6 +46,8 @@ export interface Transforms {
   readonly etags: KnownEtags;
   /** Recently read members of zip archives. */
   readonly members: KnownMembers;
+  /** Bytes for the directories of zip archives that are being downloaded. */
+  readonly zipMemory: Semaphore;
   /** null if none is configured. */
   readonly kms: Kms | null;
   /** Whether new objects get SSE-S3 unless the request or the bucket asks for another encryption. */
@@ -78,6 +82,7 @@ export function newTransforms(
     ...deps,
     etags: new KnownEtags(),
     members: new KnownMembers(),
+    zipMemory: new Semaphore(sizes.readBytes),
     readBlocks,
     reads: new MemoryPressure([readBlocks, ...shardBlocks]),
     writeBlocks,

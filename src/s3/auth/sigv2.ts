@@ -64,6 +64,7 @@ const UNSIGNED_SUBRESOURCES: ReadonlySet<string> = new Set([
   "replication-reset",
   "replication-reset-status",
   "session",
+  "x-sherd-archive",
 ]);
 
 /** Query parameters that need no signature, with or without a value: those of listings, and the signature itself. */

@@ -62,6 +62,12 @@ export const toDeleteSome: Rights = async ({ access, bucket }) => {
   return [];
 };
 
+/** Denies anonymous callers. The handler checks each key. */
+export const toDownloadSome: Rights = ({ access }) => {
+  if (access.principal.kind === "anonymous") throw denied();
+  return [];
+};
+
 /** Leaves the decision to the handler (`demandTagging`) if policies have conditions on the new tags. */
 export const toTag: Rights = async (call, operation) =>
   (await requestsTags(call)) ? [] : onKey(call, operation, call.key);

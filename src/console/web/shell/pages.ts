@@ -1,5 +1,18 @@
 /** The table of pages. Each row is an entry of the navigation, and a route `#/<id>/…`. Pages load when first opened. */
-import { Database, KeyRound, Link, type LucideIcon, ShieldCheck, Users } from "lucide-react";
+import {
+  ChartLine,
+  Database,
+  HeartPulse,
+  KeyRound,
+  Layers,
+  Link,
+  type LucideIcon,
+  RefreshCw,
+  ScrollText,
+  Settings,
+  ShieldCheck,
+  Users,
+} from "lucide-react";
 import { type ComponentType, lazy } from "react";
 import type { Rights } from "../api/account.ts";
 
@@ -53,6 +66,56 @@ export const PAGES: readonly Page[] = [
     icon: KeyRound,
     needs: [],
     component: lazy(async () => ({ default: (await import("../pages/identities/keys-page.tsx")).KeysPage })),
+  },
+  {
+    id: "health",
+    group: "Operation",
+    title: "Health",
+    icon: HeartPulse,
+    needs: ["admin:ServerInfo"],
+    component: lazy(async () => ({ default: (await import("../pages/health/health-page.tsx")).HealthPage })),
+  },
+  {
+    id: "metrics",
+    group: "Operation",
+    title: "Metrics",
+    icon: ChartLine,
+    needs: ["admin:Prometheus", "admin:ServerInfo"],
+    component: lazy(async () => ({ default: (await import("../pages/metrics/metrics-page.tsx")).MetricsPage })),
+  },
+  {
+    id: "trace",
+    group: "Operation",
+    title: "Trace and logs",
+    icon: ScrollText,
+    needs: ["admin:ServerTrace", "admin:ConsoleLog"],
+    component: lazy(async () => ({ default: (await import("../pages/trace/trace-page.tsx")).TracePage })),
+  },
+  {
+    id: "replication",
+    group: "Operation",
+    title: "Replication",
+    icon: RefreshCw,
+    needs: ["admin:ServerInfo", "admin:SiteReplicationInfo"],
+    component: lazy(async () => ({
+      default: (await import("../pages/replication/replication-page.tsx")).ReplicationPage,
+    })),
+  },
+  {
+    id: "pools",
+    group: "Operation",
+    title: "Pools",
+    icon: Layers,
+    needs: ["admin:ServerInfo", "admin:Decommission", "admin:Rebalance"],
+    component: lazy(async () => ({ default: (await import("../pages/pools/pools-page.tsx")).PoolsPage })),
+  },
+  {
+    id: "settings",
+    group: "Operation",
+    title: "Settings",
+    icon: Settings,
+    needs: ["admin:ConfigUpdate"],
+    component: lazy(async () => ({ default: (await import("../pages/settings/settings-page.tsx")).SettingsPage })),
   },
 ];
 

@@ -15,6 +15,7 @@ import { isOffered, PAGES } from "./pages.ts";
 import { Jump } from "./palette.tsx";
 import { prefer, preferences } from "./preferences.ts";
 import { signOut } from "./sign-out.ts";
+import { StateCard } from "./state-card.tsx";
 
 export function Rail({ current }: { current: string }) {
   const rights = useRights();
@@ -64,6 +65,7 @@ export function Rail({ current }: { current: string }) {
           ))}
         </nav>
         <div className="rail-foot">
+          <StateCard />
           <Me />
         </div>
       </div>

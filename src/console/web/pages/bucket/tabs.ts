@@ -1,5 +1,5 @@
 /** The table of a bucket's tabs besides Objects. Each is a route `#/buckets/<name>/?tab=<id>`, loaded when opened. */
-import type { ComponentType } from "react";
+import { type ComponentType, lazy } from "react";
 
 export interface BucketTab {
   readonly id: string;
@@ -9,4 +9,35 @@ export interface BucketTab {
   readonly component: ComponentType<{ bucket: string }>;
 }
 
-export const BUCKET_TABS: readonly BucketTab[] = [];
+export const BUCKET_TABS: readonly BucketTab[] = [
+  {
+    id: "access",
+    title: "Access",
+    needs: ["s3:GetBucketPolicy"],
+    component: lazy(async () => ({ default: (await import("./access-tab.tsx")).AccessTab })),
+  },
+  {
+    id: "lifecycle",
+    title: "Lifecycle",
+    needs: ["s3:GetLifecycleConfiguration"],
+    component: lazy(async () => ({ default: (await import("./lifecycle-tab.tsx")).LifecycleTab })),
+  },
+  {
+    id: "replication",
+    title: "Replication",
+    needs: ["s3:GetReplicationConfiguration"],
+    component: lazy(async () => ({ default: (await import("./replication-tab.tsx")).ReplicationTab })),
+  },
+  {
+    id: "events",
+    title: "Events",
+    needs: ["s3:GetBucketNotification"],
+    component: lazy(async () => ({ default: (await import("./events-tab.tsx")).EventsTab })),
+  },
+  {
+    id: "settings",
+    title: "Settings",
+    needs: ["s3:PutBucketVersioning", "s3:PutBucketTagging", "s3:DeleteBucket"],
+    component: lazy(async () => ({ default: (await import("./settings-tab.tsx")).SettingsTab })),
+  },
+];

@@ -11,6 +11,7 @@ import { ActionMenu } from "../../ui/menu.tsx";
 import { PageHead } from "../../ui/page.tsx";
 import { href, navigate, useParam } from "../../ui/route.ts";
 import { Empty, Loaded } from "../../ui/states.tsx";
+import { BucketLag } from "../replication/lag.tsx";
 import { ConnectDialog } from "./connect.tsx";
 import { CreateBucketForm } from "./create-bucket.tsx";
 import { DeleteBucketDialog } from "./delete-bucket.tsx";
@@ -85,8 +86,8 @@ const COLUMNS: readonly Column<BucketInfo>[] = [
   {
     title: "Replication",
     className: "wide soft",
-    width: 130,
-    cell: ({ details }) => (details?.replication ? "On" : NOTHING),
+    width: 170,
+    cell: ({ name, details }) => (details?.replication ? <BucketLag bucket={name} /> : NOTHING),
   },
   {
     title: "Created",

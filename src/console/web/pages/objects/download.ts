@@ -1,11 +1,9 @@
 /** Downloads are plain links, so the browser shows their progress and can resume them. */
-import { background } from "../../api/background.ts";
 import { splitKey } from "../../api/objects.ts";
-import { objectUrl } from "../../api/s3.ts";
-import { s3Endpoint } from "../../api/server.ts";
-import { uriEncode } from "../../api/sign.ts";
-import { copyText, downloadUrl } from "../../ui/browser.ts";
-import { notify } from "../../ui/toasts.tsx";
+import { objectUrl, pathOf } from "../../api/s3.ts";
+import { currentKeys } from "../../api/session.ts";
+import { presignedUrl, uriEncode } from "../../api/sign.ts";
+import { downloadUrl } from "../../ui/browser.ts";
 
 /** Returns the parameter that makes the server send an object as an attachment with its own name. */
 export function asAttachment(key: string): Record<string, string> {
@@ -17,15 +15,23 @@ export async function downloadObject(bucket: string, key: string, versionId?: st
   downloadUrl(await objectUrl(bucket, key, { ...asAttachment(key), versionId }));
 }
 
-/** Downloads several objects of the folder `prefix`. Keys that end with "/" are folders. */
+/** Downloads objects of the folder `prefix` as a zip archive, which the server streams. Folders end with "/". */
 export async function downloadMany(bucket: string, prefix: string, keys: readonly string[]): Promise<void> {
-  if (keys.length <= 10 && !keys.some((key) => key.endsWith("/"))) {
-    for (const key of keys) await downloadObject(bucket, key);
-    return;
-  }
-  const source = `s3://${bucket}/${keys.length === 1 ? keys[0] : prefix}`.replaceAll("'", "'\\''");
-  const command = `aws --endpoint-url ${s3Endpoint()} s3 sync '${source}' .`;
-  notify("Download folders with a client.", {
-    action: { label: "Copy the command", run: () => background(copyText(command)) },
+  const names = keys.map((key) => key.slice(prefix.length));
+  const folder = names.length === 1 ? `${names[0]}` : prefix;
+  const fields = { prefix, names: JSON.stringify(names), filename: folder.split("/").findLast(Boolean) ?? bucket };
+  const request = { method: "POST", path: pathOf(bucket), query: { "x-sherd-archive": "" } };
+  const action = await presignedUrl(await currentKeys(), request, 60);
+  // A form, because a selection is too long for a URL. Its own tab, so that an error does not replace this page.
+  const form = Object.assign(document.createElement("form"), {
+    method: "post",
+    action,
+    target: "_blank",
+    hidden: true,
   });
+  for (const [name, value] of Object.entries(fields))
+    form.append(Object.assign(document.createElement("input"), { type: "hidden", name, value }));
+  document.body.append(form);
+  form.submit();
+  form.remove();
 }

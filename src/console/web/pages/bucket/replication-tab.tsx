@@ -1,0 +1,255 @@
+/** A bucket's replication: its rules, how far each target is behind, and a form for a new target. */
+import { useQuery } from "@tanstack/react-query";
+import { Plus, RefreshCw } from "lucide-react";
+import { useState } from "react";
+import { useAccount, useRights } from "../../api/account.ts";
+import { admin, adminLines } from "../../api/admin.ts";
+import { orElse } from "../../api/errors.ts";
+import { s3 } from "../../api/s3.ts";
+import { randomText } from "../../api/sign.ts";
+import { childrenOf, element, textOf } from "../../api/xml.ts";
+import { formatRate } from "../../charts/charts.ts";
+import { Card, Facts, OnlineTag, Table } from "../../ui/card.tsx";
+import { Button, Name } from "../../ui/controls.tsx";
+import { FormDialog, useDialog } from "../../ui/dialog.tsx";
+import { Checkbox, Field } from "../../ui/fields.tsx";
+import { formatBytes, plural } from "../../ui/format.ts";
+import { Empty, Failure, Loaded } from "../../ui/states.tsx";
+import { notify } from "../../ui/toasts.tsx";
+import { Lag, useTargetStats } from "../replication/lag.tsx";
+import { useRemoteFields } from "../replication/remote-fields.tsx";
+import { changeRule, findText, readSetting, useSetting, writeSetting } from "./documents.ts";
+import { RuleList, Scope } from "./rule-list.tsx";
+
+const REFUSED_SHOWN = 50;
+const NO_TARGET = "XMinioAdminRemoteTargetNotFoundError";
+
+interface Target {
+  readonly arn: string;
+  readonly endpoint: string;
+  readonly targetbucket: string;
+  readonly isOnline: boolean;
+}
+
+const arnOf = (rule: Element): string => textOf(rule, "Destination", "Bucket");
+
+export function ReplicationTab({ bucket }: { bucket: string }) {
+  const rights = useRights();
+  const denied = rights.denied("s3:PutReplicationConfiguration", bucket);
+  const [dialog, open] = useDialog();
+  const query = useSetting(bucket, "replication");
+  const rules = childrenOf(query.data ?? undefined, "Rule");
+  const { data: targets = [] } = useQuery({
+    queryKey: ["targets", bucket],
+    queryFn: () => orElse(admin<Target[]>("GET", "list-remote-targets", { query: { bucket } }), [], NO_TARGET),
+    refetchInterval: 5_000,
+    enabled: rights.may("admin:GetBucketTarget"),
+  });
+  const targetOf = (arn: string) => targets.find((target) => target.arn === arn);
+  const nameOf = (arn: string) => [targetOf(arn)?.endpoint, arn.split(":").at(-1)].filter(Boolean).join("/");
+  const describe = (rule: Element) => (
+    <>
+      <Scope prefix={findText(rule, "Prefix")} />
+      {findText(rule, "Tag") !== "" && " with certain tags"} are copied to <b>{nameOf(arnOf(rule))}</b>.{" "}
+      {textOf(rule, "DeleteReplication", "Status") === "Enabled" && "Versions that are deleted here are deleted there."}
+    </>
+  );
+  // Without its last rule, the bucket has no targets either.
+  const removeTarget = async (removed: Element) => {
+    const isUsed = rules.some((rule) => rule !== removed && arnOf(rule) === arnOf(removed));
+    if (isUsed || rules.length === 1 || !rights.may("admin:SetBucketTarget")) return;
+    await admin("DELETE", "remove-remote-target", { query: { bucket, arn: arnOf(removed) } });
+  };
+  const add = (
+    <Button
+      kind="primary"
+      icon={Plus}
+      denied={denied ?? rights.denied("admin:SetBucketTarget")}
+      onClick={() => open((close) => <NewTarget bucket={bucket} onClose={close} />)}
+    >
+      Add target
+    </Button>
+  );
+  return (
+    <>
+      <Loaded query={query} needs={`s3:GetReplicationConfiguration on ${bucket}`}>
+        {(root) =>
+          root === null ? (
+            <Empty
+              icon={RefreshCw}
+              title="This bucket is not replicated"
+              text="Replication keeps a copy on another server up to date."
+            >
+              {add}
+            </Empty>
+          ) : (
+            <div className="page tab">
+              <Card title="Rules" aside={add}>
+                <RuleList {...{ bucket, denied, describe, rules }} setting="replication" afterRemoval={removeTarget} />
+              </Card>
+              {[...new Set(rules.map(arnOf))].map((arn) => (
+                <TargetCard key={arn} {...{ bucket, arn }} name={nameOf(arn)} target={targetOf(arn)} />
+              ))}
+            </div>
+          )
+        }
+      </Loaded>
+      {dialog}
+    </>
+  );
+}
+
+function TargetCard({ bucket, arn, name, target }: { bucket: string; arn: string; name: string; target?: Target }) {
+  const rights = useRights();
+  const [dialog, open] = useDialog();
+  const query = useTargetStats(bucket, 2_000);
+  const stats = query.data?.[arn];
+  const resync = async () => {
+    await s3("PUT", bucket, { query: { "replication-reset": "", arn } });
+    notify(`The resync to ${name} has started.`);
+  };
+  const askResync = () =>
+    open((close) => (
+      <FormDialog title={`Resync ${name}`} action="Start" onSubmit={resync} onClose={close}>
+        <p>Every version is sent again unless the target has it. Use this after the target has lost data.</p>
+      </FormDialog>
+    ));
+  return (
+    <Card
+      title={name}
+      note={target && <OnlineTag isOnline={target.isOnline} />}
+      aside={
+        <>
+          {Boolean(stats?.failedReplicationCount) && (
+            <Button
+              small
+              denied={rights.denied("admin:ReplicationDiff")}
+              onClick={() => open((close) => <Refused {...{ bucket, arn }} onClose={close} />)}
+            >
+              Show refused
+            </Button>
+          )}
+          <Button small denied={rights.denied("s3:ResetBucketReplicationState", bucket)} onClick={askResync}>
+            Resync
+          </Button>
+        </>
+      }
+    >
+      {query.error && <Failure error={query.error} retry={query.refetch} />}
+      {stats && (
+        <Facts
+          of={{
+            State: (
+              <Lag
+                pending={stats.pendingReplicationCount}
+                failed={stats.failedReplicationCount}
+                seconds={stats.oldestPendingSeconds}
+              />
+            ),
+            Waiting: `${plural(stats.pendingReplicationCount, "version")}, ${formatBytes(stats.pendingReplicationSize)}`,
+            "Sent since the server started": `${plural(stats.replicationCount, "version")}, ${formatBytes(stats.completedReplicationSize)}`,
+            Speed: formatRate(stats.currentBandwidth),
+          }}
+        />
+      )}
+      {dialog}
+    </Card>
+  );
+}
+
+function Refused({ bucket, arn, onClose }: { bucket: string; arn: string; onClose: () => void }) {
+  type Version = { key: string; versionId: string; reason?: string };
+  const query = useQuery({
+    queryKey: ["refused", bucket, arn],
+    queryFn: async ({ signal }) => {
+      const found: Version[] = [];
+      for await (const one of adminLines<Version>("GET", "replication/failed", { query: { bucket, arn }, signal }))
+        if (found.push(one) === REFUSED_SHOWN) break;
+      return found;
+    },
+  });
+  const retry = () => admin("POST", "replication/retry", { query: { bucket, arn } });
+  return (
+    <FormDialog
+      large
+      title="Versions that the target has refused"
+      action="Retry all"
+      onSubmit={retry}
+      onClose={onClose}
+    >
+      <Loaded query={query}>
+        {(versions) => (
+          <Table
+            label="Refused versions"
+            titles={["Object", "Reason"]}
+            rows={versions.map(({ key, versionId, reason }) => [
+              key + versionId,
+              <Name key="name">{key}</Name>,
+              reason,
+            ])}
+          />
+        )}
+      </Loaded>
+    </FormDialog>
+  );
+}
+
+function NewTarget({ bucket, onClose }: { bucket: string; onClose: () => void }) {
+  const [{ address, ...credentials }, fields] = useRemoteFields();
+  const [targetbucket, setTargetBucket] = useState(bucket);
+  const [prefix, setPrefix] = useState("");
+  const [existing, setExisting] = useState(true);
+  const [markers, setMarkers] = useState(true);
+  const [purges, setPurges] = useState(false);
+  const isVersioned = useAccount().data?.Buckets?.find(({ name }) => name === bucket)?.details?.versioning === true;
+  const submit = async () => {
+    if (findText(await readSetting(bucket, "versioning"), "Status") !== "Enabled")
+      await writeSetting(bucket, "versioning", element("VersioningConfiguration", [element("Status", "Enabled")]));
+    const { host, protocol } = new URL(address);
+    const target = { endpoint: host, secure: protocol === "https:", credentials, targetbucket };
+    const sealed = { ...target, sourcebucket: bucket, type: "replication", api: "s3v4", path: "auto" };
+    const arn = await admin<string>("PUT", "set-remote-target", { query: { bucket }, sealed });
+    const others = childrenOf((await readSetting(bucket, "replication")) ?? undefined, "Rule");
+    const status = (name: string, isOn: boolean) => element(name, [element("Status", isOn ? "Enabled" : "Disabled")]);
+    const to = element("Rule", [
+      element("ID", randomText(20)),
+      element("Status", "Enabled"),
+      element("Priority", 1 + Math.max(0, ...others.map((rule) => Number(textOf(rule, "Priority"))))),
+      status("DeleteMarkerReplication", markers),
+      status("DeleteReplication", purges),
+      status("ExistingObjectReplication", existing),
+      element("Filter", [element("Prefix", prefix)]),
+      element("Destination", [element("Bucket", arn)]),
+    ]);
+    await changeRule(bucket, "replication", { to });
+  };
+  return (
+    <FormDialog title={`Replicate ${bucket}`} action="Start replicating" onSubmit={submit} onClose={onClose}>
+      {fields}
+      <div className="pair">
+        <Field
+          label="Bucket there"
+          hint="It must exist, with versioning."
+          required
+          value={targetbucket}
+          onChange={setTargetBucket}
+        />
+        <Field label="Folder or prefix" hint="Empty: the whole bucket." mono value={prefix} onChange={setPrefix} />
+      </div>
+      <Checkbox label="Copy the objects that exist already" checked={existing} onChange={setExisting} />
+      <Checkbox
+        label="Replicate deletions"
+        hint="The copy keeps the old versions."
+        checked={markers}
+        onChange={setMarkers}
+      />
+      <Checkbox
+        label="Replicate permanent deletions of versions"
+        hint="The copy then does not protect against mistakes."
+        checked={purges}
+        onChange={setPurges}
+      />
+      {!isVersioned && <p className="outcome">Replication needs versioning, so this turns it on for {bucket}.</p>}
+    </FormDialog>
+  );
+}

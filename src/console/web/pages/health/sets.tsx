@@ -1,0 +1,127 @@
+/** The erasure sets as bands of drives, and the details of one drive. */
+import { useState } from "react";
+import type { StatusSummary } from "../../../../observe/status-summary.ts";
+import type { ServerInfo } from "../../api/status.ts";
+import { Band, DRIVE_STATES, type SetRow, shardsOf } from "../../charts/band.tsx";
+import { weakestFirst } from "../../shell/state-card.tsx";
+import { Facts } from "../../ui/card.tsx";
+import { Button } from "../../ui/controls.tsx";
+import { Dialog } from "../../ui/dialog.tsx";
+import { formatBytes, plural } from "../../ui/format.ts";
+import { hrefWith, useParam } from "../../ui/route.ts";
+
+const SETS_SHOWN = 4;
+
+interface Props {
+  summary: StatusSummary;
+  /** Undefined while it is loading. It adds the names of healthy drives. */
+  info: ServerInfo | undefined;
+}
+
+/** "Set 2", or "Pool 1, set 2" if there are several pools. */
+export function setTitle({ sets }: StatusSummary, { pool, set }: Pick<SetRow, "pool" | "set">): string {
+  return sets.some((one) => one.pool !== pool) ? `Pool ${pool + 1}, set ${set + 1}` : `Set ${set + 1}`;
+}
+
+/** Returns the drives by "pool-set-position". */
+function drivesOf(info: ServerInfo | undefined) {
+  const all = (info?.servers ?? []).flatMap((node) => node.drives.map((drive) => ({ ...drive, node: node.endpoint })));
+  return new Map(all.map((drive) => [`${drive.pool_index}-${drive.set_index}-${drive.disk_index}`, drive]));
+}
+
+export function Sets({ summary, info }: Props) {
+  const [showsAll, setShowsAll] = useState(false);
+  const { sets } = summary;
+  const shown = sets.length <= SETS_SHOWN ? sets : weakestFirst(sets).slice(0, showsAll ? undefined : SETS_SHOWN);
+  const drives = drivesOf(info);
+  const isCluster = summary.nodes.all > 1;
+  const portOf = (node: string) => node.slice(node.lastIndexOf(":"));
+  const hasOnePort = new Set(info?.servers.map(({ endpoint }) => portOf(endpoint))).size === 1;
+  const hostOf = (node: string) => (hasOnePort ? node.slice(0, -portOf(node).length) : node);
+  const bandOf = (set: SetRow) => {
+    const shards = shardsOf(summary, set).map((shard) => {
+      const id = `${set.pool}-${set.set}-${shard.position}`;
+      const { node = "", path = `Drive ${shard.position + 1}` } = shard.trouble ?? drives.get(id) ?? {};
+      const state = shard.trouble ? DRIVE_STATES[shard.trouble.state][1] : "Healthy";
+      const label = `${path}${isCluster ? ` on ${node}` : ""}: ${state}`;
+      return {
+        ...shard,
+        node,
+        label,
+        href: hrefWith({ drive: id }),
+        caption: isCluster ? hostOf(node) : path.split("/").at(-1),
+      };
+    });
+    // A set takes its drives from the nodes in turn. Grouped by node, the loss of a node is one gap.
+    return shards
+      .sort((a, b) => (isCluster ? a.node.localeCompare(b.node, "en", { numeric: true }) : 0))
+      .map((shard, i, all) => (shard.caption === all[i - 1]?.caption ? { ...shard, caption: "" } : shard));
+  };
+  return (
+    <section className="card sets" aria-label="Erasure sets">
+      {shown.map((set) => (
+        <div className="set" key={`${set.pool}-${set.set}`}>
+          <header>
+            <h2>{setTitle(summary, set)}</h2>
+            <span className="soft">
+              {set.online - set.rebuilding} of {plural(set.drives, "drive")}
+              {set.rebuilding > 0 && `, ${set.rebuilding} being rebuilt`}
+            </span>
+            <Tolerance set={set} />
+          </header>
+          <Band shards={bandOf(set)} seed={set.pool * 31 + set.set} height={sets.length === 1 ? 148 : 52} />
+        </div>
+      ))}
+      <div className="legend">
+        {Object.entries({ whole: "Healthy", mend: "Being healed", sick: "Failing or full", gone: "Offline" }).map(
+          ([kind, text]) => (
+            <span key={kind}>
+              <i className={kind} />
+              {text}
+            </span>
+          ),
+        )}
+        {shown.length < sets.length && (
+          <Button small className="push" onClick={() => setShowsAll(true)}>
+            Show all {sets.length} sets
+          </Button>
+        )}
+      </div>
+      <DriveDialog summary={summary} info={info} />
+    </section>
+  );
+}
+
+function Tolerance({ set }: { set: SetRow }) {
+  if (set.writeTolerance < 0)
+    return <span className="push bad">cannot be {set.readTolerance < 0 ? "read" : "written"}</span>;
+  const isWhole = set.online - set.rebuilding === set.drives;
+  const tolerance = Math.min(set.readTolerance, set.writeTolerance);
+  return (
+    <span className={`push ${isWhole ? "quiet" : tolerance > 0 ? "mending" : "bad"}`}>
+      can lose {Math.max(0, tolerance)}
+      {set.readTolerance > tolerance && `, or ${set.readTolerance} and stay readable`}
+    </span>
+  );
+}
+
+function DriveDialog({ summary, info }: Props) {
+  const [id, setId] = useParam("drive");
+  const drive = drivesOf(info).get(id);
+  if (drive === undefined) return null;
+  const trouble = summary.drives.find(({ pool, set, position }) => `${pool}-${set}-${position}` === id);
+  const { totalspace, usedspace = 0 } = drive;
+  return (
+    <Dialog title={drive.path} onClose={() => setId("")}>
+      <Facts
+        of={{
+          State: trouble ? DRIVE_STATES[trouble.state][1] : "Healthy",
+          Node: drive.node,
+          Place: `${setTitle(summary, { pool: drive.pool_index, set: drive.set_index })}, drive ${drive.disk_index + 1}`,
+          Used: totalspace !== undefined && `${formatBytes(usedspace)} of ${formatBytes(totalspace)}`,
+          Reason: trouble?.reason || null,
+        }}
+      />
+    </Dialog>
+  );
+}

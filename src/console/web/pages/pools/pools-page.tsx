@@ -1,0 +1,163 @@
+/** Pools: how full each is, and draining and rebalancing with their progress. */
+import { useQuery } from "@tanstack/react-query";
+import { Scale } from "lucide-react";
+import type { MoveFacts, PoolMoveFacts } from "../../../../observe/pool-families.ts";
+import { useRights } from "../../api/account.ts";
+import { admin } from "../../api/admin.ts";
+import { formatRate } from "../../charts/charts.ts";
+import { movedShare, timeLeft } from "../../charts/progress.ts";
+import { Card, Facts, formatShare, Progress } from "../../ui/card.tsx";
+import { Button, Name, Time } from "../../ui/controls.tsx";
+import { ConfirmDialog, FormDialog, useDialog } from "../../ui/dialog.tsx";
+import { Select } from "../../ui/fields.tsx";
+import { formatBytes, formatCount } from "../../ui/format.ts";
+import { PageHead } from "../../ui/page.tsx";
+import { runChange } from "../../ui/queries.ts";
+import { Loaded } from "../../ui/states.tsx";
+
+const SPEEDS = [1, 10, 50, 200, 1000].map((mebibytes) => mebibytes * 2 ** 20);
+
+export function PoolsPage() {
+  const rights = useRights();
+  const [dialog, open] = useDialog();
+  const query = useQuery({
+    queryKey: ["pools"],
+    queryFn: () => admin<{ pools: PoolMoveFacts[]; bandwidth: number }>("GET", "pools/moves"),
+    refetchInterval: 2_000,
+  });
+  const { pools = [], bandwidth = 0 } = query.data ?? {};
+  const isRebalancing = pools.some(({ rebalance }) => rebalance?.outcome === "running");
+  const rebalance = () =>
+    open((close) => (
+      <FormDialog title="Rebalance" action="Start" onSubmit={() => admin("POST", "rebalance/start")} onClose={close}>
+        <p>Objects move from fuller pools to emptier ones until all are equally full. Clients are not interrupted.</p>
+      </FormDialog>
+    ));
+  return (
+    <>
+      <PageHead title="Pools">
+        {pools.length > 1 && (
+          <Button
+            icon={Scale}
+            denied={rights.denied("admin:Rebalance")}
+            onClick={isRebalancing ? () => runChange(admin("POST", "rebalance/stop")) : rebalance}
+          >
+            {isRebalancing ? "Stop rebalancing" : "Rebalance"}
+          </Button>
+        )}
+      </PageHead>
+      {pools.length > 1 && (
+        <div className="tools inline-fields">
+          <Select
+            label="Speed limit for each set"
+            value={String(bandwidth)}
+            onChange={(bytes) => runChange(admin("POST", "pools/bandwidth", { query: { bytes } }))}
+            options={[...new Set([0, ...SPEEDS, bandwidth])].map((rate) => [
+              String(rate),
+              rate ? formatRate(rate) : "None",
+            ])}
+          />
+        </div>
+      )}
+      <Loaded query={query} needs="admin:ServerInfo">
+        {() => (
+          <div className="page">
+            {pools.map((pool) => (
+              <Pool key={pool.argument} pool={pool} isOnly={pools.length === 1} />
+            ))}
+            <p className="quiet">
+              To add a pool, append its drives to the command line of every node, and restart them.
+            </p>
+          </div>
+        )}
+      </Loaded>
+      {dialog}
+    </>
+  );
+}
+
+function Pool({ pool, isOnly }: { pool: PoolMoveFacts; isOnly: boolean }) {
+  const { index, argument, state, totalBytes, freeBytes, drain, rebalance } = pool;
+  const denied = useRights().denied("admin:Decommission");
+  const [dialog, open] = useDialog();
+  const name = `pool ${index + 1}`;
+  const order = (verb: string) => admin("POST", `pools/${verb}`, { query: { pool: argument } });
+  const confirm = () =>
+    open((close) => (
+      <ConfirmDialog title={`Drain ${name}`} action="Drain" onSubmit={() => order("decommission")} onClose={close}>
+        <p>
+          Everything in <code>{argument}</code> moves to the other pools, and it takes no new objects. Clients are not
+          interrupted, and you can stop the drain.
+        </p>
+      </ConfirmDialog>
+    ));
+  const isDraining = drain?.outcome === "running";
+  const share = 1 - freeBytes / Math.max(1, totalBytes);
+  return (
+    <Card
+      title={`Pool ${index + 1}`}
+      note={<code className="quiet">{argument}</code>}
+      aside={
+        <>
+          <span className={isDraining ? "tag gold" : "tag"}>{state}</span>
+          {!isOnly && drain?.outcome !== "complete" && (
+            <Button small denied={denied} onClick={isDraining ? () => runChange(order("cancel")) : confirm}>
+              {isDraining ? "Stop draining" : "Drain"}
+            </Button>
+          )}
+        </>
+      }
+    >
+      <div className="stack">
+        {totalBytes > 0 && (
+          <div className="mend-row">
+            <b>{formatShare(share)}</b>
+            <progress aria-label={`Used space of ${name}`} value={share} />
+            <span className="soft">
+              {formatBytes(totalBytes - freeBytes)} of {formatBytes(totalBytes)}
+            </span>
+          </div>
+        )}
+        {isDraining && <Move label={`Drain of ${name}`} move={drain} />}
+        {rebalance?.outcome === "running" && <Move label={`Rebalance of ${name}`} move={rebalance} />}
+        {drain?.outcome === "complete" && (
+          <p>
+            This pool is empty: {formatBytes(drain.bytes)} have moved. Remove it from the command line of every node,
+            and restart them.
+          </p>
+        )}
+      </div>
+      {dialog}
+    </Card>
+  );
+}
+
+function Move({ label, move }: { label: string; move: MoveFacts }) {
+  const { bytes, bytesLeft, secondsLeft, uploads, failedKeys, failures, obstacle } = move;
+  return (
+    <div>
+      <p className="label">{label}</p>
+      <Progress
+        label={label}
+        share={movedShare(bytes, bytesLeft)}
+        note={move.isStuck ? "Stuck" : timeLeft(secondsLeft)}
+      />
+      <Facts
+        of={{
+          Moved: formatBytes(bytes),
+          Left: bytesLeft === null ? null : formatBytes(bytesLeft),
+          Speed: formatRate(move.bytesPerSecond),
+          Started: <Time ms={move.startedMs} />,
+          "Open uploads to wait for": uploads > 0 && formatCount(uploads),
+          "Objects to retry": failedKeys > 0 && formatCount(failedKeys),
+          Delay: obstacle || null,
+        }}
+      />
+      {failures.map(({ bucket, key, message }) => (
+        <p key={`${bucket}/${key}`} className="bad">
+          <Name>{`${bucket}/${key}: ${message}`}</Name>
+        </p>
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,193 @@
+/** Replication: the backlog of every target, the buckets that replicate, and the sites. */
+import { useQuery } from "@tanstack/react-query";
+import { Plus } from "lucide-react";
+import { useState } from "react";
+import { useAccount, useRights } from "../../api/account.ts";
+import { admin } from "../../api/admin.ts";
+import { s3Endpoint } from "../../api/server.ts";
+import { useFullSummary, useSummary } from "../../api/status.ts";
+import { Card, OnlineTag, Table } from "../../ui/card.tsx";
+import { Button } from "../../ui/controls.tsx";
+import { ConfirmDialog, FormDialog, useDialog } from "../../ui/dialog.tsx";
+import { Field } from "../../ui/fields.tsx";
+import { formatBytes, formatCount, plural } from "../../ui/format.ts";
+import { ActionMenu } from "../../ui/menu.tsx";
+import { PageHead } from "../../ui/page.tsx";
+import { href } from "../../ui/route.ts";
+import { Loaded } from "../../ui/states.tsx";
+import { notify } from "../../ui/toasts.tsx";
+import { Lag } from "./lag.tsx";
+import { useRemoteFields } from "./remote-fields.tsx";
+
+const BUCKETS_SHOWN = 200;
+
+interface Site {
+  readonly name: string;
+  readonly endpoint: string;
+  readonly deploymentID: string;
+}
+
+interface SiteStatus {
+  readonly Enabled: boolean;
+  readonly InSync?: boolean;
+  /** By the site's name. */
+  readonly Errors?: Readonly<Record<string, string>>;
+  readonly Sites?: Readonly<Record<string, Site>>;
+  readonly StatsSummary?: Readonly<Record<string, Readonly<Record<string, number>>>>;
+}
+
+export function ReplicationPage() {
+  const rights = useRights();
+  const targets = useFullSummary()?.replication ?? [];
+  const buckets = (useAccount().data?.Buckets ?? []).filter(({ details }) => details?.replication);
+  const rows = targets.map(
+    ({ host, isOnline, buckets: count, pending, pendingBytes, failed, lagSeconds }) =>
+      [
+        ...([host, host, <OnlineTag key="state" isOnline={isOnline} />] as const),
+        <Lag key="lag" pending={pending} failed={failed} seconds={lagSeconds} />,
+        ...[formatCount(count), `${plural(pending, "version")}, ${formatBytes(pendingBytes)}`],
+      ] as const,
+  );
+  return (
+    <>
+      <PageHead title="Replication" />
+      <div className="page">
+        <Card title="Targets">
+          <div className="stack">
+            <Loaded query={useSummary()}>
+              {() =>
+                rows.length > 0 && (
+                  <Table label="Targets" titles={["Server", "Link", "State", ">Buckets", ">Waiting"]} rows={rows} />
+                )
+              }
+            </Loaded>
+            <p className="soft">
+              To copy one bucket to another server, open it in <a href="#/buckets">Buckets</a> and choose Replication.
+            </p>
+            {buckets.length > 0 && (
+              <div className="chips">
+                {buckets.slice(0, BUCKETS_SHOWN).map(({ name }) => (
+                  <a key={name} className="chip" href={href(`/buckets/${name}/`, { tab: "replication" })}>
+                    {name}
+                  </a>
+                ))}
+                {buckets.length > BUCKETS_SHOWN && `and ${formatCount(buckets.length - BUCKETS_SHOWN)} more`}
+              </div>
+            )}
+          </div>
+        </Card>
+        {rights.may("admin:SiteReplicationInfo") && <Sites />}
+      </div>
+    </>
+  );
+}
+
+function Sites() {
+  const rights = useRights();
+  const [dialog, open] = useDialog();
+  const query = useQuery({
+    queryKey: ["sites"],
+    queryFn: () => admin<SiteStatus>("GET", "site-replication/status"),
+    refetchInterval: 10_000,
+  });
+  const { Enabled, InSync, Errors = {}, Sites: byId = {}, StatsSummary = {} } = query.data ?? {};
+  const sites = Object.values(byId);
+  const confirm = (action: string, text: string, run: () => Promise<unknown>) => () =>
+    open((close) => (
+      <ConfirmDialog title={action} action={action} onSubmit={run} onClose={close}>
+        <p>{text}</p>
+      </ConfirmDialog>
+    ));
+  const rows = sites.map(({ name, endpoint, deploymentID }) => {
+    const stats = StatsSummary[deploymentID] ?? {};
+    const inSync = (kind: string) => `${stats[`Replicated${kind}`] ?? 0} of ${stats[`Total${kind}Count`] ?? 0}`;
+    const remove = async () => {
+      const outcome = await admin<{ errorDetail?: string }>("PUT", "site-replication/remove", {
+        json: { sites: [name] },
+      });
+      if (outcome.errorDetail) notify(outcome.errorDetail, { isError: true });
+    };
+    const resync = () =>
+      admin("PUT", "site-replication/resync/op", { query: { operation: "start" }, json: { deploymentID } });
+    const actions = [
+      {
+        label: "Resync",
+        denied: rights.denied("admin:SiteReplicationResync"),
+        run: confirm(`Resync ${name}`, "Every object that this site lacks is sent to it again.", resync),
+      },
+      {
+        label: "Remove",
+        isDanger: true,
+        denied: rights.denied("admin:SiteReplicationRemove"),
+        run: confirm(`Remove ${name}`, "The site keeps its data, but no longer sends or receives changes.", remove),
+      },
+    ];
+    const link = (
+      <span key="link" title={Errors[name]}>
+        <OnlineTag isOnline={Errors[name] === undefined} />
+      </span>
+    );
+    const menu = <ActionMenu key="menu" label={`Actions for ${name}`} actions={actions} />;
+    return [name, name, endpoint, link, inSync("Buckets"), inSync("Users"), inSync("IAMPolicies"), menu] as const;
+  });
+  const titles = ["Site", "Address", "Link", ">Buckets in sync", ">Users in sync", ">Policies in sync", ""];
+  const add = () => open((close) => <AddSite sites={sites} onClose={close} />);
+  return (
+    <Card
+      title="Sites"
+      note={Enabled && <span className={InSync ? "tag green" : "tag gold"}>{InSync ? "In sync" : "Not in sync"}</span>}
+      aside={
+        <Button small icon={Plus} denied={rights.denied("admin:SiteReplicationAdd")} onClick={add}>
+          Add site
+        </Button>
+      }
+    >
+      <Loaded query={query} needs="admin:SiteReplicationInfo">
+        {() =>
+          Enabled ? (
+            <Table label="Sites" titles={titles} rows={rows} />
+          ) : (
+            <p className="soft">Sites share all buckets, objects, users and policies, and each of them takes writes.</p>
+          )
+        }
+      </Loaded>
+      {dialog}
+    </Card>
+  );
+}
+
+function AddSite({ sites, onClose }: { sites: readonly Site[]; onClose: () => void }) {
+  const [{ address, ...keys }, fields] = useRemoteFields();
+  const [name, setName] = useState("");
+  const known = sites.length > 0 ? sites : [{ name: "", endpoint: s3Endpoint() }];
+  const [members, setMembers] = useState(
+    known.map((site) => ({ name: site.name, endpoints: site.endpoint, accessKey: "", secretKey: "" })),
+  );
+  const bind = (at: number, field: keyof (typeof members)[number]) => ({
+    required: true,
+    value: members[at]?.[field] ?? "",
+    onChange: (value: string) => setMembers(members.map((one, i) => (i === at ? { ...one, [field]: value } : one))),
+  });
+  const submit = () =>
+    admin("PUT", "site-replication/add", { sealed: [...members, { name, endpoints: address, ...keys }] });
+  return (
+    <FormDialog title="Add site" action="Add" onSubmit={submit} onClose={onClose}>
+      <p className="soft">The new site gets everything, including all access keys. Joining needs root on every site.</p>
+      {fields}
+      <Field label="Name of the new site" required value={name} onChange={setName} />
+      {known.map((site, i) => (
+        <div className="pair" key={site.endpoint}>
+          {site.name === "" && <Field label="Name of this site" {...bind(i, "name")} />}
+          {site.name === "" && <Field label="How others reach this site" {...bind(i, "endpoints")} />}
+          <Field label={`Root user of ${site.name || "this site"}`} {...bind(i, "accessKey")} />
+          <Field
+            label={`Root password of ${site.name || "this site"}`}
+            type="password"
+            autoComplete="new-password"
+            {...bind(i, "secretKey")}
+          />
+        </div>
+      ))}
+    </FormDialog>
+  );
+}

@@ -1,0 +1,38 @@
+/** Restarts all nodes, and waits until this one responds again. */
+import { admin } from "../../api/admin.ts";
+import { ApiError } from "../../api/errors.ts";
+import type { ServerInfo } from "../../api/status.ts";
+import { Store } from "../../api/store.ts";
+import { notify } from "../../ui/toasts.tsx";
+
+const POLL_MS = 500;
+const TIMEOUT_MS = 300_000;
+
+/** Whether a change that was saved in this tab still waits for a restart. */
+export const needsRestart = new Store(false);
+
+/** Throws if the server refuses, or is not back after five minutes. */
+export async function restartServer(): Promise<void> {
+  const orderedMs = performance.now();
+  type Outcome = { results: { host: string; err?: string }[] };
+  const { results } = await admin<Outcome>("POST", "service", { query: { action: "restart", type: "2" } });
+  while (!(await hasStartedSince(orderedMs))) {
+    if (performance.now() - orderedMs > TIMEOUT_MS) throw new Error("The server has not come back. Check its log.");
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  }
+  needsRestart.set(false);
+  const missed = results.filter(({ err }) => err !== undefined).map(({ host }) => host);
+  if (missed.length === 0) notify("The server has restarted.");
+  else notify(`These nodes did not confirm the restart: ${missed.join(", ")}.`, { isError: true });
+}
+
+async function hasStartedSince(timeMs: number): Promise<boolean> {
+  try {
+    // The first server is the one that responds. Its uptime is in whole seconds.
+    const [own] = (await admin<ServerInfo>("GET", "info")).servers;
+    return 1000 * ((own?.uptime ?? 0) + 1) <= performance.now() - timeMs;
+  } catch (error) {
+    if (error instanceof ApiError && error.isTransient) return false;
+    throw error;
+  }
+}

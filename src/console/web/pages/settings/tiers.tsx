@@ -1,0 +1,99 @@
+/** Remote tiers, to which lifecycle rules move objects. */
+import { useQuery } from "@tanstack/react-query";
+import { Plus } from "lucide-react";
+import { useState } from "react";
+import { useRights } from "../../api/account.ts";
+import { admin } from "../../api/admin.ts";
+import { uriEncode } from "../../api/sign.ts";
+import { Card, Table } from "../../ui/card.tsx";
+import { Button } from "../../ui/controls.tsx";
+import { ConfirmDialog, FormDialog, useDialog } from "../../ui/dialog.tsx";
+import { Field } from "../../ui/fields.tsx";
+import { ActionMenu } from "../../ui/menu.tsx";
+import { runChange } from "../../ui/queries.ts";
+import { Loaded } from "../../ui/states.tsx";
+import { notify } from "../../ui/toasts.tsx";
+import { useRemoteFields } from "../replication/remote-fields.tsx";
+
+type Backend = { readonly Endpoint?: string; readonly Bucket?: string; readonly Prefix?: string };
+type Tier = { readonly Name: string } & Readonly<Record<"S3" | "MinIO" | "Azure" | "GCS", Backend>>;
+
+/** Queries the tiers, if the person may list them. */
+export function useTiers() {
+  const enabled = useRights().may("admin:ListTier");
+  return useQuery({ queryKey: ["tiers"], queryFn: () => admin<Tier[]>("GET", "tier"), enabled });
+}
+
+export function Tiers() {
+  const denied = useRights().denied("admin:SetTier");
+  const [dialog, open] = useDialog();
+  const rowOf = ({ Name, S3, MinIO, Azure, GCS }: Tier) => {
+    const { Endpoint, Bucket, Prefix } = { ...S3, ...MinIO, ...Azure, ...GCS };
+    const path = `tier/${uriEncode(Name)}`;
+    const remove = () =>
+      open((close) => (
+        <ConfirmDialog title={`Remove ${Name}?`} action="Remove" onSubmit={() => admin("DELETE", path)} onClose={close}>
+          <p>The server refuses this while a rule names the tier or objects are in it.</p>
+        </ConfirmDialog>
+      ));
+    const actions = [
+      {
+        label: "Test",
+        run: () => runChange(admin("GET", path).then(() => notify(`${Name} can be written and read.`))),
+      },
+      { label: "Remove", isDanger: true, denied, run: remove },
+    ];
+    return [
+      Name,
+      Name,
+      Endpoint,
+      Bucket,
+      Prefix,
+      <ActionMenu key="menu" label={`Actions for ${Name}`} actions={actions} />,
+    ] as const;
+  };
+  return (
+    <Card
+      title="Tiers"
+      aside={
+        <Button icon={Plus} denied={denied} onClick={() => open((close) => <NewTier onClose={close} />)}>
+          Add tier
+        </Button>
+      }
+    >
+      <Loaded query={useTiers()} needs="admin:ListTier">
+        {(tiers) =>
+          tiers.length === 0 ? (
+            <p className="soft">A tier is a bucket on another S3 server. Lifecycle rules can move old objects there.</p>
+          ) : (
+            <Table label="Tiers" titles={["Name", "Address", "Bucket", "Prefix", ""]} rows={tiers.map(rowOf)} />
+          )
+        }
+      </Loaded>
+      {dialog}
+    </Card>
+  );
+}
+
+function NewTier({ onClose }: { onClose: () => void }) {
+  const [{ address, accessKey, secretKey }, fields] = useRemoteFields();
+  const [tier, setTier] = useState({ Name: "", Bucket: "", Prefix: "", Region: "" });
+  const bind = (key: keyof typeof tier) => ({
+    value: tier[key],
+    onChange: (value: string) => setTier({ ...tier, [key]: key === "Name" ? value.toUpperCase() : value }),
+  });
+  const { Name, ...place } = tier;
+  const S3 = { Endpoint: address, AccessKey: accessKey, SecretKey: secretKey, ...place };
+  const submit = () => admin("PUT", "tier", { sealed: { Version: "v1", Type: "s3", Name, S3 } });
+  return (
+    <FormDialog title="Add tier" action="Test and add" onSubmit={submit} onClose={onClose}>
+      {fields}
+      <div className="pair">
+        <Field label="Bucket" required {...bind("Bucket")} />
+        <Field label="Prefix" {...bind("Prefix")} />
+        <Field label="Name of the tier" placeholder="COLD" required {...bind("Name")} />
+        <Field label="Region" {...bind("Region")} />
+      </div>
+    </FormDialog>
+  );
+}

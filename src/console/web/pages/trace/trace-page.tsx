@@ -1,0 +1,247 @@
+/** Trace and logs: the requests and log entries of all nodes, as they happen. */
+import { Activity, Download, Pause, Play, ScrollText } from "lucide-react";
+import { type ReactNode, useState } from "react";
+import { useRights } from "../../api/account.ts";
+import { detailsOf, type LogRecord, type Numbered, useLive, useServerLog } from "../../api/live.ts";
+import { saveFile } from "../../ui/browser.ts";
+import { Facts } from "../../ui/card.tsx";
+import { Button, Chip, Name, SearchBox, Snippet } from "../../ui/controls.tsx";
+import { type Column, DataTable } from "../../ui/data-table.tsx";
+import { Dialog, useDialog } from "../../ui/dialog.tsx";
+import { Select } from "../../ui/fields.tsx";
+import { formatBytes, formatTime, plural } from "../../ui/format.ts";
+import { PageHead, Tabs } from "../../ui/page.tsx";
+import { useParam, useRoute } from "../../ui/route.ts";
+import { Empty, Failure } from "../../ui/states.tsx";
+
+const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+
+type HeaderLists = Readonly<Record<string, readonly string[]>>;
+
+interface TraceRecord {
+  readonly nodename: string;
+  readonly funcname: string;
+  readonly time: string;
+  readonly path: string;
+  /** In nanoseconds. */
+  readonly dur: number;
+  readonly http: {
+    readonly request: { method: string; path: string; rawquery?: string; headers: HeaderLists; client: string };
+    readonly response: { headers: HeaderLists; body?: string; statuscode: number };
+    readonly stats: { inputbytes: number; outputbytes: number; timetofirstbyte: number };
+  };
+}
+
+export function TracePage() {
+  const rights = useRights();
+  const tabs = [
+    { id: "requests", text: "Requests", href: "#/trace/requests", needs: "admin:ServerTrace" },
+    { id: "logs", text: "Logs", href: "#/trace/logs", needs: "admin:ConsoleLog" },
+  ].filter(({ needs }) => rights.may(needs));
+  const current = useRoute().segments[1] || tabs[0]?.id || "";
+  return (
+    <>
+      <PageHead title="Trace and logs" />
+      <Tabs label="Trace and logs" tabs={tabs} current={current} />
+      {current === "logs" ? <Logs /> : <Requests />}
+    </>
+  );
+}
+
+/** A live list, newest first, that can be filtered by words, paused and saved. */
+function LiveTable<Row extends { readonly id: number }>(props: {
+  name: string;
+  rows: readonly Row[];
+  columns: readonly Column<Row>[];
+  textOf: (row: Row) => string;
+  details: (row: Row, close: () => void) => ReactNode;
+  placeholder: string;
+  empty: ReactNode;
+  failure: ReactNode;
+  children: ReactNode;
+}) {
+  const [filter, setFilter] = useParam("filter");
+  const [paused, setPaused] = useState<readonly Row[] | null>(null);
+  const [dialog, open] = useDialog();
+  const words = filter.toLowerCase().split(" ").filter(Boolean);
+  const all = paused ?? props.rows;
+  const rows = all.filter((row) => words.every((word) => props.textOf(row).toLowerCase().includes(word))).reverse();
+  const save = () => saveFile(`${props.name}.jsonl`, rows.map((row) => `${JSON.stringify(row)}\n`).join(""));
+  return (
+    <>
+      <div className="tools inline-fields">
+        <SearchBox label={props.placeholder} value={filter} onChange={setFilter} />
+        {props.children}
+        <Button className="push" icon={paused ? Play : Pause} onClick={() => setPaused(paused ? null : props.rows)}>
+          {paused ? "Resume" : "Pause"}
+        </Button>
+        <Button icon={Download} label="Save these records" onClick={save} />
+      </div>
+      {props.failure}
+      {rows.length === 0 ? (
+        props.empty
+      ) : (
+        <DataTable
+          label={props.name}
+          rows={rows}
+          columns={props.columns}
+          keyOf={({ id }) => String(id)}
+          onOpen={(row) => open((close) => props.details(row, close))}
+        />
+      )}
+      <footer className="foot">
+        {rows.length} of the last {plural(all.length, "record")}, newest first{paused && ". Paused"}
+      </footer>
+      {dialog}
+    </>
+  );
+}
+
+const milliseconds = (ns: number): string => `${(ns / 1e6).toFixed(ns < 1e8 ? 1 : 0)} ms`;
+
+/** The server removes signatures from a trace, and leaves the access key. */
+function accessKeyOf({ http: { request } }: TraceRecord): string {
+  const signed = Object.entries(request.headers).find(([name]) => name.toLowerCase() === "authorization")?.[1][0];
+  return /(?:Credential=|^AWS |AWSAccessKeyId=)([^/%:&]+)/.exec(signed ?? request.rawquery ?? "")?.[1] ?? "anonymous";
+}
+
+/** Returns "Code: message" of an error response, or "". */
+function errorOf({ http: { response } }: TraceRecord): string {
+  return new TextDecoder().decode(Uint8Array.from(atob(response.body ?? ""), (sign) => sign.charCodeAt(0)));
+}
+
+function Status({ http: { response } }: TraceRecord) {
+  const status = response.statuscode;
+  return <span className={`tag ${status >= 500 ? "red" : status >= 400 ? "gold" : ""}`}>{status}</span>;
+}
+
+const REQUEST_COLUMNS: readonly Column<TraceRecord>[] = [
+  { title: "Time", width: 104, className: "optional", cell: ({ time }) => CLOCK.format(Date.parse(time)) },
+  { title: "Status", width: 72, cell: Status },
+  { title: "Operation", width: 190, className: "optional", cell: ({ funcname }) => funcname.replace("s3.", "") },
+  { title: "Path", cell: ({ path }) => <Name>{path}</Name> },
+  { title: "Access key", width: 170, className: "wide", cell: (row) => <Name>{accessKeyOf(row)}</Name> },
+  {
+    title: "Size",
+    width: 96,
+    className: "num wide",
+    cell: ({ http: { stats } }) => formatBytes(stats.inputbytes + stats.outputbytes),
+  },
+  { title: "Duration", width: 110, className: "num", cell: ({ dur }) => milliseconds(dur) },
+];
+
+function Requests() {
+  const [err, setErr] = useParam("errors");
+  const [threshold, setThreshold] = useParam("slower");
+  const { records, error } = useLive<TraceRecord>("trace", { s3: "true", err, threshold });
+  return (
+    <LiveTable
+      name="Requests"
+      rows={records.filter(({ http }) => http !== undefined)}
+      columns={REQUEST_COLUMNS}
+      placeholder="Path, key, status or client"
+      textOf={(row) => {
+        const { request, response } = row.http;
+        return [row.path, row.funcname, accessKeyOf(row), response.statuscode, errorOf(row), request.client].join(" ");
+      }}
+      details={(row, close) => <RequestDialog record={row} onClose={close} />}
+      failure={error !== null && <Failure error={error} needs="admin:ServerTrace" />}
+      empty={
+        <Empty icon={Activity} title="Waiting for requests" text="Requests to any node appear here as they end." />
+      }
+    >
+      <Chip isOn={err !== ""} onChange={(isOn) => setErr(isOn ? "true" : "")}>
+        Only errors
+      </Chip>
+      <Select
+        label="Slower than"
+        value={threshold}
+        onChange={setThreshold}
+        options={[["", "Any"], ...["10ms", "100ms", "1s", "5s"].map((time) => [time, time] as const)]}
+      />
+    </LiveTable>
+  );
+}
+
+function RequestDialog({ record, onClose }: { record: TraceRecord; onClose: () => void }) {
+  const { request, response, stats } = record.http;
+  const lines = (first: string, headers: HeaderLists) =>
+    [first, ...Object.entries(headers).map(([name, values]) => `${name}: ${values.join(", ")}`)].join("\n");
+  const target = [request.path, request.rawquery].filter(Boolean).join("?");
+  return (
+    <Dialog large title={record.funcname.replace("s3.", "")} onClose={onClose}>
+      {response.body !== undefined && <p className="failure">{errorOf(record)}</p>}
+      <Facts
+        of={{
+          "Access key": <Name>{accessKeyOf(record)}</Name>,
+          Client: request.client,
+          Node: record.nodename,
+          "First byte": milliseconds(stats.timetofirstbyte),
+          Duration: milliseconds(record.dur),
+          Received: formatBytes(stats.inputbytes),
+          Sent: formatBytes(stats.outputbytes),
+        }}
+      />
+      <Snippet label="the request" text={lines(`${request.method} ${target}`, request.headers)} />
+      <Snippet label="the response" text={lines(String(response.statuscode), response.headers)} />
+    </Dialog>
+  );
+}
+
+type LogRow = Numbered<LogRecord> & { repeats: number };
+
+const LEVELS = { INFO: ["Info", ""], WARNING: ["Warning", "gold"], ERROR: ["Error", "red"] } as const;
+const LOG_COLUMNS: readonly Column<LogRow>[] = [
+  { title: "Time", width: 150, className: "optional", cell: ({ time }) => formatTime(Date.parse(time)) },
+  {
+    title: "Level",
+    width: 96,
+    cell: ({ level }) => <span className={`tag ${LEVELS[level][1]}`}>{LEVELS[level][0]}</span>,
+  },
+  { title: "Node", width: 160, className: "wide", cell: ({ node }) => node },
+  {
+    title: "Event",
+    cell: (row) => (
+      <>
+        {row.repeats > 1 && <span className="tag">{row.repeats} times</span>} {row.event}{" "}
+        <span className="quiet">
+          <Name>{detailsOf(row)}</Name>
+        </span>
+      </>
+    ),
+  },
+];
+
+function Logs() {
+  const [level, setLevel] = useParam("level");
+  const { records, error } = useServerLog();
+  const rows: LogRow[] = [];
+  for (const record of records.filter((one) => level === "" || one.level !== "INFO")) {
+    const last = rows.at(-1);
+    const isRepeat = last?.event === record.event && last.node === record.node && detailsOf(last) === detailsOf(record);
+    if (isRepeat) last.repeats++;
+    else rows.push({ ...record, repeats: 1 });
+  }
+  return (
+    <LiveTable
+      name="Log"
+      rows={rows}
+      columns={LOG_COLUMNS}
+      placeholder="Text or node"
+      textOf={(row) => `${row.node} ${row.event} ${detailsOf(row)}`}
+      details={({ event, time, node, fields }, close) => (
+        <Dialog large title={event} onClose={close}>
+          <Snippet label="the entry" text={JSON.stringify({ time, node, ...fields }, null, 2)} />
+        </Dialog>
+      )}
+      failure={error !== null && <Failure error={error} needs="admin:ConsoleLog" />}
+      empty={
+        <Empty icon={ScrollText} title="No entries" text="Each node keeps its last 1,000 entries since it started." />
+      }
+    >
+      <Chip isOn={level !== ""} onChange={(isOn) => setLevel(isOn ? "warning" : "")}>
+        Only warnings and errors
+      </Chip>
+    </LiveTable>
+  );
+}

@@ -1,0 +1,142 @@
+/**
+ * MetricHistory records a few series of this node, so that the console has charts without Prometheus. A sample is taken
+ * every ten seconds and kept in memory for an hour. Every five minutes their mean goes to the archive.
+ */
+import { z } from "zod";
+import { mapLimit } from "../../core/map-limit.ts";
+import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
+import { RpcTopic } from "../../core/rpc-topic.ts";
+import { type Clock, untilNextTick } from "../../sys/clock.ts";
+import type { Log } from "../log.ts";
+import { COARSE, FINE, floorTo, HistoryArchive, type HistoryDocuments, type Point } from "./archive.ts";
+import { combine, type History, meanOf, type Sample, SERIES_NAMES, type SeriesName } from "./series.ts";
+
+const SAMPLE_MS = 10_000;
+const RECENT_MS = 3_600_000;
+const FINE_SPAN_MS = FINE.chunkMs * (FINE.chunks - 1);
+export const SPAN_MS_MAX = COARSE.chunkMs * COARSE.chunks;
+const POINTS_MAX = 360;
+const NODES_AT_ONCE = 4;
+
+const RECENT = new RpcTopic(PEER_TOPIC.recentMetrics, {
+  request: z.object({}),
+  response: z.array(z.tuple([z.number(), z.record(z.string(), z.number())])),
+});
+
+export interface HistoryDeps {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly peers: Peers;
+  readonly documents: HistoryDocuments;
+  /** Totals since the process started. The history records their rates. */
+  counters(): Sample;
+  gauges(): Sample;
+  /** Gauges that need the drives. They are read only when a point is archived. */
+  space(): Promise<Sample>;
+}
+
+export class MetricHistory {
+  private readonly archive: HistoryArchive;
+  private readonly recent: Point[] = [];
+  private last: { readonly elapsedMs: number; readonly counters: Sample };
+  /** The end of the last step that was archived, or the start of the process. */
+  private archivedMs: number;
+  private saving: Promise<void> | null = null;
+  private cancelTimer = (): void => undefined;
+
+  constructor(private readonly deps: HistoryDeps) {
+    this.archive = new HistoryArchive(deps.documents);
+    this.last = { elapsedMs: deps.clock.elapsedMs(), counters: deps.counters() };
+    this.archivedMs = deps.clock.nowMs();
+  }
+
+  start(): void {
+    RECENT.handle(this.deps.peers, () => this.recent as [number, Record<string, number>][]);
+    this.schedule();
+  }
+
+  async stop(): Promise<void> {
+    this.cancelTimer();
+    await this.saving;
+  }
+
+  /**
+   * Returns the last `spanMs` in at most POINTS_MAX steps, of the node with this name or, for "", of all. `ownName` is
+   * the name of this node. Throws QuorumError.
+   */
+  async query(spanMs: number, ownName: string, node = ""): Promise<History> {
+    const { clock, peers } = this.deps;
+    const responses = await RECENT.broadcast(peers.others, {}, clock);
+    const nodes = [
+      { name: ownName, number: peers.place.number, recent: this.recent },
+      ...peers.others.map(({ name, number }, i) => ({ name, number, recent: (responses[i] ?? []) as Point[] })),
+    ].filter(({ name }) => node === "" || name === node);
+    const resolution = spanMs <= RECENT_MS ? null : spanMs <= FINE_SPAN_MS ? FINE : COARSE;
+    const unitMs = resolution?.stepMs ?? SAMPLE_MS;
+    const stepMs = unitMs * Math.ceil(spanMs / unitMs / POINTS_MAX);
+    const count = Math.ceil(spanMs / stepMs);
+    // The latest sample describes the step before the current one.
+    const toMs = clock.nowMs() - SAMPLE_MS;
+    const fromMs = floorTo(toMs, stepMs) - (count - 1) * stepMs;
+    const ofNodes = await mapLimit(nodes, NODES_AT_ONCE, async ({ number, recent }) => {
+      const stored = resolution === null ? [] : await this.archive.read(number, resolution, fromMs, toMs);
+      const [archived, live] = [stored, recent].map((points) =>
+        Map.groupBy(points, ([timeMs]) => Math.floor((timeMs - fromMs) / stepMs)),
+      );
+      return Array.from({ length: count }, (_, i) => meanOf((archived?.get(i) ?? live?.get(i) ?? []).map(sampleOf)));
+    });
+    const steps = Array.from({ length: count }, (_, i) => combine(ofNodes.map((means) => means[i] ?? {})));
+    const series = Object.fromEntries(SERIES_NAMES.map((name) => [name, steps.map((step) => step[name] ?? null)]));
+    const latest = nodes.flatMap(({ name, recent }) => recent.slice(-1).map(([, sample]) => [name, sample]));
+    return {
+      fromMs,
+      stepMs,
+      series: series as Record<SeriesName, (number | null)[]>,
+      latest: Object.fromEntries(latest),
+    };
+  }
+
+  private schedule(): void {
+    this.cancelTimer = this.deps.clock.after(untilNextTick(this.deps.clock, SAMPLE_MS), () => {
+      this.sample();
+      this.schedule();
+    });
+  }
+
+  private sample(): void {
+    const { clock } = this.deps;
+    const now = { elapsedMs: clock.elapsedMs(), counters: this.deps.counters() };
+    const seconds = Math.max(1, now.elapsedMs - this.last.elapsedMs) / 1000;
+    const sample = this.deps.gauges();
+    for (const [name, total] of Object.entries(now.counters) as [SeriesName, number][])
+      sample[name] = Math.max(0, total - (this.last.counters[name] ?? 0)) / seconds;
+    this.last = now;
+    const endMs = Math.round(clock.nowMs() / SAMPLE_MS) * SAMPLE_MS;
+    if (this.recent.push([endMs - SAMPLE_MS, sample]) > RECENT_MS / SAMPLE_MS) this.recent.shift();
+
+    // Only whole steps are archived, so a process that runs for less than five minutes writes nothing.
+    const startMs = floorTo(endMs, FINE.stepMs) - FINE.stepMs;
+    this.archivedMs = Math.min(this.archivedMs, endMs); // the clock may have been set back
+    if (startMs < this.archivedMs || this.saving !== null) return;
+    this.archivedMs = startMs + FINE.stepMs;
+    this.saving = this.save(startMs).finally(() => {
+      this.saving = null;
+    });
+  }
+
+  /** A failure leaves a gap in the charts. Its cause, such as a lost quorum, is logged where it is detected. */
+  private async save(startMs: number): Promise<void> {
+    const samples = this.recent.filter(([timeMs]) => floorTo(timeMs, FINE.stepMs) === startMs).map(sampleOf);
+    if (samples.length < FINE.stepMs / SAMPLE_MS / 2) return; // the clock has jumped, or the process was suspended
+    try {
+      const sample = { ...meanOf(samples), ...(await this.deps.space()) };
+      await this.archive.add(this.deps.peers.place.number, [startMs, sample]);
+    } catch (error) {
+      this.deps.log.debug("metric history not saved", { message: String(error) });
+    }
+  }
+}
+
+function sampleOf([, sample]: Point): Sample {
+  return sample;
+}

@@ -1,0 +1,136 @@
+/** Trace and logs, pools, sites and the server's settings. */
+import { expect, test } from "bun:test";
+import { randomBytes } from "node:crypto";
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { SECRET, ServerProcess, USER } from "../cluster/server-process.ts";
+import { callAt } from "../s3/server.ts";
+import { button, clicks, consoleUrlOf, inspect, link, sees, useConsole, WITH_CONSOLE } from "./harness.ts";
+import { fill, menuItem } from "./operations.ts";
+
+const web = useConsole({ endpoints: ["./old{1...4}", "./new{1...4}"], env: { MINIO_DEFAULT_BUCKETS: "reports" } });
+
+test("the trace shows a refused request with its reason, and the log shows the start", async () => {
+  const page = await web.open("/trace");
+  const row = page.getByRole("row").filter({ hasText: "/reports/<b>.pdf" }).first();
+  // The stream has no history, so the request is repeated until the page has subscribed.
+  while ((await row.count()) === 0) {
+    await web.s3("PUT", "/reports/2026/q3.pdf", { body: "figures" });
+    await web.s3("GET", "/reports/%3Cb%3E.pdf", { anonymous: true });
+    await Bun.sleep(100);
+  }
+  await button(page, "Pause").click();
+  await inspect(page, "trace");
+  await row.click();
+  await sees(page.getByRole("dialog"), /^AccessDenied/);
+  await button(page, "Close").click();
+  await link(page, "Logs").click();
+  await fill(page, { "Text or node": "created reports" });
+  await sees(page.getByRole("row"), "bucket created");
+  await inspect(page, "logs");
+});
+
+test("a pool is drained, with its progress", async () => {
+  await web.s3("PUT", "/videos");
+  const body = randomBytes(200_000);
+  await Promise.all(Array.from({ length: 40 }, (_, i) => web.s3("PUT", `/videos/${i}`, { body })));
+  await web.admin.call("POST", "pools/bandwidth", { query: "bytes=10000" });
+  const page = await web.open("/pools");
+  await button(page.getByRole("region", { name: "Pool 1" }), "Drain").click();
+  await button(page.getByRole("dialog"), "Drain").click();
+  await page.getByRole("progressbar", { name: "Drain of pool 1" }).or(page.getByText("This pool is empty")).waitFor();
+  await inspect(page, "pools");
+  await page.getByLabel("Speed limit for each set").selectOption("None");
+  await sees(page, "This pool is empty");
+  expect((await web.s3("GET", "/videos/7")).body.equals(body)).toBe(true);
+});
+
+test("another server is added as a site, removed, and added as a tier", async () => {
+  const start = (name: string, env = {}) => {
+    mkdirSync(join(web.folder, name));
+    return ServerProcess.start({ cwd: join(web.folder, name), env });
+  };
+  await using berlin = await start("berlin", WITH_CONSOLE);
+  await using oslo = await start("oslo", { SHERD_ROOT_PASSWORD: "another-secret" });
+  const page = await web.open("/replication", { url: consoleUrlOf(berlin) });
+  await button(page, "Add site").click();
+  await fill(page, {
+    Address: oslo.url,
+    "Access key": USER,
+    "Secret key": "another-secret",
+    "Name of the new site": "oslo",
+  });
+  await fill(page, {
+    "Name of this site": "berlin",
+    "Root user of this site": USER,
+    "Root password of this site": SECRET,
+  });
+  await button(page, "Add").click();
+  await sees(page.getByRole("table", { name: "Sites" }), oslo.url);
+  await inspect(page, "sites");
+  await menuItem(page, "Actions for oslo", "Remove");
+  await button(page, "Remove oslo").click();
+  await sees(page, "Sites share all buckets");
+
+  const keys = { user: USER, secret: "another-secret", region: "us-east-1" };
+  await callAt({ host: "127.0.0.1", port: Number(new URL(oslo.url).port) }, "PUT", "/cold", { keys });
+  await link(page, "Settings").click();
+  await link(page, "Tiers").click();
+  await button(page, "Add tier").click();
+  await fill(page, { Address: oslo.url, "Access key": USER, "Secret key": keys.secret });
+  await fill(page, { Bucket: "cold", "Name of the tier": "archive" });
+  await button(page, "Test and add").click();
+  await sees(page.getByRole("table", { name: "Tiers" }), "ARCHIVE");
+  await inspect(page, "tiers");
+});
+
+test("a batch job is started from its definition", async () => {
+  const page = await web.open("/settings/jobs");
+  await button(page, "Start job").click();
+  const definition =
+    "expire:\n  apiVersion: v1\n  bucket: reports\n  rules:\n    - type: object\n      name: '*.tmp'\n";
+  await fill(page, { "Definition in YAML": definition });
+  await button(page, "Start").click();
+  await sees(page.getByRole("table", { name: "Batch jobs" }), "expire");
+  await inspect(page, "batch-jobs");
+});
+
+test("task 14: a setting is changed and the server restarted in four clicks", async () => {
+  // The server must come back on the same ports, so they are fixed, on an address that no other test uses.
+  const host = `127.${1 + (process.pid % 250)}.${1 + (Math.floor(process.pid / 250) % 250)}.200`;
+  mkdirSync(join(web.folder, "fixed"));
+  const flags = ["--address", `${host}:19400`, "--console-address", `${host}:19401`];
+  await using server = await ServerProcess.start({ cwd: join(web.folder, "fixed"), env: WITH_CONSOLE, flags });
+  const page = await web.open("/", { url: consoleUrlOf(server) });
+  const chooseType = async () => {
+    await page.getByLabel("Type").selectOption("identity_tls");
+    await page.getByLabel("skip_verify", { exact: true }).waitFor();
+  };
+  await clicks(
+    4,
+    link(page, "Settings"),
+    button(page, "Add provider"),
+    chooseType,
+    button(page, "Save"),
+    button(page, "Restart now"),
+  );
+  await sees(page, "The server has restarted.");
+  await sees(page.getByRole("table", { name: "Sign-in providers" }), "identity_tls");
+  await inspect(page, "settings");
+  await server.until(() => server.log().filter(({ event }) => event === "listening").length === 2);
+
+  for (const [tab, text] of [
+    ["Encryption", "No key is configured."],
+    ["Backup", 'identity_tls enable="on"'],
+  ] as const) {
+    await link(page, tab).click();
+    await sees(page, text);
+  }
+  await inspect(page, "backup");
+  const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Export").first().click()]);
+  const chosen = await download.path();
+  await button(page, "Import").first().click();
+  await page.getByLabel("File").setInputFiles(chosen);
+  await button(page.getByRole("dialog"), "Import").click();
+  await sees(page, /^Imported/);
+});

@@ -1,0 +1,110 @@
+/** Health and Metrics, while a drive and a node are taken away. */
+import { expect, test } from "bun:test";
+import { renameSync } from "node:fs";
+import { join } from "node:path";
+import type { Page } from "playwright-core";
+import { type History, type Sample, SERIES_NAMES } from "../../src/observe/history/series.ts";
+import { NodeProcesses } from "../cluster/node-processes.ts";
+import { button, consoleUrlOf, inspect, link, sees, useConsole, WITH_CONSOLE } from "./harness.ts";
+import { createUser, replaceResponse } from "./operations.ts";
+
+const web = useConsole({ endpoints: ["./d{1...8}"] });
+const [DAY_MS, TIB] = [86_400_000, 2 ** 40];
+
+/** A store of 350 TiB that has run for months. It has 243 TiB now, grows by one a day, and rebuilds a drive. */
+async function pretendMonthsOfUse(page: Page): Promise<void> {
+  const progress = { done: 6200, total: 10_000, failed: 0, bytesPerSecond: 2e8, secondsLeft: 18_000 };
+  const drive = { endpoint: "./d6", node: "", path: "./d6", pool: 0, set: 0, position: 5, reason: "", progress };
+  await replaceResponse(page, "sherd/summary", (real) => ({
+    ...real,
+    ...{ usedBytes: 243 * TIB, usableBytes: 350 * TIB, drives: [{ ...drive, state: "rebuilding" }] },
+  }));
+  await replaceResponse<History>(page, "sherd/history", (real) => {
+    const samples = real.series.requests.map((_, i): Sample => {
+      const requests = 15_000 + 3_000 * Math.sin(i / 30) + 500 * Math.sin(i / 2.3) * Math.sin(i / 7);
+      const usedBytes = (243 - (Date.now() - real.fromMs - i * real.stepMs) / DAY_MS) * TIB;
+      const kinds = {
+        reads: 0.7 * requests,
+        writes: 0.2 * requests,
+        lists: 900,
+        deletes: 300,
+        clientErrors: requests / 900,
+      };
+      const load = { cpuCores: requests / 4e3, memoryBytes: 4e9 + 1e4 * requests, driveLatencyMs: requests / 3e3 };
+      const traffic = { sentBytes: 1.4e5 * requests, receivedBytes: 9e8 - 1e4 * requests, firstByteSeconds: 60 };
+      return { requests, usedBytes, serverErrors: 0, ...kinds, ...load, ...traffic };
+    });
+    const series = SERIES_NAMES.map((name) => [name, samples.map((sample) => sample[name] ?? null)]);
+    return { ...real, series: Object.fromEntries(series) };
+  });
+}
+
+test("tasks 1 and 10: the state needs no click, and the drive to replace needs one", async () => {
+  await web.s3("PUT", "/photos");
+  for (let i = 0; i < 20; i++) await web.s3("PUT", `/photos/${i}.jpg`, { body: "picture" });
+  const page = await web.open("/");
+  await sees(page, "All data is safe");
+
+  renameSync(join(web.folder, "d3"), join(web.folder, "d3-broken"));
+  await page.getByRole("link", { name: "1 drive offline" }).click();
+  await sees(page.getByRole("region", { name: "What to do" }), /Drive \S*d3 .* is offline/);
+  await sees(page, "Set 1 can lose 3 more drives");
+  await page.getByRole("link", { name: /d3: Offline/ }).click();
+  await sees(page.getByRole("dialog"), "Set 1, drive 3");
+  await button(page, "Close").click();
+
+  renameSync(join(web.folder, "d3-broken"), join(web.folder, "d3"));
+  await page.getByRole("heading", { name: "All data is safe." }).waitFor();
+  await sees(page, "The forecast needs seven days of history.");
+  await page.getByRole("region", { name: "Recent events" }).getByRole("listitem").first().waitFor();
+});
+
+test("task 11: the forecast needs one click, and a rebuild shows its progress", async () => {
+  const page = await web.open("/");
+  await pretendMonthsOfUse(page);
+  await link(page, "Health").click();
+  await sees(page, "+1.00 TiB a day");
+  await sees(page, /90 % full around \d+ \w+ \d{4}\./);
+
+  await sees(page, "5 hours left");
+  await sees(page, "Healing 1 drive, 62 %");
+  await inspect(page, "health");
+
+  await link(page, "Metrics").click();
+  await button(page, "7 days").click();
+  await sees(page, "Each point is the mean of 30 minutes");
+  await inspect(page, "metrics");
+  await button(page, "Memory as a table").click();
+  await sees(page.getByRole("dialog"), "minio_node_process_resident_memory_bytes");
+});
+
+test("a node that is taken away is named, and the others go on reporting", async () => {
+  await using nodes = await NodeProcesses.create(join(web.folder, "nodes"), {
+    drivesEach: 2,
+    options: () => ({ env: WITH_CONSOLE }),
+  });
+  await nodes.start(...nodes.numbers);
+  const page = await web.open("/health", { url: consoleUrlOf(nodes.node(1)) });
+  const rowOf = (number: number) => page.getByRole("row").filter({ hasText: `${nodes.hostOf(number)}:` });
+  await sees(rowOf(3), "2 of 2");
+
+  await nodes.node(3).kill();
+  await sees(page, `Node ${nodes.hostOf(3)}:${nodes.port} is offline, with 2 drives.`);
+  await sees(rowOf(3), "Offline");
+  await page
+    .getByRole("link", { name: `${nodes.hostOf(3)}:${nodes.port}: Node offline` })
+    .nth(1)
+    .waitFor();
+  await inspect(page, "health-node-offline");
+
+  await nodes.node(1).kill();
+  await sees(page, "The state of the data is not known");
+  await sees(page, "This may be out of date.");
+});
+
+test("without the permission, only the state is shown", async () => {
+  const page = await web.open("/health", { as: await createUser(web, "reader", "readonly") });
+  await sees(page, "You need the permission admin:ServerInfo.");
+  await sees(page.locator(".state"), /^All data is/);
+  expect(await link(page, "Metrics").count()).toBe(0);
+});
