@@ -11,7 +11,7 @@ import { SqliteTables } from "../../src/sys/sqlite-tables.ts";
 export const PREFIXES = 100;
 const ROWS_AT_ONCE = 8_192;
 
-function object(): XlMeta {
+function object(metaSys: ReadonlyMap<string, Uint8Array>): XlMeta {
   const meta = XlMeta.empty();
   meta.setVersion({
     type: 1,
@@ -29,7 +29,7 @@ function object(): XlMeta {
     partIndices: null,
     sizeBytes: 4096,
     modTime: 1_764_000_000_123_456_789n,
-    metaSys: new Map(),
+    metaSys,
     metaUsr: new Map([
       ["etag", "d41d8cd98f00b204e9800998ecf8427e"],
       ["content-type", "binary/octet-stream"],
@@ -38,8 +38,15 @@ function object(): XlMeta {
   return meta;
 }
 
-/** Writes the indexes of the bucket `listed`, which the server created. The server must be stopped. */
-export async function writeIndexes(drives: readonly string[], keys: number): Promise<void> {
+/**
+ * Writes the indexes of the bucket `listed`, which the server created. The server must be stopped.
+ * Every object has the entries `metaSys`.
+ */
+export async function writeIndexes(
+  drives: readonly string[],
+  keys: number,
+  metaSys: ReadonlyMap<string, Uint8Array> = new Map(),
+): Promise<void> {
   const tables = new SqliteTables();
   const failed = (error: unknown): never => {
     throw error;
@@ -50,7 +57,7 @@ export async function writeIndexes(drives: readonly string[], keys: number): Pro
     if (typeof opened === "string") throw new Error(`${drive}: the index is ${opened}`);
     indexes.push(opened);
   }
-  const [meta, summaries] = [object(), new SummaryCache()];
+  const [meta, summaries] = [object(metaSys), new SummaryCache()];
   for (let from = 0; from < keys; from += ROWS_AT_ONCE) {
     const rows = Array.from({ length: Math.min(ROWS_AT_ONCE, keys - from) }, (_, i) => {
       const number = from + i;

@@ -1,15 +1,19 @@
 /**
  * What bucket replication costs the source: the CPU time of marking and of sending, beside MinIO's in the same
  * run, the delay to an idle target, and memory and the time to report the lag with a large backlog.
- * `bun bench/macro/replication.ts --where DIR [--minio minio] [--count 4000] [--large 8] [--backlog 1000000]`
- * `--only sending`, `delay`, `marking` or `backlog` runs one part.
+ * `bun bench/macro/replication.ts --where DIR [--minio minio] [--count 4000] [--large 8] [--backlog 100000]`
+ * `--only sending`, `delay`, `marking`, `backlog` or `million` runs one part.
  */
+import { mkdtempSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { makeVersionedBucket, replicateBucket, type Site } from "../../scripts/replicate-bucket.ts";
 import { forEachLimit } from "../../src/core/map-limit.ts";
+import { STATUS_KEY } from "../../src/storage/xl-meta/replication-status.ts";
 import { S3Client } from "../../test/cluster/s3-client.ts";
+import { writeIndexes } from "./indexed-drives.ts";
 import { Client, Payload } from "./load.ts";
-import { type StartedServer, startServer, usageOf } from "./server-process.ts";
+import { type StartedServer, serve, startServer, usageOf } from "./server-process.ts";
 
 const { values } = parseArgs({
   options: {
@@ -19,7 +23,7 @@ const { values } = parseArgs({
     only: { type: "string", default: "" },
     count: { type: "string", default: "4000" },
     large: { type: "string", default: "8" },
-    backlog: { type: "string", default: "1000000" },
+    backlog: { type: "string", default: "100000" },
   },
 });
 const COUNT = Number(values.count);
@@ -27,7 +31,7 @@ const CREDENTIALS = { user: "bench-user", password: "bench-password" };
 const MIB = 1024 * 1024;
 const SMALL = Payload.random(4096);
 const ROUNDS = 7;
-/** In the backlog. A million keys would need eight million inodes. */
+/** In the backlog. Every key takes two inodes on each drive. */
 const VERSIONS_PER_KEY = 5;
 /** Time for the source to record the last confirmations. */
 const SETTLE_MS = 1_000;
@@ -35,6 +39,13 @@ const LOCAL = { "x-minio-source-proxy-request": "false" };
 
 const median = (all: number[]): number => all.toSorted((a, b) => a - b)[all.length >> 1] ?? 0;
 const show = (what: string, figure: string): void => console.log(`${what.padEnd(58)} ${figure}`);
+
+const siteOf = ({ endpoint }: StartedServer): Site => ({
+  url: endpoint,
+  accessKey: CREDENTIALS.user,
+  secretKey: CREDENTIALS.password,
+});
+const queuedIn = ({ text }: { readonly text: string }): number => JSON.parse(text).currStats.queued.curr.count;
 
 /** A source that replicates the bucket `sent` to a target of the same program. Its bucket `local` has no rule. */
 class Pair implements AsyncDisposable {
@@ -59,11 +70,7 @@ class Pair implements AsyncDisposable {
     await using unready = new AsyncDisposableStack();
     const owned = async () => unready.adopt(await start(), (server) => server.stop());
     const pair = new Pair(await owned(), await owned());
-    const [from, to] = [pair.source, pair.target].map(({ endpoint }) => ({
-      url: endpoint,
-      accessKey: CREDENTIALS.user,
-      secretKey: CREDENTIALS.password,
-    })) as [Site, Site];
+    const [from, to] = [siteOf(pair.source), siteOf(pair.target)];
     for (const [site, bucket] of [
       [from, "local"],
       [from, "sent"],
@@ -104,7 +111,7 @@ class Pair implements AsyncDisposable {
 
   async lag(): Promise<number> {
     const { text } = await this.client.send({ method: "GET", path: "/sent", query: "replication-metrics=2" }, true);
-    return JSON.parse(text).currStats.queued.curr.count;
+    return queuedIn({ text });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -119,7 +126,7 @@ async function sending(program: string): Promise<readonly [number, number]> {
   await pair.cost("sent", COUNT, SMALL, "sent");
   const small = await pair.cost("sent", COUNT, SMALL, "sent");
   const large = Payload.random(64 * MIB);
-  await pair.cost("sent", Number(values.large), large, "sent");
+  await pair.cost("sent", 2, large, "sent");
   return [small, await pair.cost("sent", Number(values.large), large, "sent")];
 }
 
@@ -151,17 +158,47 @@ async function marking(pair: Pair): Promise<void> {
   show("PUT of 4 KiB, replicated bucket / other bucket", `x${median(ratios).toFixed(2)} (${range})`);
 }
 
+async function showBacklog(pid: number, lag: () => Promise<number>): Promise<void> {
+  const began = performance.now();
+  const count = await lag();
+  const figures = `${(usageOf(pid).anonymousBytes / MIB).toFixed(0)} MiB; ${(performance.now() - began).toFixed(0)} ms`;
+  show(`backlog of ${count.toLocaleString("en-US")}: memory; time to report the lag`, figures);
+}
+
+/** Writes fill the caches of the commit logs, so the bucket without a rule gets as many first. */
 async function backlog(pair: Pair): Promise<void> {
-  const wanted = Number(values.backlog);
-  for (;;) {
-    const began = performance.now();
-    const count = await pair.lag();
-    const figures = `${(usageOf(pair.source.pid).anonymousBytes / MIB).toFixed(0)} MiB; ${(performance.now() - began).toFixed(0)} ms`;
-    show(`backlog of ${count.toLocaleString("en-US")}: memory; time to report the lag`, figures);
-    if (count >= wanted) return;
-    const keys = Math.ceil(wanted / VERSIONS_PER_KEY);
-    await pair.put("sent", Math.min(wanted - count, Math.ceil(wanted / 10)), Payload.random(0), keys);
+  const count = Number(values.backlog);
+  for (const bucket of ["local", "sent"]) {
+    await pair.put(bucket, count, Payload.random(0), Math.ceil(count / VERSIONS_PER_KEY));
+    await showBacklog(pair.source.pid, () => pair.lag());
   }
+}
+
+/** A million pending versions that exist only in the key index of one drive, which is all that the queue consists of. */
+async function million(): Promise<void> {
+  await using stack = new AsyncDisposableStack();
+  const drive = stack.adopt(mkdtempSync(join(values.where, "bench-")), (path) => rmSync(path, { recursive: true }));
+  const started = async () => stack.adopt(await serve(values.start, [drive], CREDENTIALS), (server) => server.stop());
+  const report = async ({ pid, endpoint }: StartedServer): Promise<void> => {
+    const client = new S3Client(endpoint, CREDENTIALS.user, CREDENTIALS.password);
+    await Bun.sleep(5 * SETTLE_MS);
+    await showBacklog(pid, async () =>
+      queuedIn(await client.call("GET", "/listed", { query: "replication-metrics=2" })),
+    );
+  };
+  const first = await started();
+  const target = stack.adopt(await startServer(values.start, values.where, CREDENTIALS), (server) => server.stop());
+  for (const server of [first, target]) await makeVersionedBucket(siteOf(server), "listed");
+  await replicateBucket(siteOf(first), siteOf(target), "listed");
+  const rules = await new S3Client(first.endpoint, CREDENTIALS.user, CREDENTIALS.password).call("GET", "/listed", {
+    query: "replication=",
+  });
+  await target.stop();
+  await report(first);
+  await first.stop();
+  const status = `${/arn:[^<]*/.exec(rules.text)?.[0]}=PENDING;`;
+  await writeIndexes([drive], 1_000_000, new Map([[STATUS_KEY, Buffer.from(status)]]));
+  await report(await started());
 }
 
 const runs = (part: string): boolean => values.only === "" || values.only === part;
@@ -174,6 +211,7 @@ if (runs("sending")) {
     show(`PUT and replication of ${name}, processor time`, `${ms.toFixed(2)} ms${ratio}`);
   }
 }
+if (runs("million")) await million();
 await using pair = await Pair.start(values.start);
 if (runs("delay")) await delay(pair);
 await pair.target.stop();
