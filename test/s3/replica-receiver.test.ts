@@ -280,6 +280,13 @@ describe("versions", () => {
     expect((await s3.call("GET", sent.path, { query: "partNumber=5" })).text).toBe("part 5");
   });
 
+  test("an ordinary client cannot write over a version by naming its id", async () => {
+    const sent = new Sent();
+    await sent.put("kept");
+    const { code } = await s3.call("PUT", sent.path, { query: `versionId=${sent.id}`, body: "other" });
+    expect([code, (await sent.get()).text]).toEqual(["InvalidArgument", "kept"]);
+  });
+
   test("a client's copy of a replica is no replica", async () => {
     const sent = new Sent();
     await sent.put();

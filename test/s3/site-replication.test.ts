@@ -96,8 +96,12 @@ test("sites that cannot be joined are refused with the reason, and nothing chang
   expect((await a.root.call("GET", "site-replication/info")).json).toEqual({ enabled: false });
 });
 
-test("joining copies buckets, old objects, users and root's access keys", async () => {
+test("joining copies buckets with their default retention, old objects, users and root's access keys", async () => {
   await a.s3("PUT", "/old/k", { body: "before" });
+  await enableVersioning({ ...a.server, call: (...args) => a.s3(...args) }, "old");
+  const rule = "<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>3</Days></DefaultRetention></Rule>";
+  const lock = `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>${rule}</ObjectLockConfiguration>`;
+  await a.s3("PUT", "/old", { query: "object-lock", body: lock, headers: md5Header(lock) });
   await a.addUser("alice");
   await a.root.call("PUT", "add-canned-policy", { query: "name=all", plain: POLICY });
   await a.root.call("PUT", "set-user-or-group-policy", { query: "policyName=all&userOrGroup=alice&isGroup=false" });
@@ -106,6 +110,7 @@ test("joining copies buckets, old objects, users and root's access keys", async 
   await inSync(a);
   for (const site of [b, c]) {
     expect(await site.text("/old/k")).toBe("before");
+    expect((await site.s3("GET", "/old", { query: "object-lock" })).text).toContain(rule);
     expect((await new AdminClient(site.server, "alice", "user-secret").s3("GET", "/old/k")).status).toBe(200);
     expect((await new AdminClient(site.server, "roots-key", "roots-secret").s3("GET", "/old/k")).status).toBe(200);
   }

@@ -167,6 +167,19 @@ test("filters select versions, a tag can bring one in, and deletes follow their 
   ]);
 });
 
+test("a key is readable again as soon as its delete marker is removed, before the target knows", async () => {
+  const { sites, a, b } = await oneWay();
+  await a.put("k", "back");
+  const marker = await a.delete("k");
+  await sites.settle();
+  await sites.partitioned(async () => {
+    await a.delete("k", marker);
+    expect((await a.call("GET", "k")).body.toString()).toBe("back");
+  });
+  await sites.settle();
+  expect((await b.call("GET", "k")).body.toString()).toBe("back");
+});
+
 test("existing versions are sent only if the rule says so; a resync refills an emptied target", async () => {
   const { sites, a, b } = await oneWay(null);
   await a.put("old", "1");
