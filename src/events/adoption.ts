@@ -36,8 +36,8 @@ export class Adoption {
       else if (!this.offlineSinceMs.has(number)) this.offlineSinceMs.set(number, nowMs);
     for (const node of this.adopted)
       if (!this.isResponsibleFor(node) && this.adopted.delete(node)) journal.release(node);
-    const isHeir = peers.others.some(({ number }) => this.isResponsibleFor(number));
-    if (nowMs - this.listedMs < (isHeir ? RELIST_MS : SWEEP_MS)) return false;
+    const isSuccessor = peers.others.some(({ number }) => this.isResponsibleFor(number));
+    if (nowMs - this.listedMs < (isSuccessor ? RELIST_MS : SWEEP_MS)) return false;
     const isFirst = !Number.isFinite(this.listedMs);
     for (const node of await journal.owners()) {
       // A long backlog is listed again only when it has been delivered.

@@ -168,13 +168,17 @@ test("a resync with mc's form of older-than skips newer versions", async () => {
 });
 
 test("`sherd plan` counts the tombstones that MinIO would keep", async () => {
-  const drives = await startServer();
+  const drives = await startServer({ MINIO_PROMETHEUS_AUTH_TYPE: "public" });
   await makeVersionedBucket(
     { url: `http://127.0.0.1:${drives.port}`, accessKey: KEYS.user, secretKey: KEYS.secret },
     "replica",
   );
   const headers = { "x-amz-replication-status": "REPLICA" };
-  await drives.call("DELETE", "/replica/k", { query: `versionId=${crypto.randomUUID()}`, headers });
+  const query = `versionId=${crypto.randomUUID()}`;
+  for (const method of ["PUT", "DELETE"]) await drives.call(method, "/replica/k", { query, headers });
+  // The key indexes may still be opening.
+  const metrics = async () => (await drives.call("GET", "/minio/v2/metrics/cluster", { anonymous: true })).text;
+  while (!/^sherd_replication_tombstones\{.*\} 1$/m.test(await metrics())) await Bun.sleep(20);
   const env = { ...process.env, SHERD_ROOT_USER: KEYS.user, SHERD_ROOT_PASSWORD: KEYS.secret };
   let text = "";
   await drives.stop(async () => {

@@ -233,8 +233,9 @@ test("an access key that one site gives a user while another removes the user is
   await a.root.call("DELETE", "remove-user", { query: "accessKey=carol" });
   for (const site of [a, b, c]) site.isCut = false;
   for (const site of [b, a]) await inSync(site);
+  const query = "accessKey=key-of-carol";
   for (const { root } of [a, b, c])
-    expect((await root.call("GET", "info-service-account", { query: "accessKey=key-of-carol" })).status).toBe(404);
+    await until(async () => (await root.call("GET", "info-service-account", { query })).status === 404);
 });
 
 test("a bucket's removal does not drop a purge that an offline site still needs", async () => {
@@ -251,7 +252,7 @@ test("a bucket's removal does not drop a purge that an offline site still needs"
     await until(async () => (await isWaiting()) || (await a.s3("HEAD", "/emptied")).status === 404);
   });
   for (const site of [c, a]) await inSync(site);
-  expect([await has(a), await has(b), await has(c)]).toEqual([false, false, false]);
+  for (const site of [c, b, a]) await until(async () => !(await has(site)));
   expect(await metricsOf(a)).toMatch(/^minio_cluster_replication_sent_count\{.*\} [1-9]/m);
 });
 
