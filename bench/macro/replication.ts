@@ -174,7 +174,7 @@ async function backlog(pair: Pair): Promise<void> {
   }
 }
 
-/** A million pending versions that exist only in the key index of one drive, which is all that the queue consists of. */
+/** A million pending versions that exist only in the key index of one drive. The queue consists of nothing else. */
 async function million(): Promise<void> {
   await using stack = new AsyncDisposableStack();
   const drive = stack.adopt(mkdtempSync(join(values.where, "bench-")), (path) => rmSync(path, { recursive: true }));
