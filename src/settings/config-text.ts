@@ -7,6 +7,8 @@ import { COMMENT_KEY, DEFAULT_TARGET, SUB_SYSTEMS, type SubSystem } from "./conf
 import { SettingsError } from "./errors.ts";
 
 const TARGET = /^[A-Za-z0-9_.-]{1,64}$/;
+/** Keys whose values contain `=` after blanks, as in `host=db port=5432` or `cn=Our Admins,dc=example`. */
+const FREE_TEXT = /^(comment|connection_string|auth_token)$|_(dn|filter)$/;
 
 export interface ConfigLine {
   readonly subSystem: string;
@@ -54,15 +56,41 @@ function parseLine(line: string): ConfigLine {
     if (match === null) throw new SettingsError("XMinioConfigError", `'${subSystem}': a key or value cannot be read`);
     const key = match[1] as string;
     demandKey(subSystem, key);
+    let { length } = match[0];
     if (match[2] === undefined) keys.push(key);
-    else values.set(key, match[4] === undefined ? (match[3] ?? "") : match[4].replace(/\\(.)/g, "$1"));
-    rest = rest.slice(match[0].length);
+    else if (match[4] !== undefined) values.set(key, match[4].replace(/\\(.)/g, "$1"));
+    else {
+      length += continuationOf(subSystem, key, rest.slice(length));
+      values.set(key, rest.slice(key.length + 1, length).trim());
+    }
+    rest = rest.slice(length);
   }
   return { subSystem, target, values, keys };
 }
 
+/**
+ * How many characters of `rest` still belong to the unquoted value of `key`. mc sends its arguments without the shell's
+ * quotes, so a value with blanks ends only at the next key. A word like `name=…` is taken for a misspelled key, and
+ * refused, unless the value is free text.
+ */
+function continuationOf(subSystem: string, key: string, rest: string): number {
+  for (const { 0: word, index } of rest.matchAll(/\S+/g)) {
+    const [name = "", value] = word.split("=");
+    if (isKey(subSystem, name) ? value !== undefined || !FREE_TEXT.test(key) : looksLikeKey(key, word)) return index;
+  }
+  return rest.length;
+}
+
+function looksLikeKey(after: string, word: string): boolean {
+  return !FREE_TEXT.test(after) && /^\w+=/.test(word);
+}
+
+function isKey(subSystem: string, name: string): boolean {
+  return name === COMMENT_KEY || Object.hasOwn(subSystemNamed(subSystem).keys, name);
+}
+
 function demandKey(subSystem: string, key: string): void {
-  if (key !== COMMENT_KEY && !Object.hasOwn(subSystemNamed(subSystem).keys, key))
+  if (!isKey(subSystem, key))
     throw new SettingsError("XMinioConfigError", `found invalid keys (${key}) for '${subSystem}' sub-system`);
 }
 
