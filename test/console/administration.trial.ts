@@ -89,6 +89,8 @@ test("a batch job is started from its definition", async () => {
   await button(page, "Start job").click();
   const definition =
     "expire:\n  apiVersion: v1\n  bucket: reports\n  rules:\n    - type: object\n      name: '*.tmp'\n";
+  // The template must not arrive while the text is being replaced.
+  while (!(await page.getByLabel("Definition in YAML").inputValue()).includes("BUCKET")) await Bun.sleep(20);
   await fill(page, { "Definition in YAML": definition });
   await button(page, "Start").click();
   await sees(page.getByRole("table", { name: "Batch jobs" }), "expire");
