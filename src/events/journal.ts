@@ -26,6 +26,9 @@ export const LOADED_SEGMENTS = 16;
 /** Each attempt uses another name, and so probably another erasure set. */
 const WRITE_ATTEMPTS = 16;
 const WRITE_TIMEOUT_MS = 10_000;
+/** A write of fewer events than LINGER_BELOW waits for more, for at most LINGER_MAX_MS. */
+const LINGER_BELOW = 12;
+const LINGER_MAX_MS = 5;
 
 export type JournalStore = Pick<Store, "readDocument" | "writeDocument" | "changeDocument" | "listDocuments">;
 
@@ -78,6 +81,8 @@ export class Journal {
   private readonly folder: string;
   private readonly run: string;
   private created = 0;
+  /** How long the next write waits for more events. */
+  private lingerMs = 0;
 
   /** `target` must be valid as a folder's name. */
   constructor(
@@ -112,9 +117,11 @@ export class Journal {
   }
 
   private async writeAll(): Promise<void> {
+    const { clock } = this.deps;
     do {
-      // The other commits of this turn, which shared an fsync, join the batch.
-      await this.deps.clock.yieldNow();
+      // At least the other commits of this turn, which shared an fsync, join the batch.
+      await (this.lingerMs > 0 && this.waiting.length < LINGER_BELOW ? clock.sleep(this.lingerMs) : clock.yieldNow());
+      const beganMs = clock.elapsedMs();
       let size = 0;
       const end = this.waiting.findIndex(({ entry }, i) => (size += entry.line.length) > BATCH_SIZE && i > 0);
       const batch = this.waiting.splice(0, end < 0 ? this.waiting.length : end);
@@ -126,6 +133,9 @@ export class Journal {
         const error = new QuorumError("OutcomeUnknown", `the event could not be recorded: ${messageOf(cause)}`);
         for (const { done } of batch) done.reject(error);
       }
+      // A write costs as much as a small PUT. Under concurrent load, waiting as long as one takes halves their number.
+      const isConcurrent = batch.length + this.waiting.length > 2;
+      this.lingerMs = isConcurrent ? Math.min(Math.floor(clock.elapsedMs() - beganMs), LINGER_MAX_MS) : 0;
     } while (this.waiting.length > 0);
     this.writing = null;
   }

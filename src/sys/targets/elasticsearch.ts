@@ -1,6 +1,6 @@
 /** Stores events as documents in an index of Elasticsearch 7 or later, or of OpenSearch. */
 import { type Connect, type Message, recordsOf, splitCredentials, tlsOptions } from "./connection.ts";
-import { discardBody, rejection } from "./webhook.ts";
+import { rejection } from "./webhook.ts";
 
 export const connectElasticsearch: Connect = async ({ setting, trust, signal, hash }) => {
   const { url, authorization: ofUrl } = splitCredentials(setting("url"));
@@ -15,7 +15,7 @@ export const connectElasticsearch: Connect = async ({ setting, trust, signal, ha
   const call = async (method: string, path: string, body: string | null, allowed = 200): Promise<boolean> => {
     const response = await fetch(index + path, { method, headers, body, signal, redirect: "manual", ...tls });
     await discardBody(response);
-    if (!response.ok && response.status !== allowed) throw rejection(response);
+    if (!response.ok && response.status !== allowed) throw rejection(response.status);
     return response.ok;
   };
   // 400 means that the name is invalid, or that another node has just created the index.
@@ -32,3 +32,10 @@ export const connectElasticsearch: Connect = async ({ setting, trust, signal, ha
     },
   };
 };
+
+/** Reads a short body, so that the connection can be reused, and cancels any other. */
+async function discardBody(response: Response): Promise<void> {
+  const length = response.headers.get("content-length");
+  if (length !== null && Number(length) <= 65_536 && !response.headers.has("content-encoding")) await response.bytes();
+  else await response.body?.cancel();
+}

@@ -8,6 +8,7 @@ import {
   splitCredentials,
   tlsOptions,
 } from "./connection.ts";
+import { PostClient } from "./post-client.ts";
 import { probe } from "./probe.ts";
 
 /** Statuses that blame the message rather than the server. */
@@ -21,29 +22,21 @@ export const connectWebhook: Connect = async ({ setting, trust, signal }) => {
   const token = setting("auth_token").trim();
   const authorization = token === "" ? basic : token.includes(" ") ? token : `Bearer ${token}`;
   const headers = {
+    "User-Agent": "sherd",
     "Content-Type": "application/json",
     ...(authorization === "" ? {} : { Authorization: authorization }),
   };
-  const request = { method: "POST", headers, signal, redirect: "manual", ...(tls === null ? {} : { tls }) } as const;
+  const client = new PostClient(url, headers, tls, signal);
   return {
     sendsSingly: true,
     async send([message]) {
-      const response = await fetch(url.href, { ...request, body: envelopeOf(message as Message) });
-      await discardBody(response);
-      if (!response.ok) throw rejection(response);
+      const status = await client.post(envelopeOf(message as Message));
+      if (status >= 300) throw rejection(status);
     },
   };
 };
 
-/** Describes a response that is not 2xx. */
-export function rejection({ status }: Response): MessageRejected {
+/** Describes a status that is not 2xx. */
+export function rejection(status: number): MessageRejected {
   return new MessageRejected(`the server responded with status ${status}`, PERMANENT_STATUSES.includes(status));
-}
-
-/** Reads a short body, so that the connection can be reused, and cancels any other. */
-export async function discardBody(response: Response): Promise<void> {
-  const length = response.headers.get("content-length");
-  if (length === "0") return;
-  if (length !== null && Number(length) <= 65_536 && !response.headers.has("content-encoding")) await response.bytes();
-  else await response.body?.cancel();
 }
