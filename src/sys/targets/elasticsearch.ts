@@ -1,6 +1,6 @@
 /** Stores events as documents in an index of Elasticsearch 7 or later, or of OpenSearch. */
 import { type Connect, type Message, recordsOf, splitCredentials, tlsOptions } from "./connection.ts";
-import { rejection } from "./webhook.ts";
+import { discardBody, rejection } from "./webhook.ts";
 
 export const connectElasticsearch: Connect = async ({ setting, trust, signal, hash }) => {
   const { url, authorization: ofUrl } = splitCredentials(setting("url"));
@@ -32,10 +32,3 @@ export const connectElasticsearch: Connect = async ({ setting, trust, signal, ha
     },
   };
 };
-
-/** Reads a short body, so that the connection can be reused, and cancels any other. */
-async function discardBody(response: Response): Promise<void> {
-  const length = response.headers.get("content-length");
-  if (length !== null && Number(length) <= 65_536 && !response.headers.has("content-encoding")) await response.bytes();
-  else await response.body?.cancel();
-}

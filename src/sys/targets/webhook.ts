@@ -40,3 +40,10 @@ export const connectWebhook: Connect = async ({ setting, trust, signal }) => {
 export function rejection(status: number): MessageRejected {
   return new MessageRejected(`the server responded with status ${status}`, PERMANENT_STATUSES.includes(status));
 }
+
+/** Reads a short body, so that the connection can be reused, and cancels any other. */
+export async function discardBody(response: Response): Promise<void> {
+  const length = response.headers.get("content-length");
+  if (length !== null && Number(length) <= 65_536 && !response.headers.has("content-encoding")) await response.bytes();
+  else await response.body?.cancel();
+}
