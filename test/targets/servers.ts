@@ -242,7 +242,11 @@ const kafka: TargetServer = {
     const client = { clientId: "trial", bootstrapBrokers: [`127.0.0.1:${plain}`] };
     await box.start(`${java} kafka.Kafka kafka.properties`, async () => {
       const producer = new Producer(client);
-      await producer.metadata({ topics: ["events"], autocreateTopics: true }).finally(() => producer.close());
+      try {
+        await producer.metadata({ topics: ["events"], autocreateTopics: true });
+      } finally {
+        await producer.close();
+      }
     });
     const consumer = new Consumer({ ...client, groupId: "trial", deserializers: stringDeserializers, retries: 60 });
     const seen: Envelope[] = [];
