@@ -53,10 +53,10 @@ test("the best isa of this machine is among those tested", () => {
 });
 
 describe.each(ISAS)("isa %i", (isa) => {
-  const useIsa = () => codec.symbols.sherd_init(isa);
+  const selectIsa = () => codec.symbols.sherd_init(isa);
 
   test("CRCs of 123456789 are the published check values", () => {
-    useIsa();
+    selectIsa();
     const digest = new Digest(codec, ALL);
     digest.update(Buffer.from("123456789"));
     const result = digest.final();
@@ -66,7 +66,7 @@ describe.each(ISAS)("isa %i", (isa) => {
   });
 
   test("the empty stream has the published digests", () => {
-    useIsa();
+    selectIsa();
     const digest = new Digest(codec, ALL);
     digest.update(new Uint8Array(0));
     expectAll(digest, new Uint8Array(0));
@@ -74,7 +74,7 @@ describe.each(ISAS)("isa %i", (isa) => {
   });
 
   test("every length around the block and kernel boundaries agrees with node:crypto", () => {
-    useIsa();
+    selectIsa();
     const bytes = bytesOf(sequence(1), 5000);
     const lengths = [
       ...Array(200).keys(),
@@ -103,7 +103,7 @@ describe.each(ISAS)("isa %i", (isa) => {
   });
 
   test("the wide CRCs agree with the definition on long input", () => {
-    useIsa();
+    selectIsa();
     const next = sequence(2);
     for (const length of [127, 128, 200, 511, 512, 1300]) {
       const bytes = bytesOf(next, length);
@@ -115,7 +115,7 @@ describe.each(ISAS)("isa %i", (isa) => {
   });
 
   test("chunking does not change a digest, and final does not end the stream", () => {
-    useIsa();
+    selectIsa();
     const next = sequence(3);
     const bytes = bytesOf(next, 20_000);
     for (let round = 0; round < 20; round++) {
@@ -131,7 +131,7 @@ describe.each(ISAS)("isa %i", (isa) => {
   });
 
   test("each set of flags gives its digests and zeros for the others", () => {
-    useIsa();
+    selectIsa();
     const bytes = bytesOf(sequence(4), 777);
     const full = new Digest(codec, ALL);
     full.update(bytes);
@@ -147,7 +147,7 @@ describe.each(ISAS)("isa %i", (isa) => {
   });
 
   test("1 to 33 streams of uneven lengths, some twice in a batch, have the same digests as alone", () => {
-    useIsa();
+    selectIsa();
     const next = sequence(5);
     for (const count of [...Array(33).keys()].map((i) => i + 1).concat(70)) {
       const streams = Array.from({ length: count }, (_, i) => ({
