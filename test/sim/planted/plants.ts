@@ -319,7 +319,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a drive that answers late and did not accept the write gets no hint",
     file: "src/erasure/protocol/settle-write.ts",
-    find: "      addHint(set, done, [position]);\n",
+    find: "      addHint(set, done, [position], true);\n",
     replace: "",
     by: "test/sim/faults/late-drives.test.ts",
     test: "gets a hint for each write",
@@ -425,8 +425,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "reads of data wait for a drive that hangs",
     file: "src/erasure/shards/read-shards.ts",
-    find: "as ShardPlace).position);\n      const outcomes = layout.m === 0 ?",
-    replace: "as ShardPlace).position);\n      const outcomes = layout.m >= 0 ?",
+    find: "const outcomes = layout.m === 0 ?",
+    replace: "const outcomes = layout.m >= 0 ?",
     by: "test/sim/faults/slow-reads.test.ts",
     test: "data that hang",
     isQuick: true,
