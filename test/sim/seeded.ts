@@ -98,6 +98,8 @@ export async function timed<T>(clock: SimulatedClock, work: Promise<T>, stepMs =
 }
 
 const SOON_MS = 50;
+/** The longest backoff of a request. */
+const BACKOFF_MS_MAX = 1_024;
 
 /** A clock that does not advance. Short timers fire after a random number of event loop turns. */
 export class HastyClock extends SimulatedClock {
@@ -108,10 +110,21 @@ export class HastyClock extends SimulatedClock {
     super(startMs);
   }
   private isOver = false;
+  private skippedMs = 0;
 
   /** The process has crashed: no timer fires any more. */
   end(): void {
     this.isOver = true;
+  }
+
+  /** Nobody advances this clock, so a backoff ends early. It counts as elapsed, or retries would never give up. */
+  override sleep(ms: number, signal?: AbortSignal): Promise<void> {
+    if (ms <= SOON_MS || ms > BACKOFF_MS_MAX) return super.sleep(ms, signal);
+    this.skippedMs += ms;
+    return super.sleep(SOON_MS, signal);
+  }
+  override elapsedMs(): number {
+    return super.elapsedMs() + this.skippedMs;
   }
 
   override after(ms: number, run: () => void): () => void {
