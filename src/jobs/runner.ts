@@ -43,7 +43,7 @@ export interface RunnerDeps {
   readonly log: Log;
   readonly load: ClientLoadFacts;
   /** Returns the event-loop lag, in seconds. */
-  readonly lateness: () => number;
+  readonly eventLoopLag: () => number;
 }
 
 export class JobRunner<J extends Job> {

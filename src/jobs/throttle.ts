@@ -27,7 +27,7 @@ export interface ThrottleOptions {
   readonly speed: () => Speed;
   readonly load: ClientLoadFacts;
   /** Returns the event-loop lag, in seconds. */
-  readonly lateness: () => number;
+  readonly eventLoopLag: () => number;
 }
 
 /** The minimum speed that meets a deadline. */
@@ -71,9 +71,9 @@ export class Throttle {
 
   /** Call before each unit of work; waits until the rate limit allows it. Throws the signal's reason when it aborts. */
   async take(operations: number, bytes: number, signal: AbortSignal, floor = NO_FLOOR): Promise<void> {
-    const { clock, load, lateness } = this.options;
+    const { clock, load, eventLoopLag } = this.options;
     signal.throwIfAborted();
-    if (lateness() > LAG_SECONDS && !floor.isBehind) await clock.sleep(LAG_PAUSE_MS, signal);
+    if (eventLoopLag() > LAG_SECONDS && !floor.isBehind) await clock.sleep(LAG_PAUSE_MS, signal);
     const now = clock.elapsedMs();
     if (load.inFlight > 0 || load.begun !== this.begun) this.busyUntilMs = now + BUSY_MS;
     this.begun = load.begun;

@@ -47,7 +47,7 @@ export interface AssembledStore {
   readonly background: BackgroundWork;
   readonly healQueue: HealQueue;
   /** Emits when a failed drive is back online. */
-  readonly returns: Emitter;
+  readonly reconnects: Emitter;
   readonly peers: Peers;
   readonly register: ChangeRegister;
   readonly layoutStore: LayoutStore;
@@ -77,14 +77,14 @@ export async function assembleStore(
   });
   const syncs = new GroupSyncs(disk);
   const driveDeps: DriveDeps = { ...deps, syncs, warn: (message) => log.warn("drive", { message }) };
-  const returns = new Emitter();
+  const reconnects = new Emitter();
   const peers = deps.peers ?? NO_PEERS;
   const nodeLocks = new QuorumLocks(peers, clock, deps.rng);
   const nodesOf = (set: ErasureSet): readonly number[] =>
     deps.nodesWith?.(set.drives.flatMap((drive) => drive?.endpoint ?? [])) ?? nodeNumbers(peers);
   const contendedOf = (set: ErasureSet): ContendedKeys | null =>
     set.isShared ? new ContendedKeys(nodeLocks, () => nodesOf(set), clock) : null;
-  const opening = { deps, settings, resources, driveDeps, background, returns, contendedOf };
+  const opening = { deps, settings, resources, driveDeps, background, reconnects, contendedOf };
   const { pools, sets, reports, isFirstStart } = await openPools(layouts, opening);
   healQueue.start(healerOf(pools, log));
   const slots = sets.flatMap((one) => one.slots);
@@ -102,7 +102,7 @@ export async function assembleStore(
     syncs,
     background,
     healQueue,
-    returns,
+    reconnects,
     peers,
     register,
     layoutStore,

@@ -51,7 +51,7 @@ export class Maintenance {
   private readonly doubts: readonly DoubtSweep[];
 
   constructor({ store, settings, clock, clockOf, log }: MaintenanceOptions) {
-    const { pools, sets, background, returns, peers, layoutStore, healQueue: queue } = store;
+    const { pools, sets, background, reconnects, peers, layoutStore, healQueue: queue } = store;
     const { locks } = pools;
     this.lag = new EventLoopLag(clock);
     this.drives = new DriveWatch({ sets, locks, background, clock, log, rebuild: () => this.jobs.rebuild.wake() });
@@ -65,7 +65,7 @@ export class Maintenance {
       log,
       load: this.load,
       left: new OrphanedHints(peers, clock),
-      lateness: () => this.lag.lastSeconds,
+      eventLoopLag: () => this.lag.lastSeconds,
       settings,
       moving: { pools, layoutStore },
     });
@@ -82,8 +82,8 @@ export class Maintenance {
       allSets = pools.allSets;
     });
     queue.overflows.listen(() => jobs.scanner.wake("forced"));
-    returns.listen(() => jobs.driveReturned());
-    returns.listen(() => this.readiness.driveReturned());
+    reconnects.listen(() => jobs.driveReturned());
+    reconnects.listen(() => this.readiness.driveReturned());
     REPLAY_HINTS.handle(peers, () => {
       jobs.replay.wake("forced");
       return {};
@@ -94,7 +94,7 @@ export class Maintenance {
     });
     const shared = pools.isShared ? pools.everySet : [];
     this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), log }));
-    for (const sweep of this.doubts) returns.listen(() => sweep.driveReturned());
+    for (const sweep of this.doubts) reconnects.listen(() => sweep.driveReturned());
   }
 
   start(): void {

@@ -50,7 +50,7 @@ export interface Opening extends Pick<SetLinks, "contendedOf"> {
   readonly resources: SetResources;
   readonly driveDeps: DriveDeps;
   readonly background: BackgroundWork;
-  readonly returns: Emitter;
+  readonly reconnects: Emitter;
 }
 
 export interface OpenedPools {
@@ -382,11 +382,11 @@ function setsOf(
   opening: Opening & Pick<SetLinks, "otherPoolsOf">,
 ): ManagedSet[] {
   const { endpoints, setSize, setCount } = layout;
-  const { driveDeps, resources, background, returns, settings, deps, contendedOf, otherPoolsOf } = opening;
+  const { driveDeps, resources, background, reconnects, settings, deps, contendedOf, otherPoolsOf } = opening;
   const { format, replaced } = pool;
   const onState = (endpoint: string, state: string): void => {
     deps.log.warn("drive state", { endpoint, state });
-    if (state === "ok") returns.emit();
+    if (state === "ok") reconnects.emit();
   };
   const places = pool.places.map((place, position) => {
     const isReplaced = replaced.includes(position);

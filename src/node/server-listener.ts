@@ -21,7 +21,7 @@ export interface ServerListenerDeps extends Runtime {
   readonly codec: Codec;
   readonly listen: (by: Listening) => RunningServer;
   /** Emits when remote drives may be reachable again. */
-  readonly returns: Emitter;
+  readonly reconnects: Emitter;
 }
 
 export interface ServerListener {
@@ -37,7 +37,7 @@ export async function serverListenerOf(
   deps: ServerListenerDeps,
 ): Promise<ServerListener> {
   const gate = new StartupGate(() => peerNodes?.cluster.refusesWrites() ?? null);
-  const peerNodes = await peerNodesOf(options, endpoints, { ...deps, connected: () => deps.returns.emit() });
+  const peerNodes = await peerNodesOf(options, endpoints, { ...deps, connected: () => deps.reconnects.emit() });
   if (peerNodes === null)
     return {
       peerNodes,

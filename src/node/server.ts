@@ -123,15 +123,15 @@ async function joinStore(
 ) {
   const slowClients = new SlowClients([]);
   const sendBulk = threadSender(codec, native);
-  const returns = new Emitter();
+  const reconnects = new Emitter();
   const sockets = { ...runtime, sftp, tls: certificates, calls: codec, sendBulk, slowClients };
   const { peerNodes, open } = await serverListenerOf(options, endpoints, {
     ...runtime,
-    ...{ certificates, trust, codec, returns },
+    ...{ certificates, trust, codec, reconnects },
     listen: (by) => listen(options, { ...sockets, ...by }),
   });
   const store = await openStore(options, endpoints, runtime, { codec, native }, peerNodes);
-  returns.listen(() => store.returns.emit());
+  reconnects.listen(() => store.reconnects.emit());
   return { store, peerNodes, open, sockets };
 }
 

@@ -9,7 +9,7 @@ import { REPLICA_KEY, REPLICA_TIME_KEY, timeOf } from "../object/context/replica
 import { actualSize, modTimeMs, TAGGING_KEY } from "../object/context/version-info.ts";
 import type { Scan } from "./backfill-state.ts";
 import { editMarks, noteOf, RESYNC_KEY, statusesOf } from "./marks.ts";
-import type { RuleBook } from "./rule-book.ts";
+import type { RuleCache } from "./rule-cache.ts";
 
 const PAGE_KEYS = 500;
 const KEYS_AT_ONCE = 8;
@@ -17,7 +17,7 @@ const RESTART_MS = { first: 60_000, max: 86_400_000 } as const;
 
 export interface ScanContext {
   readonly objects: ObjectContext;
-  readonly book: RuleBook;
+  readonly book: RuleCache;
   readonly bucket: Bucket;
   readonly signal: AbortSignal;
 }

@@ -15,7 +15,7 @@ import { needsMark, scanPage } from "./backfill-scan.ts";
 import { changeScans, newScan, readScans, type Scan, scansPath } from "./backfill-state.ts";
 import type { Lanes } from "./lanes.ts";
 import type { Links } from "./links.ts";
-import type { RuleBook } from "./rule-book.ts";
+import type { RuleCache } from "./rule-cache.ts";
 import { Wakeup } from "./wakeup.ts";
 
 /** By then every node marks its commits by a new rule. A pass that began earlier is repeated. */
@@ -30,7 +30,7 @@ const LOG_EVERY_MS = 60_000;
 export interface BackfillDeps {
   readonly objects: ObjectContext;
   readonly pools: Pick<Pools, "allSets">;
-  readonly book: RuleBook;
+  readonly book: RuleCache;
   readonly links: Links;
   readonly lanes: Lanes;
   readonly log: Log;

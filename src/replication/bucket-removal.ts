@@ -8,7 +8,7 @@ import { ObjectError } from "../object/context/errors.ts";
 import { parseQueueName } from "../storage/xl-meta/outbox-queue.ts";
 import { isOutstanding } from "../storage/xl-meta/replication-status.ts";
 import { changeVersion, statusesOf } from "./marks.ts";
-import type { RuleBook } from "./rule-book.ts";
+import type { RuleCache } from "./rule-cache.ts";
 
 /** Clients empty a bucket and delete it at once. While the backlog of purges shrinks, the request waits for it. */
 const DRAIN = { checkMs: 250, stalledChecksMax: 8, checksMax: 80 } as const;
@@ -18,7 +18,7 @@ const NEVER_ABORTED = new AbortController().signal;
 interface RemovalDeps {
   readonly objects: ObjectContext;
   readonly pools: Pick<Pools, "allSets">;
-  readonly book: Pick<RuleBook, "rules">;
+  readonly book: Pick<RuleCache, "rules">;
 }
 
 /** Removes the tombstones of an otherwise empty bucket. Throws BucketNotEmpty while a target still needs a purge. */

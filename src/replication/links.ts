@@ -1,6 +1,6 @@
 /** Links holds this node's TargetLink for each target that it has used, in step with the buckets' settings. */
 import type { Bucket } from "../bucket/catalog.ts";
-import type { RuleBook } from "./rule-book.ts";
+import type { RuleCache } from "./rule-cache.ts";
 import { type LinkDeps, ServerSlots, TargetLink } from "./target-link.ts";
 
 export class Links {
@@ -10,7 +10,7 @@ export class Links {
   private readonly servers = new Map<string, ServerSlots>();
 
   constructor(
-    private readonly book: RuleBook,
+    private readonly book: RuleCache,
     private readonly deps: LinkDeps,
   ) {}
 

@@ -19,7 +19,7 @@ import {
 import type { Sender } from "../object/context/types.ts";
 import { TAGGING_KEY } from "../object/context/version-info.ts";
 import { MarkEdit, REMOTE_ID_KEY, statusesOf } from "./marks.ts";
-import type { RuleBook } from "./rule-book.ts";
+import type { RuleCache } from "./rule-cache.ts";
 
 type Change<Kind> = Extract<VersionChange, { kind: Kind }>;
 
@@ -27,7 +27,7 @@ const UNMARKED = { metaSys: new Map<string, Uint8Array>(), isPurged: false };
 const SETTING_ENTRIES: readonly string[] = SETTING_NAMES.flatMap((name) => SETTINGS[name].names);
 
 /** Returns the change to commit in place of the proposed one. */
-export function markChange(book: RuleBook, proposed: ProposedChange, nowNs: bigint): VersionChange {
+export function markChange(book: RuleCache, proposed: ProposedChange, nowNs: bigint): VersionChange {
   const { bucket, key, by, origin, change, versionOf } = proposed;
   if (origin === "server" || change.kind === "delete-versions") return change;
   if (origin === "replica" && isTombstone(change)) {

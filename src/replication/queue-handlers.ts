@@ -19,7 +19,7 @@ import {
 import type { Links } from "./links.ts";
 import { changeVersion, editMarks, hasOutstanding, type KeyContext, RETRY_FAILED_NS } from "./marks.ts";
 import type { Dispatcher, QueueHandler, Task } from "./queue-worker.ts";
-import type { RuleBook } from "./rule-book.ts";
+import type { RuleCache } from "./rule-cache.ts";
 import type { TargetLink } from "./target-link.ts";
 
 /** A tombstone outlives every request that was in flight when its version was purged. */
@@ -30,7 +30,7 @@ const RECHECK_MS = 5_000;
 
 export interface HandlerDeps {
   readonly objects: ObjectContext;
-  readonly book: RuleBook;
+  readonly book: RuleCache;
   readonly links: Links;
   readonly log: Log;
   /** Limits the commits of all local cleanup together. */

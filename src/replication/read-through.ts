@@ -10,7 +10,7 @@ import { RemoteClient } from "../remote/client.ts";
 import { isRefusal, RemoteError } from "../remote/errors.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import { addProxiedReads, type ProxiedReads } from "./link-stats.ts";
-import type { RuleBook } from "./rule-book.ts";
+import type { RuleCache } from "./rule-cache.ts";
 import type { RemoteTarget } from "./targets.ts";
 
 const LOOKUP_TIMEOUT_MS = 2_000;
@@ -46,7 +46,7 @@ export class ReadThrough {
 
   constructor(
     private readonly objects: ObjectContext,
-    private readonly book: RuleBook,
+    private readonly book: RuleCache,
     private readonly transport: Transport,
     /** By bucket. */
     private readonly counts: Map<string, ProxiedReads>,

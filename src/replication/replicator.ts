@@ -28,7 +28,7 @@ import { Links } from "./links.ts";
 import { markChange } from "./marking.ts";
 import { dueBeforeNs, OutboxHandler } from "./queue-handlers.ts";
 import { QueueWorker } from "./queue-worker.ts";
-import { RuleBook, type RuleSource } from "./rule-book.ts";
+import { RuleCache, type RuleSource } from "./rule-cache.ts";
 import { ReplicationStatus } from "./status.ts";
 import { Wakeup } from "./wakeup.ts";
 
@@ -59,7 +59,7 @@ export interface ReplicatorDeps {
 }
 
 export class Replicator {
-  readonly book: RuleBook;
+  readonly book: RuleCache;
   readonly links: Links;
   readonly backfill: Backfill;
   readonly status: ReplicationStatus;
@@ -83,7 +83,7 @@ export class Replicator {
     const { objects, peers, log, transport } = deps;
     const { clock } = objects;
     const stopping = this.stopping.signal;
-    const book = (this.book = new RuleBook(objects.transforms));
+    const book = (this.book = new RuleCache(objects.transforms));
     const lanes = (this.lanes = new Lanes({
       peers,
       nodes: () => [...new Set(deps.pools.allSets.flatMap(deps.nodesOf))].sort((a, b) => a - b),

@@ -7,7 +7,7 @@ import { messageOf } from "../core/message-of.ts";
 import { processLocks } from "../core/process-locks.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { SiteFacts } from "../observe/site-families.ts";
-import type { RuleSet, RuleSource } from "../replication/rule-book.ts";
+import type { RuleSet, RuleSource } from "../replication/rule-cache.ts";
 import type { RemoteTarget } from "../replication/targets.ts";
 import { Wakeup } from "../replication/wakeup.ts";
 import { SiteError } from "./errors.ts";

@@ -3,7 +3,7 @@ import type { Bucket } from "../bucket/catalog.ts";
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
 import { Generations } from "../core/generations.ts";
 import type { RemoteEndpoint } from "../remote/client.ts";
-import type { RuleSet } from "../replication/rule-book.ts";
+import type { RuleSet } from "../replication/rule-cache.ts";
 import type { RemoteTarget } from "../replication/targets.ts";
 import type { Site } from "./membership.ts";
 import { accessKeyOf } from "./site-keys.ts";

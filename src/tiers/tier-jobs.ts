@@ -78,7 +78,7 @@ export class WalkJob implements Job {
       if (merged.header.isFreeVersion) {
         await work.deleteUnnamed(place, [remoteIn(metaSys)]);
         await removeFreeVersion(pools, this.set, key, versionId);
-      } else if (metaUsr.has(RESTORE_KEY)) (await objects.tiers.noteRestore(place, versionId))();
+      } else if (metaUsr.has(RESTORE_KEY)) (await objects.tiers.journalRestore(place, versionId))();
     }
   }
 }

@@ -97,7 +97,7 @@ export class Tiers implements TierAccess {
     );
   }
 
-  async noteRestore({ bucket, key }: KeyName, versionId: string): Promise<() => void> {
+  async journalRestore({ bucket, key }: KeyName, versionId: string): Promise<() => void> {
     const record = { kind: "restore", bucket, key, versionId, createdMs: this.objects.time.nowMs() } as const;
     return this.settler(await writeRecord(this.objects.store, `${bucket}/${key}/${versionId}`, record));
   }

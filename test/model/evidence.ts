@@ -142,7 +142,7 @@ export interface Reading {
   /** Versions that may be committed, depending on the drives that did not respond. */
   readonly undecided: Versions;
   /** A drive has a version that does not count, and that is newer than the one with its id that does. */
-  readonly hasTraces: boolean;
+  readonly hasRemnants: boolean;
   /** One drive was read, and represents all. */
   readonly isGuess?: boolean;
 }
@@ -155,7 +155,7 @@ export function agreeing(states: Responses<State>, few: number): Reading | null 
   if (known.some(({ prev, versions }) => prev !== null || !areSame(versions, first.versions))) return null;
   const views = states.map((state) => state?.versions);
   const versions = first.versions.toSorted((a, b) => b.time - a.time);
-  return { states, views, rolledBack: new Set(), versions, undecided: [], hasTraces: false };
+  return { states, views, rolledBack: new Set(), versions, undecided: [], hasRemnants: false };
 }
 
 /** Of the copies of one version, the one whose metadata count. */
@@ -188,8 +188,8 @@ export function reconcileKey(setting: Setting, states: Responses<State>): Readin
   }
   if (counted.size === 0 && silent >= (setting.plant === "read-no-quorum" ? size : half(size))) return "too few";
   const versions = [...counted.values()].sort((a, b) => b.time - a.time);
-  const hasTraces = dropped.some(({ id, writeStamp }) => writeStamp > (counted.get(id)?.writeStamp ?? 0));
-  return { states, views, rolledBack, versions, undecided, hasTraces };
+  const hasRemnants = dropped.some(({ id, writeStamp }) => writeStamp > (counted.get(id)?.writeStamp ?? 0));
+  return { states, views, rolledBack, versions, undecided, hasRemnants };
 }
 
 /** The version with this id, or the latest one. */
@@ -213,9 +213,9 @@ export function hasShards({ views }: Reading, version: Version): boolean {
 
 /** True if the responses may be from before and after a change. */
 export function mayBeMoving({ shape: { size }, plant }: Setting, reading: Reading): boolean {
-  const { states, views, versions, hasTraces } = reading;
+  const { states, views, versions, hasRemnants } = reading;
   if (plant === "no-second-look") return false;
-  if (hasTraces) return true;
+  if (hasRemnants) return true;
   const newest = Math.max(...states.map((state) => state?.stamp ?? 0));
   const shown = count(states, (state) => state?.stamp === newest);
   if (2 * shown < size) return true;

@@ -66,7 +66,7 @@ export function upkeepOf(
     lease: () => signal,
     clockOf: () => store.set.clock,
     load: { inFlight: 0, begun: 0 },
-    lateness: () => 0,
+    eventLoopLag: () => 0,
     settings: { ...scan, moveBytesPerSecond: 0, scrubDays: 30, scrubBytesPerSecond: 2 ** 40, ...settings },
     ...deps,
   });

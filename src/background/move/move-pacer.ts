@@ -26,7 +26,7 @@ export interface PacerDeps {
   readonly clock: Clock;
   readonly load: ClientLoadFacts;
   /** Returns the event-loop lag, in seconds. */
-  readonly lateness: () => number;
+  readonly eventLoopLag: () => number;
   /** Returns the limit; 0 = none. */
   readonly bytesPerSecond: () => number;
 }
@@ -55,8 +55,8 @@ export class MovePacer {
 
   /** Runs the move of one key when the client load allows it. */
   async inTurn<T>(move: () => Promise<T>, signal: AbortSignal): Promise<T> {
-    const { clock, lateness } = this.deps;
-    if (lateness() > LATE_SECONDS) await clock.sleep(LATE_REST_MS, signal);
+    const { clock, eventLoopLag } = this.deps;
+    if (eventLoopLag() > LATE_SECONDS) await clock.sleep(LATE_REST_MS, signal);
     if (!this.hasClients()) return await move();
     await this.turns.acquire(1);
     const beganMs = clock.elapsedMs();

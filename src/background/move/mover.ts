@@ -44,7 +44,7 @@ export interface MoveSettings {
   readonly moveBytesPerSecond: number;
 }
 
-export interface MoveDeps extends ConcludeDeps, Pick<RunnerDeps, "load" | "lateness" | "clockOf"> {
+export interface MoveDeps extends ConcludeDeps, Pick<RunnerDeps, "load" | "eventLoopLag" | "clockOf"> {
   readonly settings: MoveSettings;
   /** Slots for large objects, shared by the movers of this node. */
   readonly streams: Semaphore;

@@ -55,7 +55,7 @@ export interface Merged {
    * A version lacks shards, or some drive has an uncounted version that is newer than every counted one with its id.
    * That indicates a loss, a failed write, or a write concurrent with the read.
    */
-  readonly hasTraces: boolean;
+  readonly hasRemnants: boolean;
 }
 
 /**
@@ -110,11 +110,11 @@ export function mergeVersions(
   }
   const versions = [...accepted.values()].sort((a, b) => compareHeaders(a.header, b.header));
   const differing = views.filter((view) => !holdsExactly(view, versions)).map((view) => view.drive);
-  const hasTraces =
+  const hasRemnants =
     dropped.some((header) => (accepted.get(header.versionId)?.header.writeStamp ?? -1n) < header.writeStamp) ||
     // Drives that responded before a write reached them must not make its version appear lost.
     versions.some(({ header, copies }) => copies.length < versionQuorum(header, drives, defaultData));
-  return { versions, undecided, differing, hasTraces };
+  return { versions, undecided, differing, hasRemnants };
 }
 
 /**

@@ -180,7 +180,7 @@ function settled(
  * and then settled after a newer one that these responses do not show.
  */
 function mayBeChanging(set: ErasureSet, { merged, states }: KeyReading): boolean {
-  if (merged.hasTraces) return true;
+  if (merged.hasRemnants) return true;
   let newest = 0n;
   let shown = 0;
   for (const state of states) {

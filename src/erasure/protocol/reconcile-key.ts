@@ -117,7 +117,7 @@ export function agreeing(
     key,
     states,
     metas,
-    merged: { versions, undecided: NO_HEADERS, differing: NO_POSITIONS, hasTraces: false },
+    merged: { versions, undecided: NO_HEADERS, differing: NO_POSITIONS, hasRemnants: false },
     highest,
     rolledBack: NONE,
     partial: quorumSize < set.size,

@@ -118,7 +118,7 @@ function holdersOf(
   });
   const { versionId, writeStamp } = version.header;
   const holders = [...set.positions].filter((i) => metas[i]?.find(versionId)?.header.writeStamp === writeStamp);
-  const merged = { versions: [], undecided: [], differing: [], hasTraces: false };
+  const merged = { versions: [], undecided: [], differing: [], hasRemnants: false };
   const reading = { key, states, metas, merged, highest: 0n, rolledBack: new Set<Stamp>(), partial: false };
   return [reading, { header: version.header, holders, copies: holders }];
 }

@@ -14,7 +14,12 @@ export const heal: RunCommand = async ({ options, endpoints }, runtime) => {
   const store = await openStore(options, endpoints, runtime);
   const { pools, sets } = store;
   const { signal } = new AbortController();
-  const standalone = { lease: () => signal, load: { inFlight: 0, begun: 0 }, lateness: () => 0, clockOf: () => clock };
+  const standalone = {
+    lease: () => signal,
+    load: { inFlight: 0, begun: 0 },
+    eventLoopLag: () => 0,
+    clockOf: () => clock,
+  };
   const { replay, comparison } = new MaintenanceJobs({
     ...standalone,
     sets,

@@ -49,7 +49,7 @@ export interface TierAccess {
    */
   release(place: KeyName, remotes: readonly RemoteData[]): Promise<() => void>;
   /** Durably records that a restore is about to be requested. Call the result after the commit. */
-  noteRestore(place: KeyName, versionId: string): Promise<() => void>;
+  journalRestore(place: KeyName, versionId: string): Promise<() => void>;
   /** Queues the transitions that are due for a key. The queue is bounded and in memory. */
   queueTransitions(place: KeyName): void;
 }
@@ -111,7 +111,7 @@ export const NO_TIERS: TierAccess = {
   names: () => Promise.resolve(new Set()),
   stream: unavailable,
   release: unavailable,
-  noteRestore: unavailable,
+  journalRestore: unavailable,
   queueTransitions: () => undefined,
 };
 

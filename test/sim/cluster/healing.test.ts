@@ -139,7 +139,7 @@ test("a node that was cut off is ready again when it has all keys, and the other
   const isConnected = (): boolean =>
     at.all.store(4).pools.allSets[0]?.drives.every((one) => one?.state === "ok") === true;
   await time.run(isConnected, 5_000);
-  for (const node of [1, 2, 3, 4]) at.all.store(node).returns.emit(); // as the listener does when a node connects
+  for (const node of [1, 2, 3, 4]) at.all.store(node).reconnects.emit(); // as the listener does when a node connects
   expect(await ready()).toEqual([200, 503]);
   await time.finish(replay.round(new AbortController().signal));
   expect([await at.keysOnLast(), ...(await ready())]).toEqual([16, 200, 200]);

@@ -21,9 +21,15 @@ const DAY_MS = 86_400_000;
 const BUSY = { load: { inFlight: 1, begun: 0 } };
 const KEYS = Array.from({ length: 12 }, (_, i) => `k${String(i).padStart(2, "0")}`);
 
-function runnerOf(at: TimedStore, jobs: readonly Job[], lateness = 0): JobRunner<Job> {
+function runnerOf(at: TimedStore, jobs: readonly Job[], eventLoopLag = 0): JobRunner<Job> {
   const speed = { operationsPerSecond: 2_000, bytesPerSecond: 262_144 };
-  const deps = { ...BUSY, lease: () => signal, clockOf: () => at.clock, log: quietLog, lateness: () => lateness };
+  const deps = {
+    ...BUSY,
+    lease: () => signal,
+    clockOf: () => at.clock,
+    log: quietLog,
+    eventLoopLag: () => eventLoopLag,
+  };
   return new JobRunner({ name: "test", scope: "leased", pollMs: DAY_MS, speed }, jobs, deps);
 }
 /** A job with one pass over made-up keys. */
@@ -41,14 +47,14 @@ function rebuildOf(maintenance: MaintenanceJobs, set = 0): RebuildJob {
   return maintenance.rebuild.jobs[set] as RebuildJob;
 }
 
-test.each([0, 1])("four sets of 1 PB meet a deadline of 30 days under load, %i s late", async (lateness) => {
+test.each([0, 1])("four sets of 1 PB meet a deadline of 30 days under load, %i s late", async (eventLoopLag) => {
   const at = await TimedStore.open(SHAPES["two pools of two sets"]);
   const deadline = { withinMs: 30 * DAY_MS, bytes: 1e15, bytesPerSecondMax: Number.POSITIVE_INFINITY };
   const jobs = at.store.sets.map((set) => ({
     ...jobOver(set, 40, (_, pass) => pass.pace(1, 1e15 / 40)),
     deadline: () => Promise.resolve(deadline),
   }));
-  await at.time.finish(runnerOf(at, jobs, lateness).round(signal), 30 * DAY_MS);
+  await at.time.finish(runnerOf(at, jobs, eventLoopLag).round(signal), 30 * DAY_MS);
   expect(at.time.now / DAY_MS).toBeWithin(20, 28);
 });
 

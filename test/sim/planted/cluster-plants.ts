@@ -211,7 +211,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: no-second-read",
     file: "src/erasure/protocol/read-version.ts",
-    find: "if (merged.hasTraces) return true;",
+    find: "if (merged.hasRemnants) return true;",
     replace: "return false;",
     by: RACES,
     test: "before and after",

@@ -12,7 +12,7 @@ function throttled() {
     clock,
     speed: () => ({ bytesPerSecond: 1_000_000, operationsPerSecond: 100 }),
     load,
-    lateness: () => late.seconds,
+    eventLoopLag: () => late.seconds,
   });
   /** The I/O operations that are admitted within this many simulated ms. */
   const taken = async (ms: number): Promise<number> => {

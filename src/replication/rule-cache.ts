@@ -1,4 +1,4 @@
-/** RuleBook joins the rules and targets that a bucket stores with those that other parts of the server supply. */
+/** RuleCache joins the rules and targets that a bucket stores with those that other parts of the server supply. */
 import type { Bucket } from "../bucket/catalog.ts";
 import { matchRules, type ReplicationRule } from "../bucket/replication-rules.ts";
 import { isExcluded } from "../bucket/versioning.ts";
@@ -25,7 +25,7 @@ export interface RuleSource {
 const CACHED_DOCUMENTS = 4096;
 const NO_RULES: readonly ReplicationRule[] = [];
 
-export class RuleBook {
+export class RuleCache {
   private readonly sources: RuleSource[] = [];
   /** Decrypting the document can take a request to the KMS. */
   private readonly opened = new Generations<{ document: Uint8Array; targets: readonly RemoteTarget[] }>(
