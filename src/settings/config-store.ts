@@ -8,7 +8,7 @@ import { Emitter } from "../core/emitter.ts";
 import type { ConfigDocuments } from "../iam/config-documents.ts";
 import { isObject } from "../iam/documents.ts";
 import type { Rng } from "../sys/rng.ts";
-import { COMMENT_KEY, DEFAULT_TARGET, SUB_SYSTEMS } from "./config-table.ts";
+import { COMMENT_KEY, DEFAULT_TARGET, isSecret, SUB_SYSTEMS } from "./config-table.ts";
 import {
   type ConfigLine,
   formatLine,
@@ -126,35 +126,40 @@ export class ConfigStore {
 
   /**
    * Returns the lines of a sub-system, or of one target. `which` is `name[:target]`. Variables that override keys
-   * precede a line as comments.
+   * precede a line as comments. Secrets are omitted rather than masked, so that setting a line again keeps them.
    */
   async text(which: string): Promise<string> {
     const { subSystem, target } = parseTarget(which);
     const isOne = which.includes(":");
     const stored = await this.load();
-    const targets = stored.get(subSystem) ?? new Map<string, Map<string, string>>();
-    if (isOne && !targets.has(target))
+    const targets = [...this.effectiveOf(stored, subSystem).keys()];
+    if (isOne && !targets.includes(target))
       throw new SettingsError("XMinioConfigNotFoundError", `no such target '${target}' of '${subSystem}'`);
-    const shown = isOne ? [target] : [...new Set([DEFAULT_TARGET, ...targets.keys()])];
-    return shown.map((name) => this.lineOf(subSystem, name, targets.get(name))).join("");
+    return (isOne ? [target] : targets).map((name) => this.lineOf(stored, subSystem, name, isSecret)).join("");
   }
 
-  private lineOf(subSystem: string, target: string, own: ReadonlyMap<string, string> | undefined): string {
+  private lineOf(stored: Stored, subSystem: string, target: string, isOmitted: typeof isSecret): string {
     const { keys } = subSystemNamed(subSystem);
+    const own = stored.get(subSystem)?.get(target);
     const comments = Object.keys(keys).flatMap((key) => {
       const variable = variableOf(subSystem, key, target);
       const value = this.options.environment.get(variable);
-      return value === undefined ? [] : [`# ${variable}=${value}\n`];
+      return value === undefined || isOmitted(key, value) ? [] : [`# ${variable}=${value}\n`];
     });
     const values = new Map(Object.entries(keys).map(([key, fallback]) => [key, own?.get(key) ?? fallback]));
+    for (const [key, value] of values) if (isOmitted(key, value)) values.delete(key);
     const comment = own?.get(COMMENT_KEY);
     if (comment !== undefined && comment !== "") values.set(COMMENT_KEY, comment);
     return comments.join("") + formatLine(subSystem, target, values);
   }
 
+  /** Returns the lines of all stored targets, with their secrets. */
   async exported(): Promise<string> {
+    const stored = await this.load();
     const parts: string[] = [];
-    for (const name of SUB_SYSTEMS.keys()) parts.push(await this.text(name));
+    for (const name of SUB_SYSTEMS.keys())
+      for (const target of new Set([DEFAULT_TARGET, ...(stored.get(name)?.keys() ?? [])]))
+        parts.push(this.lineOf(stored, name, target, () => false));
     return parts.join("");
   }
 

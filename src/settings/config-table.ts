@@ -173,3 +173,12 @@ export const SUB_SYSTEMS: ReadonlyMap<string, SubSystem> = new Map([
 
 export const COMMENT_KEY = "comment";
 export const DEFAULT_TARGET = "_";
+
+const SECRET_KEY = /(?:^|_)(?:token|password|secret)$|^(?:api_key|license)$/;
+const ADDRESS_KEY = /^(?:url|endpoints?|broker|proxy|connection_string|dsn_string)$/;
+
+/** Whether a value is a secret, or an address that contains a password. */
+export function isSecret(key: string, value: string): boolean {
+  if (SECRET_KEY.test(key)) return value !== "";
+  return ADDRESS_KEY.test(key) && (value.includes("@") || /password\s*=/.test(value));
+}

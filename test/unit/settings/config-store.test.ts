@@ -1,0 +1,49 @@
+/** What `mc admin config get`, `export` and `import` do with secrets and with environment variables. */
+import { expect, test } from "bun:test";
+import type { ConfigDocuments } from "../../../src/iam/config-documents.ts";
+import { ConfigStore } from "../../../src/settings/config-store.ts";
+import type { Rng } from "../../../src/sys/rng.ts";
+
+function configWith(environment: Readonly<Record<string, string>> = {}) {
+  let stored: Uint8Array | null = null;
+  const documents: Pick<ConfigDocuments, "read" | "change"> = {
+    read: () => Promise.resolve(stored),
+    async change(_, change) {
+      stored = await change(stored);
+    },
+  };
+  const config = new ConfigStore({
+    documents: documents as ConfigDocuments,
+    rng: { uuid: () => "id" } as Rng,
+    environment: new Map(Object.entries(environment)),
+    parityMax: 2,
+  });
+  return { config, set: (text: string) => config.set(text, () => undefined, false) };
+}
+
+test.each([
+  "notify_webhook:a endpoint=http://host/ auth_token=Bearer sesame",
+  "notify_redis:a address=host:6379 key=events password=sesame",
+  "notify_amqp:a url=amqp://user:sesame@host",
+  "notify_postgres:a connection_string=host=db password=sesame table=events",
+  "notify_mysql:a dsn_string=user:sesame@tcp(host:3306)/db table=events",
+  "identity_ldap server_addr=host:389 lookup_bind_password=sesame",
+])("only the export shows the secret, and setting what get shows keeps it: %s", async (line) => {
+  const { config, set } = configWith();
+  await set(`${line} enable=off`);
+  const shown = await config.text(line.slice(0, line.indexOf(" ")));
+  expect(shown).not.toContain("sesame");
+  await set(shown);
+  expect(await config.exported()).toContain("sesame");
+});
+
+test("get shows a target that only the environment defines, without its secret", async () => {
+  const { config } = configWith({
+    MINIO_NOTIFY_WEBHOOK_ENDPOINT_ENV: "http://host/",
+    MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_ENV: "sesame",
+  });
+  for (const which of ["notify_webhook", "notify_webhook:ENV"]) {
+    expect(await config.text(which)).toContain("# MINIO_NOTIFY_WEBHOOK_ENDPOINT_ENV=http://host/\nnotify_webhook:ENV ");
+    expect(await config.text(which)).not.toContain("sesame");
+  }
+});
