@@ -44,6 +44,8 @@ export interface AdminReply {
    * end when `request.signal` is cancelled.
    */
   readonly body: Uint8Array | string | AsyncIterable<Uint8Array | string>;
+  /** Marks a live stream, whose client is disconnected if it does not read while the server stops. */
+  readonly isLive?: boolean;
 }
 
 export class AdminCall {

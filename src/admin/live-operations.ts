@@ -47,7 +47,7 @@ export function streamReply(body: AsyncIterable<string>): AdminReply {
     ["Cache-Control", "no-cache"],
     ["X-Accel-Buffering", "no"],
   ] as const;
-  return { status: 200, headers, body };
+  return { status: 200, headers, body, isLive: true };
 }
 
 /** Follows a feed until the client disconnects or loses its permission. */

@@ -61,12 +61,16 @@ class AdminSurface implements Surface {
 
   async handle(): Promise<number> {
     const { response } = this.served.exchange;
-    const { status, headers, body } = await run(this.served, this.options);
+    const { status, headers, body, isLive } = await run(this.served, this.options);
     const allHeaders = [...headers, ...this.headers];
     if (typeof body === "string" || body instanceof Uint8Array) await response.send(status, allHeaders, body);
     else {
       const sink = response.start(status, allHeaders, null);
-      for await (const piece of body) await sink.write(typeof piece === "string" ? Buffer.from(piece) : piece);
+      const { feeds } = this.options.context.observers;
+      for await (const piece of body) {
+        const write = sink.write(typeof piece === "string" ? Buffer.from(piece) : piece);
+        await (isLive === true ? feeds.awaitWrite(write, () => response.destroy()) : write);
+      }
       await response.end();
     }
     return status;

@@ -24,6 +24,8 @@ const FILTER_BYTES_MAX = 3_500;
 const QUEUED_MAX = { one: 4 * 1024 * 1024, all: 16 * 1024 * 1024 };
 /** Characters in one poll response or one write to a client. In UTF-8 that is at most three times as many bytes. */
 const BATCH_MAX = 256 * 1024;
+/** How long a stopping node waits for a client to read a write. */
+const STOP_GRACE_MS = 1_000;
 
 const POLL = new RpcTopic(PEER_TOPIC.pollFeed, {
   request: z.object({
@@ -90,6 +92,8 @@ export class Feeds {
   peers: Peers = NO_PEERS;
   isStopped = false;
   private readonly feeds = new Map<string, Pick<Feed<never, never>, "serve" | "stats" | "wakeAll">>();
+  /** For each write in progress, the function that starts its grace period. */
+  private readonly writes = new Set<() => void>();
   private lastId = 0;
 
   constructor(readonly clock: Clock) {}
@@ -111,6 +115,27 @@ export class Feeds {
   stop(): void {
     this.isStopped = true;
     for (const feed of this.feeds.values()) feed.wakeAll();
+    for (const startGrace of this.writes) startGrace();
+    this.writes.clear();
+  }
+
+  /**
+   * Awaits a write to the client of a stream. After `stop`, it calls `disconnect` if the client does not read: one
+   * suspended `mc watch` would otherwise keep the node out of service for the whole shutdown timeout.
+   */
+  async awaitWrite(write: Promise<void>, disconnect: () => void): Promise<void> {
+    let cancel: (() => void) | undefined;
+    const startGrace = (): void => {
+      cancel = this.clock.after(STOP_GRACE_MS, disconnect);
+    };
+    if (this.isStopped) startGrace();
+    else this.writes.add(startGrace);
+    try {
+      await write;
+    } finally {
+      this.writes.delete(startGrace);
+      cancel?.();
+    }
   }
 
   stats(): FeedStats[] {
@@ -135,7 +160,7 @@ export class Feed<Item, Filter> {
 
   constructor(
     private readonly spec: FeedSpec<Item, Filter>,
-    private readonly feeds: Feeds,
+    readonly feeds: Feeds,
   ) {}
 
   /** Queues the item for the subscribers that accept it. Never waits. */

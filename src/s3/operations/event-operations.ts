@@ -28,7 +28,8 @@ export async function listenForEvents(call: Call): Promise<null> {
     throw invalidArgument("ping must be a number of seconds, at least 1.", "ping", ping);
   const keepAlive =
     ping === undefined ? { text: " ", everyMs: 500 } : { text: '{"Records":null}\n', everyMs: Number(ping) * 1000 };
-  const stream = call.notifier.listeners.stream(
+  const { listeners } = call.notifier;
+  const stream = listeners.stream(
     { ...filter, bucket: call.bucket },
     {
       user: call.identity.principal.parentUser || call.identity.principal.userName,
@@ -46,7 +47,7 @@ export async function listenForEvents(call: Call): Promise<null> {
     for await (const text of stream) {
       // A listener that has lost its permission gets no further event.
       if (call.permit?.isCurrent() === false) await call.permit.renew();
-      await sink.write(Buffer.from(text));
+      await listeners.feeds.awaitWrite(sink.write(Buffer.from(text)), () => call.response.destroy());
     }
   } catch (error) {
     if (error instanceof FeedLimitError) throw new WireError("SlowDownRead", error.message);

@@ -155,3 +155,19 @@ test("one user cannot take all subscriptions, and a stop ends them", async () =>
   a.feeds.stop();
   await Promise.all(listeners.map(({ ended }) => ended));
 });
+
+test("only a stop disconnects the clients that do not read", async () => {
+  const clock = new SimulatedClock();
+  const feeds = new Feeds(clock);
+  const disconnected: string[] = [];
+  const write = (name: string, takesMs: number) =>
+    feeds.awaitWrite(clock.sleep(takesMs), () => disconnected.push(name));
+  const writes = [write("slow", 30_000), write("stuck", 90_000), write("reading", 60_100)];
+  await clock.advance(60_000);
+  expect(disconnected).toEqual([]);
+  feeds.stop();
+  writes.push(write("stuck later", 30_000), write("reading later", 100));
+  await clock.advance(60_000);
+  await Promise.all(writes);
+  expect(disconnected.sort()).toEqual(["stuck", "stuck later"]);
+});
