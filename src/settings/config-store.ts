@@ -171,7 +171,7 @@ export class ConfigStore {
       const valuesOf = ({ subSystem, target }: ConfigLine): Values =>
         this.effectiveOf(stored, subSystem).get(target) ?? new Map();
       const before = lines.map(valuesOf);
-      for (const line of lines) this.apply(stored, line);
+      for (const line of lines) this.apply(stored, line, lines.length > 1);
       for (const line of lines) demandComplete(line.subSystem, line.target, valuesOf(line));
       // An import repeats the unchanged targets, and must not fail because one of them is down.
       for (const line of lines.filter((one, i) => lines.length === 1 || !Bun.deepEquals(before[i], valuesOf(one))))
@@ -182,15 +182,18 @@ export class ConfigStore {
     return lines.every(({ subSystem }) => subSystemNamed(subSystem).isDynamic);
   }
 
-  private apply(stored: Stored, { subSystem, target, values, keys }: ConfigLine): void {
+  private apply(stored: Stored, { subSystem, target, values, keys }: ConfigLine, isImport: boolean): void {
     const [bare] = keys;
     if (bare !== undefined) throw new SettingsError("XMinioConfigError", `key '${bare}', cannot have empty value`);
     if (values.size === 0) throw new SettingsError("XMinioConfigError", `sub-system '${subSystem}' needs keys`);
-    for (const key of values.keys()) this.demandFree(subSystem, key, target);
     const targets = stored.get(subSystem) ?? new Map<string, Map<string, string>>();
     stored.set(subSystem, targets);
     const own = targets.get(target) ?? new Map<string, string>();
     targets.set(target, own);
+    // An export also has the stored values of keys that variables override. Importing them changes nothing.
+    const defaults = subSystemNamed(subSystem).keys;
+    for (const [key, value] of values)
+      if (!isImport || value !== (own.get(key) ?? defaults[key])) this.demandFree(subSystem, key, target);
     for (const [key, value] of values) own.set(key, checkedValue(subSystem, key, value, this.options.parityMax));
     // As in MinIO, setting a target enables it.
     if (IS_ENABLED_BY_SETTING.test(subSystem) && !values.has("enable")) own.set("enable", "on");

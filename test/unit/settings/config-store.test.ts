@@ -47,3 +47,16 @@ test("get shows a target that only the environment defines, without its secret",
     expect(await config.text(which)).not.toContain("sesame");
   }
 });
+
+test("an export can be imported while variables override keys, but cannot change those keys", async () => {
+  const { config, set } = configWith({
+    MINIO_NOTIFY_WEBHOOK_ENABLE: "on",
+    MINIO_NOTIFY_WEBHOOK_ENDPOINT: "http://host/",
+    MINIO_SITE_REGION: "eu-west-1",
+  });
+  const exported = await config.exported();
+  await set(exported);
+  expect(await config.exported()).toBe(exported);
+  await expect(set(exported.replace(" region= ", " region=other "))).rejects.toThrow("MINIO_SITE_REGION");
+  await expect(set("notify_webhook enable=off")).rejects.toThrow("MINIO_NOTIFY_WEBHOOK_ENABLE");
+});
