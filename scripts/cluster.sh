@@ -32,7 +32,7 @@ else
   lane latency
   lane kill drain replication &
   lane outage partition odd-requests &
-  lane freeze observe &
+  lane freeze observe stuck-streams &
   lane known-losses
 fi
 wait
