@@ -78,4 +78,9 @@ async function trial(server: TargetServer): Promise<void> {
   await eventually(async () => (await keys()).length === 2);
   await s3.call("DELETE", `/namespace/${encodeURIComponent("gone-ü")}`);
   await eventually(async () => (await keys()).join() === "namespace/kept");
+
+  if (server.type !== "postgresql") return;
+  const headers = { "x-amz-meta-nul": "=?UTF-8?B?AA==?=", "x-amz-meta-text": "\\u0000" };
+  await s3.call("PUT", "/namespace/nul%00", { body: "x", headers });
+  await eventually(async () => (await keys()).includes("namespace/nul\ufffd"));
 }

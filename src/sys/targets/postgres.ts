@@ -13,6 +13,12 @@ const DIALECT: Dialect = {
   remove: "DELETE FROM TABLE WHERE key = $1",
   append: "INSERT INTO TABLE (event_time, event_data) VALUES ($1::text::timestamptz, $2::text::jsonb)",
   time: (text) => text,
+  // VARCHAR and JSONB reject NUL, which keys and metadata may contain. The event would be dropped.
+  storable: (message) => ({
+    ...message,
+    key: message.key.replaceAll("\0", "\ufffd"),
+    record: message.record.replace(/\\(?:u0000|.)/g, (text) => (text === "\\u0000" ? "\ufffd" : text)),
+  }),
   // SQLSTATE classes 22 (data exception) and 54 (limit exceeded).
   isDataError: ({ errno }) => /^(?:22|54)...$/.test(String(errno)),
 };

@@ -19,6 +19,8 @@ export interface Dialect {
   readonly append: string;
   /** Converts RFC 3339 to the parameter of `append`. */
   time(text: string): string;
+  /** Replaces what the database cannot store. */
+  storable?(message: Message): Message;
   /** Whether the error says that a value is invalid or too large. */
   isDataError(error: { readonly errno?: unknown; readonly sqlState?: unknown }): boolean;
 }
@@ -42,7 +44,8 @@ export async function connectTable(
   await sql
     .unsafe(`SELECT 1 FROM ${table} LIMIT 0`)
     .catch(() => sql.unsafe(`CREATE TABLE IF NOT EXISTS ${table} (${dialect.columns[format]})`));
-  const statementOf = (message: Message): [text: string, parameters: string[]] => {
+  const statementOf = (given: Message): [text: string, parameters: string[]] => {
+    const message = dialect.storable?.(given) ?? given;
     if (format === "access") return [dialect.append, [dialect.time(message.time), recordsOf(message)]];
     return message.isRemoval ? [dialect.remove, [message.key]] : [dialect.upsert, [message.key, recordsOf(message)]];
   };
