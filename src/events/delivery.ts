@@ -41,6 +41,8 @@ export class Delivery {
   private link: TargetLink | null = null;
   private backoffMs = 0;
   private notBeforeMs = 0;
+  /** When to test a new link that has had nothing to send, so that a dead target is not reported as online. */
+  private probeMs = Number.POSITIVE_INFINITY;
   private appendedMs = 0;
   private isStopped = false;
   private isWoken = false;
@@ -66,6 +68,7 @@ export class Delivery {
     this.link?.close();
     this.link = link;
     [this.backoffMs, this.notBeforeMs, this.failure] = [0, 0, null];
+    this.probeMs = link === null ? Number.POSITIVE_INFINITY : 0;
     this.wake();
   }
 
@@ -102,8 +105,17 @@ export class Delivery {
       const maySend = link !== null && batch.length > 0;
       if (this.isStopped) return;
       if (maySend && this.notBeforeMs <= clock.elapsedMs()) await this.send(link, batch);
-      else await this.sleepUntil(maySend ? this.notBeforeMs : nextMs);
+      else if (link !== null && this.probeMs <= clock.elapsedMs()) await this.probe(link);
+      else await this.sleepUntil(maySend ? this.notBeforeMs : Math.min(nextMs, this.probeMs));
     }
+  }
+
+  /** A failure causes no backoff: the first event is still sent at once. */
+  private async probe(link: TargetLink): Promise<void> {
+    const failure = await link.connect().then(() => null, reasonOf);
+    if (link !== this.link) return;
+    this.setFailure(failure);
+    this.probeMs = failure === null ? Number.POSITIVE_INFINITY : this.deps.clock.elapsedMs() + TARGET_BACKOFF_MS.max;
   }
 
   private async sleepUntil(atMs: number): Promise<void> {
@@ -211,16 +223,21 @@ export class Delivery {
     if (link === this.link) this.recordOutcome(totals.sent > sentBefore ? null : failure);
   }
 
-  private recordOutcome(failure: string | null): void {
+  private setFailure(failure: string | null): void {
     const { target, deps } = this;
     if (failure !== null && this.failure === null && this.limiter.shouldLog("offline"))
       deps.log.warn("event target offline", { target, message: failure });
     if (failure === null && this.failure !== null && this.limiter.shouldLog("online"))
       deps.log.info("event target online", { target });
     this.failure = failure;
+  }
+
+  private recordOutcome(failure: string | null): void {
+    this.setFailure(failure);
+    this.probeMs = Number.POSITIVE_INFINITY;
     this.backoffMs =
       failure === null ? 0 : Math.min(this.backoffMs * 2 || TARGET_BACKOFF_MS.first, TARGET_BACKOFF_MS.max);
-    this.notBeforeMs = deps.clock.elapsedMs() + this.backoffMs;
+    this.notBeforeMs = this.deps.clock.elapsedMs() + this.backoffMs;
   }
 
   private rejected(entry: Entry, { isPermanent, message }: MessageRejected): void {
