@@ -53,14 +53,14 @@ test("S3, S4: an attempt that could not be rolled back everywhere is not tried a
   let commits = 0;
   let isArmed = false;
   const store = await fresh(1, (drive, position) => {
-    if (position !== 0) return drive;
+    if (position > 1) return drive;
     return new Proxy(drive, {
       get(target, name, receiver) {
         // Every attempt begins with it.
-        if (name === "local" && isArmed) return { ...DECLINES, commitNow: () => ++commits < 0 };
-        // The drive silently keeps the write that it should roll back.
-        if (name === "rollBack" && isArmed)
-          return () => Promise.resolve(bad(new DriveError("Io", "/d1: the answer is lost")));
+        if (name === "local" && isArmed && position === 0) return { ...DECLINES, commitNow: () => ++commits < 0 };
+        // Two drives keep the write that they should roll back, which is enough to roll it forward.
+        if ((name === "rollBack" || name === "fence") && isArmed)
+          return () => Promise.resolve(bad(new DriveError("Io", "the response is lost")));
         const value: unknown = Reflect.get(target, name, receiver);
         return typeof value === "function" ? value.bind(target) : value;
       },
