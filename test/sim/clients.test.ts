@@ -33,6 +33,7 @@ const SEEDS_DEFAULT = 120;
 const SEEDS_FOUND = [743, 1151, 1485, 2603, 3638, 3856, 3996, 5439, 5686, 6516, 6897, 7102];
 const KEYS = ["a/k", "b"] as const;
 const CLIENTS = 3;
+const ROUNDS_MAX = 100_000;
 const OPERATIONS_EACH = 5;
 const EPOCHS = 3;
 const START_MS = 1_700_000_000_000;
@@ -202,7 +203,9 @@ async function heal(world: World, store: SimulatedStore, path: string): Promise<
 /** Faults come and go until the clients are done. Hung calls are released at the end. */
 async function trouble(world: World, disk: SimulatedDisk, isOver: () => boolean): Promise<void> {
   const active: (() => void)[] = [];
-  while (!isOver()) {
+  for (let round = 0; !isOver(); round++) {
+    // This loop never yields to the event loop, so the test's timeout could not end it.
+    if (round === ROUNDS_MAX) throw new Error("the clients wait for something that never happens");
     for (let turns = Math.floor(world.rng.next() * 300); turns > 0 && !isOver(); turns--) await Promise.resolve();
     if (active.length > 0 && world.rng.next() < 0.6) active.splice(0, 1)[0]?.();
     else if (active.length < world.faultsMax)
@@ -240,7 +243,7 @@ async function runSeed(seed: number, hasCache: boolean): Promise<string[]> {
     });
     const troubled = world.rng.next() < 0.7;
     const chaos = troubled ? trouble(world, disk, () => over || disk.hasCrashed) : Promise.resolve();
-    await Promise.race([work, disk.crashed]);
+    await Promise.race([work, disk.crashed, chaos.then(() => work)]);
     await chaos;
     if (!last) {
       disk.crash();
