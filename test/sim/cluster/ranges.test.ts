@@ -1,0 +1,57 @@
+/** Reads of large objects from remote drives: in runs of blocks, and only the shards that a range touches. */
+import { expect, spyOn, test } from "bun:test";
+import { randomBytes } from "node:crypto";
+import { loadCodec } from "../../../src/codec/native.ts";
+import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { putBytes } from "../simulated-store.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
+
+const MIB = 1024 * 1024;
+const BYTES = randomBytes(9 * MIB + 1_001);
+const SHAPE = { nodes: 4, drivesEach: 2, parity: 2, inlineBytesMax: 4096, hasMaintenance: false };
+/** Six data shards do not divide a block, so the last one is padded. */
+const SHARD_BYTES = Math.ceil(MIB / 6);
+
+async function filled(): Promise<SimulatedCluster> {
+  const all = await SimulatedCluster.start(loadCodec(), 1, SHAPE);
+  await all.time.finish(putBytes(all.store(1).pools, "k", BYTES));
+  await all.time.pass(1_000);
+  return all;
+}
+
+async function expectRange(all: SimulatedCluster, offset: number, length: number): Promise<void> {
+  const chunks: Buffer[] = [];
+  const read = async (): Promise<void> => {
+    await using reader = await all.store(1).pools.openVersion("bucket", "k");
+    await reader?.stream({ write: (bytes) => Promise.resolve(void chunks.push(Buffer.from(bytes))) }, offset, length);
+  };
+  await all.time.finish(read());
+  const isSame = Buffer.concat(chunks).equals(BYTES.subarray(offset, offset + length));
+  expect({ offset, length, isSame }).toEqual({ offset, length, isSame: true });
+}
+
+test("a small range reads one shard, and a download asks each remote drive once for a run of blocks", async () => {
+  const all = await filled();
+  const remote = (all.store(1).pools.allSets[0]?.drives ?? []).filter((drive) => drive?.local === null) as Drive[];
+  const spies = remote.map((drive) => spyOn(drive, "readFrames"));
+  const takeCalls = (): number[] => spies.flatMap(({ mock }) => mock.calls.splice(0).map(([, { length }]) => length));
+  for (let shard = 0; shard < 6; shard++) {
+    await expectRange(all, MIB + shard * SHARD_BYTES + 7, 65_536);
+    expect(takeCalls().length).toBeLessThanOrEqual(1);
+  }
+  await expectRange(all, 0, BYTES.length);
+  expect(Math.max(...takeCalls())).toBe(4);
+});
+
+test("ranges at the edges of shards, blocks and runs are right, also with a dead node", async () => {
+  const all = await filled();
+  const edges = [0, SHARD_BYTES, MIB + 5 * SHARD_BYTES, 2 * MIB, 9 * MIB + 167];
+  for (const dead of [null, 3]) {
+    if (dead !== null) all.node(dead).kill();
+    for (const edge of edges)
+      for (const length of [1, 2, 5 * MIB]) {
+        const offset = Math.max(0, edge - 1);
+        await expectRange(all, offset, Math.min(length, BYTES.length - offset));
+      }
+  }
+});
