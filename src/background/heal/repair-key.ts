@@ -79,7 +79,8 @@ async function heal(set: ErasureSet, key: ObjectPath, deps: RepairDeps, how: Hea
     return { lost: [], ...(await healKey(set, key, deps.locks, how)) };
   } catch (error) {
     if (error instanceof QuorumError && isUploadKey(key)) return await repairUploadAgain(set, key, deps);
-    const lost = error instanceof QuorumError && "responses" in error.detail ? await lostWithoutVerdict(set, key) : null;
+    const lost =
+      error instanceof QuorumError && "responses" in error.detail ? await lostWithoutVerdict(set, key) : null;
     if (lost === null) throw error;
     return { ...NOTHING_TO_HEAL, lost };
   }
