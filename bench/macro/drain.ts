@@ -55,11 +55,16 @@ class Bench implements AsyncDisposable {
     return text;
   }
 
-  /** CPU seconds and wall-clock seconds. */
+  /**
+   * CPU seconds and wall-clock seconds. The server is stopped afterwards, and that counts as CPU time: only then has it
+   * applied its commit log, which a long run of either kind does as it goes.
+   */
   async measure(work: () => Promise<unknown>): Promise<readonly [cpu: number, wall: number]> {
     const [cpu, began] = [usageOf(this.server.pid).cpuSeconds, performance.now()];
     await work();
-    return [usageOf(this.server.pid).cpuSeconds - cpu, (performance.now() - began) / 1000];
+    const wall = (performance.now() - began) / 1000;
+    await this.stop();
+    return [this.server.finalCpuSeconds() - cpu, wall];
   }
 
   forAll(method: "PUT" | "GET"): Promise<void> {
@@ -115,13 +120,7 @@ class Bench implements AsyncDisposable {
 async function filled(bench: Bench): Promise<number> {
   await bench.start(1);
   await bench.send({ method: "PUT", path: "/bucket" });
-  // The pause lets the server apply what it has only logged so far. A drain pays for that too.
-  const [cpu] = await bench.measure(() =>
-    bench
-      .forAll("PUT")
-      .then(() => bench.forAll("GET"))
-      .then(() => Bun.sleep(1_000)),
-  );
+  const [cpu] = await bench.measure(() => bench.forAll("PUT").then(() => bench.forAll("GET")));
   await bench.start(2);
   return cpu;
 }

@@ -36,6 +36,8 @@ export interface StartedServer {
   readonly endpoint: string;
   readonly readyMs: number;
   stop(): Promise<void>;
+  /** After `stop`: the CPU time of the process's whole life. */
+  finalCpuSeconds(): number;
 }
 
 /** Starts `binary` (sherd, or minio by its name) on four fresh drives below `where`; `stop` removes them. */
@@ -95,7 +97,8 @@ export async function serve(
     await stop();
     throw error;
   }
-  return { pid: child.pid, endpoint: `http://${address}`, readyMs: performance.now() - started, stop };
+  const finalCpuSeconds = (): number => Number(child.resourceUsage()?.cpuTime.total ?? Number.NaN) / 1e6;
+  return { pid: child.pid, endpoint: `http://${address}`, readyMs: performance.now() - started, stop, finalCpuSeconds };
 }
 
 async function untilReady(endpoint: string, child: Bun.Subprocess): Promise<void> {

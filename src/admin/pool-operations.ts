@@ -33,8 +33,10 @@ export async function poolMoves(call: AdminCall): Promise<AdminReply> {
   return jsonReply({ pools: await moves.status(), bandwidth: moves.bandwidth });
 }
 
+/** `leave-quarantine` is sherd's own parameter, and may be given to a drain that is running. */
 export function startDecommission(call: AdminCall): Promise<AdminReply> {
-  return order(call, (confirm) => call.context.moves.drain(poolsNamed(call), confirm));
+  const leavesQuarantine = call.optional("leave-quarantine") === "true";
+  return order(call, (confirm) => call.context.moves.drain(poolsNamed(call), confirm, leavesQuarantine));
 }
 
 export function cancelDecommission(call: AdminCall): Promise<AdminReply> {

@@ -15,6 +15,7 @@ import type { RepairDeps } from "./heal/repair-key.ts";
 import { REPLAY, ReplayJob } from "./hint-replay.ts";
 import type { ManagedSet } from "./managed-set.ts";
 import { MARKING, MarkJob } from "./mark-job.ts";
+import { KeyTurns, type TurnsDeps } from "./move/move-pacer.ts";
 import { MOVE, type MoveDeps, MoveJob, type MoveSettings, STREAMS_MAX } from "./move/mover.ts";
 import type { OrphanedHints } from "./orphaned-hints.ts";
 import { REBUILD, RebuildJob } from "./rebuild.ts";
@@ -29,7 +30,7 @@ export interface MaintenanceJobsOptions extends RunnerDeps, RepairDeps {
   /** Absent: no other node writes to the drives. */
   readonly left?: OrphanedHints;
   /** Absent: no keys are moved between pools. */
-  readonly moving?: Pick<MoveDeps, "pools" | "layoutStore">;
+  readonly moving?: Pick<MoveDeps, "pools" | "layoutStore"> & Pick<TurnsDeps, "threadCpuMs">;
 }
 
 export class MaintenanceJobs {
@@ -63,7 +64,8 @@ export class MaintenanceJobs {
     const { moving } = options;
     if (moving === undefined || moving.pools.options.pools.length === 1) return;
     const streams = new Semaphore(STREAMS_MAX);
-    const mover = this.add(MOVE, ({ set }) => new MoveJob(set, { ...options, ...moving, streams }));
+    const turns = new KeyTurns({ ...options, ...moving, clock: options.clockOf(MOVE.name) });
+    const mover = this.add(MOVE, ({ set }) => new MoveJob(set, { ...options, ...moving, streams, turns }));
     const marking = this.add(MARKING, ({ set }) => new MarkJob(set, { pools: moving.pools, log: options.log }));
     this.marking = marking;
     moving.pools.layout.changes.listen(() => {

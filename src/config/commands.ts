@@ -104,7 +104,7 @@ export const COMMANDS = {
   "pool drain": {
     purpose: "move everything out of these pools, so that they can be removed",
     operands: "SERVER POOL…",
-    flags: ["detach", "json", "certs-dir"],
+    flags: ["detach", "leave-quarantine", "json", "certs-dir"],
     examples: ["sherd pool drain prod 1", "sherd pool drain --detach prod 'http://node{1...4}:9000/mnt/disk{1...4}'"],
     failure: "the drain was refused or canceled, or only keys that cannot be moved are left",
   },

@@ -51,6 +51,15 @@ export const MAINTENANCE_OPTIONS = {
     value: "SIZE",
     help: "bytes per second that a drain or rebalance copies from each set; 0 = no limit",
   }),
+  leavesQuarantine: row({
+    flag: "leave-quarantine",
+    env: "LEAVE_QUARANTINE",
+    isOurs: true,
+    schema: onOff,
+    fallback: "off",
+    value: null,
+    help: "for `sherd pool drain`: let it end although versions in quarantine stay on the pool's drives",
+  }),
   detaches: row({
     flag: "detach",
     env: "DETACH",

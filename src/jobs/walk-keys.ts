@@ -22,6 +22,8 @@ export interface WalkKeysOptions {
   readonly directories?: boolean;
   /** Directories that are read ahead. Default: 1, so that `Entry.views` is fresh. */
   readonly readAhead?: number;
+  /** Replaces the walk of each client bucket: yields its entries after `after.path`. */
+  readonly inBucket?: ((after: Entry["key"]) => AsyncIterable<Entry>) | undefined;
   readonly afterBucket?: (bucket: string) => Promise<void>;
 }
 
@@ -34,7 +36,8 @@ export async function* walkKeys(set: ErasureSet, pass: Pass, options: WalkKeysOp
   for (const { name: bucket, isCertain } of buckets) {
     if (isInBuckets && compareKeys(bucket, atBucket) < 0) continue;
     if (options.buckets === true && isCertain) yield { key: { bucket, path: "" }, isObject: false };
-    yield* walkBucket(set, pass, { bucket, path: bucket === atBucket ? atPath : "" }, options);
+    const after = { bucket, path: bucket === atBucket ? atPath : "" };
+    yield* options.inBucket?.(after) ?? walkBucket(set, pass, after, options);
     await options.afterBucket?.(bucket);
   }
 }

@@ -34,6 +34,8 @@ export interface MaintenanceOptions {
   /** Returns a view of `clock` that attributes event loop stalls to `job`. */
   readonly clockOf: (job: string) => Clock;
   readonly log: Log;
+  /** Returns the CPU time of the JavaScript thread, by which moves are paced. Default: work takes none. */
+  readonly threadCpuMs?: () => number;
 }
 
 export class Maintenance {
@@ -50,7 +52,7 @@ export class Maintenance {
   /** Empty if no other node writes to the drives. */
   private readonly doubts: readonly DoubtSweep[];
 
-  constructor({ store, settings, clock, clockOf, log }: MaintenanceOptions) {
+  constructor({ store, settings, clock, clockOf, log, threadCpuMs = () => 0 }: MaintenanceOptions) {
     const { pools, sets, background, reconnects, peers, layoutStore, healQueue: queue } = store;
     const { locks } = pools;
     this.lag = new EventLoopLag(clock);
@@ -67,7 +69,7 @@ export class Maintenance {
       left: new OrphanedHints(peers, clock),
       eventLoopLag: () => this.lag.lastSeconds,
       settings,
-      moving: { pools, layoutStore },
+      moving: { pools, layoutStore, threadCpuMs },
     });
     this.moves = new PoolMoves({ pools, layoutStore, settings, clock, rng: store.resources.rng });
     const { jobs } = this;

@@ -176,7 +176,7 @@ export async function startServer(
   await openLogTargets(observers, { config, codec, trust, clock, log });
   const notifier = await openEvents(store, objects, { config, feeds: observers.feeds, trust, log });
   const clockOf = (job: string): Clock => namedWaits(clock, work, job);
-  const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log });
+  const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log, threadCpuMs });
   addLdapReview(maintenance.jobs, pools, identities, log);
   const replication = await openReplication(store, objects, identities, { log, trust });
   const origin = (): string => `${scheme}://${reachableHost(options.address)}:${http.port}`;

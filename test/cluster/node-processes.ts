@@ -17,7 +17,7 @@ export interface NodesShape {
   /** The first three octets of the addresses. Default: a loopback range. */
   readonly network?: string;
   /** How a node is started, each time. */
-  readonly options?: (number: number) => Partial<StartOptions>;
+  readonly options?: (number: number, nodes: NodeProcesses) => Partial<StartOptions>;
 }
 
 export class NodeProcesses implements AsyncDisposable {
@@ -72,7 +72,7 @@ export class NodeProcesses implements AsyncDisposable {
   /** Does not wait for anything. */
   spawn(number: number, more: Partial<StartOptions> = {}): ServerProcess {
     const address = `${this.hostOf(number)}:${this.port}`;
-    const options = { ...this.shape.options(number), ...more };
+    const options = { ...this.shape.options(number, this), ...more };
     const node = ServerProcess.spawn({
       cwd: this.shape.drivesEach === 1 ? this.cwd : `${this.cwd}/d${number}`,
       endpoints: this.endpoints,

@@ -59,8 +59,8 @@ export class Trial implements AsyncDisposable {
   static async start(shape: NodesShape = {}): Promise<Trial> {
     const folder = mkdtempSync(join(tmpdir(), "sherd-trial-"));
     const program = [process.execPath, join(import.meta.dir, "faulty-server.ts")];
-    const options = (one: number) => {
-      const given = shape.options?.(one);
+    const options = (one: number, nodes: NodeProcesses) => {
+      const given = shape.options?.(one, nodes);
       const env = { FAULTS: `${folder}/faults${one}`, SHERD_CLUSTER_SECRET: CLUSTER_SECRETS, ...given?.env };
       return { program, ...given, env };
     };

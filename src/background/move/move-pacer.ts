@@ -1,7 +1,7 @@
 /**
  * MovePacer paces the mover of one set. Bytes follow the operator's limit, which may change at any time. Unlike the
- * scanner, the mover keeps that speed while clients are served: at a tenth, draining 100 TB would take months. But it
- * then moves one key at a time and pauses in between, because small keys cost the JavaScript thread that clients need.
+ * scanner, the mover keeps that speed while clients are served: at a tenth, draining 100 TB would take months. Small keys
+ * cost the JavaScript thread rather than bandwidth, and KeyTurns limits the share of it that they take from clients.
  */
 import { Semaphore } from "../../core/semaphore.ts";
 import { TokenBucket } from "../../core/token-bucket.ts";
@@ -10,10 +10,11 @@ import type { Clock } from "../../sys/clock.ts";
 
 /** Clients count as active for this long after a request. */
 const BUSY_MS = 1_000;
-/** While clients are active, each key is followed by a pause of this many times its duration. */
-const REST_FACTOR = 2;
-/** A large key mostly waits for drives or for the limit, so it delays the next one by at most this long. */
-const TURN_MS_MAX = 20;
+/** While clients are active, keys begin at such intervals that the thread is busy for this share of the time. */
+const THREAD_SHARE = 1 / 3;
+const INTERVAL_MS_MIN = 1;
+/** Clients that saturate the thread do not stop a drain. */
+const INTERVAL_MS_MAX = 20;
 const LATE_SECONDS = 0.05;
 const LATE_REST_MS = 100;
 /** The longest sleep before the limit is read again. */
@@ -24,18 +25,13 @@ const BUSY_BURST_SECONDS = 0.005;
 
 export interface PacerDeps {
   readonly clock: Clock;
-  readonly load: ClientLoadFacts;
-  /** Returns the event-loop lag, in seconds. */
-  readonly eventLoopLag: () => number;
+  readonly turns: KeyTurns;
   /** Returns the limit; 0 = none. */
   readonly bytesPerSecond: () => number;
 }
 
 export class MovePacer {
   private bucket: { readonly tokens: TokenBucket; readonly rate: number } | null = null;
-  private readonly turns = new Semaphore(1);
-  private begun = 0;
-  private busyUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly deps: PacerDeps) {}
 
@@ -47,34 +43,53 @@ export class MovePacer {
     if (rate === 0 || bytes === 0) return;
     const nowMs = clock.elapsedMs();
     if (this.bucket?.rate !== rate) this.bucket = { tokens: new TokenBucket(rate * BUSY_BURST_SECONDS, nowMs), rate };
-    const burst = this.hasClients() ? 0 : rate * BURST_SECONDS;
+    const burst = this.deps.turns.hasClients() ? 0 : rate * BURST_SECONDS;
     const untilMs = nowMs + this.bucket.tokens.spend(bytes, rate, nowMs, burst);
     while (clock.elapsedMs() < untilMs && bytesPerSecond() === rate)
       await clock.sleep(Math.ceil(Math.min(RECHECK_MS, untilMs - clock.elapsedMs())), signal);
   }
+}
 
-  /** Runs the move of one key when the client load allows it. */
-  async inTurn<T>(move: () => Promise<T>, signal: AbortSignal): Promise<T> {
-    const { clock, eventLoopLag } = this.deps;
+export interface TurnsDeps {
+  readonly clock: Clock;
+  readonly load: ClientLoadFacts;
+  /** Returns the event-loop lag, in seconds. */
+  readonly eventLoopLag: () => number;
+  /** Returns the CPU time that the JavaScript thread has used. */
+  readonly threadCpuMs: () => number;
+}
+
+/**
+ * Spaces out the keys of all movers of a node while it serves clients. The interval follows CPU time, not the duration
+ * of a move: that is mostly fsyncs and round trips, which overlap and delay no client.
+ */
+export class KeyTurns {
+  private readonly queue = new Semaphore(1);
+  private last = { atMs: Number.NEGATIVE_INFINITY, cpuMs: 0 };
+  private begun = 0;
+  private busyUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(private readonly deps: TurnsDeps) {}
+
+  /** Waits until the next key may begin. Throws on abort. */
+  async next(signal: AbortSignal): Promise<void> {
+    const { clock, eventLoopLag, threadCpuMs } = this.deps;
     if (eventLoopLag() > LATE_SECONDS) await clock.sleep(LATE_REST_MS, signal);
-    if (!this.hasClients()) return await move();
-    await this.turns.acquire(1);
-    const beganMs = clock.elapsedMs();
-    let isOver = false;
-    const endTurn = (): void => {
-      if (isOver) return;
-      isOver = true;
-      const restMs = signal.aborted ? 0 : REST_FACTOR * Math.min(TURN_MS_MAX, clock.elapsedMs() - beganMs);
-      clock.after(restMs, () => this.turns.release(1));
-    };
-    const cancel = clock.after(TURN_MS_MAX, endTurn);
+    if (!this.hasClients()) return;
+    await this.queue.acquire(1);
     try {
       signal.throwIfAborted();
-      return await move();
+      for (let ms = this.remainingMs(); ms > 0; ms = this.remainingMs()) await clock.sleep(Math.ceil(ms), signal);
+      this.last = { atMs: clock.elapsedMs(), cpuMs: threadCpuMs() };
     } finally {
-      cancel();
-      endTurn();
+      this.queue.release(1);
     }
+  }
+
+  private remainingMs(): number {
+    const { clock, threadCpuMs } = this.deps;
+    const wantedMs = (threadCpuMs() - this.last.cpuMs) / THREAD_SHARE;
+    return this.last.atMs + Math.min(INTERVAL_MS_MAX, Math.max(INTERVAL_MS_MIN, wantedMs)) - clock.elapsedMs();
   }
 
   /** True if this node has served a client within the last second. */

@@ -17,6 +17,8 @@ const MOVE_RECORD = z.object({
   versionsPerSecond: count,
   bytesPerSecond: count,
   measuredMs: count,
+  /** True once the first pass of a drain has ended. That pass takes the keys from the key indexes. */
+  hasListed: z.boolean().default(false),
   /** Passes in a row that moved nothing, and when the first of them ended. */
   idlePasses: count,
   idleSinceMs: count,
@@ -25,6 +27,8 @@ const MOVE_RECORD = z.object({
   uploadKeys: z.array(z.string()).default(() => []),
   /** Why a pool without keys is not drained yet; "" = no reason is known. */
   obstacle: z.string().default(""),
+  /** The obstacle does not go away by itself. */
+  needsOperator: z.boolean().default(false),
 });
 export type MoveRecord = z.infer<typeof MOVE_RECORD>;
 

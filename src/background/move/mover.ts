@@ -20,7 +20,8 @@ import type { Span } from "../../observe/live/trace.ts";
 import { nameOf } from "../../storage/drive/drive.ts";
 import { isPoolLocal, isUploadKey, SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { type ConcludeDeps, concludeMove } from "./conclude-move.ts";
-import { MovePacer } from "./move-pacer.ts";
+import { indexedKeys } from "./indexed-keys.ts";
+import { type KeyTurns, MovePacer } from "./move-pacer.ts";
 import { MOVER, type MoveRecord, moveIdOf, recordIn } from "./move-record.ts";
 
 export const MOVE: JobKind = { name: MOVER, scope: "leased", pollMs: 1_000, speed: null };
@@ -29,10 +30,12 @@ const MIB = 1024 * 1024;
 /** Larger objects hold buffers for long, so a node copies only STREAMS_MAX of them at once. */
 const LARGE_BYTES = 8 * MIB;
 export const STREAMS_MAX = 4;
-/** A key waits for four fsyncs in a row. Keys that move together share them, and the wake-ups of I/O threads. */
+/** A key waits for three fsyncs in a row. Keys that move together share them, and the wake-ups of I/O threads. */
 const DRAIN_KEYS_MAX = 48;
 /** Objects of one set that are copied from files at once, each with its buffers. */
 const FILES_MAX = 8;
+/** Directories that a walk reads at once. Their xl.meta files are decoded in one turn of the event loop. */
+const READ_AHEAD = 8;
 const PAUSE_MS_MAX = 15_000;
 const RATE_MS = 5_000;
 /** A rebalance measures the free space again after this many bytes, or after RATE_MS. */
@@ -44,10 +47,12 @@ export interface MoveSettings {
   readonly moveBytesPerSecond: number;
 }
 
-export interface MoveDeps extends ConcludeDeps, Pick<RunnerDeps, "load" | "eventLoopLag" | "clockOf"> {
+export interface MoveDeps extends ConcludeDeps, Pick<RunnerDeps, "clockOf"> {
   readonly settings: MoveSettings;
   /** Slots for large objects, shared by the movers of this node. */
   readonly streams: Semaphore;
+  /** Shared by the movers of this node. */
+  readonly turns: KeyTurns;
 }
 
 /** The drain was canceled or the rebalance stopped while a key was being moved. */
@@ -69,6 +74,7 @@ export class MoveJob implements Job {
   private sample = { atMs: 0, versions: 0, bytes: 0 };
   /** The sets that a rebalance has filled to its target utilization. */
   private filled: ReadonlySet<ErasureSet> = new Set();
+  private isNextPassDue = false;
   private lastBucket: { readonly name: string; readonly made: Promise<void> } | null = null;
 
   constructor(
@@ -78,7 +84,7 @@ export class MoveJob implements Job {
     const { pools, settings } = deps;
     this.pool = pools.poolOf(set);
     const bytesPerSecond = (): number => pools.layout.current.bandwidth ?? settings.moveBytesPerSecond;
-    this.pacer = new MovePacer({ ...deps, clock: deps.clockOf(MOVER), bytesPerSecond });
+    this.pacer = new MovePacer({ turns: deps.turns, clock: deps.clockOf(MOVER), bytesPerSecond });
   }
 
   get tracedAs(): Pick<Span, "type" | "name"> {
@@ -90,6 +96,12 @@ export class MoveJob implements Job {
   /** A rebalance overshoots its target by the keys that are in flight. */
   get concurrency(): number {
     return this.isRebalanceSource ? FILES_MAX : DRAIN_KEYS_MAX;
+  }
+  /** A pass that has moved keys is followed by the next one at once. Asking resets it, in case the lease is lost. */
+  get dueInMs(): number {
+    const isDue = this.isNextPassDue;
+    this.isNextPassDue = false;
+    return isDue ? 0 : MOVE.pollMs;
   }
   private get moveId(): string | null {
     return moveIdOf(this.deps.pools.layout.current, this.pool);
@@ -130,7 +142,12 @@ export class MoveJob implements Job {
     const { clock } = this.set;
     const record = this.recordOf(pass.status);
     let measured = { bytes: Number.NEGATIVE_INFINITY, atMs: 0 };
-    for await (const entry of walkKeys(this.set, pass, { buckets: true, readAhead: this.concurrency })) {
+    const listed = (after: Entry["key"]): AsyncIterable<Entry> => {
+      pass.status.found++; // only a walk shows that a set is empty
+      return indexedKeys(this.set, after, pass.signal);
+    };
+    const inBucket = record.hasListed || this.isRebalanceSource ? undefined : listed;
+    for await (const entry of walkKeys(this.set, pass, { buckets: true, readAhead: READ_AHEAD, inBucket })) {
       if (this.moveId !== pass.status.id) return;
       if (this.isRebalanceSource) {
         if (entry.key.bucket === SYSTEM_BUCKET) continue;
@@ -180,8 +197,8 @@ export class MoveJob implements Job {
     if (!pools.setsOf(key).includes(this.set))
       throw new QuorumError("ReadQuorum", `${nameOf(key)} lies in a set where no request finds it: remove its folders`);
     try {
-      const move = (): Promise<number> => moveKey(pools, key, this.set, this.controlOf(pass));
-      const commits = await this.pacer.inTurn(move, pass.signal);
+      await this.deps.turns.next(pass.signal);
+      const commits = await moveKey(pools, key, this.set, this.controlOf(pass));
       this.commits += commits;
     } catch (error) {
       if (this.moveId === pass.status.id) throw error;
@@ -209,7 +226,7 @@ export class MoveJob implements Job {
           return { [Symbol.dispose]: () => this.files.release(1) };
         }
         // The blocks of several streams would queue up in front of the clients' small requests.
-        const slots = this.pacer.hasClients() ? STREAMS_MAX : 1;
+        const slots = this.deps.turns.hasClients() ? STREAMS_MAX : 1;
         await this.deps.streams.acquire(slots);
         return { [Symbol.dispose]: () => this.deps.streams.release(slots) };
       },
@@ -271,17 +288,18 @@ export class MoveJob implements Job {
         count: this.uploadCount,
         keys: this.uploads.join(),
       });
-    Object.assign(record, { uploads: this.uploadCount, uploadKeys: this.uploads });
+    Object.assign(record, { uploads: this.uploadCount, uploadKeys: this.uploads, hasListed: true });
+    this.isNextPassDue = this.commits > 0 && !this.isRebalanceSource;
     record.idlePasses = this.commits > 0 ? 0 : record.idlePasses + 1;
     if (record.idlePasses === 1) record.idleSinceMs = clock.nowMs();
   }
 
   async idle(status: JobStatus): Promise<void> {
     if (this.set !== this.pool.sets[0] || this.moveId !== status.id) return;
-    const obstacle = await concludeMove(this.pool, status, this.deps);
+    const { obstacle, needsOperator = false } = await concludeMove(this.pool, status, this.deps);
     const record = this.recordOf(status);
     if (obstacle === record.obstacle) return;
-    record.obstacle = obstacle;
+    Object.assign(record, { obstacle, needsOperator });
     await saveStatus(this.set, noteOf(MOVER), status);
   }
 }

@@ -8,6 +8,7 @@ import { storedOn } from "../../erasure/list/bucket-usage.ts";
 import {
   cancelDrain,
   type LayoutChange,
+  leaveQuarantine,
   startDrain,
   startRebalance,
   stopRebalance,
@@ -58,10 +59,13 @@ export class PoolMoves {
 
   // ---- operator commands. They throw LayoutChangeError and QuorumError.
 
-  async drain(some: readonly Pool[], confirm: Confirm): Promise<void> {
+  async drain(some: readonly Pool[], confirm: Confirm, leavesQuarantine = false): Promise<void> {
     const order = await this.order(true);
     const ids = some.map(({ id }) => id);
-    await this.change(confirm, (layout) => startDrain(layout, ids, order));
+    await this.change(confirm, (layout) => {
+      const started = startDrain(layout, ids, order);
+      return leavesQuarantine ? ids.reduce(leaveQuarantine, started) : started;
+    });
   }
 
   async cancel(pool: Pool, confirm: Confirm): Promise<void> {
@@ -182,7 +186,9 @@ export class PoolMoves {
     return { ...facts, secondsLeft: secondsLeft(facts), startedMs, endedMs, outcome: "running" };
   }
 
-  private async progressOf({ sets }: Pool, id: string): Promise<Progress> {
+  private async progressOf(pool: Pool, id: string): Promise<Progress> {
+    const { sets } = pool;
+    const leavesQuarantine = entryOf(this.deps.layoutStore.current, pool)?.drain?.leavesQuarantine === true;
     const nowMs = this.deps.clock.nowMs();
     const loaded = await Promise.all(sets.map((set) => orNull(loadMoverStatus(set))));
     const statuses = loaded.filter((status): status is JobStatus => status?.id === id);
@@ -207,7 +213,9 @@ export class PoolMoves {
       failures: failures
         .slice(0, NAMED_MAX)
         .map(({ bucket, path, message }) => ({ bucket, key: decodeKey(path), message })),
-      isStuck: failures.length > 0 && records.length === sets.length && records.every(isIdle),
+      isStuck:
+        (records[0]?.needsOperator === true && !leavesQuarantine) ||
+        (failures.length > 0 && records.length === sets.length && records.every(isIdle)),
       obstacle: offline >= 0 ? `set ${offline + 1} has too few drives online` : (records[0]?.obstacle ?? ""),
     };
   }

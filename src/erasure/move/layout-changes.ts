@@ -69,6 +69,13 @@ export function startDrain(layout: Layout, poolIds: readonly string[], { id, now
   return { ...layout, pools };
 }
 
+/** Lets the running drain of a pool end although its drives have versions in quarantine. */
+export function leaveQuarantine(layout: Layout, poolId: string): Layout {
+  const entry = entryOf(layout, { id: poolId });
+  if (entry?.drain == null || !isDraining(entry)) return layout;
+  return withEntry(layout, poolId, { drain: { ...entry.drain, leavesQuarantine: true } });
+}
+
 /**
  * Opens a pool that is draining or closed. What has moved stays where it is. Throws LayoutChangeError after the seal.
  */

@@ -28,6 +28,7 @@ import {
   stageCopy,
 } from "../write/copy-version.ts";
 import type { StagedShards } from "../write/staged-shards.ts";
+import { dropSource } from "./drop-source.ts";
 
 /**
  * How often one version is tried before the key is left for later. Clients may keep replacing it, and a mover with a
@@ -86,9 +87,9 @@ class KeyMove implements AsyncDisposable {
       // before the read, so that the files it references are not deleted
       using pin = new ReadPin([this.source], this.key);
       const next = await this.lockedStep();
-      if (next === "done") return this.commits;
       await this.control.pace(this.unpacedBytes);
       this.unpacedBytes = 0;
+      if (next === "done") return this.commits;
       if (next !== "step") await this.stageFiles(next.located, next.version, pin);
     }
   }
@@ -188,10 +189,16 @@ class KeyMove implements AsyncDisposable {
       await this.discardCopy();
       return "step";
     }
-    await this.pools.chooser.watch(set, commitCopy(at, version, staged));
-    this.acknowledged = { set, versionId: version.merged.header.versionId };
+    const header = await this.pools.chooser.watch(set, commitCopy(at, version, staged));
+    this.acknowledged = { set, versionId: header.versionId };
     await this.discardCopy();
-    return this.copied(sizeBytes);
+    this.copied(sizeBytes);
+    const { versions, differing } = version.reading.merged;
+    // Drives that differ must be leveled by a fence of their own first.
+    if (differing.length > 0) return "step";
+    await dropSource(at, version, { set, header });
+    this.commits++;
+    return versions.length === 1 ? "done" : "step";
   }
 
   private copied(sizeBytes: number): Next {

@@ -33,6 +33,8 @@ const DRAIN = z.looseObject({
   moved: MOVED,
   /** MinIO called it complete. That proves nothing, but the operator may leave the pool out, as with MinIO. */
   isCompleteInMinio: z.boolean().default(false),
+  /** The operator lets the drain end although the pool's drives have versions in quarantine. */
+  leavesQuarantine: z.boolean().optional(),
 });
 
 const POOL_ENTRY = z.looseObject({

@@ -148,7 +148,7 @@ async function attempt(
   const known = set.unsettled.get(name);
   const settles = committedStamps(plan.reading, known?.stamp);
   const named = fastQuorum > quorum ? fastQuorum : 0;
-  const basis = plan.elsewhere === undefined ? 0 : basisOf(headersIn(plan.elsewhere));
+  const basis = plan.elsewhere === undefined ? (plan.basis ?? 0) : basisOf(headersIn(plan.elsewhere));
   const terms: CommitTerms = { stamp, prior: null, settles, overDamage: false, fastQuorum: named, basis };
   const proposal = { plan, changes: plan.changesAt(stamp), terms, sentMs: set.clock.elapsedMs() };
   const round = broadcast(set, proposal, known);

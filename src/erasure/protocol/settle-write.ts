@@ -56,6 +56,8 @@ export interface CommitPlan {
   readonly above?: Stamp;
   /** The state read from other pools, if the change depends on that too (other-pools.ts). */
   readonly elsewhere?: readonly PoolReading[] | undefined;
+  /** The fingerprint of the other pools (basis.ts), for a change that does not fence them. */
+  readonly basis?: number;
   /**
    * Called if every drive accepted the first attempt, so that nothing reads the changes' memory any more. After any
    * other outcome a hung drive, or a connection that has not sent it yet, still may.

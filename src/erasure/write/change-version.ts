@@ -9,7 +9,7 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import type { Change, DataSource, ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import { PutTemplate } from "../../storage/drive/put-template.ts";
 import { stampEntry } from "../../storage/xl-meta/version-stamp.ts";
-import { headerOf, INLINE_DATA_KEY, WRITE_STAMP_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
+import { headerOf, INLINE_DATA_KEY, WRITE_STAMP_KEY, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { encodeDeleteMarker, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { commitChange, Superseded } from "../protocol/commit-version.ts";
 import { otherPools } from "../protocol/other-pools.ts";
@@ -289,9 +289,18 @@ function objectVersion(version: NewVersion, stamp: Stamp): ObjectVersion {
 
 /** The change that puts staged data. */
 function putStaged(staged: StagedShards, version: Put): ChangesAt {
+  return putChanges(versionOfStaged(staged, version), (position) => staged.dataFor(position));
+}
+
+/** The header of the version that `putVersion` has committed at this stamp. */
+export function committedHeader(change: Put, stamp: Stamp): XlHeader {
+  return headerOf(objectVersion(versionOfStaged(change.staged as StagedShards, change), stamp));
+}
+
+function versionOfStaged(staged: StagedShards, version: Put): NewVersion {
   const { dataDir, parity, inline } = staged.shards;
   const { dist, parts, kept } = staged.content;
-  const object: NewVersion = {
+  return {
     versionId: version.versionId,
     metaUsr: version.metaUsr,
     metaSys: withInlineFlag(version.metaSys, inline !== null),
@@ -304,7 +313,6 @@ function putStaged(staged: StagedShards, version: Put): ChangesAt {
     parts,
     kept,
   };
-  return putChanges(object, (position) => staged.dataFor(position));
 }
 
 /** Metadata that were copied from another version have that version's flag. */

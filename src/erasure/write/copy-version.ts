@@ -11,7 +11,7 @@ import { dataDirectoryName } from "../../storage/drive/key-path.ts";
 import { isUuidText, NULL_VERSION_ID } from "../../storage/xl-meta/uuid.ts";
 import { hasLocalData } from "../../storage/xl-meta/version-state.ts";
 import { decodedVersion } from "../../storage/xl-meta/xl-meta-container.ts";
-import { INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
+import { INLINE_DATA_KEY, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { commitChange } from "../protocol/commit-version.ts";
 import { otherPools } from "../protocol/other-pools.ts";
@@ -24,6 +24,7 @@ import { parityFor } from "../set/redundancy.ts";
 import { type PartSource, type Shards, stageParts, stageShards } from "../shards/write-shards.ts";
 import type { StoredPart } from "../store.ts";
 import {
+  committedHeader,
   type LockedKey,
   type NewVersion,
   putChanges,
@@ -114,16 +115,20 @@ function partSources(
   });
 }
 
-/** Commits a copy whose data are staged. `source` is from the quorum read in `at`, so no change of its tags is lost. */
+/**
+ * Commits a copy whose data are staged, and returns its header. `source` is from the quorum read in `at`, so no change
+ * of its tags is lost.
+ */
 export async function commitCopy(
   at: LockedKey,
   source: PlacedVersion,
   staged: StagedShards,
   edited?: Metadata,
-): Promise<void> {
+): Promise<XlHeader> {
   const body = bodyOf(source);
   const { versionId, modTime } = source.merged.header;
-  await putVersion(at, { kind: "put", versionId, staged, modTimeNs: modTime, ...metadataOf(body, edited) });
+  const put = { kind: "put", versionId, staged, modTimeNs: modTime, ...metadataOf(body, edited) } as const;
+  return committedHeader(put, (await putVersion(at, put)).stamp);
 }
 
 /** Commits the copy of a version that has no data on the drives. */

@@ -63,7 +63,8 @@ class Session {
 
   async drain(): Promise<number> {
     const indices = this.named(await this.read());
-    await this.post("pools/decommission", { pool: indices.join(), "by-id": "true" });
+    const leaves = this.command.options.leavesQuarantine ? { "leave-quarantine": "true" } : {};
+    await this.post("pools/decommission", { pool: indices.join(), "by-id": "true", ...leaves });
     return await this.follow("drain", indices);
   }
 

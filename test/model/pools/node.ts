@@ -28,6 +28,8 @@ interface Step {
   changeAt(stamp: number): Change;
   isClients: boolean;
   unfenced?: Plant;
+  /** A shown copy that this step shadows, and that is dropped right after it without another reading or fence. */
+  drops?: Copy;
 }
 
 export class Node {
@@ -102,7 +104,17 @@ export class Node {
     const [vote] = yield [
       [step.pool, (set) => set.commit(step.changeAt(stamp), stamp, reading.get(step.pool) as State)],
     ];
+    if (vote === "accepted" && step.drops !== undefined) yield* this.dropSource(step.drops, reading, stamp);
     return vote ?? "unknown";
+  }
+
+  /** Any later change elsewhere has fenced the source above `fence`, so the promise stands for all other pools. */
+  private *dropSource({ pool, id }: Copy, reading: Reading, fence: number): Steps<void> {
+    const prior = this.world.has("drop-unconditional") ? null : { ...(reading.get(pool) as State), promised: fence };
+    yield* this.wait(pool, 8); // so that the drop's stamp can be above that of a change in between
+    const stamp = this.stampAbove(fence);
+    const [vote] = yield [[pool, (set) => set.commit({ kind: "remove", id }, stamp, prior)]];
+    if (vote === "accepted") this.world.count("sources dropped under the fence of their copy");
   }
 
   /**
@@ -230,7 +242,9 @@ export class Node {
         writeStamp,
         changed: world.has("copy-without-stamp") ? changed : stamp,
       });
-      return { ...this.putStep(reading, to, id, copyAt), isClients: false, unfenced: "copy-unfenced" };
+      // A copy that does not shadow its source is noticed only where the source is left for a later step.
+      const drops = world.next() < 0.5 && !world.has("copy-without-stamp") ? { drops: source } : {};
+      return { ...this.putStep(reading, to, id, copyAt), isClients: false, unfenced: "copy-unfenced", ...drops };
     });
   }
 

@@ -103,7 +103,12 @@ test("data that are overwritten while they are staged are not committed", async 
 
 test("the source stays while its copy has no spare shard", async () => {
   const at = await withKey();
-  const died = { pace: () => Promise.reject(new Error("died")) };
+  const died: MoveControl = {
+    pace: () => Promise.resolve(),
+    copied: () => {
+      throw new Error("died");
+    },
+  };
   expect(await at.all.time.finish(move(at, died))).toContain("died");
   await at.all.time.pass(500);
   for (const drive of at.in(1).set(2).drives.slice(2)) {

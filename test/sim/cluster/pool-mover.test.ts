@@ -4,7 +4,10 @@ import { loadCodec } from "../../../src/codec/native.ts";
 import { present } from "../../../src/core/assert.ts";
 import { good } from "../../../src/core/fan-out.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
+import { moveKey } from "../../../src/erasure/move/move-key.ts";
 import type { Pool } from "../../../src/erasure/pools/pool-layout.ts";
+import { basisOf } from "../../../src/erasure/protocol/basis.ts";
+import { headersIn } from "../../../src/erasure/protocol/other-pools.ts";
 import { readKey } from "../../../src/erasure/protocol/read-version.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { VersionChange } from "../../../src/erasure/store.ts";
@@ -148,6 +151,54 @@ test("a drain ends soon after the key that it cannot move is deleted, whatever i
   await lab.do(pools.commit({ bucket: "bucket", key: "k0", reads: "latest", signal: NO_SIGNAL, decide }));
   await lab.all.time.pass(20_000);
   expect(await lab.states()).toBe("drained,open");
+});
+
+test("clients do not slow a drain down to one key at a time", async () => {
+  const lab = await Lab.start({ nodes: 4, drivesEach: 2 });
+  await lab.fill(100, 100);
+  for (const node of [1, 2, 3, 4]) present(lab.all.node(node).process?.maintenance, "a running node").load.inFlight++;
+  const { clock } = lab.pool(0).sets[0] as ErasureSet;
+  lab.wrap(0, (drive) => ({ fence: (key, stamp) => clock.sleep(50).then(() => drive.fence(key, stamp)) }));
+  await lab.do(drain(lab.all.store(1), lab.pool(0), "drain"));
+  await lab.all.time.pass(4_000);
+  expect(await lab.states()).toBe("drained,open");
+});
+
+test("the source of a copy is dropped without a second fence, and with the basis that a resolver computes", async () => {
+  const lab = await Lab.start();
+  await lab.fill(1, 100);
+  const [source, target] = [0, 1].map((pool) => lab.pool(pool).sets[0]) as [ErasureSet, ErasureSet];
+  const key = { bucket: "bucket", path: "k0" };
+  const bases = new Set<number | undefined>();
+  lab.wrap(0, (drive) => ({
+    local: null,
+    commit(at, change, terms) {
+      if (change.kind === "delete-version") bases.add(terms.basis);
+      return drive.commit(at, change, terms);
+    },
+  }));
+  lab.wrap(1, () => ({ fence: () => Promise.reject(new Error("the target needs no fence")) }));
+  expect(await lab.do(moveKey(lab.pools, key, source, { pace: () => Promise.resolve() }))).toBe(2);
+  const reading = await lab.do(readKey(target, key, true));
+  expect([...bases]).toEqual([basisOf(headersIn([{ set: target, reading }]))]);
+  expect((await lab.do(readKey(source, key, true))).merged.versions).toEqual([]);
+});
+
+test("a version in quarantine is named, and holds up the drain until the operator leaves it behind", async () => {
+  const lab = await Lab.start();
+  await lab.fill(2, 100);
+  const drive = lab.pool(0).sets[0]?.drives[0] as Drive;
+  const times = { modTimeNs: 1n, movedNs: 2n };
+  const version = { id: "1", bucket: "bucket", path: "fragment", versionId: ID, dataDir: "", meta: Buffer.from("x") };
+  expect((await lab.do(drive.maintenance.quarantine({ ...version, ...times }))).ok).toBe(true);
+  await lab.do(drain(lab.all.store(1), lab.pool(0), "drain"));
+  await lab.all.time.pass(20_000);
+  expect((await lab.do(lab.moves().status()))[0]).toMatchObject({
+    state: "draining",
+    drain: { isStuck: true, obstacle: expect.stringMatching(/^1 version is in quarantine.*"bucket\/fragment"/) },
+  });
+  await lab.do(lab.moves().drain([lab.pool(0)], ALLOWED, true));
+  await lab.until("drained,open");
 });
 
 test("a drain is refused with the figures if the other pools lack space", async () => {

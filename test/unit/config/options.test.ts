@@ -207,6 +207,7 @@ describe("values", () => {
       scrubDays: 30,
       scrubBytesPerSecond: null,
       detaches: false,
+      leavesQuarantine: false,
       moveBytesPerSecond: 100 * 1024 * 1024,
       staleUploadMs: 86_400_000,
       restore: null,
