@@ -1,7 +1,7 @@
 /**
  * MovePacer paces the mover of one set. Bytes follow the operator's limit, which may change at any time. Unlike the
- * scanner, the mover keeps that speed while clients are served: at a tenth, draining 100 TB would take months. Small keys
- * cost the JavaScript thread rather than bandwidth, and KeyTurns limits the share of it that they take from clients.
+ * scanner, the mover keeps that speed while clients are served: at a tenth, draining 100 TB would take months.
+ * Small keys cost the JavaScript thread rather than bandwidth. KeyTurns limits the share that they take from clients.
  */
 import { Semaphore } from "../../core/semaphore.ts";
 import { TokenBucket } from "../../core/token-bucket.ts";

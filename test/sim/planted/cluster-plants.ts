@@ -523,9 +523,9 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: moves: a copy without its fences",
     file: "src/erasure/write/copy-version.ts",
-    find: "await putVersion(at, {",
+    find: "await putVersion(at, put)",
     replace:
-      "await putVersion({ ...at, located: at.located && { ...at.located, pools: at.located.pools.filter(({ set }) => set === staged.set) } }, {",
+      "await putVersion({ ...at, located: at.located && { ...at.located, pools: at.located.pools.filter(({ set }) => set === staged.set) } }, put)",
     by: MOVES,
     test: "does not bring back",
   },
