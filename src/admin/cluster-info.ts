@@ -6,6 +6,7 @@
 import { healStatus } from "../background/heal/heal-status.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { quotaOf } from "../bucket/quota.ts";
+import { taggingOf } from "../bucket/tagging.ts";
 import { formatRfc3339, GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { totalUsage, usageOfEach } from "../erasure/list/bucket-usage.ts";
 import { spacesOf } from "../erasure/pools/set-space.ts";
@@ -289,6 +290,7 @@ export async function dataUsageInfo(call: AdminCall): Promise<AdminReply> {
 export async function accountInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
   const buckets: JsonObject[] = [];
+  const isExtended = call.optional("extended") === "true";
   for await (const bucket of context.buckets.list()) {
     const mayBucket = (action: string): boolean => call.mayDo({ action, resource: `arn:aws:s3:::${bucket.name}` });
     const read = mayBucket("s3:ListBucket") || mayBucket("s3:GetBucketLocation");
@@ -301,7 +303,10 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
       objects: usage?.objects ?? 0,
       objectHistogram: usage === null ? null : sizesOf(usage),
       objectsVersionsHistogram: usage === null ? null : Object.fromEntries(usage.versionCounts),
-      details: bucket.settings === null ? null : detailsOf(bucket.settings, call.optional("extended") === "true"),
+      details: bucket.settings && {
+        ...detailsOf(bucket.settings),
+        ...(isExtended && extrasOf(bucket.settings, mayBucket)),
+      },
       prefixUsage: null,
       created: formatRfc3339(bucket.createdNs),
       access: { read, write },
@@ -315,10 +320,18 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
   });
 }
 
-/** `isExtended` adds what the console's list of buckets shows, and MinIO does not report. */
-function detailsOf({ versioning, lifecycle, metadata: { documents } }: Bucket, isExtended: boolean): JsonObject {
+/** What the console's list of buckets shows, and MinIO does not report. */
+function extrasOf({ lifecycle, metadata }: Bucket, may: (action: string) => boolean): JsonObject {
+  const tagging = taggingOf(metadata);
   return {
-    ...(isExtended ? { lifecycle: lifecycle.length > 0, public: isPublic(documents.policy) } : {}),
+    lifecycle: lifecycle.length > 0,
+    public: isPublic(metadata.documents.policy),
+    ...(tagging.length > 0 && may("s3:GetBucketTagging") && { tagging: Buffer.from(tagging).toString() }),
+  };
+}
+
+function detailsOf({ versioning, metadata: { documents } }: Bucket): JsonObject {
+  return {
     versioning: versioning.status === "Enabled",
     versioningSuspended: versioning.status === "Suspended",
     locking: documents.objectLock.length > 0,

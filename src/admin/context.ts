@@ -19,6 +19,7 @@ import type { Log } from "../observe/log.ts";
 import type { StatusSummary } from "../observe/status-summary.ts";
 import type { Replicator } from "../replication/replicator.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
+import type { TakeoverReport } from "../settings/takeover-report.ts";
 import type { SiteReplication } from "../sites/site-replication.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Transport } from "../sys/net/transport.ts";
@@ -44,6 +45,7 @@ export interface AdminContext {
   readonly nodes?: NodesSeen;
   readonly peers: Peers;
   readonly history: MetricHistory;
+  readonly takeover: TakeoverReport;
   readonly observers: Observers;
   readonly status: SharedResult<StatusSummary>;
   readonly samples: NodeSamples;

@@ -31,6 +31,7 @@ import {
   restoreConfigHistory,
   setConfig,
 } from "./config-operations.ts";
+import { bucketSizes, keyUses, policyHistory, takeoverReport } from "./diagnostics/console-operations.ts";
 import { metricHistory } from "./diagnostics/history-operation.ts";
 import { inspectKey } from "./diagnostics/inspect-operation.ts";
 import { realtimeMetrics } from "./diagnostics/realtime-metrics.ts";
@@ -168,6 +169,10 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "log", "ConsoleLog", followLog),
   op("GET", "sherd/summary", own, statusSummary),
   op("GET", "sherd/history", own, metricHistory),
+  op("GET", "sherd/bucket-sizes", own, bucketSizes),
+  op("GET", "sherd/key-uses", own, keyUses),
+  op("GET", "sherd/policy-history", "GetPolicy", policyHistory),
+  op("GET", "sherd/takeover", "ServerInfo", takeoverReport),
   op("GET", "sherd/inspect", "InspectData", inspectKey),
 
   op("PUT", "site-replication/add", "SiteReplicationAdd", addSiteReplication),

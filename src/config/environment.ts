@@ -12,6 +12,8 @@ export const IDENTITY_VARIABLE = /^MINIO_IDENTITY_(?:OPENID|LDAP|TLS)_[A-Z0-9_]+
 /** Configuration of event, audit and log targets, which also takes precedence over the stored one. */
 export const TARGET_VARIABLE =
   /^MINIO_(?:NOTIFY_(?:WEBHOOK|KAFKA|AMQP|NATS|MQTT|REDIS|POSTGRES|MYSQL|ELASTICSEARCH)|AUDIT_(?:WEBHOOK|KAFKA)|LOGGER_WEBHOOK)_./;
+/** The keys of the stored `browser` settings. */
+export const BROWSER_VARIABLE = /^MINIO_BROWSER_(?:HSTS_(?:SECONDS|INCLUDE_SUBDOMAINS|PRELOAD)|REFERRER_POLICY)$/;
 
 /**
  * Variables that Kubernetes and old Docker links set for each service, such as `MINIO_TLS_SERVICE_HOST` and
@@ -116,7 +118,7 @@ export function ignoredEnvironment(env: Environment, known: readonly string[]): 
     if (name === "MINIO_API_ROOT_ACCESS" && /^(?:off|false|f|0|disabled?)$/i.test(value))
       throw new UsageError("MINIO_API_ROOT_ACCESS: sherd cannot turn root off, so root would stay usable");
     if (IDENTITY_VARIABLE.test(name) && !name.endsWith("_FILE")) continue;
-    if (TARGET_VARIABLE.test(name)) continue;
+    if (TARGET_VARIABLE.test(name) || BROWSER_VARIABLE.test(name)) continue;
     if (isProtecting(name)) throw notUnderstood(name, known);
     ignored.push(name);
   }

@@ -7,7 +7,13 @@ import { z } from "zod";
 import { CLUSTER_OPTIONS } from "./cluster-options.ts";
 import { CONSOLE_OPTIONS } from "./console-options.ts";
 import { DIAGNOSTIC_OPTIONS } from "./diagnostic-options.ts";
-import { IDENTITY_VARIABLE, ignoredEnvironment, refuseUnknownVariables, TARGET_VARIABLE } from "./environment.ts";
+import {
+  BROWSER_VARIABLE,
+  IDENTITY_VARIABLE,
+  ignoredEnvironment,
+  refuseUnknownVariables,
+  TARGET_VARIABLE,
+} from "./environment.ts";
 import type { Environment } from "./environment-files.ts";
 import { FRONT_OPTIONS } from "./front-options.ts";
 import { IMPORT_OPTIONS } from "./import-options.ts";
@@ -382,7 +388,7 @@ export type ServerOptions = {
   readonly ignoredFlags: readonly string[];
   /** `MINIO_IDENTITY_…` variables, which take precedence over the stored configuration. */
   readonly identityEnvironment: ReadonlyMap<string, string>;
-  /** `MINIO_NOTIFY_…`, `MINIO_AUDIT_…` and `MINIO_LOGGER_…` variables. */
+  /** `MINIO_NOTIFY_…`, `MINIO_AUDIT_…` and `MINIO_LOGGER_…` variables, and those of the `browser` settings. */
   readonly targetEnvironment: ReadonlyMap<string, string>;
 };
 
@@ -451,7 +457,7 @@ export function readOptions(given: GivenFlags, environment: Environment): Server
   const matching = (pattern: RegExp) =>
     new Map(Object.entries(env).filter(([name, value]) => pattern.test(name) && (value ?? "") !== ""));
   values["identityEnvironment"] = matching(IDENTITY_VARIABLE);
-  values["targetEnvironment"] = matching(TARGET_VARIABLE);
+  values["targetEnvironment"] = new Map([...matching(TARGET_VARIABLE), ...matching(BROWSER_VARIABLE)]);
   // Each value was parsed by its row's schema, so it matches the mapped type.
   return values as ServerOptions;
 }

@@ -7,6 +7,7 @@ import { brotliDecompress, gzip } from "node:zlib";
 import { unzipSync } from "fflate";
 import type { HeaderList } from "../http/response.ts";
 import type { HttpExchange } from "../http/server.ts";
+import { type BrowserSettings, pageHeadersOf } from "./browser-settings.ts";
 import { COMMON_HEADERS, ConsoleError } from "./reply.ts";
 
 const PAGE = "index.html";
@@ -18,23 +19,6 @@ const TYPES: Readonly<Record<string, string>> = {
   svg: "image/svg+xml",
   woff2: "font/woff2",
 };
-const PAGE_POLICY = [
-  "default-src 'none'",
-  "script-src 'self'",
-  "style-src 'self'",
-  "img-src 'self' blob: data:",
-  "media-src 'self'",
-  "font-src 'self'",
-  "connect-src 'self'",
-  "form-action 'self'",
-  "frame-ancestors 'none'",
-  "base-uri 'none'",
-  "require-trusted-types-for 'script'",
-].join("; ");
-const PAGE_HEADERS: HeaderList = [
-  ["Content-Security-Policy", PAGE_POLICY],
-  ["Cache-Control", "no-cache"],
-];
 /** The names of all other files contain a hash of their content. */
 const FILE_HEADERS: HeaderList = [["Cache-Control", "public, max-age=31536000, immutable"]];
 
@@ -42,7 +26,10 @@ export class Assets {
   private readonly files: ReadonlyMap<string, Uint8Array>;
   private readonly recoded = new Map<string, Promise<Uint8Array>>();
 
-  constructor(archive: Uint8Array) {
+  constructor(
+    archive: Uint8Array,
+    private readonly settings: () => Promise<BrowserSettings>,
+  ) {
     this.files = new Map(Object.entries(unzipSync(archive)));
   }
 
@@ -57,10 +44,14 @@ export class Assets {
       ["Content-Type", TYPES[name.slice(name.lastIndexOf(".") + 1)] ?? "application/octet-stream"],
       ["Vary", "Accept-Encoding"],
       ...(encoding === undefined ? [] : [["Content-Encoding", encoding] as const]),
-      ...COMMON_HEADERS,
-      ...(name === PAGE ? PAGE_HEADERS : FILE_HEADERS),
+      ...(name === PAGE ? await this.pageHeaders() : [...COMMON_HEADERS, ...FILE_HEADERS]),
     ];
     await response.send(200, headers, encoding === "br" ? packed : await this.recode(name, packed, encoding));
+  }
+
+  private async pageHeaders(): Promise<HeaderList> {
+    const common = COMMON_HEADERS.filter(([name]) => name !== "Referrer-Policy");
+    return [...common, ...pageHeadersOf(await this.settings()), ["Cache-Control", "no-cache"]];
   }
 
   private recode(name: string, packed: Uint8Array, encoding: string | undefined): Promise<Uint8Array> {

@@ -23,7 +23,8 @@ export async function serveGateway(exchange: HttpExchange, api: HttpHandler, lim
   const authorization = request.headers.get("authorization") ?? "";
   const isSts = isStsForm(request);
   const isSigned = authorization.startsWith("AWS4-HMAC-SHA256 ") || /(?:^|&)X-Amz-Signature=/.test(request.rawQuery);
-  if (!isSigned && !isSts) throw new ConsoleError("AccessDenied", "The console passes on signed requests only.");
+  if (!isSigned && !isSts && !isUploadForm(request))
+    throw new ConsoleError("AccessDenied", "The console passes on signed requests only.");
 
   const signingIn = isSts ? /Credential=([^/]{1,256})/.exec(authorization)?.[1] : undefined;
   const attempt = signingIn === undefined ? undefined : limiter.begin(signingIn, request.remoteAddress);
@@ -46,12 +47,21 @@ function isStsForm({ method, rawPath, headers }: HttpRequest): boolean {
   return method === "POST" && rawPath === "/" && isForm;
 }
 
+/** PostObject. Its signature is in the body, so the S3 handler checks that there is one. */
+function isUploadForm({ method, rawPath, rawQuery, headers }: HttpRequest): boolean {
+  const isForm = (headers.get("content-type") ?? "").startsWith("multipart/form-data;");
+  return method === "POST" && /^\/[a-z0-9][a-z0-9.-]+$/.test(rawPath) && rawQuery === "" && isForm;
+}
+
 function innerRequest(outer: HttpRequest): HttpRequest {
   const target = Buffer.from(new URLSearchParams(outer.rawQuery).get("t") ?? "", "base64url").toString("latin1");
   if (!TARGET.test(target)) throw new ConsoleError("InvalidRequest", "The parameter t is not a request target.");
   const question = target.indexOf("?");
   const headers = new Map(outer.headers).set("host", SIGNED_HOST);
   for (const name of DROPPED_HEADERS) headers.delete(name);
+  // Browsers add Cache-Control to conditional requests. An upload must not store that as the object's metadata.
+  if (!/SignedHeaders=(?:[^,]*;)?cache-control;/.test(headers.get("authorization") ?? ""))
+    headers.delete("cache-control");
   return {
     method: outer.method,
     rawPath: question < 0 ? target : target.slice(0, question),
@@ -60,6 +70,7 @@ function innerRequest(outer: HttpRequest): HttpRequest {
     remoteAddress: outer.remoteAddress,
     isTls: outer.isTls,
     clientCertificate: null,
+    needsSignedForm: true,
     body: outer.body,
     signal: outer.signal,
   };

@@ -9,6 +9,7 @@ import type { Identities } from "../iam/principal.ts";
 import type { StsProviders } from "../iam/sts.ts";
 import type { Clock } from "../sys/clock.ts";
 import { Assets } from "./assets.ts";
+import type { BrowserSettings } from "./browser-settings.ts";
 import { Cookie } from "./cookies.ts";
 import { serveGateway } from "./gateway.ts";
 import { OpenIdLogin } from "./openid-login.ts";
@@ -21,6 +22,8 @@ export interface ConsoleOptions {
   readonly api: HttpHandler;
   /** The built browser application. */
   readonly archive: Uint8Array;
+  /** Returns the current `browser` settings. */
+  readonly settings: () => Promise<BrowserSettings>;
   readonly identities: Identities;
   readonly providers: StsProviders;
   readonly deploymentId: string;
@@ -30,7 +33,7 @@ export interface ConsoleOptions {
 
 /** Returns the handler. Its own errors are JSON, `{Code, Message}`, like those of the admin API. */
 export function consoleHandler(options: ConsoleOptions): HttpHandler {
-  const assets = new Assets(options.archive);
+  const assets = new Assets(options.archive, options.settings);
   const limiter = new LoginLimiter(() => options.clock.elapsedMs());
   const endpoints = endpointsOf(options);
   const route: HttpHandler = (exchange) => {

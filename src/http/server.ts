@@ -77,6 +77,8 @@ export interface HttpRequest {
   readonly isTls: boolean;
   /** The client's TLS certificate, or null if it has none or was not asked for one. */
   readonly clientCertificate: ClientCertificate | null;
+  /** Set for a form that must be refused unless it is signed, which only its body can tell. */
+  readonly needsSignedForm?: boolean;
   /** Empty if the request has neither a Content-Length nor chunked encoding. */
   readonly body: ByteSource;
   /** Cancelled when the client disconnects. */

@@ -37,6 +37,7 @@ import {
   isLeafPath,
   policyPath,
 } from "./iam-state.ts";
+import { KeyUse } from "./key-use.ts";
 import type { Account, FoundIdentity, Identities } from "./principal.ts";
 import { Principals } from "./principals.ts";
 
@@ -84,8 +85,10 @@ export class IamStore implements Identities, IamWriter {
   private stopped = false;
   /** Users whose excess of temporary keys was logged. */
   private readonly trimmed = new Set<string>();
+  readonly keyUse: KeyUse;
 
   constructor(readonly options: IamOptions) {
+    this.keyUse = new KeyUse(options.documents, (key) => this.state.identities.service.has(key));
     this.principals = this.principalsOf(this.current);
     options.register.listen((paths) => this.applyChanges(paths));
   }
@@ -97,7 +100,9 @@ export class IamStore implements Identities, IamWriter {
       if (!this.loaded) throw this.notLoaded();
       if (!this.options.register.isGood) throw new IamError("NotLoaded", "This node cannot read its peers' changes");
     }
-    return this.principals.find(accessKey);
+    const found = this.principals.find(accessKey);
+    if (found?.principal.kind === "service-account") this.keyUse.note(accessKey);
+    return found;
   }
   accountById(canonicalId: string): Account | null {
     return this.principals.accountById(canonicalId);

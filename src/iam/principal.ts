@@ -34,7 +34,12 @@ export interface FoundIdentity {
   /** The required value of x-amz-security-token. Null if the header must be absent. */
   readonly sessionToken: string | null;
   readonly principal: Principal;
+  /** Whether it is the expiring key of a shared link. Its presigned URLs may last as long as the key itself. */
+  readonly isLink?: boolean;
 }
+
+/** The name of a service account that belongs to a shared link. */
+export const LINK_NAME = /^link-[A-Za-z0-9]{8}$/;
 
 /**
  * Looks up the key that signed a request again. Returns null if it has been revoked or its secret has changed.

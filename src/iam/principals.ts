@@ -15,6 +15,7 @@ import {
   canonicalIdOf,
   type FoundIdentity,
   type Identities,
+  LINK_NAME,
   type Principal,
   ROOT_ACCOUNT_ID,
   ROOT_DISPLAY_NAME,
@@ -150,7 +151,9 @@ export class Principals implements Identities {
     const principal = kind === "user" ? this.user(accessKey) : this.child(kind, identity);
     if (principal === null) return null;
     const sessionToken = kind === "sts" ? clientTokenOf(identity) : null;
-    return { found: { secretKey: identity.secretKey, sessionToken, principal }, expiresMs };
+    const found = { secretKey: identity.secretKey, sessionToken, principal };
+    const isLink = kind === "service" && expiresMs !== null && LINK_NAME.test(identity.name);
+    return { found: isLink ? { ...found, isLink } : found, expiresMs };
   }
 
   private user(accessKey: string): Principal {

@@ -4,14 +4,18 @@
  */
 import { type ListenAddress, reachableHost } from "../config/option-values.ts";
 import type { ServerOptions } from "../config/options.ts";
+import type { BrowserSettings } from "../console/browser-settings.ts";
+import { messageOf } from "../core/message-of.ts";
 import { HttpError } from "../http/error.ts";
 import type { HttpHandler, HttpRequest, RunningServer } from "../http/server.ts";
+import { DEFAULT_TARGET } from "../settings/config-table.ts";
 import type { OpenedIdentities } from "./open-identities.ts";
 import type { Runtime } from "./open-store.ts";
 import { routerOf } from "./router.ts";
 
 const S3_PORT = 9000;
 const CONSOLE_PORT = 9001;
+const SETTINGS_WAIT_MS = 2_000;
 
 export interface ConsoleListenerDeps extends Pick<Runtime, "clock" | "log"> {
   readonly options: ServerOptions;
@@ -98,12 +102,36 @@ export class ConsoleListener {
     return consoleHandler({
       api: s3.handle,
       archive: await readConsoleArchive(),
+      settings: this.settingsReader(),
       identities: identities.iam,
       providers: identities.providers,
       deploymentId,
       site: { name: siteName ?? "", region, s3Address: serverUrl, s3Port: s3.port, s3Scheme: scheme },
       clock,
     });
+  }
+
+  /** Returns a reader of the `browser` settings. While the drives fail or hang, it gives the last known ones. */
+  private settingsReader(): () => Promise<BrowserSettings> {
+    const { identities, clock, log } = this.deps;
+    const { config } = identities;
+    let known = config.effectiveOfEnvironment()("browser");
+    let reading: Promise<typeof known> | null = null;
+    config.changes.listen(() => {
+      reading = null;
+    });
+    return async () => {
+      const timeout = Promise.withResolvers<null>();
+      const cancelTimer = clock.after(SETTINGS_WAIT_MS, () => timeout.resolve(null));
+      try {
+        known = (await Promise.race([(reading ??= config.effective("browser")), timeout.promise])) ?? known;
+      } catch (error) {
+        reading = null;
+        log.debug("console settings not read", { message: messageOf(error) });
+      }
+      cancelTimer();
+      return known.get(DEFAULT_TARGET) ?? new Map();
+    };
   }
 }
 

@@ -26,6 +26,7 @@ import { globalCors } from "../s3/operations/cors.ts";
 import { createS3Handler } from "../s3/pipeline.ts";
 import { isStsRequest, serveSts } from "../s3/sts.ts";
 import { errorCodeOf, errorMessageOf, errorStatusOf } from "../s3/wire/error-reply.ts";
+import type { TakeoverReport } from "../settings/takeover-report.ts";
 import type { SiteReplication } from "../sites/site-replication.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
@@ -52,6 +53,7 @@ export interface FrontOptions {
   readonly identities: OpenedIdentities;
   readonly metrics: Metrics;
   readonly history: MetricHistory;
+  readonly takeover: TakeoverReport;
   readonly observers: Observers;
   readonly replicator: Replicator;
   readonly sites: SiteReplication;
@@ -155,6 +157,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       ...(peerNodes === null ? {} : { nodes: peerNodes }),
       peers: store.peers,
       history: shared.history,
+      takeover: shared.takeover,
       observers: shared.observers,
       log: runtime.log,
       speedTests: speedTestsOf(store, objects, () => shared.observers.feeds.isStopped),

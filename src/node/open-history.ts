@@ -1,5 +1,9 @@
 /** Connects the metric history to the counters and gauges that it records. */
+
+import { usageOfBuckets } from "../erasure/list/bucket-usage.ts";
 import { usableSpaceOf } from "../erasure/pools/set-space.ts";
+import type { KeyUse } from "../iam/key-use.ts";
+import { bucketSizeRecorder } from "../observe/history/bucket-sizes.ts";
 import { MetricHistory } from "../observe/history/metric-history.ts";
 import type { Sample } from "../observe/history/series.ts";
 import type { ApiCounter, RequestCounters } from "../observe/request-counters.ts";
@@ -10,6 +14,7 @@ import type { OpenedStore, Runtime } from "./open-store.ts";
 export function openHistory(
   { pools, peers, sets }: OpenedStore,
   requests: RequestCounters,
+  keyUse: KeyUse,
   { clock, log }: Runtime,
 ): MetricHistory {
   const localSlots = () => sets.flatMap(({ slots }) => slots).filter(({ remote }) => remote === null);
@@ -20,6 +25,7 @@ export function openHistory(
       memoryBytes: residentBytes(),
       driveLatencyMs: Math.max(0, ...localSlots().map(({ guard }) => mean([...guard.stats().meanMs.values()]))),
     }),
+    recorders: [(nowMs) => keyUse.save(nowMs), bucketSizeRecorder(pools, () => usageOfBuckets(pools))],
     async space() {
       const { totalBytes, freeBytes } = await usableSpaceOf(pools.allSets);
       return { usedBytes: totalBytes - freeBytes, usableBytes: totalBytes };

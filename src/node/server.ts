@@ -191,10 +191,10 @@ export async function startServer(
   const parts = { store, maintenance, peerNodes, objects, identities, metrics, observers, ...jobs, ...replication };
   const front = { ...parts, notifier, options, runtime, trust, scheme, serviceRequested: serviceRequested.resolve };
   sockets.slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
-  const http = openPorts(front, endpoints, open, sockets);
+  const notice = startTakeoverNotice({ objects, config, sets: pools.allSets, log });
+  const http = openPorts({ ...front, takeover: notice.report }, endpoints, open, sockets);
   maintenance.start();
   replication.start();
-  const notice = startTakeoverNotice({ objects, config, sets: pools.allSets, log });
 
   return {
     url: origin(),
@@ -247,7 +247,7 @@ function openPorts(
         { ...sockets, handlerAt: () => handler },
       ),
   });
-  const history = openHistory(store, front.metrics.requests, front.runtime);
+  const history = openHistory(store, front.metrics.requests, identities.iam.keyUse, front.runtime);
   const handlerAt = (port: number): HttpHandler =>
     webConsole.redirecting(maintenance.load.counted(frontOf({ ...front, history }, port)));
   const s3 = open(handlerAt, identities.providers.certificates);

@@ -88,7 +88,12 @@ export const SUB_SYSTEMS: ReadonlyMap<string, SubSystem> = new Map([
   ["ilm", kept("lifecycle", "transition_workers=100 expiration_workers=100")],
   [
     "browser",
-    kept("the web console", "csp_policy hsts_seconds=0 hsts_include_subdomains=off hsts_preload=off referrer_policy"),
+    {
+      description: "security headers of the web console",
+      keys: keysFrom("csp_policy hsts_seconds=0 hsts_include_subdomains=off hsts_preload=off referrer_policy"),
+      isDynamic: true,
+      hasTargets: false,
+    },
   ],
   ["subnet", kept("registration with the vendor of MinIO", "license api_key proxy")],
   ["callhome", kept("reports to the vendor of MinIO", "enable=off frequency=24h")],

@@ -1,6 +1,8 @@
 /** Admin API: canned policies, and the users and groups to which they are attached. Source: docs/admin.md §3.3. */
 import { formatRfc3339 } from "../../core/formats/go-time.ts";
+import { messageOf } from "../../core/message-of.ts";
 import { Pace } from "../../core/pace.ts";
+import type { ConfigDocuments } from "../../iam/config-documents.ts";
 import { type JsonObject, policyNames } from "../../iam/documents.ts";
 import { IamError } from "../../iam/iam-error.ts";
 import type { IamState, MappingKind } from "../../iam/iam-state.ts";
@@ -15,6 +17,7 @@ import {
   type Target,
 } from "../../iam/policies.ts";
 import { POLICY_BYTES_MAX } from "../../iam/policy/policy.ts";
+import { addRevision, removeRevisions } from "../../iam/policy-history.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField, textsField } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonObjectOf } from "../long-json.ts";
@@ -28,12 +31,29 @@ export async function addCannedPolicy(call: AdminCall): Promise<AdminReply> {
 
 /** Stores a policy if the caller has its permissions, and those of the policy that it replaces. */
 export async function storePolicy(call: AdminCall, name: string, document: JsonObject): Promise<void> {
-  await call.change(async (change) => {
+  const replaced = await call.change(async (change) => {
     call.demandNotDenied("CreatePolicy");
     demandDocument(call, document);
     demandPoliciesNamed(call, [name]);
+    const before = change.state.policies.get(name)?.document;
     await putPolicy(change, name, document);
+    return before;
   });
+  if (replaced === undefined || Bun.deepEquals(replaced, document)) return;
+  const revision = { document: replaced, replacedMs: call.context.clock.nowMs(), replacedBy: call.ownUser };
+  await changeHistory(call, (documents) => addRevision(documents, name, revision));
+}
+
+/** The policy has been changed already, so a failure here must not be reported as a failure of that change. */
+async function changeHistory(
+  { context }: AdminCall,
+  work: (documents: ConfigDocuments) => Promise<void>,
+): Promise<void> {
+  try {
+    await work(context.iam.options.documents);
+  } catch (error) {
+    context.log.debug("policy history not saved", { message: messageOf(error) });
+  }
 }
 
 export function infoCannedPolicy(call: AdminCall): Promise<AdminReply> {
@@ -66,6 +86,7 @@ export async function removeCannedPolicy(call: AdminCall): Promise<AdminReply> {
     demandPoliciesNamed(call, [name]);
     await removePolicy(change, name);
   });
+  await changeHistory(call, (documents) => removeRevisions(documents, name));
   return emptyReply();
 }
 

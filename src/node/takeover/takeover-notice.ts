@@ -17,10 +17,14 @@ import {
   mayHaveOldFiles,
   TIER_CONFIG_PATH,
 } from "../../settings/ignored-settings.ts";
+import type { TakeoverReport } from "../../settings/takeover-report.ts";
 
 const SYSTEM_BUCKET = ".minio.sys";
 /** `sherd plan` names all buckets. */
 const BUCKET_LINES_MAX = 100;
+
+/** Documents of MinIO's scanner, which sherd never writes. */
+const MINIO_TRACES = ["buckets/.usage.json", "buckets/.bloomcycle.bin"];
 
 const QUORUM_POLL_MS = 1000;
 
@@ -31,12 +35,18 @@ export interface NoticeDeps {
   readonly log: Log;
 }
 
-export function startTakeoverNotice(deps: NoticeDeps): { stop(): Promise<void> } {
+export function startTakeoverNotice(deps: NoticeDeps): { readonly report: TakeoverReport; stop(): Promise<void> } {
   const stopping = new AbortController();
-  const done = run(deps, stopping.signal).catch((error: unknown) => {
-    if (!stopping.signal.aborted) deps.log.warn("stored settings not checked", { message: messageOf(error) });
-  });
+  const report: TakeoverReport = { isComplete: false, isFromMinio: false, ignored: [] };
+  const done = run(deps, report, stopping.signal)
+    .catch((error: unknown) => {
+      if (!stopping.signal.aborted) deps.log.warn("stored settings not checked", { message: messageOf(error) });
+    })
+    .finally(() => {
+      report.isComplete = true;
+    });
   return {
+    report,
     stop() {
       stopping.abort();
       return done;
@@ -44,12 +54,13 @@ export function startTakeoverNotice(deps: NoticeDeps): { stop(): Promise<void> }
   };
 }
 
-async function run(deps: NoticeDeps, stop: AbortSignal): Promise<void> {
+async function run(deps: NoticeDeps, report: TakeoverReport, stop: AbortSignal): Promise<void> {
   const { objects, sets } = deps;
   // Half of the drives cannot prove that a document is absent.
   while (!clusterHealth(sets).writable) await objects.clock.sleep(QUORUM_POLL_MS, stop);
   if (objects.hasTiers) objects.hasTiers = await hasTiers(objects.store);
-  await logIgnoredSettings(deps, stop);
+  await logIgnoredSettings(deps, report, stop);
+  for (const path of MINIO_TRACES) report.isFromMinio ||= !stop.aborted && (await exists(objects.store, path));
 }
 
 /** Whether objects may be in a remote tier. True if too few drives respond to rule it out. */
@@ -67,7 +78,11 @@ async function exists(store: Store, path: string): Promise<boolean> {
 }
 
 /** Read errors are logged, and the rest is still checked. */
-async function logIgnoredSettings({ objects, config, log }: NoticeDeps, stop: AbortSignal): Promise<void> {
+async function logIgnoredSettings(
+  { objects, config, log }: NoticeDeps,
+  report: TakeoverReport,
+  stop: AbortSignal,
+): Promise<void> {
   const { store, clock } = objects;
   let lines = 0;
   const check = async (place: { readonly bucket?: string }, find: () => Promise<readonly string[]>): Promise<void> => {
@@ -75,6 +90,7 @@ async function logIgnoredSettings({ objects, config, log }: NoticeDeps, stop: Ab
       const settings = (await find()).join(", ");
       if (settings === "") return;
       log.warn("stored settings have no effect", { ...place, settings });
+      report.ignored.push({ ...place, settings });
     } catch (error) {
       log.warn("stored settings not checked", { ...place, message: messageOf(error) });
     }

@@ -33,6 +33,8 @@ export interface HistoryDeps {
   gauges(): Sample;
   /** Gauges that need the drives. They are read only when a point is archived. */
   space(): Promise<Sample>;
+  /** Other records. Each is given the time after a point has been archived. */
+  readonly recorders?: readonly ((nowMs: number) => Promise<void>)[];
 }
 
 export class MetricHistory {
@@ -131,6 +133,7 @@ export class MetricHistory {
     try {
       const sample = { ...meanOf(samples), ...(await this.deps.space()) };
       await this.archive.add(this.deps.peers.place.number, [startMs, sample]);
+      for (const record of this.deps.recorders ?? []) await record(this.deps.clock.nowMs());
     } catch (error) {
       this.deps.log.debug("metric history not saved", { message: String(error) });
     }

@@ -33,6 +33,7 @@ import {
 
 const SKEW_MS = 15 * 60 * 1000;
 const EXPIRES_MAX_S = 604_800;
+const LINK_EXPIRES_MAX_S = 365 * 86_400;
 const SHOWN_BYTES_MAX = 2_048;
 
 export interface AuthOptions {
@@ -251,7 +252,7 @@ function authenticatePresigned(request: HttpRequest, query: Query, options: Auth
       code,
       `Invalid credential date "${scope.day}". This date is not the same as X-Amz-Date: "${dateText.slice(0, 8)}".`,
     );
-  const expires = secondsFrom(of("X-Amz-Expires"));
+  const expires = secondsFrom(of("X-Amz-Expires"), () => options.identities.find(scope.accessKey)?.isLink === true);
   const signedHeaders = signedHeadersOf(of("X-Amz-SignedHeaders"), code);
   const signature = of("X-Amz-Signature");
   const found = identityOf(scope, options, code);
@@ -295,12 +296,12 @@ function authenticatePresigned(request: HttpRequest, query: Query, options: Auth
   };
 }
 
-/** Parses X-Amz-Expires. */
-function secondsFrom(text: string): number {
+/** Parses X-Amz-Expires. The key of a shared link is exempt from the limit, because the key itself expires. */
+function secondsFrom(text: string, isLink: () => boolean): number {
   const code = "AuthorizationQueryParametersError";
   if (!/^-?\d+$/.test(text)) throw new WireError(code, "X-Amz-Expires should be a number");
   if (text.startsWith("-")) throw new WireError(code, "X-Amz-Expires must be non-negative");
-  if (Number(text) > EXPIRES_MAX_S)
+  if (Number(text) > EXPIRES_MAX_S && !(Number(text) <= LINK_EXPIRES_MAX_S && isLink()))
     throw new WireError(
       code,
       "X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires must be less than 604800 seconds",

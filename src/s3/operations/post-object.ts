@@ -82,6 +82,8 @@ export async function asPut(
   const fields = new Map([...form.fields, ["key", key], ["bucket", bucket]]);
   await request.signal.turnToParse?.(form.bytesBefore); // the signature, the policy and the tags come next
   const identity = authenticateForm(fields, auth);
+  if (request.needsSignedForm === true && identity.found === null)
+    throw new WireError("AccessDenied", "This address accepts signed forms only.");
   const policyText = fields.get("policy");
   const policy = policyText === undefined ? null : parsePostPolicy(policyText);
   if (policy !== null) demandAllowed(policy, fields, auth.nowMs());

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CONSOLE_HEADER, SESSION_PROOF_TEXT, SIGNED_HOST } from "../../../src/console/protocol.ts";
 import { SECRET, ServerProcess, USER } from "../../cluster/server-process.ts";
-import { sealedWith } from "../admin-client.ts";
+import { AdminClient, sealedWith } from "../admin-client.ts";
 import { exchange } from "../raw-http.ts";
 import { type Options, requestOf, texts } from "../server.ts";
 
@@ -124,4 +124,69 @@ test("a server starts although its console's port is taken", async () => {
   });
   expect(await other.until(({ event }) => event === "console address unavailable")).not.toBeNull();
   expect((await other.client.put("/bucket", "")).status).toBe(200);
+});
+
+const admin = new AdminClient(
+  { call: async (...request) => ({ ...(await gateway(...request)), code: "" }) },
+  USER,
+  SECRET,
+);
+
+test("the stored browser settings change the page's headers, and never those of an object", async () => {
+  const text = `browser hsts_seconds=600 hsts_preload=on referrer_policy=same-origin csp_policy="default-src 'self'"`;
+  const body = await sealedWith(SECRET, text);
+  expect((await gateway("PUT", "/minio/admin/v3/set-config-kv", { body })).status).toBe(200);
+  const { headers } = await fetch(url);
+  expect(
+    ["strict-transport-security", "referrer-policy", "content-security-policy"].map((name) => headers.get(name)),
+  ).toEqual(["max-age=600; preload", "same-origin", "default-src 'self'"]);
+  expect((await gateway("GET", "/bucket")).headers.get("content-security-policy")).toBe("sandbox; default-src 'none'");
+  await gateway("DELETE", "/minio/admin/v3/del-config-kv", { body: await sealedWith(SECRET, "browser") });
+});
+
+test("only the expiring key of a link may sign for more than a week, and its use is noted", async () => {
+  const expiration = new Date(Date.now() + 30 * 86_400_000).toISOString();
+  const statusWith = async (user: string, account: object) => {
+    const keys = { ...ROOT, user, secret: "secret-of-the-key" };
+    await admin.call("PUT", "add-service-account", { sealed: { accessKey: user, secretKey: keys.secret, ...account } });
+    return (await gateway("GET", "/bucket", { keys, presignSeconds: 30 * 86_400 })).status;
+  };
+  expect(await statusWith("of-link", { name: "link-abcd1234", expiration })).toBe(200);
+  expect(await statusWith("for-ever", { name: "link-abcd1235" })).toBe(400);
+  expect(await statusWith("of-backup", { name: "backup", expiration })).toBe(400);
+  await admin.call("PUT", "add-service-account", { sealed: { accessKey: "idle", secretKey: "secret-of-the-key" } });
+  expect((await admin.call("GET", "sherd/key-uses")).json).toMatchObject({
+    "of-link": { usedMs: expect.any(Number) },
+    idle: { usedMs: null },
+  });
+});
+
+test("the gateway refuses an unsigned form, even for a bucket that anyone may write to", async () => {
+  await server.client.put("/inbox", "");
+  const Statement = [{ Effect: "Allow", Principal: "*", Action: "s3:PutObject", Resource: "arn:aws:s3:::inbox/*" }];
+  await gateway("PUT", "/inbox", { query: "policy", body: JSON.stringify({ Version: "2012-10-17", Statement }) });
+  const body = new FormData();
+  body.append("key", "a");
+  body.append("file", new Blob(["content"]));
+  expect((await fetch(`${server.url}/inbox`, { method: "POST", body })).status).toBe(204);
+  expect((await fetch(`${url}/-/s3?t=${btoa("/inbox")}`, { method: "POST", body })).status).toBe(403);
+});
+
+test("a policy keeps its last 20 documents until it is removed", async () => {
+  const query = "name=changing";
+  const put = (Sid: string) =>
+    admin.call("PUT", "add-canned-policy", {
+      query,
+      plain: {
+        Version: "2012-10-17",
+        Statement: [{ Sid, Effect: "Allow", Action: ["s3:*"], Resource: ["arn:aws:s3:::a"] }],
+      },
+    });
+  const history = async () => (await admin.call("GET", "sherd/policy-history", { query })).json;
+  for (let i = 0; i < 23; i++) await put(`v${Math.min(i, 21)}`);
+  const revisions = await history();
+  expect(revisions).toHaveLength(20);
+  expect(revisions[0]).toMatchObject({ replacedBy: USER, document: { Statement: [{ Sid: "v20" }] } });
+  await admin.call("DELETE", "remove-canned-policy", { query });
+  expect(await history()).toEqual([]);
 });

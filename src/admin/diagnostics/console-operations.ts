@@ -1,0 +1,36 @@
+/** Admin API: records that only the console shows. Source: docs/admin.md §3.11. */
+import { policyRevisions } from "../../iam/policy-history.ts";
+import { readBucketSizes } from "../../observe/history/bucket-sizes.ts";
+import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
+
+/** Bucket → its daily sizes, for the buckets whose current size `accountinfo` shows to the caller. */
+export async function bucketSizes(call: AdminCall): Promise<AdminReply> {
+  const { pools, clock } = call.context;
+  const all = await readBucketSizes(pools, clock.nowMs());
+  const mayList = (bucket: string): boolean =>
+    call.mayDo({ action: "s3:ListBucket", resource: `arn:aws:s3:::${bucket}` });
+  return jsonReply(Object.fromEntries([...all].filter(([bucket]) => mayList(bucket))));
+}
+
+/** The last uses of the service accounts of the parameter `user`, by default of the caller's own. */
+export async function keyUses(call: AdminCall): Promise<AdminReply> {
+  const { iam, clock } = call.context;
+  const user = call.optional("user") || call.ownUser;
+  if (user !== call.ownUser) call.demand("ListServiceAccounts");
+  const uses = await iam.keyUse.read(clock.nowMs());
+  const keys = iam.state.childrenOf("service", user).map(({ accessKey, updatedNs }) => {
+    const usedMs = uses.of(accessKey);
+    return [accessKey, { usedMs, idleSinceMs: usedMs ?? Math.max(uses.sinceMs, Number(updatedNs / 1_000_000n)) }];
+  });
+  return jsonReply(Object.fromEntries(keys));
+}
+
+/** The earlier documents of the policy with the parameter `name`, newest first. */
+export async function policyHistory(call: AdminCall): Promise<AdminReply> {
+  return jsonReply(await policyRevisions(call.context.iam.options.documents, call.parameter("name")));
+}
+
+/** Whether the drives come from MinIO, and which of their stored settings had no effect when this node started. */
+export function takeoverReport({ context }: AdminCall): Promise<AdminReply> {
+  return Promise.resolve(jsonReply(context.takeover));
+}
