@@ -117,6 +117,50 @@ test("the editor finds a misspelt action, tries a request, and saves", async () 
   expect((await web.admin.call("GET", "info-canned-policy", { query: "name=editors" })).text).toContain(
     "s3:GetObjectTagging",
   );
+
+  await link(page, "History").click();
+  await sees(page.locator(".diff .added"), "s3:GetObjectTagging");
+  await inspect(page, "policy-history");
+  await button(page, "Edit the version before this").click();
+  await button(page, "Compare").click();
+  await sees(page.getByRole("dialog").locator(".removed"), "s3:GetObjectTagging");
+});
+
+test("a denial is traced to the bucket's policy, or to a disabled group", async () => {
+  await web.s3("PUT", "/closed");
+  const deny = {
+    Sid: "NotLena",
+    Effect: "Deny",
+    Principal: { AWS: "lena" },
+    Action: "s3:GetObject",
+    Resource: "arn:aws:s3:::closed/*",
+  };
+  await web.s3("PUT", "/closed", {
+    query: "policy",
+    body: JSON.stringify({ Version: "2012-10-17", Statement: [deny] }),
+  });
+  await web.admin.call("PUT", "add-user", {
+    query: "accessKey=lena",
+    sealed: { secretKey: "lena-secret", policy: "readonly" },
+  });
+  await web.admin.call("PUT", "update-group-members", { plain: { group: "interns", members: ["lena"] } });
+  const page = await web.open("/users?open=lena");
+  await page.getByLabel("On object").fill("closed/a");
+  await sees(page, "Denied by the bucket policy (NotLena");
+  await button(page, "More actions").click();
+  await page.getByRole("menuitem", { name: "New secret key" }).click();
+  await button(page, "Replace the secret key").click();
+  const keys = await shownKeys(page, "User name");
+  expect((await web.s3("GET", "/media/interviews/final/cut.txt", { keys })).status).toBe(200);
+  await button(page, "Done").click();
+
+  await page.getByRole("link", { name: /^Groups/ }).click();
+  await act(page, "interns", "Disable");
+  await sees(page.getByRole("grid"), "Disabled");
+  await page.goBack();
+  await page.getByLabel("On object").fill("media/a");
+  await sees(page, "the user's group interns is disabled");
+  await web.s3("DELETE", "/closed");
 });
 
 test("an access key keeps its restriction when it is renamed, can sign in, and ends when it is deleted", async () => {
@@ -151,11 +195,12 @@ test("a person with rights to one folder is offered it, and told what is missing
   await button(page, "Actions for cut.txt").click();
   await sees(
     page.getByRole("menuitem", { name: "Delete" }).last(),
-    "You need the permission s3:DeleteObject on media/interviews/final/cut.txt.",
+    "You need the permission s3:DeleteObject on media/interviews/final/cut.txt. The statement KeepFinalCuts in your policies denies it.",
   );
   await page.keyboard.press("Escape");
   await link(page, "media").click();
   await sees(page, "You need the permission s3:ListBucket on media/.");
+  await sees(page, "None of your policies allows it.");
   await link(page, "media/interviews/").waitFor();
   await inspect(page, "no-right");
 

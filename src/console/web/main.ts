@@ -8,6 +8,11 @@ import { greetServer } from "./sign-in/greeting.ts";
 async function start(): Promise<void> {
   applyPreferences();
   await greetServer();
+  if (new URLSearchParams(location.search).has("upload")) {
+    const { mountUploadPage } = await import("./upload-link/upload-page.tsx");
+    document.getElementById("sign-in")?.remove();
+    return mountUploadPage(document.getElementById("app") as HTMLElement);
+  }
   const signedIn = (await resumeSession()) ? null : showSignInForm();
   const [{ mountApp }] = await Promise.all([import("./shell/app.tsx"), signedIn]);
   document.getElementById("sign-in")?.remove();

@@ -1,7 +1,15 @@
 /** The signed-in person's buckets and permissions. The server's own policy code evaluates them in the browser. */
 import { useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
-import { allowsSome, evaluate, type Policy, parsePolicy, type Statement } from "../../../iam/policy/policy.ts";
+import {
+  type AccessRequest,
+  allowsSome,
+  evaluate,
+  type Policy,
+  parsePolicy,
+  type Statement,
+} from "../../../iam/policy/policy.ts";
+import { visibleName } from "../ui/format.ts";
 import { admin } from "./admin.ts";
 
 export interface BucketInfo {
@@ -20,12 +28,14 @@ export interface BucketInfo {
     readonly quota: { readonly quota?: number; readonly size?: number } | null;
     readonly public?: boolean;
     readonly lifecycle?: boolean;
+    /** The XML of the bucket's tags. */
+    readonly tagging?: string;
   } | null;
 }
 
 export interface Account {
   readonly AccountName: string;
-  readonly Policy: { readonly Statement: readonly unknown[] | null };
+  readonly Policy: { readonly Statement: readonly { readonly Sid?: string }[] | null };
   readonly Buckets: readonly BucketInfo[] | null;
 }
 
@@ -57,7 +67,10 @@ export class Rights {
 
   /** `action` is like "admin:ListUsers" or "s3:PutObject"; `resource` is "bucket" or "bucket/key". */
   may(action: string, resource = "", prefix = ""): boolean {
-    if (this.policies === null) return true;
+    return this.policies === null || evaluate(this.policies, this.question(action, resource, prefix)) === "allow";
+  }
+
+  private question(action: string, resource: string, prefix: string): AccessRequest {
     const name = [this.account?.AccountName ?? ""];
     const known: Record<string, string[]> = {
       "aws:username": name,
@@ -65,10 +78,21 @@ export class Rights {
       "s3:prefix": [prefix],
       "s3:delimiter": ["/"],
     };
-    const values = { get: (key: string) => known[key] };
-    return (
-      evaluate(this.policies, { action, resource: `arn:aws:s3:::${resource}`, principalNames: [], values }) === "allow"
-    );
+    return { action, resource: `arn:aws:s3:::${resource}`, principalNames: [], values: { get: (key) => known[key] } };
+  }
+
+  /** Says why the server has refused an action. For a listing, `path` is the bucket and the prefix. */
+  explain(action: string, path: string): string {
+    if (this.policies === null) return "";
+    const [, bucket = path, prefix = ""] = (action.startsWith("s3:ListBucket") && /^([^/]*)\/(.*)$/s.exec(path)) || [];
+    const question = this.question(action, bucket, prefix);
+    const verdicts = this.policies.map((policy) => evaluate([policy], question));
+    if (verdicts.includes("deny")) {
+      const { Sid } = this.account?.Policy.Statement?.[verdicts.indexOf("deny")] ?? {};
+      return `${Sid ? `The statement ${Sid}` : "A statement"} in your policies denies it.`;
+    }
+    if (!verdicts.includes("allow")) return "None of your policies allows it.";
+    return "Your policies allow it, but a condition, the bucket's policy or a restriction of your key does not.";
   }
 
   /** Whether an action is allowed on at least some resource. */
@@ -79,7 +103,7 @@ export class Rights {
   /** Returns why an action is not allowed, for the `denied` property of buttons and menu items, or undefined. */
   denied(action: string, resource = ""): string | undefined {
     if (this.may(action, resource)) return undefined;
-    return `You need the permission ${action}${resource === "" ? "" : ` on ${resource}`}.`;
+    return `You need the permission ${action}${resource === "" ? "" : ` on ${visibleName(resource)}`}. ${this.explain(action, resource)}`;
   }
 }
 

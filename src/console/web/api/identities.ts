@@ -1,5 +1,5 @@
 /** Users, groups and policies: queries and changes of the admin API. Changes throw ApiError. */
-import { useQuery } from "@tanstack/react-query";
+import { queryOptions, useQuery } from "@tanstack/react-query";
 import { useRights } from "./account.ts";
 import { admin } from "./admin.ts";
 
@@ -45,6 +45,33 @@ export function useUsers() {
 /** The names of all groups. */
 export function useGroups() {
   return useIdentities("groups", "admin:ListGroups", () => admin<string[]>("GET", "groups"));
+}
+
+export interface Group {
+  readonly name: string;
+  readonly isEnabled: boolean;
+  readonly members: readonly string[];
+  readonly policies: readonly string[];
+}
+
+/** The query of one group. */
+export function groupQuery(group: string) {
+  return queryOptions({
+    queryKey: ["identities", "group", group],
+    staleTime: 5_000,
+    async queryFn({ signal }): Promise<Group> {
+      const found = await admin<{ status: string; members: string[] | null; policy: string }>("GET", "group", {
+        query: { group },
+        signal,
+      });
+      return {
+        name: group,
+        isEnabled: found.status === "enabled",
+        members: found.members ?? [],
+        policies: namesOf(found.policy),
+      };
+    },
+  });
 }
 
 /** The name of each policy → its document. */

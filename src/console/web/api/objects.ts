@@ -1,6 +1,8 @@
 /** Listing, copying and deleting objects and their versions. All functions throw ApiError. */
+
 import { ORIGINAL_HEADER_PREFIX } from "../../protocol.ts";
 import { ApiError, orElse } from "./errors.ts";
+import { METADATA_PREFIX } from "./metadata.ts";
 import { pathOf, s3, s3Xml } from "./s3.ts";
 import type { Query } from "./sign.ts";
 import { childrenOf, element, textOf } from "./xml.ts";
@@ -9,7 +11,8 @@ import { childrenOf, element, textOf } from "./xml.ts";
 const COPY_BYTES_MAX = 5 * 1024 ** 3;
 const COPY_PART_BYTES = 1024 ** 3;
 /** The headers that describe an object. A copy in parts must repeat them. */
-const DESCRIBING = /^(?:content-(?:type|encoding|language|disposition)|cache-control|expires|x-amz-meta-.*)$/;
+const DESCRIBING =
+  /^(?:content-(?:type|encoding|language|disposition)|cache-control|expires|x-amz-(?:meta-.*|website-redirect-location))$/;
 /** How an object is stored. S3 does not carry this over to a copy unless it is asked to. */
 const STORING = /^x-amz-server-side-encryption(?:-aws-kms-key-id)?: |^x-amz-storage-class: REDUCED_REDUNDANCY$/;
 
@@ -33,6 +36,8 @@ export interface Listing {
   readonly withVersions?: boolean;
   readonly startAfter?: string;
   readonly max?: number;
+  /** Whether the prefix leads into a zip archive, as in "photos.zip/". */
+  readonly isInArchive?: boolean;
 }
 
 export interface ListPage {
@@ -61,7 +66,8 @@ export async function listPage(
     ...{ prefix, delimiter: isDeep ? undefined : "/", "encoding-type": "url", "max-keys": max?.toString() },
     ...from,
   };
-  const root = await s3Xml("GET", bucket, { query, signal });
+  const headers = listing.isInArchive ? { "x-minio-extract": "true" } : undefined;
+  const root = await s3Xml("GET", bucket, { query, headers, signal });
   const entries = [...root.children].flatMap((node) => entryOf(node) ?? []);
   entries.sort((a, b) => Number(b.kind === "folder") - Number(a.kind === "folder"));
   const next = withVersions
@@ -166,6 +172,8 @@ export interface CopyTarget {
   readonly key: string;
   /** Without it, the copy fails with PreconditionFailed if the key exists. */
   readonly mayReplace: boolean;
+  /** For a copy onto the object itself: turns the headers that it has into those that it gets. */
+  readonly rewrite?: (headers: Record<string, string>) => Record<string, string>;
 }
 
 /** Copies an object or version on the server, with its metadata, tags and encryption, unless it has changed. */
@@ -175,14 +183,18 @@ export async function copyObject(bucket: string, from: Entry, to: CopyTarget, si
     "x-amz-copy-source-if-match": from.etag,
   };
   const guard: Record<string, string> = to.mayReplace ? {} : { "if-none-match": "*" };
+  // A write that lands between reading the source and storing the copy would otherwise be undone.
+  if (to.rewrite !== undefined) guard["if-match"] = from.etag;
   const { key } = to;
   const head = Object.entries(await headersOf(bucket, from, signal));
   const storing = Object.fromEntries(head.filter((header) => STORING.test(header.join(": "))));
+  const kept = { ...storing, ...Object.fromEntries(head.filter(([name]) => DESCRIBING.test(name))) };
+  const headers = to.rewrite?.(kept) ?? kept;
   if (from.size <= COPY_BYTES_MAX) {
-    await s3Xml("PUT", to.bucket, { key, headers: { ...source, ...storing, ...guard }, signal });
+    const own = to.rewrite === undefined ? storing : { ...headers, "x-amz-metadata-directive": "REPLACE" };
+    await s3Xml("PUT", to.bucket, { key, headers: { ...source, ...own, ...guard }, signal });
     return;
   }
-  const headers = { ...storing, ...Object.fromEntries(head.filter(([name]) => DESCRIBING.test(name))) };
   const tags = await orElse(tagsOf(bucket, from.key, from.versionId), [], "AccessDenied");
   if (tags.length > 0) headers["x-amz-tagging"] = new URLSearchParams(tags).toString();
   const uploadId = textOf(await s3Xml("POST", to.bucket, { key, query: { uploads: "" }, headers, signal }), "UploadId");
@@ -199,6 +211,27 @@ export async function copyObject(bucket: string, from: Entry, to: CopyTarget, si
   } catch (error) {
     await Promise.allSettled([s3("DELETE", to.bucket, { key, query: { uploadId } })]);
     throw error;
+  }
+}
+
+/** Changes some headers of an object ("" removes one) and replaces its user metadata, unless it has changed. */
+export async function replaceMetadata(
+  bucket: string,
+  entry: Entry,
+  changed: Record<string, string>,
+  metadata: Record<string, string>,
+): Promise<void> {
+  const rewrite = (old: Record<string, string>) => {
+    const kept = Object.entries({ ...old, ...changed }).filter(
+      ([name, value]) => value !== "" && !name.startsWith(METADATA_PREFIX),
+    );
+    return { ...Object.fromEntries(kept), ...metadata };
+  };
+  try {
+    await copyObject(bucket, entry, { bucket, key: entry.key, mayReplace: true, rewrite });
+  } catch (error) {
+    if (!(error instanceof ApiError && error.code === "PreconditionFailed")) throw error;
+    throw new ApiError(412, error.code, "Somebody has replaced this object in the meantime.", error.requestId);
   }
 }
 

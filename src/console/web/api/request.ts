@@ -45,8 +45,8 @@ export function send(request: ApiRequest, options?: SendOptions): Promise<Respon
   return withSession((keys) => sendWith(keys, request, options));
 }
 
-/** Only XMLHttpRequest reports the progress of an upload. */
-function upload(
+/** Like `reach`, with the progress of the body, which only XMLHttpRequest reports. */
+export function upload(
   url: string,
   init: { method: string; headers: Record<string, string>; body: BodyInit; signal: AbortSignal | undefined },
   onProgress: (bytes: number) => void,

@@ -1,7 +1,9 @@
 /** Signs requests for the gateway with Signature Version 4, in JavaScript: plain http has no `crypto.subtle`. */
+
 import { Sha256 } from "@aws-crypto/sha256-js";
 import { SignatureV4 } from "@smithy/signature-v4";
 import { SIGNED_HOST } from "../../protocol.ts";
+import { headerText } from "./metadata.ts";
 import { region, serverNowMs } from "./server.ts";
 
 export interface Keys {
@@ -73,20 +75,50 @@ function signable({ method, path, query = {}, headers, body }: ApiRequest, host:
 
 /** Returns the headers to send, including the signature. */
 export async function signedHeaders(keys: Keys, request: ApiRequest, service = "s3"): Promise<Record<string, string>> {
-  const signingDate = new Date(serverNowMs());
-  const signed = await signerOf(keys, service).sign(signable(request, SIGNED_HOST), { signingDate });
+  // The gateway drops Cache-Control unless it is signed.
+  const options = { signingDate: new Date(serverNowMs()), signableHeaders: new Set(["cache-control"]) };
+  // A browser sends each character of a header as one byte, and the signer would encode it as UTF-8 once more.
+  const texts = Object.fromEntries(
+    Object.entries(request.headers ?? {}).map(([name, value]) => [name, headerText(value)]),
+  );
+  const signed = await signerOf(keys, service).sign(signable({ ...request, headers: texts }, SIGNED_HOST), options);
   const { host: _, ...headers } = signed.headers;
-  return headers;
+  return { ...headers, ...request.headers };
+}
+
+/** Returns the date and the credential, as a presigned URL and a POST policy name them. */
+export function scopeOf({ accessKeyId }: Keys, timeMs: number): { date: string; credential: string } {
+  const date = new Date(timeMs).toISOString().replace(/[-:]|\.\d+/g, "");
+  return { date, credential: `${accessKeyId}/${date.slice(0, 8)}/${region()}/s3/aws4_request` };
+}
+
+/** Returns the signature of a POST policy, in hexadecimal. */
+export function signatureOf(keys: Keys, policy: string, timeMs: number): Promise<string> {
+  return signerOf(keys, "s3").sign(policy, { signingDate: new Date(timeMs) });
 }
 
 /**
  * Returns a presigned URL that is valid for `seconds`. It leads to the S3 API at `origin`, or without that through the
- * gateway, relative to the page.
+ * gateway, relative to the page. The signer's own `presign` refuses more than a week, which shared links may have.
  */
 export async function presignedUrl(keys: Keys, request: ApiRequest, seconds: number, origin?: string): Promise<string> {
-  const host = origin === undefined ? SIGNED_HOST : new URL(origin).host;
-  const options = { expiresIn: seconds, signingDate: new Date(serverNowMs()) };
-  const signed = await signerOf(keys, "s3").presign(signable({ ...request, headers: UNSIGNED }, host), options);
-  const query = signed.query as Query;
-  return origin === undefined ? gatewayUrl(request.path, query) : origin + targetOf(request.path, query);
+  const [host, nowMs] = [origin === undefined ? SIGNED_HOST : new URL(origin).host, serverNowMs()];
+  const { date, credential } = scopeOf(keys, nowMs);
+  const query = {
+    ...request.query,
+    "X-Amz-Algorithm": "AWS4-HMAC-SHA256",
+    "X-Amz-Credential": credential,
+    "X-Amz-Date": date,
+    "X-Amz-Expires": String(seconds),
+    "X-Amz-Security-Token": keys.sessionToken,
+    "X-Amz-SignedHeaders": "host",
+  };
+  const unsignableHeaders = new Set(["x-amz-date", "x-amz-security-token", "x-amz-content-sha256"]);
+  const options = { signingDate: new Date(nowMs), unsignableHeaders };
+  const { headers } = await signerOf(keys, "s3").sign(
+    signable({ ...request, query, headers: UNSIGNED }, host),
+    options,
+  );
+  const signed = { ...query, "X-Amz-Signature": headers["authorization"]?.split("Signature=")[1] };
+  return origin === undefined ? gatewayUrl(request.path, signed) : origin + targetOf(request.path, signed);
 }

@@ -1,8 +1,10 @@
 /** Lines above every page about the connection and the session, and the dialog that renews a session in place. */
+import { useQuery } from "@tanstack/react-query";
 import { useEffect, useState } from "react";
+import { admin } from "../api/admin.ts";
 import { background, sleep } from "../api/background.ts";
 import { ApiError } from "../api/errors.ts";
-import { consoleCall, isReachable, serverNowMs } from "../api/server.ts";
+import { consoleCall, hello, isReachable, serverNowMs } from "../api/server.ts";
 import {
   renewWithProvider,
   resumeSession,
@@ -11,6 +13,7 @@ import {
   signInWithKey,
   signInWithLdap,
 } from "../api/session.ts";
+import { type ServerInfo, useFullSummary } from "../api/status.ts";
 import { signInProblem } from "../sign-in/form.ts";
 import { Button } from "../ui/controls.tsx";
 import { FormDialog } from "../ui/dialog.tsx";
@@ -20,6 +23,8 @@ import { refreshAll } from "../ui/queries.ts";
 import { useStore } from "../ui/use-store.ts";
 import { signOut } from "./sign-out.ts";
 
+const OTHER_NODES_MS = 10_000;
+const OTHER_NODES_MAX = 4;
 const WARNING_MS = 5 * 60_000;
 /** Providers' tokens often last only five minutes, so they are renewed late. */
 const RENEWAL_MS = 45_000;
@@ -28,9 +33,10 @@ export function Banners() {
   const current = useStore(session) as Session;
   const isEnding = useIsEnding(current);
   const [isRenewing, setRenewing] = useState(false);
+  const nodes = useNodeNames();
   return (
     <>
-      {!useStore(isReachable) && <Unreachable />}
+      {!useStore(isReachable) && <Unreachable nodes={nodes} />}
       {current.usesDefaultCredentials && (
         <p className="banner">
           <span>
@@ -52,7 +58,27 @@ export function Banners() {
   );
 }
 
-function Unreachable() {
+/** Returns the S3 addresses of the other nodes. They are read beforehand, for the time when this one is down. */
+function useNodeNames(): readonly string[] {
+  const { data } = useQuery({
+    queryKey: ["node names"],
+    queryFn: async () => (await admin<ServerInfo>("GET", "info")).servers.map(({ endpoint }) => endpoint),
+    enabled: (useFullSummary()?.nodes.all ?? 1) > 1,
+    staleTime: "static",
+  });
+  const { s3Port, s3Scheme } = hello.get();
+  return (data ?? [])
+    .filter((name) => name !== `${location.hostname}:${s3Port}`)
+    .map((name) => `${s3Scheme}://${name}`);
+}
+
+/** `nodes` are S3 addresses, which redirect a browser to their console. */
+function Unreachable({ nodes }: { nodes: readonly string[] }) {
+  const [isLong, setLong] = useState(false);
+  useEffect(() => {
+    const timer = setTimeout(() => setLong(true), OTHER_NODES_MS);
+    return () => clearTimeout(timer);
+  }, []);
   useEffect(() => {
     let isShown = true;
     const probe = async () => {
@@ -70,6 +96,13 @@ function Unreachable() {
   return (
     <p className="banner red" role="alert">
       <span>The server is not responding. Trying again…</span>
+      {isLong && nodes.length > 0 && "Or open another node:"}
+      {isLong &&
+        nodes.slice(0, OTHER_NODES_MAX).map((url) => (
+          <a key={url} href={`${url}/${location.hash}`}>
+            {url.replace(/^\w+:\/\//, "")}
+          </a>
+        ))}
     </p>
   );
 }

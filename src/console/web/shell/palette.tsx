@@ -21,6 +21,7 @@ const SHORTCUTS = [
   ["Space, Ctrl A", "Select one row, or all loaded rows"],
   ["u", "Upload"],
   ["d, s", "Download or share the open object"],
+  ["← →", "Open the previous or the next object"],
   ["Delete", "Delete the selection"],
   ["Esc", "Close"],
 ] as const;

@@ -1,13 +1,16 @@
 /** The navigation rail. On small screens it is a bar with a menu. */
+
 import { EllipsisVertical, KeyRound, LogOut, Menu, Palette, X } from "lucide-react";
 import { Fragment, useEffect, useState } from "react";
 import { useRights } from "../api/account.ts";
 import { background } from "../api/background.ts";
 import { hello } from "../api/server.ts";
 import { type Session, session } from "../api/session.ts";
+import { useFullSummary } from "../api/status.ts";
 import { Button, classes, Icon, Name } from "../ui/controls.tsx";
 import { Dialog, useDialog } from "../ui/dialog.tsx";
 import { Checkbox, Choice } from "../ui/fields.tsx";
+import { plural } from "../ui/format.ts";
 import { ActionMenu } from "../ui/menu.tsx";
 import { useStore } from "../ui/use-store.ts";
 import { ChangeSecretDialog } from "./change-secret.tsx";
@@ -20,6 +23,7 @@ import { StateCard } from "./state-card.tsx";
 export function Rail({ current }: { current: string }) {
   const rights = useRights();
   const { name, region } = hello.get();
+  const problems = useFullSummary()?.problems.length ?? 0;
   const [isOpen, setOpen] = useState(false);
   useEffect(() => {
     const close = () => setOpen(false);
@@ -59,6 +63,11 @@ export function Rail({ current }: { current: string }) {
                 >
                   <Icon of={icon} />
                   {title}
+                  {id === "health" && problems > 0 && (
+                    <span className="count" title={plural(problems, "problem")} aria-hidden>
+                      {problems}
+                    </span>
+                  )}
                 </a>
               ))}
             </Fragment>

@@ -6,7 +6,9 @@ import {
   type Entry,
   keepsVersions,
   objectsIn,
+  putTags,
   restoreVersion,
+  tagsOf,
   type VersionName,
 } from "../api/objects.ts";
 import { s3 } from "../api/s3.ts";
@@ -111,6 +113,35 @@ export function queueTransfer({ bucket, entries, prefix, to, isMove }: Transfer,
     for await (const batch of objectsIn(bucket, entries, signal))
       for (let at = 0; at < batch.length; at += 12) await Promise.all(batch.slice(at, at + 12).map(transfer));
     throwIfAny(errors, verb);
+  });
+}
+
+/** Adds tags to objects and to all objects in folders. Their other tags stay. */
+export function queueTagging(
+  bucket: string,
+  entries: readonly Entry[],
+  tags: readonly (readonly [string, string])[],
+  what: string,
+): void {
+  enqueue(`Tag ${what}`, async (signal, report) => {
+    const errors: { count: number; first?: Error } = { count: 0 };
+    let count = 0;
+    const tag = async ({ key }: Entry): Promise<void> => {
+      try {
+        await tasks.request(signal, async () =>
+          putTags(bucket, key, [...new Map([...(await tagsOf(bucket, key)), ...tags])]),
+        );
+        report(`${formatCount(++count)} tagged`);
+      } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        errors.count++;
+        errors.first ??= error;
+      }
+    };
+    for await (const batch of objectsIn(bucket, entries, signal))
+      for (let at = 0; at < batch.length; at += 12) await Promise.all(batch.slice(at, at + 12).map(tag));
+    throwIfAny(errors, "tagged");
+    notify(`Tagged ${plural(count, "object")}.`);
   });
 }
 

@@ -4,11 +4,19 @@ import { tasks } from "./queue.ts";
 import { Upload } from "./upload.ts";
 
 /** A path below the target folder, and its content. The path of an empty folder ends with "/". */
-type LocalFile = readonly [path: string, content: Blob];
+export type LocalFile = readonly [path: string, content: Blob];
 
-/** Returns the files of a file dialog. */
-export function chosenFiles(files: FileList | null): LocalFile[] {
-  return [...(files ?? [])].map((file) => [file.webkitRelativePath || file.name, file]);
+/** Opens the browser's dialog for files or for a folder, and passes on what is chosen. */
+export function chooseFiles(what: "files" | "folder", chosen: (files: LocalFile[]) => void): void {
+  const input = document.createElement("input");
+  Object.assign(input, { type: "file", multiple: true, hidden: true, webkitdirectory: what === "folder" });
+  input.oncancel = () => input.remove();
+  input.onchange = () => {
+    chosen([...(input.files ?? [])].map((file) => [file.webkitRelativePath || file.name, file]));
+    input.remove();
+  };
+  document.body.append(input); // some browsers drop the choice of an input that is not in the document
+  input.click();
 }
 
 /** Returns the files of a drop or a paste, with everything in its folders. Call it during the event. */

@@ -5,7 +5,7 @@ import { background } from "../api/background.ts";
 import { splitKey } from "../api/objects.ts";
 import { Button, Icon, Name } from "../ui/controls.tsx";
 import { formatBytes, formatDuration, plural } from "../ui/format.ts";
-import { refreshAll } from "../ui/queries.ts";
+import { refreshAll, refreshIdle } from "../ui/queries.ts";
 import { href } from "../ui/route.ts";
 import { useStore } from "../ui/use-store.ts";
 import { tasks } from "./queue.ts";
@@ -22,7 +22,7 @@ export function Tray() {
   useEffect(() => {
     if (!isBusy) return;
     const warn = (event: Event) => event.preventDefault();
-    const timer = setInterval(refreshAll, REFRESH_MS);
+    const timer = setInterval(refreshIdle, REFRESH_MS);
     addEventListener("beforeunload", warn);
     return () => {
       clearInterval(timer);

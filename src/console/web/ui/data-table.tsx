@@ -24,10 +24,12 @@ export interface Column<Row> {
   readonly cell: (row: Row) => ReactNode;
   /** In pixels. Columns without a width share the rest. */
   readonly width?: number;
-  /** "num" aligns right, "optional" is hidden on phones, "wide" on tablets too, "actions" holds a menu. */
+  /** "num" aligns right, "optional" is hidden on phones, "wide" on tablets, "spare" on small laptops. */
   readonly className?: string;
   /** Makes the column sortable. */
   readonly sortBy?: (row: Row) => string | number;
+  /** A tooltip for the header. */
+  readonly hint?: string;
 }
 
 export interface DataTableProps<Row> {
@@ -41,6 +43,8 @@ export interface DataTableProps<Row> {
   /** Adds a checkbox to each row. */
   selection?: { readonly keys: ReadonlySet<string>; readonly onChange: (keys: ReadonlySet<string>) => void };
   onNearEnd?: () => void;
+  /** Makes rows draggable. */
+  onDrag?: (row: Row) => void;
 }
 
 interface Sort {
@@ -118,6 +122,8 @@ export function DataTable<Row>(props: DataTableProps<Row>) {
                 aria-selected={selection?.keys.has(key)}
                 aria-current={key === props.current || undefined}
                 onClick={(event) => clicked(event, row)}
+                draggable={props.onDrag && true}
+                onDragStart={() => props.onDrag?.(row)}
                 onKeyDown={(event) => pressed(event, index)}
               >
                 {selection && (
@@ -166,6 +172,7 @@ function Header<Row>({
     <th
       className={className}
       style={{ width }}
+      title={column.hint}
       aria-sort={direction === 0 ? undefined : direction > 0 ? "ascending" : "descending"}
     >
       {sortBy === undefined ? (

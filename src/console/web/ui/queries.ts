@@ -19,6 +19,11 @@ export function refreshAll(): void {
   background(queryClient.invalidateQueries());
 }
 
+/** Like `refreshAll`, but lets running reads finish. Otherwise a periodic refresh would restart a long one for ever. */
+export function refreshIdle(): void {
+  background(queryClient.invalidateQueries(undefined, { cancelRefetch: false }));
+}
+
 /** A change on the server: `mutate` starts it, `isPending` and `error` tell its state. Then the page is read again. */
 export function useChange<Input = void>(change: (input: Input) => Promise<unknown>) {
   return useMutation({ mutationFn: change, onSettled: refreshAll });

@@ -20,7 +20,8 @@ function decoded(segment: string): string {
   }
 }
 
-function routeOf(hash: string): Route {
+/** Parses an `href` or `location.hash`. */
+export function routeOf(hash: string): Route {
   const [path = "", ...query] = hash.replace(/^#?\/?/, "").split("?");
   return { segments: path.split("/").map(decoded), params: new URLSearchParams(query.join("?")) };
 }

@@ -13,6 +13,7 @@ export function useShortcuts(handlers: Readonly<Record<string, (() => void) | un
       if (event.key.length === 1 && !preferences.get().shortcuts) return;
       const target = event.composedPath()[0] as HTMLElement;
       if (target.isContentEditable || target.matches?.("input:not([type=checkbox]), textarea, select")) return;
+      if (event.key.startsWith("Arrow") && target.matches?.("video, audio, .preview")) return; // they seek or scroll
       if (document.querySelector("[role=dialog], [role=menu]") !== null) return;
       event.preventDefault();
       handler();

@@ -1,9 +1,11 @@
 /** The list of buckets. Without any, the page is the form for the first one. */
+
 import { Database, Download, Globe, Plug, Plus, SearchX, Trash2 } from "lucide-react";
 import { useMemo } from "react";
 import { type BucketInfo, useAccount, useRights } from "../../api/account.ts";
+import { childrenOf, parseXml, textOf } from "../../api/xml.ts";
 import { csvOf, saveFile } from "../../ui/browser.ts";
-import { Button, Chip, Icon, SearchBox, Time } from "../../ui/controls.tsx";
+import { Button, Chip, Icon, SearchBox } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";
 import { Dialog, useDialog } from "../../ui/dialog.tsx";
 import { formatBytes, formatCount, plural } from "../../ui/format.ts";
@@ -11,11 +13,16 @@ import { ActionMenu } from "../../ui/menu.tsx";
 import { PageHead } from "../../ui/page.tsx";
 import { href, navigate, useParam } from "../../ui/route.ts";
 import { Empty, Loaded } from "../../ui/states.tsx";
-import { BucketLag } from "../replication/lag.tsx";
+import { BucketLag, useLaggingBuckets } from "../replication/lag.tsx";
 import { ConnectDialog } from "./connect.tsx";
 import { CreateBucketForm } from "./create-bucket.tsx";
 import { DeleteBucketDialog } from "./delete-bucket.tsx";
+import { changeOf, formatChange, Sparkline, useGrowth } from "./growth.tsx";
 import { Places, usePlaces } from "./places.tsx";
+import { TakeoverNotice } from "./takeover-notice.tsx";
+
+/** The lag of each replicated bucket costs a request. With more of them, only the rows in view show theirs. */
+const LAGS_MAX = 100;
 
 const quotaOf = ({ details }: BucketInfo): number => details?.quota?.size || details?.quota?.quota || 0;
 const isNearQuota = (bucket: BucketInfo): boolean => quotaOf(bucket) > 0 && bucket.size >= 0.9 * quotaOf(bucket);
@@ -38,7 +45,13 @@ function protectionOf({ details }: BucketInfo): string {
 
 const NOTHING = <span className="quiet">–</span>;
 
-const COLUMNS: readonly Column<BucketInfo>[] = [
+/** The name and the tags, as `name=value`, in lower case. */
+function searchTextOf({ name, details }: BucketInfo): string {
+  const tags = details?.tagging ? childrenOf(childrenOf(parseXml(details.tagging), "TagSet")[0], "Tag") : [];
+  return [name, ...tags.map((tag) => `${textOf(tag, "Key")}=${textOf(tag, "Value")}`)].join("\n").toLowerCase();
+}
+
+const columnsOf = (growthOf: ReturnType<typeof useGrowth>): Column<BucketInfo>[] => [
   {
     title: "Name",
     sortBy: ({ name }) => name,
@@ -69,9 +82,23 @@ const COLUMNS: readonly Column<BucketInfo>[] = [
     cell: (bucket) => (isCounted(bucket) ? <b>{formatBytes(bucket.size)}</b> : <span className="quiet">counting</span>),
   },
   {
+    title: "30 days",
+    className: "spare",
+    width: 96,
+    cell: (bucket) => (growthOf(bucket).length > 0 ? <Sparkline points={growthOf(bucket)} /> : NOTHING),
+  },
+  {
+    title: "Change",
+    className: "num wide soft",
+    width: 108,
+    hint: "The change of the size in the last 30 days",
+    sortBy: (bucket) => changeOf(growthOf(bucket)),
+    cell: (bucket) => (changeOf(growthOf(bucket)) === 0 ? NOTHING : formatChange(changeOf(growthOf(bucket)))),
+  },
+  {
     title: "Access",
     className: "optional",
-    width: 120,
+    width: 100,
     cell: ({ details }) =>
       details?.public ? (
         <span className="tag">
@@ -82,19 +109,12 @@ const COLUMNS: readonly Column<BucketInfo>[] = [
         <span className="quiet">Private</span>
       ),
   },
-  { title: "Protection", className: "wide soft", width: 180, cell: (bucket) => protectionOf(bucket) || NOTHING },
+  { title: "Protection", className: "spare soft", width: 188, cell: (bucket) => protectionOf(bucket) || NOTHING },
   {
     title: "Replication",
     className: "wide soft",
     width: 170,
     cell: ({ name, details }) => (details?.replication ? <BucketLag bucket={name} /> : NOTHING),
-  },
-  {
-    title: "Created",
-    className: "num wide soft",
-    width: 140,
-    sortBy: ({ created }) => created,
-    cell: ({ created }) => <Time ms={Date.parse(created)} />,
   },
 ];
 
@@ -121,6 +141,7 @@ export function BucketList() {
   const isFirst = account.data !== undefined && buckets.length === 0 && mayCreate && !hasPlaces;
   return (
     <>
+      <TakeoverNotice />
       <PageHead title="Buckets">
         {buckets.length > 0 && (
           <Button icon={Download} className="optional" onClick={() => exportList(buckets)}>
@@ -180,9 +201,19 @@ function Table({ buckets }: { buckets: readonly BucketInfo[] }) {
   const [dialog, open] = useDialog();
   const [filter, setFilter] = useParam("filter");
   const [only, setOnly] = useParam("only");
+  const growthOf = useGrowth();
+  const replicated = buckets.filter(({ details }) => details?.replication).map(({ name }) => name);
+  const lagging = useLaggingBuckets(replicated.length <= LAGS_MAX ? replicated : []);
+  const filters = useMemo(
+    () => new Map([...Object.entries(FILTERS), ["Copy is behind", ({ name }: BucketInfo) => lagging.includes(name)]]),
+    [lagging],
+  );
+  const isSearching = filter !== "";
+  const texts = useMemo(() => (isSearching ? buckets.map(searchTextOf) : []), [buckets, isSearching]);
   const rows = useMemo(
-    () => buckets.filter((one) => one.name.includes(filter.toLowerCase()) && (FILTERS[only]?.(one) ?? true)),
-    [buckets, filter, only],
+    () =>
+      buckets.filter((one, i) => (texts[i] ?? "").includes(filter.toLowerCase()) && (filters.get(only)?.(one) ?? true)),
+    [buckets, texts, filter, filters, only],
   );
   const total = (field: "size" | "objects") => rows.reduce((sum, one) => sum + one[field], 0);
   const menu = ({ name }: BucketInfo) => (
@@ -207,9 +238,9 @@ function Table({ buckets }: { buckets: readonly BucketInfo[] }) {
   return (
     <>
       <div className="tools">
-        <SearchBox label="Filter by name" value={filter} onChange={setFilter} />
+        <SearchBox label="Filter by name or tag" value={filter} onChange={setFilter} />
         <span className="chips optional">
-          {Object.entries(FILTERS).map(([name, test]) => {
+          {[...filters].map(([name, test]) => {
             const count = buckets.filter(test).length;
             return (
               (count > 0 || only === name) && (
@@ -235,7 +266,7 @@ function Table({ buckets }: { buckets: readonly BucketInfo[] }) {
           label="Buckets"
           rows={rows}
           keyOf={({ name }) => name}
-          columns={[...COLUMNS, { title: "Actions", className: "actions", cell: menu }]}
+          columns={[...columnsOf(growthOf), { title: "Actions", className: "actions", cell: menu }]}
           onOpen={({ name }) => navigate(href(`/buckets/${name}/`))}
         />
       )}

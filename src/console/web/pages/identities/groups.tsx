@@ -8,7 +8,8 @@ import {
   changeMembers,
   changePolicies,
   difference,
-  namesOf,
+  type Group,
+  groupQuery,
   useGroups,
   usePolicies,
   useUsers,
@@ -25,31 +26,9 @@ import { hrefWith, useParam } from "../../ui/route.ts";
 import { Empty, Failure, Loaded } from "../../ui/states.tsx";
 import { NameTags, Status } from "./name-tags.tsx";
 
-interface Group {
-  readonly name: string;
-  readonly isEnabled: boolean;
-  readonly members: readonly string[];
-  readonly policies: readonly string[];
-}
-
 /** The admin API describes groups one by one, so only those in view are read. */
-function useGroup(group: string) {
-  return useQuery({
-    queryKey: ["identities", "group", group],
-    staleTime: 5_000,
-    async queryFn({ signal }): Promise<Group> {
-      const found = await admin<{ status: string; members: string[] | null; policy: string }>("GET", "group", {
-        query: { group },
-        signal,
-      });
-      return {
-        name: group,
-        isEnabled: found.status === "enabled",
-        members: found.members ?? [],
-        policies: namesOf(found.policy),
-      };
-    },
-  });
+function useGroup(name: string) {
+  return useQuery(groupQuery(name));
 }
 
 function GroupCell({ name, show }: { name: string; show: (group: Group) => ReactNode }) {

@@ -56,11 +56,32 @@ export function Expiry({ of }: { of: AccessKey }) {
   return ms < serverNowMs() ? <span className="tag">Expired</span> : <Time ms={ms} />;
 }
 
+interface KeyUse {
+  /** The start of the last day on which the key was used, or null if no use is recorded. */
+  readonly usedMs: number | null;
+  readonly idleSinceMs: number;
+}
+
+const DAY_MS = 86_400_000;
+const UNUSED_DAYS = 90;
+
+function LastUse({ use }: { use: KeyUse | undefined }) {
+  if (use === undefined) return null;
+  const days = Math.floor((serverNowMs() - use.idleSinceMs) / DAY_MS);
+  if (days >= UNUSED_DAYS) return <span className="tag gold">Unused for {days} days</span>;
+  if (use.usedMs === null) return <span className="quiet">Not seen yet</span>;
+  return days < 1 ? "Today" : `${plural(days, "day")} ago`;
+}
+
 export function KeysPage() {
   const rights = useRights();
   const [user] = useParam("user");
   const [filter, setFilter] = useParam("filter");
   const [dialog, open] = useDialog();
+  const uses = useQuery({
+    queryKey: ["key uses", user],
+    queryFn: () => admin<Record<string, KeyUse>>("GET", "sherd/key-uses", { query: { user } }),
+  }).data;
   const menu = (key: AccessKey) => {
     const { accessKey, name = accessKey } = key;
     const isOn = key.accountStatus === "on";
@@ -118,10 +139,17 @@ export function KeysPage() {
     },
     {
       title: "Permissions",
-      className: "soft wide",
+      className: "soft spare",
       cell: ({ impliedPolicy, description }) => (
         <Name>{impliedPolicy ? "All of its user" : (description ?? "Restricted")}</Name>
       ),
+    },
+    {
+      title: "Last used",
+      className: "soft wide",
+      width: 170,
+      sortBy: ({ accessKey }) => uses?.[accessKey]?.idleSinceMs ?? 0,
+      cell: ({ accessKey }) => <LastUse use={uses?.[accessKey]} />,
     },
     { title: "Expires", className: "soft optional", width: 150, sortBy: expiryOf, cell: (key) => <Expiry of={key} /> },
     { title: "Status", width: 100, cell: ({ accountStatus }) => <Status isEnabled={accountStatus === "on"} /> },

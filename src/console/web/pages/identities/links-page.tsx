@@ -1,5 +1,5 @@
-/** Shared links. Each is an access key whose description is the path of its object (`objects/share-dialog.tsx`). */
-import { Link } from "lucide-react";
+/** Shared links. Each is an access key whose description is the path of its object or folder (`api/links.ts`). */
+import { Inbox, Link } from "lucide-react";
 import { type AccessKey, deleteAccessKey, expiryOf, LINK_NAME } from "../../api/access-keys.ts";
 import { splitKey } from "../../api/objects.ts";
 import { Button, Icon, Name, SearchBox } from "../../ui/controls.tsx";
@@ -23,23 +23,25 @@ export function LinksPage() {
         onClose={close}
       >
         <p className="soft">
-          The link to <Name>{description}</Name> stops working at once. The file stays.
+          The link to <Name>{description}</Name> stops working at once. No file is deleted.
         </p>
       </ConfirmDialog>
     ));
   const file = ({ description = "" }: AccessKey) => {
     const [folder, name] = splitKey(description);
+    const isUpload = description.endsWith("/");
     return (
       <span className="name">
-        <Icon of={Link} />
-        <a href={href(`/buckets/${folder}`, { open: name })}>
+        <Icon of={isUpload ? Inbox : Link} />
+        <a href={isUpload ? href(`/buckets/${description}`) : href(`/buckets/${folder}`, { open: name })}>
           <Name>{description}</Name>
         </a>
+        {isUpload && <span className="tag">Upload</span>}
       </span>
     );
   };
   const columns: Column<AccessKey>[] = [
-    { title: "File", sortBy: ({ description }) => description ?? "", cell: file },
+    { title: "File or folder", sortBy: ({ description }) => description ?? "", cell: file },
     { title: "Expires", className: "soft optional", width: 170, sortBy: expiryOf, cell: (key) => <Expiry of={key} /> },
     {
       title: "End",
@@ -73,7 +75,7 @@ export function LinksPage() {
             <Empty
               icon={Link}
               title={filter === "" ? "No files are shared" : "No link matches"}
-              text="Open a file and choose Share. Its link is listed here until it expires."
+              text="Open a file and choose Share, or request files for a folder. Each link is listed here until it expires."
             >
               <a className="btn" href="#/buckets">
                 Go to the buckets

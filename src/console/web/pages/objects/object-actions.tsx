@@ -1,5 +1,6 @@
 /** What can be done with objects and folders: from a row's menu, the panel, the selection bar, or the keyboard. */
-import { ClipboardCopy, Copy, Download, FolderInput, History, Link, Pencil, Trash2 } from "lucide-react";
+
+import { ClipboardCopy, Copy, Download, FolderInput, History, Inbox, Link, Pencil, Tag, Trash2 } from "lucide-react";
 import { useRights } from "../../api/account.ts";
 import { background } from "../../api/background.ts";
 import { type Entry, keepsVersions, splitKey, undelete } from "../../api/objects.ts";
@@ -12,17 +13,28 @@ import { runChange } from "../../ui/queries.ts";
 import { notify } from "../../ui/toasts.tsx";
 import { downloadMany, downloadObject } from "./download.ts";
 import { DeleteDialog, RenameDialog, TransferDialog } from "./object-dialogs.tsx";
-import { ShareDialog } from "./share-dialog.tsx";
+import { ShareDialog, UploadLinkDialog } from "./share-dialog.tsx";
+import { TagDialog } from "./tags.tsx";
 
-export type ActionName = "download" | "share" | "address" | "rename" | "copy" | "move" | "delete" | "restore";
-/** Actions that do not apply to the entries are false. */
-export type ActionsOf = (entries: readonly Entry[]) => Record<ActionName, Action | false>;
+export type ActionName =
+  | "download"
+  | "share"
+  | "request"
+  | "tag"
+  | "address"
+  | "rename"
+  | "copy"
+  | "move"
+  | "delete"
+  | "restore";
+/** Actions that do not apply to the entries are false. `targetPrefix` is proposed for copying and moving. */
+export type ActionsOf = (entries: readonly Entry[], targetPrefix?: string) => Record<ActionName, Action | false>;
 
 /** Returns the open dialog, and the actions for entries of the folder `prefix`. `started` is called when a change begins. */
 export function useObjectActions(bucket: string, prefix: string, started: () => void) {
   const rights = useRights();
   const [dialog, open] = useDialog();
-  const actionsOf: ActionsOf = (chosen) => {
+  const actionsOf: ActionsOf = (chosen, targetPrefix = prefix) => {
     const entries = chosen.filter(({ kind }) => kind !== "marker");
     const deleted = chosen.filter(({ kind }) => kind === "marker");
     const one = entries.length === 1 ? entries[0] : undefined;
@@ -52,7 +64,7 @@ export function useObjectActions(bucket: string, prefix: string, started: () => 
             entries.map(({ key }) => key),
           );
     const transfer = (isMove: boolean) => () =>
-      open((close) => <TransferDialog {...subject} isMove={isMove} onClose={close} />);
+      open((close) => <TransferDialog {...subject} isMove={isMove} targetPrefix={targetPrefix} onClose={close} />);
     const copyAddress = () => copyText(`s3://${bucket}/${one?.key}`).then(() => notify("The address is copied."));
     return {
       download: some && {
@@ -67,6 +79,12 @@ export function useObjectActions(bucket: string, prefix: string, started: () => 
         denied: denied("s3:GetObject"),
         run: () => open((close) => <ShareDialog bucket={bucket} objectKey={file.key} onClose={close} />),
       },
+      request: one?.kind === "folder" && {
+        label: "Request files by link",
+        icon: Inbox,
+        denied: denied("s3:PutObject"),
+        run: () => open((close) => <UploadLinkDialog bucket={bucket} prefix={one.key} onClose={close} />),
+      },
       address: one !== undefined && {
         label: "Copy address",
         icon: ClipboardCopy,
@@ -80,6 +98,12 @@ export function useObjectActions(bucket: string, prefix: string, started: () => 
       },
       copy: some && { label: "Copy to…", icon: Copy, denied: denied("s3:GetObject"), run: transfer(false) },
       move: some && { label: "Move to…", icon: FolderInput, denied: denied("s3:DeleteObject"), run: transfer(true) },
+      tag: some && {
+        label: "Tag…",
+        icon: Tag,
+        denied: denied("s3:PutObjectTagging"),
+        run: () => open((close) => <TagDialog {...subject} onClose={close} />),
+      },
       delete: some && {
         label: "Delete",
         icon: Trash2,

@@ -1,4 +1,5 @@
 /** The Objects tab: the entries of one folder, and the panel of the open object. */
+
 import { Folder, FolderOpen, SearchX, Upload, X } from "lucide-react";
 import { useMemo, useState } from "react";
 import { ApiError } from "../../api/errors.ts";
@@ -10,10 +11,12 @@ import { ActionButton, ActionMenu } from "../../ui/menu.tsx";
 import { href, hrefWith, navigate, useRoute } from "../../ui/route.ts";
 import { useShortcuts } from "../../ui/shortcuts.ts";
 import { Empty, Loaded } from "../../ui/states.tsx";
+import { notify } from "../../ui/toasts.tsx";
 import { Places } from "../buckets/places.tsx";
 import { FILE_ICONS, fileKindOf } from "./file-kinds.ts";
 import { type ActionsOf, useObjectActions } from "./object-actions.tsx";
 import { ObjectPanel } from "./object-panel.tsx";
+import { useRowDragging } from "./row-dragging.ts";
 import { chooseUploads, DropTarget } from "./upload-controls.tsx";
 import { type ListingView, ROWS_MAX, useListing } from "./use-listing.ts";
 
@@ -50,6 +53,14 @@ export function ObjectBrowser({ bucket, prefix }: { bucket: string; prefix: stri
     Backspace: goUp,
     Delete: remove && remove.denied === undefined ? remove.run : undefined,
   });
+  const drag = useRowDragging(bucket, (entries, target) => {
+    const { move } = actionsOf(entries, target);
+    if (move) move.denied === undefined ? move.run() : notify(move.denied, { isError: true });
+  });
+  const opener = (step: 1 | -1) => {
+    const entry = neighbourOf(rows ?? [], openKey, step);
+    return entry && (() => change({ open: entry.key.slice(prefix.length) }));
+  };
   const { error } = listing.query;
   return (
     <div className="body">
@@ -75,10 +86,11 @@ export function ObjectBrowser({ bucket, prefix }: { bucket: string; prefix: stri
                 label="Objects"
                 rows={rows}
                 keyOf={keyOf}
-                columns={columnsOf(view, listing.isComplete, actionsOf)}
+                columns={columnsOf(view, listing, actionsOf)}
                 current={openKey}
                 selection={{ keys, onChange: select }}
                 onOpen={(entry) => navigate(hrefOf(view, entry))}
+                onDrag={(entry) => drag(keys.has(entry.key) ? selected : [entry])}
                 onNearEnd={listing.loadMore}
               />
             )
@@ -104,7 +116,9 @@ export function ObjectBrowser({ bucket, prefix }: { bucket: string; prefix: stri
           bucket={bucket}
           objectKey={openKey}
           actionsOf={actionsOf}
-          onClose={() => navigate(hrefWith({ open: null, view: null }))}
+          onClose={() => navigate(hrefWith({ open: null, view: null, large: null }))}
+          onPrevious={opener(-1)}
+          onNext={opener(1)}
         />
       )}
       {dialog}
@@ -114,14 +128,35 @@ export function ObjectBrowser({ bucket, prefix }: { bucket: string; prefix: stri
 
 const keyOf = ({ key }: Entry) => key;
 
+/** Returns the object before or after the one with this key, in the order of names. */
+function neighbourOf(rows: readonly Entry[], key: string | undefined, step: 1 | -1): Entry | undefined {
+  let at = rows.findIndex((row) => row.key === key);
+  if (at < 0) return undefined;
+  do at += step;
+  while (rows[at] !== undefined && rows[at]?.kind !== "object");
+  return rows[at];
+}
+
 function hrefOf({ bucket, prefix, showsDeleted }: ListingView, { kind, key }: Entry): string {
   if (kind === "folder") return href(`/buckets/${bucket}/${key}`, { deleted: showsDeleted ? "1" : null });
   return hrefWith({ open: key.slice(prefix.length), view: null });
 }
 
 /** Sorting needs the whole folder, because S3 lists by name only. */
-function columnsOf(view: ListingView, isComplete: boolean, actionsOf: ActionsOf): Column<Entry>[] {
-  const sortable = (sortBy: Column<Entry>["sortBy"]) => (isComplete ? { sortBy } : {});
+function columnsOf(
+  view: ListingView,
+  { isComplete, versionCounts }: ReturnType<typeof useListing>,
+  actionsOf: ActionsOf,
+): Column<Entry>[] {
+  const hint = "Sorting needs the whole folder. Scroll to its end, or narrow it down with the filter.";
+  const sortable = (sortBy: Column<Entry>["sortBy"]) => (isComplete ? { sortBy } : { hint });
+  const versions: Column<Entry> = {
+    title: "Versions",
+    className: "num soft optional",
+    width: 96,
+    cell: ({ key }) => versionCounts.has(key) && formatCount(versionCounts.get(key) ?? 0),
+    ...sortable(({ key }) => versionCounts.get(key) ?? 0),
+  };
   const name = (entry: Entry) => (
     <span className="name">
       {entry.kind === "folder" ? (
@@ -164,6 +199,7 @@ function columnsOf(view: ListingView, isComplete: boolean, actionsOf: ActionsOf)
       cell: ({ kind, size }) => kind === "object" && formatBytes(size),
       ...sortable(({ size }) => size),
     },
+    ...(view.showsDeleted ? [versions] : []),
     {
       title: "Changed",
       className: "num soft optional",
@@ -240,7 +276,7 @@ function SelectionBar({
         {formatCount(selected.length)} selected
         {hasFolders ? "" : `, ${formatBytes(selected.reduce((sum, { size }) => sum + size, 0))}`}
       </b>
-      {(["download", "copy", "move", "restore", "delete"] as const).map((name) => (
+      {(["download", "copy", "move", "tag", "restore", "delete"] as const).map((name) => (
         <ActionButton key={name} action={actions[name]} />
       ))}
     </>

@@ -1,18 +1,16 @@
-/** An object's facts, its lock, and its tags. */
-import { Lock, Plus, X } from "lucide-react";
+/** An object's facts, its metadata, and its lock. */
+import { Lock, Pencil } from "lucide-react";
 import { Fragment, type ReactNode, useState } from "react";
 import { useAccount, useRights } from "../../api/account.ts";
-import { type Entry, putTags } from "../../api/objects.ts";
+import { headerText, metadataOf } from "../../api/metadata.ts";
+import type { Entry } from "../../api/objects.ts";
 import { s3 } from "../../api/s3.ts";
 import { element } from "../../api/xml.ts";
 import { Button, CopyButton, Name, Time } from "../../ui/controls.tsx";
-import { Form, FormDialog, useDialog } from "../../ui/dialog.tsx";
+import { FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Checkbox, Choice, Field } from "../../ui/fields.tsx";
 import { formatBytes, plural } from "../../ui/format.ts";
-import { notify } from "../../ui/toasts.tsx";
-
-const METADATA = "x-amz-meta-";
-const TAGS_MAX = 10;
+import { MetadataDialog } from "./metadata-dialog.tsx";
 
 interface Described {
   bucket: string;
@@ -25,10 +23,16 @@ export function Details({ bucket, entry, headers }: Described) {
   const canLock = useAccount().data?.Buckets?.find(({ name }) => name === bucket)?.details?.locking === true;
   const address = `s3://${bucket}/${entry.key}`;
   const lockedUntil = headers["x-amz-object-lock-retain-until-date"];
+  const denied = useRights().denied("s3:PutObject", `${bucket}/${entry.key}`);
+  const text = (name: string) => headers[name] && <Name>{headerText(headers[name])}</Name>;
+  const described = { bucket, entry, headers };
   const facts: [string, ReactNode][] = [
     ["Size", `${formatBytes(entry.size)} (${plural(entry.size, "byte")})`],
     ["Changed", <Time key="time" ms={entry.modifiedMs} />],
-    ["Type", headers["content-type"]],
+    ["Type", text("content-type")],
+    ["Cache control", text("cache-control")],
+    ["Disposition", text("content-disposition")],
+    ["Encoding", text("content-encoding")],
     ["ETag", entry.etag.replaceAll('"', "")],
     ["Storage class", headers["x-amz-storage-class"]],
     ["Encryption", headers["x-amz-server-side-encryption"]],
@@ -36,9 +40,7 @@ export function Details({ bucket, entry, headers }: Described) {
     ["Expires", /expiry-date="([^"]*)"/.exec(headers["x-amz-expiration"] ?? "")?.[1]],
     ["Locked until", lockedUntil && <Time key="lock" ms={Date.parse(lockedUntil)} />],
     ["Legal hold", headers["x-amz-object-lock-legal-hold"] === "ON" && "on"],
-    ...Object.entries(headers)
-      .filter(([name]) => name.startsWith(METADATA))
-      .map(([name, value]): [string, ReactNode] => [name, <Name key={name}>{value}</Name>]),
+    ...metadataOf(headers).map(([name, value]): [string, ReactNode] => [name, <Name key={name}>{value}</Name>]),
   ];
   return (
     <div className="panel-body stack">
@@ -50,23 +52,25 @@ export function Details({ bucket, entry, headers }: Described) {
           .filter(([, value]) => Boolean(value))
           .map(([name, value]) => (
             <Fragment key={name}>
-              <dt>{name.replace(METADATA, "")}</dt>
+              <dt>{name}</dt>
               <dd>{value}</dd>
             </Fragment>
           ))}
       </dl>
-      {canLock && (
-        <div>
-          <Button
-            icon={Lock}
-            onClick={() =>
-              open((close) => <LockDialog bucket={bucket} entry={entry} headers={headers} onClose={close} />)
-            }
-          >
+      <div className="row">
+        <Button
+          icon={Pencil}
+          denied={denied}
+          onClick={() => open((close) => <MetadataDialog {...described} onClose={close} />)}
+        >
+          Edit metadata
+        </Button>
+        {canLock && (
+          <Button icon={Lock} onClick={() => open((close) => <LockDialog {...described} onClose={close} />)}>
             Lock…
           </Button>
-        </div>
-      )}
+        )}
+      </div>
       {dialog}
     </div>
   );
@@ -120,47 +124,5 @@ function LockDialog({ bucket, entry: { key }, headers, onClose }: Described & { 
         onChange={setHeld}
       />
     </FormDialog>
-  );
-}
-
-export function TagsForm({ bucket, objectKey, tags }: { bucket: string; objectKey: string; tags: [string, string][] }) {
-  const denied = useRights().denied("s3:PutObjectTagging", `${bucket}/${objectKey}`);
-  const [draft, setDraft] = useState<[string, string][] | null>(null);
-  const rows = draft ?? tags;
-  const save = async () => {
-    await putTags(bucket, objectKey, rows);
-    notify("The tags are saved.");
-  };
-  return (
-    <div className="panel-body">
-      <Form action="Save tags" onSubmit={save} denied={denied}>
-        {rows.length === 0 && <p className="soft">This object has no tags.</p>}
-        {rows.map(([name, value], i) => (
-          // biome-ignore lint/suspicious/noArrayIndexKey: the names are being edited
-          <div className="tag-row" key={i}>
-            <Field
-              label="Name"
-              value={name}
-              onChange={(text) => setDraft(rows.with(i, [text, value]))}
-              problem={rows.findIndex(([other]) => other === name) < i ? "This name is taken." : null}
-              required
-            />
-            <Field label="Value" value={value} onChange={(text) => setDraft(rows.with(i, [name, text]))} />
-            <Button kind="plain" icon={X} label={`Remove ${name}`} onClick={() => setDraft(rows.toSpliced(i, 1))} />
-          </div>
-        ))}
-        <div>
-          <Button
-            small
-            icon={Plus}
-            denied={denied}
-            disabled={rows.length >= TAGS_MAX}
-            onClick={() => setDraft([...rows, ["", ""]])}
-          >
-            Add tag
-          </Button>
-        </div>
-      </Form>
-    </div>
   );
 }

@@ -73,10 +73,11 @@ export function TransferDialog({
   entries,
   what,
   isMove,
+  targetPrefix,
   onStarted,
   onClose,
-}: Subject & { isMove: boolean }) {
-  const [target, setTarget] = useState(`${bucket}/${prefix}`);
+}: Subject & { isMove: boolean; targetPrefix: string }) {
+  const [target, setTarget] = useState(`${bucket}/${targetPrefix}`);
   const buckets = useAccount().data?.Buckets ?? [];
   const [toBucket = "", ...folders] = target.replace(/^s3:\/\//, "").split("/");
   const toPrefix = folders.map((name) => (name === "" ? "" : `${name}/`)).join("");

@@ -1,32 +1,40 @@
 /** The panel beside the list: one object's preview, details, versions and tags. */
+
 import { useQuery } from "@tanstack/react-query";
-import { Download, Maximize2, Minimize2, Trash2, X } from "lucide-react";
-import { useState } from "react";
-import { useRights } from "../../api/account.ts";
+import { ChevronLeft, ChevronRight, Download, Lock, Maximize2, Minimize2, Trash2, X } from "lucide-react";
+import { useAccount, useRights } from "../../api/account.ts";
 import { background } from "../../api/background.ts";
 import { orElse } from "../../api/errors.ts";
 import { type Entry, headersOf, restoreVersion, splitKey, tagsOf, undelete, versionsOf } from "../../api/objects.ts";
 import { s3 } from "../../api/s3.ts";
-import { Button, classes, Name, Time } from "../../ui/controls.tsx";
+import { serverNowMs } from "../../api/server.ts";
+import { Button, classes, Icon, Name, Time } from "../../ui/controls.tsx";
 import { ConfirmDialog, useDialog } from "../../ui/dialog.tsx";
-import { formatBytes } from "../../ui/format.ts";
+import { formatBytes, formatMoment } from "../../ui/format.ts";
 import { ActionButton, ActionMenu } from "../../ui/menu.tsx";
 import { Tabs } from "../../ui/page.tsx";
 import { useChange } from "../../ui/queries.ts";
-import { hrefWith, useRoute } from "../../ui/route.ts";
+import { hrefWith, useParam, useRoute } from "../../ui/route.ts";
 import { useShortcuts } from "../../ui/shortcuts.ts";
 import { Failure, Loaded } from "../../ui/states.tsx";
 import { notify } from "../../ui/toasts.tsx";
 import { downloadObject } from "./download.ts";
 import type { ActionsOf } from "./object-actions.tsx";
-import { Details, TagsForm } from "./object-details.tsx";
+import { Details } from "./object-details.tsx";
 import { Preview } from "./preview.tsx";
+import { TagsForm } from "./tags.tsx";
+
+/** A listing does not tell locks, so each costs a request. */
+const LOCKS_SHOWN = 50;
 
 interface PanelProps {
   bucket: string;
   objectKey: string;
   actionsOf: ActionsOf;
   onClose: () => void;
+  /** Each opens a neighbouring object of the list, if there is one. */
+  onPrevious: (() => void) | undefined;
+  onNext: (() => void) | undefined;
 }
 
 /** Returns the current object with its headers, or null if there is none. */
@@ -45,8 +53,9 @@ async function describe(bucket: string, key: string) {
   return { entry, headers };
 }
 
-export function ObjectPanel({ bucket, objectKey: key, actionsOf, onClose }: PanelProps) {
-  const [isLarge, setLarge] = useState(false);
+export function ObjectPanel({ bucket, objectKey: key, actionsOf, onClose, onPrevious, onNext }: PanelProps) {
+  const [large, setLarge] = useParam("large");
+  const isLarge = large !== "";
   const head = useQuery({ queryKey: ["head", bucket, key], queryFn: () => describe(bucket, key) });
   const versions = useQuery({ queryKey: ["versions", bucket, key], queryFn: () => versionsOf(bucket, key) });
   const tags = useQuery({ queryKey: ["tags", bucket, key], queryFn: () => tagsOf(bucket, key), enabled: !!head.data });
@@ -54,7 +63,9 @@ export function ObjectPanel({ bucket, objectKey: key, actionsOf, onClose }: Pane
   const entry = head.data?.entry;
   const { download, share, ...more } = actionsOf(entry === undefined ? [] : [entry]);
   useShortcuts({
-    Escape: isLarge ? () => setLarge(false) : onClose,
+    Escape: isLarge ? () => setLarge("") : onClose,
+    ArrowLeft: onPrevious,
+    ArrowRight: onNext,
     d: download ? download.run : undefined,
     s: share ? share.run : undefined,
   });
@@ -87,7 +98,7 @@ export function ObjectPanel({ bucket, objectKey: key, actionsOf, onClose }: Pane
                 className="optional"
                 icon={isLarge ? Minimize2 : Maximize2}
                 label={isLarge ? "Shrink" : "Enlarge"}
-                onClick={() => setLarge(!isLarge)}
+                onClick={() => setLarge(isLarge ? "" : "1")}
               />
             )}
             <Button kind="plain" small icon={X} label="Close" onClick={onClose} />
@@ -98,6 +109,16 @@ export function ObjectPanel({ bucket, objectKey: key, actionsOf, onClose }: Pane
             <ActionButton action={download} />
             <ActionButton action={share} />
             <ActionMenu label="More actions" className="only" actions={Object.values(more)} />
+            <Button
+              kind="plain"
+              small
+              className="push"
+              icon={ChevronLeft}
+              label="Previous object"
+              disabled={!onPrevious}
+              onClick={onPrevious}
+            />
+            <Button kind="plain" small icon={ChevronRight} label="Next object" disabled={!onNext} onClick={onNext} />
           </div>
         )}
       </header>
@@ -121,9 +142,26 @@ export function ObjectPanel({ bucket, objectKey: key, actionsOf, onClose }: Pane
   );
 }
 
+function LockTag({ bucket, version }: { bucket: string; version: Entry }) {
+  const { data } = useQuery({
+    queryKey: ["head", bucket, version.key, version.versionId],
+    queryFn: ({ signal }) => headersOf(bucket, version, signal),
+  });
+  const isHeld = data?.["x-amz-object-lock-legal-hold"] === "ON";
+  const untilMs = Date.parse(data?.["x-amz-object-lock-retain-until-date"] ?? "");
+  if (!isHeld && !(untilMs > serverNowMs())) return null;
+  return (
+    <span className="tag">
+      <Icon of={Lock} />
+      {isHeld ? "legal hold" : `until ${formatMoment(untilMs)}`}
+    </span>
+  );
+}
+
 function Versions({ bucket, versions }: { bucket: string; versions: readonly Entry[] }) {
   const rights = useRights();
   const [dialog, open] = useDialog();
+  const canLock = useAccount().data?.Buckets?.find(({ name }) => name === bucket)?.details?.locking === true;
   const restore = useChange(async (version: Entry) => {
     const isBelowMarkers = versions.find(({ kind }) => kind === "object") === version;
     await (isBelowMarkers ? undelete(bucket, version.key) : restoreVersion(bucket, version));
@@ -147,7 +185,7 @@ function Versions({ bucket, versions }: { bucket: string; versions: readonly Ent
     <>
       {restore.error && <Failure error={restore.error} />}
       <ol className="versions">
-        {versions.map((version) => {
+        {versions.map((version, i) => {
           const { key, versionId, kind, isLatest, size, modifiedMs } = version;
           return (
             <li key={versionId}>
@@ -155,6 +193,7 @@ function Versions({ bucket, versions }: { bucket: string; versions: readonly Ent
               <span className="when">
                 <Time ms={modifiedMs} />
                 {isLatest && <span className="tag cobalt">Current</span>}
+                {canLock && kind === "object" && i < LOCKS_SHOWN && <LockTag bucket={bucket} version={version} />}
               </span>
               <span className="what">{kind === "marker" ? "Deleted" : formatBytes(size)}</span>
               {kind === "object" && (

@@ -1,15 +1,82 @@
 /** Shows an object's content. Nothing in it is interpreted: SVG is only an image, and HTML is shown as source text. */
+
 import { useQuery } from "@tanstack/react-query";
+import { ExternalLink } from "lucide-react";
 import { useState } from "react";
-import type { Entry } from "../../api/objects.ts";
-import { objectUrl, s3 } from "../../api/s3.ts";
-import { Icon } from "../../ui/controls.tsx";
+import { background } from "../../api/background.ts";
+import { type Entry, listPage } from "../../api/objects.ts";
+import { objectUrl, pathOf, s3 } from "../../api/s3.ts";
+import { s3Endpoint } from "../../api/server.ts";
+import { currentKeys } from "../../api/session.ts";
+import { presignedUrl } from "../../api/sign.ts";
+import { Button, Icon, Name } from "../../ui/controls.tsx";
+import { formatBytes } from "../../ui/format.ts";
 import { FILE_ICONS, fileKindOf } from "./file-kinds.ts";
 
 const TEXT_BYTES_MAX = 256 * 1024;
 const IMAGE_BYTES_MAX = 64 * 1024 * 1024;
+const PDF_SECONDS = 3600;
 
-export function Preview({ bucket, entry, contentType }: { bucket: string; entry: Entry; contentType: string }) {
+interface PreviewProps {
+  bucket: string;
+  entry: Entry;
+  contentType: string;
+}
+
+export function Preview(props: PreviewProps) {
+  const { entry, contentType } = props;
+  if (entry.size > 0 && (/\.pdf$/i.test(entry.key) || contentType === "application/pdf")) return <Pdf {...props} />;
+  return entry.size > 0 && entry.key.endsWith(".zip") ? <Zip {...props} /> : <Content {...props} />;
+}
+
+/** A browser's PDF viewer runs scripts, so it gets the S3 address. The forced type keeps HTML from posing as a PDF. */
+function Pdf({ bucket, entry: { key } }: PreviewProps) {
+  const show = async () => {
+    const query = { "response-content-type": "application/pdf", "response-content-disposition": "inline" };
+    const request = { method: "GET", path: pathOf(bucket, key), query };
+    open(await presignedUrl(await currentKeys(), request, PDF_SECONDS, s3Endpoint()), "_blank", "noopener");
+  };
+  return (
+    <div className="preview none">
+      <Icon of={FILE_ICONS.document} />
+      <Button small icon={ExternalLink} onClick={() => background(show())}>
+        Open the PDF
+      </Button>
+    </div>
+  );
+}
+
+/** The server reads the archive's directory, so the size of the archive does not matter. */
+function Zip(props: PreviewProps) {
+  const { bucket, entry } = props;
+  const prefix = `${entry.key}/`;
+  const { data, isPending } = useQuery({
+    queryKey: ["zip", bucket, entry.key, entry.etag],
+    queryFn: ({ signal }) => listPage(bucket, { prefix, isDeep: true, isInArchive: true }, {}, signal),
+    staleTime: "static",
+    gcTime: 0,
+  });
+  if (data === undefined || data.entries.length === 0)
+    return (
+      <div className="preview none">
+        <Icon of={FILE_ICONS.archive} />
+        {!isPending && "No preview"}
+      </div>
+    );
+  return (
+    <ul className="preview members" aria-label="Files in the archive" tabIndex={0}>
+      {data.entries.map(({ key, size }) => (
+        <li key={key} className="name">
+          <Name>{key.slice(prefix.length)}</Name>
+          <span className="push num quiet">{formatBytes(size)}</span>
+        </li>
+      ))}
+      {data.next !== null && <li className="quiet">Only the first 1,000 files are shown.</li>}
+    </ul>
+  );
+}
+
+function Content({ bucket, entry, contentType }: PreviewProps) {
   const { key, size, etag } = entry;
   const kind = fileKindOf(key, contentType);
   const isText = kind === "text" || kind === "code";

@@ -1,50 +1,32 @@
-/**
- * Makes a link to one object. Each link is signed by an access key of its own that can read only this object, so it
- * outlives the session, and deleting the key ends it.
- */
+/** The dialogs that make a link to download an object, and a link to upload into a folder. */
 import { CircleCheck } from "lucide-react";
-import { useState } from "react";
-import { arnOf, createAccessKey } from "../../api/access-keys.ts";
-import { orElse } from "../../api/errors.ts";
+import { type ReactNode, useState } from "react";
+import { useRights } from "../../api/account.ts";
+import { createDownloadLink, createUploadLink, type SharedLink } from "../../api/links.ts";
 import { splitKey } from "../../api/objects.ts";
-import { pathOf } from "../../api/s3.ts";
-import { hello, serverNowMs } from "../../api/server.ts";
-import { type Session, session } from "../../api/session.ts";
-import { presignedUrl, randomText } from "../../api/sign.ts";
 import { copyText } from "../../ui/browser.ts";
-import { CopyButton, Icon } from "../../ui/controls.tsx";
+import { CopyButton, Icon, Name } from "../../ui/controls.tsx";
 import { Dialog, Form } from "../../ui/dialog.tsx";
 import { Choice, Field } from "../../ui/fields.tsx";
 import { formatMoment, visibleName } from "../../ui/format.ts";
+import { href } from "../../ui/route.ts";
 import { asAttachment } from "./download.ts";
 
+/** In hours. An access key expires after less than 365 days. */
 const DURATIONS = [
-  ["3600", "1 hour"],
-  ["86400", "1 day"],
-  ["259200", "3 days"],
-  ["604800", "7 days"],
+  ["1", "1 hour"],
+  ["24", "1 day"],
+  ["168", "7 days"],
+  ["720", "30 days"],
+  ["8736", "1 year"],
 ] as const;
-const DESCRIPTION_MAX = 256;
-
-async function createLink(bucket: string, key: string, seconds: number) {
-  const path = `${bucket}/${key}`;
-  const expiresMs = serverNowMs() + seconds * 1000;
-  const policy = {
-    Version: "2012-10-17",
-    Statement: [{ Effect: "Allow", Action: ["s3:GetObject"], Resource: [arnOf(path)] }],
-  };
-  const description = path.length > DESCRIPTION_MAX ? `${path.slice(0, DESCRIPTION_MAX - 1).toWellFormed()}…` : path;
-  const own = await orElse(
-    createAccessKey({ name: `link-${randomText(8)}`, description, policy, expiresMs }),
-    null,
-    "AccessDenied",
-  );
-  const current = session.get() as Session;
-  const request = { method: "GET", path: pathOf(bucket, key), query: asAttachment(key) };
-  const origin = URL.parse(hello.get().s3Address ?? "")?.origin;
-  const url = new URL(await presignedUrl(own ?? current.keys, request, seconds, origin), location.href).href;
-  return { url, hasOwnKey: own !== null, expiresMs: own === null ? Math.min(expiresMs, current.expiresMs) : expiresMs };
-}
+/** In MiB. A form is one request, and S3 limits that to 5 GiB. */
+const SIZES = [
+  ["10", "10 MiB"],
+  ["100", "100 MiB"],
+  ["1024", "1 GiB"],
+  ["5120", "5 GiB"],
+] as const;
 
 export function ShareDialog({
   bucket,
@@ -55,37 +37,81 @@ export function ShareDialog({
   objectKey: string;
   onClose: () => void;
 }) {
-  const [seconds, setSeconds] = useState<(typeof DURATIONS)[number][0]>("604800");
-  const [link, setLink] = useState<Awaited<ReturnType<typeof createLink>> & { isCopied: boolean }>();
+  return (
+    <Dialog title={`Share ${visibleName(splitKey(objectKey)[1])}`} onClose={onClose}>
+      <p className="soft">Anyone who has the link can download the file, without an account.</p>
+      <LinkForm
+        create={(seconds) => createDownloadLink(bucket, objectKey, asAttachment(objectKey), seconds)}
+        onClose={onClose}
+      >
+        <PublicHint bucket={bucket} purpose="share a whole folder, or a file for ever" />
+      </LinkForm>
+    </Dialog>
+  );
+}
+
+export function UploadLinkDialog({ bucket, prefix, onClose }: { bucket: string; prefix: string; onClose: () => void }) {
+  const [mebibytes, setMebibytes] = useState<string>("1024");
+  return (
+    <Dialog title="Request files" onClose={onClose}>
+      <p className="soft">
+        Anyone who has the link can add files to <Name>{`${bucket}/${prefix}`}</Name>, without an account. They cannot
+        download, replace or delete any.
+      </p>
+      <LinkForm
+        create={(seconds) => createUploadLink(bucket, prefix, Number(mebibytes) * 2 ** 20, seconds)}
+        onClose={onClose}
+      >
+        <Choice label="Each file up to" value={mebibytes} onChange={setMebibytes} options={SIZES} />
+        <PublicHint bucket={bucket} purpose="let everyone download from a folder" />
+      </LinkForm>
+    </Dialog>
+  );
+}
+
+function PublicHint({ bucket, purpose }: { bucket: string; purpose: string }) {
+  if (!useRights().may("s3:PutBucketPolicy", bucket)) return null;
+  return (
+    <p className="quiet">
+      To {purpose}, <a href={href(`/buckets/${bucket}/`, { tab: "access" })}>make the folder public</a>.
+    </p>
+  );
+}
+
+function LinkForm(props: {
+  create: (seconds: number) => Promise<SharedLink>;
+  onClose: () => void;
+  children: ReactNode;
+}) {
+  const [hours, setHours] = useState<string>("168");
+  const [link, setLink] = useState<SharedLink & { isCopied: boolean }>();
   const create = async () => {
-    const made = await createLink(bucket, objectKey, Number(seconds));
+    const made = await props.create(Number(hours) * 3600);
     // Some browsers refuse the clipboard after a request. The link is shown in any case.
     const [copied] = await Promise.allSettled([copyText(made.url)]);
     setLink({ ...made, isCopied: copied.status === "fulfilled" });
   };
+  if (link === undefined)
+    return (
+      <Form action="Create and copy link" needs="admin:CreateServiceAccount" onSubmit={create} onCancel={props.onClose}>
+        <Choice label="Works for" value={hours} onChange={setHours} options={DURATIONS} />
+        {props.children}
+      </Form>
+    );
   return (
-    <Dialog title={`Share ${visibleName(splitKey(objectKey)[1])}`} onClose={onClose}>
-      <p className="soft">Anyone who has the link can download the file, without an account.</p>
-      {link === undefined ? (
-        <Form action="Create and copy link" onSubmit={create} onCancel={onClose}>
-          <Choice label="Works for" value={seconds} onChange={setSeconds} options={DURATIONS} />
-        </Form>
-      ) : (
-        <>
-          <Field label="Link" mono value={link.url} autoFocus onFocus={(event) => event.target.select()}>
-            <CopyButton kind="plain" small text={link.url} label="Copy link" />
-          </Field>
-          <p className="note" role="status">
-            <Icon of={CircleCheck} className="ok" />
-            <span className="soft">
-              {link.isCopied && "The link is copied. "}It works until {formatMoment(link.expiresMs)}.{" "}
-              {link.hasOwnKey
-                ? "You can end it earlier under Shared links."
-                : "You may not create access keys, so it also ends when you sign out."}
-            </span>
-          </p>
-        </>
-      )}
-    </Dialog>
+    <>
+      <Field label="Link" mono value={link.url} autoFocus onFocus={(event) => event.target.select()}>
+        <CopyButton kind="plain" small text={link.url} label="Copy link" />
+      </Field>
+      <p className="note" role="status">
+        <Icon of={CircleCheck} className="ok" />
+        <span className="soft">
+          {link.isCopied && "The link is copied. "}It works until {formatMoment(link.expiresMs)}.{" "}
+          {link.hasOwnKey
+            ? "You can end it earlier under Shared links."
+            : "You may not create access keys, so it also ends when you sign out."}
+        </span>
+      </p>
+    </>
   );
 }

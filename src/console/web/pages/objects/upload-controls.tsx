@@ -1,12 +1,15 @@
 /** The ways to start an upload: buttons, dropping, and pasting. */
-import { ChevronDown, FileUp, FolderUp, Upload } from "lucide-react";
+
+import { ChevronDown, FileUp, FolderUp, Inbox, Upload } from "lucide-react";
 import { useEffect, useState } from "react";
 import { useRights } from "../../api/account.ts";
 import { background } from "../../api/background.ts";
-import { chosenFiles, transferredFiles, uploadFiles } from "../../tasks/local-files.ts";
+import { chooseFiles, transferredFiles, uploadFiles } from "../../tasks/local-files.ts";
 import { Button, Name } from "../../ui/controls.tsx";
+import { useDialog } from "../../ui/dialog.tsx";
 import { ActionMenu } from "../../ui/menu.tsx";
 import { useShortcuts } from "../../ui/shortcuts.ts";
+import { UploadLinkDialog } from "./share-dialog.tsx";
 
 interface Target {
   bucket: string;
@@ -15,20 +18,14 @@ interface Target {
 
 /** Opens the browser's dialog for files or for a folder, and uploads what is chosen. */
 export function chooseUploads({ bucket, prefix }: Target, what: "files" | "folder"): void {
-  const input = document.createElement("input");
-  Object.assign(input, { type: "file", multiple: true, hidden: true, webkitdirectory: what === "folder" });
-  input.oncancel = () => input.remove();
-  input.onchange = () => {
-    background(uploadFiles(bucket, prefix, chosenFiles(input.files)));
-    input.remove();
-  };
-  document.body.append(input); // some browsers drop the choice of an input that is not in the document
-  input.click();
+  chooseFiles(what, (files) => background(uploadFiles(bucket, prefix, files)));
 }
 
 export function UploadButton(target: Target) {
   const denied = useRights().denied("s3:PutObject", `${target.bucket}/${target.prefix}*`);
   const files = () => chooseUploads(target, "files");
+  const [dialog, open] = useDialog();
+  const request = () => open((close) => <UploadLinkDialog {...target} onClose={close} />);
   useShortcuts({ u: denied === undefined ? files : undefined });
   return (
     <span className="split">
@@ -42,8 +39,10 @@ export function UploadButton(target: Target) {
         actions={[
           { label: "Upload files", icon: FileUp, denied, run: files },
           { label: "Upload a folder", icon: FolderUp, denied, run: () => chooseUploads(target, "folder") },
+          { label: "Request files by link", icon: Inbox, denied, run: request },
         ]}
       />
+      {dialog}
     </span>
   );
 }

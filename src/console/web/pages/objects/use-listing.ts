@@ -41,7 +41,17 @@ export function useListing(view: ListingView, isStopped: boolean) {
         .map(({ key }) => key)
         .sort()
         .at(-1);
-      return { rows: entries.filter(isShown), seen: entries.length, lastKey, next };
+      const rows = entries.filter(isShown);
+      // The versions of the last key can continue on the next page, where they come first.
+      const counted = Map.groupBy(
+        showsDeleted ? entries.filter(({ kind }) => kind === "object") : [],
+        ({ key }) => key,
+      );
+      const isNeeded = new Set([...rows.map(({ key }) => key), ...[...counted.keys()].slice(0, 1)]);
+      const versionCounts = [...counted].flatMap(([key, all]) =>
+        isNeeded.has(key) ? [[key, all.length] as const] : [],
+      );
+      return { rows, versionCounts, seen: entries.length, lastKey, next };
     },
     getNextPageParam: ({ next }) => next,
     refetchOnWindowFocus: false,
@@ -50,6 +60,12 @@ export function useListing(view: ListingView, isStopped: boolean) {
   });
   const { data, hasNextPage, isFetching, isError, fetchNextPage } = query;
   const rows = useMemo(() => data?.pages.flatMap((page) => page.rows), [data]);
+  const versionCounts = useMemo(() => {
+    const sums = new Map<string, number>();
+    for (const [key, count] of data?.pages.flatMap((page) => page.versionCounts) ?? [])
+      sums.set(key, (sums.get(key) ?? 0) + count);
+    return sums;
+  }, [data]);
   const isFull = hasNextPage && (rows?.length ?? 0) >= ROWS_MAX;
   const canLoad = hasNextPage && !isFull && !isFetching && !isError && !isStopped;
   const loadMore = useCallback(() => {
@@ -59,7 +75,9 @@ export function useListing(view: ListingView, isStopped: boolean) {
     if (isSearch || rows?.length === 0) loadMore();
   }, [isSearch, rows, loadMore]);
   return {
-    query: { data: rows, error: query.error, refetch: query.refetch },
+    query: { data: rows, error: query.error, refetch: query.refetch, dataUpdatedAt: query.dataUpdatedAt },
+    /** Key → its number of versions. Only a listing that shows deleted objects knows them. */
+    versionCounts,
     isComplete: !hasNextPage,
     seen: data?.pages.reduce((sum, page) => sum + page.seen, 0) ?? 0,
     /** The key to continue after, if ROWS_MAX has been reached. */

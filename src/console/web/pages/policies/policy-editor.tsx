@@ -1,6 +1,7 @@
 /** Edits one policy, with its mistakes, what it allows, and who holds it. */
+
 import type { Diagnostic } from "@codemirror/lint";
-import { CircleAlert, CircleCheck, Users } from "lucide-react";
+import { CircleAlert, CircleCheck, GitCompareArrows, Users } from "lucide-react";
 import { useCallback, useEffect, useMemo, useState } from "react";
 import { ACTION_NAMES } from "../../../../iam/policy/policy-lint.ts";
 import { useAccount, useRights } from "../../api/account.ts";
@@ -8,7 +9,7 @@ import { admin } from "../../api/admin.ts";
 import { type Holders, useHolders, usePolicies } from "../../api/identities.ts";
 import { Store } from "../../api/store.ts";
 import { Button, Icon, Name } from "../../ui/controls.tsx";
-import { FormDialog, useDialog } from "../../ui/dialog.tsx";
+import { Dialog, FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Field } from "../../ui/fields.tsx";
 import { plural } from "../../ui/format.ts";
 import { JsonEditor } from "../../ui/json-editor.tsx";
@@ -17,6 +18,7 @@ import { href, hrefWith, navigate, useRoute } from "../../ui/route.ts";
 import { Empty } from "../../ui/states.tsx";
 import { notify } from "../../ui/toasts.tsx";
 import { useStore } from "../../ui/use-store.ts";
+import { Difference, PolicyHistory } from "./policy-history.tsx";
 import { lineAt, mistakesIn, type Span } from "./policy-text.ts";
 import { rulesOf } from "./simulation.ts";
 import { Reach, TryIt } from "./try-it.tsx";
@@ -70,11 +72,24 @@ export function PolicyEditor({ name, stored }: { name: string; stored: string })
     window.addEventListener("beforeunload", warn);
     return () => window.removeEventListener("beforeunload", warn);
   }, [text, stored]);
+  const edit = (next: string) => setDraft(name, next === stored ? null : next);
+  const restore = (earlier: string) => {
+    edit(earlier);
+    navigate(hrefWith({ tab: null }));
+  };
+  const compare = (close: () => void) => (
+    <Dialog title="Your changes" large onClose={close}>
+      <Difference before={stored} after={text} />
+    </Dialog>
+  );
   const tabs = [
     { id: "rules", text: "Rules", href: hrefWith({ tab: null }) },
     ...(name === ""
       ? []
-      : [{ id: "holders", text: "Used by", count: holdersText(holders), href: hrefWith({ tab: "holders" }) }]),
+      : [
+          { id: "holders", text: "Used by", count: holdersText(holders), href: hrefWith({ tab: "holders" }) },
+          { id: "history", text: "History", href: hrefWith({ tab: "history" }) },
+        ]),
   ];
   return (
     <>
@@ -86,6 +101,11 @@ export function PolicyEditor({ name, stored }: { name: string; stored: string })
         {text !== stored && (
           <Button kind="plain" onClick={() => setDraft(name, null)}>
             Discard
+          </Button>
+        )}
+        {text !== stored && name !== "" && (
+          <Button icon={GitCompareArrows} onClick={() => open(compare)}>
+            Compare
           </Button>
         )}
         <Button
@@ -100,8 +120,10 @@ export function PolicyEditor({ name, stored }: { name: string; stored: string })
       <Tabs label="Policy" tabs={tabs} current={tab} />
       {tab === "holders" ? (
         <HolderList holders={holders} />
+      ) : tab === "history" ? (
+        <PolicyHistory name={name} stored={stored} onRestore={restore} />
       ) : (
-        <Rules name={name} text={text} onChange={(next) => setDraft(name, next === stored ? null : next)} />
+        <Rules name={name} text={text} onChange={edit} />
       )}
       {dialog}
     </>
@@ -197,14 +219,6 @@ function HolderList({ holders }: { holders: Holders | undefined }) {
   );
 }
 
-/** Returns the lines between the common beginning and end of two texts, marked as removed or added. */
-function changedLines(before: string, after: string): string {
-  const [old, next] = [before.split("\n"), after.split("\n")];
-  while (old.length > 0 && old[0] === next[0]) for (const lines of [old, next]) lines.shift();
-  while (old.length > 0 && old.at(-1) === next.at(-1)) for (const lines of [old, next]) lines.pop();
-  return [...old.map((line) => `− ${line}`), ...next.map((line) => `+ ${line}`)].join("\n");
-}
-
 function SaveDialog({
   name,
   stored,
@@ -245,9 +259,7 @@ function SaveDialog({
       ) : (
         <>
           <p className="soft">The change takes effect at once, for {holdersText(holders)}.</p>
-          <div className="snippet">
-            <pre tabIndex={0}>{changedLines(stored, text)}</pre>
-          </div>
+          <Difference before={stored} after={text} />
         </>
       )}
     </FormDialog>

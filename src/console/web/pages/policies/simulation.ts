@@ -1,5 +1,5 @@
 /** Evaluates policies with the server's own code, statement by statement, to tell which one decides. */
-import { evaluate, type Policy, parsePolicy, type Verdict } from "../../../../iam/policy/policy.ts";
+import { evaluate, type Policy, type PolicyKind, parsePolicy, type Verdict } from "../../../../iam/policy/policy.ts";
 import { lineAt, type Span, statementSpans } from "./policy-text.ts";
 
 export interface Rule {
@@ -20,9 +20,9 @@ export interface Question {
 }
 
 /** Returns the statements of a policy's text, or none if it is not valid. */
-export function rulesOf(source: string, text: string): Rule[] {
+export function rulesOf(source: string, text: string, kind: PolicyKind = "identity"): Rule[] {
   try {
-    const policy = parsePolicy(text);
+    const policy = parsePolicy(text, kind);
     return statementSpans(text).map((span, i) => {
       const { Sid } = JSON.parse(text.slice(span.from, span.to));
       const title = `${Sid ? `${Sid}, ` : ""}line ${lineAt(text, span.from)}`;
@@ -48,7 +48,7 @@ export function simulate(rules: readonly Rule[], { user, action, path }: Questio
   const request = {
     action,
     resource: `arn:aws:s3:::${isListing || key === "" ? bucket : `${bucket}/${key}`}`,
-    principalNames: [],
+    principalNames: [user, `arn:aws:iam:::user/${user}`],
     values,
   };
   const { deny = [], allow = [] } = Object.groupBy(rules, ({ policy }) => evaluate([policy], request));

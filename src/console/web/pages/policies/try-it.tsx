@@ -1,8 +1,12 @@
 /** What policies allow, as a table, and "Try it": which statement decides one request. */
+import { useQueries, useQuery } from "@tanstack/react-query";
 import { Ban, Check, CircleCheck } from "lucide-react";
 import { useEffect, useState } from "react";
 import { ACTION_NAMES } from "../../../../iam/policy/policy-lint.ts";
-import { policiesHeldBy, useHolders, usePolicies, useUsers } from "../../api/identities.ts";
+import { useAccount } from "../../api/account.ts";
+import { orElse } from "../../api/errors.ts";
+import { groupQuery, policiesHeldBy, useHolders, usePolicies, useUsers } from "../../api/identities.ts";
+import { s3 } from "../../api/s3.ts";
 import { Icon, Name } from "../../ui/controls.tsx";
 import { policyText } from "./policy-text.ts";
 import { placesOf, type Rule, rulesOf, simulate } from "./simulation.ts";
@@ -82,6 +86,34 @@ export function Reach({ rules, user }: { rules: readonly Rule[]; user: string })
   );
 }
 
+/** The source of a bucket policy's rules. The name of a policy has no spaces. */
+const BUCKET_POLICY = "bucket policy";
+
+/** Returns the rules of the policy of a path's bucket, or undefined while they are not known. */
+function useBucketRules(path: string): Rule[] | undefined {
+  const [bucket = ""] = path.replace(/^(?:s3:\/\/|arn:aws:s3:::)/, "").split("/");
+  const exists = useAccount().data?.Buckets?.some(({ name }) => name === bucket) === true;
+  const { data } = useQuery({
+    queryKey: ["bucket rules", bucket],
+    async queryFn() {
+      const response = await orElse(s3("GET", bucket, { query: { policy: "" } }), null, "NoSuchBucketPolicy");
+      return response === null ? [] : rulesOf(BUCKET_POLICY, policyText(await response.json()), "resource");
+    },
+    enabled: exists,
+    structuralSharing: false,
+  });
+  return data;
+}
+
+/** Returns why a user is denied everything, or null. */
+function useLockout(name: string): string | null {
+  const user = useUsers().data?.find((one) => one.name === name);
+  const groups = useQueries({ queries: (user?.groups ?? []).map(groupQuery) });
+  const disabled = groups.find(({ data }) => data?.isEnabled === false)?.data;
+  if (user?.isEnabled === false) return "the user is disabled";
+  return disabled === undefined ? null : `the user's group ${disabled.name} is disabled`;
+}
+
 interface TryItProps {
   /** The policy that is being edited. It counts as attached to the person. */
   draft?: { readonly name: string; readonly rules: readonly Rule[] };
@@ -96,15 +128,20 @@ export function TryIt({ draft, user: fixedUser, onDecided }: TryItProps) {
   const [action, setAction] = useState("s3:GetObject");
   const [path, setPath] = useState("");
   const user = fixedUser ?? typedUser;
-  const isDisabled = useUsers().data?.find(({ name }) => name === user)?.isEnabled === false;
-  const rules = [...(draft?.rules ?? []), ...useRulesOf(user).filter(({ source }) => source !== draft?.name)];
+  const lockout = useLockout(user);
+  const isDisabled = lockout !== null;
+  const bucketRules = useBucketRules(path);
+  const held = useRulesOf(user).filter(({ source }) => source !== draft?.name);
+  const rules = [...(draft?.rules ?? []), ...held, ...(action.startsWith("s3:") ? (bucketRules ?? []) : [])];
   const isAsked = path !== "" || !action.startsWith("s3:");
   const { verdict, deny, allow, unknownKeys } = simulate(rules, { user, action, path });
   const decisive = isAsked ? (deny[0] ?? allow[0]) : undefined;
   const { from, to } = decisive !== undefined && decisive.source === draft?.name ? decisive.span : { from: -1, to: -1 };
   useEffect(() => onDecided?.(from, to), [from, to, onDecided]);
   const named = (rule: Rule) =>
-    rule.source === draft?.name ? rule.title : `the policy ${rule.source} (${rule.title})`;
+    rule.source === draft?.name
+      ? rule.title
+      : `the ${rule.source === BUCKET_POLICY ? "" : "policy "}${rule.source} (${rule.title})`;
   const isAllowed = verdict === "allow" && !isDisabled;
   return (
     <div className="try">
@@ -146,10 +183,12 @@ export function TryIt({ draft, user: fixedUser, onDecided }: TryItProps) {
           <Icon of={isAllowed ? CircleCheck : Ban} />
           <div>
             <b>{isAllowed ? "Allowed" : "Denied"}</b>
-            {isDisabled ? ": the user is disabled" : decisive ? ` by ${named(decisive)}` : ": no statement allows it"}
+            {isDisabled ? `: ${lockout}` : decisive ? ` by ${named(decisive)}` : ": no statement allows it"}
             {verdict === "deny" && allow[0] && <p>Without this statement it would be allowed by {named(allow[0])}.</p>}
             {unknownKeys.length > 0 && <p>Tried without a value for {unknownKeys.join(", ")}.</p>}
-            {verdict !== "deny" && !isDisabled && <p>A bucket's own policy can change this.</p>}
+            {verdict !== "deny" && !isDisabled && bucketRules === undefined && (
+              <p>A bucket's own policy can change this.</p>
+            )}
           </div>
         </div>
       )}

@@ -1,5 +1,5 @@
 /** How far a replication target is behind. */
-import { useQuery } from "@tanstack/react-query";
+import { queryOptions, useQueries, useQuery } from "@tanstack/react-query";
 import { Clock } from "lucide-react";
 import { s3 } from "../../api/s3.ts";
 import { Icon } from "../../ui/controls.tsx";
@@ -17,7 +17,20 @@ interface TargetStats {
 
 /** Queries the counters of a bucket's targets, by their ARNs. */
 export function useTargetStats(bucket: string, intervalMs: number) {
-  return useQuery({
+  return useQuery(targetStatsQuery(bucket, intervalMs));
+}
+
+/** Returns those of the buckets that have versions waiting or refused. */
+export function useLaggingBuckets(buckets: readonly string[]): readonly string[] {
+  const isBehind = (stats: TargetStats) => stats.pendingReplicationCount + stats.failedReplicationCount > 0;
+  return useQueries({
+    queries: buckets.map((bucket) => targetStatsQuery(bucket, 60_000)),
+    combine: (results) => buckets.filter((_, i) => Object.values(results[i]?.data ?? {}).some(isBehind)),
+  });
+}
+
+function targetStatsQuery(bucket: string, intervalMs: number) {
+  return queryOptions({
     queryKey: ["replication-metrics", bucket],
     queryFn: async ({ signal }): Promise<Record<string, TargetStats>> =>
       (await (await s3("GET", bucket, { query: { "replication-metrics": "2" }, signal })).json()).currStats.Stats,

@@ -1,0 +1,182 @@
+/** Links for strangers, previews, metadata and locks, all with names and contents that try to break out. */
+import { expect, test } from "bun:test";
+import { zipSync } from "fflate";
+import type { Page } from "playwright-core";
+import { texts } from "../s3/server.ts";
+import { button, inspect, link, sees, useConsole } from "./harness.ts";
+
+const web = useConsole({ env: { MINIO_KMS_SECRET_KEY: `key:${btoa("k".repeat(32))}` } });
+const HOSTILE = `<img src=x onerror="document.title='ran'">`;
+
+const pathOf = (path: string) =>
+  `/${path.replace(/[^\w./-]+/g, (text) => Buffer.from(text).toString("hex").toUpperCase().replace(/../g, "%$&"))}`;
+const keysIn = async (bucket: string) =>
+  texts((await web.s3("GET", `/${bucket}`, { query: "encoding-type=url" })).text, "Key").map(decodeURIComponent);
+
+async function choose(page: Page, opener: string, files: Record<string, string | Buffer>): Promise<void> {
+  const [chooser] = await Promise.all([page.waitForEvent("filechooser"), button(page, opener).click()]);
+  await chooser.setFiles(
+    Object.entries(files).map(([name, content]) => ({ name, mimeType: "text/plain", buffer: Buffer.from(content) })),
+  );
+}
+
+async function createLink(page: Page, ...choices: string[]): Promise<string> {
+  for (const choice of choices) await page.getByRole("dialog").getByText(choice, { exact: true }).click();
+  await button(page, "Create and copy link").click();
+  const url = await page.getByRole("textbox", { name: "Link" }).inputValue();
+  await button(page.getByRole("dialog"), "Close").click();
+  return url;
+}
+
+test("a stranger adds files to one folder, replaces none, and is locked out when the link ends", async () => {
+  await web.s3("PUT", "/inbox");
+  await web.s3("PUT", pathOf("inbox/für */taken.txt"), { body: "old" });
+  const owner = await web.open("/buckets/inbox/");
+  await button(owner, "Actions for für */").click();
+  await owner.getByRole("menuitem", { name: "Request files by link" }).click();
+  const [url = "", route] = (await createLink(owner, "10 MiB")).split("#");
+  const stranger = await web.open(route, { url, as: null });
+  await choose(stranger, "Choose files", {
+    "taken.txt": "new",
+    "ü.txt": "fresh",
+    "large.bin": Buffer.alloc(10 * 2 ** 20 + 1),
+  });
+  await sees(stranger, "It is larger than 10.0 MiB.");
+  await sees(stranger, "Uploaded 2 of 3 files");
+  await inspect(stranger, "upload-link");
+  const stored = [expect.stringMatching(/^für \*\/taken \(\w{6}\)\.txt$/), "für */taken.txt", "für */ü.txt"];
+  expect(await keysIn("inbox")).toEqual(stored);
+
+  const params = new URLSearchParams(route);
+  const { conditions } = JSON.parse(Buffer.from(params.get("policy") ?? "", "base64").toString());
+  const forge = async (key: string, headers: Record<string, string>, bytes = 1) => {
+    const body = new FormData();
+    const signed = { policy: params.get("policy"), "x-amz-signature": params.get("signature") };
+    for (const [name, value] of Object.entries<string>(Object.assign({ key }, ...conditions.slice(1, 4), signed)))
+      body.append(name, value);
+    body.append("file", new Blob([Buffer.alloc(bytes)]));
+    return (await fetch(`${web.server.url}/inbox`, { method: "POST", headers, body })).status;
+  };
+  const guard = { "if-none-match": "*" };
+  expect(await forge("für */taken.txt", {})).toBe(403);
+  expect(await forge("für */taken.txt", guard)).toBe(412);
+  expect(await forge("für other/a", guard)).toBe(403);
+  expect(await forge("für */large", guard, 10 * 2 ** 20 + 1)).toBe(400);
+  expect(await keysIn("inbox")).toEqual(stored);
+  expect((await web.s3("GET", pathOf("inbox/für */taken.txt"))).text).toBe("old");
+
+  await link(owner, "Shared links").click();
+  await button(owner, "End").click();
+  await button(owner, "End link").click();
+  await sees(owner, "No files are shared");
+  await choose(stranger, "Choose files", { "late.txt": "late" });
+  await sees(stranger, "This link no longer works.");
+});
+
+test("hostile files are shown without running, one after the other, and a link lasts a year", async () => {
+  await web.s3("PUT", "/hostile");
+  const script = "<script>document.title='ran'</script>";
+  const objects = {
+    [`1 ${HOSTILE}.svg`]: `<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9" onload="document.title='ran'">${script}</svg>`,
+    "2 \u202efdp.zip": zipSync({ [HOSTILE]: Buffer.from("member") }),
+    "3 page.pdf": script,
+  };
+  for (const [key, body] of Object.entries(objects))
+    await web.s3("PUT", pathOf(`hostile/${key}`), {
+      body: Buffer.from(body),
+      headers: { "content-type": "text/html" },
+    });
+  const page = await web.open("/buckets/hostile/");
+  await link(page, `1 ${HOSTILE}.svg`).click();
+  await page.locator("img.preview").waitFor();
+  await page.evaluate(`document.querySelector("img.preview").decode()`);
+  await page.keyboard.press("ArrowRight");
+  await sees(page.getByLabel("Files in the archive"), HOSTILE);
+  await sees(page.getByRole("complementary"), "2 ⟨U+202E⟩fdp.zip");
+  await button(page, "Next object").click();
+  await page.evaluate("window.opened = new Promise((resolve) => { window.open = resolve }); null");
+  await button(page, "Open the PDF").click();
+  const opened = await page.evaluate<string>("window.opened");
+  expect(opened).toStartWith(`${web.server.url}/hostile/`);
+  expect((await fetch(opened)).headers.get("content-type")).toBe("application/pdf");
+
+  await button(page.getByRole("complementary"), "Share").click();
+  expect(await (await fetch(await createLink(page, "1 year"))).text()).toBe(script);
+  expect(await page.title()).not.toBe("ran");
+});
+
+test("metadata is edited without losing tags, encryption or other headers; rows are tagged, and dragged into a folder", async () => {
+  await web.s3("PUT", "/meta");
+  const kept = {
+    "x-amz-server-side-encryption": "aws:kms",
+    "content-language": "de",
+    "cache-control": "max-age=5",
+    "x-amz-meta-note": HOSTILE,
+    "x-amz-meta-author": "=?UTF-8?q?Zo=C3=AB?=",
+  };
+  await web.s3("PUT", "/meta/a.js", {
+    body: "a",
+    headers: { ...kept, "content-type": "text/javascript", "x-amz-tagging": "team=red" },
+  });
+  const page = await web.open("/buckets/meta/?open=a.js");
+  await sees(page, "Zoë");
+  await button(page, "Edit metadata").click();
+  await page.getByLabel("Content disposition").fill("attachment");
+  await page.getByLabel("Storage class").selectOption("REDUCED_REDUNDANCY");
+  await button(page, "Add metadata").click();
+  await page.getByLabel("Name", { exact: true }).last().fill("Bad name");
+  await sees(page, "Use lower-case letters, digits and hyphens.");
+  await page.getByLabel("Name", { exact: true }).last().fill("city");
+  await page.getByLabel("Value").last().fill("Köln");
+  await inspect(page, "metadata");
+  await button(page, "Save").click();
+  await sees(page.getByRole("complementary"), "Köln");
+  expect(Object.fromEntries((await web.s3("HEAD", "/meta/a.js")).headers)).toMatchObject({
+    ...kept,
+    "content-type": "text/javascript",
+    "content-disposition": "attachment",
+    "x-amz-storage-class": "REDUCED_REDUNDANCY",
+  });
+
+  await choose(page, "Upload", { "b.txt": "b" });
+  await link(page, "b.txt").waitFor();
+  expect((await web.s3("HEAD", "/meta/b.txt")).headers.has("cache-control")).toBe(false);
+  await page.getByLabel("Select all").check();
+  await button(page, "Tag…").click();
+  await page.getByLabel("Name", { exact: true }).fill("year");
+  await button(page, "Add tags").click();
+  await sees(page, "Tagged 2 objects.");
+  expect(texts((await web.s3("GET", "/meta/a.js", { query: "tagging" })).text, "Key").sort()).toEqual(["team", "year"]);
+
+  await button(page, "New folder").click();
+  await page.getByLabel("Folder name").fill("done");
+  await button(page, "Create folder").click();
+  await sees(page, "This folder is empty");
+  await link(page, "meta").click();
+  await link(page, "b.txt").dragTo(link(page, "done/"));
+  await button(page.getByRole("dialog"), "Move").click();
+  await link(page, "b.txt").waitFor({ state: "detached" });
+  expect(await keysIn("meta")).toEqual(["a.js", "done/", "done/b.txt"]);
+});
+
+test("a bucket is made with locks and a quota; a locked version is marked, and cannot be deleted", async () => {
+  const page = await web.open("/buckets?create=1");
+  await page.getByLabel("Bucket name").fill("vault");
+  await page.getByText("Object lock and quota").click();
+  await page.getByLabel("Allow object locks").check();
+  await page.getByLabel("Quota in GiB").fill("2");
+  await button(page.locator("form"), "Create bucket").click();
+  await choose(page, "Choose files", { "deed.txt": "signed" });
+  await link(page, "deed.txt").click();
+  expect((await web.admin.call("GET", "get-bucket-quota", { query: "bucket=vault" })).json.size).toBe(2 * 2 ** 30);
+  await button(page, "Lock…").click();
+  await page.getByLabel("Protect it from deletion until").fill("2099-01-12T12:00");
+  await button(page, "Save").click();
+  await sees(page, "Locked until");
+  await page.getByRole("link", { name: /^Versions/ }).click();
+  await sees(page, "until 12 Jan 2099");
+  await button(page, "Delete this version").click();
+  await button(page, "Delete version").click();
+  await page.getByRole("dialog").getByRole("alert").waitFor();
+  expect((await web.s3("GET", "/vault/deed.txt")).text).toBe("signed");
+});
