@@ -47,6 +47,8 @@ export interface Request<T> {
   /** Decodes the response. Its region is released afterwards, unless `keepsRegion` leaves that to the caller. */
   read(frame: Frame): T;
   readonly keepsRegion?: boolean;
+  /** The response's bulk is written to these buffers, if it has their total size. None of them is empty. */
+  readonly into?: readonly Uint8Array[];
   readonly place?: number;
   readonly bulk?: Uint8Array | null;
 }
@@ -176,6 +178,12 @@ export class CallClient implements LinkUser {
     return isExpected ? RESPONSE_BYTES_MAX : -1;
   }
 
+  /** A call that has timed out still owns its buffers: `buffersFreed` resolves only when the call ends. */
+  buffersFor({ kind, id }: FrameHead, bulkBytes: number): readonly Uint8Array[] | null {
+    const into = kind === FRAME.response ? this.calls.get(id)?.into : undefined;
+    return into?.reduce((sum, { length }) => sum + length, 0) === bulkBytes ? into : null;
+  }
+
   onFrame(frame: Frame): void {
     if (frame.kind === FRAME.pong) this.onPong(heartbeat.read(frame.fields));
     else if (frame.kind === FRAME.hello) this.onHello(hello.read(frame.fields));
@@ -285,6 +293,9 @@ class PendingCall implements Watched {
   }
   get isQuick(): boolean {
     return this.sent.request.isQuick === true;
+  }
+  get into(): readonly Uint8Array[] | undefined {
+    return this.sent.request.into;
   }
   get keepsRegion(): boolean {
     return this.sent.request.keepsRegion === true && this.free === null;

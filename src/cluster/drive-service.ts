@@ -204,7 +204,7 @@ export class DriveService implements LinkUser, Responder {
       this.begin(call);
       if (args.some((arg) => typeof arg === "bigint" && !isInRange(arg, this.options.clock))) refuseStamp(call);
       else call.follow(this.pass(drive, row, args));
-    } else if (frame.number === DATA_CALL.readFrames && this.heldBytes > REFUSED_AT * this.heldMax) {
+    } else if (isRead(frame.number) && this.heldBytes > REFUSED_AT * this.heldMax) {
       // Pausing does not stop the calls that are already buffered, and each of them would allocate its memory at once.
       this.begin(call);
       call.onResponded(bad(new DriveError("Timeout", "the drives' flow-control windows are exceeded")));
@@ -337,4 +337,8 @@ export class DriveService implements LinkUser, Responder {
       else this.checkHeartbeats();
     });
   }
+}
+
+function isRead(number: number): boolean {
+  return number === DATA_CALL.readFrames || number === DATA_CALL.readRun;
 }

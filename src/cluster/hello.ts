@@ -6,7 +6,7 @@ import type { DriveState } from "../storage/drive/drive.ts";
 import { DRIVE_STATES } from "./wire/drive-error-shape.ts";
 import { count, list, mapOf, oneOf, record, type Shape, text } from "./wire/shape.ts";
 
-export const PROTOCOL_VERSION = 6;
+export const PROTOCOL_VERSION = 7;
 
 export interface DriveStatus {
   readonly id: string;

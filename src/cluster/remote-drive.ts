@@ -33,7 +33,16 @@ import type { CallClient, Request } from "./call-client.ts";
 import type { Lanes } from "./node-calls.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./wire/call-shapes.ts";
 import { change, commitResponse, terms } from "./wire/commit-shapes.ts";
-import { BULK_BYTES_MAX, DATA_CALL, framesRequest, HASH_BYTES, stagedFile, WINDOW_BYTES } from "./wire/data-calls.ts";
+import {
+  BULK_BYTES_MAX,
+  DATA_CALL,
+  framesRequest,
+  HASH_BYTES,
+  RUN_FRAMES_MAX,
+  runRequest,
+  stagedFile,
+  WINDOW_BYTES,
+} from "./wire/data-calls.ts";
 import type { Frame } from "./wire/frame.ts";
 import { objectPath } from "./wire/name-shapes.ts";
 import type { Shape } from "./wire/shape.ts";
@@ -148,16 +157,15 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
     });
   }
 
+  /** The response is written straight to the slots. */
   override async readFrames(file: ShardFile, frames: readonly ShardFrame[]): Promise<DriveOutcome<void>> {
-    const lengths = frames.map(({ slot, withoutHash }) => slot.length + (withoutHash === true ? HASH_BYTES : 0));
-    const offsets = frames.map(({ offset }) => offset);
-    const total = lengths.reduce((sum, length) => sum + length, 0);
+    const total = frames.reduce((sum, { slot }) => sum + slot.length, 0);
     if (!this.window.tryAcquire(total)) await this.window.acquire(total);
-    return await this.sendInWindow(this.lanes.data, total, {
-      ...done("readFrames", DATA_CALL.readFrames),
-      write: (to) => framesRequest.write(to, { file, lengths, offsets }),
-      read: ({ region }) => fill(frames, region, total),
-    });
+    return await this.sendInWindow(
+      this.lanes.data,
+      total,
+      isRun(frames) ? readRun(file, frames) : readEach(file, frames),
+    );
   }
 
   // ---- for RemoteWriter and RemoteMaintenance
@@ -255,14 +263,46 @@ function readCommitResponse({ fields }: Frame): CommitResponse {
   return commitResponse.read(fields);
 }
 
-function fill(frames: readonly ShardFrame[], region: Uint8Array | null, total: number): void {
-  if (region?.length !== total) throw new FormatError("the response does not match the requested frames");
-  let at = 0;
-  for (const { slot, withoutHash } of frames) {
-    if (withoutHash === true) at += HASH_BYTES;
-    slot.set(region.subarray(at, at + slot.length));
-    at += slot.length;
-  }
+/** True if the frames are consecutive, of one size, and wanted without their hashes. */
+function isRun(frames: readonly ShardFrame[]): boolean {
+  const [first] = frames;
+  if (first === undefined || frames.length > RUN_FRAMES_MAX) return false;
+  const { length } = first.slot;
+  return frames.every(
+    ({ slot, offset, withoutHash }, n) =>
+      withoutHash === true && slot.length === length && offset === first.offset + n * (HASH_BYTES + length),
+  );
+}
+
+function readRun(file: ShardFile, frames: readonly ShardFrame[]): Request<void> {
+  const [{ offset, slot }] = frames as readonly [ShardFrame];
+  return {
+    name: "readFrames",
+    number: DATA_CALL.readRun,
+    isTimed: true,
+    into: frames.map((frame) => frame.slot),
+    write: (to) => runRequest.write(to, { file, offset, count: frames.length, shardBytes: slot.length }),
+    read: checkScattered,
+  };
+}
+
+function readEach(file: ShardFile, frames: readonly ShardFrame[]): Request<void> {
+  const lengths = frames.map(({ slot, withoutHash }) => slot.length + (withoutHash === true ? HASH_BYTES : 0));
+  const offsets = frames.map(({ offset }) => offset);
+  return {
+    name: "readFrames",
+    number: DATA_CALL.readFrames,
+    isTimed: true,
+    into: frames.flatMap(({ slot, withoutHash }) =>
+      withoutHash === true ? [new Uint8Array(HASH_BYTES), slot] : [slot],
+    ),
+    write: (to) => framesRequest.write(to, { file, lengths, offsets }),
+    read: checkScattered,
+  };
+}
+
+function checkScattered({ isScattered }: Frame): void {
+  if (!isScattered) throw new FormatError("the response does not match the requested frames");
 }
 
 function broken(error: unknown): never {

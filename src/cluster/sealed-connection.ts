@@ -10,12 +10,12 @@ import type { Connection, ConnectionEnd } from "../sys/connection.ts";
 
 const LENGTH_BYTES = 4;
 const OVERHEAD = LENGTH_BYTES + 16;
-/** Larger records would more often span two reads of the socket, and such a record has to be copied. */
-const PAYLOAD_MAX = 32 * 1024;
+/** Each record costs a few calls on both ends, but one that spans two reads of the socket has to be copied. */
+const PAYLOAD_MAX = 128 * 1024;
 /** Bytes that are encrypted for one write to the socket. */
-const WRITE_BYTES = 12 * (PAYLOAD_MAX + OVERHEAD);
+const WRITE_BYTES = 4 * (PAYLOAD_MAX + OVERHEAD);
 /** A key encrypts at most 128 GiB, which is within the limit for AES-GCM in RFC 8446 §5.5. */
-const RECORDS_PER_KEY = 2 ** 22;
+const RECORDS_PER_KEY = 2 ** 20;
 const NO_BYTES = new Uint8Array(0);
 
 /** One direction of a connection. It counts its records. Offsets and sizes are in bytes. */
@@ -97,9 +97,11 @@ export class SealedConnection implements Connection, ConnectionEnd {
     this.wire.start(this);
   }
   write(bytes: Uint8Array): void {
-    if (this.isClosed || bytes.length === 0) return;
-    this.queue.push(bytes);
-    this.queuedBytes += bytes.length;
+    this.enqueue(bytes);
+    this.flush();
+  }
+  writeAll(pieces: readonly Uint8Array[]): void {
+    for (const bytes of pieces) this.enqueue(bytes);
     this.flush();
   }
   get unsentBytes(): number {
@@ -119,6 +121,12 @@ export class SealedConnection implements Connection, ConnectionEnd {
     this.wire.close();
   }
 
+  private enqueue(bytes: Uint8Array): void {
+    if (this.isClosed || bytes.length === 0) return;
+    this.queue.push(bytes);
+    this.queuedBytes += bytes.length;
+  }
+
   private discard(): void {
     this.isClosed = true;
     this.queue = [];
@@ -128,15 +136,20 @@ export class SealedConnection implements Connection, ConnectionEnd {
   private flush(): void {
     while (this.queuedBytes > 0 && this.wire.unsentBytes === 0) {
       let used = 0;
-      while (this.queuedBytes > 0 && used + PAYLOAD_MAX + OVERHEAD <= WRITE_BYTES) used += this.sealNext(used);
+      while (this.queuedBytes > 0 && used + this.nextBytes + OVERHEAD <= WRITE_BYTES) used += this.sealNext(used);
       this.wire.write(this.out.subarray(0, used));
     }
+  }
+
+  /** The payload size of the next record. */
+  private get nextBytes(): number {
+    return Math.min((this.queue[0] as Uint8Array).length - this.sealedBytes, PAYLOAD_MAX);
   }
 
   /** Returns the size of the record. */
   private sealNext(at: number): number {
     const plain = this.queue[0] as Uint8Array;
-    const bytes = Math.min(plain.length - this.sealedBytes, PAYLOAD_MAX);
+    const bytes = this.nextBytes;
     this.sending.forNextRecord().seal(plain, this.sealedBytes, bytes, this.out, at);
     this.queuedBytes -= bytes;
     this.sealedBytes += bytes;

@@ -9,12 +9,21 @@ import {
   type Drive,
   DriveError,
   type DriveOutcome,
+  type Frame as ShardFrame,
   type ShardWriter,
   whenBuffersFreed,
 } from "../storage/drive/drive.ts";
 import { PAGE_BYTES } from "../sys/disk.ts";
 import type { ServedCall } from "./served-call.ts";
-import { BULK_BYTES_MAX, DATA_CALL, framesRequest, HASH_BYTES, stagedFile } from "./wire/data-calls.ts";
+import {
+  BULK_BYTES_MAX,
+  DATA_CALL,
+  framesRequest,
+  HASH_BYTES,
+  RUN_FRAMES_MAX,
+  runRequest,
+  stagedFile,
+} from "./wire/data-calls.ts";
 import type { Frame } from "./wire/frame.ts";
 
 /** More than a node's connections can write: a refusal takes the drive offline for all of that node's clients. */
@@ -49,7 +58,7 @@ export class ServedFiles {
   ) {}
 
   has(number: number): boolean {
-    return number >= DATA_CALL.stage && number <= DATA_CALL.readFrames;
+    return number >= DATA_CALL.stage && number <= DATA_CALL.readRun;
   }
 
   /** Serves a data call. `begin` is called once the call is fully decoded, before the drive sees it. */
@@ -58,6 +67,7 @@ export class ServedFiles {
     const isAsCalled = number === DATA_CALL.stageWhole || (number === DATA_CALL.append) === (frame.region !== null);
     if (!isAsCalled) throw new FormatError(`call ${number} has a missing or unexpected payload`);
     if (number === DATA_CALL.readFrames) this.readFrames(drive, frame, call, begin);
+    else if (number === DATA_CALL.readRun) this.readRun(drive, frame, call, begin);
     else if (number === DATA_CALL.stageWhole) this.stageWhole(drive, frame, call, begin);
     else if (number === DATA_CALL.stage) this.stage(drive, frame, call, begin);
     else this.use(frame, call, begin);
@@ -152,7 +162,33 @@ export class ServedFiles {
       end += length;
       return { slot: region.subarray(end - length, end), offset: offsets[i] as number };
     });
-    drive.readFrames(file, frames).then((outcome) => {
+    this.respondWith(region, drive.readFrames(file, frames), call);
+  }
+
+  private readRun(drive: Drive, { fields }: Frame, call: ServedCall, begin: () => void): void {
+    const { file, offset, count, shardBytes } = runRequest.read(fields);
+    const total = count * shardBytes;
+    if (total === 0 || total > BULK_BYTES_MAX || count > RUN_FRAMES_MAX) throw new FormatError("invalid run of frames");
+    call.heldBytes += total;
+    begin();
+    const memory = this.spareBuffers.take(total + count * HASH_BYTES);
+    const [shards, hashes] = [memory.subarray(0, total), memory.subarray(total)];
+    const frameOf = (n: number): ShardFrame => ({
+      slot: shards.subarray(n * shardBytes, (n + 1) * shardBytes),
+      offset: offset + n * (HASH_BYTES + shardBytes),
+      withoutHash: true,
+    });
+    const reading =
+      drive.local?.readRun(file, { hashes, shards, stride: shardBytes, shardBytes, offset, count }) ??
+      drive.readFrames(
+        file,
+        Array.from({ length: count }, (_, n) => frameOf(n)),
+      );
+    this.respondWith(shards, reading, call);
+  }
+
+  private respondWith(region: Uint8Array, reading: Promise<DriveOutcome<void>>, call: ServedCall): void {
+    reading.then((outcome) => {
       if (outcome.ok && call.completeWithBulk(region)) return;
       this.giveWhenFree(region, outcome);
       if (!outcome.ok) call.onResponded(outcome);

@@ -7,6 +7,8 @@ export interface Connection {
   start(end: ConnectionEnd): void;
   /** Queues all of the bytes, in order. They must not change until `unsentBytes` is 0. */
   write(bytes: Uint8Array): void;
+  /** Like `write` for each piece, in as few system calls as possible. Absent: that would save nothing. */
+  writeAll?(pieces: readonly Uint8Array[]): void;
   /** Bytes that were written but not sent yet. The connection still references the caller's buffers. */
   readonly unsentBytes: number;
   /** Whether the caller should stop writing until `drained`. */

@@ -7,7 +7,15 @@ import { name, shardFile } from "./name-shapes.ts";
 import { count, list, record, type Shape } from "./shape.ts";
 
 /** Distinct from the numbers of PLAIN_CALLS; never reused. */
-export const DATA_CALL = { stage: 100, append: 101, close: 102, abort: 103, stageWhole: 104, readFrames: 105 } as const;
+export const DATA_CALL = {
+  stage: 100,
+  append: 101,
+  close: 102,
+  abort: 103,
+  stageWhole: 104,
+  readFrames: 105,
+  readRun: 106,
+} as const;
 
 export interface StagedFile {
   readonly op: string;
@@ -18,7 +26,7 @@ export const stagedFile: Shape<StagedFile> = record<StagedFile>({ op: name, data
 
 export interface FramesRequest {
   readonly file: ShardFile;
-  /** The size of each frame, including its hash. */
+  /** The size of each frame, including its hash, which the response has too. */
   readonly lengths: readonly number[];
   readonly offsets: readonly number[];
 }
@@ -27,6 +35,22 @@ export const framesRequest: Shape<FramesRequest> = record<FramesRequest>({
   lengths: list(count),
   offsets: list(count),
 });
+
+/** Consecutive frames of one size. The response has their shards without the hashes, which the drive has verified. */
+export interface RunRequest {
+  readonly file: ShardFile;
+  readonly offset: number;
+  readonly count: number;
+  readonly shardBytes: number;
+}
+export const runRequest: Shape<RunRequest> = record<RunRequest>({
+  file: shardFile,
+  offset: count,
+  count,
+  shardBytes: count,
+});
+/** The most frames that the codec reads in one step. */
+export const RUN_FRAMES_MAX = 16;
 export const HASH_BYTES = 32;
 
 /** The payload limit of one call: the largest block that any server wrote, plus a margin. */

@@ -12,6 +12,8 @@ import { checkOf, type Frame, type FrameHead, HEAD_BYTES } from "./frame.ts";
 export interface FrameReceiver {
   /** The frame's size limit, for fields and bulk together; negative = no such frame is expected. */
   boundOf(head: FrameHead): number;
+  /** The buffers that the frame's bulk fills in turn. Their sizes add up to `bulkBytes`. Null: it gets a region. */
+  buffersFor?(head: FrameHead, bulkBytes: number): readonly Uint8Array[] | null;
   onFrame(frame: Frame): void;
 }
 
@@ -22,11 +24,12 @@ const PLACE_MAX = 4095;
 
 interface OpenBulk {
   readonly head: FrameHead;
-  /** The checksummed bytes: from the head's second field on. */
-  readonly checked: Uint8Array;
-  readonly check: number;
   readonly fields: MsgpackReader;
-  readonly region: Uint8Array;
+  /** Null if the buffers are the receiver's. */
+  readonly region: Uint8Array | null;
+  readonly buffers: readonly Uint8Array[];
+  /** The buffer that is being filled, and the offset in it. */
+  index: number;
   filled: number;
 }
 
@@ -46,16 +49,17 @@ export class FrameReader {
   /** Stops delivering frames to the receiver. */
   end(): void {
     this.isOver = true;
-    if (this.bulk !== null) this.spareBuffers.give(this.bulk.region);
+    if (this.bulk?.region != null) this.spareBuffers.give(this.bulk.region);
     this.bulk = null;
   }
 
   /** Parses a chunk. Throws FormatError for an invalid or disallowed frame. */
   push(received: Uint8Array): void {
+    let at = this.bulk === null ? 0 : this.fill(this.bulk, received, 0);
+    if (at === received.length) return;
     // Sockets deliver a Buffer, whose `slice` does not copy.
     const piece = new Uint8Array(received.buffer, received.byteOffset, received.length);
     const lent = new LentBytes(piece);
-    let at = 0;
     while (at < piece.length && !this.isOver) {
       if (this.bulk !== null) at = this.fill(this.bulk, piece, at);
       else if (this.partBytes > 0) at = this.assemble(piece, at);
@@ -113,43 +117,51 @@ export class FrameReader {
   private begin(lent: LentBytes, at: number, bytes: number): number {
     const { view } = lent;
     const end = at + bytes;
-    const check = view.getUint32(at);
     const bulkBytes = view.getUint32(at + 8);
-    const checked = lent.bytes.subarray(at + 4, at + bytes);
     const head = headAt(view, at);
-    const fields = new MsgpackReader(lent, at + HEAD_BYTES, at + bytes);
+    if (view.getUint32(at) !== checkOf(lent.bytes.subarray(at + 4, end)))
+      throw new FormatError(`frame ${head.kind}/${head.number}: checksum mismatch`);
     if (bulkBytes === 0) {
-      this.deliver(head, fields, null, check === checkOf(checked, null));
+      this.deliver(head, new MsgpackReader(lent, at + HEAD_BYTES, end), null, false);
       return end;
     }
-    const region = this.spareBuffers.take(head.place + bulkBytes);
-    if (end + bulkBytes <= lent.bytes.length)
-      return this.fill({ head, checked, check, fields, region, filled: head.place }, lent.bytes, end);
-    // The chunk will be gone by the time the bulk arrives.
-    const copy = checked.slice();
-    const own = new MsgpackReader(new LentBytes(copy), HEAD_BYTES - 4);
-    this.bulk = { head, checked: copy, check, fields: own, region, filled: head.place };
+    // Unless it has all of the bulk, the chunk will be gone by the time the frame is delivered.
+    const fields =
+      end + bulkBytes <= lent.bytes.length
+        ? new MsgpackReader(lent, at + HEAD_BYTES, end)
+        : new MsgpackReader(lent.bytes.slice(at + HEAD_BYTES, end));
+    const buffers = this.receiver.buffersFor?.(head, bulkBytes) ?? null;
+    if (buffers !== null) this.bulk = { head, fields, region: null, buffers, index: 0, filled: 0 };
+    else {
+      const region = this.spareBuffers.take(head.place + bulkBytes);
+      this.bulk = { head, fields, region, buffers: [region], index: 0, filled: head.place };
+    }
     return end;
   }
 
-  private fill(open: OpenBulk, piece: Uint8Array, at: number): number {
-    const { region, head } = open;
-    const count = Math.min(region.length - open.filled, piece.length - at);
-    region.set(piece.subarray(at, at + count), open.filled);
-    open.filled += count;
-    if (open.filled === region.length) {
-      this.bulk = null;
-      const isGood = open.check === checkOf(open.checked, region.subarray(head.place));
-      if (!isGood) this.spareBuffers.give(region);
-      this.deliver(head, open.fields, region, isGood);
+  /** Copies bulk from the chunk. Returns the offset after what it has consumed. */
+  private fill(open: OpenBulk, piece: Uint8Array, from: number): number {
+    let at = from;
+    while (at < piece.length && open.index < open.buffers.length) {
+      const buffer = open.buffers[open.index] as Uint8Array;
+      const count = Math.min(buffer.length - open.filled, piece.length - at);
+      buffer.set(count === piece.length ? piece : piece.subarray(at, at + count), open.filled);
+      at += count;
+      open.filled += count;
+      if (open.filled < buffer.length) break;
+      open.index++;
+      open.filled = 0;
     }
-    return at + count;
+    if (open.index === open.buffers.length) {
+      this.bulk = null;
+      this.deliver(open.head, open.fields, open.region, open.region === null);
+    }
+    return at;
   }
 
-  private deliver(head: FrameHead, fields: MsgpackReader, region: Uint8Array | null, isGood: boolean): void {
-    if (!isGood) throw new FormatError(`frame ${head.kind}/${head.number}: checksum mismatch`);
+  private deliver(head: FrameHead, fields: MsgpackReader, region: Uint8Array | null, isScattered: boolean): void {
     const { kind, id, number, drive, place } = head;
-    this.receiver.onFrame({ kind, id, number, drive, place, fields, region });
+    this.receiver.onFrame({ kind, id, number, drive, place, fields, region, isScattered });
   }
 }
 

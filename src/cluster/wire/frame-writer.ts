@@ -10,6 +10,8 @@ import { checkOf, type FrameHead, HEAD_BYTES } from "./frame.ts";
 const BATCH_BYTES = 256 * 1024;
 /** Smaller bulk is copied: a write of its own costs more. */
 const COPIED_MAX = 16 * 1024;
+/** Pieces are passed to the connection together until they have this size. */
+const GATHERED_BYTES = 1024 * 1024;
 
 interface Piece {
   readonly bytes: Uint8Array;
@@ -53,7 +55,7 @@ export class FrameWriter {
     view.setUint32(used + 20, (head.place << 16) >>> 0);
     if (fieldBytes > 0) fields?.copyTo(batch, used + HEAD_BYTES);
     this.used = used + HEAD_BYTES + fieldBytes;
-    view.setUint32(used, checkOf(batch.subarray(used + 4, this.used), bulk));
+    view.setUint32(used, checkOf(batch.subarray(used + 4, this.used)));
     this.frames++;
     if (bulk !== null && copied > 0) {
       batch.set(bulk, this.used);
@@ -102,11 +104,7 @@ export class FrameWriter {
     this.cut(this.frames);
     let done = 0;
     while (done < this.queue.length && !this.connection.isFull) {
-      const { bytes, last } = this.queue[done++] as Piece;
-      this.queuedBytes -= bytes.length;
-      this.written = last;
-      this.traffic.sentBytes += bytes.length;
-      this.connection.write(bytes);
+      done = this.writeFrom(done);
       if (this.isOver) return;
     }
     this.queue.splice(0, done);
@@ -116,6 +114,29 @@ export class FrameWriter {
       this.cutAt = 0;
       this.notifySent();
     } else if (this.used > BATCH_BYTES / 2) this.renew(BATCH_BYTES);
+  }
+
+  /** Writes the queued piece at `at`, with those after it if the connection gathers. Returns the next index. */
+  private writeFrom(at: number): number {
+    const { connection, queue } = this;
+    if (connection.writeAll === undefined || at + 1 === queue.length) {
+      connection.write(this.dequeue(at));
+      return at + 1;
+    }
+    const pieces: Uint8Array[] = [];
+    const before = this.queuedBytes;
+    while (at + pieces.length < queue.length && before - this.queuedBytes < GATHERED_BYTES)
+      pieces.push(this.dequeue(at + pieces.length));
+    connection.writeAll(pieces);
+    return at + pieces.length;
+  }
+
+  private dequeue(at: number): Uint8Array {
+    const { bytes, last } = this.queue[at] as Piece;
+    this.queuedBytes -= bytes.length;
+    this.written = last;
+    this.traffic.sentBytes += bytes.length;
+    return bytes;
   }
 
   private notifySent(): void {

@@ -4,8 +4,9 @@
  * u32 check | u32 bytes of the fields | u32 bytes of the bulk | u32 id of the call | u8 kind | u8 number |
  * u16 drive | u16 place | u16 zero
  *
- * The check is the lower half of xxHash3 over everything after it; the bulk is hashed separately, seeded with the hash
- * of the rest. An empty bulk arrives as none.
+ * The check is the lower half of xxHash3 over the rest of the head and the fields. It detects a reader that is out of
+ * step. Damage in transit is detected by the connection, which authenticates every byte (ADR 0068), so the bulk is not
+ * hashed again. An empty bulk arrives as none.
  */
 import type { MsgpackReader } from "../../core/formats/msgpack.ts";
 
@@ -42,13 +43,13 @@ export interface FrameHead {
 export interface Frame extends FrameHead {
   /** Must be read before the receiver returns. The values that it returns are copies. */
   readonly fields: MsgpackReader;
-  /** `place` bytes of padding, then the bulk; null = none. The receiver owns it. */
+  /** `place` bytes of padding, then the bulk; null = none, or it was scattered. The receiver owns it. */
   readonly region: Uint8Array | null;
+  /** True if the bulk was written to the buffers that the receiver named for it. */
+  readonly isScattered: boolean;
 }
 
 /** The checksum of a frame. `headAndFields`: the head after its check field, and the fields. */
-export function checkOf(headAndFields: Uint8Array, bulk: Uint8Array | null): number {
-  const hash = Bun.hash.xxHash3(headAndFields) as bigint;
-  const whole = bulk === null || bulk.length === 0 ? hash : (Bun.hash.xxHash3(bulk, hash) as bigint);
-  return Number(whole & 0xffff_ffffn);
+export function checkOf(headAndFields: Uint8Array): number {
+  return Number((Bun.hash.xxHash3(headAndFields) as bigint) & 0xffff_ffffn);
 }

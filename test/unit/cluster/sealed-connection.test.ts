@@ -21,8 +21,8 @@ function ends(isAes: boolean, cut: (waiting: number) => number) {
 }
 
 test.each([true, false])("writes of any size arrive in any pieces, over changes of keys (AES: %p)", async (isAes) => {
-  const writes = [1, 15, 16, 255, 256, 4097, 32_767, 32_768, 32_769, 1_000_003].map((bytes) => randomBytes(bytes));
-  for (const sizes of [[2 ** 30], [1, 2, 3, 40_000], [32_788]]) {
+  const writes = [1, 15, 16, 255, 256, 4097, 131_071, 131_072, 131_073, 1_000_003].map((bytes) => randomBytes(bytes));
+  for (const sizes of [[2 ** 30], [1, 2, 3, 40_000], [131_092]]) {
     let turn = 0;
     const { sender, pieces, drained } = ends(isAes, () => sizes[turn++ % sizes.length] as number);
     for (const bytes of writes) sender.write(bytes);
