@@ -16,6 +16,29 @@ export function appendStrideOf(shardBytes: number): number {
   return Math.ceil((PAGE_BYTES + HASH_BYTES + shardBytes) / PAGE_BYTES) * PAGE_BYTES;
 }
 
+/** An append costs an RPC and a direct write whatever its size, so small shards are appended in runs of blocks. */
+const APPEND_BYTES = 320 * 1024;
+const RUN_BLOCKS_MAX = 4;
+/** The fraction of the write pool that may be in use when a run has been allocated. */
+const RUNS_LENT_MAX = 1 / 3;
+
+/** How many consecutive blocks make a run, for shards of this size. */
+export function runBlocksOf(shardBytes: number): number {
+  return Math.min(RUN_BLOCKS_MAX, Math.ceil(APPEND_BYTES / shardBytes));
+}
+
+/** `appendStrideOf` for slots that hold the frames of a run. */
+export function runStrideOf(shardBytes: number, blocks: number): number {
+  return appendStrideOf(blocks * (HASH_BYTES + shardBytes) - HASH_BYTES);
+}
+
+export interface BlockPiece {
+  readonly k: number;
+  readonly bytes: number;
+  /** Bytes of headroom before the frame: the frame's offset in its file, modulo a page. */
+  readonly lead: number;
+}
+
 /** The files that take the shards of a block. `regionOf`: the memory with the frame of the drive at a position. */
 interface ShardSink {
   writeOnly(regionOf: (position: number) => Uint8Array): Promise<void>;
@@ -23,30 +46,50 @@ interface ShardSink {
   takeStragglers(): Promise<void>[];
 }
 
-/** One block of up to 1 MiB in n slots of [headroom for a part of a page][hash][shard]. */
+/**
+ * One block of up to 1 MiB in n slots of [headroom for a part of a page][hash][shard]. The blocks of a run share their
+ * slots, frame after frame, and the last of them appends all.
+ */
 export class BlockInSlots {
   private constructor(
     private readonly set: ErasureSet,
     private readonly block: Block,
-    private shape: {
-      readonly k: number;
-      readonly bytes: number;
-      /** Bytes of headroom before the frame: the frame's offset in its file, modulo a page. */
-      readonly lead: number;
-      readonly shardBytes: number;
-      readonly stride: number;
-    },
+    private shape: BlockPiece & { readonly shardBytes: number; readonly stride: number },
+    /** The block's index in its run, and the number of blocks in the run. */
+    private readonly index = 0,
+    readonly runBlocks = 1,
   ) {}
 
-  static async acquire(
+  /**
+   * Allocates a run of equal blocks, of which the body still has `blocksLeft`, and returns its first. Null: single
+   * blocks are as good, or memory is not plentiful.
+   */
+  static tryRun(
     set: ErasureSet,
-    piece: { readonly k: number; readonly bytes: number; readonly lead: number },
+    piece: BlockPiece,
+    blocksLeft: number,
     client: Client | undefined,
-  ): Promise<BlockInSlots> {
+  ): BlockInSlots | null {
+    const { blocks } = set.resources;
+    const shardBytes = Math.ceil(piece.bytes / piece.k);
+    const count = Math.min(runBlocksOf(shardBytes), blocksLeft);
+    const stride = runStrideOf(shardBytes, runBlocksOf(shardBytes)); // the same for short runs, so that it is reused
+    if (count < 2 || blocks.lentBytes + stride * set.size > blocks.capacityBytes * RUNS_LENT_MAX) return null;
+    const block = blocks.tryAcquire(stride * set.size, client);
+    return block === null ? null : new BlockInSlots(set, block, { ...piece, shardBytes, stride }, 0, count);
+  }
+
+  static async acquire(set: ErasureSet, piece: BlockPiece, client: Client | undefined): Promise<BlockInSlots> {
     const shardBytes = Math.ceil(piece.bytes / piece.k);
     const stride = appendStrideOf(shardBytes);
     const block = await set.resources.blocks.acquire(stride * set.size, client);
     return new BlockInSlots(set, block, { ...piece, shardBytes, stride });
+  }
+
+  /** The next block of the run, which must be released too. Null: this is the last. */
+  following(): BlockInSlots | null {
+    const { set, block, shape, index, runBlocks } = this;
+    return index + 1 < runBlocks ? new BlockInSlots(set, block.hold(), shape, index + 1, runBlocks) : null;
   }
 
   /** Bytes of the body in this block. */
@@ -58,9 +101,9 @@ export class BlockInSlots {
     return HASH_BYTES + this.shape.shardBytes;
   }
 
-  /** The memory from the first frame on, without the headroom before it. */
+  /** The memory from the block's first frame on. */
   private get frames(): Uint8Array {
-    return this.block.bytes.subarray(this.shape.lead);
+    return this.block.bytes.subarray(this.shape.lead + this.index * this.frameBytes);
   }
 
   /**
@@ -113,19 +156,21 @@ export class BlockInSlots {
     await lane.update(this.frames.subarray(HASH_BYTES), { totalBytes: bytes, pieceBytes: shardBytes, stride });
   }
 
-  /** Codes the block, and hands its shards to the files. `only`: it is the only block of its part. */
-  async encodeAndWrite(
-    files: ShardSink,
-    coding: { k: number; m: number; dist: readonly number[] },
-    only: boolean,
-  ): Promise<void> {
-    const { shardBytes, stride, lead } = this.shape;
-    const plan = this.set.resources.codec.plan(coding.k, coding.m);
-    const { error } = await this.set.resources.jobs.run([step.encode(plan, this.frames, stride, shardBytes)]);
+  /** Computes the `m` parity shards, and the hashes. */
+  async encode(m: number): Promise<void> {
+    const { k, shardBytes, stride } = this.shape;
+    const { codec, jobs } = this.set.resources;
+    const { error } = await jobs.run([step.encode(codec.plan(k, m), this.frames, stride, shardBytes)]);
     assert(error === 0, "a block of valid shape is coded");
+  }
+
+  /** Hands the run's encoded shards to the files if this block ends it. `only`: it is the only block of its part. */
+  async write(files: ShardSink, dist: readonly number[], only: boolean): Promise<void> {
+    if (this.index + 1 < this.runBlocks) return;
+    const { stride, lead } = this.shape;
     const regionOf = (position: number): Uint8Array => {
-      const start = ((coding.dist[position] as number) - 1) * stride;
-      return this.block.bytes.subarray(start, start + lead + HASH_BYTES + shardBytes);
+      const start = ((dist[position] as number) - 1) * stride;
+      return this.block.bytes.subarray(start, start + lead + this.runBlocks * this.frameBytes);
     };
     try {
       if (only) await files.writeOnly(regionOf);

@@ -5,8 +5,11 @@ import { decodeInline, encodeInline } from "../../codec/inline-shards.ts";
 import { type Drive, type Frame, type ShardWriter, whenBuffersFreed } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { appendStrideOf } from "./block-slots.ts";
+import { runBlocksOf, runStrideOf } from "./block-slots.ts";
 import { isShardGone, type ShardLayout, type ShardSources, tooFewShards } from "./read-shards.ts";
+
+/** Blocks are rebuilt in runs if the write pool has room for this many. */
+const RUN_SHARE = 16;
 
 /** The sources without the shards that are to be rebuilt, which may be damaged. */
 export function withoutShards(sources: ShardSources, shards: readonly number[]): ShardSources {
@@ -79,38 +82,51 @@ export async function rebuildPart(
 ): Promise<number> {
   const { k, m, blockBytes } = layout;
   const full = shardBytesOf(blockBytes, k);
-  const stride = appendStrideOf(full);
+  const fullBlocks = Math.floor(part.sizeBytes / blockBytes);
+  const { blocks, jobs, codec } = set.resources;
+  const hasRoom = blocks.capacityBytes >= RUN_SHARE * runStrideOf(full, runBlocksOf(full)) * (k + m);
+  let runBlocks = hasRoom && fullBlocks > 1 ? runBlocksOf(full) : 1;
+  const stride = runStrideOf(full, runBlocks);
   const want = to.reduce((mask, { shard }) => mask | (1 << shard), 0);
-  using block = await set.resources.blocks.acquire(stride * (k + m));
+  using block = await blocks.acquire(stride * (k + m));
   let written = 0;
-  for (let b = 0; b * blockBytes < part.sizeBytes; b++) {
+  for (let b = 0; b * blockBytes < part.sizeBytes; ) {
     const shardBytes = shardBytesOf(Math.min(blockBytes, part.sizeBytes - b * blockBytes), k);
+    const frameBytes = HASH_BYTES + shardBytes;
     const offset = b * (HASH_BYTES + full);
     const lead = offset % PAGE_BYTES;
+    const starts = Array.from({ length: Math.max(1, Math.min(runBlocks, fullBlocks - b)) }, (_, n) => n * frameBytes);
     const regionOf = (shard: number): Uint8Array =>
-      block.bytes.subarray(shard * stride, shard * stride + lead + HASH_BYTES + shardBytes);
-    const have = await readEnough(set, layout, part.number, (shard) => ({
-      slot: regionOf(shard).subarray(lead),
-      offset,
-    }));
-    await set.resources.jobs.run([
-      step.rebuildSlots(set.resources.codec.plan(k, m), block.bytes.subarray(lead), { stride, shardBytes, have, want }),
-    ]);
+      block.bytes.subarray(shard * stride, shard * stride + lead + starts.length * frameBytes);
+    const { have, read, gone } = await readEnough(set, layout, part.number, (shard) =>
+      starts.map((at) => ({ slot: regionOf(shard).subarray(lead + at, lead + at + frameBytes), offset: offset + at })),
+    );
+    if (read < k && starts.length === 1) throw tooFewShards(set, layout, { part: part.number, read, gone });
+    if (read < k) {
+      runBlocks = 1; // shards that are damaged in different blocks can fail a run although each block can be read
+      continue;
+    }
+    const shape = { stride, shardBytes, have, want };
+    await jobs.run(starts.map((at) => step.rebuildSlots(codec.plan(k, m), block.bytes.subarray(lead + at), shape)));
     const appended = await Promise.all(to.map(({ writer, shard }) => writer.append(regionOf(shard), lead)));
     for (const outcome of appended) await whenBuffersFreed(outcome); // a drive that hangs reads the block until then
     for (const outcome of appended) if (!outcome.ok) throw outcome.error;
-    written += shardBytes;
+    written += starts.length * shardBytes;
+    b += starts.length;
   }
   return written;
 }
 
-/** Reads k shards of one block at the same time, and another for each that fails. Returns them as a bit mask. */
+/**
+ * Reads k shards of a run at the same time, and another for each that fails. Returns those that were read, as a bit
+ * mask and as a count, and the positions whose shard is missing or corrupt.
+ */
 async function readEnough(
   set: ErasureSet,
   layout: ShardLayout,
   part: number,
-  frameOf: (shard: number) => Frame,
-): Promise<number> {
+  framesOf: (shard: number) => readonly Frame[],
+): Promise<{ readonly have: number; readonly read: number; readonly gone: readonly number[] }> {
   const { k, places, key } = layout;
   const gone: number[] = [];
   let next = 0;
@@ -120,7 +136,7 @@ async function readEnough(
       const place = places[shard];
       const drive = place == null ? null : set.drives[place.position];
       if (place == null || drive == null) continue;
-      const read = await drive.readFrames({ ...key, dataDir: place.dataDir, part }, [frameOf(shard)]);
+      const read = await drive.readFrames({ ...key, dataDir: place.dataDir, part }, framesOf(shard));
       if (read.ok) return 1 << shard;
       if (isShardGone(read.error)) gone.push(place.position);
       await read.error.buffersFreed; // the drive may write into the block until then
@@ -128,6 +144,5 @@ async function readEnough(
     return 0;
   };
   const found = (await Promise.all(Array.from({ length: k }, readOne))).filter((bit) => bit !== 0);
-  if (found.length === k) return found.reduce((mask, bit) => mask | bit);
-  throw tooFewShards(set, layout, { part, read: found.length, gone });
+  return { have: found.reduce((mask, bit) => mask | bit, 0), read: found.length, gone };
 }

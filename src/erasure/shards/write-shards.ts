@@ -2,6 +2,7 @@
  * Turns a request body into staged shards on the drives, which no reader sees before a commit. A body is processed in
  * blocks of 1 MiB, at most BLOCKS_IN_FLIGHT at a time. For each block, one native call encodes and hashes the shards,
  * they are appended on all drives, and the digests for the ETag are computed in a batch with those of other uploads.
+ * While memory is plentiful, the small shards of wide sets are appended in runs of blocks (block-slots.ts).
  *
  * Small bodies stay in memory and go into xl.meta with the commit. A drive that fails or hangs is dropped. If fewer
  * drives than the write quorum remain, staging fails with a QuorumError. staged-shards.ts ensures the spare shards.
@@ -22,7 +23,7 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 import { writeQuorum } from "../set/quorum.ts";
 import { ackFloor, spareOf } from "../set/redundancy.ts";
 import { writeToDrives } from "../set/write-to-drives.ts";
-import { BlockInSlots } from "./block-slots.ts";
+import { BlockInSlots, type BlockPiece } from "./block-slots.ts";
 
 export const BLOCK_BYTES = 1024 * 1024;
 const BLOCKS_IN_FLIGHT = 2;
@@ -374,12 +375,12 @@ interface Coding {
 /** Stages the body block by block, and returns the number of stored bytes. */
 async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding): Promise<number> {
   const { options } = coding;
-  const shape = { k: coding.k, m: coding.m, dist: options.dist };
   const only = options.sizeBytes !== null && options.sizeBytes <= BLOCK_BYTES && !options.sizeIsMax;
-  let coded = Promise.resolve(); // coding and appending, in the order of the blocks
+  let written = Promise.resolve(); // appends, in the order of the blocks
   let hashed = Promise.resolve(); // digests, in the order of the blocks
   const inFlight: Promise<void>[] = [];
   let chunk: Uint8Array | null = null;
+  let following: BlockInSlots | null = null; // the memory of the next block, within a run
   let stored = 0;
   let hasEnded = false; // the body was shorter than its maximum
   using lane = options.digests === 0 ? null : set.resources.digests.join(coding.digest.state);
@@ -391,16 +392,15 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
         if (chunk === null) break;
         bytes = chunk.length;
         assert(bytes <= BLOCK_BYTES, "a body of unknown size gives blocks");
-      } else {
+      } else if (following === null) {
         const firstMax = set.resources.blocks.isUnderPressure ? FIRST_BYTES.underPressure : FIRST_BYTES.usual;
         chunk = await firstBytes(options.body, chunk, Math.min(bytes, firstMax));
       }
-      const { block, rest } = await filledBlock(
-        set,
-        options,
-        { k: coding.k, bytes, lead: fileBytes % PAGE_BYTES },
-        chunk,
-      );
+      const piece = { k: coding.k, bytes, lead: fileBytes % PAGE_BYTES };
+      const inRun: BlockInSlots | null =
+        following ?? BlockInSlots.tryRun(set, piece, wholeBlocksLeft(options, stored), options.signal.client);
+      following = inRun?.following() ?? null;
+      const { block, rest } = await filledBlock(set, options, inRun ?? piece, chunk);
       chunk = rest;
       if (block.bytes === 0) {
         block.release();
@@ -408,23 +408,30 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
         break;
       }
       if (lane !== null) hashed = after(hashed, () => block.digest(lane));
-      coded = after(coded, () => block.encodeAndWrite(files, shape, only));
-      inFlight.push(Promise.all([settled(hashed), settled(coded)]).then(() => block.release()));
+      const encoded = block.encode(coding.m);
+      written = after(written, () => encoded.then(() => block.write(files, options.dist, only)));
+      inFlight.push(Promise.allSettled([hashed, encoded, written]).then(() => block.release()));
       stored += block.bytes;
       hasEnded = block.bytes < bytes;
       fileBytes += block.frameBytes;
-      while (inFlight.length >= BLOCKS_IN_FLIGHT) await inFlight.shift();
+      while (inFlight.length >= BLOCKS_IN_FLIGHT + block.runBlocks - 1) await inFlight.shift();
       options.signal.throwIfAborted();
     }
     if (options.sizeBytes !== null)
       assert(chunk === null && (await options.body.next()) === null, "a body is no longer than declared");
   } finally {
+    following?.release();
     lane?.[Symbol.dispose](); // other bodies wait no longer for this one
     await Promise.all(inFlight); // until then drives may use the buffers
   }
   await hashed;
-  await coded;
+  await written;
   return stored;
+}
+
+/** The number of full blocks that the body is certain to have after `stored` bytes. */
+function wholeBlocksLeft({ sizeBytes, sizeIsMax }: StageOptions, stored: number): number {
+  return sizeBytes === null || sizeIsMax ? 0 : Math.floor((sizeBytes - stored) / BLOCK_BYTES);
 }
 
 /**
@@ -459,19 +466,20 @@ interface FilledBlock {
 }
 
 /**
- * Reads the next block of the body. While memory is under pressure, a block is taken only when all of its bytes have
- * arrived, so that a client that stops sending does not hold one.
+ * Reads the next block of the body, into memory that it has already or that is allocated here. While memory is
+ * under pressure, a block is taken only when all of its bytes have arrived, so that a client that stops sending does
+ * not hold one.
  */
 async function filledBlock(
   set: ErasureSet,
   { body, signal, sizeIsMax }: StageOptions,
-  piece: { readonly k: number; readonly bytes: number; readonly lead: number },
+  piece: BlockPiece | BlockInSlots,
   first: Uint8Array | null,
 ): Promise<FilledBlock> {
   const { blocks, senders } = set.resources;
   const { client } = signal;
   const fill = async (from: Uint8Array | null, source: ByteSource): Promise<FilledBlock> => {
-    const block = await BlockInSlots.acquire(set, piece, client);
+    const block = piece instanceof BlockInSlots ? piece : await BlockInSlots.acquire(set, piece, client);
     try {
       return { block, rest: await block.fill(source, from, sizeIsMax) };
     } catch (error) {
@@ -479,7 +487,7 @@ async function filledBlock(
       throw error;
     }
   };
-  if (!blocks.isUnderPressure || (first !== null && first.length >= piece.bytes))
+  if (piece instanceof BlockInSlots || !blocks.isUnderPressure || (first !== null && first.length >= piece.bytes))
     return await fill(first, { next: () => senders.next(body, client) });
   return await senders.gather(body, { first, wanted: piece.bytes, client }, async ({ bytes, rest }) => {
     const { block } = await fill(bytes, sourceOf(EMPTY));
@@ -495,7 +503,4 @@ function after(before: Promise<void>, work: () => Promise<void>): Promise<void> 
 }
 function noop(): void {
   /* deliberately nothing */
-}
-async function settled(work: Promise<void>): Promise<void> {
-  await work.then(noop, noop);
 }

@@ -1,8 +1,12 @@
-/** Reads of large objects from remote drives: in runs of blocks, and only the shards that a range touches. */
+/** Large objects on remote drives: written and read in runs of blocks, and only the shards that a range touches. */
 import { expect, spyOn, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { loadCodec } from "../../../src/codec/native.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { present } from "../../../src/core/assert.ts";
+import { good } from "../../../src/core/fan-out.ts";
+import { messageOf } from "../../../src/core/message-of.ts";
+import { stageShards } from "../../../src/erasure/shards/write-shards.ts";
+import type { Drive, ShardWriter } from "../../../src/storage/drive/drive.ts";
 import { putBytes } from "../simulated-store.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
@@ -53,5 +57,42 @@ test("ranges at the edges of shards, blocks and runs are right, also with a dead
         const offset = Math.max(0, edge - 1);
         await expectRange(all, offset, Math.min(length, BYTES.length - offset));
       }
+  }
+});
+
+test("an upload appends runs of blocks, and gives all memory back even if its body breaks off within a run", async () => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, SHAPE);
+  const { pools } = all.store(1);
+  const set = present(pools.allSets[0], "a set");
+  const drive = present(
+    set.drives.find((one) => one?.local === null),
+    "a remote drive",
+  );
+  const appended: number[] = [];
+  const stage = drive.stage.bind(drive);
+  drive.stage = async (...file) => {
+    const opened = await stage(...file);
+    if (!opened.ok) return opened;
+    const append: ShardWriter["append"] = (region, lead) => {
+      appended.push(region.length - lead);
+      return opened.value.append(region, lead);
+    };
+    return good({ ...opened.value, append });
+  };
+  await all.time.finish(putBytes(pools, "k", BYTES));
+  const frameBytes = 32 + SHARD_BYTES;
+  expect(appended).toEqual([2, 2, 2, 2, 1].map((blocks) => blocks * frameBytes).concat(32 + 167));
+
+  for (const sentBytes of [2.5 * MIB, 3 * MIB, 3.5 * MIB]) {
+    const chunks = [BYTES.subarray(0, sentBytes)];
+    const next = (): Promise<Uint8Array> =>
+      chunks.length > 0 ? Promise.resolve(chunks.pop() as Uint8Array) : Promise.reject(new Error("broken off"));
+    const staging = stageShards(set, {
+      ...{ body: { next }, sizeBytes: BYTES.length, sizeIsMax: false, digests: 0, parity: 2, classParity: 2 },
+      ...{ dist: [1, 2, 3, 4, 5, 6, 7, 8], dataDir: crypto.randomUUID(), inlineAllowed: false, isPart: false },
+      signal: new AbortController().signal,
+    });
+    expect(await all.time.finish(staging.catch(messageOf))).toBe("broken off");
+    expect(set.resources.blocks.lentBytes).toBe(0);
   }
 });
