@@ -125,7 +125,7 @@ export class DriveService implements LinkUser, Responder {
     this.link = new FrameLink(connection, this, options);
     this.files = new ServedFiles(options.spareBuffers, this.failed);
     const { clock, spareBuffers } = options;
-    this.nodeDeps = { clock, spareBuffers, copier: new MetaCopier(spareBuffers, clock) };
+    this.nodeDeps = { clock, spareBuffers, holds: this.holds, copier: new MetaCopier(spareBuffers, clock) };
     this.link.start();
     this.greet();
     this.checkHeartbeats();

@@ -2,12 +2,14 @@
 import { bad, good, isFulfilled } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import type { MsgpackWriter } from "../core/formats/msgpack.ts";
+import type { CallerHolds } from "../storage/drive/caller-holds.ts";
 import {
   type Drive,
   DriveError,
   type DriveNode,
   type DriveOutcome,
   type MetaCopies,
+  type NodeHold,
   type ObjectPath,
   type Stamp,
 } from "../storage/drive/drive.ts";
@@ -20,7 +22,7 @@ import type { LinkOptions } from "./wire/frame-link.ts";
 import { objectPath } from "./wire/name-shapes.ts";
 
 /** Distinct from the numbers of PLAIN_CALLS and DATA_CALL; never reused. */
-export const NODE_CALL = { settle: 110, copyMetas: 111 } as const;
+export const NODE_CALL = { settle: 110, copyMetas: 111, hold: 112, release: 113 } as const;
 /** The fields of such a call are a key, a number and a few drives. */
 export const NODE_CALL_BYTES: number = 64 * 1024;
 /** The maximum number of drives in a set. */
@@ -36,13 +38,15 @@ export interface Lanes {
 }
 
 export class NodeCalls implements DriveNode {
+  private lastHold = 0;
+
   constructor(
     private readonly lanes: Lanes,
     private readonly spareBuffers: LinkOptions["spareBuffers"],
   ) {}
 
   settle(drives: readonly Drive[], key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
-    const numbers = drives.map(({ id }) => this.lanes.numberOf(id)).filter((number) => number >= 0);
+    const numbers = this.numbersOf(drives);
     return this.send(drives, {
       number: NODE_CALL.settle,
       name: "settle",
@@ -77,6 +81,29 @@ export class NodeCalls implements DriveNode {
     });
   }
 
+  hold(drives: readonly Drive[], key: ObjectPath): NodeHold {
+    const id = ++this.lastHold;
+    const call = (name: "hold" | "release", numbers: readonly number[]): Promise<DriveOutcome<void>> =>
+      this.send(drives, {
+        number: NODE_CALL[name],
+        name,
+        isTimed: true,
+        write(to) {
+          writeTarget(to, numbers, key);
+          to.uint(id);
+        },
+        read: () => undefined,
+      });
+    return {
+      granted: call("hold", this.numbersOf(drives)),
+      release: () => call("release", []).then(() => undefined),
+    };
+  }
+
+  private numbersOf(drives: readonly Drive[]): number[] {
+    return drives.map(({ id }) => this.lanes.numberOf(id)).filter((number) => number >= 0);
+  }
+
   private send<T>(drives: readonly Drive[], request: Request<T>): Promise<DriveOutcome<T>> {
     const endpoint = drives[0]?.endpoint ?? "";
     const { calls } = this.lanes;
@@ -92,12 +119,13 @@ function writeTarget(to: MsgpackWriter, numbers: readonly number[], key: ObjectP
 }
 
 export function isNodeCall(number: number): boolean {
-  return number === NODE_CALL.settle || number === NODE_CALL.copyMetas;
+  return number >= NODE_CALL.settle && number <= NODE_CALL.release;
 }
 
 /** The handler for the calls of one connection. */
 export interface NodeDeps extends Pick<LinkOptions, "clock" | "spareBuffers"> {
   readonly copier: MetaCopier;
+  readonly holds: CallerHolds;
 }
 
 /**
@@ -108,7 +136,7 @@ export function serveNodeCall(
   own: readonly Drive[],
   { number, fields, region }: Frame,
   call: ServedCall,
-  { clock, spareBuffers, copier }: NodeDeps,
+  { clock, spareBuffers, copier, holds }: NodeDeps,
   begin: () => void,
 ): void {
   const count = fields.arrayHeader();
@@ -126,6 +154,16 @@ export function serveNodeCall(
     begin();
     if (isInRange(stamp, clock)) settleAll(drives, key, stamp, call);
     else refuseStamp(call);
+    return;
+  }
+  if (number !== NODE_CALL.copyMetas) {
+    const id = fields.uint();
+    begin();
+    if (number === NODE_CALL.release) call.follow(holds.releaseNumber(id));
+    else {
+      holds.holdNow(id, drives, key);
+      call.onResponded(DONE);
+    }
     return;
   }
   const fileBytes = fields.uint();

@@ -58,6 +58,8 @@ export function otherCalls(writer: number): Readonly<Record<OtherName, Call>> {
       count: 2,
       shardBytes: 50,
     }),
+    "node hold": call("hold", NODE_CALL.hold, [list(count), objectPath, count], [0, 1], key, writer),
+    "node release": call("release", NODE_CALL.release, [list(count), objectPath, count], [], key, writer),
     "node settle": call("settle", NODE_CALL.settle, [list(count), objectPath, nanoseconds], [0, 1], key, 5n),
     "node copyMetas": call("copyMetas", NODE_CALL.copyMetas, [list(count), objectPath, count], [0, 1], key, 0),
   };

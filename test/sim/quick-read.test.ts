@@ -43,6 +43,7 @@ async function flushed(store: Quick): Promise<void> {
 function quick({ sets }: Quick, key: string, versionId?: string, withContent = true) {
   const found = quickRead(sets, { bucket: "bucket", path: key }, versionId, withContent);
   if (found instanceof Promise) throw new Error("a node that is alone answers at once");
+  found?.pin?.[Symbol.dispose]();
   return found;
 }
 /** Reads without the fast path. */
@@ -77,7 +78,7 @@ for (const parity of [2, 1])
         expect(await read()).toEqual(await slowly(store, read));
         expect(await getBytes(store.pools, key)).toEqual(await slowly(store, () => getBytes(store.pools, key)));
       }
-      expect(KEYS.filter((key) => quick(store, key) !== null)).toEqual(["small", "odd", "empty", "versioned"]);
+      expect(KEYS.filter((key) => quick(store, key) !== null)).toEqual(["small", "odd", "empty", "large", "versioned"]);
       expect(KEYS.filter((key) => quick(store, key, undefined, false) !== null)).toEqual([
         "small",
         "odd",

@@ -346,7 +346,7 @@ export class Pools implements Store {
     const tried =
       sets.length === 1 ? quickRead(sets, path, versionId, true) : this.locator.quickRead(sets, path, versionId, true);
     const quick = tried instanceof Promise ? await tried : tried;
-    if (quick !== null) return new PinnedVersion(quick.version, quick.data, NOTHING_TO_KEEP);
+    if (quick !== null) return new PinnedVersion(quick.version, quick.data, quick.pin ?? NOTHING_TO_KEEP);
     const pin = new ReadPin(sets, path); // before reading, so that what is found stays
     try {
       const located = await this.locate(path, tries >= REPLACED_UNLOCKED);

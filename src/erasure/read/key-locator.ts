@@ -39,9 +39,9 @@ export class KeyLocator {
     if (typeof guess === "string") return null;
     const reading = quickRead([guess], key, versionId, withContent);
     const quick = reading instanceof Promise ? await reading : reading;
-    return quick !== null && eraIn(quick.version.metaSys) >= (this.markEra() ?? Number.POSITIVE_INFINITY)
-      ? quick
-      : null;
+    if (quick === null || eraIn(quick.version.metaSys) >= (this.markEra() ?? Number.POSITIVE_INFINITY)) return quick;
+    quick.pin?.[Symbol.dispose]();
+    return null;
   }
 
   /** For a reader: the result held at one instant. It has only the marked pool, if there is one. */

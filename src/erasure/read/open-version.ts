@@ -10,6 +10,7 @@ import { decodeInline } from "../../codec/inline-shards.ts";
 import { bad, good } from "../../core/fan-out.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import type { DriveOutcome } from "../../storage/drive/drive.ts";
+import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { readKeyInTime, readKeyWaitingForAll } from "../protocol/read-version.ts";
 import { InDoubt, type KeyReading, UnstableKey } from "../protocol/reconcile-key.ts";
@@ -43,7 +44,8 @@ export function openData(
   if (sources.sizeBytes === 0) return new DataInMemory(new Uint8Array(0));
   const content = inlineContent(set, sources);
   if (content !== null) return new DataInMemory(content);
-  return isInline(sources) ? openMixed(set, reading, merged) : new DataInFiles(set, reading, merged);
+  if (isInline(sources)) return openMixed(set, reading, merged);
+  return new DataInFiles(set, merged.header, { layout: sources.layout, hasMore: isIncomplete(reading) });
 }
 
 export class DataInMemory implements OpenedData {
@@ -56,22 +58,28 @@ export class DataInMemory implements OpenedData {
   }
 }
 
-class DataInFiles implements OpenedData {
+/** The shards that a reader knows of. `hasMore`: drives that were not queried may have others. */
+interface KnownShards {
+  readonly layout: ShardLayout;
+  readonly hasMore: boolean;
+}
+
+export class DataInFiles implements OpenedData {
   readonly inline = null;
 
   constructor(
     private readonly set: ErasureSet,
-    private readonly reading: KeyReading,
-    private readonly merged: MergedVersion,
+    private readonly header: XlHeader,
+    private readonly known: KnownShards,
   ) {}
 
   get files(): HeldData {
-    const { places, k } = shardSources(this.reading, this.merged).layout;
-    return { places, k, hasMore: isIncomplete(this.reading) };
+    const { layout, hasMore } = this.known;
+    return { places: layout.places, k: layout.k, hasMore };
   }
 
   stream(sink: ByteSink, offset: number, length: number): Promise<void> {
-    return streamFiles(this.set, this.reading, this.merged, sink, { offset, length });
+    return streamFiles(this.set, this.header, this.known, sink, { offset, length });
   }
 }
 
@@ -190,8 +198,8 @@ async function readShardFile(
 
 async function streamFiles(
   set: ErasureSet,
-  reading: KeyReading,
-  merged: MergedVersion,
+  { versionId, writeStamp }: XlHeader,
+  first: KnownShards,
   sink: ByteSink,
   range: { offset: number; length: number },
 ): Promise<void> {
@@ -206,28 +214,26 @@ async function streamFiles(
       sent += bytes.length;
     },
   };
-  let known = reading;
-  let found = merged;
+  let known = first;
   let isReplaced = false;
   for (const reread of [readKeyInTime, readKeyWaitingForAll, null]) {
     const rest = { offset: range.offset + sent, length: range.length - sent };
-    const canQueryMore = reread !== null && isIncomplete(known);
-    const { layout } = shardSources(known, found);
+    const canQueryMore = reread !== null && known.hasMore;
+    const { layout } = known;
     try {
       await streamShards(set, isReplaced ? onAllDrives(set, layout) : layout, { ...rest, canQueryMore }, counting);
       return;
     } catch (error) {
       // The drives queried first hold the data shards. The other shards are located only when more drives respond.
       if (!canQueryMore || isSending || sent === range.length) throw error;
-      const more = await reread(set, reading.key).catch((failure: unknown) => {
+      const more = await reread(set, layout.key).catch((failure: unknown) => {
         if (failure instanceof InDoubt || failure instanceof UnstableKey) return null; // a newer write is in flight
         throw failure;
       });
-      const again = more?.merged.versions.find(({ header }) => header.versionId === merged.header.versionId);
-      if (more !== null && again?.header.writeStamp === merged.header.writeStamp) {
-        known = more;
-        found = again;
-      } else isReplaced = true;
+      const again = more?.merged.versions.find(({ header }) => header.versionId === versionId);
+      if (more !== null && again !== undefined && again.header.writeStamp === writeStamp)
+        known = { layout: shardSources(more, again).layout, hasMore: isIncomplete(more) };
+      else isReplaced = true;
     }
   }
 }

@@ -3,6 +3,8 @@
  * have its xl.meta in memory, they agree, and nothing is in doubt. The result equals that of `readKey`, at a third of
  * the cost (ADR 0020). In every other case the caller falls back to `readKey`.
  *
+ * Content in shard files is pinned, and its data shards are located: they are on the drives that were read.
+ *
  * In a cluster, each node sends the files of its drives in one response, and disk reads are awaited.
  */
 
@@ -22,10 +24,13 @@ import { isPurged } from "../../storage/xl-meta/version-state.ts";
 import { readHeader, VERSION_FLAG, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, isReadable, type ObjectVersion, readVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { isWhole, minimalQuorum, votersOf } from "../protocol/read-version.ts";
+import { storedParts } from "../protocol/shard-sources.ts";
 import { type ErasureSet, groupByNode } from "../set/erasure-set.ts";
+import { ReadPin } from "../set/read-pin.ts";
+import type { ShardPlace } from "../shards/read-shards.ts";
 import type { StoredVersion } from "../store.ts";
 import { asStored } from "./locate.ts";
-import { DataInMemory, NO_DATA, type OpenedData } from "./open-version.ts";
+import { DataInFiles, DataInMemory, NO_DATA, type OpenedData } from "./open-version.ts";
 
 const HEADER_VERSION = 3;
 const NOTHING = new Uint8Array(0);
@@ -35,11 +40,22 @@ export interface QuickVersion {
   readonly version: StoredVersion;
   /** `NO_DATA` if `withContent` was false. */
   readonly data: OpenedData;
+  /** Keeps data that is in shard files. The caller disposes it. */
+  readonly pin?: ReadPin;
+}
+
+interface Query {
+  readonly set: ErasureSet;
+  readonly key: ObjectPath;
+  readonly versionId: string | undefined;
+  readonly withContent: boolean;
+  /** The positions of the drives whose files are compared, by slot. */
+  readonly order: readonly number[];
 }
 
 /**
  * The only version of a key in the set of the only pool. Null: fall back to `readKey`. `versionId`: the version must
- * have this id. `withContent`: its content must be in memory too. The result is a promise only in a cluster.
+ * have this id. `withContent`: its content is opened too. The result is a promise only in a cluster.
  */
 export function quickRead(
   sets: readonly ErasureSet[],
@@ -49,42 +65,46 @@ export function quickRead(
 ): QuickVersion | null | Promise<QuickVersion | null> {
   const [set] = sets;
   if (set === undefined || sets.length > 1) return null;
-  const { metaComparer } = set.resources.codec;
   const quorumSize = minimalQuorum(set);
-  if (quorumSize > metaComparer.slots.length) return null;
-  if (set.isShared) return readWithPeers(set, key, versionId, withContent);
-  return takeFiles(set, key, quorumSize, metaComparer)
-    ? compared(metaComparer, quorumSize, versionId, withContent)
-    : null;
+  if (quorumSize > set.resources.codec.metaComparer.slots.length) return null;
+  if (set.isShared && !isWhole(set, key)) return null;
+  // Any `quorumSize` drives prove the metadata, so as few nodes as possible are queried. The content needs those with
+  // data shards.
+  const order = (set.isShared && !withContent ? set.byNode : votersOf(set, key, quorumSize))?.slice(0, quorumSize);
+  if (order === undefined) return null;
+  const query = { set, key, versionId, withContent, order };
+  if (set.isShared) return readInCluster(query);
+  const found = takeFiles(query) ? compared(query, true) : null;
+  // No commit can have removed the files since they were located, because both happen in one tick.
+  return found?.data instanceof DataInFiles ? { ...found, pin: new ReadPin(sets, key) } : found;
 }
 
-/**
- * The size of the xl.meta on a local drive, if the key qualifies for a quick read there. 0: a disk read is needed to
- * know. Null: querying peers would be pointless.
- */
-function ownFileBytes(set: ErasureSet, key: ObjectPath, withContent: boolean): number | null {
+/** Reads a local drive first. It shows whether querying peers is worthwhile, and whether they have to pin the key. */
+function readInCluster(query: Query): Promise<QuickVersion | null> | null {
+  const { set, key, withContent } = query;
   const { metaComparer } = set.resources.codec;
   const bytes = takeFile(set.drives[set.byNode[0] as number], key, metaComparer, 0);
-  if (bytes === NOT_IN_MEMORY) return 0;
+  if (bytes === NOT_IN_MEMORY) return readWithPeers(query, 0, null);
   if (bytes <= 0 || !metaComparer.compare(1)) return null;
   const { from, to } = metaComparer.data(0);
-  return !withContent || to > from ? bytes : null;
+  return !withContent || to > from ? readWithPeers(query, bytes, null) : readPinned(query, bytes);
 }
 
-/**
- * Any `quorumSize` drives prove the metadata, so as few nodes as possible are queried. The content needs those with
- * data shards.
- */
-async function readWithPeers(
-  set: ErasureSet,
-  key: ObjectPath,
-  versionId: string | undefined,
-  withContent: boolean,
-): Promise<QuickVersion | null> {
-  const fileBytes = isWhole(set, key) ? ownFileBytes(set, key, withContent) : null;
-  const quorumSize = minimalQuorum(set);
-  const order = (withContent ? votersOf(set, key, quorumSize) : set.byNode)?.slice(0, quorumSize);
-  if (fileBytes === null || order === undefined) return null;
+async function readPinned(query: Query, fileBytes: number): Promise<QuickVersion | null> {
+  const pin = new ReadPin([query.set], query.key);
+  let found: QuickVersion | null = null;
+  try {
+    pin.holdNodes(query.set);
+    found = await readWithPeers(query, fileBytes, pin);
+    return found === null ? null : { ...found, pin };
+  } finally {
+    if (found === null) pin[Symbol.dispose]();
+  }
+}
+
+/** `fileBytes`: the size that each xl.meta must have; 0 = any. Without a `pin`, content in files is declined. */
+async function readWithPeers(query: Query, fileBytes: number, pin: ReadPin | null): Promise<QuickVersion | null> {
+  const { set, key, order } = query;
   const groups = groupByNode(set.drives, order);
   const remote: number[] = [];
   const requests: Promise<DriveOutcome<MetaCopies | null>>[] = [];
@@ -109,7 +129,8 @@ async function readWithPeers(
     using copies = response?.ok === true ? response.value : null;
     isComplete &&= fillSlots(codec.metaComparer, order, positions, copies?.files ?? null);
   }
-  return isComplete && isWhole(set, key) ? compared(codec.metaComparer, quorumSize, versionId, withContent) : null;
+  const isPinned = pin !== null && groups.every(({ node }) => pin.isHeldBy(node));
+  return isComplete && isWhole(set, key) ? compared(query, isPinned) : null;
 }
 
 /** Puts the files of the drives at `positions` into the slots that `order` gives them. False: there are no files. */
@@ -129,13 +150,11 @@ function fillSlots(
   return true;
 }
 
-/** The version that the files in the first `quorumSize` slots prove. */
-function compared(
-  metaComparer: MetaComparer,
-  quorumSize: number,
-  versionId: string | undefined,
-  withContent: boolean,
-): QuickVersion | null {
+/** The version that the files in the slots prove. `allowsFiles`: its content may be in shard files. */
+function compared(query: Query, allowsFiles: boolean): QuickVersion | null {
+  const { set, versionId, withContent } = query;
+  const { metaComparer } = set.resources.codec;
+  const quorumSize = query.order.length;
   if (!metaComparer.compare(quorumSize)) return null;
   const found = decoded(metaComparer);
   if (found === null || !isUsual(found, quorumSize, metaComparer)) return null;
@@ -143,16 +162,32 @@ function compared(
   if (versionId !== undefined && header.versionId !== versionId) return null;
   if (!withContent || body.type !== 1) return { version: asStored(header, body, SOLE), data: NO_DATA };
   const content = contentOf(header, body, metaComparer);
-  return content === null ? null : { version: asStored(header, body, SOLE), data: new DataInMemory(content) };
+  const data = content === null ? (allowsFiles ? filesOf(query, header, body) : null) : new DataInMemory(content);
+  return data === null ? null : { version: asStored(header, body, SOLE), data };
 }
 
-/**
- * Copies the xl.meta of the first `quorumSize` drives into the slots. False: one of them does not have it in memory.
- */
-function takeFiles(set: ErasureSet, key: ObjectPath, quorumSize: number, metaComparer: MetaComparer): boolean {
-  const order = votersOf(set, key, quorumSize);
-  if (order === null) return false;
-  for (let n = 0; n < quorumSize; n++)
+/** Locates the shard files. Null unless the drives that were read have them, in the order of the shards. */
+function filesOf({ set, key, order }: Query, header: XlHeader, body: ObjectVersion): DataInFiles | null {
+  const { metaComparer } = set.resources.codec;
+  const { dataShards: k, parityShards: m, dataDir, blockSizeBytes: blockBytes } = body;
+  const isInFiles = header.usesDataDir && (header.flags & VERSION_FLAG.inlineData) === 0;
+  if (!isInFiles || body.sizeBytes <= 0 || body.erasureIndex !== 1 || k + m !== set.size) return null;
+  const places = new Array<ShardPlace | null>(k + m).fill(null);
+  for (let shard = 0; shard < order.length; shard++) {
+    const position = order[shard] as number;
+    const { from, to } = metaComparer.data(shard);
+    const isInOrder = shard === 0 || metaComparer.shardNumber(shard) === shard + 1;
+    if (to > from || !isInOrder || body.distribution[position] !== shard + 1) return null;
+    places[shard] = { position, dataDir };
+  }
+  const layout = { key, k, m, blockBytes, places, parts: storedParts(body) };
+  return new DataInFiles(set, header, { layout, hasMore: order.length < set.size });
+}
+
+/** Copies the drives' xl.meta into the slots. False: one of them does not have it in memory. */
+function takeFiles({ set, key, order }: Query): boolean {
+  const { metaComparer } = set.resources.codec;
+  for (let n = 0; n < order.length; n++)
     if (takeFile(set.drives[order[n] as number], key, metaComparer, n) <= 0) return false;
   return true;
 }

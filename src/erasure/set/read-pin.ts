@@ -1,11 +1,11 @@
 /**
  * ReadPin keeps a key's data on the drives while it is read, even if it is replaced or deleted meanwhile. Local drives
  * are pinned before the key is read. Remote drives are pinned only once the data is known to be in files, which spares
- * small objects the RPC.
+ * small objects the RPC: by `holdNodes` if a local drive shows that before the others are read, else by `reach`.
  */
 import { isFulfilled } from "../../core/fan-out.ts";
-import type { Drive, DriveOutcome, KeyHold, ObjectPath } from "../../storage/drive/drive.ts";
-import type { ErasureSet } from "./erasure-set.ts";
+import type { Drive, DriveNode, DriveOutcome, KeyHold, ObjectPath } from "../../storage/drive/drive.ts";
+import { type ErasureSet, groupByNode } from "./erasure-set.ts";
 
 /** The location of a version's data, by shard. */
 export interface HeldData {
@@ -19,6 +19,7 @@ export interface HeldData {
 export class ReadPin implements Disposable {
   private readonly holds: KeyHold[] = [];
   private readonly remote: Drive[] = [];
+  private readonly grants: { readonly node: DriveNode; readonly granted: Promise<DriveOutcome<void>> }[] = [];
 
   constructor(
     private readonly sets: readonly ErasureSet[],
@@ -26,6 +27,21 @@ export class ReadPin implements Disposable {
   ) {
     for (const set of sets)
       for (const drive of set.drives) if (drive?.local != null) this.holds.push(drive.local.holdNow(key));
+  }
+
+  /** Pins the key on the set's remote drives, with one RPC for each node. Call it before the key is read there. */
+  holdNodes(set: ErasureSet): void {
+    for (const { node, drives } of groupByNode(set.drives, set.byNode)) {
+      const hold = node.hold(drives, this.key);
+      this.holds.push(hold);
+      this.grants.push({ node, granted: hold.granted });
+    }
+  }
+
+  /** True if the node has confirmed the hold of `holdNodes`. */
+  isHeldBy(node: DriveNode): boolean {
+    const granted = this.grants.find((grant) => grant.node === node)?.granted;
+    return granted !== undefined && isFulfilled(granted) && (Bun.peek(granted) as DriveOutcome<void>).ok;
   }
 
   /**

@@ -2,11 +2,29 @@
  * CallerHolds: the holds (read pins on keys) that a remote caller has taken over one connection. Losing the connection
  * releases them all, so a dead node pins no data.
  */
-import { type Drive, type DriveOutcome, nameOf, type ObjectPath } from "./drive.ts";
+import { type Drive, type DriveOutcome, type KeyHold, nameOf, type ObjectPath } from "./drive.ts";
 
 export class CallerHolds {
   private readonly held = new Map<string, { readonly drive: Drive; readonly key: ObjectPath; holds: number }>();
+  /** The holds of DriveNode.hold, by the caller's number for them. */
+  private readonly numbered = new Map<number, readonly KeyHold[]>();
   private isOver = false;
+
+  /** Holds the key on local drives. A number that is in use is ignored. */
+  holdNow(number: number, drives: readonly Drive[], key: ObjectPath): void {
+    if (this.isOver || this.numbered.has(number)) return;
+    this.numbered.set(
+      number,
+      drives.flatMap(({ local }) => local?.holdNow(key) ?? []),
+    );
+  }
+
+  async releaseNumber(number: number): Promise<DriveOutcome<void>> {
+    const holds = this.numbered.get(number) ?? [];
+    this.numbered.delete(number);
+    await Promise.all(holds.map((hold) => hold.release()));
+    return { ok: true, value: undefined };
+  }
 
   async hold(drive: Drive, key: ObjectPath, dataDir: string): Promise<DriveOutcome<boolean>> {
     const response = await drive.hold(key, dataDir);
@@ -33,6 +51,7 @@ export class CallerHolds {
     this.isOver = true;
     const all = [...this.held.values()];
     this.held.clear();
+    await Promise.all([...this.numbered.keys()].map((number) => this.releaseNumber(number)));
     for (const { drive, key, holds } of all) for (let i = 0; i < holds; i++) await drive.release(key);
   }
 }

@@ -415,6 +415,15 @@ export interface DriveNode {
    * Null: a drive declines or is slow, or its xl.meta has another size. The caller then uses `read`.
    */
   copyMetas(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Promise<DriveOutcome<MetaCopies | null>>;
+  /**
+   * Does LocalAccess.holdNow on each of the drives, before any later `copyMetas` is executed. The hold ends with its
+   * release, which is required whatever the response is, or with the connection.
+   */
+  hold(drives: readonly Drive[], key: ObjectPath): NodeHold;
+}
+
+export interface NodeHold extends KeyHold {
+  readonly granted: Promise<DriveOutcome<void>>;
 }
 
 /** The xl.meta of each requested drive, concatenated. The memory is reused after disposal. */

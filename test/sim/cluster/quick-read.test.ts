@@ -1,6 +1,7 @@
 /** The fast read path in a cluster: which nodes it queries, and which cases it leaves to the full quorum read. */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
+import { present } from "../../../src/core/assert.ts";
 import { good } from "../../../src/core/fan-out.ts";
 import { quickRead } from "../../../src/erasure/read/quick-read.ts";
 import { KeyClients } from "./key-clients.ts";
@@ -35,7 +36,7 @@ async function scene(sizeBytes: number, alter = (file: Uint8Array): Uint8Array |
   const forget = (): void => {
     for (const { disk } of all.nodes) disk.hasCache = false;
   };
-  return { put, read, asked, forget };
+  return { all, put, read, asked, forget };
 }
 
 test("metadata come from the fewest nodes, and a small object comes whole", async () => {
@@ -52,9 +53,28 @@ test("an object that no node has in memory comes whole too", async () => {
   expect((await read(true))?.data.inline).toEqual(known?.data.inline as Uint8Array);
 });
 
-test("no other node is queried for content that lies in files", async () => {
-  const { read, asked } = await scene(60_000);
-  expect([await read(true), asked.size]).toEqual([null, 0]);
+test("content in files stays on all drives while its reader lives, and no longer", async () => {
+  const { all, put, read } = await scene(60_000);
+  const { data, pin } = present(await read(true), "a quick read");
+  const dataDir = present(data.files?.places[0], "a shard").dataDir;
+  const drives = all.store(2).pools.allSets[0]?.drives ?? [];
+  const file = { bucket: "bucket", path: "k", dataDir, part: 1 };
+  const copies = async (): Promise<number> => {
+    const sizes = await all.time.finish(Promise.all(drives.map(async (drive) => await drive?.shardSize(file))));
+    return sizes.filter((size) => size?.ok === true && size.value !== null).length;
+  };
+  await put();
+  await all.time.pass(300_000);
+  expect(await copies()).toBe(8);
+  pin?.[Symbol.dispose]();
+  await all.time.pass(300_000);
+  expect(await copies()).toBe(0);
+});
+
+test("content in files is left to the full read if the peers were not asked to pin it", async () => {
+  const { read, forget } = await scene(60_000);
+  forget();
+  expect(await read(true)).toBeNull();
 });
 
 test("a drive that declines proves nothing", async () => {

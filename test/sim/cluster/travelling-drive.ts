@@ -16,6 +16,7 @@ import {
   type DriveState,
   type Frame,
   type MetaCopies,
+  type NodeHold,
   type ObjectPath,
   type ShardWriter,
   type Stamp,
@@ -92,6 +93,8 @@ function arrived<T>(endpoint: string, answer: DriveOutcome<T> | Undelivered): Dr
   return answer;
 }
 
+let lastHold = 0;
+
 class TravellingUpkeep extends forwarding<DriveMaintenance>(MAINTENANCE_CALLS) {
   constructor(private readonly of: TravellingDrive) {
     super();
@@ -132,6 +135,19 @@ export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) impleme
       return sent(await (whose(drive) as AnyCalls)[name](...copies));
     });
     return arrived(this.endpoint, answer);
+  }
+
+  /** This drive's part of DriveNode.hold. */
+  holdKey(key: ObjectPath): NodeHold {
+    const number = ++lastHold;
+    const granted = this.way
+      .call((drive, caller) => Promise.resolve(good(holdsOf(caller).holdNow(number, [drive], copied(key)))))
+      .then((answer) => arrived(this.endpoint, answer));
+    const release = async (): Promise<void> => {
+      await granted;
+      await this.way.call((_, caller) => holdsOf(caller).releaseNumber(number));
+    };
+    return { granted, release };
   }
 
   /** This drive's part of DriveNode.copyMetas. */
@@ -205,6 +221,19 @@ export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) impleme
 
 /** The drives of one other node. Each gets a message of its own, which allows more orders of events. */
 export class TravellingNode implements DriveNode {
+  /** The holds on their way. A real connection delivers them before later calls. */
+  private readonly holding = new Set<Promise<unknown>>();
+
+  hold(drives: readonly Drive[], key: ObjectPath): NodeHold {
+    const holds = (drives as TravellingDrive[]).map((drive) => drive.holdKey(key));
+    const granted = Promise.all(holds.map((hold) => hold.granted)).then((answers) => {
+      this.holding.delete(granted);
+      return answers.find(({ ok }) => !ok) ?? good(undefined);
+    });
+    this.holding.add(granted);
+    return { granted, release: () => Promise.all(holds.map((hold) => hold.release())).then(() => undefined) };
+  }
+
   async settle(drives: readonly Drive[], key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
     const answers = await Promise.all(drives.map((drive) => drive.settle(key, stamp)));
     return answers.find(({ ok }) => !ok) ?? good(undefined);
@@ -215,6 +244,7 @@ export class TravellingNode implements DriveNode {
     key: ObjectPath,
     fileBytes: number,
   ): Promise<DriveOutcome<MetaCopies | null>> {
+    if (this.holding.size > 0) await Promise.all(this.holding);
     const answers = await Promise.all((drives as TravellingDrive[]).map((drive) => drive.copyMeta(key, fileBytes)));
     const files: Uint8Array[] = [];
     for (const answer of answers) {
