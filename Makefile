@@ -3,7 +3,7 @@
 export PATH := $(CURDIR)/.tools/bin:$(CURDIR)/node_modules/.bin:$(PATH)
 # The architecture of `image` and `deb`: amd64 or arm64. Either can be built on both.
 ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
-.PHONY: run unit test test-busy check build image deb release packages bench model model-pools sim sim-cluster sim-sites sim-planted fuzz fuzz-native native crash memory memory-limit \
+.PHONY: run unit test test-busy check build image deb release packages bench bench-minio model model-pools sim sim-cluster sim-sites sim-planted fuzz fuzz-native native crash memory memory-limit \
 	cluster compat targets differential interop console-test s3-tests coverage ci setup reference format clean
 
 run: build ## a server on ./data{1...4}; NODES=4: a four-node cluster, on ports 9000 to 9003; SITES=2: two stores that replicate a bucket
@@ -38,6 +38,9 @@ packages: setup ## entry point, image, Debian package and chart, each tested as 
 
 bench: build ## micro benchmarks, then load against a running server
 	@scripts/bench.sh $(ARGS)
+
+bench-minio: build ## the table and the chart of bench/README.md, against `minio` on the PATH or MINIO=FILE: ARGS="--help"
+	@MINIO='$(MINIO)' bun bench/minio/main.ts $(ARGS)
 
 model: setup ## the model of the protocol: SEEDS=n sets the number of runs (50000), FROM=n sets the first seed, SEED=n traces one run, PLANT=name plants a bug
 	@SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) PLANT='$(PLANT)' bun test/model/main.ts

@@ -1,11 +1,13 @@
 /**
- * Connections: keep-alive HTTP/1.1 over plain sockets, one request at a time each. It suffices for a server whose
+ * Connections: keep-alive HTTP/1.1 over Bun's sockets, one request at a time each. It suffices for a server whose
  * responses have a length or are chunked. The `node:http` client adds 0.13 ms to a single PUT, and takes CPU from the
  * server under load.
  */
 const CRLF = "\r\n";
 const HEAD_END = Buffer.from("\r\n\r\n");
 const NOTHING = Buffer.alloc(0);
+/** A body up to this size is copied, so that it leaves in one write with its head. */
+const JOINED_BYTES_MAX = 64 * 1024;
 
 export interface HttpResult {
   readonly status: number;
@@ -13,6 +15,8 @@ export interface HttpResult {
   readonly bytes: number;
   /** Kept only on request. */
   readonly text: string;
+  /** "" = none. */
+  readonly etag: string;
 }
 export interface HttpRequest {
   readonly method: string;
@@ -31,10 +35,14 @@ export class Connections {
   constructor(
     private readonly host: string,
     private readonly port: number,
+    /** The certificate that the server must present, as PEM. Default: no TLS. */
+    private readonly ca?: string,
   ) {}
 
   async send(request: HttpRequest): Promise<HttpResult> {
-    const connection = this.free.pop() ?? (await this.connect());
+    let connection = this.free.pop();
+    while (connection?.isOpen === false) connection = this.free.pop(); // the server closed it while it was idle
+    connection ??= await this.connect();
     const answer = await connection.send(request);
     if (connection.isOpen) this.free.push(connection);
     return answer;
@@ -45,7 +53,7 @@ export class Connections {
   }
 
   private async connect(): Promise<Connection> {
-    const connection = await Connection.open(this.host, this.port);
+    const connection = await Connection.open(this.host, this.port, this.ca);
     this.all.add(connection);
     return connection;
   }
@@ -58,23 +66,31 @@ class Connection {
   private resolve: (answer: HttpResult) => void = () => undefined;
   private reject: (error: Error) => void = () => undefined;
   /** The bytes that the socket has not accepted yet. */
-  private unsent: Buffer = NOTHING;
+  private unsent: Uint8Array[] = [];
   private received: Buffer = NOTHING;
   private answer: AnswerReader | null = null;
 
-  static async open(host: string, port: number): Promise<Connection> {
+  static async open(host: string, port: number, ca: string | undefined): Promise<Connection> {
     const connection = new Connection();
+    const secured = Promise.withResolvers<void>();
     connection.socket = await Bun.connect({
       hostname: host,
       port,
+      ...(ca === undefined ? {} : { tls: { ca } }),
       socket: {
+        ...(ca === undefined ? {} : { handshake: () => secured.resolve() }),
         open: (socket) => void socket.setNoDelay(true),
-        data: (_, bytes) => connection.take(Buffer.from(bytes)),
+        data: (_, bytes) => connection.take(bytes),
         drain: () => connection.flush(),
-        close: () => connection.fail("the connection was closed"),
+        close: () => {
+          secured.resolve();
+          connection.fail("the connection was closed");
+        },
         error: (_, error) => connection.fail(error.message),
       },
     });
+    if (ca !== undefined) await secured.promise;
+    if (!connection.isOpen) throw new Error("the connection was closed");
     return connection;
   }
 
@@ -86,7 +102,8 @@ class Connection {
     let head = `${request.method} ${request.target} HTTP/1.1${CRLF}`;
     for (const [name, value] of Object.entries(request.headers)) head += `${name}: ${value}${CRLF}`;
     const start = Buffer.from(head + CRLF);
-    this.unsent = request.body === null ? start : Buffer.concat([start, request.body]);
+    const body = request.body ?? NOTHING;
+    this.unsent = body.length <= JOINED_BYTES_MAX ? [Buffer.concat([start, body])] : [start, body];
     this.flush();
     return promise;
   }
@@ -97,9 +114,14 @@ class Connection {
   }
 
   private flush(): void {
-    if (this.unsent.length === 0) return;
-    const written = this.socket?.write(this.unsent) ?? 0;
-    this.unsent = this.unsent.subarray(Math.max(0, written));
+    for (let bytes = this.unsent[0]; bytes !== undefined; bytes = this.unsent[0]) {
+      const written = Math.max(0, this.socket?.write(bytes) ?? 0);
+      if (written < bytes.length) {
+        this.unsent[0] = bytes.subarray(written);
+        return;
+      }
+      this.unsent.shift();
+    }
   }
 
   private take(bytes: Buffer): void {
@@ -119,7 +141,7 @@ class Connection {
     this.request = null;
     this.answer = null;
     if (answer.closes) this.end();
-    this.resolve({ status: answer.status, bytes: answer.bytes, text: answer.text() });
+    this.resolve({ status: answer.status, bytes: answer.bytes, text: answer.text(), etag: answer.etag });
   }
 
   private fail(why: string): void {
@@ -142,6 +164,7 @@ class AnswerReader {
   private constructor(
     readonly status: number,
     readonly closes: boolean,
+    readonly etag: string,
     private readonly shape: {
       readonly headBytes: number;
       readonly isChunked: boolean;
@@ -158,7 +181,8 @@ class AnswerReader {
     const head = received.toString("latin1", 0, end + 2);
     const status = Number(head.slice(9, 12));
     const isEmpty = method === "HEAD" || status === 204 || status === 304;
-    return new AnswerReader(status, /\r\nconnection: close\r\n/i.test(head), {
+    const etag = /\r\netag: ([^\r]*)/i.exec(head)?.[1] ?? "";
+    return new AnswerReader(status, /\r\nconnection: close\r\n/i.test(head), etag, {
       headBytes: end + HEAD_END.length,
       isChunked: !isEmpty && /\r\ntransfer-encoding: chunked\r\n/i.test(head),
       length: isEmpty ? 0 : Number(/\r\ncontent-length: (\d+)\r\n/i.exec(head)?.[1] ?? 0),

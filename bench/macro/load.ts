@@ -15,6 +15,8 @@ export interface Target {
   readonly secretKey: string;
   /** Sign the body's SHA-256, as clients over plain HTTP do, instead of UNSIGNED-PAYLOAD. */
   readonly signsPayload: boolean;
+  /** For https: the server's certificate, as PEM. */
+  readonly ca?: string | undefined;
 }
 export interface Call {
   readonly method: "GET" | "PUT" | "HEAD" | "DELETE" | "POST";
@@ -23,6 +25,8 @@ export interface Call {
   /** Sorted, escaped: `a=1&b=2`. */
   readonly query?: string;
   readonly body?: Payload;
+  /** Unsigned. */
+  readonly headers?: Readonly<Record<string, string>>;
   readonly wantBytes?: number;
 }
 export interface Answer {
@@ -30,6 +34,7 @@ export interface Answer {
   readonly bytes: number;
   /** Only if asked for. */
   readonly text: string;
+  readonly etag: string;
 }
 
 export class Payload {
@@ -52,7 +57,7 @@ export class Client {
 
   constructor(private readonly target: Target) {
     const { hostname, port } = target.endpoint;
-    this.connections = new Connections(hostname, Number(port));
+    this.connections = new Connections(hostname, Number(port), target.ca);
   }
 
   close(): void {
@@ -63,7 +68,7 @@ export class Client {
     return await this.connections.send({
       method: call.method,
       target: call.query === undefined ? call.path : `${call.path}?${call.query}`,
-      headers: this.sign(call, new Date()),
+      headers: { ...this.sign(call, new Date()), ...call.headers },
       body: call.body?.bytes ?? null,
       wantsText,
     });

@@ -1,0 +1,131 @@
+/** Deployment: one server or a cluster, of sherd or of MinIO, on fresh drives and on loopback. Linux only. */
+import { mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { type Answer, type Call, Client } from "../macro/load.ts";
+import { freePort, usageOf } from "../macro/server-process.ts";
+
+const [USER, PASSWORD] = ["bench-user", "bench-password"];
+const DRIVES = 4;
+const READY_MS = 60_000;
+/** A deployment counts as idle when it uses less than this share of a core during one poll. */
+const IDLE = { share: 0.1, pollMs: 200, waitMsMax: 5_000 };
+
+export interface Setup {
+  readonly name: string;
+  readonly nodes: number;
+  readonly hasTls: boolean;
+}
+
+export class Deployment {
+  private readonly nodes: { readonly process: Bun.Subprocess; readonly client: Client }[] = [];
+  private requests = 0;
+
+  /** `folder` gets the drives and the logs. `certs`: a folder from `makeCertificate`, for a setup with TLS. */
+  constructor(
+    private readonly program: string,
+    private readonly folder: string,
+    private readonly setup: Setup,
+    private readonly certs: string,
+  ) {}
+
+  driveOf(node: number, drive: number): string {
+    return join(this.folder, `n${node}`, `d${drive}`);
+  }
+
+  /** Resolves when every node serves requests. Throws with the log of a node that does not. */
+  async start(): Promise<void> {
+    const { nodes, hasTls } = this.setup;
+    const scheme = hasTls ? "https" : "http";
+    const addresses = new Set<string>();
+    while (addresses.size < nodes) addresses.add(`127.0.0.1:${await freePort()}`);
+    const endpoints = [...addresses].flatMap((address, node) =>
+      Array.from({ length: DRIVES }, (_, drive) => {
+        mkdirSync(this.driveOf(node, drive), { recursive: true });
+        return (nodes === 1 ? "" : `${scheme}://${address}`) + this.driveOf(node, drive);
+      }),
+    );
+    const ca = hasTls ? readFileSync(join(this.certs, "public.crt"), "utf8") : undefined;
+    for (const [node, address] of [...addresses].entries()) {
+      const env = {
+        ...Bun.env,
+        ...{ MINIO_ROOT_USER: USER, MINIO_ROOT_PASSWORD: PASSWORD, MINIO_CI_CD: "1" },
+        ...{ MINIO_BROWSER: "off", MINIO_UPDATE: "off", ...(nodes > 1 ? { _MINIO_SERVER_LOCAL: address } : {}) },
+      };
+      const flags = ["--address", address, ...(hasTls ? ["--certs-dir", this.certs] : [])];
+      const stderr = Bun.file(join(this.folder, `log${node}`));
+      const endpoint = new URL(`${scheme}://${address}`);
+      this.nodes.push({
+        process: Bun.spawn([this.program, "server", ...flags, ...endpoints], { env, stdout: "ignore", stderr }),
+        client: new Client({ endpoint, accessKey: USER, secretKey: PASSWORD, signsPayload: false, ca }),
+      });
+    }
+    for (let node = 0; node < nodes; node++) await this.untilReady(node);
+  }
+
+  private async untilReady(node: number): Promise<void> {
+    const { process, client } = this.nodes[node] as (typeof this.nodes)[number];
+    const isOk = async (path: string): Promise<boolean> =>
+      (await client.send({ method: "GET", path }).catch(() => null))?.status === 200;
+    for (const until = performance.now() + READY_MS; performance.now() < until; await Bun.sleep(100)) {
+      if (process.exitCode !== null) break;
+      if ((await isOk("/minio/health/cluster")) && (await isOk("/"))) return;
+    }
+    throw new Error(`${this.program} did not start:\n${readFileSync(join(this.folder, `log${node}`), "utf8")}`);
+  }
+
+  /** Sends a request to the next node in turn. Throws unless it succeeds with the expected length. */
+  async send(call: Call, wantsText = false): Promise<Answer> {
+    const { client } = this.nodes[this.requests++ % this.nodes.length] as (typeof this.nodes)[number];
+    const answer = await client.send(call, wantsText);
+    if (answer.status >= 300 || (call.wantBytes ?? answer.bytes) !== answer.bytes)
+      throw new Error(`${call.method} ${call.path}: status ${answer.status} with ${answer.bytes} bytes`);
+    return answer;
+  }
+
+  /** The CPU time of all live nodes and their child processes, user and system. */
+  get cpuSeconds(): number {
+    return this.nodes
+      .flatMap(({ process }) => treeOf(process.pid))
+      .reduce((sum, pid) => sum + usageOf(pid).cpuSeconds, 0);
+  }
+
+  /** Waits for the work that follows the last response. */
+  async untilIdle(): Promise<void> {
+    for (let waitedMs = 0; waitedMs < IDLE.waitMsMax; waitedMs += IDLE.pollMs) {
+      const before = this.cpuSeconds;
+      await Bun.sleep(IDLE.pollMs);
+      if (this.cpuSeconds - before < (IDLE.share * IDLE.pollMs) / 1000 + 0.005) return;
+    }
+  }
+
+  async killLastNode(): Promise<void> {
+    const node = this.nodes.pop();
+    node?.client.close();
+    node?.process.kill("SIGKILL");
+    await node?.process.exited;
+  }
+
+  /** Kills the nodes: their drives are not needed any more. */
+  async stop(): Promise<void> {
+    await Promise.all([...this.nodes].map(() => this.killLastNode()));
+  }
+}
+
+function treeOf(pid: number): number[] {
+  const childrenOf = (thread: string): string[] => {
+    try {
+      return readFileSync(`/proc/${pid}/task/${thread}/children`, "utf8").match(/\d+/g) ?? [];
+    } catch {
+      return []; // the thread has ended
+    }
+  };
+  return [pid, ...readdirSync(`/proc/${pid}/task`).flatMap(childrenOf).map(Number).flatMap(treeOf)];
+}
+
+/** Writes a self-signed certificate for 127.0.0.1 into `folder`, which servers present and trust. Needs `openssl`. */
+export async function makeCertificate(folder: string): Promise<void> {
+  mkdirSync(join(folder, "CAs"), { recursive: true });
+  const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", "private.key"];
+  const names = ["-subj", "/CN=bench", "-addext", "subjectAltName=IP:127.0.0.1"];
+  await Bun.$`openssl req -x509 -days 2 ${key} ${names} -out public.crt && cp public.crt CAs/`.cwd(folder).quiet();
+}

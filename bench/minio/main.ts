@@ -1,0 +1,151 @@
+/**
+ * Compares sherd with MinIO, and makes the table and the chart at the top of bench/README.md. Both servers run at once
+ * and take turns in short rounds, so a machine whose speed drifts slows them alike.
+ */
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { availableParallelism, cpus } from "node:os";
+import { join, resolve } from "node:path";
+import { parseArgs } from "node:util";
+import { messageOf } from "../../src/core/message-of.ts";
+import { Deployment, makeCertificate, type Setup } from "./deployment.ts";
+import { chartOf, type Ratios, tableOf } from "./report.ts";
+import { BUCKET, inParallel, WORKLOADS, type Workload } from "./workloads.ts";
+
+const USAGE = `bun bench/minio/main.ts [options]     needs \`minio\` on the PATH or in MINIO, and \`openssl\`
+  --record        write the results into bench/README.md and bench/minio.svg
+  --only REGEX    only these rows, for example 'GET|range'
+  --setups REGEX  only these columns, for example '^4 nodes$'
+  --rounds N      measured rounds of each row, after one to warm up (3)
+  --seconds N     for how long a round starts operations (1)
+  --where DIR     the folder for the drives, on a disk with 15 GB free (/var/tmp)
+  --sherd FILE    the executable (dist/sherd)`;
+const SETUPS: readonly Setup[] = [
+  { name: "1 node", nodes: 1, hasTls: false },
+  { name: "1 node, TLS", nodes: 1, hasTls: true },
+  { name: "4 nodes", nodes: 4, hasTls: false },
+  { name: "4 nodes, TLS", nodes: 4, hasTls: true },
+];
+const RECORDED = /(<!-- make bench-minio -->\n)[\s\S]*?(<!-- end -->)/;
+const IDLE_MS = { before: 5_000, measured: 10_000 };
+
+const { values } = parseArgs({
+  options: {
+    help: { type: "boolean" },
+    record: { type: "boolean" },
+    only: { type: "string", default: "" },
+    setups: { type: "string", default: "" },
+    rounds: { type: "string", default: "3" },
+    seconds: { type: "string", default: "1" },
+    where: { type: "string", default: "/var/tmp" },
+    sherd: { type: "string", default: join(import.meta.dir, "../../dist/sherd") },
+  },
+});
+const minio = Bun.which(Bun.env["MINIO"] || "minio");
+if (values.help === true || minio === null || !(Number(values.rounds) >= 1 && Number(values.seconds) > 0)) {
+  console.error(USAGE);
+  process.exit(values.help === true ? 0 : 2);
+}
+const only = new RegExp(values.only);
+const setups = SETUPS.filter(({ name }) => new RegExp(values.setups).test(name));
+const results = new Map<string, Map<string, Ratios | null>>();
+for (const { name } of WORKLOADS.toSorted((a, b) => Number(a.isSingle ?? 0) - Number(b.isSingle ?? 0)))
+  if (only.test(name)) results.set(name, new Map());
+const notes: string[] = [];
+
+/** One round. `cpu`: seconds per operation, including the work that follows the last response. */
+async function measure(workload: Workload, on: Deployment): Promise<{ cpu: number; rate: number }> {
+  const most = (await workload.beforeRound?.(on)) ?? Number.POSITIVE_INFINITY;
+  const [cpuBefore, startedMs] = [on.cpuSeconds, performance.now()];
+  const goesOn = (): boolean => performance.now() < startedMs + Number(values.seconds) * 1000;
+  const count = await inParallel(workload.clients, most, (n) => workload.run(on, n), goesOn);
+  const rate = (count * 1000) / (performance.now() - startedMs);
+  await on.untilIdle();
+  return { cpu: (on.cpuSeconds - cpuBefore) / count, rate };
+}
+
+function median(numbers: readonly number[]): number {
+  return numbers.toSorted((a, b) => a - b)[numbers.length >> 1] ?? Number.NaN;
+}
+
+async function compare(workload: Workload, pair: readonly [Deployment, Deployment]): Promise<Ratios> {
+  await Promise.all(pair.map((on) => workload.prepare?.(on)));
+  const rounds: (readonly [Ratios, Ratios])[] = [];
+  for (let round = workload.isSingle === true ? Number(values.rounds) : 0; round <= Number(values.rounds); round++) {
+    const found: Ratios[] = [];
+    for (const i of round % 2 === 0 ? [0, 1] : [1, 0]) found[i] = await measure(workload, pair[i] as Deployment);
+    if (round > 0) rounds.push(found as [Ratios, Ratios]);
+  }
+  const figuresOf = (i: 0 | 1): string =>
+    `${(median(rounds.map((one) => one[i].cpu)) * 1000).toFixed(2).padStart(8)} CPU-ms ` +
+    `${median(rounds.map((one) => one[i].rate))
+      .toFixed(1)
+      .padStart(7)} op/s`;
+  console.error(`  ${workload.name.padEnd(30)} sherd ${figuresOf(0)}   MinIO ${figuresOf(1)}`);
+  return {
+    cpu: median(rounds.map(([ours, theirs]) => ours.cpu / theirs.cpu)),
+    rate: median(rounds.map(([ours, theirs]) => ours.rate / theirs.rate)),
+  };
+}
+
+async function measureIdle(pair: readonly Deployment[]): Promise<void> {
+  await Bun.sleep(IDLE_MS.before);
+  const before = pair.map(({ cpuSeconds }) => cpuSeconds);
+  await Bun.sleep(IDLE_MS.measured);
+  const [ours, theirs] = pair.map((on, i) =>
+    (((on.cpuSeconds - (before[i] as number)) * 1e5) / IDLE_MS.measured).toFixed(1),
+  );
+  notes.push(`Four idle nodes together take ${ours} % of a core; MinIO's take ${theirs} %.`);
+}
+
+async function runSetup(setup: Setup, program: string): Promise<void> {
+  console.error(setup.name);
+  mkdirSync(values.where, { recursive: true });
+  const folder = mkdtempSync(join(resolve(values.where), "bench-"));
+  const certs = join(folder, "certs");
+  const pair = [
+    new Deployment(resolve(values.sherd), join(folder, "sherd"), setup, certs),
+    new Deployment(program, join(folder, "minio"), setup, certs),
+  ] as const;
+  const cleanUp = async (): Promise<void> => {
+    await Promise.all(pair.map((on) => on.stop()));
+    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+  };
+  const interrupted = (): void => void cleanUp().finally(() => process.exit(130));
+  process.once("SIGINT", interrupted).once("SIGTERM", interrupted);
+  try {
+    if (setup.hasTls) await makeCertificate(certs);
+    for (const on of pair) await on.start();
+    for (const on of pair) await on.send({ method: "PUT", path: BUCKET });
+    if (setup.nodes > 1 && !setup.hasTls && only.test("idle")) await measureIdle(pair);
+    for (const workload of WORKLOADS) {
+      if (!only.test(workload.name) || workload.appliesTo?.(setup) === false) continue;
+      const ratios = await compare(workload, pair).catch((error: unknown) => {
+        console.error(`  ${workload.name} failed: ${messageOf(error)}`);
+        process.exitCode = 1;
+        return null;
+      });
+      results.get(workload.name)?.set(setup.name, ratios);
+    }
+  } finally {
+    process.off("SIGINT", interrupted).off("SIGTERM", interrupted);
+    await cleanUp();
+  }
+}
+
+for (const setup of setups) await runSetup(setup, minio);
+const names = setups.map(({ name }) => name);
+const version = /version (\S+)/.exec(await Bun.$`${minio} --version`.text())?.[1] ?? "of an unknown version";
+const machine = `${availableParallelism()} cores (${cpus()[0]?.model.trim()})`;
+notes.push(
+  `Measured on ${new Date().toISOString().slice(0, 10)} against MinIO ${version}, on ${machine} that servers and clients share.`,
+);
+const report = `${tableOf(results, names)}\n\n${notes.join("\n")}\n`;
+console.log(report);
+if (values.record === true) {
+  const page = join(import.meta.dir, "../README.md");
+  writeFileSync(
+    page,
+    readFileSync(page, "utf8").replace(RECORDED, (_, start, end) => `${start}\n${report}\n${end}`),
+  );
+  writeFileSync(join(import.meta.dir, "../minio.svg"), chartOf(results, names));
+}
