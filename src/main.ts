@@ -9,6 +9,7 @@ import { ISA_NAMES, loadCodec } from "./codec/native.ts";
 import { measureCodec } from "./codec/speed.ts";
 import { type Command, parseCommandLine } from "./config/command-line.ts";
 import { EndpointsError } from "./config/endpoints.ts";
+import { isUrl } from "./config/node-endpoints.ts";
 import type { ServerOptions } from "./config/options.ts";
 import { StorageClassError } from "./config/storage-class.ts";
 import { VERSION } from "./config/version.ts";
@@ -28,15 +29,21 @@ import { repair } from "./node/commands/repair.ts";
 import { failedOrRetry } from "./node/commands/replicate.ts";
 import { status } from "./node/commands/status.ts";
 import { tier } from "./node/commands/tier.ts";
+import { codecOf } from "./node/open-store.ts";
+import { type Assignment, WORKER_COMMAND } from "./node/processes/messages.ts";
+import { memoryShare, processCount } from "./node/processes/process-count.ts";
+import { runWorker } from "./node/processes/run-worker.ts";
+import { SupervisorLink } from "./node/processes/supervisor-link.ts";
+import { WorkerGroup, WorkerStartError } from "./node/processes/worker-group.ts";
 import { type RunningSherd, startServer } from "./node/server.ts";
-import { createLog, type Log } from "./observe/log.ts";
+import { createLog, type Log, type LogFields } from "./observe/log.ts";
 import { Progress } from "./observe/progress.ts";
 import { IdentitySettingError } from "./settings/identity-environment.ts";
 import { CHILD_COMMAND } from "./sftp/messages.ts";
 import { OwnerError } from "./storage/slot/drive-owners.ts";
 import { realClock } from "./sys/clock.ts";
-import { coreCount, homeFolder, processName } from "./sys/machine.ts";
-import { cgroupMemoryLimit } from "./sys/memory-limit.ts";
+import { coreCount, homeFolder, machineMemoryBytes, processName } from "./sys/machine.ts";
+import { cgroupCpuLimit, cgroupMemoryLimit } from "./sys/memory-limit.ts";
 import { exitFlushed, holdProcess, keepFilesPrivate, reexec, withEngineOptions } from "./sys/process-life.ts";
 import { realRng } from "./sys/rng.ts";
 import { readSettingFile } from "./sys/setting-files.ts";
@@ -48,7 +55,9 @@ const COMMANDS = { plan, heal, quarantine, "drive flush": flush, "drive repair":
 async function main(): Promise<void> {
   keepFilesPrivate();
   if (process.argv[2] === CHILD_COMMAND) return await serveSftp();
-  const command = parseCommandLine(process.argv.slice(2), process.env, readSettingFile);
+  if (process.argv[2] === WORKER_COMMAND && process.connected) return await serveAsWorker();
+  const files: Assignment["files"] = {};
+  const command = parseCommandLine(process.argv.slice(2), process.env, (path) => (files[path] = readSettingFile(path)));
   switch (command.name) {
     case "text":
       print(command.text);
@@ -63,7 +72,7 @@ async function main(): Promise<void> {
       showCodec(command.options);
       return;
     case "server":
-      if (command.otherDrives === null) await serve(command);
+      if (command.otherDrives === null) await serve(command, files);
       else refuse(command.otherDrives);
       return;
     case "status":
@@ -141,7 +150,10 @@ function memoryLimitOf({ memoryLimitBytes }: ServerOptions): number {
   return Math.min(memoryLimitBytes || Number.POSITIVE_INFINITY, cgroupMemoryLimit());
 }
 
-function runtimeOf({ options, name }: Extract<Command, { options: ServerOptions }>): CommandRuntime {
+function runtimeOf(
+  { options, name }: Extract<Command, { options: ServerOptions }>,
+  fields?: LogFields,
+): CommandRuntime {
   const clock = realClock();
   const { columns, hasColours } = terminalOf(process);
   const progress = new Progress({ clock, columns, write: (text) => process.stderr.write(text) });
@@ -150,6 +162,7 @@ function runtimeOf({ options, name }: Extract<Command, { options: ServerOptions 
     quiet: options.quiet || name === "quarantine",
     debug: options.debug,
     hasColours,
+    fields,
     clock,
     write: (line) => progress.aside(() => process.stdout.write(line)),
   });
@@ -177,9 +190,14 @@ function interruption(): AbortSignal {
   return controller.signal;
 }
 
-async function serve(command: OnDrives): Promise<void> {
+/** `files`: the setting files that the command line has read. */
+async function serve(command: OnDrives, files: Assignment["files"]): Promise<void> {
   const { options, endpoints } = command;
-  withEngineOptions(process, memoryLimitOf(options));
+  const processes = processCount(options, endpoints, {
+    cores: Math.min(coreCount(), cgroupCpuLimit()),
+    memoryBytes: Math.min(memoryLimitOf(options), machineMemoryBytes()),
+  });
+  withEngineOptions(process, memoryShare(memoryLimitOf(options), processes)); // workers inherit them
   holdProcess();
   const runtime = runtimeOf(command);
   const { promise: stopRequested, resolve: requestStop } = Promise.withResolvers<string>();
@@ -192,7 +210,16 @@ async function serve(command: OnDrives): Promise<void> {
     });
   const supervisor = supervisorOf(process.env["NOTIFY_SOCKET"] ?? "", runtime.log);
   supervisor?.starting();
-  const server = await startServer(options, endpoints, { ...runtime, stop: waiting.signal }).catch(restartIfMistaken);
+  const starting = { ...runtime, stop: waiting.signal };
+  if (processes < options.processes) runtime.log.warn("fewer drives than processes", { processes });
+  const server: RunningSherd =
+    processes === 1
+      ? await startServer(options, endpoints, starting).catch(restartIfMistaken)
+      : await WorkerGroup.start({
+          ...starting,
+          ...{ processes, address: options.address, isSingleNode: !endpoints.some(isUrl), calls: codecOf(options) },
+          command: { argv: process.argv.slice(2), files, supervisorPid: process.pid },
+        }).catch(restartIfMistaken);
   process.on("SIGHUP", () => server.inspectCertificates());
   supervisor?.serving(server.url);
   const listening = { event: "listening", address: server.url, console: server.consoleUrl ?? undefined };
@@ -210,6 +237,25 @@ async function serve(command: OnDrives): Promise<void> {
   if (!finished) runtime.log.warn("shutdown timeout: requests aborted");
   if (why === "restart") reexec(process);
   exitFlushed(why === "drive lock lost" ? 1 : 0);
+}
+
+/** Runs in each worker of a node with several processes. The supervisor reports errors and decides the exit code. */
+async function serveAsWorker(): Promise<void> {
+  holdProcess();
+  const link = new SupervisorLink();
+  const { argv, files, supervisorPid, place } = await link.assignment;
+  const command = parseCommandLine(argv, process.env, (path) => files[path] ?? readSettingFile(path)) as OnDrives;
+  codecOf(command.options).endWithParent();
+  if (process.ppid !== supervisorPid) process.exit(1); // it ended before that call
+  const runtime = { ...runtimeOf(command, { process: place?.index }), stop: link.stop };
+  try {
+    await runWorker(command, runtime, link, place);
+  } catch (error) {
+    const isMistaken = error instanceof ClusterError && error.code === "WrongHost";
+    link.send({ kind: "failed", message: explanationOf(error), exitCode: isMistaken ? null : exitCodeOf(error) });
+  }
+  await link.askAll("ping"); // the supervisor has then received everything
+  exitFlushed(0);
 }
 
 /** Restarts a node that mistook itself for another host. It has opened nothing worth keeping. */
@@ -261,19 +307,19 @@ function showCodec(options: ServerOptions): void {
     process.stdout.write(`${what.padEnd(34)} ${gigabytesPerSecond.toFixed(1).padStart(6)} GB/s\n`);
 }
 
+function explanationOf(error: unknown): string {
+  if (error instanceof OperatingError) return error.message;
+  return error instanceof Error ? (error.stack ?? error.message) : String(error);
+}
+
 function fail(error: unknown): void {
-  const explanation =
-    error instanceof OperatingError
-      ? error.message
-      : error instanceof Error
-        ? (error.stack ?? error.message)
-        : String(error);
-  process.stderr.write(`sherd: ${explanation}\n`);
+  process.stderr.write(`sherd: ${explanationOf(error)}\n`);
   process.exit(exitCodeOf(error));
 }
 
 /** Returns the exit code for an error. See EXIT_CODES in `config/commands.ts`. */
 function exitCodeOf(error: unknown): number {
+  if (error instanceof WorkerStartError) return error.exitCode;
   if (error instanceof OwnerError) return { Stopped: 0, InUse: 3, SameDriveTwice: 2 }[error.code];
   // The KMS is not contacted before the server is running, so a KmsError here is a configuration error.
   const ofSettings = [EndpointsError, StorageClassError, IdentitySettingError, KmsError];

@@ -1,6 +1,6 @@
 /** Admin API: restart and stop of all nodes. Source: docs/admin.md §3.1. */
 import { z } from "zod";
-import { PEER_TOPIC, type Peers } from "../core/peers.ts";
+import { onOtherNodes, PEER_TOPIC, type Peers } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
 import type { Clock } from "../sys/clock.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
@@ -32,11 +32,14 @@ export async function service(call: AdminCall): Promise<AdminReply> {
   call.demand(ACTIONS[action]);
   const dryRun = call.optional("dry-run") === "true";
   const { peers, control, server } = call.context;
-  const responses = await Promise.all(peers.others.map((peer) => SERVICE.call(peer, { action, dryRun })));
+  // Each process passes the request on to the supervisor of its node, so one confirmation for a node is enough.
+  const nodes = Map.groupBy(onOtherNodes(peers), ({ name }) => name);
+  const requests = Array.from(nodes, async ([host, processes]) => {
+    const responses = await Promise.all(processes.map((peer) => SERVICE.call(peer, { action, dryRun })));
+    return responses.some((response) => response !== null) ? { host } : { host, err: "the node did not confirm" };
+  });
+  const others = await Promise.all(requests);
   if (!dryRun) control(action);
   if (call.optional("type") !== "2") return emptyReply();
-  const others = peers.others.map(({ name }, i) =>
-    responses[i] === null ? { host: name, err: "the node did not confirm" } : { host: name },
-  );
   return jsonReply({ action, dryRun, results: [{ host: server.endpoint }, ...others] });
 }

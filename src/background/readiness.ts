@@ -3,6 +3,7 @@
  * update waits for that before it stops the next node. The node serves requests before then too (ADR 0051). Afterwards
  * it is unready only while it is partitioned, and until it has caught up after that (ADR 0061).
  */
+import { nodeOfPeer, processOfPeer } from "../core/peers.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import { type ClusterHealth, clusterHealth, isOnline, type SetHealth } from "../erasure/set/health.ts";
 import { RoundWorker } from "../jobs/worker.ts";
@@ -30,6 +31,8 @@ export interface ReadinessOptions {
   readonly reports: HealReports;
   /** Whether the store has other nodes. */
   readonly isShared: boolean;
+  /** The number of this process among the peers. Only a node with several processes needs it. */
+  readonly number?: number;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -106,7 +109,7 @@ export class Readiness {
     if (own.writable) return false;
     if (!own.sets.some(({ readable }) => readable)) return true;
     // Some sets work. If the others fail on every node, taking all nodes out would stop the working ones too.
-    const { others } = await reports.survey();
+    const others = this.oncePerNode(await reports.survey());
     const received = others.flatMap(({ report }) => report ?? []);
     if (2 * (received.length + 1) < others.length + 1) return true;
     const capabilities = (onlineIn: (set: SetHealth, number: number) => number): number =>
@@ -132,7 +135,10 @@ export class Readiness {
     const isUnknown = others.some(({ peer, report }) => peer.isConnected && report === null);
     const behind = drives.filter(isBehind);
     const ids = new Set(behind.map(({ set, position }) => this.setWith(set)?.set.drives[position]?.id));
-    for (const { slots } of sets) for (const { remote, guard } of slots) if (remote === null) ids.add(guard.id);
+    for (const { set, slots } of sets)
+      for (const [i, { remote, guard }] of slots.entries())
+        if (remote === null) ids.add(guard.id);
+        else if (set.drives[i]?.host === "") ids.add(set.drives[i].id);
     return clusterHealth(pools.allSets, { without: (id) => isUnknown || ids.has(id) });
   }
 
@@ -148,14 +154,22 @@ export class Readiness {
     }
   }
 
-  private evaluate({ others, drives }: Survey): boolean {
+  /** The first process of each other node. Majorities count machines. */
+  private oncePerNode({ others }: Survey): Survey["others"] {
+    const own = nodeOfPeer(this.options.number ?? -1);
+    return others.filter(({ peer }) => processOfPeer(peer.number) === 0 && peer.number !== own);
+  }
+
+  private evaluate(survey: Survey): boolean {
+    const { others, drives } = survey;
     const { sets, clock, log } = this.options;
     const nowMs = clock.elapsedMs();
     const lagging = this.lagging(drives, nowMs);
     const unreported = others.filter(({ peer, report }) => peer.isConnected && report === null).length;
     if (unreported === 0) this.reportedMs = nowMs;
     const awaited = nowMs - this.reportedMs < REPORT_TIMEOUT_MS ? unreported : 0;
-    const ready = others.filter(({ report }) => report?.isReady === true).length;
+    const nodes = this.oncePerNode(survey);
+    const ready = nodes.filter(({ peer, report }) => report?.isReady ?? (awaited > 0 && peer.isConnected)).length;
     const hintCount = lagging.reduce((sum, drive) => sum + drive.hintCount, 0);
     if (hintCount < this.lastHintCount || lagging.some(({ isBusy }) => isBusy)) this.progressMs = nowMs;
     this.lastHintCount = hintCount;
@@ -163,7 +177,7 @@ export class Readiness {
     const isTakeover = nowMs - this.startedMs < TAKEOVER_MS && sets.some(({ hintStore }) => hintStore.hasForeignWrites);
     if (lagging.length + awaited === 0)
       log.info("node ready", { message: "all writable local drives have caught up", seconds });
-    else if (!isTakeover && 2 * (ready + awaited) <= others.length)
+    else if (!isTakeover && 2 * ready <= nodes.length)
       log.info("node ready", { message: "fewer than half of the nodes are ready, so this one does not wait", seconds });
     else if (nowMs - this.progressMs > STALLED_MS) log.warn("node ready with lagging drives", { hintCount, seconds });
     else {

@@ -1,10 +1,11 @@
 /**
  * Cluster: this node among the hosts on the command line. It accepts the peers' connections, maintains one to each of
  * them, and identifies itself as the host that responds with its own random id. Names can be stale, so it keeps
- * checking until its drives confirm that (ADR 0069).
+ * checking until its drives confirm that (ADR 0069). Every process of a node has a Cluster of its own, and is a peer
+ * of all other processes (ADR 0113).
  */
 import { OperatingError } from "../core/errors.ts";
-import { PEER_TOPIC, type Peer, type Peers } from "../core/peers.ts";
+import { PEER_TOPIC, type Peer, type Peers, PROCESSES_MAX, peerNumber, processOfPeer } from "../core/peers.ts";
 import type { Log } from "../observe/log.ts";
 import type { OtherNodeFacts } from "../observe/node-families.ts";
 import type { Drive } from "../storage/drive/drive.ts";
@@ -16,8 +17,10 @@ import { type Hello, NO_FACTS, type NodeFacts, type PoolFacts } from "./hello.ts
 import { dialHost, NodeListener, type PeerOptions } from "./node-connections.ts";
 import { differences, hostIndexAt, matchPools, refusalOf } from "./node-facts.ts";
 import { PeerHandlers } from "./peer-handlers.ts";
-import { type HostVerdict, PeerNode } from "./peer-node.ts";
+import { type HostVerdict, PeerNode, type PeerNodeOptions } from "./peer-node.ts";
+import type { ClusterKeys } from "./proof.ts";
 import { RefusalLog } from "./refusal-log.ts";
+import { RemoteHost } from "./remote-node.ts";
 
 /** After this node has found itself, how long to wait for hosts that do not respond: they may be its names too. */
 const NAMES_MS = 1_000;
@@ -32,7 +35,21 @@ export interface ClusterHost {
   readonly port: number;
 }
 
+/** The processes of this node. */
+export interface OwnProcesses {
+  /** The index of this one. */
+  readonly index: number;
+  /** By index: the loopback port on which each accepts the others. */
+  readonly ports: readonly number[];
+  /** See `NodeFacts.group`. */
+  readonly group: string;
+  /** Known only to them. */
+  readonly keys: ClusterKeys;
+}
+
 export interface ClusterOptions extends Omit<PeerOptions, "refused"> {
+  /** Default: this is the only one. */
+  readonly own?: OwnProcesses | undefined;
   readonly hosts: readonly ClusterHost[];
   /** Verifies the nodes' certificates; null = they do not use TLS. */
   readonly trust: TrustStore | null;
@@ -48,12 +65,22 @@ export interface ClusterOptions extends Omit<PeerOptions, "refused"> {
 
 export class Cluster implements Peers {
   readonly listener: NodeListener;
+  /** Accepts the other processes of this node. Null if there are none. */
+  readonly localListener: NodeListener | null;
   readonly time: CommonTime;
   readonly refusals: RefusalLog;
   /** By host: an alias of this node that was already logged. */
   private readonly furtherNames = new Set<string>();
   private readonly identityMismatch = Promise.withResolvers<string>();
+  /** By host: its first process. */
   private readonly nodes: readonly PeerNode[];
+  /** By the name of the host: its other processes, as many as it last reported. */
+  private readonly further = new Map<string, PeerNode[]>();
+  /** By index: the other processes of this node. Empty until it has found itself. */
+  private readonly siblings = new Map<number, PeerNode>();
+  private readonly hosts = new Map<string, RemoteHost>();
+  private readonly dialBack: DialBack;
+  private isStopped = false;
   private readonly handlers = new PeerHandlers();
   private readonly drives: Drive[] = [];
   private readonly self: { readonly drives: readonly Drive[]; readonly handlers: PeerHandlers; facts: NodeFacts };
@@ -66,44 +93,34 @@ export class Cluster implements Peers {
   private index = -1;
 
   constructor(private readonly options: ClusterOptions) {
-    const { hosts, trust, ownName, facts, rng, clock, log } = options;
+    const { hosts, ownName, facts, rng, clock, log, own: processes } = options;
+    const group = { processes: processes?.ports.length ?? 1, group: processes?.group ?? "" };
     this.self = {
       drives: this.drives,
       handlers: this.handlers,
-      facts: { ...NO_FACTS, ...facts, start: rng.uuid(), startedMs: options.clock.nowMs() },
+      facts: { ...NO_FACTS, ...facts, ...group, start: rng.uuid(), startedMs: options.clock.nowMs() },
     };
     this.refusals = new RefusalLog(clock, log);
-    const refused = (address: string, why: string): void => this.refusals.add(address, why);
-    const dialBack = new DialBack(options.processKey.id, clock, () => {
-      for (const node of this.nodes) node.dialNow();
+    this.dialBack = new DialBack(options.processKey.id, clock, () => {
+      for (const node of this.everyPeer) node.dialNow();
     });
-    this.listener = new NodeListener(this.self, {
+    const listening = {
       ...options,
-      refused,
-      isHost: (id) => dialBack.isHost(id),
-      openHost: (name) => this.openHost(name),
-    });
+      process: this.process,
+      processes: group.processes,
+      refused: this.refused,
+      isHost: (id: string) => this.dialBack.isHost(id),
+    };
+    this.listener = new NodeListener(this.self, { ...listening, openHost: (name) => this.openHost(name) });
+    this.localListener =
+      processes === undefined
+        ? null
+        : new NodeListener(this.self, { ...listening, keys: processes.keys, isLocal: true });
     this.handlers.set(PEER_TOPIC.reaches, (name) =>
       Promise.resolve(Uint8Array.of(this.directLinkTo(new TextDecoder().decode(name)) === undefined ? 0 : 1)),
     );
     this.time = new CommonTime(options.clock);
-    this.nodes = hosts.map(
-      ({ name, host, port }, index) =>
-        new PeerNode({
-          ...options,
-          name,
-          index,
-          time: this.time,
-          target: { host, port, trust },
-          ownName: () => this.name,
-          refused,
-          reached: (id) => dialBack.reached(name, id),
-          evaluate: (hello) => this.evaluate(hello, name),
-          isInDoubt: () => !this.isConfirmed(name),
-          findRelay: () => this.findRelay(name),
-          dialled: () => this.reconsider(),
-        }),
-    );
+    this.nodes = hosts.map((host, index) => new PeerNode(this.peerOptions(host, index, 0)));
     if (ownName === null) return;
     const own = this.nodes.find(({ name }) => name === ownName);
     if (own === undefined)
@@ -112,6 +129,73 @@ export class Cluster implements Peers {
         `--node ${ownName} is not one of the hosts in the arguments: ${hosts.map(({ name }) => name).join(", ")}`,
       );
     own.isSelf = true;
+  }
+
+  private readonly refused = (address: string, why: string): void => this.refusals.add(address, why);
+
+  private peerOptions({ name, host, port }: ClusterHost, node: number, process: number): PeerNodeOptions {
+    const { options } = this;
+    const drives = this.hosts.get(name) ?? new RemoteHost(name);
+    this.hosts.set(name, drives);
+    return {
+      ...options,
+      ...{ name, process, number: peerNumber(node, process), host: drives },
+      processes: 1 + process,
+      log: process === 0 && this.process === 0 ? options.log : linkLog(options.log, process, () => this.node(name)),
+      time: this.time,
+      target: { host, port, trust: options.trust },
+      ownName: () => this.name,
+      refused: this.refused,
+      reached: (id) => this.dialBack.reached(`${name} ${process}`, id),
+      evaluate: (hello) => this.evaluate(hello, name),
+      isInDoubt: () => !this.isConfirmed(name),
+      findRelay: () => this.findRelay(name),
+      dialled: () => this.reconsider(),
+    };
+  }
+
+  /** Starts and stops the links to a host's further processes, when it reports how many it runs. */
+  private followProcesses(name: string, processes: number): void {
+    const further = this.further.get(name) ?? [];
+    this.further.set(name, further);
+    for (const gone of further.splice(Math.max(0, processes - 1))) gone.stop();
+    const host = this.options.hosts.find((one) => one.name === name) as ClusterHost;
+    while (further.length + 1 < Math.min(processes, PROCESSES_MAX) && !this.isStopped) {
+      const peer = new PeerNode({ ...this.peerOptions(host, this.node(name).number, further.length + 1), processes });
+      further.push(peer);
+      peer.start();
+    }
+  }
+
+  private connectSiblings({ ports, keys }: OwnProcesses): void {
+    const { name, number } = this.nodes[this.index] as PeerNode;
+    const { clock, log } = this.options;
+    const host = new RemoteHost("");
+    for (const [process, port] of ports.entries()) {
+      if (process === this.process) continue;
+      const sibling = new PeerNode({
+        ...this.peerOptions({ name, host: "127.0.0.1", port }, number, process),
+        ...{ keys, host, isLocal: true, target: { host: "127.0.0.1", port, trust: null } },
+        log: linkLog(log, process, () => null), // the supervisor logs why a process has ended
+        time: new CommonTime(clock), // its clock is this one, and must not outvote other nodes
+        reached: (id) => this.dialBack.reached(`${process}`, id),
+        evaluate: () => ({ isSelf: false, refusal: null }),
+        findRelay: () => Promise.resolve(null),
+      });
+      this.siblings.set(process, sibling);
+      sibling.start();
+    }
+  }
+
+  private get process(): number {
+    return this.options.own?.index ?? 0;
+  }
+  private get everyPeer(): readonly PeerNode[] {
+    return [...this.nodes, ...this.siblings.values(), ...[...this.further.values()].flat()];
+  }
+  private greet(): void {
+    this.listener.greet();
+    this.localListener?.greet();
   }
 
   /**
@@ -134,13 +218,18 @@ export class Cluster implements Peers {
     this.found = own();
     this.index = this.nodes.indexOf(this.found[0] as PeerNode);
     this.self.facts = { ...this.self.facts, hosts: this.found.map((node) => this.nodes.indexOf(node)) };
-    this.listener.greet();
-    log.info("local node identified", { names: this.found.map(({ name }) => name).join(" ") });
+    this.greet();
+    const names = this.found.map(({ name }) => name).join(" ");
+    if (this.options.own !== undefined) this.connectSiblings(this.options.own);
+    if (this.process === 0 && (this.nodes.length > 1 || this.options.own === undefined))
+      log.info("local node identified", { names });
   }
 
   stop(): void {
-    for (const node of this.nodes) node.stop();
+    this.isStopped = true;
+    for (const node of this.everyPeer) node.stop();
     this.listener.close();
+    this.localListener?.close();
     this.refusals.stop();
   }
 
@@ -153,13 +242,17 @@ export class Cluster implements Peers {
   get name(): string {
     return this.nodes[this.index]?.name ?? "";
   }
-  /** The index of this node among the hosts. */
-  get place(): { readonly number: number; readonly count: number } {
-    return { number: this.nodes[this.index]?.number ?? -1, count: this.nodes.length };
+  /** The number of this node; -1 = it has not found itself yet. */
+  get nodeNumber(): number {
+    return this.nodes[this.index]?.number ?? -1;
+  }
+  get place(): { readonly number: number; readonly count: number; readonly processes: number } {
+    const number = this.index < 0 ? -1 : peerNumber(this.nodeNumber, this.process);
+    return { number, count: this.everyPeer.length, processes: this.self.facts.processes };
   }
   /** Gives each host the number that the layout has for it. */
   renumber(numberOf: (name: string) => number): void {
-    for (const node of this.nodes) node.number = numberOf(node.name);
+    for (const peer of this.everyPeer) peer.number = peerNumber(numberOf(peer.name), processOfPeer(peer.number));
   }
   /** The index that another node's arguments give to a pool of this node's arguments; -1 = they do not name it. */
   poolIndexAt({ remote }: PeerNode, pool: number): number {
@@ -176,7 +269,7 @@ export class Cluster implements Peers {
     );
     if (Bun.deepEquals(pools, facts.pools)) return;
     this.self.facts = { ...facts, pools };
-    this.listener.greet();
+    this.greet();
   }
   isSelf(name: string): boolean {
     return this.found.some((node) => node.name === name);
@@ -184,17 +277,21 @@ export class Cluster implements Peers {
   node(name: string): PeerNode {
     return this.nodes.find((node) => node.name === name) as PeerNode;
   }
+  /** Another process of this node. */
+  sibling(process: number): PeerNode {
+    return this.siblings.get(process) as PeerNode;
+  }
 
   /** Lets the others use drives of this node. */
   serve(drives: readonly Drive[]): void {
     this.drives.push(...drives);
-    this.listener.greet();
+    this.greet();
   }
   belongsTo(deployment: string): void {
     this.self.facts = { ...this.self.facts, deployment };
-    this.listener.greet();
+    this.greet();
     // Nodes that connected before the drives were read could not be compared with them.
-    for (const { remote } of this.nodes) {
+    for (const { remote } of this.everyPeer) {
       const refusal = refusalOf(this.self.facts, remote.facts);
       if (refusal !== null) remote.close(refusal);
     }
@@ -204,7 +301,7 @@ export class Cluster implements Peers {
 
   get others(): readonly (Peer & PeerNode)[] {
     // A further name of this node stays in the list, as a peer that never responds.
-    return this.nodes.filter((_, index) => index !== this.index);
+    return this.everyPeer.filter((_, index) => index !== this.index);
   }
   handle(...[topic, handler]: Parameters<Peers["handle"]>): void {
     this.handlers.set(topic, handler);
@@ -238,9 +335,13 @@ export class Cluster implements Peers {
 
   private evaluate({ facts }: Hello, name: string): HostVerdict {
     const own = this.self.facts;
-    if (facts.start === own.start) return { isSelf: true, refusal: null };
+    if (facts.start === own.start || (own.group !== "" && facts.group === own.group))
+      return { isSelf: true, refusal: null };
     const refusal = refusalOf(own, facts) ?? this.wrongHost(facts, name);
-    if (refusal === null) this.compare(facts, name);
+    if (refusal === null) {
+      this.compare(facts, name);
+      this.followProcesses(name, facts.processes);
+    }
     return { isSelf: false, refusal };
   }
 
@@ -280,7 +381,7 @@ export class Cluster implements Peers {
   private compare(facts: NodeFacts, name: string): void {
     const found = differences(this.self.facts, facts);
     const text = found.map(({ setting, own, other }) => `${setting}: ${own} here, ${other} there`).join("; ");
-    if (text !== "" && text !== this.reported.get(name))
+    if (text !== "" && text !== this.reported.get(name) && this.process === 0)
       this.options.log.warn("node configuration mismatch", { node: name, message: text });
     this.reported.set(name, text);
   }
@@ -289,11 +390,26 @@ export class Cluster implements Peers {
     return this.time.refusal();
   }
   otherNodes(): readonly (OtherNodeFacts & Pick<NodeFacts, "version" | "startedMs">)[] {
-    const others = this.others.filter(({ isSelf }) => !isSelf);
-    return others.map(({ name, isConnected, clock, remote }) => {
+    const others = this.nodes.filter(({ isSelf }, index) => !isSelf && index !== this.index);
+    return others.map(({ name, clock, remote }) => {
+      const isConnected = [this.node(name), ...(this.further.get(name) ?? [])].some((peer) => peer.isConnected);
       const { version, startedMs } = remote.facts;
       const isUnlike = (this.reported.get(name) ?? "") !== "";
       return { name, isConnected, clockAheadMs: clock.aheadMs, isUnlike, version, startedMs };
     });
   }
+}
+
+/**
+ * The log of a link that has a further process at one end. The link between the first processes of two nodes reports
+ * what happens to the whole node, so this one only warns while that is connected.
+ */
+function linkLog(log: Log, process: number, first: () => PeerNode | null): Log {
+  const at =
+    (level: () => keyof Log): Log["warn"] =>
+    (event, fields) =>
+      log[level()](event, { ...fields, peerProcess: process });
+  const debug = at(() => "debug");
+  const isNews = (): boolean => process > 0 && first()?.isConnected === true;
+  return { debug, info: debug, warn: at(() => (isNews() ? "warn" : "debug")), error: at(() => "error") };
 }

@@ -38,7 +38,12 @@ export interface NodeFacts {
   readonly startedMs: number;
   /** The indices, in its own arguments, of the hosts that the node believes itself to be. Empty until it knows. */
   readonly hosts: readonly number[];
+  /** How many processes the node runs. */
+  readonly processes: number;
+  /** Random for each start of a node with several processes, and the same in all of them. Otherwise "". */
+  readonly group: string;
 }
+const ONE_PROCESS = { processes: 1, group: "" };
 export const NO_FACTS: NodeFacts = {
   start: "",
   deployment: "",
@@ -47,6 +52,7 @@ export const NO_FACTS: NodeFacts = {
   version: "",
   startedMs: 0,
   hosts: [],
+  ...ONE_PROCESS,
 };
 
 export interface Hello {
@@ -78,13 +84,18 @@ export const heartbeat: Shape<Heartbeat> = record<Heartbeat>({ states: list(driv
 export const hello: Shape<Hello> = record<Hello>({
   version: count,
   drives: list(record<DriveStatus>({ id: text, endpoint: text, state: driveState })),
-  facts: record<NodeFacts>({
-    start: text,
-    deployment: text,
-    pools: list(poolFacts),
-    settings: mapOf(text, text),
-    version: text,
-    startedMs: count,
-    hosts: list(count),
-  }),
+  facts: record<NodeFacts>(
+    {
+      start: text,
+      deployment: text,
+      pools: list(poolFacts),
+      settings: mapOf(text, text),
+      version: text,
+      startedMs: count,
+      hosts: list(count),
+      processes: count,
+      group: text,
+    },
+    ONE_PROCESS,
+  ),
 });

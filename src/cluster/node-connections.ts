@@ -9,12 +9,18 @@ import { DriveError } from "../storage/drive/drive.ts";
 import type { Connection } from "../sys/connection.ts";
 import type { Rng } from "../sys/rng.ts";
 import { DriveService, type ServedSelf } from "./drive-service.ts";
-import { type Credentials, FIRST_BYTE, type ProvedPeer, proved, type Route } from "./proof.ts";
+import { type Credentials, FIRST_BYTE, OTHER_PROCESS, type ProvedPeer, proved, type Route } from "./proof.ts";
 import { type OpenHost, Tunnel, tunnelRequest } from "./relay.ts";
 import type { RemoteNode } from "./remote-node.ts";
 import type { LinkOptions } from "./wire/frame-link.ts";
 
 const DIAL_MS = 5_000;
+/** Attempts to reach one process through a shared port, for each process of the node. They fail once in 3,000. */
+const DIALS_PER_PROCESS = 8;
+/** Until a node has reported how many it runs. */
+const PROCESSES_ASSUMED = 4;
+/** Stands in for the secret of a TLS session, with which the handshake adds no encryption. */
+const LOCAL_BINDING = Uint8Array.of(1);
 const FORGED = "message authentication failed";
 const NO_HOST =
   "it has the root credentials, but is not reachable at any of the drives' hosts. " +
@@ -24,6 +30,11 @@ export interface PeerOptions extends LinkOptions, Credentials {
   readonly rng: Rng;
   /** Called for each connection that is closed because its other end is not, or is no longer, a node. */
   readonly refused: (address: string, why: string) => void;
+  /** The index of the process that is dialled or that listens, and the number of processes of its node. */
+  readonly process?: number;
+  readonly processes?: number;
+  /** The connection cannot leave the machine, so it is not encrypted. */
+  readonly isLocal?: boolean;
 }
 
 export interface ListenerOptions extends PeerOptions {
@@ -47,7 +58,7 @@ export class NodeListener implements Upgrade {
   accept(socket: SocketConnection, exempt: () => void): void {
     this.admit(socket).then((peer) => {
       if (!peer.ok) {
-        this.options.refused(socket.remoteAddress, peer.error.message);
+        if (peer.error.message !== OTHER_PROCESS) this.options.refused(socket.remoteAddress, peer.error.message);
         return;
       }
       exempt();
@@ -115,7 +126,11 @@ export async function dialPair(
   const dial = (): Promise<Outcome<ProvedPeer>> =>
     beyond === null ? dialProved(target, "direct", options) : dialThrough(target, beyond, options);
   const dialOne = async (): Promise<Outcome<Connection>> => {
-    const peer = await dial();
+    let peer = await dial();
+    for (let dials = 1; dials < DIALS_PER_PROCESS * Math.max(PROCESSES_ASSUMED, options.processes ?? 1); dials++) {
+      if (peer.ok || !peer.error.message.endsWith(OTHER_PROCESS)) break;
+      peer = await dial();
+    }
     if (peer.ok) options.reached?.(peer.value.id);
     return peer.ok ? good(peer.value.connection) : peer;
   };
@@ -159,7 +174,8 @@ function handshake(
   route: Route = "direct",
 ): Promise<Outcome<ProvedPeer>> {
   const forged = (): void => options.refused(socket.remoteAddress, FORGED);
-  return proved(socket, { ...options, role, route, binding: socket.binding, forged });
+  const binding = options.isLocal === true ? LOCAL_BINDING : socket.binding;
+  return proved(socket, { ...options, role, route, binding, forged });
 }
 
 function broken(error: unknown): never {

@@ -1,5 +1,5 @@
 /**
- * PeerNode: one host on the command line. It is dialled until it responds, and again whenever the connection is lost. A
+ * PeerNode: one process of a host on the command line. It is dialled until it responds, and again whenever the connection is lost. A
  * host that turns out to be this node is redialled until that is confirmed, because its name may have been stale. While
  * the direct link is down, the host is reached through another node if possible (ADR 0074).
  */
@@ -11,7 +11,7 @@ import { DriveError } from "../storage/drive/drive.ts";
 import { ClockDifference, type CommonTime } from "./clock-difference.ts";
 import type { Heartbeat, Hello } from "./hello.ts";
 import { type ConnectionPair, type DialOptions, dialPair } from "./node-connections.ts";
-import { RemoteNode } from "./remote-node.ts";
+import { type RemoteHost, RemoteNode } from "./remote-node.ts";
 
 /** Exponential backoff between failed dial attempts. */
 const REDIAL_MS = { min: 200, max: 1_000 } as const;
@@ -40,8 +40,9 @@ export interface HostVerdict {
 export interface PeerNodeOptions extends DialOptions {
   /** The host as the arguments name it. */
   readonly name: string;
-  /** The index of the host among those of the arguments. */
-  readonly index: number;
+  /** See `Peer.number`. */
+  readonly number: number;
+  readonly host: RemoteHost;
   readonly target: UpgradeTarget;
   readonly log: Log;
   readonly time: CommonTime;
@@ -76,7 +77,7 @@ export class PeerNode implements Peer {
   private pauseMs: number = REDIAL_MS.min;
 
   constructor(private readonly options: PeerNodeOptions) {
-    this.number = options.index;
+    this.number = options.number;
     const evaluate = (hello: Hello): string | null => {
       const { isSelf, refusal } = options.evaluate(hello, options.name);
       this.metSelf ||= isSelf;
@@ -85,7 +86,7 @@ export class PeerNode implements Peer {
       return isSelf ? "it is this node" : refusal;
     };
     const onHeartbeat = (heartbeat: Heartbeat, sentMs: number): void => this.compareClocks(heartbeat, sentMs);
-    this.remote = new RemoteNode({ ...options, evaluate, onHeartbeat, stalled: () => this.onStall() });
+    this.remote = new RemoteNode({ ...options, evaluate, onHeartbeat, stalled: () => this.onStall() }, options.host);
   }
 
   get name(): string {

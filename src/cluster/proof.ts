@@ -8,6 +8,8 @@
  * 2. acceptor: greeting, nonce, public key, has AES
  * 3. dialler: public key, has AES, a proof for each of two secrets, a proof of its private key
  * 4. acceptor: one proof of the common secret and of its private key
+ *
+ * The dialler's greeting names one process of the node. Any other process ends the handshake with its own greeting.
  */
 import { createECDH, createHmac, type ECDH, scrypt, timingSafeEqual } from "node:crypto";
 import { bad, good, type Outcome } from "../core/fan-out.ts";
@@ -25,7 +27,13 @@ export const FIRST_BYTE = 0xf5;
 export type Route = (typeof ROUTES)[number];
 const ROUTES = ["direct", "tunnel", "relayed"] as const;
 const HANDSHAKE_VERSION = 2;
-const GREETING = greetingOf("direct");
+const GREETING = greetingOf(0);
+/** The byte of a dialler's greeting that has the route in its lowest bits, and the index of the process above them. */
+const PURPOSE_AT = 6;
+const ROUTE_BITS = 2;
+/** The greetings of an acceptor that is not the process named: the node has that process, or it does not. */
+const DIAL_AGAIN = greetingOf(0xff);
+const DO_NOT_DIAL_AGAIN = greetingOf(0xfe);
 const BYTES = 32;
 /** A compressed point of P-256, and one byte that says whether AES is fast there. */
 const OFFER_BYTES = 33 + 1;
@@ -36,6 +44,9 @@ const HARD = { N: 65_536, r: 8, p: 1, maxmem: 128 * 1024 * 1024 } as const;
 
 const OTHER_PROTOCOL = "it does not speak this protocol: it is a proxy, a single server or another version of sherd";
 const OTHER_SECRET = "cluster secret mismatch";
+/** Neither is a fault of the peer. The kernel picks the process that accepts a connection to a shared port. */
+export const OTHER_PROCESS = "other processes of the node respond, but not this one";
+export const NO_SUCH_PROCESS = "the node no longer runs this process";
 
 export interface ClusterKey {
   readonly bytes: Uint8Array;
@@ -89,6 +100,10 @@ export interface ProofOptions extends Credentials {
   readonly role: "dialler" | "acceptor";
   /** Chosen by the dialler. Default: "direct". */
   readonly route?: Route;
+  /** The index of the process that the dialler wants, or that the acceptor is. Default: 0. */
+  readonly process?: number | undefined;
+  /** How many processes the acceptor's node runs. Default: 1. */
+  readonly processes?: number | undefined;
   /** Known to both ends of this connection alone; empty without TLS. */
   readonly binding: Uint8Array;
   readonly clock: Clock;
@@ -107,8 +122,8 @@ export interface ProvedPeer {
   readonly route: Route;
 }
 
-function greetingOf(route: Route): Uint8Array {
-  return new Uint8Array([FIRST_BYTE, ...new TextEncoder().encode("sherd"), ROUTES.indexOf(route), HANDSHAKE_VERSION]);
+function greetingOf(purpose: number): Uint8Array {
+  return new Uint8Array([FIRST_BYTE, ...new TextEncoder().encode("sherd"), purpose, HANDSHAKE_VERSION]);
 }
 
 function bindingOf(route: Route, { binding }: ProofOptions): Uint8Array {
@@ -144,11 +159,14 @@ interface Agreement {
 
 /** Returns the reason as a string on failure. */
 async function dial(wire: HandshakeWire, options: ProofOptions): Promise<Agreement | string> {
-  const { route = "direct" } = options;
-  const opening = Buffer.concat([greetingOf(route), options.rng.fill(new Uint8Array(BYTES))]);
+  const { route = "direct", process = 0 } = options;
+  const purpose = ROUTES.indexOf(route) | (process << ROUTE_BITS);
+  const opening = Buffer.concat([greetingOf(purpose), options.rng.fill(new Uint8Array(BYTES))]);
   wire.write(opening);
   const greeting = await wire.read(GREETING.length);
   if (greeting === null) return "no response to the handshake";
+  if (isSame(greeting, DIAL_AGAIN)) return OTHER_PROCESS;
+  if (isSame(greeting, DO_NOT_DIAL_AGAIN)) return NO_SUCH_PROCESS;
   const response = isSame(greeting, GREETING) ? await wire.read(BYTES + OFFER_BYTES) : null;
   if (response === null) return OTHER_PROTOCOL;
   const offer = response.subarray(BYTES);
@@ -168,8 +186,15 @@ async function dial(wire: HandshakeWire, options: ProofOptions): Promise<Agreeme
 /** Returns the reason as a string on failure. */
 async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agreement | string> {
   const opening = await wire.read(GREETING.length + BYTES);
-  const route = ROUTES.find((one) => isSame(opening?.subarray(0, GREETING.length) ?? null, greetingOf(one)));
+  const purpose = opening?.[PURPOSE_AT] ?? 0;
+  const route = ROUTES[purpose % 2 ** ROUTE_BITS];
   if (opening === null || wire.hasMore || route === undefined) return OTHER_PROTOCOL;
+  if (!isSame(opening.subarray(0, GREETING.length), greetingOf(purpose))) return OTHER_PROTOCOL;
+  if (route !== "tunnel" && purpose >> ROUTE_BITS !== (options.process ?? 0)) {
+    wire.write(purpose >> ROUTE_BITS < (options.processes ?? 1) ? DIAL_AGAIN : DO_NOT_DIAL_AGAIN);
+    await wire.read(1); // closing first could discard the greeting on its way through a tunnel
+    return OTHER_PROCESS;
+  }
   const response = Buffer.concat([options.rng.fill(new Uint8Array(BYTES)), offerOf(options)]);
   wire.write(Buffer.concat([GREETING, response]));
   const message = await wire.read(OFFER_BYTES + (SECRETS_MAX + 1) * BYTES);

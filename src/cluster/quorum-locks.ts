@@ -5,7 +5,7 @@
  */
 import { z } from "zod";
 import { type GrantedLock, LEASE_MS, type LockClaim, type LockSpec, type NodeLocks } from "../core/locks.ts";
-import { PEER_TOPIC, type Peers, peerAt } from "../core/peers.ts";
+import { nodeNumbers, nodeOfPeer, PEER_TOPIC, type Peers, peerAt, processOfPeer } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
 import { type Clock, untilNextTick } from "../sys/clock.ts";
 import type { Rng } from "../sys/rng.ts";
@@ -63,18 +63,20 @@ export class QuorumLocks implements NodeLocks {
     return this.claims.size + this.table.size;
   }
 
-  claim({ name, purpose, voters }: LockSpec): LockClaim {
+  claim({ name, purpose, voters, isAnnounced }: LockSpec): LockClaim {
     const id = this.rng.uuid();
     const quorum = Math.floor(voters.length / 2) + 1;
     const fixed = { name, purpose, id, node: this.peers.place.number, quorum, ticket: ++this.ticket };
+    const informed = isAnnounced === true ? this.withFurtherProcesses(voters) : voters;
     const claim = new Claim(this.clock, {
       voters,
+      informed,
       quorum,
       send: (voter, round, isHeld) => this.send(voter, { ...fixed, round, isHeld }),
       release: () => {
         this.claims.delete(id);
         this.table.release(name, id);
-        for (const voter of voters) {
+        for (const voter of informed) {
           const peer = peerAt(this.peers, voter);
           if (peer !== null) RELEASE.call(peer, { name, id }).catch(broken);
         }
@@ -83,6 +85,12 @@ export class QuorumLocks implements NodeLocks {
     this.claims.set(id, claim);
     claim.send();
     return claim;
+  }
+
+  /** A node has one vote, that of its first process, however many it runs. */
+  private withFurtherProcesses(voters: readonly number[]): readonly number[] {
+    const further = nodeNumbers(this.peers).filter((one) => processOfPeer(one) > 0 && voters.includes(nodeOfPeer(one)));
+    return [...voters, ...further];
   }
 
   claimants(name: string): readonly number[] {
@@ -96,7 +104,7 @@ export class QuorumLocks implements NodeLocks {
     lists.push({ voter: place.number, grants: this.table.grants() });
     const found = new Map<string, GrantedLock>();
     for (const { voter, grants } of lists.sort((a, b) => a.voter - b.voter))
-      for (const grant of grants ?? []) {
+      for (const grant of processOfPeer(voter) === 0 ? (grants ?? []) : []) {
         const { ageMs = 0, grantedBy = [] } = found.get(grant.id) ?? {};
         found.set(grant.id, { ...grant, ageMs: Math.max(ageMs, grant.ageMs), grantedBy: [...grantedBy, voter] });
       }
@@ -131,6 +139,8 @@ export class QuorumLocks implements NodeLocks {
 
 interface Voting {
   readonly voters: readonly number[];
+  /** The voters, and the peers that only learn of the claim. */
+  readonly informed: readonly number[];
   readonly quorum: number;
   send(voter: number, round: number, isHeld: boolean): Promise<boolean>;
   release(): void;
@@ -163,7 +173,7 @@ class Claim implements LockClaim {
     this.stopRenewal = this.clock.after(this.stopLease === null ? RENEW_MS : untilNextTick(this.clock, RENEW_MS), () =>
       this.send(),
     );
-    for (const voter of new Set(this.voting.voters))
+    for (const voter of new Set(this.voting.informed))
       this.voting.send(voter, round, this.stopLease !== null).then((isGranted) => {
         if (isGranted) this.onNotify(voter, round, true);
       }, broken);
@@ -171,7 +181,7 @@ class Claim implements LockClaim {
 
   /** A voter grants a round, or revokes its grant in favour of an earlier claim. A holder ignores a revocation. */
   onNotify(voter: number, round: number, isGranted: boolean): void {
-    if (round !== this.round || this.lost.aborted) return;
+    if (round !== this.round || this.lost.aborted || !this.voting.voters.includes(voter)) return;
     if (isGranted) this.count(voter);
     else if (this.stopLease === null) this.send();
   }

@@ -73,10 +73,17 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
 
   constructor(
     private readonly place: RemotePlace,
-    private readonly lanes: Lanes,
-    readonly node: DriveNode,
+    private lanes: Lanes,
+    public node: DriveNode,
+    readonly host?: string,
   ) {
     super();
+  }
+
+  /** Directs later calls to another process of the drive's node. */
+  moveTo(lanes: Lanes, node: DriveNode): void {
+    this.lanes = lanes;
+    this.node = node;
   }
 
   get id(): string {

@@ -7,10 +7,21 @@ import { type Hello, NO_FACTS, type NodeFacts } from "./hello.ts";
 import { type Lanes, NodeCalls } from "./node-calls.ts";
 import { RemoteDrive } from "./remote-drive.ts";
 
+/**
+ * The drives of one node, shared by the RemoteNodes of its processes. A drive follows the process that last reported
+ * it, because the node may restart with another number of processes.
+ */
+export class RemoteHost {
+  readonly drives = new Map<string, RemoteDrive>();
+  /** By the id of the drive. */
+  readonly owners = new Map<string, RemoteNode>();
+  /** See `Drive.host`. */
+  constructor(readonly name?: string) {}
+}
+
 export class RemoteNode implements Lanes {
   calls: CallClient | null = null;
   data: CallClient | null = null;
-  private readonly known = new Map<string, RemoteDrive>();
   /** By id: the numbers that the node gives its drives. */
   private numbers: ReadonlyMap<string, number> = new Map();
   private hello: Hello | null = null;
@@ -18,14 +29,20 @@ export class RemoteNode implements Lanes {
 
   private readonly together: NodeCalls;
 
-  constructor(private readonly options: ClientOptions) {
+  constructor(
+    private readonly options: ClientOptions,
+    private readonly host = new RemoteHost(),
+  ) {
     this.together = new NodeCalls(this, options.spareBuffers);
   }
 
   /** The drive with this id, at whatever position the node has it, even while it has none. */
   drive(id: string, endpoint: string): RemoteDrive {
-    const drive = this.known.get(id) ?? new RemoteDrive({ id, endpoint }, this, this.together);
-    this.known.set(id, drive);
+    const { drives, name } = this.host;
+    const drive = drives.get(id) ?? new RemoteDrive({ id, endpoint }, this, this.together, name);
+    drives.set(id, drive);
+    const owner = this.host.owners.get(id) ?? this;
+    drive.moveTo(owner, owner.together);
     return drive;
   }
   /** All drives that the node has reported, by their numbers. */
@@ -80,5 +97,9 @@ export class RemoteNode implements Lanes {
   private learn(hello: Hello): void {
     this.hello = hello;
     this.numbers = new Map(hello.drives.map(({ id }, number) => [id, number]));
+    for (const { id } of hello.drives) {
+      this.host.owners.set(id, this);
+      this.host.drives.get(id)?.moveTo(this, this.together);
+    }
   }
 }

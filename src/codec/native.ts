@@ -59,6 +59,7 @@ const SYMBOLS = {
   sherd_only_cached: { args: [u32], returns: VOID },
   sherd_cached_missed: { args: [P], returns: i32 },
   sherd_notify: { args: [P, P], returns: i32 },
+  sherd_end_with_parent: { args: [], returns: i32 },
   sherd_duplicate: { args: [i32], returns: i32 },
   sherd_limit_unsent: { args: [i32, i32], returns: i32 },
   sherd_set_backlog: { args: [i32, i32], returns: i32 },
@@ -118,6 +119,7 @@ export interface CodecSymbols {
   sherd_only_cached(isOn: number): void;
   sherd_cached_missed(out: number): number;
   sherd_notify(path: number, state: number): number;
+  sherd_end_with_parent(): number;
   sherd_duplicate(descriptor: number): number;
   sherd_limit_unsent(descriptor: number, bytes: number): number;
   sherd_set_backlog(descriptor: number, connections: number): number;
@@ -197,6 +199,11 @@ export class Codec {
   notify(socket: string, state: string): number {
     const text = new TextEncoder();
     return this.symbols.sherd_notify(this.ptr(text.encode(`${socket}\0`)), this.ptr(text.encode(`${state}\0`)));
+  }
+
+  /** Has the kernel kill this process when its parent ends, even if it is stopped or busy. */
+  endWithParent(): void {
+    this.symbols.sherd_end_with_parent();
   }
 
   /** Returns a second descriptor of the same socket, or -errno. */

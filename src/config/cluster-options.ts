@@ -1,7 +1,8 @@
 /** Cluster options. They are part of the table in `options.ts`. */
 import { z } from "zod";
+import { PROCESSES_MAX } from "../core/peers.ts";
 import { row } from "./option-row.ts";
-import { optionalText } from "./option-values.ts";
+import { integerBetween, optionalText } from "./option-values.ts";
 
 const SECRET_MIN = 8;
 
@@ -23,6 +24,15 @@ export const CLUSTER_OPTIONS = {
     fallback: "",
     value: "HOST:PORT",
     help: "which of the hosts in the arguments is this node; needed only if it cannot reach itself there",
+  }),
+  processes: row({
+    flag: "processes",
+    env: "PROCESSES",
+    isOurs: true,
+    schema: integerBetween(0, PROCESSES_MAX),
+    fallback: "0",
+    value: "N",
+    help: "processes that serve requests on this node, at most one per drive; 0 means one per four cores, up to 8",
   }),
   clusterSecret: row({
     flag: null,

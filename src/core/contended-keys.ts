@@ -49,7 +49,7 @@ export class ContendedKeys {
 
   /** Waits for the lock. Returns null on timeout. */
   async lock(name: string): Promise<Disposable | null> {
-    const claim = this.locks.claim({ name, purpose: "contended key", voters: this.voters() });
+    const claim = this.locks.claim({ name, purpose: "contended key", voters: this.voters(), isAnnounced: true });
     this.claimed.add(name);
     claim.lost.addEventListener("abort", () => this.claimed.delete(name));
     const stop = this.clock.after(WAIT_MS, () => claim[Symbol.dispose]());

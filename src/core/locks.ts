@@ -26,6 +26,8 @@ export interface LockSpec {
   readonly purpose: string;
   /** Numbers of the nodes that grant the lock. All nodes must use the same voters for a given name. */
   readonly voters: readonly number[];
+  /** Whether every process of these nodes finds the claim among its `claimants`. Default: only the first does. */
+  readonly isAnnounced?: boolean;
 }
 
 /** A position in a lock's queue and, once granted, the lock itself. Disposing it releases either. */

@@ -55,10 +55,29 @@ export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 
 export const REQUEST_BYTES_MAX = 1024 * 1024;
 
+/** The most processes that a node can run (ADR 0113). */
+export const PROCESSES_MAX = 32;
+/** Above the number of every node. */
+const PROCESS_STRIDE = 10_000;
+
+/** The number of a node's process among all peers. The first process, 0, has the number of its node. */
+export function peerNumber(node: number, process: number): number {
+  return node + process * PROCESS_STRIDE;
+}
+/** The number of the node to which the peer with this number belongs. */
+export function nodeOfPeer(number: number): number {
+  return number % PROCESS_STRIDE;
+}
+/** The index of the peer with this number among the processes of its node. */
+export function processOfPeer(number: number): number {
+  return Math.floor(number / PROCESS_STRIDE);
+}
+
+/** One process of a node. Most nodes have only one. */
 export interface Peer {
-  /** The host and port by which the operator named the node. */
+  /** The host and port by which the operator named the node. All its processes have the same name. */
   readonly name: string;
-  /** It stays the same when pools are added or removed, so the numbers of a store may have gaps. */
+  /** See `peerNumber`. It stays the same when pools are added or removed, so the numbers of a store may have gaps. */
   readonly number: number;
   readonly isConnected: boolean;
   /** Sends a request. Fails if the connection is lost, the peer does not know the topic, or the request times out. */
@@ -66,9 +85,9 @@ export interface Peer {
 }
 
 export interface Peers {
-  /** The number of this node (see `Peer.number`), and how many nodes there are. */
+  /** The number of this node (see `Peer.number`), and how many peers there are, itself included. */
   readonly place: { readonly number: number; readonly count: number };
-  /** All other nodes, including offline ones. */
+  /** All other processes of all nodes, including offline ones. It changes when a node restarts with more or fewer. */
   readonly others: readonly Peer[];
   /** The time source for stamps, which is never far ahead of the majority of nodes. Default: this node's clock. */
   readonly time?: { nowNs(): bigint; nowMs(): number };
@@ -84,6 +103,22 @@ export function peerAt({ others }: Peers, node: number): Peer | null {
 /** The numbers of all nodes, this one included, in ascending order. */
 export function nodeNumbers({ place, others }: Peers): number[] {
   return [place.number, ...others.map(({ number }) => number)].sort((a, b) => a - b);
+}
+
+/** The processes of the other nodes, without those of this one. */
+export function onOtherNodes({ place, others }: Peers): readonly Peer[] {
+  return others.filter(({ number }) => nodeOfPeer(number) !== nodeOfPeer(place.number));
+}
+
+/**
+ * The numbers of the processes that this node may have run earlier and does not run now, in ascending order. Its first
+ * process takes over what they have left, so for the others the list is empty.
+ */
+export function retiredPeers(peers: Peers): number[] {
+  const { number } = peers.place;
+  if (processOfPeer(number) !== 0) return [];
+  const processes = 1 + peers.others.length - onOtherNodes(peers).length;
+  return Array.from({ length: PROCESSES_MAX - processes }, (_, i) => peerNumber(number, processes + i));
 }
 
 /** The peers of a single node. */

@@ -21,6 +21,8 @@ export interface ListenerOptions {
   /** Address to listen on. "" means all interfaces, IPv4 and IPv6. */
   readonly host: string;
   readonly port: number;
+  /** A socket that listens on `port` already. The Listener closes it. Default: it binds one. */
+  readonly descriptor?: number | undefined;
   readonly tls: CertificateFolder | null;
   /** Whether to request client certificates, which are verified against the CAs of `tls`. Default: no. */
   readonly requestsCertificates?: boolean | undefined;
@@ -51,15 +53,9 @@ export class Listener {
 
   /** `ready` gets each connection, after its TLS handshake if there is one. Throws HttpError CannotListen. */
   static open(options: ListenerOptions, ready: (socket: Socket) => void): Listener {
-    const { host, port, calls } = options;
-    try {
-      const bound = host === "" ? bindAll(port) : bind(host, port);
-      const [boundPort, descriptor] = [bound.port, calls.duplicate(bound.fd)];
-      bound.stop();
-      return new Listener(boundPort, descriptor, options, ready);
-    } catch (error) {
-      throw cannotListen(host, port, error);
-    }
+    const { port, descriptor } =
+      options.descriptor === undefined ? listeningSocket(options, options.calls) : (options as ListeningSocket);
+    return new Listener(port, descriptor, options, ready);
   }
 
   certificatesRenewed(): void {
@@ -102,16 +98,41 @@ interface Bound {
   stop(): void;
 }
 
-function bind(hostname: string, port: number): Bound {
-  return Bun.listen({ hostname, port, exclusive: true, socket: { data: () => undefined } }) as unknown as Bound;
+export interface ListeningSocket {
+  readonly port: number;
+  readonly descriptor: number;
 }
 
-function bindAll(port: number): Bound {
+/**
+ * Returns a socket that listens but does not accept yet. The kernel spreads connections over all sockets of a port that
+ * are `isShared` (SO_REUSEPORT). Throws HttpError CannotListen.
+ */
+export function listeningSocket(
+  { host, port }: Pick<ListenerOptions, "host" | "port">,
+  calls: SocketCalls,
+  isShared = false,
+): ListeningSocket {
   try {
-    return bind("::", port);
+    const bound = host === "" ? bindAll(port, isShared) : bind(host, port, isShared);
+    const socket = { port: bound.port, descriptor: calls.duplicate(bound.fd) };
+    bound.stop();
+    return socket;
+  } catch (error) {
+    throw cannotListen(host, port, error);
+  }
+}
+
+function bind(hostname: string, port: number, isShared: boolean): Bound {
+  const sharing = isShared ? { reusePort: true } : { exclusive: true };
+  return Bun.listen({ hostname, port, ...sharing, socket: { data: () => undefined } }) as unknown as Bound;
+}
+
+function bindAll(port: number, isShared: boolean): Bound {
+  try {
+    return bind("::", port, isShared);
   } catch (error) {
     if (["EADDRINUSE", "EACCES"].includes(codeOf(error))) throw error;
-    return bind("0.0.0.0", port); // the machine has no IPv6
+    return bind("0.0.0.0", port, isShared); // the machine has no IPv6
   }
 }
 

@@ -59,7 +59,8 @@ export interface AssembledStore {
   drives(): readonly LocalDrive[];
   /** Applies the commit logs to the drives' trees. Returns a message for each failure. */
   flush(): Promise<readonly string[]>;
-  close(): Promise<void>;
+  /** `beforeDrives` is awaited after the last write to any drive, and before the local ones are closed. */
+  close(beforeDrives?: () => Promise<void>): Promise<void>;
 }
 
 /** Opens every pool and starts the heal queue. Throws StartError. */
@@ -114,7 +115,7 @@ export async function assembleStore(
       await background.idle();
       return await flushDrives(drives());
     },
-    close: async () => {
+    close: async (beforeDrives) => {
       await membership.stop();
       await layoutStore.stop();
       await register.stop();
@@ -123,6 +124,7 @@ export async function assembleStore(
       await healQueue.stop();
       await background.idle();
       for (const { hintStore } of sets) await hintStore.close();
+      if (beforeDrives !== undefined) await beforeDrives();
       const open = drives();
       for (const endpoint of await closeSlots(slots, silent, syncs, clock))
         log.warn("drive", {

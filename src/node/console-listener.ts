@@ -17,7 +17,7 @@ const S3_PORT = 9000;
 const CONSOLE_PORT = 9001;
 const SETTINGS_WAIT_MS = 2_000;
 
-export interface ConsoleListenerDeps extends Pick<Runtime, "clock" | "log"> {
+export interface ConsoleListenerDeps extends Pick<Runtime, "clock" | "log" | "worker"> {
   readonly options: ServerOptions;
   readonly endpoints: readonly string[];
   readonly identities: OpenedIdentities;
@@ -51,11 +51,13 @@ export class ConsoleListener {
 
   /** Starts listening. `s3` is the server of the S3 port, whose handler the console uses. */
   start(s3: RunningServer): void {
-    const { options, endpoints, scheme, listen, log } = this.deps;
+    const { options, endpoints, scheme, listen, log, worker } = this.deps;
+    if (worker !== undefined && worker.place.index > 0) return;
     const handle: HttpHandler = async (exchange) => (await (this.handler ??= this.load(s3)))(exchange);
     for (const address of consoleAddresses(options, endpoints)) {
       try {
-        this.http = listen(address, handle);
+        // A worker that restarts keeps the port that was announced.
+        this.http = listen({ ...address, port: worker?.place.consolePort ?? address.port }, handle);
         this.url = `${scheme}://${reachableHost(address)}:${this.http.port}`;
         return;
       } catch (error) {
@@ -70,7 +72,7 @@ export class ConsoleListener {
     const { browser, browserRedirect, browserRedirectUrl } = this.deps.options;
     if (!browser || !browserRedirect) return handler;
     const handle: HttpHandler = ({ request, response }) => {
-      const location = browserRedirectUrl ?? `${this.deps.scheme}://${hostNameOf(request)}:${this.http?.port}/`;
+      const location = browserRedirectUrl ?? `${this.deps.scheme}://${hostNameOf(request)}:${this.port}/`;
       return response.send(307, [["Location", location]], "");
     };
     return routerOf([{ matches: (request) => this.isBrowserAtRoot(request), handle }], handler);
@@ -85,9 +87,14 @@ export class ConsoleListener {
     return (await this.http?.stop(timeoutMs)) ?? true;
   }
 
+  /** Null if no process of the node serves the console. */
+  private get port(): number | null {
+    return this.http?.port ?? this.deps.worker?.link.consolePort ?? null;
+  }
+
   private isBrowserAtRoot(request: HttpRequest): boolean {
     const { rawPath, rawQuery, method, headers } = request;
-    if (rawPath !== "/" || rawQuery !== "" || method !== "GET" || this.http === null) return false;
+    if (rawPath !== "/" || rawQuery !== "" || method !== "GET" || this.port === null) return false;
     if (headers.has("authorization") || headers.get("accept")?.includes("text/html") !== true) return false;
     const { domains, websiteDomains } = this.deps.options;
     const host = hostNameOf(request);

@@ -1,11 +1,13 @@
 /** Builds a node's view of its peers from the options. */
 
+import type { OwnProcesses } from "../cluster/cluster.ts";
 import type { NodeFacts } from "../cluster/hello.ts";
 import { type ClusterKeys, clusterKey, ProcessKey } from "../cluster/proof.ts";
 import type { Codec } from "../codec/native.ts";
 import { NativeRecordCiphers } from "../codec/record-cipher.ts";
 import { EndpointsError, layoutPools, type PoolLayout } from "../config/endpoints.ts";
 import { type NodeEndpoints, nodeEndpoints } from "../config/node-endpoints.ts";
+import { reachableHost } from "../config/option-values.ts";
 import type { ServerOptions } from "../config/options.ts";
 import { storageClassesOf } from "../config/storage-class.ts";
 import { VERSION } from "../config/version.ts";
@@ -14,6 +16,8 @@ import type { CertificateFolder } from "../http/tls.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import type { Runtime } from "./open-store.ts";
 import { PeerNodes } from "./peer-nodes.ts";
+import type { WorkerPlace } from "./processes/messages.ts";
+import { groupSecret } from "./processes/supervisor-link.ts";
 
 export interface PeerNodesDeps extends Runtime {
   readonly certificates: CertificateFolder | null;
@@ -23,19 +27,21 @@ export interface PeerNodesDeps extends Runtime {
   readonly connected: () => void;
 }
 
-/** Returns null if all drives are local. Throws EndpointsError if the URL scheme does not match the TLS setup. */
+/** Returns null if this process owns all drives. Throws EndpointsError if the URL scheme does not match the TLS setup. */
 export async function peerNodesOf(
   options: ServerOptions,
   endpoints: readonly string[],
   deps: PeerNodesDeps,
 ): Promise<PeerNodes | null> {
   const layouts = layoutPools(endpoints, options.setDriveCount);
-  const nodes = nodeEndpoints(
+  const cluster = nodeEndpoints(
     layouts.flatMap((layout) => layout.endpoints),
     options.address.port,
   );
-  if (nodes === null) return null;
-  const { certificates } = deps;
+  const { certificates, worker } = deps;
+  const own = worker && ownProcesses(worker.place);
+  if (cluster === null && own === undefined) return null;
+  const nodes = cluster ?? singleNode(options, deps);
   if (nodes.isTls !== (certificates !== null))
     throw new EndpointsError(
       "BadEndpoints",
@@ -48,8 +54,9 @@ export async function peerNodesOf(
     layouts,
     endpoints: nodes,
     hosts: nodes.hosts,
-    ownName: options.node,
-    keys: await keysOf(options),
+    own,
+    ownName: cluster === null ? (nodes.hosts[0]?.name ?? null) : options.node,
+    keys: cluster === null && own !== undefined ? own.keys : await keysOf(options),
     processKey: new ProcessKey(deps.rng),
     ciphers: new NativeRecordCiphers(deps.codec),
     hostOfDrive: (endpoint) => nodes.hostOf(endpoint).name,
@@ -58,6 +65,17 @@ export async function peerNodesOf(
     facts: factsOf(options, layouts, nodes),
     trust: nodes.isTls ? deps.trust : null,
   });
+}
+
+function ownProcesses(place: WorkerPlace): OwnProcesses {
+  const { index, ports, group } = place;
+  return { index, ports, group, keys: [{ bytes: groupSecret(place, "handshake"), isOfRoot: false }] };
+}
+
+/** A single node with several processes is a cluster of one host. */
+function singleNode({ address }: ServerOptions, { absolute, certificates }: PeerNodesDeps): NodeEndpoints {
+  const host = { name: `${reachableHost(address)}:${address.port}`, ...address };
+  return { isTls: certificates !== null, hosts: [host], hostOf: () => host, pathOf: absolute };
 }
 
 async function keysOf({ clusterSecret, rootUser, rootPassword }: ServerOptions): Promise<ClusterKeys> {

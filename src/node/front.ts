@@ -93,12 +93,15 @@ interface Shared extends FrontOptions {
 /** The APIs that share the port with S3. */
 function routesOf(shared: Shared, port: number): Route[] {
   const { options, store, objects, auth, serving, metrics, identities, maintenance } = shared;
-  const { clock } = shared.runtime;
+  const { clock, worker } = shared.runtime;
+  const { readiness } = maintenance;
+  const isCaughtUp = async (): Promise<boolean> =>
+    worker === undefined ? await readiness.isCaughtUp() : (await worker.link.askAll("ready")) === true;
   const admin = adminOptions(shared, port);
   const loginLimiter = new LoginLimiter(() => clock.elapsedMs());
   const sts = { ...identities, ...serving, counts: metrics.adminRequests, loginLimiter, auth };
   return [
-    healthRoute({ pools: store.pools, readiness: maintenance.readiness, kms: objects.transforms.kms }),
+    healthRoute({ pools: store.pools, readiness, kms: objects.transforms.kms, isCaughtUp }),
     metricsRoute({
       metrics,
       isPublic: options.metricsAuth === "public",

@@ -14,7 +14,7 @@ import { PoolMoves } from "../background/move/pool-moves.ts";
 import { OrphanedHints } from "../background/orphaned-hints.ts";
 import { Readiness } from "../background/readiness.ts";
 import { SetLeases } from "../background/set-leases.ts";
-import { PEER_TOPIC } from "../core/peers.ts";
+import { onOtherNodes, PEER_TOPIC } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
 import { EventLoopLag } from "../observe/event-loop-lag.ts";
 import type { Log } from "../observe/log.ts";
@@ -75,7 +75,8 @@ export class Maintenance {
     const { jobs } = this;
     const isReady = (): boolean => this.readiness.isReady;
     this.reports = new HealReports({ pools, sets, nodesOf: store.nodesOf, queue, jobs, isReady, peers, clock });
-    this.readiness = new Readiness({ sets, pools, reports: this.reports, isShared: pools.isShared, clock, log });
+    const place = { isShared: pools.isShared && onOtherNodes(peers).length > 0, number: peers.place.number };
+    this.readiness = new Readiness({ sets, pools, reports: this.reports, ...place, clock, log });
     this.heals = new HealSequences({ store: pools, peers, clock, rng: store.resources.rng, log });
     this.leases.acquisitions.listen(() => jobs.leaseAcquired());
     let { allSets } = pools;

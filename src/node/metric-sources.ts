@@ -6,7 +6,7 @@
 import { healStatus } from "../background/heal/heal-status.ts";
 import { bucketNames, totalUsage, usageOfBuckets } from "../erasure/list/bucket-usage.ts";
 import { driveFactsOf } from "../erasure/pools/set-space.ts";
-import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import { type ErasureSet, isOnThisNode } from "../erasure/set/erasure-set.ts";
 import { clusterHealth, rebuildingIn } from "../erasure/set/health.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import type { CountedKms } from "../kms/counted-kms.ts";
@@ -28,8 +28,8 @@ export function metricSources(
   const { pools } = store;
   return {
     drives: async () => {
-      const ofSets = store.sets.map(async ({ set, slots }) =>
-        (await driveFactsOf(set)).map((facts, i) => ({ ...facts, isRemote: slots[i]?.remote != null })),
+      const ofSets = store.sets.map(async ({ set }) =>
+        (await driveFactsOf(set)).map((facts, i) => ({ ...facts, isRemote: !isOnThisNode(set.drives[i]) })),
       );
       return (await Promise.all(ofSets)).flat();
     },

@@ -1,6 +1,8 @@
 /** Starts the audit and log targets of the configuration, and keeps them in step with it. */
+
 import type { Codec } from "../codec/native.ts";
 import { VERSION } from "../config/version.ts";
+import { retiredPeers } from "../core/peers.ts";
 import type { Observers } from "../observe/live/observers.ts";
 import { LogTargets, type LogTargetsOptions } from "../observe/targets/log-targets.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
@@ -17,6 +19,7 @@ export async function openLogTargets(observers: Observers, { config, codec, ...p
     settings: () => config.effectiveOfAll(),
     initialSettings: config.effectiveOfEnvironment(),
     nodeNumber: observers.feeds.peers.place.number,
+    retiredNumbers: retiredPeers(observers.feeds.peers),
     headers: {
       "X-Minio-Deployment-Id": observers.deploymentId,
       "X-Minio-Version": VERSION,

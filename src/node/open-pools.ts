@@ -270,7 +270,8 @@ class PoolOpener {
       pools.map(({ id }, i) => ({ id, hosts: hosts[i] ?? [] })),
     );
     deps.hosts.renumber(numbers);
-    resources.stamps.renumber(deps.peers.place.number, numberLimit(reports.layout ?? NO_LAYOUT, numbers.values()));
+    const limit = numberLimit(reports.layout ?? NO_LAYOUT, numbers.values());
+    resources.stamps.renumber(deps.peers.place.number, limit, deps.node?.processes);
     return pools.map((pool, i) => ({ ...pool, nodes: hosts[i]?.map((host) => numbers.get(host) as number) ?? [] }));
   }
 

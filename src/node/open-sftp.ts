@@ -5,11 +5,12 @@ import { Authorities } from "../sftp/certificates.ts";
 import { SftpService, SftpStartError } from "../sftp/service.ts";
 import { readSettingFile } from "../sys/setting-files.ts";
 import type { Runtime } from "./open-store.ts";
+import { groupSecret } from "./processes/supervisor-link.ts";
 
 /** Throws SftpStartError if a key or the address cannot be used. */
 export async function openSftp(
   { sftp, region }: ServerOptions,
-  { clock, log, rng }: Runtime,
+  { clock, log, rng, worker }: Runtime,
 ): Promise<SftpService | null> {
   if (sftp === null) return null;
   const { address, algorithms, hostKeyFile, authorityFile, allowsPasswords } = sftp;
@@ -24,12 +25,17 @@ export async function openSftp(
     listen: { address, hostKey, methods, algorithms },
     authorities,
     region,
-    gatewayToken: rng.fill(new Uint8Array(32)).toHex(),
+    gatewayToken: sharedGatewayToken(worker) ?? rng.fill(new Uint8Array(32)).toHex(),
     clock,
     log,
   });
   await service.start();
   return service;
+}
+
+/** The first worker of a node runs SFTP, but any of them may get its requests. */
+export function sharedGatewayToken(worker: Runtime["worker"]): string | undefined {
+  return worker && groupSecret(worker.place, "gateway").toHex();
 }
 
 function readKey<T>(name: string, path: string, parse: (text: string) => T): T {

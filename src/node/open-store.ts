@@ -25,6 +25,7 @@ import { type AssembledStore, assembleStore } from "./assemble-store.ts";
 import { keptFilesMaxOf } from "./descriptors.ts";
 import { checkMemoryLimit, loggedKeysOfDrive, memoryBudget } from "./memory-budget.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
+import type { WorkerRole } from "./processes/supervisor-link.ts";
 import type { StoreDeps } from "./store-deps.ts";
 import { TimeKeeper } from "./time-keeper.ts";
 
@@ -60,6 +61,8 @@ export interface Runtime {
   readonly work?: TurnWatch | undefined;
   /** Receives traces of this work. Default: none are made. */
   readonly spans?: SpanSink | undefined;
+  /** Set if the node runs several processes. `memoryLimitBytes` is then the share of this one. */
+  readonly worker?: WorkerRole | undefined;
 }
 
 /** An AssembledStore with the codec and the drive locks that it uses. */
@@ -70,11 +73,16 @@ export interface OpenedStore extends AssembledStore {
   readonly time: CautiousTime;
 }
 
+/** How many processes the node runs. */
+function processesOf({ worker }: Pick<Runtime, "worker">): number {
+  return worker?.place.ports.length ?? 1;
+}
+
 /** Loads the codec and starts its threads. */
 export function startCodec(options: ServerOptions, runtime: Runtime): Pick<OpenedStore, "codec" | "native"> {
   const codec = codecOf(options);
   const native = new NativePool(codec, {
-    threads: options.codecThreads > 0 ? options.codecThreads : runtime.cores,
+    threads: options.codecThreads > 0 ? options.codecThreads : Math.ceil(runtime.cores / processesOf(runtime)),
     threadsMax: THREADS_MAX,
     keptFilesMax: keptFilesMaxOf(options),
     work: runtime.work,
@@ -176,9 +184,9 @@ async function openOwned(
     spareBytes: budget.spareBytes,
   });
   await keeper.start();
-  const close = async (): Promise<void> => {
+  const close: AssembledStore["close"] = async (beforeDrives) => {
     await keeper.stop();
-    await store.close();
+    await store.close(beforeDrives);
     await tables.close();
     await owners.releaseAll();
   };

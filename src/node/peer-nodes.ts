@@ -40,6 +40,8 @@ export class PeerNodes implements OtherNodes, NodesSeen {
    */
   readonly identityMismatched: Promise<"restart">;
   private readonly places: ReadonlyMap<string, DrivePlace>;
+  /** The drives of this node, each with the index of the process that owns it. Empty until `find` has resolved. */
+  private owners: ReadonlyMap<string, number> = new Map();
   private logged = "";
   private waitsFor = "";
   private sinceMs = 0;
@@ -75,6 +77,9 @@ export class PeerNodes implements OtherNodes, NodesSeen {
       this.logWait(why);
       await this.unlessStopped(Promise.race([finding, this.options.clock.sleep(POLL_MS.format)]));
     }
+    // In turn, so that a process that crashes takes as few drives as possible from each set.
+    const here = [...this.places.keys()].filter((endpoint) => this.isOnThisNode(endpoint));
+    this.owners = new Map(here.map((endpoint, i) => [endpoint, i % this.cluster.place.processes]));
   }
 
   /** Returns a path that more than one of these hosts uses, or null. */
@@ -84,7 +89,12 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     return paths.find((path, i) => paths.indexOf(path) !== i) ?? null;
   }
 
+  /** Whether this process owns the drive. */
   isOwn(endpoint: string): boolean {
+    return this.owners.get(endpoint) === (this.options.own?.index ?? 0);
+  }
+
+  private isOnThisNode(endpoint: string): boolean {
     return this.cluster.isSelf(this.options.endpoints.hostOf(endpoint).name);
   }
 
@@ -95,7 +105,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   /** Returns the node number of each host of these drives. A node with several host names appears once per name. */
   nodesWith(drives: readonly string[]): readonly number[] {
     const { cluster } = this;
-    return this.hostsOf(drives).map((name) => (cluster.isSelf(name) ? cluster.place : cluster.node(name)).number);
+    return this.hostsOf(drives).map((name) => (cluster.isSelf(name) ? cluster.nodeNumber : cluster.node(name).number));
   }
 
   /** The names of the hosts of these drives, each once, in the order of the drives. */
@@ -114,14 +124,17 @@ export class PeerNodes implements OtherNodes, NodesSeen {
 
   placeOf(endpoint: string): ReturnType<NodesSeen["placeOf"]> {
     const { hostOf, pathOf } = this.options.endpoints;
-    return { node: this.isOwn(endpoint) ? this.cluster.name : hostOf(endpoint).name, path: pathOf(endpoint) };
+    return { node: this.isOnThisNode(endpoint) ? this.cluster.name : hostOf(endpoint).name, path: pathOf(endpoint) };
   }
 
   // ---- OtherNodes
 
   remote(endpoint: string): RemoteSlot | null {
     if (this.isOwn(endpoint)) return null;
-    const node = this.cluster.node(this.options.endpoints.hostOf(endpoint).name);
+    const { cluster } = this;
+    const owner = this.owners.get(endpoint);
+    const node =
+      owner === undefined ? cluster.node(this.options.endpoints.hostOf(endpoint).name) : cluster.sibling(owner);
     const place = this.places.get(endpoint) as DrivePlace;
     return new RemotePosition(node, { ...place, endpoint }, () => this.cluster.poolIndexAt(node, place.pool));
   }
@@ -131,20 +144,23 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     await this.unlessStopped(this.options.clock.sleep(POLL_MS.format));
   }
 
-  /** Registers handlers for peers' requests to read or prepare the format of a local drive. */
+  /** Registers handlers for peers' requests to read or prepare the format of a drive. They go on to its owner. */
   registerHandlers(disk: SharedDisk, deps: Pick<DriveDeps, "allowRootDrive" | "clock" | "rng">): void {
-    const own = this.options.layouts.map(({ endpoints }) => endpoints.filter((endpoint) => this.isOwn(endpoint)));
+    const own = this.options.layouts.map(({ endpoints }) => endpoints.filter((endpoint) => this.owners.has(endpoint)));
     const inspect = async (endpoint: string): Promise<Root> =>
       await inspectRoot({ endpoint, path: this.pathOf(endpoint), disk: disk.lane() });
     const at = ({ pool, position }: DrivePlace): string => {
       const endpoint = this.options.layouts[pool]?.endpoints[position];
-      if (endpoint === undefined || !this.isOwn(endpoint)) throw new Error(`drive ${position + 1} is not on this node`);
+      if (endpoint === undefined || !this.owners.has(endpoint))
+        throw new Error(`drive ${position + 1} is not on this node`);
       return endpoint;
     };
     serveFormatRpcs(this.cluster, {
-      readFormat: async (place) => (await inspect(at(place))).reading,
+      readFormat: async (place) => (await this.remote(at(place))?.readFormat()) ?? (await inspect(at(place))).reading,
       prepareFormat: async (place, format) => {
         const endpoint = at(place);
+        const sibling = this.remote(endpoint);
+        if (sibling !== null) return await sibling.prepareFormat(format);
         const roots = await Promise.all((own[place.pool] ?? []).map(inspect));
         const refusal = await formatRefusal(deps, roots);
         if (refusal !== null) return refusal[1];
@@ -181,7 +197,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
       if (lacking === undefined) {
         readableMs ??= clock.elapsedMs();
         const isWhole = sets.every((set) => set.drives.every(isOnline));
-        const knowsTime = this.cluster.time.isKnown || !this.cluster.others.some(({ isConnected }) => isConnected);
+        const knowsTime = this.cluster.time.isKnown || !this.others().some(({ isConnected }) => isConnected);
         const isEnough = isWhole || (sets.every((set) => setHealth(set).writable) && !this.isPeerStarting());
         if ((knowsTime && isEnough) || clock.elapsedMs() - readableMs > GRACE_MS) return;
       } else {
@@ -193,9 +209,10 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     }
   }
 
-  /** True if a connected peer does not serve its drives yet. */
+  /** True if a connected peer, or another process of this node, does not serve its drives yet. */
   private isPeerStarting(): boolean {
-    return this.cluster.others.some(({ remote, isConnected }) => isConnected && remote.drives.length === 0);
+    const { others, name: own } = this.cluster;
+    return others.some(({ name, remote, isConnected }) => (isConnected || name === own) && remote.drives.length === 0);
   }
 
   private logWait(why: string): void {

@@ -17,6 +17,8 @@ export interface HealthDeps {
   readonly pools: Pools;
   readonly readiness: Readiness;
   readonly kms: Kms | null;
+  /** Whether the drives of all processes of this node have caught up. Default: `readiness` decides. */
+  readonly isCaughtUp?: () => Promise<boolean>;
 }
 
 export interface MetricsDeps {
@@ -77,11 +79,11 @@ async function metricsResponse(
 async function health(
   what: string,
   isLeaving: boolean,
-  { pools, readiness, kms }: HealthDeps,
+  { pools, readiness, kms, isCaughtUp = () => readiness.isCaughtUp() }: HealthDeps,
 ): Promise<{ status: number; headers: [string, string][] }> {
   if (what === "ready" && kms !== null && !(await kms.status()).endpoints.some(({ online }) => online))
     return { status: 503, headers: [] };
-  if (what === "ready" && !(await readiness.isCaughtUp()))
+  if (what === "ready" && !(await isCaughtUp()))
     return { status: 503, headers: [["x-minio-server-status", "catching-up"]] };
   if (what === "ready" && (await readiness.isCutOff()))
     return { status: 503, headers: [["x-minio-server-status", "no-quorum"]] };

@@ -1,19 +1,24 @@
 /**
  * Decides when the server starts listening. A single node listens once its store is open. Cluster nodes connect to each
- * other on the same port, so they listen earlier.
+ * other on the same port, so they listen earlier. The workers of a node inherit sockets that are listening already.
  */
+import type { NodeListener } from "../cluster/node-connections.ts";
 import type { Codec } from "../codec/native.ts";
+import { isUrl } from "../config/node-endpoints.ts";
 import type { ServerOptions } from "../config/options.ts";
 import type { Emitter } from "../core/emitter.ts";
+import { Listener } from "../http/listener.ts";
 import type { HttpHandler, HttpServerOptions, RunningServer } from "../http/server.ts";
+import { SocketConnection } from "../http/socket-connection.ts";
 import type { CertificateFolder } from "../http/tls.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import { peerNodesOf } from "./find-peers.ts";
 import type { Runtime } from "./open-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
+import { INHERITED } from "./processes/messages.ts";
 import { StartupGate } from "./startup-gate.ts";
 
-type Listening = Pick<HttpServerOptions, "handlerAt" | "requestsCertificates" | "upgrade">;
+type Listening = Pick<HttpServerOptions, "handlerAt" | "requestsCertificates" | "upgrade" | "descriptor">;
 
 export interface ServerListenerDeps extends Runtime {
   readonly certificates: CertificateFolder | null;
@@ -25,7 +30,7 @@ export interface ServerListenerDeps extends Runtime {
 }
 
 export interface ServerListener {
-  /** Null if all drives are local. */
+  /** Null if this process owns all drives. */
   readonly peerNodes: PeerNodes | null;
   /** Starts serving clients. `knowsCertificates`: whether to request TLS client certificates. */
   open(handlerAt: (port: number) => HttpHandler, knowsCertificates: boolean): RunningServer;
@@ -36,15 +41,26 @@ export async function serverListenerOf(
   endpoints: readonly string[],
   deps: ServerListenerDeps,
 ): Promise<ServerListener> {
-  const gate = new StartupGate(() => peerNodes?.cluster.refusesWrites() ?? null);
+  const isWorker = deps.worker !== undefined;
+  const gate = new StartupGate(() => peerNodes?.cluster.refusesWrites() ?? null, isWorker ? deps.clock : null);
   const peerNodes = await peerNodesOf(options, endpoints, { ...deps, connected: () => deps.reconnects.emit() });
   if (peerNodes === null)
     return {
       peerNodes,
       open: (handlerAt, knowsCertificates) => deps.listen({ handlerAt, requestsCertificates: knowsCertificates }),
     };
-  const { listener: upgrade } = peerNodes.cluster;
-  const http = deps.listen({ upgrade, requestsCertificates: true, handlerAt: () => gate.handle });
+  const { listener: upgrade, localListener } = peerNodes.cluster;
+  if (localListener !== null) acceptSiblings(localListener, deps.codec);
+  const descriptor = isWorker ? INHERITED.s3 : undefined;
+  if (!endpoints.some(isUrl)) {
+    await peerNodes.find();
+    // Clients wait in the queue of the socket until then.
+    return {
+      peerNodes,
+      open: (handlerAt, requestsCertificates) => deps.listen({ handlerAt, requestsCertificates, descriptor }),
+    };
+  }
+  const http = deps.listen({ upgrade, descriptor, requestsCertificates: true, handlerAt: () => gate.handle });
   await peerNodes.find();
   return {
     peerNodes,
@@ -53,4 +69,10 @@ export async function serverListenerOf(
       return http;
     },
   };
+}
+
+/** Accepts the other processes of this node until this one exits. */
+function acceptSiblings(listener: NodeListener, calls: Codec): void {
+  const options = { host: "", port: 0, descriptor: INHERITED.local, tls: null, connectionsMax: 0, calls };
+  Listener.open(options, (socket) => listener.accept(new SocketConnection(socket, []), () => undefined));
 }

@@ -22,7 +22,8 @@ import { newTransforms } from "../object/context/transforms.ts";
 import { Observers } from "../observe/live/observers.ts";
 import type { Log } from "../observe/log.ts";
 import { LongTurns, namedWaits } from "../observe/long-turns.ts";
-import { Metrics } from "../observe/metrics.ts";
+import { RECORDED_FAMILIES } from "../observe/metric-totals.ts";
+import { Metrics, type MetricsOptions } from "../observe/metrics.ts";
 import { validateIdentityEnvironment } from "../settings/identity-environment.ts";
 import type { SftpService } from "../sftp/service.ts";
 import type { Clock } from "../sys/clock.ts";
@@ -42,8 +43,9 @@ import { openIdentities } from "./open-identities.ts";
 import { openLogTargets } from "./open-log-targets.ts";
 import { openObjectJobs } from "./open-object-jobs.ts";
 import { openReplication } from "./open-replication.ts";
-import { openSftp } from "./open-sftp.ts";
+import { openSftp, sharedGatewayToken } from "./open-sftp.ts";
 import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-store.ts";
+import { adoptRetiredHints } from "./processes/retired-hints.ts";
 import { type ServerListener, serverListenerOf } from "./server-listener.ts";
 import { startStandby } from "./start-standby.ts";
 import { hasTiers, startTakeoverNotice } from "./takeover/takeover-notice.ts";
@@ -132,7 +134,27 @@ async function joinStore(
   });
   const store = await openStore(options, endpoints, runtime, { codec, native }, peerNodes);
   reconnects.listen(() => store.reconnects.emit());
+  await adoptRetiredHints(store);
   return { store, peerNodes, open, sockets };
+}
+
+/** Validates the settings, and opens and closes the store, as a start would. Throws like `startServer`. */
+export async function checkStore(
+  options: ServerOptions,
+  endpoints: readonly string[],
+  runtime: Runtime,
+): Promise<void> {
+  const store = await openStore(options, endpoints, runtime, await prepare({ ...options, sftp: null }, runtime));
+  await store.close();
+}
+
+/** In a worker, the metrics are those of all workers, and the others can ask for this one's metrics and readiness. */
+function openMetrics(options: MetricsOptions, { readiness }: Maintenance, { worker }: Runtime): Metrics {
+  if (worker === undefined) return new Metrics(options);
+  const { link } = worker;
+  const metrics = new Metrics({ ...options, totals: async (kind) => RECORDED_FAMILIES.parse(await link.askAll(kind)) });
+  link.respond = (query) => (query === "ready" ? readiness.isCaughtUp() : metrics.part(query));
+  return metrics;
 }
 
 export interface RunningSherd {
@@ -184,7 +206,11 @@ export async function startServer(
   const measured = { ...metricSources(store, maintenance, peerNodes, counted, replication), ...jobs, notifier, sftp };
   const sources = { ...measured, observers, store: () => storeFacts(store, identities.iam, peerNodes) };
   const server = `${reachableHost(options.address)}:${options.address.port}`;
-  const metrics = new Metrics({ sources, clock, lag: maintenance.lag, turns, server, version: VERSION });
+  const metrics = openMetrics(
+    { sources, clock, lag: maintenance.lag, turns, server, version: VERSION },
+    maintenance,
+    runtime,
+  );
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const serviceRequested = Promise.withResolvers<"restart" | "stop">();
@@ -214,7 +240,10 @@ export async function startServer(
       await Promise.all([maintenance.stop(), standby.stop()]);
       await Promise.all([notifier.targets.stop(), observers.targets?.stop()]);
       work.stop();
-      await store.close();
+      // The workers of a node use each other's drives until all of them have finished.
+      const barrier = runtime.worker?.link.barrier.bind(runtime.worker.link);
+      await barrier?.();
+      await store.close(barrier);
       peerNodes?.cluster.stop();
       return finished;
     },
@@ -228,7 +257,7 @@ async function driveTaken({ owners }: OpenedStore, log: Log): Promise<"drive loc
 
 /** What the listeners of the S3 port and of the console share. */
 type Sockets = Pick<HttpServerOptions, "tls" | "calls" | "sendBulk" | "work" | "slowClients"> &
-  Pick<Runtime, "clock" | "log" | "memoryLimitBytes"> & { readonly sftp: SftpService | null };
+  Pick<Runtime, "clock" | "log" | "memoryLimitBytes" | "worker"> & { readonly sftp: SftpService | null };
 
 /** Starts serving the S3 port, the console and SFTP. Returns them as one server. */
 function openPorts(
@@ -276,11 +305,12 @@ function openPorts(
 
 function listen(
   options: ServerOptions,
-  by: Sockets & Pick<HttpServerOptions, "requestsCertificates" | "handlerAt" | "upgrade">,
+  by: Sockets & Pick<HttpServerOptions, "requestsCertificates" | "handlerAt" | "upgrade" | "descriptor">,
 ): RunningServer {
   return startHttpServer({
     host: options.address.host,
     port: options.address.port,
+    descriptor: by.descriptor,
     tls: by.tls,
     calls: by.calls,
     sendBulk: by.sendBulk,
@@ -294,7 +324,7 @@ function listen(
     elapsedMs: () => by.clock.elapsedMs(),
     trustedProxies: options.trustedProxies,
     proxyHeader: options.proxyHeader,
-    gatewayToken: by.sftp?.options.gatewayToken,
+    gatewayToken: by.sftp?.options.gatewayToken ?? sharedGatewayToken(by.worker),
     slowClients: by.slowClients,
     cutOff: ({ user, address }, message) => by.log.warn("slow client disconnected", { user, address, message }),
     handlerAt: by.handlerAt,

@@ -3,7 +3,9 @@
  * the same port. Until then every request gets 503. Later, writes get 503 while the node must not accept them.
  */
 import type { HttpExchange, HttpHandler } from "../http/server.ts";
+import type { Clock } from "../sys/clock.ts";
 
+const WAIT_MS = 3_000;
 const READS: ReadonlySet<string> = new Set(["GET", "HEAD", "OPTIONS"]);
 /** This response needs no authentication, so it names no hosts or drives. */
 const STARTING = "the node is starting: see its log for details";
@@ -11,15 +13,26 @@ const STARTING = "the node is starting: see its log for details";
 export class StartupGate {
   private handler: HttpHandler | null = null;
 
-  /** `refusesWrites` returns the reason why the node currently rejects writes, or null if it accepts them. */
-  constructor(private readonly refusesWrites: () => string | null) {}
+  private readonly opened = new AbortController();
+
+  /**
+   * `refusesWrites` returns the reason why the node currently rejects writes, or null if it accepts them. With a
+   * `clock`, requests wait a while for the gate to open: other processes on the same port may be serving already.
+   */
+  constructor(
+    private readonly refusesWrites: () => string | null,
+    private readonly clock: Clock | null = null,
+  ) {}
 
   open(handler: HttpHandler): void {
     this.handler = handler;
+    this.opened.abort();
   }
 
   readonly handle = async (exchange: HttpExchange): Promise<void> => {
     const { method, rawPath } = exchange.request;
+    if (this.handler === null && !rawPath.startsWith("/minio/health/"))
+      await this.clock?.sleep(WAIT_MS, this.opened.signal).catch(() => undefined); // it rejects when the gate opens
     if (this.handler === null) {
       if (rawPath === "/minio/health/live") await exchange.response.send(200, [], "");
       else await refuse(exchange, STARTING);

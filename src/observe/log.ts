@@ -21,6 +21,8 @@ export interface LogOptions {
   readonly debug?: boolean;
   /** Whether WARN and ERROR are coloured. */
   readonly hasColours?: boolean;
+  /** Added to every line. */
+  readonly fields?: LogFields | undefined;
   readonly clock: Clock;
   readonly write: (line: string) => void;
 }
@@ -28,8 +30,9 @@ export interface LogOptions {
 /** Returns a Log that passes each formatted line, with its newline, to `options.write`. */
 export function createLog(options: LogOptions): Log {
   const marks = options.hasColours === true ? COLOURED : PLAIN;
-  const emit = (level: LogLevel, event: string, fields: LogFields): void => {
+  const emit = (level: LogLevel, event: string, given: LogFields): void => {
     if ((options.quiet && level === "info") || (level === "debug" && options.debug !== true)) return;
+    const fields = { ...options.fields, ...given };
     const time = new Date(options.clock.nowMs()).toISOString();
     options.write(
       options.json

@@ -3,7 +3,7 @@
  * MinIO's dashboards expect (docs/s3.md §6.2, v2 names), and `sherd_*` for metrics that MinIO does not have. Each
  * scrape gets its own registry. Unknown values are omitted.
  */
-import type { Counter, Gauge, Registry } from "prom-client";
+
 import type { Clock } from "../sys/clock.ts";
 import {
   type DriveCallFacts,
@@ -19,12 +19,15 @@ import type { Families, Labels, MetricsKind, Row } from "./families.ts";
 import { type LifecycleFacts, lifecycleFamilies, type TierFacts, tierFamilies } from "./lifecycle-families.ts";
 import { type LogFacts, logFamilies } from "./log-families.ts";
 import type { LongTurns } from "./long-turns.ts";
+import { machineFamilies } from "./machine-families.ts";
 import { type MaintenanceFacts, maintenanceFamilies } from "./maintenance-families.ts";
+import { mergeFamilies, type RecordedFamily, recordFamilies } from "./metric-totals.ts";
 import { translatedToV3, type V3Selection } from "./metrics-v3.ts";
-import { nodeFamilies, type OtherNodeFacts } from "./node-families.ts";
+import { nodeFamilies, type OtherNodeFacts, refusalFamilies } from "./node-families.ts";
 import { type ObserverFacts, observerFamilies } from "./observer-families.ts";
 import { type PoolMoveFacts, poolFamilies } from "./pool-families.ts";
 import type { ProcessUsage } from "./process-usage.ts";
+import { newRegistry } from "./registry.ts";
 import {
   bucketReplicationFamilies,
   nodeReplicationFamilies,
@@ -138,7 +141,14 @@ export interface MetricsOptions {
   /** Value of the `server` label: host:port of this node. */
   readonly server: string;
   readonly version: string;
+  /** Returns the `part` of all processes of the node, combined. Default: this is the only process. */
+  readonly totals?: ((kind: PartKind) => Promise<readonly RecordedFamily[]>) | undefined;
 }
+
+/** The kinds of metrics that differ between the processes of a node. */
+export type PartKind = Exclude<MetricsKind, "resource">;
+/** Carries the names of operations between processes, for the labels of version 3. It is not exported. */
+const OPERATIONS = "operations";
 
 export class Metrics {
   readonly requests = new RequestCounters();
@@ -153,7 +163,7 @@ export class Metrics {
   async render(kind: MetricsKind): Promise<string> {
     const { registry, families } = await newRegistry();
     registry.setDefaultLabels({ server: this.options.server });
-    await this.collect(kind, families);
+    await this.collectOfNode(kind, families, new Map());
     return await registry.metrics();
   }
 
@@ -161,14 +171,41 @@ export class Metrics {
   async renderV3(selection: V3Selection, asList: boolean): Promise<string> {
     const { registry, families } = await newRegistry();
     const operations = new Map([...this.requests.apis.keys()].map((api) => [labelOf(api), api]));
-    for (const kind of new Set(selection.groups.map(({ from }) => from)))
-      await this.collect(kind, translatedToV3(families, kind, selection, { server: this.options.server, operations }));
+    for (const kind of new Set(selection.groups.map(({ from }) => from))) {
+      const translated = translatedToV3(families, kind, selection, { server: this.options.server, operations });
+      await this.collectOfNode(kind, translated, operations);
+    }
     if (!asList) return await registry.metrics();
     const rows = (await registry.getMetricsAsJSON()).map(({ name, type, help, values }) => {
       const labels = Object.keys(values[0]?.labels ?? {}).join(",");
       return `| \`${name}\` | \`${type}\` | ${help} | \`${labels}\` |\n`;
     });
     return `| Name | Type | Help | Labels |\n| --- | --- | --- | --- |\n${rows.join("")}`;
+  }
+
+  /** What this process contributes to the metrics of its node. It leaves out most of what describes the store. */
+  part(kind: PartKind): Promise<RecordedFamily[]> {
+    return recordFamilies(async (families) => {
+      families.counter(
+        OPERATIONS,
+        "",
+        Array.from(this.requests.apis.keys(), (api) => [{ api }, 0]),
+      );
+      if (kind === "bucket") this.bucketFamilies(families);
+      else await this.collect("node", families);
+      if (kind === "cluster") refusalFamilies(families, this.options.sources.refusedNodeConnections());
+    });
+  }
+
+  /** Adds the operations that other processes have counted to `operations`, before it reports any family. */
+  private async collectOfNode(kind: MetricsKind, families: Families, operations: Map<string, string>): Promise<void> {
+    const { totals } = this.options;
+    if (totals === undefined || kind === "resource") return await this.collect(kind, families);
+    const [own, ofAll] = await Promise.all([recordFamilies((into) => this.collect(kind, into)), totals(kind)]);
+    const merged = mergeFamilies([...own, ...ofAll], (_, total) => total);
+    for (const [{ api = "" }] of merged.find(({ name }) => name === OPERATIONS)?.rows ?? [])
+      operations.set(labelOf(api), api);
+    for (const { type, name, help, rows } of merged) if (name !== OPERATIONS) families[type](name, help, rows);
   }
 
   private async collect(kind: MetricsKind, families: Families): Promise<void> {
@@ -411,40 +448,6 @@ export class Metrics {
   }
 }
 
-async function newRegistry(): Promise<{ readonly registry: Registry; readonly families: Families }> {
-  // prom-client is loaded at the first scrape. It costs 70 ms and 18 MB, which a server without scrapes saves.
-  const { Registry, Gauge, Counter } = await import("prom-client");
-  const registry = new Registry();
-  return { registry, families: familiesOf(registry, { Gauge, Counter }) };
-}
-
-/**
- * Returns functions that add a metric family to `registry`. Rows without a value are left out, and so are families
- * without rows.
- */
-function familiesOf(registry: Registry, types: { Gauge: typeof Gauge; Counter: typeof Counter }): Families {
-  const known = (rows: readonly Row[]): (readonly [Labels, number])[] =>
-    rows.flatMap(([labels, value]) => (value === null || value === undefined ? [] : [[labels, value] as const]));
-  const settings = (name: string, help: string, rows: readonly (readonly [Labels, number])[]) => ({
-    name,
-    help,
-    labelNames: Object.keys(rows[0]?.[0] ?? {}),
-    registers: [registry],
-  });
-  return {
-    gauge(name, help, rows) {
-      const present = known(rows);
-      const metric = present.length === 0 ? null : new types.Gauge<string>(settings(name, help, present));
-      for (const [labels, value] of present) metric?.set(labels, value);
-    },
-    counter(name, help, rows) {
-      const present = known(rows);
-      const metric = present.length === 0 ? null : new types.Counter<string>(settings(name, help, present));
-      for (const [labels, value] of present) metric?.inc(labels, value);
-    },
-  };
-}
-
 /** Returns the label for an operation. MinIO writes it in lower case. */
 function labelOf(api: string): string {
   return api.toLowerCase();
@@ -570,21 +573,4 @@ function clusterFamilies(
     "Write quorum of the set",
     sets((s) => s.writeQuorum),
   );
-}
-
-function machineFamilies({ gauge }: Families, usage: ProcessUsage): void {
-  const memory = (name: string): number | undefined => usage.memory.get(name);
-  const [total, available] = [memory("MemTotal"), memory("MemAvailable")];
-  gauge("minio_node_mem_total", "Memory of the machine in bytes", [[{}, total]]);
-  gauge("minio_node_mem_available", "Memory available in bytes", [[{}, available]]);
-  gauge("minio_node_mem_free", "Memory free in bytes", [[{}, memory("MemFree")]]);
-  gauge("minio_node_mem_buffers", "Memory in buffers in bytes", [[{}, memory("Buffers")]]);
-  gauge("minio_node_mem_cache", "Memory in the page cache in bytes", [[{}, memory("Cached")]]);
-  gauge("minio_node_mem_shared", "Memory shared in bytes", [[{}, memory("Shmem")]]);
-  if (total !== undefined && available !== undefined) {
-    gauge("minio_node_mem_used", "Memory used in bytes", [[{}, total - available]]);
-    gauge("minio_node_mem_used_perc", "Memory used in percent", [[{}, (100 * (total - available)) / total]]);
-  }
-  for (const [i, minutes] of [1, 5, 15].entries())
-    gauge(`minio_node_cpu_avg_load${minutes}`, `Load average over the last ${minutes} min`, [[{}, usage.load[i]]]);
 }

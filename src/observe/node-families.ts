@@ -11,7 +11,8 @@ export interface OtherNodeFacts {
   readonly isUnlike: boolean;
 }
 
-export function nodeFamilies({ gauge, counter }: Families, others: readonly OtherNodeFacts[], refused: number): void {
+export function nodeFamilies(families: Families, others: readonly OtherNodeFacts[], refused: number): void {
+  const { gauge } = families;
   const online = others.filter(({ isConnected }) => isConnected).length;
   gauge("minio_cluster_nodes_online_total", "Online nodes", [[{}, 1 + online]]);
   gauge("minio_cluster_nodes_offline_total", "Offline nodes", [[{}, others.length - online]]);
@@ -32,6 +33,10 @@ export function nodeFamilies({ gauge, counter }: Families, others: readonly Othe
     "1 if the peer's settings differ from this node's; the log has the details",
     each(({ isUnlike }) => Number(isUnlike)),
   );
+  refusalFamilies(families, refused);
+}
+
+export function refusalFamilies({ counter }: Families, refused: number): void {
   counter(
     "sherd_node_connections_refused_total",
     "Peer connections rejected for failed authentication, tampering or a malformed RPC",

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import type { Bucket } from "../bucket/catalog.ts";
-import { PEER_TOPIC, type Peers } from "../core/peers.ts";
+import { onOtherNodes, PEER_TOPIC, type Peers } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
 import { listQueues } from "../erasure/list/outbox-queues.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
@@ -145,9 +145,19 @@ export class ReplicationStatus {
   /** The counters of all nodes that respond. The first entry is this node, whose name is "". */
   async traffic(bucket: string | null): Promise<(NodeTraffic & { readonly node: string })[]> {
     const { peers, clock } = this.deps;
-    const responses = await TRAFFIC.broadcast(peers.others, { bucket }, clock);
-    const others = responses.flatMap((one, i) => (one === null ? [] : [{ ...one, node: peers.others[i]?.name ?? "" }]));
-    return [{ ...this.ownTraffic(bucket), node: "" }, ...others];
+    const [others, remote] = [peers.others, onOtherNodes(peers)];
+    const responses = await TRAFFIC.broadcast(others, { bucket }, clock);
+    const names = others.map((peer) => (remote.includes(peer) ? peer.name : ""));
+    const received = responses.flatMap((one, i) => (one === null ? [] : [{ ...one, node: names[i] ?? "" }]));
+    const byNode = Map.groupBy([{ ...this.ownTraffic(bucket), node: "" }, ...received], ({ node }) => node);
+    return Array.from(byNode, ([node, processes]) => ({
+      node,
+      uptimeMs: Math.max(...processes.map(({ uptimeMs }) => uptimeMs)),
+      // Only the first process of a node sends, so its entries come last, and win where they are looked up by target.
+      links: processes.flatMap(({ links }) => links).sort((a, b) => a.traffic.sent.count - b.traffic.sent.count),
+      received: processes.flatMap(({ received }) => received),
+      proxied: processes.flatMap(({ proxied }) => proxied),
+    }));
   }
 
   /** For the metrics. `ofAllNodes`: counters are summed over the deployment instead of being this node's. */

@@ -1,29 +1,55 @@
 /** Runs a part of this program in a child process, and carries JSON messages between the two. */
+import { existsSync, readlinkSync } from "node:fs";
 
 export interface ChildProcess {
+  readonly pid: number;
   /** Does nothing if the child has ended. */
   send(message: unknown): void;
   /** Resolves with the exit code or the name of the signal. */
   readonly exited: Promise<string>;
   /** Asks the child to end, and kills it if it has not after a few seconds. */
   stop(): Promise<void>;
+  kill(): void;
 }
 
 const STOP_MS = 5_000;
+const OWN_EXECUTABLE = "/proc/self/exe";
 
 /** Starts `sherd COMMAND` with an empty environment, so that it inherits no secret. */
 export function spawnSelf(command: string, onMessage: (message: unknown) => void): ChildProcess {
+  return spawn([command], { env: {}, stdio: ["ignore", "ignore", "inherit"] }, onMessage);
+}
+
+/** Starts `sherd ARGS` with this environment and output. It inherits `descriptors` as 3, 4 and so on. */
+export function spawnWorker(
+  args: readonly string[],
+  descriptors: readonly number[],
+  onMessage: (message: unknown) => void,
+): ChildProcess {
+  return spawn(args, { env: process.env, stdio: ["ignore", "inherit", "inherit", ...descriptors] }, onMessage);
+}
+
+function spawn(
+  args: readonly string[],
+  options: Pick<Bun.Spawn.BaseOptions<"ignore", "ignore" | "inherit", "inherit">, "env" | "stdio">,
+  onMessage: (message: unknown) => void,
+): ChildProcess {
   const isCompiled = import.meta.url.includes("/$bunfs/");
-  const child = Bun.spawn([process.execPath, ...(isCompiled ? [] : ["--no-env-file", Bun.main]), command], {
-    env: {},
-    stdio: ["ignore", "ignore", "inherit"],
+  // The link still leads to this version after an upgrade has replaced the file. Otherwise the path gives a better name.
+  const isReplaced = existsSync(OWN_EXECUTABLE) && readlinkSync(OWN_EXECUTABLE) !== process.execPath;
+  const executable = isReplaced ? OWN_EXECUTABLE : process.execPath;
+  const child = Bun.spawn([executable, ...(isCompiled ? [] : ["--no-env-file", Bun.main]), ...args], {
+    ...options,
+    argv0: process.execPath,
     serialization: "json",
     ipc: onMessage,
   });
   const exited = child.exited.then((code) => String(child.signalCode ?? `exit code ${code}`));
   let isConnected = true;
   return {
+    pid: child.pid,
     exited,
+    kill: () => child.kill("SIGKILL"),
     send(message) {
       try {
         if (isConnected) child.send(message);
@@ -46,7 +72,7 @@ export interface ParentProcess {
   readonly disconnected: Promise<void>;
 }
 
-/** In a child of `spawnSelf`. Signals are ignored: a terminal or systemd sends them to both, and the parent decides. */
+/** In a child process. Signals are ignored: a terminal or systemd sends them to both, and the parent decides. */
 export function connectToParent(onMessage: (message: unknown) => void): ParentProcess {
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, () => undefined);
   process.on("message", onMessage);

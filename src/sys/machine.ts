@@ -1,10 +1,15 @@
 /** Facts about the machine and the process. */
 import { existsSync, readFileSync } from "node:fs";
-import { availableParallelism, homedir, hostname } from "node:os";
+import { availableParallelism, homedir, hostname, totalmem } from "node:os";
 
 /** Number of cores that this process may use. */
 export function coreCount(): number {
   return availableParallelism();
+}
+
+/** The memory of the machine, in bytes. */
+export function machineMemoryBytes(): number {
+  return totalmem();
 }
 
 /** Returns the process's file descriptor limit, or Infinity if it is unknown. */

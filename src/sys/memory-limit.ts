@@ -1,4 +1,4 @@
-/** Reads the memory limit of the process's control group (cgroup v2 or v1). */
+/** Reads the memory and CPU limits of the process's control group (cgroup v2 or v1). */
 import { readFileSync } from "node:fs";
 
 const ROOT = "/sys/fs/cgroup";
@@ -10,20 +10,34 @@ const UNLIMITED_FROM = 2 ** 60;
  * cgroup may not exist, because its own group is mounted as the root. `read` returns "" for a missing file.
  */
 export function cgroupMemoryLimit(read: (path: string) => string = textOf): number {
-  let limit = Number.POSITIVE_INFINITY;
-  for (const line of read("/proc/self/cgroup").split("\n")) {
-    const [, controllers, path] = /^\d+:([^:]*):(.*)$/.exec(line) ?? [];
-    const isV2 = controllers === "";
-    if (path === undefined || !(isV2 || controllers?.split(",").includes("memory"))) continue;
-    const [root, files] = isV2 ? [ROOT, ["memory.max", "memory.high"]] : [`${ROOT}/memory`, ["memory.limit_in_bytes"]];
-    const names = path.split("/").filter(Boolean);
-    for (let depth = 0; depth <= names.length; depth++)
-      for (const file of files) {
-        const bytes = Number(read([root, ...names.slice(0, depth), file].join("/")));
-        if (bytes > 0 && bytes < UNLIMITED_FROM) limit = Math.min(limit, bytes);
-      }
-  }
-  return limit;
+  const limits = cgroupFolders("memory", read).flatMap(({ folder, isV2 }) =>
+    (isV2 ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"]).map((file) => Number(read(`${folder}/${file}`))),
+  );
+  return Math.min(...limits.filter((bytes) => bytes > 0 && bytes < UNLIMITED_FROM));
+}
+
+/** The smallest CPU quota of the cgroup and its parents, in cores; Infinity if there is none. */
+export function cgroupCpuLimit(read: (path: string) => string = textOf): number {
+  const limits = cgroupFolders("cpu", read).map(({ folder, isV2 }) => {
+    const [quota, period] = isV2
+      ? read(`${folder}/cpu.max`).split(" ")
+      : [read(`${folder}/cpu.cfs_quota_us`), read(`${folder}/cpu.cfs_period_us`)];
+    return Number(quota) / Number(period);
+  });
+  return Math.min(...limits.filter((cores) => cores > 0));
+}
+
+/** The folders of the process's cgroup and of its parents. */
+function cgroupFolders(controller: string, read: (path: string) => string): { folder: string; isV2: boolean }[] {
+  return read("/proc/self/cgroup")
+    .split("\n")
+    .flatMap((line) => {
+      const [, controllers, path] = /^\d+:([^:]*):(.*)$/.exec(line) ?? [];
+      const isV2 = controllers === "";
+      if (path === undefined || !(isV2 || controllers?.split(",").includes(controller))) return [];
+      const names = [isV2 ? ROOT : `${ROOT}/${controller}`, ...path.split("/").filter(Boolean)];
+      return names.map((_, depth) => ({ folder: names.slice(0, depth + 1).join("/"), isV2 }));
+    });
 }
 
 function textOf(path: string): string {

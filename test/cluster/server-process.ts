@@ -2,7 +2,7 @@
  * ServerProcess: a real server process on real folders and a free port of loopback, for tests that kill it. It ends the
  * process, but does not remove the folders.
  */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { ENGINE_OPTIONS } from "../../src/sys/process-life.ts";
 import { PROGRAM } from "./program.ts";
 import { S3Client } from "./s3-client.ts";
@@ -65,6 +65,7 @@ export class ServerProcess implements AsyncDisposable {
       {
         cwd: options.cwd,
         env: {
+          SHERD_PROCESSES: "1", // whatever the cores of the machine, unless the run asks for more
           ...process.env,
           ...ENGINE,
           ...NO_CONSOLE,
@@ -121,7 +122,15 @@ export class ServerProcess implements AsyncDisposable {
     }
   }
 
+  /** The process ids of its children. */
+  children(): number[] {
+    const path = `/proc/${this.pid}/task/${this.pid}/children`;
+    return existsSync(path) ? readFileSync(path, "latin1").split(" ").filter(Boolean).map(Number) : [];
+  }
+
+  /** Signals that stand for a fault of the machine go to its workers too. */
   signal(name: NodeJS.Signals): void {
+    if (["SIGSTOP", "SIGCONT", "SIGUSR2"].includes(name)) for (const pid of this.children()) process.kill(pid, name);
     this.child.kill(name);
   }
 

@@ -27,11 +27,17 @@ export async function census(
   using open = new DisposableStack();
   const drives: Drive[] = [];
   for (const number of numbers) {
-    const remote = open.adopt(new RemoteNode(options), (one) => one.close());
-    const dialled = await dialNode(remote, { host: nodes.hostOf(number), port: nodes.port, trust: null }, options);
-    if (!dialled.ok) throw dialled.error;
-    if (remote.drives.length < nodes.foldersOf(number).length) throw new Error(`node ${number} hides a drive`);
-    drives.push(...remote.drives);
+    const own: Drive[] = [];
+    for (let process = 0, processes = 1; process < processes; process++) {
+      const remote = open.adopt(new RemoteNode(options), (one) => one.close());
+      const target = { host: nodes.hostOf(number), port: nodes.port, trust: null };
+      const dialled = await dialNode(remote, target, { ...options, process, processes });
+      if (!dialled.ok) throw dialled.error;
+      processes = remote.facts.processes;
+      own.push(...remote.drives);
+    }
+    if (own.length < nodes.foldersOf(number).length) throw new Error(`node ${number} hides a drive`);
+    drives.push(...own.sort((a, b) => a.endpoint.localeCompare(b.endpoint)));
   }
   const found = new Map<string, readonly string[]>();
   for (const path of paths) found.set(path, await Promise.all(drives.map((drive) => heldBy(drive, path))));

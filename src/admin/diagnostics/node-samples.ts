@@ -48,11 +48,23 @@ export class NodeSamples {
       this.own(parts),
       SAMPLE_RPC.broadcast(others, { parts: [...parts] }, this.clock),
     ]);
-    return new Map([[ownName, own], ...others.map(({ name }, i) => [name, responses[i] ?? null] as const)]);
+    const byNode = new Map<string, NodeSample | null>([[ownName, own]]);
+    for (const [i, { name }] of others.entries()) byNode.set(name, merged(byNode.get(name), responses[i]));
+    return byNode;
   }
 
   private async own(parts: readonly string[]): Promise<NodeSample> {
     const wanted = Object.entries(this.samplers).filter(([part]) => parts.includes(part));
     return Object.fromEntries(await Promise.all(wanted.map(async ([part, sample]) => [part, await sample()])));
   }
+}
+
+/** Combines the samples of two processes of one node. They share the network interface, and only the first scans. */
+function merged(a: NodeSample | null = null, b: NodeSample | null = null): NodeSample | null {
+  if (a === null || b === null) return a ?? b;
+  return {
+    ...((b.scanner?.sets.length ?? 0) > 0 ? b : a),
+    faults: a.faults?.concat(b.faults ?? []),
+    drives: a.drives?.concat(b.drives ?? []),
+  };
 }

@@ -1,5 +1,5 @@
 /** The network speed test on one node: it sends filler to all peers by RPC, and counts what arrives. */
-import { PEER_TOPIC, type Peer, type Peers } from "../../core/peers.ts";
+import { onOtherNodes, PEER_TOPIC, type Peer, type Peers } from "../../core/peers.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { SpeedResult } from "./speed-tests.ts";
 
@@ -31,7 +31,9 @@ export class NetworkLoad {
         sentBytes += filler.length;
       }
     };
-    await Promise.all(peers.others.flatMap((peer) => Array.from({ length: REQUESTS_AT_ONCE }, () => flood(peer))));
+    await Promise.all(
+      onOtherNodes(peers).flatMap((peer) => Array.from({ length: REQUESTS_AT_ONCE }, () => flood(peer))),
+    );
     const rateOf = (bytes: number): number => Math.round((1000 * bytes) / Math.max(1, clock.elapsedMs() - beganMs));
     return { net: { sent: rateOf(sentBytes), received: rateOf(this.receivedBytes - receivedBytes) } };
   }

@@ -1,5 +1,7 @@
 /** Admin API: the speed tests of `mc support perf`. The field names are MinIO's. Source: docs/admin.md §3.12. */
+
 import { bytesText } from "../../core/formats/bytes-text.ts";
+import { onOtherNodes } from "../../core/peers.ts";
 import { usableSpaceOf } from "../../erasure/pools/set-space.ts";
 import { createBucket, deleteBucket } from "../../object/buckets.ts";
 import { nanoseconds } from "../../observe/live/trace.ts";
@@ -35,7 +37,7 @@ export function driveSpeed(call: AdminCall): Promise<AdminReply> {
 }
 
 export function netSpeed(call: AdminCall): Promise<AdminReply> {
-  if (call.context.peers.others.length === 0)
+  if (onOtherNodes(call.context.peers).length === 0)
     throw new AdminError(
       "NotImplemented",
       "The network test measures the links between nodes, and this is the only node.",

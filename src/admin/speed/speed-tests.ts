@@ -92,9 +92,12 @@ export class SpeedTests {
       }
     };
     const nodes = [null, ...peers.others];
-    return new Map(
-      await Promise.all(nodes.map(async (peer) => [peer?.name ?? ownName, await resultOf(peer)] as const)),
+    const results = await Promise.all(
+      nodes.map(async (peer) => [peer?.name ?? ownName, await resultOf(peer)] as const),
     );
+    const byNode = new Map<string, SpeedResult>();
+    for (const [name, result] of results) byNode.set(name, added(byNode.get(name) ?? {}, result));
+    return byNode;
   }
 
   private poll({ id, spec, cancel }: z.infer<typeof POLL.schemas.request>): SpeedResult | null {
@@ -120,4 +123,19 @@ export class SpeedTests {
     watch();
     running.result = await measure(spec, controller.signal).catch((error: unknown) => ({ error: messageOf(error) }));
   }
+}
+
+/** Adds up the results of two processes of one node. */
+function added(a: SpeedResult, b: SpeedResult): SpeedResult {
+  const phase = (x: Phase, y: Phase): Phase => ({
+    objectsPerSecond: x.objectsPerSecond + y.objectsPerSecond,
+    latenciesMs: [...x.latenciesMs, ...y.latenciesMs],
+    firstBytesMs: [...x.firstBytesMs, ...y.firstBytesMs],
+  });
+  const sum = { ...a, ...b };
+  if (a.drives && b.drives) sum.drives = [...a.drives, ...b.drives];
+  if (a.net && b.net) sum.net = { sent: a.net.sent + b.net.sent, received: a.net.received + b.net.received };
+  if (a.objects && b.objects)
+    sum.objects = { put: phase(a.objects.put, b.objects.put), get: phase(a.objects.get, b.objects.get) };
+  return sum;
 }

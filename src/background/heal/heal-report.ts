@@ -4,7 +4,7 @@
  * 0050).
  */
 import { z } from "zod";
-import { PEER_TOPIC, type Peer, type Peers } from "../../core/peers.ts";
+import { nodeOfPeer, PEER_TOPIC, type Peer, type Peers } from "../../core/peers.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
 import type { Pools } from "../../erasure/pools/pools.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
@@ -124,14 +124,15 @@ export class HealReports {
   /** Queries all nodes. Concurrent callers share one survey, so that clients cannot flood the nodes. */
   survey(): Promise<Survey> {
     const { pools, nodesOf, peers, clock } = this.options;
-    this.surveying ??= REPORT.broadcast(peers.others, {}, clock).then((reports) => {
+    const asked = peers.others;
+    this.surveying ??= REPORT.broadcast(asked, {}, clock).then((reports) => {
       this.surveying = null;
       const own = this.report();
       // Nodes of a pool that has not joined yet, or is drained, are not missed.
       const unused = new Set(pools.everySet.flatMap(nodesOf)).difference(new Set(pools.allSets.flatMap(nodesOf)));
-      const others = peers.others
+      const others = asked
         .map((peer, i) => ({ peer, report: reports[i] ?? null }))
-        .filter(({ peer, report }) => report !== null || !unused.has(peer.number));
+        .filter(({ peer, report }) => report !== null || !unused.has(nodeOfPeer(peer.number)));
       return { own, others, drives: [own, ...reports].flatMap((report) => report?.drives ?? []) };
     });
     return this.surveying;

@@ -18,7 +18,7 @@ const SEQUENCES_MAX = 32;
 /** Maximum size of unfetched items, as JSON. They fit into one RPC response. */
 const ITEMS_BYTES_MAX = 512 * 1024;
 const UNREAD_MS = 10 * 60_000;
-const TOKEN = /^[0-9a-f-]{36}:(\d{1,5})$/;
+const TOKEN = /^[0-9a-f-]{36}:(\d{1,6})$/;
 
 export interface SequenceFacts {
   readonly token: string;

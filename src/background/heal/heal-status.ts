@@ -68,7 +68,7 @@ export async function healStatus(pools: Pools, reports: HealReports): Promise<He
   }
   const isAllOnline = pools.allSets.every((set) => set.drives.every(isOnline));
   return {
-    silentNodes: survey.others.flatMap(({ peer, report }) => (report === null ? [peer.name] : [])),
+    silentNodes: [...new Set(survey.others.flatMap(({ peer, report }) => (report === null ? [peer.name] : [])))],
     scanned: survey.others.reduce((sum, { report }) => sum + (report?.scanned ?? 0), survey.own.scanned),
     buckets: buckets ?? [],
     drives,

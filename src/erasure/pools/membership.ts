@@ -9,7 +9,7 @@
  * A drained pool that is in no node's arguments is marked as removed, after which its argument can name a new pool.
  */
 import { z } from "zod";
-import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
+import { nodeOfPeer, PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
 import type { Log } from "../../observe/log.ts";
@@ -148,7 +148,7 @@ export class PoolMembership {
   private async survey(): Promise<readonly Surveyed[]> {
     const { pools, peers, nodesOf, clock } = this.deps;
     const needed = new Set(pools.everySet.filter((set) => pools.stateOf(set) !== "drained").flatMap(nodesOf));
-    const queried = peers.others.filter(({ number, isConnected }) => isConnected || needed.has(number));
+    const queried = peers.others.filter(({ number, isConnected }) => isConnected || needed.has(nodeOfPeer(number)));
     const responses = await STATUS.broadcast(queried, {}, clock);
     return queried.map(({ name, number }, i) => ({ name, number, status: responses[i] ?? null }));
   }
@@ -191,7 +191,7 @@ function obstacleTo({ id }: Pool, state: PoolState, nodes: readonly Surveyed[]):
   ];
   for (const [reason, passes] of checks) {
     const failing = nodes.filter(({ status }) => !passes(status));
-    if (failing.length > 0) return `${failing.map(({ name }) => name).join(", ")}: ${reason}`;
+    if (failing.length > 0) return `${[...new Set(failing.map(({ name }) => name))].join(", ")}: ${reason}`;
   }
   return null;
 }

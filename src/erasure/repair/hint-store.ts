@@ -264,6 +264,30 @@ export class HintStore implements HintSink {
     return isAll;
   }
 
+  /** Whether the peer with this number has opened its hints on this set, and has not been retired since. */
+  async hasRun(peer: number): Promise<boolean> {
+    const marks = await this.set.each((drive) => drive.maintenance.readNote(`${folderOf(peer)}/run`));
+    return marks.some((mark) => textOfNote(mark) !== "");
+  }
+
+  /** Takes over the hints of a process that no longer exists, and removes its notes. */
+  async retire(peer: number): Promise<void> {
+    const folder = folderOf(peer);
+    if (!(await this.inherit(peer, [...this.set.positions]))) this.comparesAll = true;
+    await this.flush();
+    // The run of this process is marked open, so a crash before the hints are durable leads to a comparison.
+    const removals = this.set.drives.map(async (drive) => {
+      if (drive === null) return;
+      for (const position of this.set.positions) {
+        const names = await drive.maintenance.noteNames(`${folder}/${position}`);
+        for (const name of names.ok ? names.value : [])
+          await drive.maintenance.writeNote(`${folder}/${position}/${name}`, null, false);
+      }
+      for (const name of ["seen", "run"]) await drive.maintenance.writeNote(`${folder}/${name}`, null, false);
+    });
+    await Promise.all(removals);
+  }
+
   /** False: a note is corrupt, or says that the hints are incomplete. */
   private async adoptNotes(drive: Drive, folder: string, position: number): Promise<boolean> {
     const names = await drive.maintenance.noteNames(`${folder}/${position}`);

@@ -88,7 +88,18 @@ function positionsByNode(drives: readonly (Drive | null)[]): number[] {
     drives.findIndex((drive) => drive?.node === undefined),
   );
   const positions = drives.map((_, i) => (own + i) % drives.length);
-  return [...Map.groupBy(positions, (position) => drives[position]?.node).values()].flat();
+  const byProcess = [...Map.groupBy(positions, (position) => drives[position]?.node).values()].flat();
+  return [...Map.groupBy(byProcess, (position) => failureDomainOf(drives[position])).values()].flat();
+}
+
+/** Whether this process or another one of this node owns the drive. */
+export function isOnThisNode(drive: Drive | null | undefined): boolean {
+  return failureDomainOf(drive) === "";
+}
+
+/** The same value for all drives of one machine, whichever of its processes owns them. */
+function failureDomainOf(drive: Drive | null | undefined): unknown {
+  return drive?.host ?? drive?.node ?? "";
 }
 
 /** The parts of a set that need the set itself, or the rest of the store. */
@@ -162,7 +173,7 @@ export class ErasureSet {
       WAIT_MS.commit,
       isUnresponsive,
     );
-    const nodes = [...Map.groupBy(this.byNode, (position) => drives[position]?.node).values()];
+    const nodes = [...Map.groupBy(this.byNode, (position) => failureDomainOf(drives[position])).values()];
     this.nodes = nodes.length > 1 ? nodes : [];
     this.distributions = drives.map((_, start) => distributionFrom(start, drives.length));
     assert(standardParity * 2 <= drives.length, "parity is at most half of the set");

@@ -4,6 +4,7 @@
  * matters because a drive treats a commit with a known stamp as a duplicate, and responds "accepted" without doing
  * anything. The clock alone cannot guarantee it: clocks stall, step back, and differ between servers.
  */
+import { nodeOfPeer, processOfPeer } from "../../core/peers.ts";
 import type { Stamp } from "../../storage/drive/drive.ts";
 import { isInRange } from "../../storage/drive/stamp-range.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -14,11 +15,13 @@ const MS = 1_000_000n;
 const COUNTER_BITS = 20n;
 const COUNTER_MASK = (1n << COUNTER_BITS) - 1n;
 
-/** The index of this node among those that write to the same drives. */
+/** The place of this process among those that write to the same drives. */
 export interface NodePlace {
-  /** The number of this node, from 0 to `count` - 1. */
+  /** See `Peer.number`. */
   readonly number: number;
   readonly count: number;
+  /** How many of them belong to this node. Default: 1. */
+  readonly processes?: number;
 }
 const SINGLE_NODE: NodePlace = { number: 0, count: 1 };
 
@@ -36,37 +39,42 @@ export class Stamps {
   private readonly random: BigUint64Array;
   /** Whether other nodes write to the same drives. */
   readonly isShared: boolean;
-  /** The number of this node, from 0. */
+  /** The number of this process among all peers, from 0. */
   node = 0;
+  /** The bits below `step` of this process's stamps from the clock. */
+  private own = 0n;
 
   constructor(
     private readonly clock: Pick<Clock, "nowNs" | "nowMs">,
     rng: Rng,
-    { number, count }: NodePlace = SINGLE_NODE,
+    { number, count, processes }: NodePlace = SINGLE_NODE,
   ) {
     this.isShared = count > 1;
     this.random = new BigUint64Array(rng.fill(new Uint8Array(16)).slice().buffer);
-    this.renumber(number, count);
+    this.renumber(number, count, processes);
   }
 
   /**
    * Sets the number of this node, which is provisional until the layout has been read. `limit`: above the number of
-   * every node, and the same on all nodes that serve requests.
+   * every node, and the same on all nodes that serve requests. `processes`: how many this node runs. The index of the
+   * process lies above the node's bits, so nodes need not agree on its width.
    */
-  renumber(number: number, limit: number): void {
+  renumber(number: number, limit: number, processes = 1): void {
     const { random } = this;
     this.node = number;
-    this.step = 2n ** BigInt(1 + Math.ceil(Math.log2(limit)));
+    const nodeBits = Math.ceil(Math.log2(limit));
+    this.step = 2n ** BigInt(1 + nodeBits + Math.ceil(Math.log2(processes)));
     this.mask = -this.step;
-    const own = 2n * BigInt(number);
+    const own = 2n * BigInt(nodeOfPeer(number) + (processOfPeer(number) << nodeBits));
+    this.own = own;
     this.offset = (((random[0] as bigint) % MS) & this.mask) + own;
     this.counter = ((random[1] as bigint) & COUNTER_MASK & this.mask) + own;
     if (this.last > 0n) this.last = (this.last & this.mask) + this.step + own;
   }
 
-  /** True if another node issued the stamp. */
+  /** True if another process issued the stamp. */
   isForeign(stamp: Stamp): boolean {
-    return (stamp & ~this.mask) >> 1n !== BigInt(this.node);
+    return (stamp & ~this.mask & ~1n) !== this.own;
   }
 
   /**

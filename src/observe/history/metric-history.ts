@@ -68,10 +68,11 @@ export class MetricHistory {
    */
   async query(spanMs: number, ownName: string, node = ""): Promise<History> {
     const { clock, peers } = this.deps;
-    const responses = await RECENT.broadcast(peers.others, {}, clock);
+    const { others } = peers;
+    const responses = await RECENT.broadcast(others, {}, clock);
     const nodes = [
       { name: ownName, number: peers.place.number, recent: this.recent },
-      ...peers.others.map(({ name, number }, i) => ({ name, number, recent: (responses[i] ?? []) as Point[] })),
+      ...others.map(({ name, number }, i) => ({ name, number, recent: (responses[i] ?? []) as Point[] })),
     ].filter(({ name }) => node === "" || name === node);
     const resolution = spanMs <= RECENT_MS ? null : spanMs <= FINE_SPAN_MS ? FINE : COARSE;
     const unitMs = resolution?.stepMs ?? SAMPLE_MS;
@@ -89,7 +90,11 @@ export class MetricHistory {
     });
     const steps = Array.from({ length: count }, (_, i) => combine(ofNodes.map((means) => means[i] ?? {})));
     const series = Object.fromEntries(SERIES_NAMES.map((name) => [name, steps.map((step) => step[name] ?? null)]));
-    const latest = nodes.flatMap(({ name, recent }) => recent.slice(-1).map(([, sample]) => [name, sample]));
+    const sampled = nodes.filter(({ recent }) => recent.length > 0);
+    const latest = Array.from(
+      Map.groupBy(sampled, ({ name }) => name),
+      ([name, processes]) => [name, combine(processes.flatMap(({ recent }) => recent.slice(-1).map(sampleOf)))],
+    );
     return {
       fromMs,
       stepMs,

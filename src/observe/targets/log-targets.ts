@@ -34,6 +34,8 @@ export interface LogTargetsOptions {
   readonly initialSettings: Settings;
   /** Keeps the spools of several nodes on one machine apart. */
   readonly nodeNumber: number;
+  /** The numbers of processes that this node may have run earlier, and whose spools this one drains. */
+  readonly retiredNumbers?: readonly number[];
   /** Sent to webhooks. */
   readonly headers: Readonly<Record<string, string>>;
   readonly decompress: (block: Uint8Array) => Uint8Array;
@@ -146,7 +148,7 @@ export class LogTargets {
   }
 
   private open(name: string, { kind, id, values }: Omit<Running, "target">): LogTarget {
-    const { clock, log, trust, headers, decompress, nodeNumber } = this.options;
+    const { clock, log, trust, headers, decompress, nodeNumber, retiredNumbers = [] } = this.options;
     const setting = (key: string): string => values.get(key) ?? "";
     const count = (key: string, fallback: number): number =>
       /^[1-9]\d*$/.test(setting(key)) ? Number(setting(key)) : fallback;
@@ -154,7 +156,9 @@ export class LogTargets {
       Math.min(DURATION_MS.max, Math.max(DURATION_MS.min, parseGoDuration(setting(key)) || fallback));
     const isKafka = kind.open === openKafkaSink;
     const queueDir = setting("queue_dir");
-    const directory = `${queueDir}/sherd-${kind.subSystem}-${encodeURIComponent(id)}-${nodeNumber}`;
+    const directoryOf = (peer: number): string =>
+      `${queueDir}/sherd-${kind.subSystem}-${encodeURIComponent(id)}-${peer}`;
+    const [directory, retired] = [directoryOf(nodeNumber), retiredNumbers.map(directoryOf)];
     const minioDirectory = `${queueDir}/${isKafka ? "minio-kafka-audit" : `minio-http-${kind.stream}-${encodeURIComponent(id)}`}`;
     return new LogTarget({
       ...{ name, clock, log },
@@ -164,7 +168,7 @@ export class LogTargets {
       retryMs: durationMs("retry_interval", 3_000),
       timeoutMs: durationMs("http_timeout", isKafka ? 15_000 : 5_000),
       connect: (signal) => kind.open({ setting, trust, signal, headers }),
-      openSpool: queueDir === "" ? null : () => Spool.open({ directory, minioDirectory, decompress }),
+      openSpool: queueDir === "" ? null : () => Spool.open({ directory, retired, minioDirectory, decompress }),
     });
   }
 }

@@ -446,6 +446,8 @@ export interface Drive extends DriveCalls {
   readonly isUnresponsive?: boolean;
   /** The same object for all drives of one peer. Absent for a local drive. */
   readonly node?: DriveNode;
+  /** The failure domain of a remote drive: the name of its machine, or "" for this one. Default: its `node`. */
+  readonly host?: string | undefined;
   /** null = the drive is in another thread or node. */
   readonly local: LocalAccess | null;
   /** The calls for maintenance. */

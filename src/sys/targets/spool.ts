@@ -11,6 +11,8 @@ const MINIO_FILE = /^(?:(\d{1,9}):)?[\w-]+\.\w+\.log(?:\.snappy)?$/;
 export interface SpoolOptions {
   readonly directory: string;
   readonly minioDirectory: string;
+  /** The directories of processes that no longer exist. Their files are drained first. */
+  readonly retired?: readonly string[];
   /** Decodes an S2 block. */
   readonly decompress: (block: Uint8Array) => Uint8Array;
 }
@@ -32,6 +34,11 @@ export class Spool {
       const match = MINIO_FILE.exec(name);
       if (match !== null) spool.add(join(minioDirectory, name), Number(match[1] ?? 1));
     }
+    for (const other of options.retired ?? [])
+      for (const name of (await readdir(other).catch(noneIfAbsent)).sort()) {
+        const match = OWN_FILE.exec(name);
+        if (match !== null) spool.add(join(other, name), Number(match[2]));
+      }
     for (const name of (await readdir(directory)).sort()) {
       const match = OWN_FILE.exec(name);
       if (match === null) continue;

@@ -158,6 +158,7 @@ describe("values", () => {
       serverUrl: null,
       siteName: null,
       node: null,
+      processes: 0,
       clusterSecret: null,
       certsDir: null,
       configDir: null,

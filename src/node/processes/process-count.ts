@@ -1,0 +1,52 @@
+/** How many processes a node runs, and how they share its drives, cores and memory (ADR 0114). */
+import { layoutPools } from "../../config/endpoints.ts";
+import { nodeEndpoints } from "../../config/node-endpoints.ts";
+import type { ServerOptions } from "../../config/options.ts";
+
+const MIB = 1024 * 1024;
+/** What a node needs for each process of the default number. With fewer cores than for two, it runs one. */
+const DEFAULT_NEEDS = { cores: 4, memoryBytes: 1024 * MIB };
+/** Every process connects to every other one of the cluster, so more of them must be asked for. */
+const DEFAULT_MAX = { node: 8, cluster: 64 };
+const SUPERVISOR_BYTES = 64 * MIB;
+
+export interface Machine {
+  readonly cores: number;
+  /** The smaller of the memory limit and the machine's memory. */
+  readonly memoryBytes: number;
+}
+
+/**
+ * Returns the number of processes that serve requests. Each needs a drive. A node learns only later which host it is,
+ * so the host with the fewest drives sets the bound. Throws EndpointsError.
+ */
+export function processCount(
+  options: Pick<ServerOptions, "processes" | "setDriveCount" | "address">,
+  endpoints: readonly string[],
+  { cores, memoryBytes }: Machine,
+): number {
+  const affordable = Math.floor(Math.min(cores / DEFAULT_NEEDS.cores, memoryBytes / DEFAULT_NEEDS.memoryBytes));
+  if ((options.processes || affordable) <= 1) return 1;
+  const drives = layoutPools(endpoints, options.setDriveCount).flatMap((layout) => layout.endpoints);
+  const nodes = nodeEndpoints(drives, options.address.port);
+  const byHost = [...Map.groupBy(drives, (drive) => nodes?.hostOf(drive)).values()];
+  const byDefault = Math.min(affordable, DEFAULT_MAX.node, Math.floor(DEFAULT_MAX.cluster / byHost.length));
+  return Math.max(1, Math.min(options.processes || byDefault, ...byHost.map(({ length }) => length)));
+}
+
+/** The memory limit of each of a node's processes, in bytes. */
+export function memoryShare(limitBytes: number, processes: number): number {
+  return processes === 1 ? limitBytes : Math.floor(Math.max(0, limitBytes - SUPERVISOR_BYTES) / processes);
+}
+
+/** The options of one worker: limits are divided, and only the first one serves SFTP and the console. */
+export function workerOptions(options: ServerOptions, index: number, processes: number, port: number): ServerOptions {
+  return {
+    ...options,
+    address: { ...options.address, port },
+    connectionsMax: Math.ceil(options.connectionsMax / processes),
+    codecThreads: Math.ceil(options.codecThreads / processes),
+    sftp: index === 0 ? options.sftp : null,
+    initialBuckets: index === 0 ? options.initialBuckets : [],
+  };
+}

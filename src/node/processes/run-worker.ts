@@ -1,0 +1,33 @@
+/** The life of one worker: it starts a server on its share of the node, and stops it when the supervisor says so. */
+import { once } from "node:events";
+import type { OnDrives } from "../commands/command.ts";
+import type { Runtime } from "../open-store.ts";
+import { checkStore, startServer } from "../server.ts";
+import type { Assignment } from "./messages.ts";
+import { memoryShare, workerOptions } from "./process-count.ts";
+import type { SupervisorLink } from "./supervisor-link.ts";
+
+/** Resolves when the worker may exit. Throws like `startServer`. */
+export async function runWorker(
+  { options, endpoints }: OnDrives,
+  runtime: Runtime,
+  link: SupervisorLink,
+  place: Assignment["place"],
+): Promise<void> {
+  if (place === null) return await checkStore(options, endpoints, runtime);
+  const processes = place.ports.length;
+  const server = await startServer(workerOptions(options, place.index, processes, place.s3Port), endpoints, {
+    ...runtime,
+    memoryLimitBytes: memoryShare(runtime.memoryLimitBytes ?? Number.POSITIVE_INFINITY, processes),
+    worker: { place, link },
+  });
+  link.hangups.listen(() => server.inspectCertificates());
+  link.send({ kind: "serving", url: server.url, consoleUrl: server.consoleUrl });
+  server.serviceRequested.then((reason) => link.send({ kind: "stopNode", reason }), broken);
+  if (!link.stop.aborted) await once(link.stop, "abort");
+  link.send({ kind: "stopped", isFinished: await server.stop() });
+}
+
+function broken(error: unknown): never {
+  throw error;
+}

@@ -1,0 +1,249 @@
+/**
+ * WorkerGroup is the supervisor of a node with several processes (ADR 0113). It binds the sockets, starts the workers,
+ * restarts those that crash, and stops them together. It opens no drive and serves no request.
+ */
+import { closeSync } from "node:fs";
+import { ClusterError } from "../../cluster/cluster.ts";
+import type { ListenAddress } from "../../config/option-values.ts";
+import { OperatingError } from "../../core/errors.ts";
+import { messageOf } from "../../core/message-of.ts";
+import { type ListeningSocket, listeningSocket } from "../../http/listener.ts";
+import type { SocketCalls } from "../../http/socket.ts";
+import type { Log } from "../../observe/log.ts";
+import { MetricTotals, RECORDED_FAMILIES, supervisorFamilies } from "../../observe/metric-totals.ts";
+import type { Clock } from "../../sys/clock.ts";
+import { residentBytes } from "../../sys/machine.ts";
+import type { Rng } from "../../sys/rng.ts";
+import type { RunningSherd } from "../server.ts";
+import type { Assignment, FromWorker, Query, StopReason, WorkerPlace } from "./messages.ts";
+import { WorkerProcess } from "./worker-process.ts";
+
+/** The backoff between restarts. It starts again from `min` after a run of at least `resetAfter`. */
+const BACKOFF_MS = { min: 100, max: 30_000, resetAfter: 10_000 } as const;
+/** The workers of a supervisor that was killed hold the port until the kernel has ended them. */
+const BIND = { attempts: 30, everyMs: 100 } as const;
+
+/** The node did not start. The message and the exit code are those that a single process would have had. */
+export class WorkerStartError extends OperatingError<"CannotStart"> {
+  constructor(
+    message: string,
+    readonly exitCode: number,
+  ) {
+    super("CannotStart", message);
+  }
+}
+
+export interface WorkerGroupOptions {
+  readonly processes: number;
+  readonly address: ListenAddress;
+  /** Whether all drives are on this node. */
+  readonly isSingleNode: boolean;
+  readonly command: Pick<Assignment, "argv" | "files" | "supervisorPid">;
+  readonly calls: SocketCalls;
+  readonly clock: Clock;
+  readonly rng: Rng;
+  readonly log: Log;
+  /** Ends a start that has not finished. */
+  readonly stop: AbortSignal;
+}
+
+export class WorkerGroup implements RunningSherd {
+  url = "";
+  consoleUrl: string | null = null;
+  private readonly requested = Promise.withResolvers<StopReason>();
+  readonly serviceRequested = this.requested.promise;
+  /** By index: the workers that run now. */
+  private readonly workers = new Map<number, WorkerProcess>();
+  /** Resolves with null when all workers have served once. */
+  private readonly started = Promise.withResolvers<Error | null>();
+  private readonly stopping = new AbortController();
+  private readonly totals = new MetricTotals();
+  /** Concurrent queries of one kind share a round, so that probes and scrapes cannot pile up. */
+  private readonly rounds = new Map<Query, Promise<unknown>>();
+  private supervising: Promise<unknown> = Promise.resolve();
+  private consolePort: number | null = null;
+  private hasStarted = false;
+  private wasReady = false;
+  private isFinished = true;
+  private restarts = 0;
+
+  private constructor(private readonly options: WorkerGroupOptions) {}
+
+  /**
+   * Resolves when all workers serve. Throws WorkerStartError, ClusterError if the node must restart, or HttpError if
+   * the address cannot be bound.
+   */
+  static async start(options: WorkerGroupOptions): Promise<WorkerGroup> {
+    const group = new WorkerGroup(options);
+    if (options.isSingleNode) await group.checkDrives();
+    await group.startWorkers();
+    return group;
+  }
+
+  async stop(): Promise<boolean> {
+    this.stopping.abort();
+    for (const worker of this.workers.values()) worker.send({ kind: "stop" });
+    await this.supervising;
+    return this.isFinished;
+  }
+
+  inspectCertificates(): void {
+    for (const worker of this.workers.values()) worker.send({ kind: "certificates" });
+  }
+
+  /**
+   * Has one process open and close all drives. Workers start like the nodes of a cluster, which wait for missing drives
+   * and pools. A single node must refuse them instead, and say why.
+   */
+  private async checkDrives(): Promise<void> {
+    const { command, clock, stop } = this.options;
+    const worker = new WorkerProcess({ kind: "assignment", ...command, place: null }, [], clock, () => undefined);
+    stop.addEventListener("abort", () => worker.send({ kind: "stop" }));
+    const how = await worker.exited;
+    if (worker.failure !== null) throw new WorkerStartError(worker.failure.message, worker.failure.exitCode ?? 1);
+    if (how !== "exit code 0") throw new WorkerStartError(`the process that opens the drives has ended: ${how}`, 1);
+  }
+
+  private async startWorkers(): Promise<void> {
+    const { processes, calls, rng, stop } = this.options;
+    const s3Port = await this.freePort();
+    if (stop.aborted) throw stoppedError();
+    stop.addEventListener("abort", () => this.started.resolve(stoppedError()));
+    // These stay open here, so that no other program can take the place of a worker while it restarts.
+    const local = Array.from({ length: processes }, () => listeningSocket({ host: "127.0.0.1", port: 0 }, calls));
+    const secret = rng.fill(new Uint8Array(32)).toHex();
+    const common = { ports: local.map(({ port }) => port), group: rng.uuid(), secret, s3Port };
+    this.supervising = Promise.all(local.map((socket, index) => this.supervise({ ...common, index }, socket)));
+    const failure = await this.started.promise;
+    if (failure === null) return;
+    await this.stop();
+    throw failure;
+  }
+
+  /** A shared port would admit the workers of another server, so it is first bound exclusively. */
+  private async freePort(): Promise<number> {
+    const { address, calls, clock } = this.options;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        const { port, descriptor } = listeningSocket(address, calls);
+        closeSync(descriptor);
+        return port;
+      } catch (error) {
+        if (attempt === BIND.attempts) throw error;
+        await clock.sleep(BIND.everyMs);
+      }
+    }
+  }
+
+  private async supervise(place: Omit<WorkerPlace, "consolePort">, local: ListeningSocket): Promise<void> {
+    const { clock, log } = this.options;
+    const { signal } = this.stopping;
+    let backoffMs: number = BACKOFF_MS.min;
+    while (!signal.aborted) {
+      const startedMs = clock.elapsedMs();
+      const { message, exitCode } = await this.run({ ...place, consolePort: this.consolePort }, local).catch(
+        (error: unknown) => ({ message: messageOf(error), exitCode: 1 }),
+      );
+      if (signal.aborted) return;
+      if (exitCode !== null && !this.hasStarted) return this.started.resolve(new WorkerStartError(message, exitCode));
+      if (clock.elapsedMs() - startedMs >= BACKOFF_MS.resetAfter) backoffMs = BACKOFF_MS.min;
+      this.restarts++;
+      log.error("worker process ended", { process: place.index, restartInMs: backoffMs, message });
+      await clock.sleep(backoffMs, signal).catch(() => undefined); // it rejects when the node stops
+      backoffMs = Math.min(BACKOFF_MS.max, 2 * backoffMs);
+    }
+  }
+
+  /** Runs a worker until it ends. `exitCode` is null unless it has reported that it cannot start. */
+  private async run(place: WorkerPlace, local: ListeningSocket): Promise<{ message: string; exitCode: number | null }> {
+    const { address, calls, command, clock } = this.options;
+    // Only the worker keeps its S3 socket. The kernel would go on assigning connections to one that outlived it.
+    const { descriptor } = listeningSocket({ host: address.host, port: place.s3Port }, calls, true);
+    let worker: WorkerProcess;
+    try {
+      const assignment = { kind: "assignment", ...command, place } as const;
+      worker = new WorkerProcess(assignment, [descriptor, local.descriptor], clock, (message, from) =>
+        this.onMessage(message, from, place.index),
+      );
+    } finally {
+      closeSync(descriptor);
+    }
+    this.workers.set(place.index, worker);
+    const how = await worker.exited;
+    this.workers.delete(place.index);
+    this.totals.ended(worker.pid);
+    this.releaseBarriers();
+    if (worker.failure?.exitCode === null) {
+      this.started.resolve(new ClusterError("WrongHost", worker.failure.message));
+      this.requested.resolve("restart");
+    }
+    return worker.failure ?? { message: how, exitCode: null };
+  }
+
+  private onMessage(message: FromWorker, worker: WorkerProcess, index: number): void {
+    if (message.kind === "serving") this.onServing(message, worker, index);
+    else if (message.kind === "stopNode") this.requested.resolve(message.reason);
+    else if (message.kind === "stopped") this.isFinished &&= message.isFinished;
+    else if (message.kind === "barrier") {
+      worker.barriers.push(message.id);
+      this.releaseBarriers();
+    } else if (message.kind === "query") {
+      const { id, query } = message;
+      const round = this.rounds.get(query) ?? this.askAll(query).finally(() => this.rounds.delete(query));
+      this.rounds.set(query, round);
+      round.then((value) => worker.send({ kind: "response", id, value }), broken);
+    }
+  }
+
+  private onServing(urls: Pick<RunningSherd, "url" | "consoleUrl">, worker: WorkerProcess, index: number): void {
+    worker.isServing = true;
+    this.options.log.info("worker process serving", { process: index, pid: worker.pid });
+    if (index === 0) {
+      this.url = urls.url;
+      this.consoleUrl = urls.consoleUrl;
+    }
+    if (index === 0 && urls.consoleUrl !== null) {
+      const port = Number(urls.consoleUrl.split(":").at(-1));
+      this.consolePort = port;
+      for (const other of this.workers.values()) other.send({ kind: "console", port });
+    }
+    if (this.serving.length < this.options.processes) return;
+    this.hasStarted = true;
+    this.started.resolve(null);
+  }
+
+  private get serving(): readonly WorkerProcess[] {
+    return [...this.workers.values()].filter(({ isServing }) => isServing);
+  }
+
+  private releaseBarriers(): void {
+    const workers = [...this.workers.values()];
+    if (!workers.every(({ barriers }) => barriers.length > 0)) return;
+    for (const worker of workers) worker.send({ kind: "response", id: worker.barriers.shift() as number, value: null });
+  }
+
+  private async askAll(query: Query): Promise<unknown> {
+    const { processes } = this.options;
+    const { serving } = this;
+    const responses = await Promise.all(serving.map((worker) => worker.query(query)));
+    if (query === "ready") {
+      // A rolling restart must wait for all workers. Later, one that restarts does not take the others out of service.
+      this.wasReady ||= responses.filter((isReady) => isReady === true).length === processes;
+      return this.wasReady && !responses.includes(false);
+    }
+    for (const [i, worker] of serving.entries()) {
+      const families = RECORDED_FAMILIES.safeParse(responses[i]).data;
+      if (families !== undefined && this.serving.includes(worker)) this.totals.update(query, worker.pid, families);
+    }
+    const facts = { processes, serving: serving.length, restarts: this.restarts, residentBytes: residentBytes() };
+    return this.totals.of(query, query === "bucket" ? [] : supervisorFamilies(facts));
+  }
+}
+
+function stoppedError(): WorkerStartError {
+  return new WorkerStartError("stopped during startup", 0);
+}
+
+function broken(error: unknown): never {
+  throw error;
+}

@@ -1,0 +1,82 @@
+/** A node with several processes is one server. test/trials/processes.trial.ts has clusters, TLS and load. */
+import { afterAll, expect, test } from "bun:test";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { notifySocket } from "./notify-socket.ts";
+import { ServerProcess } from "./server-process.ts";
+
+const root = mkdtempSync(join(tmpdir(), "sherd-processes-"));
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+
+const TWO = ["--processes", "2"];
+const EMPTY_BODY = { headers: { "x-amz-content-sha256": new Bun.CryptoHasher("sha256").digest("hex") } };
+const KEYS = Array.from({ length: 8 }, (_, i) => `/bucket/key-${i}`);
+
+async function metric(server: ServerProcess, name: string): Promise<number> {
+  const { text } = await server.client.get("/minio/v2/metrics/node");
+  return Number(
+    text
+      .split("\n")
+      .find((line) => line.startsWith(name))
+      ?.split(" ")
+      .at(-1),
+  );
+}
+
+function isRunning(pid: number): boolean {
+  try {
+    return !/\) [ZX] /.test(readFileSync(`/proc/${pid}/stat`, "latin1"));
+  } catch {
+    return false;
+  }
+}
+
+test("two processes are one server, survive a crash of one, end with their supervisor, and become one", async () => {
+  const cwd = mkdtempSync(join(root, "node-"));
+  const socket = `@sherd-processes-${process.pid}`;
+  const systemd = notifySocket(socket);
+  const env = { MINIO_PROMETHEUS_AUTH_TYPE: "public", NOTIFY_SOCKET: socket };
+  await using server = await ServerProcess.start({ cwd, flags: TWO, env });
+  expect(systemd.received().filter((state) => state.startsWith("READY=1"))).toHaveLength(1);
+  const { client } = server;
+  expect((await client.put("/bucket", "")).status).toBe(200);
+  for (const { status } of await Promise.all(KEYS.map((key) => client.put(key, key)))) expect(status).toBe(200);
+
+  const info = await client.call("GET", "/minio/admin/v3/info", EMPTY_BODY);
+  expect(JSON.parse(info.text).servers).toMatchObject([{ state: "online", drives: { length: 4 } }]);
+  const puts = 'minio_s3_requests_total{api="putobject"';
+  while ((await metric(server, puts)) !== KEYS.length); // a request is counted after its response
+  expect(await metric(server, "minio_node_drive_total{")).toBe(4);
+
+  const first = server.log().find((line) => line.event === "worker process serving" && line["process"] === 0);
+  process.kill(Number(first?.["pid"]), "SIGKILL");
+  const isRestarted = (line: Record<string, unknown>): boolean =>
+    line["event"] === "worker process serving" && line["process"] === 0 && line["pid"] !== first?.["pid"];
+  expect(await server.until(isRestarted)).not.toBeNull();
+  // The client's idle connections to the old process fail once, and the other process may still have to reconnect.
+  for (const key of KEYS) while ((await client.get(key)).text !== key) await Bun.sleep(20);
+  while ((await metric(server, "sherd_worker_restarts_total")) !== 1);
+  while ((await metric(server, puts)) !== KEYS.length);
+
+  const workers = server.children();
+  expect(workers).toHaveLength(2);
+  for (const pid of workers) process.kill(pid, "SIGSTOP"); // so that only the kernel can end them
+  await server.kill();
+  while (workers.some(isRunning)) await Bun.sleep(10);
+
+  const hints = `${cwd}/d1/.minio.sys/sherd/debt-10000/run`;
+  expect(existsSync(hints)).toBe(true);
+  await using alone = await ServerProcess.start({ cwd, flags: ["--processes", "1"] });
+  expect(alone.children()).toEqual([]);
+  for (const key of KEYS) expect((await alone.client.get(key)).text).toBe(key);
+  expect(existsSync(hints)).toBe(false);
+});
+
+test("a start that fails has the message and the exit code of a single process", async () => {
+  const env = { MINIO_STORAGE_CLASS_STANDARD: "EC:3" };
+  await using server = ServerProcess.spawn({ cwd: mkdtempSync(join(root, "node-")), flags: TWO, env });
+  expect(await server.exited()).toBe(2);
+  await server.until(() => false);
+  expect(server.errorText.value).toMatch(/^sherd: [^\n]*EC:3[^\n]*\n$/);
+});

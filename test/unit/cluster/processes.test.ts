@@ -1,0 +1,95 @@
+/** What changes when a node runs several processes: their number, stamps, failure domains and metrics. */
+import { expect, test } from "bun:test";
+import { RemoteHost, RemoteNode } from "../../../src/cluster/remote-node.ts";
+import { nodeOfPeer, type Peer, peerNumber, processOfPeer, retiredPeers } from "../../../src/core/peers.ts";
+import { Stamps } from "../../../src/erasure/set/stamps.ts";
+import { memoryShare, processCount } from "../../../src/node/processes/process-count.ts";
+import { MetricTotals, type RecordedFamily } from "../../../src/observe/metric-totals.ts";
+import { cgroupCpuLimit } from "../../../src/sys/memory-limit.ts";
+
+const GIB = 1024 ** 3;
+
+test.each([
+  ["two cores", 0, "/d{1...16}", 2, 64, 1],
+  ["seven cores", 0, "/d{1...16}", 7, 64, 1],
+  ["sixteen cores", 0, "/d{1...16}", 16, 64, 4],
+  ["many cores", 0, "/d{1...16}", 128, 64, 8],
+  ["little memory", 0, "/d{1...16}", 128, 2, 2],
+  ["one drive", 4, "/d", 128, 64, 1],
+  ["an explicit number", 12, "/d{1...16}", 2, 1, 12],
+  ["few drives on each node", 8, "http://n{1...4}/d{1...2}", 128, 64, 2],
+  ["a large cluster", 0, "http://n{1...32}/d{1...16}", 128, 64, 2],
+])("the number of processes with %s", (_, processes, drives, cores, gib, expected) => {
+  const options = { processes, setDriveCount: 0, address: { host: "", port: 9000 } };
+  expect(processCount(options, [drives], { cores, memoryBytes: gib * GIB })).toBe(expected);
+});
+
+test("the processes and their supervisor share the memory limit", () => {
+  expect(memoryShare(GIB, 1)).toBe(GIB);
+  expect(4 * memoryShare(4 * GIB, 4)).toBe(4 * GIB - 64 * 1024 ** 2);
+  expect(memoryShare(Number.POSITIVE_INFINITY, 4)).toBe(Number.POSITIVE_INFINITY);
+});
+
+test("the CPU quota is the smallest of the cgroup and its parents", () => {
+  const limitWith = (files: Record<string, string>): number => cgroupCpuLimit((path) => files[path] ?? "");
+  const v2 = { "/proc/self/cgroup": "0::/a/b\n", "/sys/fs/cgroup/a/b/cpu.max": "max 100000\n" };
+  expect(limitWith(v2)).toBe(Number.POSITIVE_INFINITY);
+  expect(limitWith({ ...v2, "/sys/fs/cgroup/a/cpu.max": "250000 100000\n" })).toBe(2.5);
+  const v1 = { "/proc/self/cgroup": "3:cpu,cpuacct:/a\n", "/sys/fs/cgroup/cpu/cpu.cfs_period_us": "100000\n" };
+  expect(limitWith({ ...v1, "/sys/fs/cgroup/cpu/cpu.cfs_quota_us": "-1\n" })).toBe(Number.POSITIVE_INFINITY);
+  expect(limitWith({ ...v1, "/sys/fs/cgroup/cpu/cpu.cfs_quota_us": "400000\n" })).toBe(4);
+});
+
+test("nodes with different numbers of processes never issue the same stamp", () => {
+  const clock = { nowNs: () => 1_800_000_000_000_000_000n, nowMs: () => 1_800_000_000_000 };
+  const rng = { next: () => 0, uuid: () => "", fill: <T extends Uint8Array>(bytes: T): T => bytes };
+  const all = [1, 3, 8].flatMap((processes, node) =>
+    Array.from({ length: processes }, (_, process) => {
+      const stamps = new Stamps(clock, rng);
+      stamps.renumber(peerNumber(node, process), 3, processes);
+      return stamps;
+    }),
+  );
+  const ahead = clock.nowNs() + 1_000_000_000n;
+  const issued = all.map((stamps) => Array.from({ length: 200 }, (_, i) => stamps.above(i % 2 === 0 ? 0n : ahead)));
+  expect(new Set(issued.flat()).size).toBe(all.length * 200);
+  for (const [i, stamps] of all.entries())
+    expect(issued.map((some) => some.every((stamp) => stamps.isForeign(stamp)))).toEqual(all.map((_, j) => i !== j));
+});
+
+test("the first process of a node takes over from those that it no longer runs", () => {
+  const others = [peerNumber(2, 1), 3, peerNumber(3, 2)].map((number) => ({ number }) as Peer);
+  const of = (number: number): number[] =>
+    retiredPeers({ place: { number, count: 4 }, others, handle: () => undefined });
+  expect(of(2).slice(0, 2).map(processOfPeer)).toEqual([2, 3]);
+  expect(new Set(of(2).map(nodeOfPeer))).toEqual(new Set([2]));
+  expect(of(peerNumber(3, 1))).toEqual([]);
+});
+
+test("the drives of all processes of a node have one failure domain", () => {
+  const host = new RemoteHost("n1:9000");
+  const drives = ["a", "b"].map((id) => new RemoteNode({} as never, host).drive(id, id));
+  expect(drives[0]?.node).not.toBe(drives[1]?.node);
+  expect(drives.map((drive) => drive.host)).toEqual(["n1:9000", "n1:9000"]);
+});
+
+test("metrics add up over the processes, and counters do not fall when one ends", () => {
+  const families = (value: number): RecordedFamily[] =>
+    (
+      [
+        ["counter", "minio_s3_requests_total"],
+        ["gauge", "minio_s3_requests_ttfb_seconds_distribution"],
+        ["gauge", "minio_s3_requests_inflight_total"],
+        ["gauge", "sherd_event_loop_lag_seconds"],
+        ["gauge", "minio_node_process_starttime_seconds"],
+      ] as const
+    ).map(([type, name]) => ({ type, name, help: "", rows: [[{ api: "x" }, value]] }));
+  const totals = new MetricTotals();
+  const values = (): unknown[] => totals.of("node", []).map(({ rows }) => rows[0]?.[1]);
+  totals.update("node", 100, families(5));
+  totals.update("node", 101, families(3));
+  expect(values()).toEqual([8, 8, 8, 5, 3]);
+  totals.ended(100);
+  totals.update("node", 102, families(1));
+  expect(values()).toEqual([9, 9, 4, 3, 1]);
+});
