@@ -32,7 +32,7 @@ else
   lane latency
   lane kill drain replication &
   lane outage partition odd-requests &
-  lane freeze observe stuck-streams &
+  lane freeze observe stuck-streams processes &
   lane known-losses
 fi
 wait

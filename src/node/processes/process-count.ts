@@ -1,4 +1,4 @@
-/** How many processes a node runs, and how they share its drives, cores and memory (ADR 0114). */
+/** How many processes a node runs, and how they share its drives, cores and memory. */
 import { layoutPools } from "../../config/endpoints.ts";
 import { nodeEndpoints } from "../../config/node-endpoints.ts";
 import type { ServerOptions } from "../../config/options.ts";
