@@ -17,7 +17,7 @@ async function restart(trial: Trial, number: number, processes: number): Promise
 }
 
 test("workers that are killed under load are restarted, and nothing is lost", async () => {
-  await using trial = await Trial.start({ pools: 2, options: () => withProcesses(2) });
+  await using trial = await Trial.start({ options: () => withProcesses(2) });
   const traffic = trial.traffic(ALL, 6, 20);
   const random = randomOf(process.pid);
   const kills = size(20, 4);

@@ -443,7 +443,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: all nodes wait to be ready",
     file: "src/background/readiness.ts",
-    find: "2 * (ready + awaited) <= others.length",
+    find: "2 * ready <= nodes.length",
     replace: "false",
     by: HEALING,
     test: "loss of power",
