@@ -1,7 +1,7 @@
 /**
- * PeerNode: one process of a host on the command line. It is dialled until it responds, and again whenever the connection is lost. A
- * host that turns out to be this node is redialled until that is confirmed, because its name may have been stale. While
- * the direct link is down, the host is reached through another node if possible (ADR 0074).
+ * PeerNode: one process of a host on the command line. It is dialled until it responds, and again whenever the
+ * connection is lost. A host that turns out to be this node is redialled until that is confirmed, because its name may
+ * have been stale. While the direct link is down, the host is reached through another node if possible (ADR 0074).
  */
 import { bad, good, type Outcome } from "../core/fan-out.ts";
 import type { Peer, PeerTopic } from "../core/peers.ts";
@@ -16,7 +16,7 @@ import { type RemoteHost, RemoteNode } from "./remote-node.ts";
 /** Exponential backoff between failed dial attempts. */
 const REDIAL_MS = { min: 200, max: 1_000 } as const;
 const RECHECK_MS = 2_000;
-/** The head start of a direct dial before a relay is tried too. */
+/** The head start of a direct dial before a relay is tried too, for each process that shares the port. */
 const HEAD_START_MS = 200;
 /**
  * Interval between retries of the direct link while a relay is in use. Changing the route fails the calls in flight.
@@ -161,7 +161,10 @@ export class PeerNode implements Peer {
   private async dial(): Promise<Outcome<Path>> {
     const direct = this.dialDirectly();
     const headStart = Promise.withResolvers<null>();
-    const cancel = this.options.clock.after(HEAD_START_MS, () => headStart.resolve(null));
+    const cancel = this.options.clock.after(
+      HEAD_START_MS * Math.max(this.options.processes ?? 1, this.remote.facts.processes),
+      () => headStart.resolve(null),
+    );
     const early = await Promise.race([direct, headStart.promise]);
     cancel();
     if (early?.ok === true) return early;

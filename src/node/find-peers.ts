@@ -27,7 +27,7 @@ export interface PeerNodesDeps extends Runtime {
   readonly connected: () => void;
 }
 
-/** Returns null if this process owns all drives. Throws EndpointsError if the URL scheme does not match the TLS setup. */
+/** Returns null if this process owns all drives. Throws EndpointsError if the URL scheme and the TLS setup differ. */
 export async function peerNodesOf(
   options: ServerOptions,
   endpoints: readonly string[],

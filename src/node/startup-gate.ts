@@ -13,7 +13,7 @@ const STARTING = "the node is starting: see its log for details";
 export class StartupGate {
   private handler: HttpHandler | null = null;
 
-  private readonly opened = new AbortController();
+  private readonly opened = Promise.withResolvers<void>();
 
   /**
    * `refusesWrites` returns the reason why the node currently rejects writes, or null if it accepts them. With a
@@ -26,13 +26,13 @@ export class StartupGate {
 
   open(handler: HttpHandler): void {
     this.handler = handler;
-    this.opened.abort();
+    this.opened.resolve();
   }
 
   readonly handle = async (exchange: HttpExchange): Promise<void> => {
     const { method, rawPath } = exchange.request;
-    if (this.handler === null && !rawPath.startsWith("/minio/health/"))
-      await this.clock?.sleep(WAIT_MS, this.opened.signal).catch(() => undefined); // it rejects when the gate opens
+    if (this.handler === null && this.clock !== null && !rawPath.startsWith("/minio/health/"))
+      await Promise.race([this.opened.promise, this.clock.sleep(WAIT_MS)]);
     if (this.handler === null) {
       if (rawPath === "/minio/health/live") await exchange.response.send(200, [], "");
       else await refuse(exchange, STARTING);

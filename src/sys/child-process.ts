@@ -26,7 +26,7 @@ export function spawnWorker(
   descriptors: readonly number[],
   onMessage: (message: unknown) => void,
 ): ChildProcess {
-  return spawn(args, { env: process.env, stdio: ["ignore", "inherit", "inherit", ...descriptors] }, onMessage);
+  return spawn(args, { stdio: ["ignore", "inherit", "inherit", ...descriptors] }, onMessage);
 }
 
 function spawn(
@@ -35,7 +35,7 @@ function spawn(
   onMessage: (message: unknown) => void,
 ): ChildProcess {
   const isCompiled = import.meta.url.includes("/$bunfs/");
-  // The link still leads to this version after an upgrade has replaced the file. Otherwise the path gives a better name.
+  // After an upgrade has replaced the file, only the link leads to this version. But it names the child "exe".
   const isReplaced = existsSync(OWN_EXECUTABLE) && readlinkSync(OWN_EXECUTABLE) !== process.execPath;
   const executable = isReplaced ? OWN_EXECUTABLE : process.execPath;
   const child = Bun.spawn([executable, ...(isCompiled ? [] : ["--no-env-file", Bun.main]), ...args], {

@@ -149,7 +149,7 @@ export class WorkerGroup implements RunningSherd {
       if (clock.elapsedMs() - startedMs >= BACKOFF_MS.resetAfter) backoffMs = BACKOFF_MS.min;
       this.restarts++;
       log.error("worker process ended", { process: place.index, restartInMs: backoffMs, message });
-      await clock.sleep(backoffMs, signal).catch(() => undefined); // it rejects when the node stops
+      await Promise.allSettled([clock.sleep(backoffMs, signal)]); // it rejects when the node stops
       backoffMs = Math.min(BACKOFF_MS.max, 2 * backoffMs);
     }
   }
