@@ -122,6 +122,10 @@ export function listeningSocket(
   }
 }
 
+export function closeSocket({ descriptor }: ListeningSocket): void {
+  closeSync(descriptor);
+}
+
 function bind(hostname: string, port: number, isShared: boolean): Bound {
   const sharing = isShared ? { reusePort: true } : { exclusive: true };
   return Bun.listen({ hostname, port, ...sharing, socket: { data: () => undefined } }) as unknown as Bound;

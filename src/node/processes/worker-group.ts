@@ -2,12 +2,11 @@
  * WorkerGroup is the supervisor of a node with several processes (ADR 0113). It binds the sockets, starts the workers,
  * restarts those that crash, and stops them together. It opens no drive and serves no request.
  */
-import { closeSync } from "node:fs";
 import { ClusterError } from "../../cluster/cluster.ts";
 import type { ListenAddress } from "../../config/option-values.ts";
 import { OperatingError } from "../../core/errors.ts";
 import { messageOf } from "../../core/message-of.ts";
-import { type ListeningSocket, listeningSocket } from "../../http/listener.ts";
+import { closeSocket, type ListeningSocket, listeningSocket } from "../../http/listener.ts";
 import type { SocketCalls } from "../../http/socket.ts";
 import type { Log } from "../../observe/log.ts";
 import { MetricTotals, RECORDED_FAMILIES, supervisorFamilies } from "../../observe/metric-totals.ts";
@@ -125,9 +124,9 @@ export class WorkerGroup implements RunningSherd {
     const { address, calls, clock } = this.options;
     for (let attempt = 1; ; attempt++) {
       try {
-        const { port, descriptor } = listeningSocket(address, calls);
-        closeSync(descriptor);
-        return port;
+        const socket = listeningSocket(address, calls);
+        closeSocket(socket);
+        return socket.port;
       } catch (error) {
         if (attempt === BIND.attempts) throw error;
         await clock.sleep(BIND.everyMs);
@@ -158,15 +157,15 @@ export class WorkerGroup implements RunningSherd {
   private async run(place: WorkerPlace, local: ListeningSocket): Promise<{ message: string; exitCode: number | null }> {
     const { address, calls, command, clock } = this.options;
     // Only the worker keeps its S3 socket. The kernel would go on assigning connections to one that outlived it.
-    const { descriptor } = listeningSocket({ host: address.host, port: place.s3Port }, calls, true);
+    const s3 = listeningSocket({ host: address.host, port: place.s3Port }, calls, true);
     let worker: WorkerProcess;
     try {
       const assignment = { kind: "assignment", ...command, place } as const;
-      worker = new WorkerProcess(assignment, [descriptor, local.descriptor], clock, (message, from) =>
+      worker = new WorkerProcess(assignment, [s3.descriptor, local.descriptor], clock, (message, from) =>
         this.onMessage(message, from, place.index),
       );
     } finally {
-      closeSync(descriptor);
+      closeSocket(s3);
     }
     this.workers.set(place.index, worker);
     const how = await worker.exited;
