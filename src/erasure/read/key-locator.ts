@@ -28,20 +28,32 @@ export class KeyLocator {
   constructor(private readonly markEra: () => number | null) {}
 
   /** As `quickRead`, in the likely pool. Null unless the version has the mark. */
-  async quickRead(
+  quickRead(
     sets: readonly ErasureSet[],
     key: ObjectPath,
     versionId: string | undefined,
     withContent: boolean,
-  ): Promise<QuickVersion | null> {
-    const guessing = this.guess(sets, key);
-    const guess = guessing instanceof Promise ? await guessing : guessing;
-    if (typeof guess === "string") return null;
-    const reading = quickRead([guess], key, versionId, withContent);
-    const quick = reading instanceof Promise ? await reading : reading;
-    if (quick === null || eraIn(quick.version.metaSys) >= (this.markEra() ?? Number.POSITIVE_INFINITY)) return quick;
-    quick.pin?.[Symbol.dispose]();
-    return null;
+  ): QuickVersion | null | Promise<QuickVersion | null> {
+    const readIn = (guess: Guess): QuickVersion | null | Promise<QuickVersion | null> => {
+      if (typeof guess === "string") return null;
+      const reading = quickRead([guess], key, versionId, withContent);
+      return reading instanceof Promise ? reading.then((quick) => this.ifMarked(quick)) : this.ifMarked(reading);
+    };
+    // On a single node a quick read that finds nothing costs no more than a probe.
+    if (sets[0]?.isShared === false && this.cached(sets, key) === null)
+      for (const set of sets) {
+        const quick = readIn(set);
+        if (quick === null) continue;
+        this.remember(key, set);
+        return quick;
+      }
+    const guess = this.guess(sets, key);
+    return guess instanceof Promise ? guess.then(readIn) : readIn(guess);
+  }
+
+  private ifMarked(quick: QuickVersion | null): QuickVersion | null {
+    const era = this.markEra();
+    return quick !== null && era !== null && eraIn(quick.version.metaSys) >= era ? quick : null;
   }
 
   /** For a reader: the result held at one instant. It has only the marked pool, if there is one. */
@@ -79,6 +91,8 @@ export class KeyLocator {
    */
   async homeOf(sets: readonly ErasureSet[], key: ObjectPath): Promise<ErasureSet | undefined> {
     const cached = this.cached(sets, key);
+    const near = this.probeMemory(typeof cached === "object" && cached !== null ? [cached] : sets, key);
+    if (near !== null) return near;
     const guess = typeof cached === "object" && cached !== null ? cached : await this.probe(sets, key, 0, true);
     if (guess === "absent") return undefined;
     if (guess !== "unknown" && guess !== cached) return guess;
@@ -95,7 +109,24 @@ export class KeyLocator {
   }
 
   private guess(sets: readonly ErasureSet[], key: ObjectPath): Guess | Promise<Guess> {
-    return this.cached(sets, key) ?? this.probe(sets, key, 0, true);
+    return this.cached(sets, key) ?? this.probeMemory(sets, key) ?? this.probe(sets, key, 0, true);
+  }
+
+  /**
+   * The set whose drive on this node has a marked xl.meta in memory, or null. It decodes nothing, and does not wait for
+   * a disk or a peer to confirm that the other pools lack the key.
+   */
+  private probeMemory(sets: readonly ErasureSet[], key: ObjectPath): ErasureSet | null {
+    for (const set of sets) {
+      const position = set.byNode[0] as number;
+      if (set.readPenalty(position, set.hints?.behind(key) ?? null) > 0) continue;
+      const scratch = set.resources.codec.metaComparer.slots[0] as Uint8Array;
+      const bytes = set.drives[position]?.local?.copyNow(key, scratch) ?? 0;
+      if (bytes <= 0 || !mayHaveMark(scratch.subarray(0, bytes))) continue;
+      this.remember(key, set);
+      return set;
+    }
+    return null;
   }
 
   private cached(sets: readonly ErasureSet[], key: ObjectPath): ErasureSet | "unknown" | null {
