@@ -113,9 +113,7 @@ export class Cluster implements Peers {
     };
     this.listener = new NodeListener(this.self, { ...listening, openHost: (name) => this.openHost(name) });
     this.localListener =
-      processes === undefined
-        ? null
-        : new NodeListener(this.self, { ...listening, keys: processes.keys, isLocal: true });
+      processes === undefined ? null : new NodeListener(this.self, { ...listening, ...localLink(processes) });
     this.handlers.set(PEER_TOPIC.reaches, (name) =>
       Promise.resolve(Uint8Array.of(this.directLinkTo(new TextDecoder().decode(name)) === undefined ? 0 : 1)),
     );
@@ -167,15 +165,16 @@ export class Cluster implements Peers {
     }
   }
 
-  private connectSiblings({ ports, keys }: OwnProcesses): void {
+  private connectSiblings(own: OwnProcesses): void {
     const { name, number } = this.nodes[this.index] as PeerNode;
     const { clock, log } = this.options;
     const host = new RemoteHost("");
-    for (const [process, port] of ports.entries()) {
+    for (const [process, port] of own.ports.entries()) {
       if (process === this.process) continue;
       const sibling = new PeerNode({
         ...this.peerOptions({ name, host: "127.0.0.1", port }, number, process),
-        ...{ keys, host, isLocal: true, target: { host: "127.0.0.1", port, trust: null } },
+        ...localLink(own),
+        ...{ host, target: { host: "127.0.0.1", port, trust: null } },
         log: linkLog(log, process, () => null), // the supervisor logs why a process has ended
         time: new CommonTime(clock), // its clock is this one, and must not outvote other nodes
         reached: (id) => this.dialBack.reached(`${process}`, id),
@@ -398,6 +397,11 @@ export class Cluster implements Peers {
       return { name, isConnected, clockAheadMs: clock.aheadMs, isUnlike, version, startedMs };
     });
   }
+}
+
+/** The options of connections within a node. Their bytes do not count as traffic between nodes. */
+function localLink({ keys }: OwnProcesses): Pick<PeerOptions, "keys" | "isLocal" | "traffic"> {
+  return { keys, isLocal: true, traffic: { sentBytes: 0, receivedBytes: 0 } };
 }
 
 /**

@@ -53,10 +53,13 @@ export class RemotePosition implements RemoteSlot {
     private readonly at: DrivePlace & { readonly endpoint: string },
     /** The index of the pool in the other node's arguments; -1 = they do not name it. */
     private readonly poolThere: () => number = () => at.pool,
+    private readonly shardReader?: Drive["shardReader"],
   ) {}
 
   drive(id: string): Drive {
-    return this.node.remote.drive(id, this.at.endpoint);
+    const drive = this.node.remote.drive(id, this.at.endpoint);
+    drive.shardReader = this.shardReader;
+    return drive;
   }
 
   async readFormat(): Promise<FormatReading> {

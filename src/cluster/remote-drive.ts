@@ -67,6 +67,7 @@ interface AnyRow {
 
 export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements Drive {
   readonly local = null;
+  shardReader: Drive["shardReader"];
   readonly maintenance: DriveMaintenance = new RemoteMaintenance(this);
   private readonly window = new Semaphore(WINDOW_BYTES);
   private lastWriter = 0;

@@ -263,7 +263,7 @@ class PoolOpener {
   /** Gives this node and its peers their numbers, and returns the pools with them. */
   private numbered(pools: readonly Pool[], reports: Reports): readonly Pool[] {
     const { deps, resources } = this.opening;
-    if (deps.hosts === undefined || deps.peers === undefined) return pools;
+    if (deps.hosts === undefined || deps.peers === undefined || deps.hosts.isSingleNode === true) return pools;
     const hosts = this.layouts.map(({ endpoints }) => deps.hosts?.hostsOf(endpoints) ?? []);
     const numbers = numberHosts(
       reports.layout ?? NO_LAYOUT,

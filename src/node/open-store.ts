@@ -174,6 +174,7 @@ async function openOwned(
     index: { tables, clock, summaries: new SummaryCache(), warn },
   };
   peerNodes?.registerHandlers(native, deps);
+  peerNodes?.readSiblingsWith(native);
   const store = await assembleStore(layouts, deps, {
     ...classes,
     inlineBytesMax: options.inlineBlockBytes ?? INLINE_BYTES_DEFAULT,

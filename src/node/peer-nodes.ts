@@ -6,10 +6,11 @@ import type { NodesSeen } from "../admin/context.ts";
 import { Cluster, ClusterError, type ClusterOptions } from "../cluster/cluster.ts";
 import { type DrivePlace, RemotePosition, serveFormatRpcs } from "../cluster/format-rpc.ts";
 import type { PoolLayout } from "../config/endpoints.ts";
-import type { NodeEndpoints } from "../config/node-endpoints.ts";
+import { isUrl, type NodeEndpoints } from "../config/node-endpoints.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline, setHealth } from "../erasure/set/health.ts";
 import type { Drive } from "../storage/drive/drive.ts";
+import { SiblingShards } from "../storage/files/sibling-shards.ts";
 import { OwnerError } from "../storage/slot/drive-owners.ts";
 import { inspectRoot, type RemoteSlot, type Root } from "../storage/slot/drive-root.ts";
 import { formatRefusal, prepare } from "../storage/slot/fresh-pool.ts";
@@ -42,6 +43,8 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   private readonly places: ReadonlyMap<string, DrivePlace>;
   /** The drives of this node, each with the index of the process that owns it. Empty until `find` has resolved. */
   private owners: ReadonlyMap<string, number> = new Map();
+  /** For the drives of this node's other processes. */
+  private readonly shardReaders = new Map<string, SiblingShards>();
   private logged = "";
   private waitsFor = "";
   private sinceMs = 0;
@@ -136,12 +139,20 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     const node =
       owner === undefined ? cluster.node(this.options.endpoints.hostOf(endpoint).name) : cluster.sibling(owner);
     const place = this.places.get(endpoint) as DrivePlace;
-    return new RemotePosition(node, { ...place, endpoint }, () => this.cluster.poolIndexAt(node, place.pool));
+    const poolThere = (): number => cluster.poolIndexAt(node, place.pool);
+    return new RemotePosition(node, { ...place, endpoint }, poolThere, this.shardReaders.get(endpoint));
   }
 
   async wait(why: string): Promise<void> {
     this.logWait(why);
     await this.unlessStopped(this.options.clock.sleep(POLL_MS.format));
+  }
+
+  /** Lets this process read shard files from the drives of the node's other processes. Call before they are opened. */
+  readSiblingsWith(disk: SharedDisk): void {
+    for (const endpoint of this.owners.keys())
+      if (!this.isOwn(endpoint))
+        this.shardReaders.set(endpoint, new SiblingShards(disk.lane(), this.pathOf(endpoint), this.options.clock));
   }
 
   /** Registers handlers for peers' requests to read or prepare the format of a drive. They go on to its owner. */
@@ -173,6 +184,9 @@ export class PeerNodes implements OtherNodes, NodesSeen {
 
   // ---- ClusterHosts
 
+  get isSingleNode(): boolean {
+    return ![...this.places.keys()].some(isUrl);
+  }
   serve(deploymentId: string, own: readonly Drive[]): void {
     this.cluster.belongsTo(deploymentId);
     this.cluster.serve(own);

@@ -4,7 +4,6 @@
  */
 import type { NodeListener } from "../cluster/node-connections.ts";
 import type { Codec } from "../codec/native.ts";
-import { isUrl } from "../config/node-endpoints.ts";
 import type { ServerOptions } from "../config/options.ts";
 import type { Emitter } from "../core/emitter.ts";
 import { Listener } from "../http/listener.ts";
@@ -52,7 +51,7 @@ export async function serverListenerOf(
   const { listener: upgrade, localListener } = peerNodes.cluster;
   if (localListener !== null) acceptSiblings(localListener, deps.codec);
   const descriptor = isWorker ? INHERITED.s3 : undefined;
-  if (!endpoints.some(isUrl)) {
+  if (peerNodes.isSingleNode) {
     await peerNodes.find();
     // Clients wait in the queue of the socket until then.
     return {

@@ -60,6 +60,8 @@ export interface StoreSettings {
 
 /** The interface through which startup informs the peer connections. */
 export interface ClusterHosts {
+  /** The peers are the processes of a single node. That has the number 0, as it has with one process. */
+  readonly isSingleNode?: boolean;
   /** Lets the other nodes use these drives. */
   serve(deploymentId: string, own: readonly Drive[]): void;
   /** The names of the hosts of these drives, each once, in the order of the drives. */

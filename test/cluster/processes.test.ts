@@ -43,10 +43,15 @@ test("two processes are one server, survive a crash of one, end with their super
   expect((await client.put("/bucket", "")).status).toBe(200);
   for (const { status } of await Promise.all(KEYS.map((key) => client.put(key, key)))) expect(status).toBe(200);
 
+  // Each process reads the other's shard files itself.
+  const large = Buffer.alloc(3 * 1024 * 1024, "0123456789abcdef-");
+  expect((await client.put("/bucket/large", large)).status).toBe(200);
+  expect((await client.get("/bucket/large")).bytes.equals(large)).toBe(true);
+
   const info = await client.call("GET", "/minio/admin/v3/info", EMPTY_BODY);
   expect(JSON.parse(info.text).servers).toMatchObject([{ state: "online", drives: { length: 4 } }]);
   const puts = 'minio_s3_requests_total{api="putobject"';
-  while ((await metric(server, puts)) !== KEYS.length); // a request is counted after its response
+  while ((await metric(server, puts)) !== KEYS.length + 1); // a request is counted after its response
   expect(await metric(server, "minio_node_drive_total{")).toBe(4);
 
   const first = server.log().find((line) => line.event === "worker process serving" && line["process"] === 0);
@@ -57,7 +62,7 @@ test("two processes are one server, survive a crash of one, end with their super
   // The client's idle connections to the old process fail once, and the other process may still have to reconnect.
   for (const key of KEYS) while ((await client.get(key)).text !== key) await Bun.sleep(20);
   while ((await metric(server, "sherd_worker_restarts_total")) !== 1);
-  while ((await metric(server, puts)) !== KEYS.length);
+  while ((await metric(server, puts)) !== KEYS.length + 1);
 
   const workers = server.children();
   expect(workers).toHaveLength(2);

@@ -8,11 +8,17 @@
 import { HASH_BYTES } from "../../codec/bitrot.ts";
 import { assert } from "../../core/assert.ts";
 import type { Client } from "../../core/client-queue.ts";
-import { bad } from "../../core/fan-out.ts";
+import { bad, good } from "../../core/fan-out.ts";
 import type { Block } from "../../core/memory/block-pool.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
-import { type DriveError, type DriveOutcome, type ObjectPath, whenBuffersFreed } from "../../storage/drive/drive.ts";
+import {
+  type DriveError,
+  type DriveOutcome,
+  type LocalAccess,
+  type ObjectPath,
+  whenBuffersFreed,
+} from "../../storage/drive/drive.ts";
 import { step } from "../../sys/disk.ts";
 import { KeptFile } from "../../sys/kept-file.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -392,14 +398,18 @@ class BlockRun {
     const count = pieces.length;
     const start = this.offsetOf(shard, 0);
     const stride = this.offsetOf(shard, 1) - start;
-    if (drive.local === null) {
+    const askOwner = (): Promise<DriveOutcome<void>> => {
       const slotOf = (n: number): Uint8Array => bytes.subarray(start + n * stride, start + n * stride + shardBytes);
       const frames = pieces.map((_, n) => ({ slot: slotOf(n), offset: (block + n) * frameBytes, withoutHash: true }));
       return drive.readFrames(file, frames);
-    }
+    };
+    const reader = drive.state === "ok" ? drive.shardReader : undefined;
+    if (drive.local === null && reader === undefined) return askOwner();
     const hashes = bytes.subarray(count * (this.slots * shardBytes + shard * HASH_BYTES));
     const [shards, offset] = [bytes.subarray(start), block * frameBytes];
-    return drive.local.readRun(file, { hashes, shards, stride, shardBytes, offset, count, kept: files[shard] });
+    const run = { hashes, shards, stride, shardBytes, offset, count, kept: files[shard] };
+    if (reader === undefined) return (drive.local as LocalAccess).readRun(file, run);
+    return reader.readRun(file, run).then((read) => (read.ok ? (read.value ? good(undefined) : askOwner()) : read));
   }
 
   /** Computes the wanted shards that were not read. */

@@ -224,6 +224,12 @@ export interface ShardFile extends ObjectPath {
   readonly part: number;
 }
 
+/** Reads the shard files of a drive without its owner. */
+export interface ShardReader {
+  /** Like `LocalAccess.readRun`. False: it has failed or declined, and the caller should ask the owner. */
+  readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<boolean>>;
+}
+
 export interface DirectoryEntry {
   readonly name: string;
   readonly isDirectory: boolean;
@@ -448,6 +454,8 @@ export interface Drive extends DriveCalls {
   readonly node?: DriveNode;
   /** The failure domain of a remote drive: the name of its machine, or "" for this one. Default: its `node`. */
   readonly host?: string | undefined;
+  /** Set if another process of this node owns the drive. */
+  readonly shardReader?: ShardReader | undefined;
   /** null = the drive is in another thread or node. */
   readonly local: LocalAccess | null;
   /** The calls for maintenance. */

@@ -1,0 +1,47 @@
+/**
+ * SiblingShards reads the shard files of a drive that another process of this node owns, without an RPC (ADR 0114).
+ * That is safe because a shard file never changes, and the reader holds its key at the owner. Everything else, and
+ * every verdict on the drive, is left to the owner.
+ */
+import { bad, good } from "../../core/fan-out.ts";
+import type { Clock } from "../../sys/clock.ts";
+import { type Disk, step } from "../../sys/disk.ts";
+import { DriveError, type DriveOutcome, type FrameRun, type ShardFile, type ShardReader } from "../drive/drive.ts";
+import { storedAs } from "../drive/key-path.ts";
+import { WAIT_MS } from "../drive/wait-limits.ts";
+
+export class SiblingShards implements ShardReader {
+  /** Reads that have exceeded their deadline and not ended. Each occupies a thread, so no more are started. */
+  private overdue = 0;
+
+  constructor(
+    private readonly disk: Disk,
+    private readonly root: string,
+    private readonly clock: Clock,
+  ) {}
+
+  readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<boolean>> {
+    if (this.overdue > 0) return Promise.resolve(good(false));
+    const { promise, resolve, reject } = Promise.withResolvers<DriveOutcome<boolean>>();
+    const reading = this.read(file, run);
+    const cancel = this.clock.after(WAIT_MS.call, () => {
+      const error = new DriveError("Timeout", `${this.root}: data transfer timed out after ${WAIT_MS.call} ms`);
+      this.overdue++;
+      error.buffersFreed = reading.then(() => void this.overdue--);
+      resolve(bad(error));
+    });
+    reading.then((errno) => {
+      cancel();
+      resolve(good(errno === 0));
+    }, reject);
+    return promise;
+  }
+
+  private async read(file: ShardFile, run: FrameRun): Promise<number> {
+    const { bucket, path } = storedAs(file);
+    const shard = `${this.root}/${bucket}/${path}/${file.dataDir}/part.${file.part}`;
+    const read = step.readFrames(run.hashes, run.shards, run);
+    if (run.kept !== undefined) return await run.kept.run(this.disk, shard, read);
+    return (await this.disk.run([step.openRead(shard), read])).error;
+  }
+}
