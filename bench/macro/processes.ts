@@ -1,7 +1,7 @@
 /**
  * One node with 1, 2, 4 and 8 processes, over TLS: the rate, the CPU time per operation, and the share of the busiest
  * thread. From the last two it computes the rate that more cores allow.
- * `bun bench/macro/processes.ts [--processes 1,2,4,8] [--drives 16] [--seconds 3] [--where DIR] BINARY`.
+ * `bun bench/macro/processes.ts [--processes 1,2,4,8] [--drives 16] [--seconds 2] [--where DIR] BINARY`.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -15,7 +15,7 @@ const { values, positionals } = parseArgs({
   options: {
     processes: { type: "string", default: "1,2,4,8" },
     drives: { type: "string", default: "16" },
-    seconds: { type: "string", default: "3" },
+    seconds: { type: "string", default: "2" },
     where: { type: "string", default: "/var/tmp" },
   },
 });
@@ -42,9 +42,9 @@ function put(kind: keyof typeof OBJECTS, body: Payload): Workload["call"] {
 }
 
 const WORKLOADS: readonly Workload[] = [
-  { name: "GET 4 KiB", clients: 32, warmUp: 5_000, call: get("small", SMALL) },
-  { name: "GET 16 MiB", clients: 4, warmUp: 16, call: get("large", LARGE) },
-  { name: "PUT 4 KiB", clients: 32, warmUp: 1_500, call: (n) => ({ method: "PUT", path: `/bench/${n}`, body: SMALL }) },
+  { name: "GET 4 KiB", clients: 32, warmUp: 4_000, call: get("small", SMALL) },
+  { name: "GET 16 MiB", clients: 12, warmUp: 12, call: get("large", LARGE) },
+  { name: "PUT 4 KiB", clients: 32, warmUp: 1_000, call: (n) => ({ method: "PUT", path: `/bench/${n}`, body: SMALL }) },
 ];
 
 function processTree(pid: number): number[] {
@@ -100,7 +100,9 @@ async function run(processes: number, cwd: string): Promise<void> {
     env: { SHERD_ROOT_USER: KEYS.accessKey, SHERD_ROOT_PASSWORD: KEYS.secretKey },
     stdout: Bun.file(join(cwd, "log")),
   });
-  const client = new Client({ endpoint: new URL(`https://${address}`), ...KEYS, signsPayload: false, ca });
+  const connect = (): Client =>
+    new Client({ endpoint: new URL(`https://${address}`), ...KEYS, signsPayload: false, ca });
+  let client = connect();
   try {
     while (!readFileSync(join(cwd, "log"), "utf8").includes('"listening"') && server.exitCode === null)
       await Bun.sleep(50);
@@ -110,7 +112,12 @@ async function run(processes: number, cwd: string): Promise<void> {
       ...Array.from({ length: OBJECTS.large }, (_, n) => put("large", LARGE)(n)),
     ];
     await load(client, 16, Number.POSITIVE_INFINITY, () => fill.pop() ?? null);
-    for (const workload of WORKLOADS) await measure(client, server.pid, processes, workload);
+    for (const workload of WORKLOADS) {
+      // A client reuses its most recent connections, which are all to the process that finished last.
+      client.close();
+      client = connect();
+      await measure(client, server.pid, processes, workload);
+    }
     const bytes = processTree(server.pid).reduce((sum, pid) => sum + usageOf(pid).anonymousBytes, 0);
     console.error(`${processes} processes hold ${Math.round(bytes / 2 ** 20)} MiB of anonymous memory`);
   } finally {

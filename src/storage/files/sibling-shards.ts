@@ -27,7 +27,9 @@ export class SiblingShards implements ShardReader {
     const cancel = this.clock.after(WAIT_MS.call, () => {
       const error = new DriveError("Timeout", `${this.root}: data transfer timed out after ${WAIT_MS.call} ms`);
       this.overdue++;
-      error.buffersFreed = reading.then(() => void this.overdue--);
+      error.buffersFreed = reading.then(() => {
+        this.overdue--;
+      });
       resolve(bad(error));
     });
     reading.then((errno) => {
