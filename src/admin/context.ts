@@ -11,8 +11,10 @@ import type { Pools } from "../erasure/pools/pools.ts";
 import type { Notifier } from "../events/notifier.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import type { PasswordEnvelope } from "../iam/password-envelope.ts";
+import type { TestProvider } from "../iam/provider-test.ts";
 import type { StsProviders } from "../iam/sts.ts";
 import type { ObjectContext } from "../object/context/context.ts";
+import type { Activity } from "../observe/history/activity.ts";
 import type { MetricHistory } from "../observe/history/metric-history.ts";
 import type { Observers } from "../observe/live/observers.ts";
 import type { Log } from "../observe/log.ts";
@@ -48,6 +50,7 @@ export interface AdminContext {
   readonly takeover: TakeoverReport;
   readonly observers: Observers;
   readonly status: SharedResult<StatusSummary>;
+  readonly activity: Activity;
   readonly samples: NodeSamples;
   readonly speedTests: SpeedTests;
   readonly log: Log;
@@ -60,6 +63,7 @@ export interface AdminContext {
   /** Sends requests to other deployments. */
   readonly transport: Transport;
   readonly providers: StsProviders;
+  readonly testProvider: TestProvider;
   /** Stops this process after the response. For "restart" it is started again. */
   readonly control: (action: "restart" | "stop") => void;
 }

@@ -32,8 +32,9 @@ import {
   setConfig,
 } from "./config-operations.ts";
 import { bucketSizes, keyUses, policyHistory, takeoverReport } from "./diagnostics/console-operations.ts";
-import { metricHistory } from "./diagnostics/history-operation.ts";
+import { bucketTraffic, metricHistory, storeEvents } from "./diagnostics/history-operation.ts";
 import { inspectKey } from "./diagnostics/inspect-operation.ts";
+import { listQuarantine } from "./diagnostics/quarantine-operation.ts";
 import { realtimeMetrics } from "./diagnostics/realtime-metrics.ts";
 import { statusSummary } from "./diagnostics/status-collector.ts";
 import { AdminError } from "./errors.ts";
@@ -49,7 +50,7 @@ import {
   listServiceAccounts,
 } from "./identities/access-keys.ts";
 import { exportIam, importIam, importIamV2 } from "./identities/iam-export.ts";
-import { deleteIdpConfig, getIdpConfig, listIdpConfigs, setIdpConfig } from "./identities/idp-config.ts";
+import { deleteIdpConfig, getIdpConfig, listIdpConfigs, setIdpConfig, testIdpConfig } from "./identities/idp-config.ts";
 import {
   addCannedPolicy,
   changePolicies,
@@ -174,6 +175,9 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "sherd/policy-history", "GetPolicy", policyHistory),
   op("GET", "sherd/takeover", "ServerInfo", takeoverReport),
   op("GET", "sherd/inspect", "InspectData", inspectKey),
+  op("GET", "sherd/bucket-traffic", own, bucketTraffic),
+  op("GET", "sherd/events", "ConsoleLog", storeEvents),
+  op("GET", "sherd/quarantine", "Heal", listQuarantine),
 
   op("PUT", "site-replication/add", "SiteReplicationAdd", addSiteReplication),
   op("GET", "site-replication/info", "SiteReplicationInfo", siteReplicationInfo),
@@ -212,6 +216,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "idp-config/*/*", "ConfigUpdate", getIdpConfig),
   op("PUT", "idp-config/*/*", "ConfigUpdate", setIdpConfig("add")),
   op("POST", "idp-config/*/*", "ConfigUpdate", setIdpConfig("update")),
+  op("POST", "idp-config/*/*/test", "ConfigUpdate", testIdpConfig),
   op("DELETE", "idp-config/*/*", "ConfigUpdate", deleteIdpConfig),
 
   op("PUT", "add-user", own, addUser),

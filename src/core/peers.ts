@@ -50,6 +50,10 @@ export const PEER_TOPIC = {
   speedFiller: 93,
   /** Fetches the last hour of the node's metric history. */
   recentMetrics: 110,
+  /** Fetches the events that the node has logged since it started. */
+  recentEvents: 118,
+  /** Fetches the last hour of the node's traffic by bucket. */
+  recentBucketTraffic: 119,
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 

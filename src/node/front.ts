@@ -11,6 +11,7 @@ import type { Notifier } from "../events/notifier.ts";
 import type { HttpHandler } from "../http/server.ts";
 import { LoginLimiter } from "../iam/login-limiter.ts";
 import type { ObjectContext } from "../object/context/context.ts";
+import type { Activity } from "../observe/history/activity.ts";
 import type { MetricHistory } from "../observe/history/metric-history.ts";
 import type { Observers } from "../observe/live/observers.ts";
 import type { Metrics } from "../observe/metrics.ts";
@@ -55,6 +56,7 @@ export interface FrontOptions {
   readonly history: MetricHistory;
   readonly takeover: TakeoverReport;
   readonly observers: Observers;
+  readonly activity: Activity;
   readonly replicator: Replicator;
   readonly sites: SiteReplication;
   readonly runtime: Runtime;
@@ -162,6 +164,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       history: shared.history,
       takeover: shared.takeover,
       observers: shared.observers,
+      activity: shared.activity,
       log: runtime.log,
       speedTests: speedTestsOf(store, objects, () => shared.observers.feeds.isStopped),
       ...diagnosticsOf({ store, jobs: shared.maintenance.jobs, host: options.address.host, clock }),

@@ -5,8 +5,8 @@ import { usableSpaceOf } from "../erasure/pools/set-space.ts";
 import type { KeyUse } from "../iam/key-use.ts";
 import { bucketSizeRecorder } from "../observe/history/bucket-sizes.ts";
 import { MetricHistory } from "../observe/history/metric-history.ts";
-import type { Sample } from "../observe/history/series.ts";
-import type { ApiCounter, RequestCounters } from "../observe/request-counters.ts";
+import { requestTotals } from "../observe/history/request-totals.ts";
+import type { RequestCounters } from "../observe/request-counters.ts";
 import { processCpuSeconds, residentBytes } from "../sys/machine.ts";
 import type { OpenedStore, Runtime } from "./open-store.ts";
 
@@ -33,23 +33,6 @@ export function openHistory(
   });
   history.start();
   return history;
-}
-
-function requestTotals({ apis, bytesIn, bytesOut }: RequestCounters): Sample {
-  const sum = (field: keyof Omit<ApiCounter, "slots">, names = /./): number =>
-    [...apis].reduce((total, [name, counter]) => total + (names.test(name) ? counter[field] : 0), 0);
-  return {
-    requests: sum("total"),
-    reads: sum("total", /^(Get|Head)Object$/),
-    writes: sum("total", /^((Put|Post|Copy|Append)Object|UploadPart(Copy)?)$/),
-    lists: sum("total", /^ListObject/),
-    deletes: sum("total", /^DeleteObjects?$/),
-    clientErrors: sum("errors4xx"),
-    serverErrors: sum("errors5xx"),
-    firstByteSeconds: sum("seconds"),
-    sentBytes: bytesOut,
-    receivedBytes: bytesIn,
-  };
 }
 
 function mean(values: readonly number[]): number {

@@ -14,6 +14,7 @@ import { IamStore } from "../iam/iam-store.ts";
 import { ldapOptions } from "../iam/ldap.ts";
 import { OpenIdProviders, openIdConfig } from "../iam/openid.ts";
 import { PasswordEnvelope } from "../iam/password-envelope.ts";
+import { providerTest, type TestProvider } from "../iam/provider-test.ts";
 import type { StsProviders } from "../iam/sts.ts";
 import type { Kms } from "../kms/kms.ts";
 import type { Log } from "../observe/log.ts";
@@ -25,8 +26,7 @@ import { ldapDirectory } from "../sys/net/ldap-directory.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import type { Rng } from "../sys/rng.ts";
 
-const PROVIDER_MS = 10_000;
-const PROVIDER_BYTES_MAX = 1024 * 1024;
+const PROVIDER_LIMITS = { timeoutMs: 10_000, bytesMax: 1024 * 1024 };
 
 export interface IdentitiesOptions {
   readonly pools: Pools;
@@ -50,6 +50,7 @@ export interface IdentitiesOptions {
 export interface OpenedIdentities {
   readonly iam: IamStore;
   readonly providers: StsProviders;
+  readonly testProvider: TestProvider;
   readonly config: ConfigStore;
   readonly envelope: PasswordEnvelope;
   /**
@@ -89,6 +90,7 @@ export async function openIdentities(parts: IdentitiesOptions): Promise<OpenedId
   return {
     iam,
     providers,
+    testProvider: providerTest(fetchJson(PROVIDER_LIMITS, parts.trust), parts.trust, clock),
     config,
     envelope,
     wantsRestart,
@@ -107,7 +109,7 @@ function hasNone({ openId, ldap, certificates }: StsProviders): boolean {
 
 /** Opens the configured identity providers. If their configuration cannot be read, there are none until a restart. */
 async function openProviders(config: ConfigStore, { clock, log, trust }: IdentitiesOptions): Promise<StsProviders> {
-  const fetcher = fetchJson({ timeoutMs: PROVIDER_MS, bytesMax: PROVIDER_BYTES_MAX }, trust);
+  const fetcher = fetchJson(PROVIDER_LIMITS, trust);
   try {
     const openId = [...(await config.effective("identity_openid"))].map(([name, values]) => openIdConfig(name, values));
     const configs = openId.filter((one) => one !== null);

@@ -37,6 +37,7 @@ import { addLdapReview } from "./ldap-review-job.ts";
 import { Maintenance } from "./maintenance.ts";
 import { memoryBudget } from "./memory-budget.ts";
 import { metricSources, storeFacts } from "./metric-sources.ts";
+import { openActivity } from "./open-activity.ts";
 import { openEvents } from "./open-events.ts";
 import { openHistory } from "./open-history.ts";
 import { openIdentities } from "./open-identities.ts";
@@ -261,12 +262,13 @@ type Sockets = Pick<HttpServerOptions, "tls" | "calls" | "sendBulk" | "work" | "
 
 /** Starts serving the S3 port, the console and SFTP. Returns them as one server. */
 function openPorts(
-  front: Omit<FrontOptions, "history">,
+  front: Omit<FrontOptions, "history" | "activity">,
   endpoints: readonly string[],
   open: ServerListener["open"],
   sockets: Sockets,
 ): Pick<RunningServer, "port" | "stop"> & Pick<RunningSherd, "consoleUrl" | "inspectCertificates"> {
   const { options, identities, maintenance, store } = front;
+  const activity = openActivity(store, front.metrics.requests, front.observers, front.runtime);
   const webConsole = new ConsoleListener({
     ...sockets,
     ...{ options, endpoints, identities, scheme: front.scheme, deploymentId: store.pools.options.deploymentId },
@@ -278,7 +280,7 @@ function openPorts(
   });
   const history = openHistory(store, front.metrics.requests, identities.iam.keyUse, front.runtime);
   const handlerAt = (port: number): HttpHandler =>
-    webConsole.redirecting(maintenance.load.counted(frontOf({ ...front, history }, port)));
+    webConsole.redirecting(maintenance.load.counted(frontOf({ ...front, history, activity }, port)));
   const s3 = open(handlerAt, identities.providers.certificates);
   webConsole.start(s3);
   sockets.sftp?.serve({ ...identities, origin: `${front.scheme}://${reachableHost(options.address)}:${s3.port}` });
@@ -297,7 +299,7 @@ function openPorts(
       await sockets.sftp?.stop();
       const finished = await Promise.all([s3.stop(timeoutMs), webConsole.stop(timeoutMs)]);
       watch?.stop();
-      await history.stop();
+      await Promise.all([history.stop(), activity.stop()]);
       return finished.every(Boolean);
     },
   };

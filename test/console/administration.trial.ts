@@ -4,13 +4,15 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { SECRET, ServerProcess, USER } from "../cluster/server-process.ts";
+import { startLdapServer } from "../s3/ldap-server.ts";
 import { callAt } from "../s3/server.ts";
 import { button, clicks, consoleUrlOf, inspect, link, sees, useConsole, WITH_CONSOLE } from "./harness.ts";
-import { fill, menuItem } from "./operations.ts";
+import { createUser, fill, menuItem } from "./operations.ts";
 
 const web = useConsole({ endpoints: ["./old{1...4}", "./new{1...4}"], env: { MINIO_DEFAULT_BUCKETS: "reports" } });
 
 test("the trace shows a refused request with its reason, and the log shows the start", async () => {
+  const keys = { ...(await createUser(web, "reader", "readonly")), region: "us-east-1" };
   const page = await web.open("/trace");
   const row = page.getByRole("row").filter({ hasText: "/reports/<b>.pdf" }).first();
   // The stream has no history, so the request is repeated until the page has subscribed.
@@ -19,10 +21,17 @@ test("the trace shows a refused request with its reason, and the log shows the s
     await web.s3("GET", "/reports/%3Cb%3E.pdf", { anonymous: true });
     await Bun.sleep(100);
   }
+  await web.s3("PUT", "/reports/denied.pdf", { keys, body: "figures" });
+  await sees(page, "/reports/denied.pdf");
   await button(page, "Pause").click();
   await inspect(page, "trace");
   await row.click();
   await sees(page.getByRole("dialog"), /^AccessDenied/);
+  await sees(page.getByRole("dialog"), "The request has no key, and the bucket's policy does not make this public.");
+  await button(page, "Close").click();
+  await page.getByText("/reports/denied.pdf").click();
+  await sees(page, "It needs s3:PutObject on reports/denied.pdf. No policy of reader allows that.");
+  await inspect(page, "trace-denied");
   await button(page, "Close").click();
   await link(page, "Logs").click();
   await fill(page, { "Text or node": "created reports" });
@@ -95,6 +104,44 @@ test("a batch job is started from its definition", async () => {
   await button(page, "Start").click();
   await sees(page.getByRole("table", { name: "Batch jobs" }), "expire");
   await inspect(page, "batch-jobs");
+});
+
+test("a provider is tested before the restart, edited and removed, and a change is applied again", async () => {
+  const lookup = { dn: "cn=lookup,dc=example", password: "lookup-password", attributes: {} };
+  const ldap = await startLdapServer([
+    lookup,
+    { dn: "uid=alice,dc=example", password: "", attributes: { uid: ["alice"] } },
+  ]);
+  await using _ = { [Symbol.asyncDispose]: async () => await ldap.stop() };
+  const search = "user_dn_search_base_dn=dc=example user_dn_search_filter=(uid=%s)";
+  await web.admin.call("PUT", "set-config-kv", {
+    sealed: `identity_ldap server_addr=${ldap.address} server_insecure=on lookup_bind_dn=${lookup.dn} lookup_bind_password=wrong ${search}`,
+  });
+  const page = await web.open("/settings");
+  const dialog = page.getByRole("dialog");
+  const testAlice = async () => {
+    await menuItem(page, "Actions for identity_ldap", "Test");
+    await fill(page, { "User to look up": "alice" });
+    await button(dialog, "Test").click();
+  };
+  await testAlice();
+  await sees(dialog, "InvalidCredentials");
+  await button(page, "Close").click();
+  await menuItem(page, "Actions for identity_ldap", "Edit");
+  await fill(page, { lookup_bind_password: lookup.password });
+  await button(page, "Save").click();
+  await testAlice();
+  await sees(dialog, "Found uid=alice,dc=example");
+  await button(page, "Close").click();
+  await menuItem(page, "Actions for identity_ldap", "Remove");
+  await button(dialog, "Remove").click();
+  await sees(page, "Only the server's own users can sign in.");
+
+  await link(page, "Backup").click();
+  await button(page.getByRole("row").filter({ hasText: ldap.address }), "Apply again").click();
+  await button(dialog, "Apply").click();
+  await link(page, "General").click();
+  await sees(page.getByRole("table", { name: "Sign-in providers" }), ldap.address);
 });
 
 test("task 14: a setting is changed and the server restarted in four clicks", async () => {

@@ -1,14 +1,17 @@
 /** Health and Metrics, while a drive and a node are taken away. */
 import { expect, test } from "bun:test";
-import { renameSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { type History, type Sample, SERIES_NAMES } from "../../src/observe/history/series.ts";
+import type { StatusSummary } from "../../src/observe/status-summary.ts";
+import { evaluateStatus } from "../../src/observe/status-verdict.ts";
 import { NodeProcesses } from "../cluster/node-processes.ts";
 import { button, consoleUrlOf, inspect, link, sees, useConsole, WITH_CONSOLE } from "./harness.ts";
-import { createUser, replaceResponse } from "./operations.ts";
+import { createUser, fill, replaceResponse } from "./operations.ts";
 
-const web = useConsole({ endpoints: ["./d{1...8}"] });
+const web = useConsole({ endpoints: ["./d{1...8}"], flags: ["--scrub-days", "0"] }); // a scrub could heal first
 const [DAY_MS, TIB] = [86_400_000, 2 ** 40];
 
 /** A store of 350 TiB that has run for months. It has 243 TiB now, grows by one a day, and rebuilds a drive. */
@@ -56,7 +59,7 @@ test("tasks 1 and 10: the state needs no click, and the drive to replace needs o
   renameSync(join(web.folder, "d3-broken"), join(web.folder, "d3"));
   await page.getByRole("heading", { name: "All data is safe." }).waitFor();
   await sees(page, "The forecast needs seven days of history.");
-  await page.getByRole("region", { name: "Recent events" }).getByRole("listitem").first().waitFor();
+  await sees(page.getByRole("region", { name: "Recent events" }), /d3/);
 });
 
 test("task 11: the forecast needs one click, and a rebuild shows its progress", async () => {
@@ -76,6 +79,15 @@ test("task 11: the forecast needs one click, and a rebuild shows its progress", 
   await inspect(page, "metrics");
   await button(page, "Memory as a table").click();
   await sees(page.getByRole("dialog"), "minio_node_process_resident_memory_bytes");
+  await button(page, "Close").click();
+
+  await web.s3("PUT", "/busy");
+  await web.s3("PUT", "/busy/a", { body: "text" });
+  await button(page, "1 day").click();
+  await link(page.getByRole("table", { name: "Buckets" }), "busy").click();
+  await button(page, "Memory as a table").waitFor({ state: "detached" });
+  await button(page, "Requests as a table").click();
+  await sees(page.getByRole("dialog"), "minio_bucket_requests_total");
 });
 
 test("a node that is taken away is named, and the others go on reporting", async () => {
@@ -90,7 +102,7 @@ test("a node that is taken away is named, and the others go on reporting", async
 
   await nodes.node(3).kill();
   await sees(page, `Node ${nodes.hostOf(3)}:${nodes.port} is offline, with 2 drives.`);
-  await sees(rowOf(3), "Offline");
+  await sees(rowOf(3), /Offline since \w+ at/);
   await page
     .getByRole("link", { name: `${nodes.hostOf(3)}:${nodes.port}: Node offline` })
     .nth(1)
@@ -107,4 +119,78 @@ test("without the permission, only the state is shown", async () => {
   await sees(page, "You need the permission admin:ServerInfo.");
   await sees(page.locator(".state"), /^All data is/);
   expect(await link(page, "Metrics").count()).toBe(0);
+});
+
+test("of 64 sets, those in trouble come first, and the others are folded by pool", async () => {
+  const page = await web.open("/");
+  await replaceResponse<StatusSummary>(page, "sherd/summary", (real) => {
+    const healthy = { drives: 16, parity: 4, online: 16, rebuilding: 0, writeTolerance: 4, readTolerance: 4 };
+    const weak = { ...healthy, online: 15, writeTolerance: 3, readTolerance: 3 };
+    const sets = Array.from({ length: 64 }, (_, i) => ({ ...(i > 57 ? weak : healthy), pool: i >> 5, set: i % 32 }));
+    const drives = sets.slice(58).map(({ pool, set }) => ({
+      ...{ pool, set, position: 3, endpoint: `/mnt/d${set}`, path: `/mnt/d${set}`, node: "" },
+      ...{ state: "offline" as const, reason: "", progress: null },
+    }));
+    const facts = { ...real, sets, drives };
+    return { ...facts, ...evaluateStatus(facts) };
+  });
+  await link(page, "Health").click();
+  await sees(page, "Pool 1 32 more sets, all healthy");
+  const titles = page.getByRole("region", { name: "Erasure sets" }).getByRole("heading");
+  expect(await titles.allTextContents()).toEqual([27, 28, 29, 30].map((set) => `Pool 2, set ${set}`));
+  await inspect(page, "health-64-sets");
+  await page.getByText("28 more sets, 2 not healthy").click();
+  await sees(page, "Pool 2, set 26");
+  await button(page, "Show all 6").click();
+  await sees(page, "Drive /mnt/d31 (pool 2, set 32) is offline.");
+});
+
+/** Overwrites the start of an object's shard on each of these drives. */
+async function corrupt(path: string, drives: readonly number[]): Promise<void> {
+  for (const drive of drives) {
+    const shards = () => [...new Bun.Glob(`d${drive}${path}/*/part.1`).scanSync({ cwd: web.folder, absolute: true })];
+    while (shards().length === 0) await Bun.sleep(20); // a write is acknowledged before the slowest drives have it
+    for (const file of shards()) writeFileSync(file, randomBytes(64), { flag: "r+" });
+  }
+}
+
+// Last, because the store does not recover from it.
+test("a speed test runs, damage is healed by hand, and what cannot be healed is listed", async () => {
+  await web.s3("PUT", "/scans");
+  for (const key of ["a b.tif", "lost.tif"])
+    await web.s3("PUT", `/scans/${key.replace(" ", "%20")}`, { body: randomBytes(2 ** 21) });
+  await corrupt("/scans/a b.tif", [2]);
+  await corrupt("/scans/lost.tif", [1, 2, 3, 4, 5]);
+  const quarantined = join(web.folder, "d1/.minio.sys/sherd/quarantine/00112233aabbccdd");
+  mkdirSync(quarantined, { recursive: true });
+  writeFileSync(join(quarantined, "xl.meta"), "XL2 ");
+  const version = { bucket: "scans", path: "half.tif", versionId: "null", movedNs: "1700000000000000000" };
+  writeFileSync(join(quarantined, "version.json"), JSON.stringify(version));
+
+  const page = await web.open("/health");
+  await button(page, "Speed test").click();
+  await page.getByLabel("Object size").selectOption("4.00 KiB");
+  await page.getByLabel("Duration").selectOption("1 second");
+  await button(page, "Start").click();
+  await sees(page.getByRole("table", { name: "Results" }), "Read");
+  await inspect(page, "speed-test");
+  await button(page, "Close").click();
+
+  await button(page, "Check and heal").click();
+  await fill(page, { "Bucket, folder or object": "no-such-bucket" });
+  await button(page, "Start").click();
+  await sees(page.getByRole("dialog"), "does not exist");
+  await fill(page, { "Bucket, folder or object": "scans" });
+  await button(page, "Start").click();
+  await sees(page.getByRole("dialog"), /^Finished$/);
+  await sees(page.getByRole("row").filter({ hasText: "scans/a b.tif" }), "Healed");
+  await inspect(page, "heal");
+  await button(page, "Close").click();
+
+  await button(page, "Show lost versions").click();
+  await link(page, "scans/lost.tif").waitFor();
+  await button(page, "Close").click();
+  await button(page, "Show quarantine").click();
+  await sees(page.getByRole("row").filter({ hasText: "scans/half.tif" }), "00112233aabbccdd");
+  await inspect(page, "quarantine");
 });

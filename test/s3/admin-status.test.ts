@@ -84,3 +84,15 @@ test("status names the drives that are gone, and both commands work without a qu
   expect(await sherd("status")).toEqual({ code: 4, text: expect.stringContaining("reads need 1 more drive") });
   expect(await copiesOf("key=large")).toEqual(["offline", "offline", "offline", "ok"]);
 });
+
+test("events, the quarantine and the traffic by bucket need permissions, and refuse bad parameters", async () => {
+  await root.call("PUT", "add-user", {
+    query: "accessKey=bob",
+    sealed: { secretKey: "bob-secret-key", status: "enabled" },
+  });
+  const bob = new AdminClient(s3, "bob", "bob-secret-key");
+  for (const path of ["sherd/events", "sherd/quarantine", "sherd/bucket-traffic"])
+    expect([(await bob.call("GET", path)).status, (await root.call("GET", path)).status]).toEqual([403, 200]);
+  expect((await root.call("GET", "sherd/events", { query: "limit=1001" })).status).toBe(400);
+  expect((await root.call("GET", "sherd/bucket-traffic", { query: "seconds=700000" })).status).toBe(400);
+});

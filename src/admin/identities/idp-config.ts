@@ -2,7 +2,7 @@
 
 import { DEFAULT_TARGET } from "../../settings/config-table.ts";
 import { variableOf } from "../../settings/config-text.ts";
-import { type AdminCall, type AdminReply, emptyReply } from "../call.ts";
+import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "../call.ts";
 import { needsEverything } from "../config-operations.ts";
 import { AdminError } from "../errors.ts";
 import { demandEverything } from "../rights.ts";
@@ -70,4 +70,14 @@ export async function deleteIdpConfig(call: AdminCall): Promise<AdminReply> {
   const { subSystem, name } = providerOf(call);
   await call.context.config.reset(name === DEFAULT_TARGET ? subSystem : `${subSystem}:${name}`, needsEverything(call));
   return emptyReply();
+}
+
+/** Contacts a provider as it is stored, which may be before the restart that puts it into effect. */
+export async function testIdpConfig(call: AdminCall): Promise<AdminReply> {
+  demandEverything(call);
+  const { type, subSystem, name } = providerOf(call);
+  const values = (await call.context.config.effective(subSystem)).get(name);
+  if (values === undefined || (values.get(MAIN_KEY[type] as string) ?? "") === "")
+    throw new AdminError("XMinioAdminConfigIDPCfgNameDoesNotExist", "No such provider is configured.");
+  return jsonReply(await call.context.testProvider(type, values, call.optional("user")));
 }

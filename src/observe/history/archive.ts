@@ -74,21 +74,29 @@ export class HistoryArchive {
 }
 
 function pathOf(node: number, { name, chunkMs, chunks }: Resolution, timeMs: number): string {
-  return `${FOLDER}/${node}/${name}-${Math.floor(timeMs / chunkMs) % chunks}.json`;
+  return `${nodeFolder(node)}/${name}-${Math.floor(timeMs / chunkMs) % chunks}.json`;
 }
 
-/** An unreadable document counts as empty, and the next point replaces it. */
-function pointsOf(bytes: Uint8Array | null): Point[] {
-  if (bytes === null) return [];
+/** Returns the folder of a node's documents. */
+export function nodeFolder(node: number): string {
+  return `${FOLDER}/${node}`;
+}
+
+/** Returns null for a document that is missing or unreadable. It counts as empty, and the next write replaces it. */
+export function parsedDocument<T>(bytes: Uint8Array | null, schema: z.ZodType<T>): T | null {
   try {
-    const { names, rows } = CHUNK.parse(JSON.parse(Buffer.from(bytes).toString()));
-    const columns = SERIES_NAMES.map((name) => [name, names.indexOf(name)] as const).filter(([, at]) => at >= 0);
-    return rows.map((row) => {
-      const sample: Sample = {};
-      for (const [name, at] of columns) if (row[at + 1] != null) sample[name] = row[at + 1] as number;
-      return [row[0] ?? 0, sample];
-    });
+    return bytes === null ? null : schema.parse(JSON.parse(Buffer.from(bytes).toString()));
   } catch {
-    return [];
+    return null;
   }
+}
+
+function pointsOf(bytes: Uint8Array | null): Point[] {
+  const { names = [], rows = [] } = parsedDocument(bytes, CHUNK) ?? {};
+  const columns = SERIES_NAMES.map((name) => [name, names.indexOf(name)] as const).filter(([, at]) => at >= 0);
+  return rows.map((row) => {
+    const sample: Sample = {};
+    for (const [name, at] of columns) if (row[at + 1] != null) sample[name] = row[at + 1] as number;
+    return [row[0] ?? 0, sample];
+  });
 }

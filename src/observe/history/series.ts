@@ -26,6 +26,20 @@ export const SERIES = {
 export type SeriesName = keyof typeof SERIES;
 export const SERIES_NAMES = Object.keys(SERIES) as readonly SeriesName[];
 
+/** The series that are also recorded by bucket. Stored rows have this order, so a new one goes to the end. */
+export const REQUEST_SERIES: readonly SeriesName[] = [
+  "requests",
+  "reads",
+  "writes",
+  "lists",
+  "deletes",
+  "clientErrors",
+  "serverErrors",
+  "firstByteSeconds",
+  "sentBytes",
+  "receivedBytes",
+];
+
 /** One value for each series that is known. */
 export type Sample = Partial<Record<SeriesName, number>>;
 export type Values = readonly (number | null)[];
@@ -37,6 +51,11 @@ export interface History {
   readonly series: Readonly<Record<SeriesName, Values>>;
   /** The latest sample of each node that responded, by its name. */
   readonly latest: Readonly<Record<string, Sample>>;
+}
+
+/** The response of `sherd/bucket-traffic`: the series of one bucket, and the totals of the busiest buckets. */
+export interface BucketHistory extends History {
+  readonly buckets: readonly { readonly name: string; readonly totals: Sample }[];
 }
 
 /** Returns the mean of each series over the samples that have it. */

@@ -3,6 +3,7 @@
  * fields. Source: docs/admin.md §3.10.
  */
 import { z } from "zod";
+import { EVENT_TEXTS } from "../history/events.ts";
 import { entryText, type LogFields } from "../log.ts";
 import type { Feed, Feeds } from "./feed.ts";
 
@@ -33,6 +34,8 @@ export class ServerLog {
   readonly feed: Feed<LogEntry, LogFilter>;
   /** Oldest first. */
   readonly kept: LogEntry[] = [];
+  /** The entries that are events. They are kept apart, so that a flood of other entries does not displace them. */
+  readonly events: LogEntry[] = [];
 
   constructor(feeds: Feeds, identity: NodeIdentity) {
     const isWanted = ({ node }: LogFilter): boolean =>
@@ -51,6 +54,7 @@ export class ServerLog {
     ]);
     const entry = { ...given, fields: Object.fromEntries(cut) as LogFields };
     if (this.kept.push(entry) > KEPT_ENTRIES_MAX) this.kept.shift();
+    if (EVENT_TEXTS.has(entry.event) && this.events.push(entry) > KEPT_ENTRIES_MAX) this.events.shift();
     if (this.feed.isActive) this.feed.publish(entry);
     return entry;
   }

@@ -1,6 +1,6 @@
 /** Queries for the state of the store: its summary, its nodes and drives, and its metric history. */
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
-import type { History } from "../../../observe/history/series.ts";
+import type { BucketHistory, History } from "../../../observe/history/series.ts";
 import type { StatusSummary } from "../../../observe/status-summary.ts";
 import { admin } from "./admin.ts";
 
@@ -68,5 +68,16 @@ export function useHistory(seconds: number, node = "") {
     queryFn: () => admin<History>("GET", "sherd/history", { query: { seconds: String(seconds), node } }),
     refetchInterval: seconds <= 3600 ? 10_000 : 300_000,
     placeholderData: keepPreviousData,
+  });
+}
+
+/** Queries the last `seconds` of one bucket's requests, and the totals of the busiest buckets. */
+export function useBucketTraffic(seconds: number, node: string, bucket: string, enabled: boolean) {
+  return useQuery({
+    queryKey: ["bucket-traffic", seconds, node, bucket],
+    queryFn: () =>
+      admin<BucketHistory>("GET", "sherd/bucket-traffic", { query: { seconds: String(seconds), node, bucket } }),
+    refetchInterval: seconds <= 3600 ? 10_000 : 300_000,
+    enabled,
   });
 }

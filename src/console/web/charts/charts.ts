@@ -17,6 +17,8 @@ export interface Chart {
   readonly isBytes?: boolean;
   /** The Prometheus metric with the same data. */
   readonly metric: string;
+  /** The metric by bucket. Undefined for charts of the machines. */
+  readonly bucketMetric?: string | undefined;
   readonly curves: readonly Curve[];
 }
 
@@ -39,6 +41,7 @@ export const TRAFFIC: Chart = {
   scaleMin: 1024,
   isBytes: true,
   metric: "minio_s3_traffic_sent_bytes",
+  bucketMetric: "minio_bucket_traffic_sent_bytes",
   curves: [curve("out", "a", "sentBytes"), curve("in", "b", "receivedBytes")],
 };
 
@@ -47,6 +50,7 @@ export const REQUESTS: Chart = {
   format: inUnit("/s"),
   scaleMin: 1,
   metric: "minio_s3_requests_total",
+  bucketMetric: "minio_bucket_requests_total",
   curves: [curve("in all", "a", "requests"), curve("failed", "c", "serverErrors")],
 };
 
@@ -55,6 +59,7 @@ export const FIRST_BYTE: Chart = {
   format: inUnit(" ms"),
   scaleMin: 10,
   metric: "minio_s3_requests_ttfb_seconds_distribution",
+  bucketMetric: "minio_bucket_requests_ttfb_seconds_distribution",
   curves: [
     {
       name: "on average",
@@ -83,12 +88,14 @@ export const CHARTS: readonly Chart[] = [
     ...REQUESTS,
     title: "Errors",
     metric: "minio_s3_requests_errors_total",
+    bucketMetric: "minio_bucket_requests_5xx_errors_total",
     curves: [curve("4xx", "a", "clientErrors"), curve("5xx", "c", "serverErrors")],
   },
   {
     ...FIRST_BYTE,
     title: "Drive latency",
     metric: "minio_node_drive_latency_us",
+    bucketMetric: undefined,
     curves: [curve("on the slowest drive", "a", "driveLatencyMs")],
   },
   {
@@ -103,6 +110,7 @@ export const CHARTS: readonly Chart[] = [
     title: "Memory",
     format: formatBytes,
     metric: "minio_node_process_resident_memory_bytes",
+    bucketMetric: undefined,
     curves: [curve("resident", "a", "memoryBytes")],
   },
 ];

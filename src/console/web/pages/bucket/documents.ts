@@ -26,7 +26,9 @@ export async function writeSetting(bucket: string, setting: string, xml: string 
 
 /** Returns the XML of an element, without the namespace that it inherits. */
 export function xmlOf(node: Element): string {
-  return new XMLSerializer().serializeToString(node).replace(/^(<\w+) xmlns="[^"]*"/, "$1");
+  const xml = new XMLSerializer().serializeToString(node);
+  // A parser would turn a raw carriage return into a line feed.
+  return xml.replace(/^(<\w+) xmlns="[^"]*"/, "$1").replaceAll("\r", "&#13;");
 }
 
 /** Returns the text of the first descendant with this name, or "". */

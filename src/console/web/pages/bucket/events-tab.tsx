@@ -3,14 +3,15 @@ import { Bell, Plus } from "lucide-react";
 import { useState } from "react";
 import { useRights } from "../../api/account.ts";
 import { type ServerInfo, useServerInfo } from "../../api/status.ts";
-import { childrenOf, element, textOf } from "../../api/xml.ts";
+import { childrenOf, element, parseXml, textOf } from "../../api/xml.ts";
 import { Card, OnlineTag } from "../../ui/card.tsx";
 import { Button, Name } from "../../ui/controls.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Checkbox, Field, Select } from "../../ui/fields.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
-import { changeRule, useSetting } from "./documents.ts";
+import { changeRule, useSetting, xmlOf } from "./documents.ts";
 import { RuleList, Scope } from "./rule-list.tsx";
+import { changed, replaceChildren, setText } from "./rule-xml.ts";
 
 const EVENTS: Readonly<Record<string, string>> = {
   "s3:ObjectCreated:*": "Created",
@@ -32,28 +33,29 @@ function isOnline(info: ServerInfo | undefined, arn: string): boolean | undefine
   return states[0] && states[0].status === "online";
 }
 
+function filterOf(rule: Element, name: "prefix" | "suffix"): string {
+  const found = [...rule.getElementsByTagName("FilterRule")].find((one) => textOf(one, "Name").toLowerCase() === name);
+  return textOf(found, "Value");
+}
+
+const eventsOf = (rule: Element): string[] => childrenOf(rule, "Event").map(({ textContent }) => textContent ?? "");
+/** The element with the target's ARN: Queue in a QueueConfiguration, Topic in a TopicConfiguration. */
+const arnElementOf = (rule: Element): string => rule.localName.replace("Configuration", "");
+
 export function EventsTab({ bucket }: { bucket: string }) {
   const rights = useRights();
   const denied = rights.denied("s3:PutBucketNotification", bucket);
   const info = useServerInfo(rights.may("admin:ServerInfo")).data;
   const [dialog, open] = useDialog();
   const describe = (rule: Element) => {
-    const filters = [...rule.getElementsByTagName("FilterRule")];
-    const filter = (name: string) =>
-      textOf(
-        filters.find((one) => textOf(one, "Name").toLowerCase() === name),
-        "Value",
-      );
-    const events = childrenOf(rule, "Event").map(
-      ({ textContent }) => EVENTS[textContent ?? ""]?.toLowerCase() ?? textContent,
-    );
-    const arn = textOf(rule, "Queue") || textOf(rule, "Topic") || textOf(rule, "CloudFunction");
+    const [suffix, arn] = [filterOf(rule, "suffix"), textOf(rule, arnElementOf(rule))];
+    const events = eventsOf(rule).map((event) => EVENTS[event]?.toLowerCase() ?? event);
     const state = isOnline(info, arn);
     return (
       <>
-        <Scope prefix={filter("prefix")} />
-        <Name>{filter("suffix") && ` that end in ${filter("suffix")}`}</Name>, when {events.join(" or ")}: notify{" "}
-        <b>{targetName(arn)}</b> {state !== undefined && <OnlineTag isOnline={state} />}
+        <Scope prefix={filterOf(rule, "prefix")} />
+        <Name>{suffix && ` that end in ${suffix}`}</Name>, when {events.join(" or ")}: notify <b>{targetName(arn)}</b>{" "}
+        {state !== undefined && <OnlineTag isOnline={state} />}
       </>
     );
   };
@@ -67,7 +69,7 @@ export function EventsTab({ bucket }: { bucket: string }) {
         kind="primary"
         icon={Plus}
         denied={denied}
-        onClick={() => open((close) => <NewRule bucket={bucket} arns={info?.sqsARN} onClose={close} />)}
+        onClick={() => open((close) => <RuleDialog bucket={bucket} arns={info?.sqsARN} onClose={close} />)}
       >
         Add rule
       </Button>
@@ -87,7 +89,12 @@ export function EventsTab({ bucket }: { bucket: string }) {
           ) : (
             <div className="page tab">
               <Card title="Rules" aside={add}>
-                <RuleList {...{ bucket, denied, describe }} setting="notification" rules={[...root.children]} />
+                <RuleList
+                  {...{ bucket, denied, describe }}
+                  setting="notification"
+                  rules={[...root.children]}
+                  edit={(rule, close) => <RuleDialog {...{ bucket, rule }} arns={info?.sqsARN} onClose={close} />}
+                />
               </Card>
             </div>
           )
@@ -98,36 +105,58 @@ export function EventsTab({ bucket }: { bucket: string }) {
   );
 }
 
-/** `arns` is undefined if the person may not list the targets. */
-function NewRule({ bucket, arns, onClose }: { bucket: string; arns?: readonly string[]; onClose: () => void }) {
-  const [arn, setArn] = useState(arns?.[0] ?? "");
-  const [events, setEvents] = useState(["s3:ObjectCreated:*", "s3:ObjectRemoved:*"]);
-  const [prefix, setPrefix] = useState("");
-  const [suffix, setSuffix] = useState("");
+const NEW_RULE = element("QueueConfiguration", [
+  element("Queue", ""),
+  element("Event", "s3:ObjectCreated:*"),
+  element("Event", "s3:ObjectRemoved:*"),
+]);
+
+/** Edits `rule`, or adds one. `arns` is undefined if the person may not list the targets. */
+function RuleDialog(props: { bucket: string; rule?: Element; arns?: readonly string[]; onClose: () => void }) {
+  const { bucket, arns, onClose } = props;
+  const rule = props.rule ?? parseXml(NEW_RULE);
+  const firstArn = textOf(rule, arnElementOf(rule)) || (arns?.[0] ?? "");
+  const [arn, setArn] = useState(firstArn);
+  const [events, setEvents] = useState(eventsOf(rule));
+  const [prefix, setPrefix] = useState(filterOf(rule, "prefix"));
+  const [suffix, setSuffix] = useState(filterOf(rule, "suffix"));
   const submit = async () => {
     if (events.length === 0) throw new Error("Choose at least one event.");
     const filters = Object.entries({ prefix, suffix })
       .filter(([, value]) => value !== "")
       .map(([name, value]) => element("FilterRule", [element("Name", name), element("Value", value)]));
-    const filter = filters.length === 0 ? "" : element("Filter", [element("S3Key", filters)]);
-    const to = element("QueueConfiguration", [
-      element("Queue", arn),
-      ...events.map((one) => element("Event", one)),
-      filter,
-    ]);
-    await changeRule(bucket, "notification", { to });
+    const to = changed(rule, (copy) => {
+      setText(copy, [arnElementOf(rule)], arn);
+      replaceChildren(
+        copy,
+        "Event",
+        events.map((one) => element("Event", one)),
+      );
+      replaceChildren(copy, "Filter", filters.length === 0 ? [] : [element("Filter", [element("S3Key", filters)])]);
+    });
+    await changeRule(bucket, "notification", { from: props.rule && xmlOf(props.rule), to });
   };
   return (
-    <FormDialog title="Add an event rule" action="Save rule" onSubmit={submit} onClose={onClose}>
+    <FormDialog
+      title={`${props.rule ? "Edit" : "Add"} an event rule`}
+      action="Save rule"
+      onSubmit={submit}
+      onClose={onClose}
+    >
       {arns === undefined ? (
         <Field label="Target" placeholder="arn:minio:sqs::name:webhook" mono required value={arn} onChange={setArn} />
       ) : (
-        <Select label="Target" value={arn} onChange={setArn} options={arns.map((one) => [one, targetName(one)])} />
+        <Select
+          label="Target"
+          value={arn}
+          onChange={setArn}
+          options={[...new Set([...arns, firstArn])].map((one) => [one, targetName(one)])}
+        />
       )}
-      {Object.entries(EVENTS).map(([event, text]) => (
+      {[...new Set([...Object.keys(EVENTS), ...eventsOf(rule)])].map((event) => (
         <Checkbox
           key={event}
-          label={text}
+          label={EVENTS[event] ?? event}
           checked={events.includes(event)}
           onChange={(isOn) => setEvents(isOn ? [...events, event] : events.filter((one) => one !== event))}
         />

@@ -1,11 +1,11 @@
-/** A bucket's lifecycle rules as sentences, and a form that previews what a new rule would remove. */
+/** A bucket's lifecycle rules as sentences, and a form that previews what a rule would remove. */
 import { useQuery } from "@tanstack/react-query";
 import { CalendarClock, Plus } from "lucide-react";
 import { useEffect, useState } from "react";
 import { useRights } from "../../api/account.ts";
 import { admin, adminLines } from "../../api/admin.ts";
 import { background } from "../../api/background.ts";
-import { childrenOf, element, textOf } from "../../api/xml.ts";
+import { childrenOf, element, parseXml, textOf } from "../../api/xml.ts";
 import { Card, Facts } from "../../ui/card.tsx";
 import { Button, Name, Time } from "../../ui/controls.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
@@ -13,8 +13,9 @@ import { Field, Select } from "../../ui/fields.tsx";
 import { formatBytes, formatCount, plural } from "../../ui/format.ts";
 import { Empty, Failure, Loaded } from "../../ui/states.tsx";
 import { useTiers } from "../settings/tiers.tsx";
-import { changeRule, findText, useSetting } from "./documents.ts";
-import { RuleList, Scope } from "./rule-list.tsx";
+import { changeRule, useSetting, xmlOf } from "./documents.ts";
+import { RuleList, RuleScope } from "./rule-list.tsx";
+import { changed, prefixOf, setPrefix, setText } from "./rule-xml.ts";
 
 const PREVIEW_DELAY_MS = 400;
 const EXAMPLES_SHOWN = 3;
@@ -59,7 +60,13 @@ export function LifecycleTab({ bucket }: { bucket: string }) {
           ) : (
             <div className="page tab">
               <Card title="Rules" aside={add}>
-                <RuleList {...{ bucket, denied, describe }} setting="lifecycle" rules={childrenOf(root, "Rule")} />
+                <RuleList
+                  {...{ bucket, denied, describe }}
+                  setting="lifecycle"
+                  rules={childrenOf(root, "Rule")}
+                  edit={(rule, close) => <EditRule {...{ bucket, rule }} onClose={close} />}
+                  preview={(rule) => <Preview key={rule} {...{ bucket, rule }} />}
+                />
               </Card>
               {rights.may("admin:DataUsageInfo") && <Passes bucket={bucket} />}
             </div>
@@ -77,7 +84,7 @@ function describe(rule: Element) {
     return days === "" ? `on ${textOf(action, "Date").slice(0, 10)}` : `after ${plural(Number(days), "day")}`;
   };
   const clauseOf = (action: Element): string | undefined => {
-    const kept = textOf(action, "NewerNoncurrentVersions");
+    const kept = textOf(action, "NewerNoncurrentVersions") || textOf(action, "MaxNoncurrentVersions");
     const old = kept === "" ? "old versions" : `old versions except the newest ${kept}`;
     const hasTime = /Da(ys|te)/.test([...action.children].map(({ localName }) => localName).join());
     const time = hasTime ? ` ${when(action)}` : "";
@@ -91,16 +98,10 @@ function describe(rule: Element) {
       DelMarkerExpiration: `all versions of deleted objects are removed${time}`,
     }[action.localName];
   };
-  const tags = [...rule.getElementsByTagName("Tag")].map(
-    (tag) => ` tagged ${textOf(tag, "Key")}=${textOf(tag, "Value")}`,
-  );
-  const sizes = Object.entries({ ObjectSizeGreaterThan: "larger", ObjectSizeLessThan: "smaller" })
-    .filter(([name]) => findText(rule, name) !== "")
-    .map(([name, word]) => ` ${word} than ${formatBytes(Number(findText(rule, name)))}`);
   return (
     <>
-      <Scope prefix={findText(rule, "Prefix")} />
-      <Name>{`${[...tags, ...sizes].join(",")}: ${[...rule.children].flatMap((one) => clauseOf(one) ?? []).join("; ")}.`}</Name>
+      <RuleScope rule={rule} />
+      <Name>{`: ${[...rule.children].flatMap((one) => clauseOf(one) ?? []).join("; ")}.`}</Name>
     </>
   );
 }
@@ -154,7 +155,7 @@ const ACTIONS = {
 const MOVE = "Move objects to ";
 
 function NewRule({ bucket, onClose }: { bucket: string; onClose: () => void }) {
-  const [prefix, setPrefix] = useState("");
+  const [prefix, setFolder] = useState("");
   const [days, setDays] = useState("");
   const [action, setAction] = useState("Delete objects");
   const tiers = useTiers().data ?? [];
@@ -170,15 +171,7 @@ function NewRule({ bucket, onClose }: { bucket: string; onClose: () => void }) {
       onSubmit={() => changeRule(bucket, "lifecycle", { to: rule })}
       onClose={onClose}
     >
-      <Field
-        label="Folder or prefix"
-        placeholder="tmp/"
-        hint="Empty: the whole bucket."
-        mono
-        autoFocus
-        value={prefix}
-        onChange={setPrefix}
-      />
+      <PrefixField value={prefix} onChange={setFolder} />
       <div className="pair">
         <Select
           label="Action"
@@ -196,6 +189,73 @@ function NewRule({ bucket, onClose }: { bucket: string; onClose: () => void }) {
         />
       </div>
       {isValid && <Preview key={rule} bucket={bucket} rule={rule} />}
+    </FormDialog>
+  );
+}
+
+function PrefixField(props: { value: string; onChange: (prefix: string) => void }) {
+  return (
+    <Field label="Folder or prefix" placeholder="tmp/" hint="Empty: the whole bucket." mono autoFocus {...props} />
+  );
+}
+
+/** "Action/Number" → the label of its field, and its least value. */
+const NUMBERS: Readonly<Record<string, readonly [label: string, min: number]>> = {
+  "Expiration/Days": ["Delete objects after days", 1],
+  "Transition/Days": ["Move objects after days", 0],
+  "NoncurrentVersionExpiration/NoncurrentDays": ["Delete old versions after days", 1],
+  "NoncurrentVersionExpiration/NewerNoncurrentVersions": ["Old versions to keep", 1],
+  "NoncurrentVersionTransition/NoncurrentDays": ["Move old versions after days", 0],
+  "AbortIncompleteMultipartUpload/DaysAfterInitiation": ["Abort uploads after days", 1],
+  "DelMarkerExpiration/Days": ["Remove deleted objects after days", 1],
+};
+
+/** Returns the numbers of a rule's actions that the form can change, in the order of the document. */
+function numbersOf(rule: Element) {
+  return [...rule.children].flatMap((action) =>
+    [...action.children].flatMap((node) => {
+      const [label, min] = NUMBERS[`${action.localName}/${node.localName}`] ?? [];
+      const tier = textOf(action, "StorageClass");
+      return label === undefined ? [] : [{ node, label: tier ? `${label} (${tier})` : label, min: min ?? 1 }];
+    }),
+  );
+}
+
+function EditRule({ bucket, rule, onClose }: { bucket: string; rule: Element; onClose: () => void }) {
+  const [prefix, setFolder] = useState(prefixOf(rule));
+  const numbers = numbersOf(rule);
+  const [values, setValues] = useState(numbers.map(({ node }) => node.textContent ?? ""));
+  const problems = numbers.map(({ node, min }, i) => {
+    const value = values[i] ?? "";
+    const isValid = value === node.textContent || (/^\d{1,5}$/.test(value) && Number(value) >= min);
+    return isValid ? null : `Enter a whole number from ${min}.`;
+  });
+  const to = changed(rule, (copy) => {
+    setPrefix(copy, prefix);
+    for (const [i, { node }] of numbersOf(copy).entries()) setText(node, [], values[i] ?? "");
+  });
+  const submit = () => changeRule(bucket, "lifecycle", { from: xmlOf(rule), to });
+  return (
+    <FormDialog title="Edit a lifecycle rule" action="Save rule" onSubmit={submit} onClose={onClose}>
+      <PrefixField value={prefix} onChange={setFolder} />
+      <div className="pair">
+        {numbers.map(({ label }, i) => (
+          <Field
+            key={label}
+            label={label}
+            inputMode="numeric"
+            value={values[i] ?? ""}
+            problem={problems[i]}
+            onChange={(value) => setValues(values.with(i, value))}
+          />
+        ))}
+      </div>
+      {problems.every((problem) => problem === null) && (
+        <>
+          <p className="soft">{describe(parseXml(to))}</p>
+          <Preview key={to} bucket={bucket} rule={to} />
+        </>
+      )}
     </FormDialog>
   );
 }

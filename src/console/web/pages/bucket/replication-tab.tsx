@@ -18,8 +18,9 @@ import { Empty, Failure, Loaded } from "../../ui/states.tsx";
 import { notify } from "../../ui/toasts.tsx";
 import { Lag, useTargetStats } from "../replication/lag.tsx";
 import { useRemoteFields } from "../replication/remote-fields.tsx";
-import { changeRule, findText, readSetting, useSetting, writeSetting } from "./documents.ts";
-import { RuleList, Scope } from "./rule-list.tsx";
+import { changeRule, findText, readSetting, useSetting, writeSetting, xmlOf } from "./documents.ts";
+import { RuleList, RuleScope } from "./rule-list.tsx";
+import { changed, prefixOf, setPrefix, setText } from "./rule-xml.ts";
 
 const REFUSED_SHOWN = 50;
 const NO_TARGET = "XMinioAdminRemoteTargetNotFoundError";
@@ -31,7 +32,36 @@ interface Target {
   readonly isOnline: boolean;
 }
 
-const arnOf = (rule: Element): string => textOf(rule, "Destination", "Bucket");
+/** The Role of older documents names the target of all rules. */
+function arnOf(rule: Element): string {
+  return textOf(rule.parentElement ?? undefined, "Role") || textOf(rule, "Destination", "Bucket");
+}
+
+/** The element of each switch → its label and its hint. */
+const SWITCHES = {
+  ExistingObjectReplication: ["Copy the objects that exist already", undefined],
+  DeleteMarkerReplication: ["Replicate deletions", "The copy keeps the old versions."],
+  DeleteReplication: ["Replicate permanent deletions of versions", "The copy then does not protect against mistakes."],
+} as const;
+type Switch = keyof typeof SWITCHES;
+const SWITCH_NAMES = Object.keys(SWITCHES) as Switch[];
+
+function isEnabled(rule: Element, name: Switch): boolean {
+  const isFirstSchema = childrenOf(rule, "Filter").length + childrenOf(rule, "DeleteMarkerReplication").length === 0;
+  return textOf(rule, name, "Status") === "Enabled" || (isFirstSchema && name === "DeleteMarkerReplication");
+}
+
+function Switches({ enabled, onChange }: { enabled: readonly Switch[]; onChange: (enabled: Switch[]) => void }) {
+  return SWITCH_NAMES.map((name) => (
+    <Checkbox
+      key={name}
+      label={SWITCHES[name][0]}
+      hint={SWITCHES[name][1]}
+      checked={enabled.includes(name)}
+      onChange={(isOn) => onChange(isOn ? [...enabled, name] : enabled.filter((one) => one !== name))}
+    />
+  ));
+}
 
 export function ReplicationTab({ bucket }: { bucket: string }) {
   const rights = useRights();
@@ -49,9 +79,8 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
   const nameOf = (arn: string) => [targetOf(arn)?.endpoint, arn.split(":").at(-1)].filter(Boolean).join("/");
   const describe = (rule: Element) => (
     <>
-      <Scope prefix={findText(rule, "Prefix")} />
-      {findText(rule, "Tag") !== "" && " with certain tags"} are copied to <b>{nameOf(arnOf(rule))}</b>.{" "}
-      {textOf(rule, "DeleteReplication", "Status") === "Enabled" && "Versions that are deleted here are deleted there."}
+      <RuleScope rule={rule} /> are copied to <b>{nameOf(arnOf(rule))}</b>.{" "}
+      {isEnabled(rule, "DeleteReplication") && "Versions that are deleted here are deleted there."}
     </>
   );
   // Without its last rule, the bucket has no targets either.
@@ -85,7 +114,12 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
           ) : (
             <div className="page tab">
               <Card title="Rules" aside={add}>
-                <RuleList {...{ bucket, denied, describe, rules }} setting="replication" afterRemoval={removeTarget} />
+                <RuleList
+                  {...{ bucket, denied, describe, rules }}
+                  setting="replication"
+                  afterRemoval={removeTarget}
+                  edit={(rule, close) => <EditRule {...{ bucket, rule }} name={nameOf(arnOf(rule))} onClose={close} />}
+                />
               </Card>
               {[...new Set(rules.map(arnOf))].map((arn) => (
                 <TargetCard key={arn} {...{ bucket, arn }} name={nameOf(arn)} target={targetOf(arn)} />
@@ -197,10 +231,8 @@ function Refused({ bucket, arn, onClose }: { bucket: string; arn: string; onClos
 function NewTarget({ bucket, onClose }: { bucket: string; onClose: () => void }) {
   const [{ address, ...credentials }, fields] = useRemoteFields();
   const [targetbucket, setTargetBucket] = useState(bucket);
-  const [prefix, setPrefix] = useState("");
-  const [existing, setExisting] = useState(true);
-  const [markers, setMarkers] = useState(true);
-  const [purges, setPurges] = useState(false);
+  const [prefix, setFolder] = useState("");
+  const [enabled, setEnabled] = useState<Switch[]>(["ExistingObjectReplication", "DeleteMarkerReplication"]);
   const isVersioned = useAccount().data?.Buckets?.find(({ name }) => name === bucket)?.details?.versioning === true;
   const submit = async () => {
     if (findText(await readSetting(bucket, "versioning"), "Status") !== "Enabled")
@@ -210,14 +242,13 @@ function NewTarget({ bucket, onClose }: { bucket: string; onClose: () => void })
     const sealed = { ...target, sourcebucket: bucket, type: "replication", api: "s3v4", path: "auto" };
     const arn = await admin<string>("PUT", "set-remote-target", { query: { bucket }, sealed });
     const others = childrenOf((await readSetting(bucket, "replication")) ?? undefined, "Rule");
-    const status = (name: string, isOn: boolean) => element(name, [element("Status", isOn ? "Enabled" : "Disabled")]);
+    const status = (name: Switch) =>
+      element(name, [element("Status", enabled.includes(name) ? "Enabled" : "Disabled")]);
     const to = element("Rule", [
       element("ID", randomText(20)),
       element("Status", "Enabled"),
       element("Priority", 1 + Math.max(0, ...others.map((rule) => Number(textOf(rule, "Priority"))))),
-      status("DeleteMarkerReplication", markers),
-      status("DeleteReplication", purges),
-      status("ExistingObjectReplication", existing),
+      ...SWITCH_NAMES.map(status),
       element("Filter", [element("Prefix", prefix)]),
       element("Destination", [element("Bucket", arn)]),
     ]);
@@ -234,22 +265,49 @@ function NewTarget({ bucket, onClose }: { bucket: string; onClose: () => void })
           value={targetbucket}
           onChange={setTargetBucket}
         />
-        <Field label="Folder or prefix" hint="Empty: the whole bucket." mono value={prefix} onChange={setPrefix} />
+        <Field label="Folder or prefix" hint="Empty: the whole bucket." mono value={prefix} onChange={setFolder} />
       </div>
-      <Checkbox label="Copy the objects that exist already" checked={existing} onChange={setExisting} />
-      <Checkbox
-        label="Replicate deletions"
-        hint="The copy keeps the old versions."
-        checked={markers}
-        onChange={setMarkers}
-      />
-      <Checkbox
-        label="Replicate permanent deletions of versions"
-        hint="The copy then does not protect against mistakes."
-        checked={purges}
-        onChange={setPurges}
-      />
+      <Switches enabled={enabled} onChange={setEnabled} />
       {!isVersioned && <p className="outcome">Replication needs versioning, so this turns it on for {bucket}.</p>}
+    </FormDialog>
+  );
+}
+
+function EditRule(props: { bucket: string; rule: Element; name: string; onClose: () => void }) {
+  const { bucket, rule, name, onClose } = props;
+  const [prefix, setFolder] = useState(prefixOf(rule));
+  const [priority, setPriority] = useState(textOf(rule, "Priority"));
+  const [enabled, setEnabled] = useState(SWITCH_NAMES.filter((one) => isEnabled(rule, one)));
+  const submit = () => {
+    const to = changed(rule, (copy) => {
+      setPrefix(copy, prefix);
+      if (priority !== textOf(rule, "Priority")) setText(copy, ["Priority"], priority || "0");
+      for (const one of SWITCH_NAMES.filter((one) => enabled.includes(one) !== isEnabled(rule, one)))
+        setText(copy, [one, "Status"], enabled.includes(one) ? "Enabled" : "Disabled");
+    });
+    return changeRule(bucket, "replication", { from: xmlOf(rule), to });
+  };
+  return (
+    <FormDialog title={`Edit the rule for ${name}`} action="Save rule" onSubmit={submit} onClose={onClose}>
+      <div className="pair">
+        <Field
+          label="Folder or prefix"
+          hint="Empty: the whole bucket."
+          mono
+          autoFocus
+          value={prefix}
+          onChange={setFolder}
+        />
+        <Field
+          label="Priority"
+          hint="Where rules overlap, the highest decides."
+          inputMode="numeric"
+          value={priority}
+          onChange={setPriority}
+          problem={/^\d{0,9}$/.test(priority) ? null : "Enter a whole number."}
+        />
+      </div>
+      <Switches enabled={enabled} onChange={setEnabled} />
     </FormDialog>
   );
 }

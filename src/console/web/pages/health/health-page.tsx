@@ -1,9 +1,8 @@
 /** Health: whether the data is safe, what needs an operator, and what is being healed. */
-import { FileDown, Server, TriangleAlert } from "lucide-react";
+import { FileDown, Gauge, ScanSearch, Server, TriangleAlert } from "lucide-react";
 import { useState } from "react";
 import type { StatusSummary } from "../../../../observe/status-summary.ts";
 import { useRights } from "../../api/account.ts";
-import { detailsOf, useServerLog } from "../../api/live.ts";
 import { type ServerInfo, useFullSummary, useHistory, useServerInfo, useSummary } from "../../api/status.ts";
 import { DRIVE_STATES, healedShare, type TroubledDrive } from "../../charts/band.tsx";
 import { FIRST_BYTE, formatRate, REQUESTS, TRAFFIC } from "../../charts/charts.ts";
@@ -12,15 +11,22 @@ import { TimeChart } from "../../charts/time-chart.tsx";
 import { toneOf, weakestFirst } from "../../shell/state-card.tsx";
 import { saveFile } from "../../ui/browser.ts";
 import { Card, Facts, OnlineTag, Progress, Table } from "../../ui/card.tsx";
-import { Button, Icon, Time } from "../../ui/controls.tsx";
-import { formatBytes, formatCount, formatDuration, plural } from "../../ui/format.ts";
+import { Button, Icon, Name, Time } from "../../ui/controls.tsx";
+import { useDialog } from "../../ui/dialog.tsx";
+import { formatBytes, formatCount, formatDuration, formatMoment, plural } from "../../ui/format.ts";
 import { useTitle } from "../../ui/page.tsx";
 import { href } from "../../ui/route.ts";
 import { Failure, Loaded } from "../../ui/states.tsx";
 import { Capacity } from "./capacity.tsx";
+import { offlineSinceMs, RecentEvents, useEvents } from "./events.tsx";
+import { HealDialog } from "./heal.tsx";
 import { Sets, setTitle } from "./sets.tsx";
+import { SpeedTestDialog } from "./speed-test.tsx";
+import { Unreadable } from "./unreadable.tsx";
 
-const EVENTS_SHOWN = 5;
+const PROBLEMS_SHOWN = 3;
+/** More drives than this are listed in a table while they are healed. */
+const HEALING_CARDS_MAX = 2;
 
 export function HealthPage() {
   useTitle("Health");
@@ -42,8 +48,13 @@ function Health({ summary, staleSinceMs }: { summary: StatusSummary; staleSinceM
   const info = useServerInfo();
   const history = useHistory(3600);
   const crosshair = useState<number | null>(null);
-  const mayReadLog = useRights().may("admin:ConsoleLog");
-  const report = () => JSON.stringify({ summary, info: info.data, history: history.data }, null, 2);
+  const rights = useRights();
+  const events = useEvents().data;
+  const [dialog, open] = useDialog();
+  const mayReadLog = rights.may("admin:ConsoleLog");
+  const isCluster = summary.nodes.all > 1;
+  const healing = summary.drives.filter(({ progress }) => progress !== null);
+  const report = () => JSON.stringify({ summary, info: info.data, events, history: history.data }, null, 2);
   return (
     <div className="page">
       <header className="hero">
@@ -56,17 +67,34 @@ function Health({ summary, staleSinceMs }: { summary: StatusSummary; staleSinceM
             {staleSinceMs !== null && <Time ms={staleSinceMs} />}
           </p>
         </div>
-        <Button className="push optional" icon={FileDown} onClick={() => saveFile("sherd-report.json", report())}>
-          Diagnostic report
-        </Button>
+        <span className="push row">
+          <Button
+            icon={ScanSearch}
+            denied={rights.denied("admin:Heal")}
+            onClick={() => open((close) => <HealDialog onClose={close} />)}
+          >
+            Check and heal
+          </Button>
+          <Button
+            icon={Gauge}
+            denied={rights.denied("admin:OBDInfo")}
+            onClick={() => open((close) => <SpeedTestDialog isCluster={isCluster} onClose={close} />)}
+          >
+            Speed test
+          </Button>
+          <Button icon={FileDown} label="Diagnostic report" onClick={() => saveFile("sherd-report.json", report())} />
+        </span>
       </header>
       {summary.problems.length > 0 && <Problems problems={summary.problems} />}
+      <Unreadable lost={summary.lostVersions} isCluster={isCluster} />
       <div className="cols">
         <Sets summary={summary} info={info.data} />
         <Capacity summary={summary} />
       </div>
-      {summary.drives.map(
-        (drive) => drive.progress && <Healing key={drive.endpoint} drive={drive} summary={summary} />,
+      {healing.length > HEALING_CARDS_MAX ? (
+        <HealingTable drives={healing} summary={summary} />
+      ) : (
+        healing.map((drive) => <Healing key={drive.endpoint} drive={drive} summary={summary} />)
       )}
       {summary.moves.map(({ pool, kind, bytes, bytesLeft, secondsLeft }) => (
         <Card key={pool} title={`The ${kind} of pool ${pool + 1}`} aside={<a href="#/pools">Pools</a>}>
@@ -83,11 +111,12 @@ function Health({ summary, staleSinceMs }: { summary: StatusSummary; staleSinceM
         )}
       </Loaded>
       <div className={mayReadLog ? "cols" : undefined}>
-        <section className="card" aria-label="Nodes">
+        <section className="card limited" aria-label="Nodes">
           <Loaded query={info}>{(data) => <Nodes info={data} />}</Loaded>
         </section>
         {mayReadLog && <RecentEvents />}
       </div>
+      {dialog}
     </div>
   );
 }
@@ -111,10 +140,16 @@ function marginOf(summary: StatusSummary): string {
 }
 
 function Problems({ problems }: Pick<StatusSummary, "problems">) {
+  const [showsAll, setShowsAll] = useState(false);
+  const toggle = problems.length > PROBLEMS_SHOWN && (
+    <Button small onClick={() => setShowsAll(!showsAll)}>
+      {showsAll ? "Show fewer" : `Show all ${formatCount(problems.length)}`}
+    </Button>
+  );
   return (
-    <Card title="What to do" className="problems">
+    <Card title="What to do" className="problems" aside={toggle}>
       <ul>
-        {problems.map(({ text, action }) => (
+        {problems.slice(0, showsAll ? undefined : PROBLEMS_SHOWN).map(({ text, action }) => (
           <li key={text}>
             <Icon of={TriangleAlert} />
             <p>
@@ -130,6 +165,9 @@ function Problems({ problems }: Pick<StatusSummary, "problems">) {
 function Healing({ drive, summary }: { drive: TroubledDrive; summary: StatusSummary }) {
   const { done = 0, total = null, failed = 0, bytesPerSecond = 0, secondsLeft = null } = drive.progress ?? {};
   const below = summary.belowFullRedundancy;
+  const cause = useEvents().data?.find(
+    ({ kind, subject, text }) => kind.startsWith("drive") && subject === drive.endpoint && !text.endsWith("online"),
+  );
   return (
     <Card
       title={`${summary.nodes.all > 1 ? drive.node : setTitle(summary, drive)}, drive ${drive.position + 1}`}
@@ -143,7 +181,39 @@ function Healing({ drive, summary }: { drive: TroubledDrive; summary: StatusSumm
           Speed: formatRate(bytesPerSecond),
           "Objects below full redundancy": below === null ? null : formatCount(below),
           "Could not be healed yet": formatCount(failed),
+          Why: cause !== undefined && <Name>{`${cause.text}, ${formatMoment(cause.timeMs)}`}</Name>,
         }}
+      />
+    </Card>
+  );
+}
+
+function HealingTable({ drives, summary }: { drives: readonly TroubledDrive[]; summary: StatusSummary }) {
+  const below = summary.belowFullRedundancy;
+  const rows = drives.map((drive) => {
+    const { bytesPerSecond = 0, secondsLeft = null } = drive.progress ?? {};
+    const name = summary.nodes.all > 1 ? `${drive.node} ${drive.path}` : drive.path;
+    const progress = <Progress key="progress" label={`Healing of ${name}`} share={healedShare(drive)} note="" />;
+    return [
+      drive.endpoint,
+      name,
+      setTitle(summary, drive),
+      DRIVE_STATES[drive.state][1],
+      progress,
+      formatRate(bytesPerSecond),
+      timeLeft(secondsLeft),
+    ] as const;
+  });
+  return (
+    <Card
+      title={`Healing ${plural(drives.length, "drive")}`}
+      className="limited"
+      aside={below !== null && `${plural(below, "object")} below full redundancy`}
+    >
+      <Table
+        label="Drives being healed"
+        titles={["Drive", "Set", "State", "Progress", ">Speed", ">Time"]}
+        rows={rows}
       />
     </Card>
   );
@@ -153,10 +223,17 @@ function Nodes({ info }: { info: ServerInfo }) {
   const latest = useHistory(3600).data?.latest ?? {};
   // The summary is more recent than `info`.
   const { nodes, drives: troubled = [] } = useFullSummary() ?? {};
+  const events = useEvents().data ?? [];
+  const isTroubled = (endpoint: string) => Number(troubled.some(({ node }) => node === endpoint));
   const rows = info.servers
-    .toSorted((a, b) => a.endpoint.localeCompare(b.endpoint, "en", { numeric: true }))
+    .toSorted(
+      (a, b) =>
+        isTroubled(b.endpoint) - isTroubled(a.endpoint) ||
+        a.endpoint.localeCompare(b.endpoint, "en", { numeric: true }),
+    )
     .map(({ endpoint, drives, uptime }) => {
       const isOnline = !nodes?.offline.includes(endpoint);
+      const sinceMs = offlineSinceMs(events, endpoint);
       const healthy = drives.filter((drive) => !troubled.some((one) => one.endpoint === drive.endpoint)).length;
       const { cpuCores, memoryBytes, sentBytes = 0, receivedBytes = 0 } = (isOnline && latest[endpoint]) || {};
       return [
@@ -171,35 +248,17 @@ function Nodes({ info }: { info: ServerInfo }) {
         cpuCores === undefined ? "–" : `${cpuCores.toFixed(2)} cores`,
         memoryBytes === undefined ? "–" : formatBytes(memoryBytes),
         cpuCores === undefined ? "–" : formatRate(sentBytes + receivedBytes),
-        isOnline ? formatDuration(1000 * uptime) : <OnlineTag key="state" isOnline={false} />,
+        isOnline ? (
+          formatDuration(1000 * uptime)
+        ) : (
+          <span key="state">
+            <OnlineTag isOnline={false} />
+            {sinceMs !== undefined && ` since ${formatMoment(sinceMs)}`}
+          </span>
+        ),
       ] as const;
     });
   return (
     <Table label="Nodes" titles={["Node", "Drives", ">Processor", ">Memory", ">Traffic", ">Uptime"]} rows={rows} />
-  );
-}
-
-function RecentEvents() {
-  const { records, error } = useServerLog();
-  // The latest entry of each kind, because every node reports the same event, and some repeat it.
-  const latest = [...Map.groupBy(records.toReversed(), ({ event }) => event).values()].flatMap((all) =>
-    all.slice(0, 1),
-  );
-  return (
-    <Card title="Recent events" aside={<a href="#/trace/logs">All events</a>}>
-      {error !== null && <Failure error={error} needs="admin:ConsoleLog" />}
-      {error === null && latest.length === 0 && <p className="soft">Nothing has been logged since the start.</p>}
-      <ul className="log">
-        {latest.slice(0, EVENTS_SHOWN).map((record) => (
-          <li key={record.id}>
-            <Time ms={Date.parse(record.time)} />
-            <span title={detailsOf(record)}>
-              <span className={record.level === "INFO" ? undefined : "mending"}>{record.event}</span>{" "}
-              <span className="quiet">{detailsOf(record)}</span>
-            </span>
-          </li>
-        ))}
-      </ul>
-    </Card>
   );
 }

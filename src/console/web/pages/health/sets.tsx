@@ -1,16 +1,17 @@
 /** The erasure sets as bands of drives, and the details of one drive. */
-import { useState } from "react";
+import { type ReactNode, useState } from "react";
 import type { StatusSummary } from "../../../../observe/status-summary.ts";
 import type { ServerInfo } from "../../api/status.ts";
 import { Band, DRIVE_STATES, type SetRow, shardsOf } from "../../charts/band.tsx";
 import { weakestFirst } from "../../shell/state-card.tsx";
 import { Facts } from "../../ui/card.tsx";
-import { Button } from "../../ui/controls.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
 import { formatBytes, plural } from "../../ui/format.ts";
 import { hrefWith, useParam } from "../../ui/route.ts";
+import { EventList, useEvents } from "./events.tsx";
 
 const SETS_SHOWN = 4;
+const DRIVE_EVENTS_SHOWN = 8;
 
 interface Props {
   summary: StatusSummary;
@@ -30,9 +31,14 @@ function drivesOf(info: ServerInfo | undefined) {
 }
 
 export function Sets({ summary, info }: Props) {
-  const [showsAll, setShowsAll] = useState(false);
   const { sets } = summary;
-  const shown = sets.length <= SETS_SHOWN ? sets : weakestFirst(sets).slice(0, showsAll ? undefined : SETS_SHOWN);
+  const isTroubled = (set: SetRow) => summary.drives.some((drive) => drive.pool === set.pool && drive.set === set.set);
+  const ordered =
+    sets.length <= SETS_SHOWN ? sets : weakestFirst(sets).sort((a, b) => Number(isTroubled(b)) - Number(isTroubled(a)));
+  const shown = ordered
+    .slice(0, SETS_SHOWN)
+    .filter((set) => sets.length <= SETS_SHOWN || summary.drives.length === 0 || isTroubled(set));
+  const folded = [...Map.groupBy(ordered.slice(shown.length), ({ pool }) => pool)].sort(([a], [b]) => a - b);
   const drives = drivesOf(info);
   const isCluster = summary.nodes.all > 1;
   const portOf = (node: string) => node.slice(node.lastIndexOf(":"));
@@ -57,20 +63,30 @@ export function Sets({ summary, info }: Props) {
       .sort((a, b) => (isCluster ? a.node.localeCompare(b.node, "en", { numeric: true }) : 0))
       .map((shard, i, all) => (shard.caption === all[i - 1]?.caption ? { ...shard, caption: "" } : shard));
   };
+  const viewOf = (set: SetRow) => (
+    <div className="set" key={`${set.pool}-${set.set}`}>
+      <header>
+        <h2>{setTitle(summary, set)}</h2>
+        <span className="soft">
+          {set.online - set.rebuilding} of {plural(set.drives, "drive")}
+          {set.rebuilding > 0 && `, ${set.rebuilding} being rebuilt`}
+        </span>
+        <Tolerance set={set} />
+      </header>
+      <Band
+        shards={bandOf(set)}
+        seed={set.pool * 31 + set.set}
+        height={sets.length === 1 ? 148 : sets.length === 2 ? 52 : 32}
+      />
+    </div>
+  );
   return (
     <section className="card sets" aria-label="Erasure sets">
-      {shown.map((set) => (
-        <div className="set" key={`${set.pool}-${set.set}`}>
-          <header>
-            <h2>{setTitle(summary, set)}</h2>
-            <span className="soft">
-              {set.online - set.rebuilding} of {plural(set.drives, "drive")}
-              {set.rebuilding > 0 && `, ${set.rebuilding} being rebuilt`}
-            </span>
-            <Tolerance set={set} />
-          </header>
-          <Band shards={bandOf(set)} seed={set.pool * 31 + set.set} height={sets.length === 1 ? 148 : 52} />
-        </div>
+      {shown.map(viewOf)}
+      {folded.map(([pool, rest]) => (
+        <FoldedSets key={pool} pool={pool} count={rest.length} troubled={rest.filter(isTroubled).length}>
+          {() => rest.map(viewOf)}
+        </FoldedSets>
       ))}
       <div className="legend">
         {Object.entries({ whole: "Healthy", mend: "Being healed", sick: "Failing or full", gone: "Offline" }).map(
@@ -81,14 +97,24 @@ export function Sets({ summary, info }: Props) {
             </span>
           ),
         )}
-        {shown.length < sets.length && (
-          <Button small className="push" onClick={() => setShowsAll(true)}>
-            Show all {sets.length} sets
-          </Button>
-        )}
       </div>
       <DriveDialog summary={summary} info={info} />
     </section>
+  );
+}
+
+/** The other sets of a pool. Their bands are drawn only while it is open. */
+function FoldedSets(props: { pool: number; count: number; troubled: number; children: () => ReactNode }) {
+  const { pool, count, troubled } = props;
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <details className="folded" onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary>
+        <b>Pool {pool + 1}</b> {plural(count, "more set")},{" "}
+        {troubled === 0 ? "all healthy" : <span className="mending">{troubled} not healthy</span>}
+      </summary>
+      {isOpen && props.children()}
+    </details>
   );
 }
 
@@ -108,6 +134,7 @@ function Tolerance({ set }: { set: SetRow }) {
 function DriveDialog({ summary, info }: Props) {
   const [id, setId] = useParam("drive");
   const drive = drivesOf(info).get(id);
+  const events = (useEvents().data ?? []).filter(({ subject }) => subject === drive?.endpoint);
   if (drive === undefined) return null;
   const trouble = summary.drives.find(({ pool, set, position }) => `${pool}-${set}-${position}` === id);
   const { totalspace, usedspace = 0 } = drive;
@@ -122,6 +149,7 @@ function DriveDialog({ summary, info }: Props) {
           Reason: trouble?.reason || null,
         }}
       />
+      {events.length > 0 && <EventList events={events.slice(0, DRIVE_EVENTS_SHOWN)} />}
     </Dialog>
   );
 }

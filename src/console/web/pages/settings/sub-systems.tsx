@@ -1,8 +1,9 @@
 /** Lists and edits parts of the server's configuration. The forms are made from the keys that the server reports. */
 import { useQuery } from "@tanstack/react-query";
-import { Pencil, Plus, Trash2 } from "lucide-react";
+import { Pencil, PlugZap, Plus, Trash2 } from "lucide-react";
 import { useState } from "react";
 import { admin, adminResponse, adminText } from "../../api/admin.ts";
+import { uriEncode } from "../../api/sign.ts";
 import { Card, Table } from "../../ui/card.tsx";
 import { Button, Name } from "../../ui/controls.tsx";
 import { ConfirmDialog, FormDialog, useDialog } from "../../ui/dialog.tsx";
@@ -82,6 +83,11 @@ export function SubSystems({
     const denied = Object.keys(variables).length > 0 ? "Environment variables set it." : undefined;
     const actions = [
       { label: "Edit", icon: Pencil, run: () => edit(entry) },
+      /^identity_(openid|ldap)$/.test(entry.subSystem) && {
+        label: "Test",
+        icon: PlugZap,
+        run: () => open((close) => <TestDialog entry={entry} onClose={close} />),
+      },
       { label: "Remove", icon: Trash2, isDanger: true, denied, run: () => remove(entry) },
     ];
     const state = values["enable"] === "off" && !denied ? "Disabled" : "Enabled";
@@ -112,6 +118,33 @@ export function SubSystems({
       </Loaded>
       {dialog}
     </Card>
+  );
+}
+
+/** Lets the server contact a sign-in provider with the stored settings. That works before the restart. */
+function TestDialog({ entry, onClose }: { entry: ConfigEntry; onClose: () => void }) {
+  const [user, setUser] = useState("");
+  const [outcome, setOutcome] = useState("");
+  const [type, name = "_"] = entry.id.replace("identity_", "").split(":");
+  const test = async () => {
+    setOutcome("");
+    const path = `idp-config/${type}/${uriEncode(name)}/test`;
+    const { ok, message } = await admin<{ ok: boolean; message: string }>("POST", path, { query: { user } });
+    if (!ok) throw new Error(message);
+    setOutcome(message);
+  };
+  return (
+    <FormDialog staysOpen title={`Test ${entry.id}`} action="Test" onSubmit={test} onClose={onClose}>
+      <p className="soft">
+        The server contacts <Name>{addressOf(entry)}</Name> with the saved settings.
+      </p>
+      {type === "ldap" && <Field label="User to look up" hint="Optional." value={user} onChange={setUser} />}
+      {outcome !== "" && (
+        <p className="outcome" role="status">
+          <Name>{outcome}</Name>
+        </p>
+      )}
+    </FormDialog>
   );
 }
 
@@ -198,7 +231,14 @@ function EntryDialog(props: {
         }}
       </Loaded>
       {entry && Object.keys(draft).length > 0 && (
-        <p className="outcome">Saving changes: {Object.keys(draft).join(", ")}</p>
+        <div className="outcome">
+          {Object.entries(draft).map(([key, value]) => (
+            <span key={key}>
+              <b>{key}</b>{" "}
+              <Name>{isSecret(key) ? "changes" : `changes from "${entry.values[key] ?? ""}" to "${value}"`}</Name>
+            </span>
+          ))}
+        </div>
       )}
     </FormDialog>
   );

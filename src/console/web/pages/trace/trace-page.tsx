@@ -1,6 +1,6 @@
 /** Trace and logs: the requests and log entries of all nodes, as they happen. */
 import { Activity, Download, Pause, Play, ScrollText } from "lucide-react";
-import { type ReactNode, useState } from "react";
+import { type ReactNode, type UIEvent, useState } from "react";
 import { useRights } from "../../api/account.ts";
 import { detailsOf, type LogRecord, type Numbered, useLive, useServerLog } from "../../api/live.ts";
 import { saveFile } from "../../ui/browser.ts";
@@ -9,12 +9,15 @@ import { Button, Chip, Name, SearchBox, Snippet } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";
 import { Dialog, useDialog } from "../../ui/dialog.tsx";
 import { Select } from "../../ui/fields.tsx";
-import { formatBytes, formatTime, plural } from "../../ui/format.ts";
+import { formatBytes, formatCount, formatTime, plural } from "../../ui/format.ts";
 import { PageHead, Tabs } from "../../ui/page.tsx";
 import { useParam, useRoute } from "../../ui/route.ts";
 import { Empty, Failure } from "../../ui/states.tsx";
+import { WhyDenied } from "./why-denied.tsx";
 
 const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+const REQUESTS_PER_SECOND_MAX = 200;
+const ANONYMOUS = "anonymous";
 
 type HeaderLists = Readonly<Record<string, readonly string[]>>;
 
@@ -48,7 +51,15 @@ export function TracePage() {
   );
 }
 
-/** A live list, newest first, that can be filtered by words, paused and saved. */
+function hasWords(text: string, filter: string): boolean {
+  const lowerCase = text.toLowerCase();
+  return filter
+    .toLowerCase()
+    .split(" ")
+    .every((word) => lowerCase.includes(word));
+}
+
+/** A live list, newest first, that can be filtered by words, paused and saved. Scrolling down pauses it too. */
 function LiveTable<Row extends { readonly id: number }>(props: {
   name: string;
   rows: readonly Row[];
@@ -58,14 +69,18 @@ function LiveTable<Row extends { readonly id: number }>(props: {
   placeholder: string;
   empty: ReactNode;
   failure: ReactNode;
+  /** Appended to the footer. */
+  note?: string | false;
   children: ReactNode;
 }) {
   const [filter, setFilter] = useParam("filter");
   const [paused, setPaused] = useState<readonly Row[] | null>(null);
   const [dialog, open] = useDialog();
-  const words = filter.toLowerCase().split(" ").filter(Boolean);
-  const all = paused ?? props.rows;
-  const rows = all.filter((row) => words.every((word) => props.textOf(row).toLowerCase().includes(word))).reverse();
+  const [scrolled, setScrolled] = useState<readonly Row[] | null>(null);
+  const all = paused ?? scrolled ?? props.rows;
+  const rows = all.filter((row) => filter === "" || hasWords(props.textOf(row), filter)).reverse();
+  if (rows.length === 0 && scrolled !== null) setScrolled(null); // there is nothing to scroll back in
+  const onScroll = ({ target }: UIEvent) => setScrolled((target as Element).scrollTop > 0 ? all : null);
   const save = () => saveFile(`${props.name}.jsonl`, rows.map((row) => `${JSON.stringify(row)}\n`).join(""));
   return (
     <>
@@ -81,16 +96,20 @@ function LiveTable<Row extends { readonly id: number }>(props: {
       {rows.length === 0 ? (
         props.empty
       ) : (
-        <DataTable
-          label={props.name}
-          rows={rows}
-          columns={props.columns}
-          keyOf={({ id }) => String(id)}
-          onOpen={(row) => open((close) => props.details(row, close))}
-        />
+        <div className="contents" onScrollCapture={onScroll}>
+          <DataTable
+            label={props.name}
+            rows={rows}
+            columns={props.columns}
+            keyOf={({ id }) => String(id)}
+            onOpen={(row) => open((close) => props.details(row, close))}
+          />
+        </div>
       )}
       <footer className="foot">
-        {rows.length} of the last {plural(all.length, "record")}, newest first{paused && ". Paused"}
+        {formatCount(rows.length)} of the last {plural(all.length, "record")}, newest first
+        {paused ? ". Paused" : scrolled && ". Paused until you scroll to the top"}
+        {props.note && `. ${props.note}`}
       </footer>
       {dialog}
     </>
@@ -102,7 +121,7 @@ const milliseconds = (ns: number): string => `${(ns / 1e6).toFixed(ns < 1e8 ? 1 
 /** The server removes signatures from a trace, and leaves the access key. */
 function accessKeyOf({ http: { request } }: TraceRecord): string {
   const signed = Object.entries(request.headers).find(([name]) => name.toLowerCase() === "authorization")?.[1][0];
-  return /(?:Credential=|^AWS |AWSAccessKeyId=)([^/%:&]+)/.exec(signed ?? request.rawquery ?? "")?.[1] ?? "anonymous";
+  return /(?:Credential=|^AWS |AWSAccessKeyId=)([^/%:&]+)/.exec(signed ?? request.rawquery ?? "")?.[1] ?? ANONYMOUS;
 }
 
 /** Returns "Code: message" of an error response, or "". */
@@ -130,20 +149,31 @@ const REQUEST_COLUMNS: readonly Column<TraceRecord>[] = [
   { title: "Duration", width: 110, className: "num", cell: ({ dur }) => milliseconds(dur) },
 ];
 
+function textOfRequest(row: TraceRecord): string {
+  const { request, response } = row.http;
+  return [row.path, row.funcname, accessKeyOf(row), response.statuscode, errorOf(row), request.client].join(" ");
+}
+
 function Requests() {
+  const [filter] = useParam("filter");
   const [err, setErr] = useParam("errors");
   const [threshold, setThreshold] = useParam("slower");
-  const { records, error } = useLive<TraceRecord>("trace", { s3: "true", err, threshold });
+  const { records, skipped, error } = useLive<TraceRecord>(
+    "trace",
+    { s3: "true", err, threshold },
+    {
+      accepts: (record) => record.http !== undefined && (filter === "" || hasWords(textOfRequest(record), filter)),
+      perSecondMax: REQUESTS_PER_SECOND_MAX,
+    },
+  );
   return (
     <LiveTable
       name="Requests"
-      rows={records.filter(({ http }) => http !== undefined)}
+      rows={records}
+      note={skipped > 0 && `Sampled at ${REQUESTS_PER_SECOND_MAX} a second: ${formatCount(skipped)} left out`}
       columns={REQUEST_COLUMNS}
       placeholder="Path, key, status or client"
-      textOf={(row) => {
-        const { request, response } = row.http;
-        return [row.path, row.funcname, accessKeyOf(row), response.statuscode, errorOf(row), request.client].join(" ");
-      }}
+      textOf={textOfRequest}
       details={(row, close) => <RequestDialog record={row} onClose={close} />}
       failure={error !== null && <Failure error={error} needs="admin:ServerTrace" />}
       empty={
@@ -171,6 +201,14 @@ function RequestDialog({ record, onClose }: { record: TraceRecord; onClose: () =
   return (
     <Dialog large title={record.funcname.replace("s3.", "")} onClose={onClose}>
       {response.body !== undefined && <p className="failure">{errorOf(record)}</p>}
+      {errorOf(record).startsWith("AccessDenied: Access Denied") && (
+        <WhyDenied
+          accessKey={accessKeyOf(record) === ANONYMOUS ? "" : accessKeyOf(record)}
+          operation={record.funcname.replace("s3.", "")}
+          path={record.path}
+          rawQuery={request.rawquery ?? ""}
+        />
+      )}
       <Facts
         of={{
           "Access key": <Name>{accessKeyOf(record)}</Name>,

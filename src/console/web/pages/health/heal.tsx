@@ -1,0 +1,149 @@
+/** Heals a bucket, a folder or one object by hand, like `mc admin heal --recursive`. */
+import { useEffect, useRef, useState } from "react";
+import { admin } from "../../api/admin.ts";
+import { background } from "../../api/background.ts";
+import { uriEncode } from "../../api/sign.ts";
+import { Facts, Table } from "../../ui/card.tsx";
+import { Name } from "../../ui/controls.tsx";
+import { FormDialog } from "../../ui/dialog.tsx";
+import { Checkbox, Field } from "../../ui/fields.tsx";
+import { formatCount } from "../../ui/format.ts";
+
+const POLL_MS = 250;
+const FINDINGS_SHOWN = 100;
+const DEEP_SCAN = 2;
+
+type Drives = { readonly drives: readonly { readonly state: string }[] };
+type Item = {
+  resultId: number;
+  type: string;
+  bucket: string;
+  object: string;
+  detail: string;
+  before: Drives;
+  after: Drives;
+};
+type Status = { Summary: string; Detail?: string; Items: Item[] | null };
+
+interface Tally {
+  readonly state: "Running" | "Finished" | "Stopped";
+  readonly checked: number;
+  readonly healed: number;
+  readonly incomplete: number;
+  readonly findings: readonly Item[];
+}
+
+const badIn = ({ drives }: Drives): number => drives.filter(({ state }) => state !== "ok").length;
+const isIncomplete = (item: Item): boolean => item.detail !== "" || badIn(item.after) > 0;
+
+function withItems(tally: Tally, items: readonly Item[]): Tally {
+  const objects = items.filter(({ type }) => type === "object");
+  const findings = items.filter((item) => item.detail !== "" || (item.type === "object" && badIn(item.before) > 0));
+  return {
+    ...tally,
+    checked: tally.checked + objects.length,
+    healed: tally.healed + objects.filter(({ before, after }) => badIn(after) < badIn(before)).length,
+    incomplete: tally.incomplete + findings.filter(isIncomplete).length,
+    findings: [...tally.findings, ...findings].slice(0, FINDINGS_SHOWN),
+  };
+}
+
+/** "Healed", "1 corrupt, 2 offline", or the server's error. */
+function outcomeOf(item: Item): string {
+  const states = Map.groupBy(
+    item.after.drives.filter(({ state }) => state !== "ok"),
+    ({ state }) => state,
+  );
+  return item.detail || [...states].map(([state, { length }]) => `${length} ${state}`).join(", ") || "Healed";
+}
+
+export function HealDialog({ onClose }: { onClose: () => void }) {
+  const [place, setPlace] = useState("");
+  const [isDeep, setDeep] = useState(true);
+  const [dryRun, setDryRun] = useState(false);
+  const [tally, setTally] = useState<Tally | null>(null);
+  const abort = useRef<AbortController>(null);
+  useEffect(() => () => abort.current?.abort(), []);
+  const run = async () => {
+    abort.current = new AbortController();
+    const { signal } = abort.current;
+    const path = `heal/${place
+      .replace(/^(s3:\/)?\//, "")
+      .split("/")
+      .map(uriEncode)
+      .join("/")}`;
+    const json = { recursive: true, dryRun, scanMode: isDeep ? DEEP_SCAN : 1 };
+    const { clientToken } = await admin<{ clientToken: string }>("POST", path, { json });
+    let sum: Tally = { state: "Running", checked: 0, healed: 0, incomplete: 0, findings: [] };
+    try {
+      while (!signal.aborted) {
+        setTally(sum);
+        const { Summary, Detail, Items } = await admin<Status>("POST", path, { query: { clientToken } });
+        sum = withItems(sum, Items ?? []);
+        if (Summary === "stopped") throw new Error(Detail || "Somebody has stopped this heal.");
+        if (Summary === "finished") return setTally({ ...sum, state: "Finished" });
+        if (Items === null) await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+      }
+      background(admin("POST", path, { query: { forceStop: "true" } }));
+    } catch (error) {
+      setTally({ ...sum, state: "Stopped" });
+      throw error;
+    }
+  };
+  return (
+    <FormDialog
+      large
+      staysOpen
+      title="Check and heal"
+      action="Start"
+      needs="admin:Heal"
+      onSubmit={run}
+      onClose={onClose}
+    >
+      <p className="soft">
+        The server heals by itself. Use this to verify some objects now. Closing this dialog stops the check.
+      </p>
+      <Field
+        label="Bucket, folder or object"
+        placeholder="photos/2026/"
+        hint="Empty: everything."
+        mono
+        autoFocus
+        value={place}
+        onChange={setPlace}
+      />
+      <Checkbox
+        label="Read and verify every shard"
+        hint="This finds bit rot, and takes longer."
+        checked={isDeep}
+        onChange={setDeep}
+      />
+      <Checkbox label="Only report, and change nothing" checked={dryRun} onChange={setDryRun} />
+      {tally && (
+        <div className="outcome">
+          <b role="status">{tally.state}</b>
+          <Facts
+            of={{
+              "Versions checked": formatCount(tally.checked),
+              Healed: formatCount(tally.healed),
+              "Still incomplete": formatCount(tally.incomplete),
+            }}
+          />
+        </div>
+      )}
+      {tally !== null && tally.findings.length > 0 && (
+        <Table
+          label="Findings"
+          titles={["Object", "Shards"]}
+          rows={tally.findings.map((item) => [
+            String(item.resultId),
+            <Name key="name">{`${item.bucket}/${item.object}`}</Name>,
+            <span key="state" className={isIncomplete(item) ? "mending" : undefined}>
+              {outcomeOf(item)}
+            </span>,
+          ])}
+        />
+      )}
+    </FormDialog>
+  );
+}

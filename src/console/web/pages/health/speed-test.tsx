@@ -1,0 +1,165 @@
+/** The speed tests of objects, drives and the network. Closing the dialog cancels a test. */
+import { useEffect, useRef, useState } from "react";
+import { adminLines } from "../../api/admin.ts";
+import { formatRate } from "../../charts/charts.ts";
+import { Table } from "../../ui/card.tsx";
+import { FormDialog } from "../../ui/dialog.tsx";
+import { Choice, Select } from "../../ui/fields.tsx";
+import { formatBytes, formatCount } from "../../ui/format.ts";
+
+const MIB = 2 ** 20;
+const SIZES = [4096, MIB, 16 * MIB, 64 * MIB];
+const DRIVE_FILE_BYTES = 256 * MIB;
+
+type Kind = "object" | "drive" | "net";
+type Row = readonly [key: string, ...cells: string[]];
+
+interface Phase {
+  readonly throughputPerSec: number;
+  readonly objectsPerSec: number;
+  /** In nanoseconds. */
+  readonly responseTime: { readonly p50: number; readonly p99: number };
+  readonly servers: readonly { endpoint: string; err: string }[];
+}
+
+/** A line of any of the three responses. */
+interface Line {
+  readonly PUTStats?: Phase;
+  readonly GETStats?: Phase;
+  readonly endpoint?: string;
+  readonly string?: string;
+  readonly drivePerf?: readonly { path: string; readThroughput: number; writeThroughput: number; error?: string }[];
+  readonly nodeResults?: readonly { endpoint: string; tx: number; rx: number; error?: string }[];
+}
+
+const TESTS = {
+  object: {
+    text: "Writes and then reads objects on all nodes, in a bucket that is removed afterwards.",
+    titles: ["Operation", ">Throughput", ">Objects", ">Median", ">99 % within"],
+  },
+  drive: {
+    text: `Writes and reads a file of ${formatBytes(DRIVE_FILE_BYTES)} on every drive. The slowest drive comes first.`,
+    titles: ["Drive", ">Write", ">Read"],
+  },
+  net: { text: "Sends data between all nodes.", titles: ["Node", ">Sent", ">Received"] },
+} as const;
+
+const hostOf = (endpoint = ""): string => endpoint.replace(/^https?:\/\//, "");
+
+function rowsOf(lines: readonly Line[]): Row[] {
+  const phases = lines.flatMap(({ PUTStats, GETStats }) =>
+    Object.entries({ Write: PUTStats, Read: GETStats }).flatMap(([name, phase]): Row[] => {
+      if (phase === undefined) return [];
+      const times = [phase.responseTime.p50, phase.responseTime.p99].map((ns) => `${(ns / 1e6).toFixed(1)} ms`);
+      return [[name, name, formatRate(phase.throughputPerSec), `${formatCount(phase.objectsPerSec)}/s`, ...times]];
+    }),
+  );
+  const drives = lines
+    .flatMap(({ endpoint, drivePerf = [] }) =>
+      drivePerf.map((drive) => ({
+        ...drive,
+        name: lines.length > 1 ? `${hostOf(endpoint)} ${drive.path}` : drive.path,
+      })),
+    )
+    .sort((a, b) => a.writeThroughput - b.writeThroughput)
+    .map(
+      ({ name, writeThroughput, readThroughput }): Row => [
+        name,
+        name,
+        formatRate(writeThroughput),
+        formatRate(readThroughput),
+      ],
+    );
+  const links = lines
+    .flatMap(({ nodeResults = [] }) => nodeResults)
+    .map(({ endpoint, tx, rx }): Row => [endpoint, hostOf(endpoint), formatRate(tx), formatRate(rx)]);
+  return [...phases, ...drives, ...links];
+}
+
+/** A node or drive that fails does not fail the test. */
+function errorsOf(lines: readonly Line[]): string[] {
+  const all = lines.flatMap(({ endpoint, string, PUTStats, drivePerf = [], nodeResults = [] }) => [
+    [hostOf(endpoint), string],
+    ...drivePerf.map(({ path, error }) => [path, error]),
+    ...nodeResults.map((node) => [hostOf(node.endpoint), node.error]),
+    ...(PUTStats?.servers ?? []).map((node) => [hostOf(node.endpoint), node.err]),
+  ]);
+  return all.filter(([, error]) => error).map((pair) => pair.join(": "));
+}
+
+export function SpeedTestDialog({ isCluster, onClose }: { isCluster: boolean; onClose: () => void }) {
+  const [kind, setKind] = useState<Kind>("object");
+  const [size, setSize] = useState(String(MIB));
+  const [duration, setDuration] = useState("5s");
+  const [result, setResult] = useState<{ kind: Kind; lines: Line[] } | "running" | null>(null);
+  const abort = useRef<AbortController>(null);
+  useEffect(() => () => abort.current?.abort(), []);
+  const run = async () => {
+    abort.current = new AbortController();
+    setResult("running");
+    const query = { size, duration, concurrent: "16", filesize: String(DRIVE_FILE_BYTES) };
+    const lines: Line[] = [];
+    try {
+      for await (const line of adminLines<Line>("POST", `speedtest/${kind}`, { query, signal: abort.current.signal }))
+        lines.push(line);
+    } finally {
+      setResult(lines.length === 0 ? null : { kind, lines });
+    }
+  };
+  const kinds = [
+    ["object", "Objects"],
+    ["drive", "Drives"],
+    ["net", "Network"],
+  ] as const;
+  return (
+    <FormDialog
+      large
+      staysOpen
+      title="Speed test"
+      action="Start"
+      needs="admin:OBDInfo"
+      onSubmit={run}
+      onClose={onClose}
+    >
+      <Choice label="What to measure" value={kind} onChange={setKind} options={isCluster ? kinds : kinds.slice(0, 2)} />
+      <p className="soft">{TESTS[kind].text} Clients are slower while it runs.</p>
+      <div className="pair">
+        {kind === "object" && (
+          <Select
+            label="Object size"
+            value={size}
+            onChange={setSize}
+            options={SIZES.map((bytes) => [String(bytes), formatBytes(bytes)])}
+          />
+        )}
+        {kind !== "drive" && (
+          <Select
+            label="Duration"
+            value={duration}
+            onChange={setDuration}
+            options={[
+              ["1s", "1 second"],
+              ["5s", "5 seconds"],
+              ["30s", "30 seconds"],
+            ]}
+          />
+        )}
+      </div>
+      {result === "running" && (
+        <p className="outcome" role="status">
+          Measuring. Closing this dialog cancels the test.
+        </p>
+      )}
+      {result !== null && result !== "running" && (
+        <>
+          <Table label="Results" titles={TESTS[result.kind].titles} rows={rowsOf(result.lines)} />
+          {errorsOf(result.lines).map((text) => (
+            <p key={text} className="bad">
+              {text}
+            </p>
+          ))}
+        </>
+      )}
+    </FormDialog>
+  );
+}

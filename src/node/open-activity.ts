@@ -1,0 +1,20 @@
+/** Connects the history of events and of the traffic by bucket to the log and the counters. */
+import { Activity } from "../observe/history/activity.ts";
+import { requestTotals } from "../observe/history/request-totals.ts";
+import type { Observers } from "../observe/live/observers.ts";
+import type { RequestCounters } from "../observe/request-counters.ts";
+import type { OpenedStore, Runtime } from "./open-store.ts";
+
+/** Returns an Activity that has started to record. */
+export function openActivity(
+  { pools, peers }: OpenedStore,
+  requests: RequestCounters,
+  observers: Observers,
+  { clock, log }: Runtime,
+): Activity {
+  return new Activity({
+    ...{ clock, log, peers, documents: pools, entries: observers.serverLog.events },
+    ownName: () => observers.node,
+    counters: () => new Map([...requests.buckets].map(([bucket, counter]) => [bucket, requestTotals(counter)])),
+  });
+}

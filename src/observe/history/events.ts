@@ -1,0 +1,60 @@
+/** The log entries that the console shows as events, each with its sentence. Pure. */
+import type { LogFields } from "../log.ts";
+
+/** Something that has happened to the store. */
+export interface StoreEvent {
+  readonly timeMs: number;
+  readonly level: "info" | "warn" | "error";
+  /** The message of the log entry, such as "drive state". */
+  readonly kind: string;
+  /** The node that logged it. */
+  readonly node: string;
+  /** The endpoint of the drive, or the name of the node, that it is about. Otherwise "". */
+  readonly subject: string;
+  readonly text: string;
+}
+
+const setOf = ({ pool, set }: LogFields): string => `pool ${Number(pool) + 1}, set ${Number(set) + 1}`;
+const DRIVE_STATES: Readonly<Record<string, string>> = {
+  ok: "is online",
+  suspect: "returns I/O errors",
+  faulty: "is offline",
+};
+
+/** Returns the drive or the node that a log entry is about, or "". */
+export function subjectOf(kind: string, { endpoint, node, message }: LogFields): string {
+  return String(kind === "drive" ? String(message).split(" ", 1)[0] : (endpoint ?? node ?? ""));
+}
+
+/** The message of a log entry → its sentence. */
+export const EVENT_TEXTS: ReadonlyMap<string, (fields: LogFields) => string> = new Map(
+  Object.entries<(fields: LogFields) => string>({
+    // The rest of the message is advice, which the status summary gives too.
+    drive: ({ message }) =>
+      String(message)
+        .replace(/^(\S+) is back online$/, "Drive $1 is online")
+        .split(/\. |: /, 2)
+        .join(": "),
+    "drive state": ({ endpoint, state }) => `Drive ${endpoint} ${DRIVE_STATES[String(state)] ?? `is ${state}`}`,
+    "rebuild started": (fields) => `Rebuild started in ${setOf(fields)}`,
+    "rebuild finished": (fields) => `Rebuild finished in ${setOf(fields)}`,
+    "rebuild finished, some keys failed": (fields) => `Rebuild in ${setOf(fields)} failed for some objects`,
+    "missed writes replayed": ({ endpoint }) => `Drive ${endpoint} has received writes that it missed`,
+    "scrub finished": ({ damaged, ...place }) => `Scrub of ${setOf(place)} finished: ${damaged} damaged`,
+    "admin heal finished": ({ path }) => `Heal of ${path || "all buckets"} finished`,
+    "object version lost": ({ bucket, key }) => `A version of ${bucket}/${key} is lost`,
+    "dangling version quarantined": ({ bucket, key }) => `A version of ${bucket}/${key} was quarantined`,
+    "node connected": ({ node }) => `Node ${node} is online`,
+    "node not connected": ({ node }) => `Node ${node} is offline`,
+    "node configuration mismatch": ({ node }) => `Node ${node} has different settings`,
+    "pool joined": ({ pool }) => `Pool ${pool} has joined`,
+    "a pool is drained": ({ argument }) => `Pool ${argument} is drained`,
+    "replication target offline": ({ bucket }) => `A replication target of ${bucket} is offline`,
+    "replication target online": ({ bucket }) => `A replication target of ${bucket} is online`,
+    "event target offline": ({ target }) => `Event target ${target} is offline`,
+    "event target online": ({ target }) => `Event target ${target} is online`,
+    "certificate renewed": () => "A TLS certificate was renewed",
+    "certificate expired": () => "A TLS certificate has expired",
+    "clock jumped forward": () => "The clock jumped forward",
+  }),
+);
