@@ -8,7 +8,7 @@ import type { Bucket } from "../bucket/catalog.ts";
 import { quotaOf } from "../bucket/quota.ts";
 import { taggingOf } from "../bucket/tagging.ts";
 import { formatRfc3339, GO_ZERO_TIME } from "../core/formats/go-time.ts";
-import { totalUsage, usageOfEach } from "../erasure/list/bucket-usage.ts";
+import { bucketNames, totalUsage, usageOfEach } from "../erasure/list/bucket-usage.ts";
 import { spacesOf } from "../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
@@ -116,14 +116,19 @@ async function drivesOfSet(set: ErasureSet): Promise<JsonObject[]> {
   });
 }
 
+const NO_LISTING = "Too few drives are online to list the buckets.";
+
 interface Usage {
   readonly total: Omit<StoredUsage, "sizes" | "versionCounts">;
-  readonly bucketCount: number;
+  /** Null: too few drives are online to list the buckets. */
+  readonly bucketCount: number | null;
 }
 
+/** Without a quorum it reports no buckets, because the list of nodes and drives is needed most then. */
 async function usageOfAll({ pools }: AdminContext): Promise<Usage> {
-  const names = (await pools.listBuckets()).map(({ name }) => name);
-  return { total: (await totalUsage(pools, names)).total, bucketCount: names.length };
+  const listed = await bucketNames(pools);
+  const names = listed ?? [];
+  return { total: (await totalUsage(pools, names)).total, bucketCount: listed?.length ?? null };
 }
 
 /** The states of this node's audit and log targets. As in MinIO, one that has not been tried yet is offline. */
@@ -153,7 +158,7 @@ export async function serverInfo(call: AdminCall): Promise<AdminReply> {
       : { sqsARN: targets.map(({ id, type }) => `arn:minio:sqs:${server.region}:${id}:${type}`) }),
     ...(server.region === "" ? {} : { region: server.region }),
     deploymentID: server.deploymentId,
-    buckets: { count: usage.bucketCount },
+    buckets: usage.bucketCount === null ? { count: 0, error: NO_LISTING } : { count: usage.bucketCount },
     objects: { count: usage.total.objects },
     versions: { count: usage.total.versions },
     deletemarkers: { count: usage.total.deleteMarkers },

@@ -77,6 +77,11 @@ test("another server is added as a site, removed, and added as a tier", async ()
   await button(page, "Add").click();
   await sees(page.getByRole("table", { name: "Sites" }), oslo.url);
   await inspect(page, "sites");
+  await callAt({ host: "127.0.0.1", port: Number(new URL(berlin.url).port) }, "PUT", "/shared", {
+    keys: { user: USER, secret: SECRET, region: "us-east-1" },
+  });
+  await page.goto(`${consoleUrlOf(berlin)}#/buckets/shared/?tab=replication`);
+  await link(page, "See how far each site is behind").click();
   await menuItem(page, "Actions for oslo", "Remove");
   await button(page, "Remove oslo").click();
   await sees(page, "Sites share all buckets");
@@ -91,6 +96,9 @@ test("another server is added as a site, removed, and added as a tier", async ()
   await button(page, "Test and add").click();
   await sees(page.getByRole("table", { name: "Tiers" }), "ARCHIVE");
   await inspect(page, "tiers");
+  await menuItem(page, "Actions for ARCHIVE", "Remove");
+  await button(page, "Remove").click();
+  await sees(page, "A tier is a bucket on another S3 server.");
 });
 
 test("a batch job is started from its definition", async () => {
@@ -140,8 +148,15 @@ test("a provider is tested before the restart, edited and removed, and a change 
   await link(page, "Backup").click();
   await button(page.getByRole("row").filter({ hasText: ldap.address }), "Apply again").click();
   await button(dialog, "Apply").click();
+  await dialog.waitFor({ state: "detached" });
   await link(page, "General").click();
   await sees(page.getByRole("table", { name: "Sign-in providers" }), ldap.address);
+
+  await button(page.getByRole("region", { name: "Security headers" }), "Edit").click();
+  await fill(page, { csp_policy: "default-src *" });
+  await sees(dialog, 'changes from "" to "default-src *"');
+  await button(page, "Save").click();
+  await sees(page, "csp_policy replaces the console's own policy");
 });
 
 test("task 14: a setting is changed and the server restarted in four clicks", async () => {

@@ -97,6 +97,9 @@ test("task 13: a bucket is copied to another server within six clicks, and its l
   await web.s3("PUT", "/invoices/2.pdf", { body: "due" });
   await sees(page, /\d+ \w+ behind/);
   await inspect(page, "bucket-replication");
+  await button(page, "Show waiting").click();
+  await sees(page.getByRole("table", { name: "Waiting versions" }), "2.pdf");
+  await button(page, "Close").click();
   await link(page.getByRole("navigation", { name: "Main" }), "Replication").click();
   await sees(page.getByRole("table", { name: "Targets" }), /behind/);
 });
@@ -143,6 +146,9 @@ test("a folder is made public and private again, and the bucket's settings are s
   expect([await statusOf("docs/a"), await statusOf("docs-internal/a")]).toEqual([200, 403]);
   await sees(page.getByRole("row").filter({ hasText: "marta" }), "list, read, write, delete");
   await inspect(page, "bucket-access");
+  await button(page, "Edit policy").click();
+  await sees(page.getByRole("dialog"), "site/docs/*");
+  await button(page, "Save policy").click();
   await button(page, "Make private").click();
   await sees(page, "The bucket policy allows the public nothing.");
   expect(await statusOf("docs/a")).toBe(403);

@@ -109,6 +109,13 @@ test("a node that is taken away is named, and the others go on reporting", async
     .waitFor();
   await inspect(page, "health-node-offline");
 
+  await Promise.all([nodes.node(2).kill(), nodes.node(4).kill()]);
+  await sees(page, "Reads fail on pool 1, set 1");
+  // No session can be stored now, and still the operator who is called must be able to sign in.
+  const called = await web.open("/health", { url: consoleUrlOf(nodes.node(1)) });
+  await sees(called.getByRole("row").filter({ hasText: `${nodes.hostOf(4)}:` }), "0 of 2");
+  await called.close();
+
   await nodes.node(1).kill();
   await sees(page, "The state of the data is not known");
   await sees(page, "This may be out of date.");
@@ -131,7 +138,7 @@ test("of 64 sets, those in trouble come first, and the others are folded by pool
       ...{ pool, set, position: 3, endpoint: `/mnt/d${set}`, path: `/mnt/d${set}`, node: "" },
       ...{ state: "offline" as const, reason: "", progress: null },
     }));
-    const facts = { ...real, sets, drives };
+    const facts = { ...real, sets, drives, usedBytes: 0 };
     return { ...facts, ...evaluateStatus(facts) };
   });
   await link(page, "Health").click();
@@ -145,13 +152,11 @@ test("of 64 sets, those in trouble come first, and the others are folded by pool
   await sees(page, "Drive /mnt/d31 (pool 2, set 32) is offline.");
 });
 
-/** Overwrites the start of an object's shard on each of these drives. */
-async function corrupt(path: string, drives: readonly number[]): Promise<void> {
-  for (const drive of drives) {
-    const shards = () => [...new Bun.Glob(`d${drive}${path}/*/part.1`).scanSync({ cwd: web.folder, absolute: true })];
-    while (shards().length === 0) await Bun.sleep(20); // a write is acknowledged before the slowest drives have it
-    for (const file of shards()) writeFileSync(file, randomBytes(64), { flag: "r+" });
-  }
+/** Overwrites the start of an object's shard on this many drives. */
+async function corrupt(path: string, drives: number): Promise<void> {
+  const shards = () => [...new Bun.Glob(`d?${path}/*/part.1`).scanSync({ cwd: web.folder, absolute: true })];
+  while (shards().length < 8) await Bun.sleep(20); // a write is acknowledged before the slowest drives have it
+  for (const file of shards().slice(0, drives)) writeFileSync(file, randomBytes(64), { flag: "r+" });
 }
 
 // Last, because the store does not recover from it.
@@ -159,8 +164,8 @@ test("a speed test runs, damage is healed by hand, and what cannot be healed is 
   await web.s3("PUT", "/scans");
   for (const key of ["a b.tif", "lost.tif"])
     await web.s3("PUT", `/scans/${key.replace(" ", "%20")}`, { body: randomBytes(2 ** 21) });
-  await corrupt("/scans/a b.tif", [2]);
-  await corrupt("/scans/lost.tif", [1, 2, 3, 4, 5]);
+  await corrupt("/scans/a b.tif", 1);
+  await corrupt("/scans/lost.tif", 5);
   const quarantined = join(web.folder, "d1/.minio.sys/sherd/quarantine/00112233aabbccdd");
   mkdirSync(quarantined, { recursive: true });
   writeFileSync(join(quarantined, "xl.meta"), "XL2 ");
@@ -183,7 +188,10 @@ test("a speed test runs, damage is healed by hand, and what cannot be healed is 
   await fill(page, { "Bucket, folder or object": "scans" });
   await button(page, "Start").click();
   await sees(page.getByRole("dialog"), /^Finished$/);
-  await sees(page.getByRole("row").filter({ hasText: "scans/a b.tif" }), "Healed");
+  await sees(page.getByRole("table", { name: "Findings" }), "scans/lost.tif");
+  const { sets } = (await web.admin.call("GET", "sherd/inspect", { query: "bucket=scans&key=a%20b.tif&deep=true" }))
+    .json;
+  expect(sets[0].versions[0].copies).toMatchObject(Array(8).fill({ state: "ok" }));
   await inspect(page, "heal");
   await button(page, "Close").click();
 

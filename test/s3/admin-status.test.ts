@@ -55,6 +55,18 @@ test("a healthy store is safe, and a user without permissions sees only that", a
   expect((await ann.call("GET", "sherd/inspect", { query: "bucket=bucket&key=large" })).status).toBe(403);
 });
 
+test("events, the quarantine and the traffic by bucket need permissions, and refuse bad parameters", async () => {
+  await root.call("PUT", "add-user", {
+    query: "accessKey=bob",
+    sealed: { secretKey: "bob-secret-key", status: "enabled" },
+  });
+  const bob = new AdminClient(s3, "bob", "bob-secret-key");
+  for (const path of ["sherd/events", "sherd/quarantine", "sherd/bucket-traffic"])
+    expect([(await bob.call("GET", path)).status, (await root.call("GET", path)).status]).toEqual([403, 200]);
+  expect((await root.call("GET", "sherd/events", { query: "limit=1001" })).status).toBe(400);
+  expect((await root.call("GET", "sherd/bucket-traffic", { query: "seconds=700000" })).status).toBe(400);
+});
+
 test("inspect finds missing and corrupt shards, and repairs nothing", async () => {
   while ((await copiesOf("key=large"))?.some((state) => state !== "ok")) await Bun.sleep(20); // a drive may lag
   const intact = await sherd("inspect", "--json", "bucket/large");
@@ -83,16 +95,7 @@ test("status names the drives that are gone, and both commands work without a qu
   await summaryWhen(({ state }) => state === "no-read");
   expect(await sherd("status")).toEqual({ code: 4, text: expect.stringContaining("reads need 1 more drive") });
   expect(await copiesOf("key=large")).toEqual(["offline", "offline", "offline", "ok"]);
-});
-
-test("events, the quarantine and the traffic by bucket need permissions, and refuse bad parameters", async () => {
-  await root.call("PUT", "add-user", {
-    query: "accessKey=bob",
-    sealed: { secretKey: "bob-secret-key", status: "enabled" },
-  });
-  const bob = new AdminClient(s3, "bob", "bob-secret-key");
-  for (const path of ["sherd/events", "sherd/quarantine", "sherd/bucket-traffic"])
-    expect([(await bob.call("GET", path)).status, (await root.call("GET", path)).status]).toEqual([403, 200]);
-  expect((await root.call("GET", "sherd/events", { query: "limit=1001" })).status).toBe(400);
-  expect((await root.call("GET", "sherd/bucket-traffic", { query: "seconds=700000" })).status).toBe(400);
+  const info = (await root.call("GET", "info")).json;
+  expect(info).toMatchObject({ backend: { offlineDisks: 3 }, buckets: { error: expect.stringContaining("Too few") } });
+  expect(JSON.stringify((await root.call("GET", "sherd/events")).json)).toContain("d1");
 });

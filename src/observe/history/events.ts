@@ -21,6 +21,11 @@ const DRIVE_STATES: Readonly<Record<string, string>> = {
   faulty: "is offline",
 };
 
+/** Leaves out the advice that follows a drive's problem. The status summary gives it while the problem lasts. */
+function factOf(message: string): string {
+  return message.replace(/^(\S+) is back online$/, "Drive $1 is online").replace(/(: is the drive|\. ).*/s, "");
+}
+
 /** Returns the drive or the node that a log entry is about, or "". */
 export function subjectOf(kind: string, { endpoint, node, message }: LogFields): string {
   return String(kind === "drive" ? String(message).split(" ", 1)[0] : (endpoint ?? node ?? ""));
@@ -29,17 +34,11 @@ export function subjectOf(kind: string, { endpoint, node, message }: LogFields):
 /** The message of a log entry → its sentence. */
 export const EVENT_TEXTS: ReadonlyMap<string, (fields: LogFields) => string> = new Map(
   Object.entries<(fields: LogFields) => string>({
-    // The rest of the message is advice, which the status summary gives too.
-    drive: ({ message }) =>
-      String(message)
-        .replace(/^(\S+) is back online$/, "Drive $1 is online")
-        .split(/\. |: /, 2)
-        .join(": "),
+    drive: ({ message }) => factOf(String(message)),
     "drive state": ({ endpoint, state }) => `Drive ${endpoint} ${DRIVE_STATES[String(state)] ?? `is ${state}`}`,
     "rebuild started": (fields) => `Rebuild started in ${setOf(fields)}`,
     "rebuild finished": (fields) => `Rebuild finished in ${setOf(fields)}`,
     "rebuild finished, some keys failed": (fields) => `Rebuild in ${setOf(fields)} failed for some objects`,
-    "missed writes replayed": ({ endpoint }) => `Drive ${endpoint} has received writes that it missed`,
     "scrub finished": ({ damaged, ...place }) => `Scrub of ${setOf(place)} finished: ${damaged} damaged`,
     "admin heal finished": ({ path }) => `Heal of ${path || "all buckets"} finished`,
     "object version lost": ({ bucket, key }) => `A version of ${bucket}/${key} is lost`,

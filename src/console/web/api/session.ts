@@ -84,11 +84,20 @@ export async function signInWithKey(accessKeyId: string, secretAccessKey: string
   try {
     await assumeRole({ Action: "AssumeRole", TokenRevokeType: newRevokeType() + mark }, keys);
   } catch (error) {
-    if (!(error instanceof ApiError && error.message.includes("service accounts"))) throw error;
-    // The signature was valid, but STS issues no sessions to access keys. This tab uses the key itself.
+    if (!(error instanceof ApiError)) throw error;
+    // STS issues no sessions to access keys, and cannot store one while too many drives are offline. In both cases this
+    // tab uses the key itself, so that an operator can still find out what has failed.
+    const isStoreDown = error.code === "STSNotInitialized" && (await isAccepted(keys));
+    if (!isStoreDown && !error.message.includes("service accounts")) throw error;
     const own = { name: accessKeyId, parent: accessKeyId, expiresMs: Number.POSITIVE_INFINITY, revokeType: "" };
     session.set({ ...own, keys, kind: "access key", usesDefaultCredentials: false, hasEnded: false });
   }
+}
+
+/** Whether the server accepts the keys. Any user may ask for the state of the store, which needs no quorum. */
+async function isAccepted(keys: Keys): Promise<boolean> {
+  const request: ApiRequest = { method: "GET", path: "/minio/admin/v3/sherd/summary" };
+  return (await reach(gatewayUrl(request.path), { headers: await signedHeaders(keys, request, "s3") })).ok;
 }
 
 /** Signs in with a directory account. Throws ApiError. */

@@ -3,14 +3,14 @@ import { useQuery } from "@tanstack/react-query";
 import { Plus, RefreshCw } from "lucide-react";
 import { useState } from "react";
 import { useAccount, useRights } from "../../api/account.ts";
-import { admin, adminLines } from "../../api/admin.ts";
+import { admin } from "../../api/admin.ts";
 import { orElse } from "../../api/errors.ts";
 import { s3 } from "../../api/s3.ts";
 import { randomText } from "../../api/sign.ts";
 import { childrenOf, element, textOf } from "../../api/xml.ts";
 import { formatRate } from "../../charts/charts.ts";
-import { Card, Facts, OnlineTag, Table } from "../../ui/card.tsx";
-import { Button, Name } from "../../ui/controls.tsx";
+import { Card, Facts, OnlineTag } from "../../ui/card.tsx";
+import { Button } from "../../ui/controls.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Checkbox, Field } from "../../ui/fields.tsx";
 import { formatBytes, plural } from "../../ui/format.ts";
@@ -18,11 +18,11 @@ import { Empty, Failure, Loaded } from "../../ui/states.tsx";
 import { notify } from "../../ui/toasts.tsx";
 import { Lag, useTargetStats } from "../replication/lag.tsx";
 import { useRemoteFields } from "../replication/remote-fields.tsx";
+import { Refused, Waiting } from "./backlog.tsx";
 import { changeRule, findText, readSetting, useSetting, writeSetting, xmlOf } from "./documents.ts";
 import { RuleList, RuleScope } from "./rule-list.tsx";
 import { changed, prefixOf, setPrefix, setText } from "./rule-xml.ts";
 
-const REFUSED_SHOWN = 50;
 const NO_TARGET = "XMinioAdminRemoteTargetNotFoundError";
 
 interface Target {
@@ -75,6 +75,14 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
     refetchInterval: 5_000,
     enabled: rights.may("admin:GetBucketTarget"),
   });
+  // The rules of site replication are not stored in the bucket.
+  const mayListSites = rights.may("admin:SiteReplicationInfo");
+  const sites = useQuery({
+    queryKey: ["site-info"],
+    queryFn: () => admin<{ enabled: boolean }>("GET", "site-replication/info"),
+    enabled: mayListSites,
+  });
+  const hasSites = sites.data?.enabled === true;
   const targetOf = (arn: string) => targets.find((target) => target.arn === arn);
   const nameOf = (arn: string) => [targetOf(arn)?.endpoint, arn.split(":").at(-1)].filter(Boolean).join("/");
   const describe = (rule: Element) => (
@@ -106,8 +114,14 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
           root === null ? (
             <Empty
               icon={RefreshCw}
-              title="This bucket is not replicated"
-              text="Replication keeps a copy on another server up to date."
+              title={hasSites ? "This bucket is replicated to all sites" : "This bucket has no replication rules"}
+              text={
+                hasSites ? (
+                  <a href="#/replication">See how far each site is behind</a>
+                ) : (
+                  "Replication keeps a copy on another server up to date."
+                )
+              }
             >
               {add}
             </Empty>
@@ -154,6 +168,15 @@ function TargetCard({ bucket, arn, name, target }: { bucket: string; arn: string
       note={target && <OnlineTag isOnline={target.isOnline} />}
       aside={
         <>
+          {Boolean(stats?.pendingReplicationCount) && (
+            <Button
+              small
+              denied={rights.denied("admin:ReplicationDiff")}
+              onClick={() => open((close) => <Waiting {...{ bucket, arn }} onClose={close} />)}
+            >
+              Show waiting
+            </Button>
+          )}
           {Boolean(stats?.failedReplicationCount) && (
             <Button
               small
@@ -188,43 +211,6 @@ function TargetCard({ bucket, arn, name, target }: { bucket: string; arn: string
       )}
       {dialog}
     </Card>
-  );
-}
-
-function Refused({ bucket, arn, onClose }: { bucket: string; arn: string; onClose: () => void }) {
-  type Version = { key: string; versionId: string; reason?: string };
-  const query = useQuery({
-    queryKey: ["refused", bucket, arn],
-    queryFn: async ({ signal }) => {
-      const found: Version[] = [];
-      for await (const one of adminLines<Version>("GET", "replication/failed", { query: { bucket, arn }, signal }))
-        if (found.push(one) === REFUSED_SHOWN) break;
-      return found;
-    },
-  });
-  const retry = () => admin("POST", "replication/retry", { query: { bucket, arn } });
-  return (
-    <FormDialog
-      large
-      title="Versions that the target has refused"
-      action="Retry all"
-      onSubmit={retry}
-      onClose={onClose}
-    >
-      <Loaded query={query}>
-        {(versions) => (
-          <Table
-            label="Refused versions"
-            titles={["Object", "Reason"]}
-            rows={versions.map(({ key, versionId, reason }) => [
-              key + versionId,
-              <Name key="name">{key}</Name>,
-              reason,
-            ])}
-          />
-        )}
-      </Loaded>
-    </FormDialog>
   );
 }
 

@@ -1,5 +1,6 @@
 /** Used space, its past, and when it will reach 90 %. */
 import type { StatusSummary } from "../../../../observe/status-summary.ts";
+import { ApiError } from "../../api/errors.ts";
 import { useHistory } from "../../api/status.ts";
 import { DAY_MS, type Growth, growthOf } from "../../charts/forecast.ts";
 import { areaBelow, lineThrough, useWidth, type XY } from "../../charts/geometry.ts";
@@ -32,7 +33,9 @@ export function Capacity({ summary: { usedBytes, usableBytes } }: { summary: Sta
         </small>
       </p>
       <ForecastChart points={points} used={usedBytes} usable={usable} growth={growth} />
-      {error ? (
+      {error instanceof ApiError && error.status === 503 ? (
+        <p className="soft outlook">The history cannot be read until more drives are online.</p>
+      ) : error ? (
         <Failure error={error} retry={refetch} />
       ) : (
         data && <p className="soft outlook">{outlookOf(usedBytes, usable, growth)}</p>

@@ -45,7 +45,7 @@ export function EventList({ events }: { events: readonly StoreEvent[] }) {
         <li key={`${timeMs} ${node} ${text}`}>
           <Time ms={timeMs} />
           <span className={level === "error" ? "bad" : undefined} title={`Reported by ${node}`}>
-            <Name>{text}</Name>
+            <Name>{text.replace(/https?:\/\//g, "")}</Name>
           </span>
         </li>
       ))}

@@ -38,12 +38,16 @@ const isIncomplete = (item: Item): boolean => item.detail !== "" || badIn(item.a
 
 function withItems(tally: Tally, items: readonly Item[]): Tally {
   const objects = items.filter(({ type }) => type === "object");
-  const findings = items.filter((item) => item.detail !== "" || (item.type === "object" && badIn(item.before) > 0));
+  const damaged = items.filter((item) => item.detail !== "" || (item.type === "object" && badIn(item.before) > 0));
+  // An offline drive concerns every object of its set, which would hide the damage of single ones.
+  const findings = damaged.filter(
+    ({ detail, before }) => detail !== "" || before.drives.some(({ state }) => state !== "ok" && state !== "offline"),
+  );
   return {
     ...tally,
     checked: tally.checked + objects.length,
     healed: tally.healed + objects.filter(({ before, after }) => badIn(after) < badIn(before)).length,
-    incomplete: tally.incomplete + findings.filter(isIncomplete).length,
+    incomplete: tally.incomplete + damaged.filter(isIncomplete).length,
     findings: [...tally.findings, ...findings].slice(0, FINDINGS_SHOWN),
   };
 }
@@ -126,7 +130,7 @@ export function HealDialog({ onClose }: { onClose: () => void }) {
             of={{
               "Versions checked": formatCount(tally.checked),
               Healed: formatCount(tally.healed),
-              "Still incomplete": formatCount(tally.incomplete),
+              "Incomplete, or on offline drives": formatCount(tally.incomplete),
             }}
           />
         </div>

@@ -106,7 +106,7 @@ function useBucketRules(path: string): Rule[] | undefined {
 }
 
 /** Returns why a user is denied everything, or null. */
-function useLockout(name: string): string | null {
+export function useLockout(name: string): string | null {
   const user = useUsers().data?.find((one) => one.name === name);
   const groups = useQueries({ queries: (user?.groups ?? []).map(groupQuery) });
   const disabled = groups.find(({ data }) => data?.isEnabled === false)?.data;

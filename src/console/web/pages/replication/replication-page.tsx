@@ -100,15 +100,18 @@ function Sites() {
     ));
   const rows = sites.map(({ name, endpoint, deploymentID }) => {
     const stats = StatsSummary[deploymentID] ?? {};
-    const inSync = (kind: string) => `${stats[`Replicated${kind}`] ?? 0} of ${stats[`Total${kind}Count`] ?? 0}`;
+    const inSync = (kind: string) =>
+      Errors[name] !== undefined ? "–" : `${stats[`Replicated${kind}`] ?? 0} of ${stats[`Total${kind}Count`] ?? 0}`;
     const remove = async () => {
       const outcome = await admin<{ errorDetail?: string }>("PUT", "site-replication/remove", {
         json: { sites: [name] },
       });
       if (outcome.errorDetail) notify(outcome.errorDetail, { isError: true });
     };
-    const resync = () =>
-      admin("PUT", "site-replication/resync/op", { query: { operation: "start" }, json: { deploymentID } });
+    const resync = async () => {
+      await admin("PUT", "site-replication/resync/op", { query: { operation: "start" }, json: { deploymentID } });
+      notify(`The resync to ${name} has started.`);
+    };
     const actions = [
       {
         label: "Resync",

@@ -17,7 +17,7 @@ import { Backups } from "./backups.tsx";
 import { BatchJobs } from "./batch-jobs.tsx";
 import { MasterKeys } from "./master-keys.tsx";
 import { needsRestart, restartServer } from "./restart.ts";
-import { SubSystems } from "./sub-systems.tsx";
+import { SecurityHeaders, SubSystems } from "./sub-systems.tsx";
 import { Tiers } from "./tiers.tsx";
 
 const SECTIONS: readonly { id: string; text: string; needs: readonly string[]; content: ReactNode }[] = [
@@ -34,6 +34,7 @@ const SECTIONS: readonly { id: string; text: string; needs: readonly string[]; c
           names={/^identity_/}
           empty="Only the server's own users can sign in."
         />
+        <SecurityHeaders />
       </>
     ),
   },

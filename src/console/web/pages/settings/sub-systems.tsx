@@ -2,12 +2,14 @@
 import { useQuery } from "@tanstack/react-query";
 import { Pencil, PlugZap, Plus, Trash2 } from "lucide-react";
 import { useState } from "react";
+import { customPolicyOf } from "../../../browser-settings.ts";
 import { admin, adminResponse, adminText } from "../../api/admin.ts";
 import { uriEncode } from "../../api/sign.ts";
-import { Card, Table } from "../../ui/card.tsx";
+import { Card, Facts, Table } from "../../ui/card.tsx";
 import { Button, Name } from "../../ui/controls.tsx";
 import { ConfirmDialog, FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Checkbox, Field, Select } from "../../ui/fields.tsx";
+import { formatDuration } from "../../ui/format.ts";
 import { ActionMenu } from "../../ui/menu.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { notify } from "../../ui/toasts.tsx";
@@ -116,6 +118,42 @@ export function SubSystems({
           )
         }
       </Loaded>
+      {dialog}
+    </Card>
+  );
+}
+
+/** The sub-system `browser`. It warns if the console's content security policy has been replaced. */
+export function SecurityHeaders() {
+  const query = useQuery({ queryKey: ["config"], queryFn: readConfiguration });
+  const [dialog, open] = useDialog();
+  const { kinds = [], entries = [] } = query.data ?? {};
+  const entry = entries.find(({ id }) => id === "browser");
+  if (entry === undefined) return null;
+  const isCustom = customPolicyOf(new Map(Object.entries(entry.values))) !== null;
+  const seconds = Number(entry.values["hsts_seconds"]);
+  const edit = () => open((close) => <EntryDialog noun="setting" {...{ kinds, entries, entry }} onClose={close} />);
+  return (
+    <Card
+      title="Security headers of the console"
+      aside={
+        <Button icon={Pencil} onClick={edit}>
+          Edit
+        </Button>
+      }
+    >
+      {isCustom && (
+        <p className="mending">
+          csp_policy replaces the console's own policy, which limits the harm of an injected script. Empty it unless you
+          need it.
+        </p>
+      )}
+      <Facts
+        of={{
+          "Content security policy": isCustom ? "Custom" : "Built in",
+          HSTS: seconds > 0 ? formatDuration(1000 * seconds) : "Off",
+        }}
+      />
       {dialog}
     </Card>
   );

@@ -94,7 +94,7 @@ function LiveTable<Row extends { readonly id: number }>(props: {
       </div>
       {props.failure}
       {rows.length === 0 ? (
-        props.empty
+        !props.failure && props.empty
       ) : (
         <div className="contents" onScrollCapture={onScroll}>
           <DataTable

@@ -1,6 +1,5 @@
 /** Explains an AccessDenied of the trace, by evaluating today's policies with the server's own code. */
 import { useQuery } from "@tanstack/react-query";
-import { evaluate, parsePolicy } from "../../../../iam/policy/policy.ts";
 import { admin } from "../../api/admin.ts";
 import { orElse } from "../../api/errors.ts";
 import { useHolders, usePolicies, useUsers } from "../../api/identities.ts";
@@ -9,7 +8,7 @@ import { Name } from "../../ui/controls.tsx";
 import { href } from "../../ui/route.ts";
 import { Loaded } from "../../ui/states.tsx";
 import { type Question, type Rule, rulesOf, simulate } from "../policies/simulation.ts";
-import { useRulesOf } from "../policies/try-it.tsx";
+import { useLockout, useRulesOf } from "../policies/try-it.tsx";
 import { questionOf } from "./request-action.ts";
 
 interface KeyInfo {
@@ -37,6 +36,7 @@ export function WhyDenied(props: { accessKey: string; operation: string; path: s
   });
   const user = query.data?.key?.parentUser ?? accessKey;
   const rules = useRulesOf(user);
+  const lockout = useLockout(user);
   const identities = [useUsers(), usePolicies(), useHolders()] as const;
   const isUser =
     identities.every(({ data }) => data !== undefined) && identities[0].data?.some(({ name }) => name === user);
@@ -48,7 +48,11 @@ export function WhyDenied(props: { accessKey: string; operation: string; path: s
           <b>Why was it denied?</b>
           <span>
             It needs <code>{action}</code> on <Name>{path || "all buckets"}</Name>.{" "}
-            <Name>{reasonOf({ user, action, path }, isUser ? rules : null, key, bucketPolicy)}</Name>
+            <Name>
+              {lockout !== null
+                ? `Everything is denied, because ${lockout}.`
+                : reasonOf({ user, action, path }, isUser ? rules : null, key, bucketPolicy)}
+            </Name>
           </span>
           {isUser && <a href={href("/users", { open: user })}>Open the user</a>}
         </div>
@@ -65,7 +69,7 @@ function reasonOf(
   bucketPolicy: string,
 ): string {
   const { user } = question;
-  const ofBucket = bucketVerdict(question, bucketPolicy);
+  const ofBucket = simulate(rulesOf("", bucketPolicy, "resource"), question).verdict;
   if (ofBucket === "deny") return "The bucket's policy denies that.";
   if (user === "" && ofBucket === "none")
     return "The request has no key, and the bucket's policy does not make this public.";
@@ -83,14 +87,4 @@ function reasonOf(
   if (ofUser === null && ofKey?.verdict !== "allow")
     return `No policy that the console can see allows that to ${user}.`;
   return `Today's policies allow that. They may have changed, or the request needs a further permission.${conditions}`;
-}
-
-function bucketVerdict({ user, action, path }: Question, text: string) {
-  if (text === "") return "none";
-  const [bucket = "", ...folders] = path.split("/");
-  const isListing = action.startsWith("s3:ListBucket");
-  const values = { get: (name: string) => (isListing && name === "s3:prefix" ? [folders.join("/")] : undefined) };
-  const principalNames = user === "" ? [] : [user, `arn:aws:iam:::user/${user}`];
-  const resource = `arn:aws:s3:::${isListing ? bucket : path}`;
-  return evaluate([parsePolicy(text, "resource")], { action, resource, principalNames, values });
 }

@@ -1,0 +1,91 @@
+/** The first versions of a bucket that a replication target lacks. */
+import { useQuery } from "@tanstack/react-query";
+import { admin, adminLines } from "../../api/admin.ts";
+import { Table } from "../../ui/card.tsx";
+import { Name, Time } from "../../ui/controls.tsx";
+import { Dialog, FormDialog } from "../../ui/dialog.tsx";
+import { Loaded } from "../../ui/states.tsx";
+
+const VERSIONS_SHOWN = 50;
+
+interface Props {
+  bucket: string;
+  arn: string;
+  onClose: () => void;
+}
+
+/** Queries the first lines of a stream. */
+function useFirst<Line>(method: string, path: string, { bucket, arn }: Props) {
+  return useQuery({
+    queryKey: [path, bucket, arn],
+    queryFn: async ({ signal }) => {
+      const found: Line[] = [];
+      for await (const line of adminLines<Line>(method, path, { query: { bucket, arn }, signal }))
+        if (found.push(line) === VERSIONS_SHOWN) break;
+      return found;
+    },
+  });
+}
+
+function Extent({ count }: { count: number }) {
+  if (count === 0) return <p className="soft">There are none now.</p>;
+  return count === VERSIONS_SHOWN && <p className="quiet">These are the first {count}.</p>;
+}
+
+export function Waiting(props: Props) {
+  type Line = { object: string; versionId: string; replTimestamp: string; deletemarker: boolean; dStatus?: string };
+  const query = useFirst<Line>("POST", "replication/diff", props);
+  const rowOf = ({ object, versionId, replTimestamp, deletemarker, dStatus }: Line) => {
+    const change = dStatus !== undefined ? "Deleted version" : deletemarker ? "Delete marker" : "Version";
+    return [
+      object + versionId,
+      <Name key="name">{object}</Name>,
+      change,
+      <Time key="since" ms={Date.parse(replTimestamp)} />,
+    ] as const;
+  };
+  return (
+    <Dialog large title="Versions that wait to be sent" onClose={props.onClose}>
+      <Loaded query={query} needs="admin:ReplicationDiff">
+        {(versions) => (
+          <>
+            <Table label="Waiting versions" titles={["Object", "Change", "Since"]} rows={versions.map(rowOf)} />
+            <Extent count={versions.length} />
+          </>
+        )}
+      </Loaded>
+    </Dialog>
+  );
+}
+
+export function Refused(props: Props) {
+  const { bucket, arn, onClose } = props;
+  const query = useFirst<{ key: string; versionId: string; reason?: string }>("GET", "replication/failed", props);
+  const retry = () => admin("POST", "replication/retry", { query: { bucket, arn } });
+  return (
+    <FormDialog
+      large
+      title="Versions that the target has refused"
+      action="Retry all"
+      onSubmit={retry}
+      onClose={onClose}
+    >
+      <Loaded query={query} needs="admin:ReplicationDiff">
+        {(versions) => (
+          <>
+            <Table
+              label="Refused versions"
+              titles={["Object", "Reason"]}
+              rows={versions.map(({ key, versionId, reason }) => [
+                key + versionId,
+                <Name key="name">{key}</Name>,
+                reason,
+              ])}
+            />
+            <Extent count={versions.length} />
+          </>
+        )}
+      </Loaded>
+    </FormDialog>
+  );
+}
