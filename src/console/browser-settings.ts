@@ -1,5 +1,4 @@
-/** Turns the `browser` sub-system of the stored configuration into the security headers of the console's page. */
-import type { HeaderList } from "../http/response.ts";
+/** Turns the `browser` sub-system of the stored configuration into the security headers of the console's page. Pure. */
 
 /** Key → value, as `mc admin config get ALIAS browser` shows them. */
 export type BrowserSettings = ReadonlyMap<string, string>;
@@ -31,7 +30,7 @@ export function customPolicyOf(settings: BrowserSettings): string | null {
 }
 
 /** Returns the page's security headers. A value that is not valid in a header counts as unset. */
-export function pageHeadersOf(settings: BrowserSettings): HeaderList {
+export function pageHeadersOf(settings: BrowserSettings): (readonly [name: string, value: string])[] {
   const referrer = settings.get("referrer_policy") ?? "";
   const isOwnReferrer = /^[a-z-]+$/.test(referrer) && referrer !== MINIO_DEFAULT_REFERRER;
   const seconds = settings.get("hsts_seconds") ?? "";

@@ -8,7 +8,8 @@ import { type History, type Sample, SERIES_NAMES } from "../../src/observe/histo
 import type { StatusSummary } from "../../src/observe/status-summary.ts";
 import { evaluateStatus } from "../../src/observe/status-verdict.ts";
 import { NodeProcesses } from "../cluster/node-processes.ts";
-import { button, consoleUrlOf, inspect, link, sees, useConsole, WITH_CONSOLE } from "./harness.ts";
+import { SECRET, USER } from "../cluster/server-process.ts";
+import { button, consoleUrlOf, inspect, link, sees, signIn, useConsole, WITH_CONSOLE } from "./harness.ts";
 import { createUser, fill, replaceResponse } from "./operations.ts";
 
 const web = useConsole({ endpoints: ["./d{1...8}"], flags: ["--scrub-days", "0"] }); // a scrub could heal first
@@ -110,11 +111,11 @@ test("a node that is taken away is named, and the others go on reporting", async
   await inspect(page, "health-node-offline");
 
   await Promise.all([nodes.node(2).kill(), nodes.node(4).kill()]);
+  // No session can be verified or stored now, and still root must be able to see what has failed.
+  await button(page, "Sign in as root").click();
+  await signIn(page, USER, SECRET);
   await sees(page, "Reads fail on pool 1, set 1");
-  // No session can be stored now, and still the operator who is called must be able to sign in.
-  const called = await web.open("/health", { url: consoleUrlOf(nodes.node(1)) });
-  await sees(called.getByRole("row").filter({ hasText: `${nodes.hostOf(4)}:` }), "0 of 2");
-  await called.close();
+  await sees(rowOf(4), "0 of 2");
 
   await nodes.node(1).kill();
   await sees(page, "The state of the data is not known");

@@ -1,5 +1,6 @@
 /** The entry point. It is small, so that the sign-in form appears at once; the application loads while one types. */
 import { background } from "./api/background.ts";
+import { ApiError } from "./api/errors.ts";
 import { resumeSession } from "./api/session.ts";
 import { applyPreferences } from "./shell/preferences.ts";
 import { showSignInForm } from "./sign-in/form.ts";
@@ -13,7 +14,12 @@ async function start(): Promise<void> {
     document.getElementById("sign-in")?.remove();
     return mountUploadPage(document.getElementById("app") as HTMLElement);
   }
-  const signedIn = (await resumeSession()) ? null : showSignInForm();
+  // A node without a quorum cannot verify the cookie, but root can still sign in.
+  const isResumed = await resumeSession().catch((error: unknown) => {
+    if (error instanceof ApiError && error.isTransient) return false;
+    throw error;
+  });
+  const signedIn = isResumed ? null : showSignInForm();
   const [{ mountApp }] = await Promise.all([import("./shell/app.tsx"), signedIn]);
   document.getElementById("sign-in")?.remove();
   mountApp(document.getElementById("app") as HTMLElement);

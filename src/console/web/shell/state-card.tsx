@@ -29,7 +29,12 @@ export function StateCard() {
   const { data, error } = useSummary();
   const summary = useFullSummary();
   // An old "safe" must not stay on the screen while the server does not respond.
-  if (error !== null) return <p className="state quiet">The state of the data is not known</p>;
+  if (error !== null)
+    return (
+      <a className="state quiet" href="#/health">
+        The state of the data is not known
+      </a>
+    );
   if (data === undefined) return null;
   const title = <strong className={toneOf(data.state)}>{TITLES[data.state]}</strong>;
   if (summary === undefined) return <p className="state">{title}</p>;

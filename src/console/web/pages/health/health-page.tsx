@@ -3,6 +3,7 @@ import { FileDown, Gauge, ScanSearch, Server, TriangleAlert } from "lucide-react
 import { useState } from "react";
 import type { StatusSummary } from "../../../../observe/status-summary.ts";
 import { useRights } from "../../api/account.ts";
+import { ApiError } from "../../api/errors.ts";
 import { type ServerInfo, useFullSummary, useHistory, useServerInfo, useSummary } from "../../api/status.ts";
 import { DRIVE_STATES, healedShare, type TroubledDrive } from "../../charts/band.tsx";
 import { FIRST_BYTE, formatRate, REQUESTS, TRAFFIC } from "../../charts/charts.ts";
@@ -16,7 +17,7 @@ import { useDialog } from "../../ui/dialog.tsx";
 import { formatBytes, formatCount, formatDuration, formatMoment, plural } from "../../ui/format.ts";
 import { useTitle } from "../../ui/page.tsx";
 import { href } from "../../ui/route.ts";
-import { Failure, Loaded } from "../../ui/states.tsx";
+import { Empty, Failure, Loaded } from "../../ui/states.tsx";
 import { Capacity } from "./capacity.tsx";
 import { offlineSinceMs, RecentEvents, useEvents } from "./events.tsx";
 import { HealDialog } from "./heal.tsx";
@@ -31,6 +32,19 @@ const HEALING_CARDS_MAX = 2;
 export function HealthPage() {
   useTitle("Health");
   const query = useSummary();
+  // Such a node refuses sessions and users, because it cannot learn that they have been revoked. Root's key still works.
+  if (query.error instanceof ApiError && query.error.code === "XMinioServerNotInitialized")
+    return (
+      <Empty
+        icon={TriangleAlert}
+        title="This node cannot check who you are"
+        text="It is starting, or too many drives or nodes are offline. Root can still sign in and see which."
+      >
+        <Button kind="primary" onClick={() => location.reload()}>
+          Sign in as root
+        </Button>
+      </Empty>
+    );
   return (
     <Loaded query={query}>
       {(summary) =>

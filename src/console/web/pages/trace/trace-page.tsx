@@ -207,6 +207,7 @@ function RequestDialog({ record, onClose }: { record: TraceRecord; onClose: () =
           operation={record.funcname.replace("s3.", "")}
           path={record.path}
           rawQuery={request.rawquery ?? ""}
+          host={request.headers["Host"]?.[0] ?? ""}
         />
       )}
       <Facts

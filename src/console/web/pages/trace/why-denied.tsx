@@ -1,5 +1,6 @@
 /** Explains an AccessDenied of the trace, by evaluating today's policies with the server's own code. */
 import { useQuery } from "@tanstack/react-query";
+import { useAccount } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { orElse } from "../../api/errors.ts";
 import { useHolders, usePolicies, useUsers } from "../../api/identities.ts";
@@ -19,9 +20,20 @@ interface KeyInfo {
 }
 
 /** `accessKey` is "" for an anonymous request. */
-export function WhyDenied(props: { accessKey: string; operation: string; path: string; rawQuery: string }) {
+export function WhyDenied(props: {
+  accessKey: string;
+  operation: string;
+  path: string;
+  rawQuery: string;
+  host: string;
+}) {
   const { accessKey } = props;
-  const { action, path } = questionOf(props.operation, props.path, props.rawQuery);
+  // In a virtual-hosted request, the bucket is in the host name and not in the path.
+  const names = (useAccount().data?.Buckets ?? []).map(({ name }) => name);
+  const inHost = names.includes(props.path.split("/")[1] ?? "")
+    ? undefined
+    : names.findLast((name) => props.host.startsWith(`${name}.`));
+  const { action, path } = questionOf(props.operation, `${inHost ? `/${inHost}` : ""}${props.path}`, props.rawQuery);
   const [bucket = ""] = path.split("/");
   const query = useQuery({
     queryKey: ["why-denied", accessKey, bucket],
