@@ -47,3 +47,32 @@ export function quarantineText(drives: readonly DriveQuarantine[]): string {
   if (lines.size === 0 && unread.length === 0) return "nothing is in quarantine\n";
   return `${[...lines.values(), ...unread].join("\n")}\n`;
 }
+
+/** A drive returns its whole quarantine with all metadata, so one that has more than this is only counted. */
+const READ_MAX = 2_000;
+
+export interface ListedVersion {
+  readonly id: string;
+  readonly bucket: string;
+  readonly key: string;
+  readonly versionId: string;
+  readonly movedMs: number;
+  /** The endpoints of the drives that have a part of it. */
+  readonly drives: string[];
+}
+
+/** Lists the quarantine of the drives of a set that respond, newest first. */
+export async function quarantinedIn(set: ErasureSet): Promise<ListedVersion[]> {
+  const found = new Map<string, ListedVersion>();
+  const ids = await set.each((drive) => drive.maintenance.quarantinedIds());
+  for (const [position, drive] of set.drives.entries()) {
+    const count = ids[position]?.ok === true ? ids[position].value.length : 0;
+    if (drive === null || count === 0 || count > READ_MAX) continue;
+    const kept = await drive.maintenance.quarantined();
+    for (const { id, bucket, path, versionId, movedNs } of kept.ok ? kept.value : []) {
+      const drives = [...(found.get(id)?.drives ?? []), drive.endpoint];
+      found.set(id, { id, bucket, key: decodeKey(path), versionId, movedMs: Number(movedNs / 1_000_000n), drives });
+    }
+  }
+  return [...found.values()].sort((a, b) => b.movedMs - a.movedMs);
+}
