@@ -71,7 +71,7 @@ export class DriveTimeouts {
   }
 
   private pollHeartbeats<T extends object>(calls: WatchedCalls<T>): void {
-    this.heartbeatWatch.begin(() => {
+    calls.heartbeatPoll = this.heartbeatWatch.begin(() => {
       if (calls.isOver) return;
       if (calls.isLeftTo((position) => this.isCutOff(position))) calls.giveUp();
       else this.pollHeartbeats(calls);
@@ -105,8 +105,9 @@ export class DriveTimeouts {
   }
 
   /** Called by WatchedCalls when all calls have ended. */
-  over(calls: Watched): void {
+  over(calls: Watched & { readonly heartbeatPoll: Watched | null }): void {
     this.watch.end(calls);
+    if (calls.heartbeatPoll !== null) this.heartbeatWatch.end(calls.heartbeatPoll);
   }
   /** Called by WatchedCalls to wait for half of the limit once more. */
   again(calls: Watched): void {
@@ -129,6 +130,7 @@ export class DriveTimeouts {
 /** Calls that are awaited together, until all have ended or the rest are abandoned. */
 class WatchedCalls<T extends object> implements Watched {
   ticks = 0;
+  heartbeatPoll: Watched | null = null;
   private state: "new" | "slow" | "given up" = "new";
   private left: number;
   private readonly found: (T | null)[] = [];

@@ -42,18 +42,21 @@ struct lane {
 
 static struct {
     pthread_mutex_t lock;
-    pthread_cond_t work, ended;
+    pthread_cond_t work, ended, submitted_again;
     struct list ready, syncs, digests, done;
     uint32_t threads, threads_base, threads_max, starting, idle, digest_runners, digest_runners_max;
     uint32_t syncing, runners, runners_max;  /* workers that run tasks of `syncs`, and those that run others */
     pid_t runner[WORKERS_MAX];               /* the threads counted by `runners`, in any order */
     uint64_t completed, submitted, progress; /* progress counts the runs of `runners` that ended */
-    bool stopping, started, monitored;
+    bool stopping, started, monitored, monitor_waits;
     void (*wake)(void);
     struct batch *batches;
     struct lane lane[LANES], sync_lane[LANES]; /* by drive; lane 0 has no drive and no bound */
     uint32_t held;
-} pool = {.lock = PTHREAD_MUTEX_INITIALIZER, .work = PTHREAD_COND_INITIALIZER, .ended = PTHREAD_COND_INITIALIZER};
+} pool = {.lock = PTHREAD_MUTEX_INITIALIZER,
+          .work = PTHREAD_COND_INITIALIZER,
+          .ended = PTHREAD_COND_INITIALIZER,
+          .submitted_again = PTHREAD_COND_INITIALIZER};
 
 static void enqueue(struct task *t) { list_push(t->flags & TASK_SYNCS ? &pool.syncs : &pool.ready, t); } /* lock held */
 
@@ -278,13 +281,15 @@ static void adapt(bool waiting, bool is_stuck, struct waits w) { /* lock held */
     else if (waiting ? compute : pool.runners + pool.threads_base < pool.runners_max) pool.runners_max--;
 }
 
-/* The monitor thread: frees tasks behind one that hangs, and adapts the number of runners. */
+/* The monitor thread: frees tasks behind one that hangs, and adapts the number of runners. It waits without a timer
+   while the pool is unused. */
 static void *monitor(void *unused) {
     (void)unused;
     uint64_t seen = 0;
     pid_t threads[WORKERS_MAX];
     pthread_mutex_lock(&pool.lock);
     while (!pool.stopping) {
+        const uint64_t submitted = pool.submitted;
         bool wake = rescue_batches();
         const bool waiting = pool.ready.head || (pool.digests.head && pool.digest_runners == 0);
         const uint32_t count = waiting ? pool.runners : 0;
@@ -301,6 +306,10 @@ static void *monitor(void *unused) {
         struct timespec nap = {0, (busy ? MONITOR_MS : 5 * MONITOR_MS) * 1000000L};
         nanosleep(&nap, NULL);
         pthread_mutex_lock(&pool.lock);
+        pool.monitor_waits = pool.completed == submitted && pool.runners_max == pool.threads_base;
+        while (pool.monitor_waits && pool.submitted == submitted && !pool.stopping)
+            pthread_cond_wait(&pool.submitted_again, &pool.lock);
+        pool.monitor_waits = false;
     }
     pool.monitored = false;
     pthread_cond_broadcast(&pool.ended);
@@ -356,6 +365,7 @@ SHERD_API void sherd_pool_submit(const uint64_t *tasks, uint32_t count) {
     pool.submitted += count;
     uint32_t wanted = heavy + (light + 3) / 4;
     if (wanted > pool.idle) wanted = pool.idle;
+    if (pool.monitor_waits) pthread_cond_signal(&pool.submitted_again);
     start_workers(); /* the existing ones may all wait for syncs */
     pthread_mutex_unlock(&pool.lock);
     for (uint32_t i = 0; i < wanted; i++)
@@ -396,6 +406,7 @@ SHERD_API uint32_t sherd_pool_stop(uint32_t wait_ms) {
     pthread_mutex_lock(&pool.lock);
     pool.stopping = true;
     pthread_cond_broadcast(&pool.work);
+    pthread_cond_signal(&pool.submitted_again);
     bool late = false;
     while ((pool.threads || pool.monitored) && !late)
         late = pthread_cond_timedwait(&pool.ended, &pool.lock, &until) != 0;
