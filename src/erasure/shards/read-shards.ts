@@ -23,8 +23,11 @@ import { step } from "../../sys/disk.ts";
 import { KeptFile } from "../../sys/kept-file.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 
-/** The most blocks that are read together. */
-const RUN_BLOCKS = 4;
+/** The most blocks that are read together. Long runs are for small shards on remote drives, where each call is dear. */
+const RUN_BLOCKS = { usual: 4, long: 8 };
+const SMALL_SHARD_BYTES = 256 * 1024;
+/** Runs are long only while one for each download takes no more than this fraction of the read pool. */
+const LONG_RUNS_SHARE = 0.4;
 /**
  * The used fractions of the read pool up to which blocks are read in runs, and read ahead. Concurrent downloads keep
  * the threads busy without read-ahead, and what they send at once is still in the CPU cache.
@@ -84,7 +87,10 @@ export async function streamShards(
     waitsForAll,
     client: sink.client,
   });
-  let next = blocks.next();
+  // The first block is read alone, so that the first byte comes early, unless one round of RPCs can fetch everything.
+  const isOneRun =
+    set.isShared && range.length > layout.blockBytes && range.length <= RUN_BLOCKS.long * layout.blockBytes;
+  let next = (isOneRun ? blocks.run() : null) ?? blocks.next();
   try {
     while (next !== null) {
       const block = await next;
@@ -160,10 +166,12 @@ class BlockReader {
     const hangs = (place: ShardPlace | null): boolean => place === null || set.readTimeout.isHanging(place.position);
     this.needsParity = layout.places.slice(0, layout.k).some(hangs);
     this.reading = { set, layout, waitsForAll: how.waitsForAll, broken: new Set(), files: [] };
+    set.resources.readBlocks.streams++;
     this.advance();
   }
 
   close(): void {
+    this.set.resources.readBlocks.streams--;
     for (const file of this.reading.files) file.close();
   }
 
@@ -207,13 +215,18 @@ class BlockReader {
     const { readBlocks } = this.set.resources;
     if (first === undefined || first.to < layout.blockBytes || this.again.length > 0) return null;
     if (readBlocks.lentBytes > readBlocks.capacityBytes * LENT_MAX.run) return null;
-    const block = readBlocks.tryAcquire(this.bytesOf(first, RUN_BLOCKS), this.how.client);
+    const isLong =
+      this.set.isShared &&
+      layout.blockBytes / layout.k < SMALL_SHARD_BYTES &&
+      readBlocks.streams * RUN_BLOCKS.long * layout.blockBytes <= readBlocks.capacityBytes * LONG_RUNS_SHARE;
+    const count = isLong ? RUN_BLOCKS.long : RUN_BLOCKS.usual;
+    const block = readBlocks.tryAcquire(this.bytesOf(first, count), this.how.client);
     if (block === null) return null;
     const { files } = this.reading;
     while (files.length < layout.k) files.push(new KeptFile());
     const pieces = [first];
     this.advance();
-    while (pieces.length < RUN_BLOCKS && this.piece?.part === first.part && this.piece.bytes === first.bytes) {
+    while (pieces.length < count && this.piece?.part === first.part && this.piece.bytes === first.bytes) {
       pieces.push(this.piece);
       this.advance();
     }

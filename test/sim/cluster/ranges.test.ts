@@ -44,7 +44,7 @@ test("a small range reads one shard, and a download asks each remote drive once 
     expect(takeCalls().length).toBeLessThanOrEqual(1);
   }
   await expectRange(all, 0, BYTES.length);
-  expect(Math.max(...takeCalls())).toBe(4);
+  expect(Math.max(...takeCalls())).toBe(8);
 });
 
 test("ranges at the edges of shards, blocks and runs are right, also with a dead node", async () => {
