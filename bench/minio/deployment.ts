@@ -68,7 +68,7 @@ export class Deployment {
       (await client.send({ method: "GET", path }).catch(() => null))?.status === 200;
     for (const until = performance.now() + READY_MS; performance.now() < until; await Bun.sleep(100)) {
       if (process.exitCode !== null) break;
-      if ((await isOk("/minio/health/cluster")) && (await isOk("/"))) return;
+      if ((await isOk("/minio/health/cluster")) && (await isOk("/minio/health/ready")) && (await isOk("/"))) return;
     }
     throw new Error(`${this.program} did not start:\n${readFileSync(join(this.folder, `log${node}`), "utf8")}`);
   }

@@ -48,8 +48,7 @@ if (values.help === true || minio === null || !(Number(values.rounds) >= 1 && Nu
 const only = new RegExp(values.only);
 const setups = SETUPS.filter(({ name }) => new RegExp(values.setups).test(name));
 const results = new Map<string, Map<string, Ratios | null>>();
-for (const { name } of WORKLOADS.toSorted((a, b) => Number(a.isSingle ?? 0) - Number(b.isSingle ?? 0)))
-  if (only.test(name)) results.set(name, new Map());
+for (const { name } of WORKLOADS) if (only.test(name)) results.set(name, new Map());
 const notes: string[] = [];
 
 /** One round. `cpu`: seconds per operation, including the work that follows the last response. */

@@ -131,28 +131,28 @@ const REBUILD: Workload = {
 const [PUT_SMALL, GET_SMALL] = putAndGet("4 KiB", 4 * KIB, 16, DELETED_OBJECTS);
 
 export const WORKLOADS: readonly Workload[] = [
-  REBUILD,
-  ...putAndGet("64 MiB", 64 * MIB, 8, 8),
-  { name: "multipart upload, 8 × 8 MiB", clients: 8, run: (on, n) => upload(on, `${BUCKET}/multipart/${n % 8}`) },
-  ...putAndGet("10 MiB", 10 * MIB, 16, 16),
-  { name: "range of 8 MiB", clients: 8, prepare: storeSources, run: range(PART_BYTES) },
-  { name: "range of 64 KiB", clients: 16, appliesTo: withoutTls, prepare: storeSources, run: range(64 * KIB) },
-  ...putAndGet("1 MiB", MIB, 16, 64).map((workload) => ({ ...workload, appliesTo: withoutTls })),
   PUT_SMALL,
   GET_SMALL,
   {
     ...GET_SMALL,
-    name: "HEAD",
+    name: "HEAD 4 KiB",
     appliesTo: withoutTls,
     run: (on, n) => on.send({ method: "HEAD", path: `${BUCKET}/${4 * KIB}/${n % DELETED_OBJECTS}` }),
   },
   {
-    name: "DELETE",
+    name: "DELETE 4 KiB",
     clients: 16,
     appliesTo: withoutTls,
     beforeRound: (on) => inParallel(16, DELETED_OBJECTS, (n) => PUT_SMALL.run(on, n)).finally(() => on.untilIdle()),
     run: (on, n) => on.send({ method: "DELETE", path: `${BUCKET}/${4 * KIB}/${n}` }),
   },
+  ...putAndGet("1 MiB", MIB, 16, 64).map((workload) => ({ ...workload, appliesTo: withoutTls })),
+  ...putAndGet("10 MiB", 10 * MIB, 16, 16),
+  ...putAndGet("64 MiB", 64 * MIB, 8, 8),
+  { name: "multipart upload, 8 × 8 MiB", clients: 8, run: (on, n) => upload(on, `${BUCKET}/multipart/${n % 8}`) },
+  { name: "range of 64 KiB", clients: 16, appliesTo: withoutTls, prepare: storeSources, run: range(64 * KIB) },
+  { name: "range of 8 MiB", clients: 8, prepare: storeSources, run: range(PART_BYTES) },
+  REBUILD,
   {
     name: "range of 8 MiB, one node dead",
     clients: 8,
