@@ -1,7 +1,7 @@
 /**
  * DirectWriter: appends frames to a staged shard file without the kernel's page cache. Whole pages are written directly
  * from the caller's memory. The part of a page that remains is kept in a tail, and written with the next frame. So a
- * large upload costs neither a copy nor cache pages (figures in bench/README.md).
+ * large upload costs neither a copy nor cache pages (ADR 0028).
  */
 import { assert } from "../../core/assert.ts";
 import { type Disk, PAGE_BYTES, type Step, step } from "../../sys/disk.ts";
