@@ -28,6 +28,7 @@ export class NativeRecordCiphers {
 
 class NativeRecordCipher {
   private readonly state = new Uint8Array(new ArrayBuffer(STATE_BYTES));
+  private readonly statePointer: number;
 
   constructor(
     private readonly codec: Codec,
@@ -35,20 +36,21 @@ class NativeRecordCipher {
     isAes: boolean,
   ) {
     assert(key.length === KEY_BYTES, "a key has 32 bytes");
-    codec.symbols.sherd_record_init(codec.ptr(this.state), isAes ? CIPHER.aes : CIPHER.chacha, codec.ptr(key));
+    this.statePointer = codec.ptr(this.state);
+    codec.symbols.sherd_record_init(this.statePointer, isAes ? CIPHER.aes : CIPHER.chacha, codec.ptr(key));
   }
 
   /** Writes the next record, made of `bytes` bytes of `plain` from offset `from`, to `out` at offset `at`. */
   seal(plain: Uint8Array, from: number, bytes: number, out: Uint8Array, at: number): void {
     assert(from + bytes <= plain.length && at + LENGTH_BYTES + bytes + TAG_BYTES <= out.length, "the record fits");
     const { codec } = this;
-    codec.symbols.sherd_record_seal(codec.ptr(this.state), codec.ptr(plain) + from, bytes, codec.ptr(out) + at);
+    codec.symbols.sherd_record_seal(this.statePointer, codec.ptr(plain) + from, bytes, codec.ptr(out) + at);
   }
 
   /** Decrypts `bytes` bytes at offset `at` in place; the tag follows them. Returns false if they are not authentic. */
   open(sealed: Uint8Array, at: number, bytes: number): boolean {
     assert(at + bytes + TAG_BYTES <= sealed.length, "the record is complete");
     const { codec } = this;
-    return codec.symbols.sherd_record_open(codec.ptr(this.state), codec.ptr(sealed) + at, bytes) === 1;
+    return codec.symbols.sherd_record_open(this.statePointer, codec.ptr(sealed) + at, bytes) === 1;
   }
 }

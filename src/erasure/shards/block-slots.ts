@@ -19,8 +19,10 @@ export function appendStrideOf(shardBytes: number): number {
 /** An append costs an RPC and a direct write whatever its size, so small shards are appended in runs of blocks. */
 const APPEND_BYTES = 320 * 1024;
 const RUN_BLOCKS_MAX = 4;
-/** The fraction of the write pool that may be in use when a run has been allocated. */
-const RUNS_LENT_MAX = 1 / 3;
+/** A body up to these limits is one run, so that each drive gets one call instead of five. The SDKs' parts fit. */
+const WHOLE = { blocksMax: 10, shardFileBytes: 1024 * 1024 };
+/** The fraction of the write pool that may be in use when a run has been allocated. It is under pressure from half. */
+const LENT_MAX = { whole: 0.33, run: 0.45 };
 
 /** How many consecutive blocks make a run, for shards of this size. */
 export function runBlocksOf(shardBytes: number): number {
@@ -39,6 +41,24 @@ export interface BlockPiece {
   readonly lead: number;
 }
 
+export interface RunRequest {
+  readonly restBytes: number;
+  /** The run would begin the body. */
+  readonly isFirst: boolean;
+  readonly client: Client | undefined;
+}
+
+interface PlaceInRun {
+  /** Bytes of the run's earlier frames in each slot. */
+  readonly at: number;
+  /** Bytes of the body in the run's later blocks. */
+  readonly restBytes: number;
+  readonly runBlocks: number;
+  /** The run is the whole body. */
+  readonly isWhole: boolean;
+}
+const ALONE: PlaceInRun = { at: 0, restBytes: 0, runBlocks: 1, isWhole: false };
+
 /** The files that take the shards of a block. `regionOf`: the memory with the frame of the drive at a position. */
 interface ShardSink {
   writeOnly(regionOf: (position: number) => Uint8Array): Promise<void>;
@@ -55,28 +75,35 @@ export class BlockInSlots {
     private readonly set: ErasureSet,
     private readonly block: Block,
     private shape: BlockPiece & { readonly shardBytes: number; readonly stride: number },
-    /** The block's index in its run, and the number of blocks in the run. */
-    private readonly index = 0,
-    readonly runBlocks = 1,
+    private readonly place: PlaceInRun = ALONE,
   ) {}
 
   /**
-   * Allocates a run of equal blocks, of which the body still has `blocksLeft`, and returns its first. Null: single
-   * blocks are as good, or memory is not plentiful.
+   * Allocates a run that begins with the full block `piece`, and returns that block. `restBytes`: what the body is
+   * certain to have after it. Null: single blocks are as good, or memory is not plentiful.
    */
-  static tryRun(
-    set: ErasureSet,
-    piece: BlockPiece,
-    blocksLeft: number,
-    client: Client | undefined,
-  ): BlockInSlots | null {
+  static tryRun(set: ErasureSet, piece: BlockPiece, { restBytes, isFirst, client }: RunRequest): BlockInSlots | null {
     const { blocks } = set.resources;
     const shardBytes = Math.ceil(piece.bytes / piece.k);
-    const count = Math.min(runBlocksOf(shardBytes), blocksLeft);
-    const stride = runStrideOf(shardBytes, runBlocksOf(shardBytes)); // the same for short runs, so that it is reused
-    if (count < 2 || blocks.lentBytes + stride * set.size > blocks.capacityBytes * RUNS_LENT_MAX) return null;
-    const block = blocks.tryAcquire(stride * set.size, client);
-    return block === null ? null : new BlockInSlots(set, block, { ...piece, shardBytes, stride }, 0, count);
+    const usual = runBlocksOf(shardBytes);
+    if (usual === 1 || restBytes === 0) return null;
+    const left = 1 + Math.ceil(restBytes / piece.bytes);
+    const tryWith = (room: number, lentMax: number): BlockInSlots | null => {
+      const stride = runStrideOf(shardBytes, room); // the same for shorter runs, so that the memory is reused
+      if (blocks.lentBytes + stride * set.size > blocks.capacityBytes * lentMax) return null;
+      const block = blocks.tryAcquire(stride * set.size, client);
+      const runBlocks = Math.min(room, left);
+      const place = {
+        at: 0,
+        restBytes: Math.min(restBytes, (room - 1) * piece.bytes),
+        runBlocks,
+        isWhole: isFirst && left <= room,
+      };
+      return block === null ? null : new BlockInSlots(set, block, { ...piece, shardBytes, stride }, place);
+    };
+    const longest = Math.min(WHOLE.blocksMax, Math.floor(WHOLE.shardFileBytes / shardBytes));
+    const whole = isFirst && left > usual && left <= longest ? tryWith(longest, LENT_MAX.whole) : null;
+    return whole ?? tryWith(usual, LENT_MAX.run);
   }
 
   static async acquire(set: ErasureSet, piece: BlockPiece, client: Client | undefined): Promise<BlockInSlots> {
@@ -88,8 +115,16 @@ export class BlockInSlots {
 
   /** The next block of the run, which must be released too. Null: this is the last. */
   following(): BlockInSlots | null {
-    const { set, block, shape, index, runBlocks } = this;
-    return index + 1 < runBlocks ? new BlockInSlots(set, block.hold(), shape, index + 1, runBlocks) : null;
+    const { set, block, shape, place } = this;
+    if (place.restBytes === 0) return null;
+    const bytes = Math.min(shape.bytes, place.restBytes);
+    const next = { ...place, at: place.at + this.frameBytes, restBytes: place.restBytes - bytes };
+    return new BlockInSlots(set, block.hold(), { ...shape, bytes, shardBytes: Math.ceil(bytes / shape.k) }, next);
+  }
+
+  /** The number of blocks in this block's run. */
+  get runBlocks(): number {
+    return this.place.runBlocks;
   }
 
   /** Bytes of the body in this block. */
@@ -103,7 +138,7 @@ export class BlockInSlots {
 
   /** The memory from the block's first frame on. */
   private get frames(): Uint8Array {
-    return this.block.bytes.subarray(this.shape.lead + this.index * this.frameBytes);
+    return this.block.bytes.subarray(this.shape.lead + this.place.at);
   }
 
   /**
@@ -166,14 +201,14 @@ export class BlockInSlots {
 
   /** Hands the run's encoded shards to the files if this block ends it. `only`: it is the only block of its part. */
   async write(files: ShardSink, dist: readonly number[], only: boolean): Promise<void> {
-    if (this.index + 1 < this.runBlocks) return;
+    if (this.place.restBytes > 0) return;
     const { stride, lead } = this.shape;
     const regionOf = (position: number): Uint8Array => {
       const start = ((dist[position] as number) - 1) * stride;
-      return this.block.bytes.subarray(start, start + lead + this.runBlocks * this.frameBytes);
+      return this.block.bytes.subarray(start, start + lead + this.place.at + this.frameBytes);
     };
     try {
-      if (only) await files.writeOnly(regionOf);
+      if (only || this.place.isWhole) await files.writeOnly(regionOf);
       else await files.append(regionOf, lead);
     } finally {
       for (const buffersFreed of files.takeStragglers()) this.block.holdUntil(buffersFreed);

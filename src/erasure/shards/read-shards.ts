@@ -87,10 +87,10 @@ export async function streamShards(
     waitsForAll,
     client: sink.client,
   });
-  // The first block is read alone, so that the first byte comes early, unless one round of RPCs can fetch everything.
-  const isOneRun =
-    set.isShared && range.length > layout.blockBytes && range.length <= RUN_BLOCKS.long * layout.blockBytes;
-  let next = (isOneRun ? blocks.run() : null) ?? blocks.next();
+  // The first block is read alone, so that the first byte comes early, unless that would be a large share of the RPCs.
+  const isShort =
+    set.isShared && range.length > layout.blockBytes && range.length <= 2 * RUN_BLOCKS.long * layout.blockBytes;
+  let next = (isShort ? blocks.run() : null) ?? blocks.next();
   try {
     while (next !== null) {
       const block = await next;

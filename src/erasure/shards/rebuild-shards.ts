@@ -55,6 +55,15 @@ export async function rebuildFiles(
 ): Promise<number> {
   let bytes = 0;
   for (const part of sources.layout.parts) {
+    if (part.sizeBytes > 0 && part.sizeBytes <= sources.layout.blockBytes) {
+      // The only frame is the whole file, which saves opening and syncing it in calls of their own.
+      const whole = to.receivers.map(({ drive, shard }) => ({
+        writer: { append: (frame: Uint8Array) => drive.stageWhole(to.op, to.dataDir, part.number, frame) },
+        shard,
+      }));
+      bytes += await rebuildPart(set, sources.layout, part, whole);
+      continue;
+    }
     const open: OpenShard[] = [];
     try {
       for (const { drive, shard } of to.receivers) {
@@ -78,7 +87,7 @@ export async function rebuildPart(
   set: ErasureSet,
   layout: ShardLayout,
   part: { number: number; sizeBytes: number },
-  to: readonly OpenShard[],
+  to: readonly { readonly writer: Pick<ShardWriter, "append">; readonly shard: number }[],
 ): Promise<number> {
   const { k, m, blockBytes } = layout;
   const full = shardBytesOf(blockBytes, k);

@@ -23,7 +23,7 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 import { writeQuorum } from "../set/quorum.ts";
 import { ackFloor, spareOf } from "../set/redundancy.ts";
 import { writeToDrives } from "../set/write-to-drives.ts";
-import { BlockInSlots, type BlockPiece } from "./block-slots.ts";
+import { BlockInSlots, type BlockPiece, type RunRequest } from "./block-slots.ts";
 
 export const BLOCK_BYTES = 1024 * 1024;
 const BLOCKS_IN_FLIGHT = 2;
@@ -292,7 +292,7 @@ class ShardFiles {
     return [...this.failed.keys()].filter((i) => this.failed[i] === false);
   }
 
-  /** Writes the only block of a part in one step for each drive. It becomes durable with the commit. */
+  /** Writes a whole part in one step for each drive. It becomes durable with the commit. */
   async writeOnly(slotOf: (shard: number) => Uint8Array): Promise<void> {
     this.excludeHung();
     await this.each(async (drive, i) => await drive.stageWhole(this.op, this.options.dataDir, this.part, slotOf(i)));
@@ -397,8 +397,7 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
         chunk = await firstBytes(options.body, chunk, Math.min(bytes, firstMax));
       }
       const piece = { k: coding.k, bytes, lead: fileBytes % PAGE_BYTES };
-      const inRun: BlockInSlots | null =
-        following ?? BlockInSlots.tryRun(set, piece, wholeBlocksLeft(options, stored), options.signal.client);
+      const inRun: BlockInSlots | null = following ?? BlockInSlots.tryRun(set, piece, runAt(options, stored));
       following = inRun?.following() ?? null;
       const { block, rest } = await filledBlock(set, options, inRun ?? piece, chunk);
       chunk = rest;
@@ -429,9 +428,10 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
   return stored;
 }
 
-/** The number of full blocks that the body is certain to have after `stored` bytes. */
-function wholeBlocksLeft({ sizeBytes, sizeIsMax }: StageOptions, stored: number): number {
-  return sizeBytes === null || sizeIsMax ? 0 : Math.floor((sizeBytes - stored) / BLOCK_BYTES);
+/** Describes a run that begins after `stored` bytes. A body of uncertain size has no runs. */
+function runAt({ sizeBytes, sizeIsMax, signal }: StageOptions, stored: number): RunRequest {
+  const restBytes = sizeBytes === null || sizeIsMax ? 0 : Math.max(0, sizeBytes - stored - BLOCK_BYTES);
+  return { restBytes, isFirst: stored === 0, client: signal.client };
 }
 
 /**

@@ -81,7 +81,15 @@ test("an upload appends runs of blocks, and gives all memory back even if its bo
   };
   await all.time.finish(putBytes(pools, "k", BYTES));
   const frameBytes = 32 + SHARD_BYTES;
-  expect(appended).toEqual([2, 2, 2, 2, 1].map((blocks) => blocks * frameBytes).concat(32 + 167));
+  expect(appended).toEqual([2, 2, 2, 2].map((blocks) => blocks * frameBytes).concat(frameBytes + 32 + 167));
+  await expectRange(all, 0, BYTES.length);
+
+  const whole = spyOn(drive, "stageWhole");
+  for (const sizeBytes of [MIB + 1, 2 * MIB, 4 * MIB + 77]) {
+    await all.time.finish(putBytes(pools, "k", BYTES.subarray(0, sizeBytes)));
+    await expectRange(all, 0, sizeBytes);
+  }
+  expect([whole.mock.calls.length, appended.length]).toEqual([3, 5]);
 
   for (const sentBytes of [2.5 * MIB, 3 * MIB, 3.5 * MIB]) {
     const chunks = [BYTES.subarray(0, sentBytes)];
