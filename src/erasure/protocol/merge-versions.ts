@@ -120,7 +120,8 @@ export function mergeVersions(
 /**
  * True if an object that few drives hold has survived the loss of the other drives, as opposed to being a leftover on
  * drives that missed its removal. Every drive must respond or be replaced, holders and replaced drives together must be
- * enough for an acknowledged write, and no drive may show a later change.
+ * enough for an acknowledged write, and no drive may show a later change, which could follow a removal. A drive that is
+ * known to have missed writes of the key is exempt: it may have missed this version and received a later one.
  */
 function isLeftByLoss(
   votes: readonly Vote[],
@@ -129,7 +130,9 @@ function isLeftByLoss(
 ): boolean {
   const [{ version }] = votes as readonly [Vote];
   if (views.length + replaced < drives || had + replaced <= needed || !hasShards(version)) return false;
-  return views.every(({ drive, stamp }) => holds(votes, drive) || stamp < version.header.writeStamp);
+  return views.every(
+    ({ drive, stamp, isBehind }) => holds(votes, drive) || isBehind === true || stamp < version.header.writeStamp,
+  );
 }
 
 /** A version without shards would be readable from one copy, so a leftover of it must never be taken for lost. */

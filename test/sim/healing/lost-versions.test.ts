@@ -1,6 +1,8 @@
 /** A committed version with fewer than k shards is lost, not absent: it is listed, and reading it says so. */
 import { expect, test } from "bun:test";
 import { recheckPrefix } from "../../../src/erasure/list/stale-rows.ts";
+import { readKey } from "../../../src/erasure/protocol/read-version.ts";
+import { reconcileKey } from "../../../src/erasure/protocol/reconcile-key.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import type { IndexOptions } from "../../../src/storage/index/drive-index.ts";
 import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
@@ -22,6 +24,7 @@ import {
 const DRIVES = mounts(6);
 const KEY = { bucket: "bucket", path: "k" };
 const BODIES = { inline: Buffer.alloc(900, "small"), files: Buffer.alloc(700_000, "large") };
+const MISSED = "0c9a41d7-52b3-4f6e-8a17-6d2e9b3c7f10";
 const NEWER = "5bd2f0c1-7a0e-4c0e-9d55-0f3a8c1e2b44";
 
 /** A set of 4 + 2 with the object `k`. `open` restarts the store, without the drives at these positions. */
@@ -129,4 +132,22 @@ test("the copies on drives that missed a removal are not mistaken for a lost ver
   await deleteKey(remover.pools, "k");
   await remover.close();
   expect(await shown(await open())).toEqual({ read: "absent", listed: [] });
+});
+
+test("a version is lost, not absent, if the drive that missed it has received a later one", async () => {
+  const { open, removeFrom } = await setWith(BODIES.inline);
+  const first = await open([2]);
+  await putBytes(first.pools, "k", BODIES.files, MISSED);
+  await first.close();
+  const second = await open();
+  await putBytes(second.pools, "k", BODIES.inline, NEWER);
+  await second.close();
+  removeFrom(DRIVES.slice(3));
+  const { set } = await open();
+  for (const position of [3, 4, 5]) set.rebuilding.add(position);
+  const { states } = await readKey(set, KEY, true);
+  const versions = (behind: ReadonlySet<number> | null): string[] =>
+    reconcileKey(set, KEY, states, behind).reading.merged.versions.map(({ header }) => header.versionId);
+  expect(versions(new Set([2]))).toContain(MISSED);
+  expect(versions(null)).not.toContain(MISSED); // without a hint, the drive may have received its removal
 });
