@@ -52,6 +52,8 @@ export class MaintenanceJobs {
       ({ set, hintStore }) =>
         new ReplayJob(set, hintStore, { ...options, onIdle: () => this.comparison.on(set)?.wake() }),
     );
+    // Until a missed removal is replayed, the loss of another node leaves the version undecided, and fails listings.
+    for (const { set, hintStore } of options.sets) hintStore.added.listen(() => this.replay.on(set)?.wake());
     this.comparison = this.add(COMPARISON, ({ set, hintStore }) => {
       const isReplaying = (): boolean => this.replay.on(set)?.isRunning === true;
       return new ComparisonJob(set, hintStore, { ...options, isReplaying });

@@ -11,6 +11,7 @@
  * `debt/seen` records each drive's last one. A drive that returns with an older number is not the disk that was last in
  * its place, but for example an old copy. No hints describe what it missed, so it is compared.
  */
+import { Emitter } from "../../core/emitter.ts";
 import { type Drive, type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import { FOREIGN_NOTE } from "../../storage/local/foreign-mark.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
@@ -33,6 +34,9 @@ export interface HintFacts {
 }
 
 export class HintStore implements HintSink {
+  /** Emits after a timed flush that included new hints, so at most twice a second. */
+  readonly added = new Emitter();
+  private hasNewHints = false;
   private readonly queues: readonly HintQueue[];
   private flushing: Promise<void> | null = null;
   private stopTimer: (() => void) | null = null;
@@ -78,6 +82,7 @@ export class HintStore implements HintSink {
     for (const position of positions)
       for (const id of removed.length === 0 ? [""] : removed)
         this.queues[position]?.add({ key, stamp, removed: id, sinceMs, isIntact });
+    this.hasNewHints = true;
     this.flushLater();
   }
 
@@ -339,12 +344,15 @@ export class HintStore implements HintSink {
     if (this.stopTimer !== null || this.isClosed) return;
     this.stopTimer = this.set.resources.clock.after(FLUSH_MS, () => {
       this.stopTimer = null;
-      this.background.track(this.flush().then(() => this.flushAgain()));
+      this.background.track(this.flush().then(() => this.flushed()));
     });
   }
 
-  private flushAgain(): void {
+  private flushed(): void {
     if (this.queues.some((queue) => queue.isUnwritten)) this.flushLater();
+    if (!this.hasNewHints) return;
+    this.hasNewHints = false;
+    this.added.emit();
   }
 
   /** Persists pending hints. One call runs at a time; later ones wait. */

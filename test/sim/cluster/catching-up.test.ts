@@ -2,7 +2,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { healDrives } from "../../../src/background/heal/drive-healer.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
 import { Op } from "../../../src/sys/disk.ts";
 import { KeyClients } from "./key-clients.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -87,4 +87,19 @@ test("the drives of a node catch up together: each shard is read once, and each 
     expect(await drive.read({ bucket: "bucket", path: "k" })).toMatchObject({ value: { meta: expect.anything() } });
     expect(await drive.makeBucket("empty")).toMatchObject({ error: { code: "Exists" } });
   }
+});
+
+test.each([0, 1_300, 2_600, 3_900])("an online drive gets a missed removal within a second (+%d ms)", async (ms) => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, FOUR);
+  const clients = new KeyClients(all);
+  await all.time.finish(clients.put({ node: 1, key: "k" }, 900));
+  await all.time.pass(70_000 + ms);
+  await all.time.finish(all.store(1).healQueue.stop());
+  const drive = all.store(1).pools.allSets[0]?.drives[3] as Drive;
+  spyOn(drive, "commit").mockResolvedValueOnce({ ok: false, error: new DriveError("Io", "injected") });
+  await all.time.finish(clients.remove({ node: 1, key: "k" }));
+  const read = () => all.time.finish(drive.read({ bucket: "bucket", path: "k" }));
+  expect(await read()).toMatchObject({ value: { meta: expect.anything() } });
+  await all.time.pass(1_000);
+  expect(await read()).toMatchObject({ value: { meta: null } });
 });
