@@ -40,12 +40,13 @@ function object(metaSys: ReadonlyMap<string, Uint8Array>): XlMeta {
 
 /**
  * Writes the indexes of the bucket `listed`, which the server created. The server must be stopped.
- * Every object has the entries `metaSys`.
+ * Every object has the entries `metaSys`. The keys are spread over `prefixes` folders.
  */
 export async function writeIndexes(
   drives: readonly string[],
   keys: number,
   metaSys: ReadonlyMap<string, Uint8Array> = new Map(),
+  prefixes = PREFIXES,
 ): Promise<void> {
   const tables = new SqliteTables();
   const failed = (error: unknown): never => {
@@ -61,7 +62,7 @@ export async function writeIndexes(
   for (let from = 0; from < keys; from += ROWS_AT_ONCE) {
     const rows = Array.from({ length: Math.min(ROWS_AT_ONCE, keys - from) }, (_, i) => {
       const number = from + i;
-      const path = `prefix-${String(Math.floor((number * PREFIXES) / keys)).padStart(3, "0")}/object-${String(number).padStart(9, "0")}`;
+      const path = `prefix-${String(Math.floor((number * prefixes) / keys)).padStart(3, "0")}/object-${String(number).padStart(9, "0")}`;
       return indexRow({ bucket: "listed", path }, meta, 1n, summaries);
     });
     for (const index of indexes) index.note(rows, index.position());
