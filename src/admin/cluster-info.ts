@@ -296,7 +296,9 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
   const buckets: JsonObject[] = [];
   const isExtended = call.optional("extended") === "true";
-  for await (const bucket of context.buckets.list()) {
+  // Counting costs time for each bucket. With `bucket=NAME` the console asks for one, and with `bucket=` for none.
+  const [only] = call.all("bucket");
+  for await (const bucket of only === "" ? [] : context.buckets.list((name) => name === (only ?? name))) {
     const mayBucket = (action: string): boolean => call.mayDo({ action, resource: `arn:aws:s3:::${bucket.name}` });
     const read = mayBucket("s3:ListBucket") || mayBucket("s3:GetBucketLocation");
     const write = call.mayDo({ action: "s3:PutObject", resource: `arn:aws:s3:::${bucket.name}/` });

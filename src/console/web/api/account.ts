@@ -39,11 +39,25 @@ export interface Account {
   readonly Buckets: readonly BucketInfo[] | null;
 }
 
-/** Queries `accountinfo`, once a minute. */
+/** Queries the account with all its buckets, once a minute. With thousands of buckets that takes seconds. */
 export function useAccount() {
+  return useAccountWith(undefined);
+}
+
+/** Queries the account without its buckets. */
+export function useIdentity() {
+  return useAccountWith("");
+}
+
+/** Returns one bucket's details. They are undefined while they load, and if the person may not see them. */
+export function useBucketDetails(bucket: string) {
+  return useAccountWith(bucket).data?.Buckets?.[0]?.details ?? undefined;
+}
+
+function useAccountWith(bucket: string | undefined) {
   return useQuery({
-    queryKey: ["account"],
-    queryFn: () => admin<Account>("GET", "accountinfo", { query: { extended: "true" } }),
+    queryKey: ["account", bucket],
+    queryFn: () => admin<Account>("GET", "accountinfo", { query: { extended: "true", bucket } }),
     refetchInterval: 60_000,
     staleTime: 5_000,
   });
@@ -131,6 +145,6 @@ function optimistic(statement: Statement): Statement[] {
 
 /** Returns the signed-in person's permissions. */
 export function useRights(): Rights {
-  const { data } = useAccount();
+  const { data } = useIdentity();
   return useMemo(() => new Rights(data), [data]);
 }

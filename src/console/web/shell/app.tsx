@@ -3,7 +3,7 @@ import { QueryClientProvider } from "@tanstack/react-query";
 import { Compass, Lock } from "lucide-react";
 import { Component, type ReactNode, Suspense } from "react";
 import { createRoot } from "react-dom/client";
-import { useAccount, useRights } from "../api/account.ts";
+import { useIdentity, useRights } from "../api/account.ts";
 import { messageOf } from "../api/errors.ts";
 import { Tray } from "../tasks/tray.tsx";
 import { PageHead } from "../ui/page.tsx";
@@ -30,7 +30,7 @@ export function mountApp(container: HTMLElement): void {
 function Shell() {
   const id = useRoute().segments[0] || "buckets";
   // Without the permissions, the navigation would show entries and then remove them.
-  if (!useAccount().isFetched) return <Loading />;
+  if (!useIdentity().isFetched) return <Loading />;
   return (
     <div className="shell">
       <Rail current={id} />

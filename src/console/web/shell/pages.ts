@@ -1,4 +1,5 @@
 /** The table of pages. Each row is an entry of the navigation, and a route `#/<id>/…`. Pages load when first opened. */
+
 import {
   ChartLine,
   Database,
@@ -15,6 +16,7 @@ import {
 } from "lucide-react";
 import { type ComponentType, lazy } from "react";
 import type { Rights } from "../api/account.ts";
+import { BucketsPage } from "../pages/buckets/buckets-page.tsx";
 
 export interface Page {
   readonly id: string;
@@ -33,7 +35,7 @@ export const PAGES: readonly Page[] = [
     title: "Buckets",
     icon: Database,
     needs: [],
-    component: lazy(async () => ({ default: (await import("../pages/buckets/buckets-page.tsx")).BucketsPage })),
+    component: BucketsPage, // the first page, so it loads with the application while one signs in
   },
   {
     id: "links",

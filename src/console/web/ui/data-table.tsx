@@ -6,6 +6,7 @@ import { ArrowDown, ArrowUp } from "lucide-react";
 import {
   type KeyboardEvent,
   type MouseEvent,
+  memo,
   type ReactNode,
   useEffect,
   useLayoutEffect,
@@ -137,11 +138,7 @@ export function DataTable<Row>(props: DataTableProps<Row>) {
                     />
                   </td>
                 )}
-                {columns.map(({ title, className, cell }) => (
-                  <td key={title} className={className}>
-                    {cell(row)}
-                  </td>
-                ))}
+                <Cells row={row} table={props} />
               </tr>
             );
           })}
@@ -151,6 +148,17 @@ export function DataTable<Row>(props: DataTableProps<Row>) {
     </div>
   );
 }
+
+function CellsOf<Row>({ row, table }: { row: Row; table: DataTableProps<Row> }) {
+  return table.columns.map(({ title, className, cell }) => (
+    <td key={title} className={className}>
+      {cell(row)}
+    </td>
+  ));
+}
+
+/** `table` changes whenever the table's owner renders, but not on scrolling. That renders only the new rows. */
+const Cells = memo(CellsOf) as typeof CellsOf;
 
 function Spacer({ px }: { px: number }) {
   return px > 0 && <tr className="spacer" style={{ height: px }} aria-hidden />;

@@ -1,7 +1,7 @@
 /** One bucket: its path, its tabs, and the current tab. */
 import { FolderPlus, History, Plug } from "lucide-react";
 import { Suspense } from "react";
-import { useAccount, useRights } from "../../api/account.ts";
+import { useBucketDetails, useRights } from "../../api/account.ts";
 import { Button } from "../../ui/controls.tsx";
 import { useDialog } from "../../ui/dialog.tsx";
 import { ActionButton, ActionMenu } from "../../ui/menu.tsx";
@@ -53,7 +53,7 @@ function Actions({ showsObjects, ...place }: Place & { showsObjects: boolean }) 
   const { bucket, prefix } = place;
   const [dialog, open] = useDialog();
   const denied = useRights().denied("s3:PutObject", `${bucket}/${prefix}*`);
-  const hasVersions = useAccount().data?.Buckets?.find(({ name }) => name === bucket)?.details?.versioning === true;
+  const hasVersions = useBucketDetails(bucket)?.versioning === true;
   const connect = {
     label: "Connect",
     icon: Plug,

@@ -1,13 +1,13 @@
 /** The folders that a person may open in buckets that they may not list as a whole. They are read from the policy. */
 import { Folder } from "lucide-react";
-import { useAccount, useRights } from "../../api/account.ts";
+import { useIdentity, useRights } from "../../api/account.ts";
 import { Icon, Name } from "../../ui/controls.tsx";
 import { href } from "../../ui/route.ts";
 
 /** Returns paths like "media/interviews/". */
 export function usePlaces(): string[] {
   const rights = useRights();
-  const user = useAccount().data?.AccountName ?? "";
+  const user = useIdentity().data?.AccountName ?? "";
   const paths = rights.statements
     .filter(({ effect }) => effect === "Allow")
     .flatMap(({ resources }) => resources?.list ?? [])

@@ -51,12 +51,15 @@ export function NewKeyDialog({ user, onClose }: { user: string; onClose: () => v
   const buckets = (useAccount().data?.Buckets ?? []).map(({ name }) => name);
   const [name, setName] = useState("");
   const [days, setDays] = useState<(typeof DAYS)[number][0]>("");
-  const [scope, setScope] = useState<(typeof SCOPES)[number][0]>(buckets.length > 0 ? "write" : "all");
-  const [bucket, setBucket] = useState(buckets[0] ?? "");
+  // The buckets may still be loading. That must not make the widest scope the default.
+  const [scope, setScope] = useState<(typeof SCOPES)[number][0]>("write");
+  const [chosenBucket, setBucket] = useState("");
+  const bucket = chosenBucket || (buckets[0] ?? "");
   const [text, setText] = useState(() => policyText(bucketPolicy(bucket || "example", "read")));
   const [keys, setKeys] = useState<Keys>();
   const isForBucket = scope === "read" || scope === "write";
   const create = async () => {
+    if (isForBucket && bucket === "") throw new Error("There is no bucket to choose. Choose what else the key may do.");
     const policy = isForBucket ? bucketPolicy(bucket, scope) : scope === "policy" ? documentOf(text) : undefined;
     const description = isForBucket ? `${scope === "read" ? "Reads" : "Reads and writes"} ${bucket}` : undefined;
     setKeys(await createAccessKey({ name, description, policy, expiresMs: expiresMsOf(days), targetUser: user }));

@@ -1,7 +1,7 @@
 /** An object's facts, its metadata, and its lock. */
 import { Lock, Pencil } from "lucide-react";
 import { Fragment, type ReactNode, useState } from "react";
-import { useAccount, useRights } from "../../api/account.ts";
+import { useBucketDetails, useRights } from "../../api/account.ts";
 import { headerText, metadataOf } from "../../api/metadata.ts";
 import type { Entry } from "../../api/objects.ts";
 import { s3 } from "../../api/s3.ts";
@@ -20,7 +20,7 @@ interface Described {
 
 export function Details({ bucket, entry, headers }: Described) {
   const [dialog, open] = useDialog();
-  const canLock = useAccount().data?.Buckets?.find(({ name }) => name === bucket)?.details?.locking === true;
+  const canLock = useBucketDetails(bucket)?.locking === true;
   const address = `s3://${bucket}/${entry.key}`;
   const lockedUntil = headers["x-amz-object-lock-retain-until-date"];
   const denied = useRights().denied("s3:PutObject", `${bucket}/${entry.key}`);

@@ -2,7 +2,7 @@
 
 import { useQuery } from "@tanstack/react-query";
 import { ChevronLeft, ChevronRight, Download, Lock, Maximize2, Minimize2, Trash2, X } from "lucide-react";
-import { useAccount, useRights } from "../../api/account.ts";
+import { useBucketDetails, useRights } from "../../api/account.ts";
 import { background } from "../../api/background.ts";
 import { orElse } from "../../api/errors.ts";
 import { type Entry, headersOf, restoreVersion, splitKey, tagsOf, undelete, versionsOf } from "../../api/objects.ts";
@@ -161,7 +161,7 @@ function LockTag({ bucket, version }: { bucket: string; version: Entry }) {
 function Versions({ bucket, versions }: { bucket: string; versions: readonly Entry[] }) {
   const rights = useRights();
   const [dialog, open] = useDialog();
-  const canLock = useAccount().data?.Buckets?.find(({ name }) => name === bucket)?.details?.locking === true;
+  const canLock = useBucketDetails(bucket)?.locking === true;
   const restore = useChange(async (version: Entry) => {
     const isBelowMarkers = versions.find(({ kind }) => kind === "object") === version;
     await (isBelowMarkers ? undelete(bucket, version.key) : restoreVersion(bucket, version));

@@ -3,7 +3,6 @@ import { useQueries, useQuery } from "@tanstack/react-query";
 import { Ban, Check, CircleCheck } from "lucide-react";
 import { useEffect, useState } from "react";
 import { ACTION_NAMES } from "../../../../iam/policy/policy-lint.ts";
-import { useAccount } from "../../api/account.ts";
 import { orElse } from "../../api/errors.ts";
 import { groupQuery, policiesHeldBy, useHolders, usePolicies, useUsers } from "../../api/identities.ts";
 import { s3 } from "../../api/s3.ts";
@@ -92,14 +91,13 @@ const BUCKET_POLICY = "bucket policy";
 /** Returns the rules of the policy of a path's bucket, or undefined while they are not known. */
 function useBucketRules(path: string): Rule[] | undefined {
   const [bucket = ""] = path.replace(/^(?:s3:\/\/|arn:aws:s3:::)/, "").split("/");
-  const exists = useAccount().data?.Buckets?.some(({ name }) => name === bucket) === true;
   const { data } = useQuery({
     queryKey: ["bucket rules", bucket],
     async queryFn() {
       const response = await orElse(s3("GET", bucket, { query: { policy: "" } }), null, "NoSuchBucketPolicy");
       return response === null ? [] : rulesOf(BUCKET_POLICY, policyText(await response.json()), "resource");
     },
-    enabled: exists,
+    enabled: /^[a-z0-9.-]{3,63}$/.test(bucket),
     structuralSharing: false,
   });
   return data;
