@@ -29,7 +29,8 @@ export const COMMON_HEADERS: HeaderList = [
 export const INERT_HEADERS: HeaderList = [
   ...COMMON_HEADERS,
   ["Content-Security-Policy", "sandbox; default-src 'none'"],
-  ["Cache-Control", "no-store"],
+  // A proxy that compresses would change the ETag and the encoding, which a copy of the object repeats.
+  ["Cache-Control", "no-store, no-transform"],
 ];
 
 /** Sends `value` as JSON that is never cached. */

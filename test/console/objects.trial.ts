@@ -222,3 +222,36 @@ test("a listing that fails says why, in its place, and can be tried again", asyn
   await button(page, "Try again").click();
   await link(page, "here").waitFor();
 });
+
+test("the list of buckets shows growth, finds a tag, and says what a takeover has changed", async () => {
+  await bucketWith("growing", { a: "x".repeat(3072) });
+  const body = "<Tagging><TagSet><Tag><Key>Team</Key><Value>Fotografía</Value></Tag></TagSet></Tagging>";
+  await web.s3("PUT", "/growing", { query: "tagging", body });
+  const page = await web.open("/links");
+  const respond = (path: string, json: unknown) =>
+    page.route(
+      (url) => targetOf(url).endsWith(path),
+      (route) => route.fulfill({ json }),
+    );
+  // The first size is that of an earlier bucket with this name.
+  await respond("sherd/bucket-sizes", {
+    growing: [
+      [0, 9999],
+      [Date.now() + 60_000, 1024],
+    ],
+  });
+  await respond("sherd/takeover", {
+    isComplete: true,
+    isFromMinio: true,
+    ignored: [{ bucket: "old", settings: "a FIFO quota" }],
+  });
+  await link(page, "Buckets").click();
+  await page.getByLabel("Filter by name or tag").fill("team=fotograf");
+  await sees(page, "1 bucket, 3.00 KiB");
+  await sees(page, "+2.00 KiB");
+  await button(page, "What is different").click();
+  await sees(page, "Bucket old: a FIFO quota");
+  await button(page, "Close").click();
+  await button(page, "Dismiss").click();
+  await button(page, "What is different").waitFor({ state: "detached" });
+});

@@ -8,7 +8,7 @@ import { CONSOLE_HEADER, SESSION_PROOF_TEXT, SIGNED_HOST } from "../../../src/co
 import { SECRET, ServerProcess, USER } from "../../cluster/server-process.ts";
 import { AdminClient, sealedWith } from "../admin-client.ts";
 import { exchange } from "../raw-http.ts";
-import { type Options, requestOf, texts } from "../server.ts";
+import { callAt, type Options, requestOf, texts } from "../server.ts";
 
 const ROOT = { user: USER, secret: SECRET, region: "us-east-1" };
 const FORM = { "content-type": "application/x-www-form-urlencoded" };
@@ -189,4 +189,29 @@ test("a policy keeps its last 20 documents until it is removed", async () => {
   expect(revisions[0]).toMatchObject({ replacedBy: USER, document: { Statement: [{ Sid: "v20" }] } });
   await admin.call("DELETE", "remove-canned-policy", { query });
   expect(await history()).toEqual([]);
+});
+
+test("after a start, administrators are told which stored settings have no effect", async () => {
+  const options = { cwd: folder, endpoints: ["./restarted"] };
+  const adminOf = ({ url }: ServerProcess) => {
+    const at = { host: "127.0.0.1", port: Number(new URL(url).port) };
+    return new AdminClient(
+      { call: (method, path, more) => callAt(at, method, path, { keys: ROOT, ...more }) },
+      USER,
+      SECRET,
+    );
+  };
+  await using first = await ServerProcess.start(options);
+  expect((await adminOf(first).call("PUT", "set-config-kv", { sealed: "compression enable=on" })).status).toBe(200);
+  await first.stop();
+  await using second = await ServerProcess.start(options);
+  let report: Record<string, unknown> = {};
+  while (report["isComplete"] !== true) report = (await adminOf(second).call("GET", "sherd/takeover")).json;
+  expect(report).toEqual({ isComplete: true, isFromMinio: false, ignored: [{ settings: "compression" }] });
+});
+
+test("accountinfo can be limited to one bucket, or to none", async () => {
+  const bucketsOf = async (query: string) => (await admin.call("GET", "accountinfo", { query })).json.Buckets;
+  expect(await bucketsOf("bucket=bucket")).toMatchObject([{ name: "bucket" }]);
+  expect([await bucketsOf("bucket="), await bucketsOf("bucket=missing")]).toEqual([null, null]);
 });

@@ -123,7 +123,9 @@ export function KeysPage() {
       cell: ({ name, accessKey }) => (
         <span className="name">
           <Icon of={KeyRound} />
-          <Name>{name ?? accessKey}</Name>
+          <b>
+            <Name>{name ?? accessKey}</Name>
+          </b>
         </span>
       ),
     },

@@ -33,8 +33,14 @@ export function LinksPage() {
     return (
       <span className="name">
         <Icon of={isUpload ? Inbox : Link} />
-        <a href={isUpload ? href(`/buckets/${description}`) : href(`/buckets/${folder}`, { open: name })}>
-          <Name>{description}</Name>
+        <a
+          href={isUpload ? href(`/buckets/${description}`) : href(`/buckets/${folder}`, { open: name })}
+          aria-label={description}
+        >
+          <span className="optional soft">
+            <Name>{folder}</Name>
+          </span>
+          <Name>{name}</Name>
         </a>
         {isUpload && <span className="tag">Upload</span>}
       </span>

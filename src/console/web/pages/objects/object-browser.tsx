@@ -268,6 +268,9 @@ function SelectionBar({
   onClear: () => void;
 }) {
   const actions = actionsOf(selected);
+  const more = [actions.copy, actions.move, actions.tag, actions.restore, actions.delete].filter(
+    (one) => one !== false,
+  );
   const hasFolders = selected.some(({ kind }) => kind === "folder");
   return (
     <>
@@ -276,9 +279,11 @@ function SelectionBar({
         {formatCount(selected.length)} selected
         {hasFolders ? "" : `, ${formatBytes(selected.reduce((sum, { size }) => sum + size, 0))}`}
       </b>
-      {(["download", "copy", "move", "tag", "restore", "delete"] as const).map((name) => (
-        <ActionButton key={name} action={actions[name]} />
+      <ActionButton action={actions.download} />
+      {more.map((action) => (
+        <ActionButton key={action.label} className="optional" action={action} />
       ))}
+      <ActionMenu label="Actions for the selection" className="only menu" actions={more} />
     </>
   );
 }

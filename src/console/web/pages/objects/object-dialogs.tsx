@@ -80,7 +80,7 @@ export function TransferDialog({
   const [target, setTarget] = useState(`${bucket}/${targetPrefix}`);
   const buckets = useAccount().data?.Buckets ?? [];
   const [toBucket = "", ...folders] = target.replace(/^s3:\/\//, "").split("/");
-  const toPrefix = folders.map((name) => (name === "" ? "" : `${name}/`)).join("");
+  const toPrefix = folders.join("/").replace(/[^/]$/, "$&/");
   const isInside = entries.some(({ kind, key }) => kind === "folder" && toPrefix.startsWith(key));
   const here =
     toBucket === bucket &&

@@ -44,7 +44,7 @@ export function useListing(view: ListingView, isStopped: boolean) {
       const rows = entries.filter(isShown);
       // The versions of the last key can continue on the next page, where they come first.
       const counted = Map.groupBy(
-        showsDeleted ? entries.filter(({ kind }) => kind === "object") : [],
+        showsDeleted ? entries.filter(({ kind }) => kind !== "folder") : [],
         ({ key }) => key,
       );
       const isNeeded = new Set([...rows.map(({ key }) => key), ...[...counted.keys()].slice(0, 1)]);

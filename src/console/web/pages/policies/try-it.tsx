@@ -1,4 +1,5 @@
 /** What policies allow, as a table, and "Try it": which statement decides one request. */
+
 import { useQueries, useQuery } from "@tanstack/react-query";
 import { Ban, Check, CircleCheck } from "lucide-react";
 import { useEffect, useState } from "react";
@@ -7,6 +8,7 @@ import { orElse } from "../../api/errors.ts";
 import { groupQuery, policiesHeldBy, useHolders, usePolicies, useUsers } from "../../api/identities.ts";
 import { s3 } from "../../api/s3.ts";
 import { Icon, Name } from "../../ui/controls.tsx";
+import { visibleName } from "../../ui/format.ts";
 import { policyText } from "./policy-text.ts";
 import { placesOf, type Rule, rulesOf, simulate } from "./simulation.ts";
 
@@ -41,6 +43,10 @@ export function useRulesOf(name: string): Rule[] {
 
 export function Reach({ rules, user }: { rules: readonly Rule[]; user: string }) {
   const places = placesOf(rules).slice(0, PLACES_MAX);
+  const named = places.filter((place) => place !== "*");
+  // If all places are in one bucket, the header names it.
+  const [bucket = ""] = named[0]?.split("/") ?? [];
+  const common = named.length > 0 && named.every((place) => place.startsWith(`${bucket}/`)) ? `${bucket}/` : "";
   const row = (place: string) => {
     // Each place is tried with a name that no other pattern matches by accident.
     const path = (place.includes("/") ? place : `${place}/*`)
@@ -58,24 +64,22 @@ export function Reach({ rules, user }: { rules: readonly Rule[]; user: string })
       <table className="inner reach">
         <thead>
           <tr>
-            {["In", ...Object.keys(COLUMNS)].map((title) => (
+            {[`In ${visibleName(common.slice(0, -1))}`, ...Object.keys(COLUMNS)].map((title) => (
               <th key={title}>{title}</th>
             ))}
           </tr>
         </thead>
         <tbody>
-          {places
-            .filter((place) => place !== "*")
-            .map((place) => (
-              <tr key={place}>
-                <td className="mono">
-                  <Name>{place}</Name>
-                </td>
-                {row(place)}
-              </tr>
-            ))}
+          {named.map((place) => (
+            <tr key={place}>
+              <td className="mono">
+                <Name>{place.slice(common.length).replace(/^\*$/, "all objects")}</Name>
+              </td>
+              {row(place)}
+            </tr>
+          ))}
           <tr>
-            <td className="soft">{places.some((place) => place !== "*") ? "everything else" : "all buckets"}</td>
+            <td className="soft">{named.length > 0 ? "everything else" : "all buckets"}</td>
             {row("*")}
           </tr>
         </tbody>
