@@ -254,4 +254,7 @@ test("the list of buckets shows growth, finds a tag, and says what a takeover ha
   await button(page, "Close").click();
   await button(page, "Dismiss").click();
   await button(page, "What is different").waitFor({ state: "detached" });
+  await page.keyboard.press("Control+k");
+  await page.getByRole("combobox").fill("audit");
+  await page.getByRole("option", { name: /^Settings: / }).first().waitFor();
 });

@@ -60,6 +60,7 @@ test("a stranger adds files to one folder, replaces none, and is locked out when
   const guard = { "if-none-match": "*" };
   expect(await forge("für */taken.txt", {})).toBe(403);
   expect(await forge("für */taken.txt", guard)).toBe(412);
+  expect(await forge("für */taken.txt", { ...guard, "if-match": "*" })).toBeGreaterThanOrEqual(400);
   expect(await forge("für other/a", guard)).toBe(403);
   expect(await forge("für */large", guard, 10 * 2 ** 20 + 1)).toBe(400);
   expect(await keysIn("inbox")).toEqual(stored);

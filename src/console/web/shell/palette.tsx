@@ -1,6 +1,6 @@
 /** Ctrl K: goes to a page, a bucket, a folder or an object. It also takes `s3://bucket/key`. */
 import { useQuery } from "@tanstack/react-query";
-import { Database, File, Folder, type LucideIcon, Plus, Search, ShieldCheck, User } from "lucide-react";
+import { Database, File, Folder, type LucideIcon, Plus, Search, Settings, ShieldCheck, User } from "lucide-react";
 import { type KeyboardEvent, useEffect, useRef, useState } from "react";
 import { useAccount, useRights } from "../api/account.ts";
 import { listPage, splitKey } from "../api/objects.ts";
@@ -87,6 +87,12 @@ function useTargets(text: string): Target[] {
     enabled: bucket !== "" && prefix !== undefined,
     gcTime: 0,
   });
+  const sections = useQuery({
+    queryKey: ["settings sections"],
+    queryFn: async () => (await import("../pages/settings/settings-page.tsx")).SECTIONS,
+    enabled: rights.may("admin:ConfigUpdate"),
+    staleTime: "static",
+  }).data;
   if (prefix !== undefined) {
     const folder = prefix === "" || prefix.endsWith("/") ? [{ kind: "folder", key: prefix }] : [];
     return [...folder, ...(data?.entries ?? []).filter(({ key }) => key !== folder[0]?.key)].map(({ kind, key }) => {
@@ -107,6 +113,10 @@ function useTargets(text: string): Target[] {
     ...(rights.mayAnywhere("s3:CreateBucket")
       ? [{ text: "Create bucket", icon: Plus, href: "#/buckets?create=1" }]
       : []),
+    ...(rights.may("admin:CreatePolicy") ? [{ text: "Create policy", icon: Plus, href: "#/policies?new=1" }] : []),
+    ...(sections ?? [])
+      .filter((section) => text !== "" && isOffered(section, rights))
+      .map(({ id, text }) => ({ text: `Settings: ${text}`, icon: Settings, href: `#/settings/${id}` })),
     ...buckets.map(({ name }) => ({ text: name, icon: Database, href: href(`/buckets/${name}/`) })),
   ];
   const searches = [

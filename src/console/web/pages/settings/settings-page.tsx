@@ -20,7 +20,8 @@ import { needsRestart, restartServer } from "./restart.ts";
 import { SecurityHeaders, SubSystems } from "./sub-systems.tsx";
 import { Tiers } from "./tiers.tsx";
 
-const SECTIONS: readonly { id: string; text: string; needs: readonly string[]; content: ReactNode }[] = [
+/** Each is a route `#/settings/<id>`. */
+export const SECTIONS: readonly { id: string; text: string; needs: readonly string[]; content: ReactNode }[] = [
   {
     id: "general",
     text: "General",
