@@ -5,7 +5,7 @@
 import { Sha256 } from "@aws-crypto/sha256-js";
 import { type ProviderTokens, SESSION_PROOF_TEXT, type SessionKeys } from "../../protocol.ts";
 import { ApiError, errorOf } from "./errors.ts";
-import { consoleCall, reach } from "./server.ts";
+import { consoleCall, hello, reach } from "./server.ts";
 import { type ApiRequest, gatewayUrl, type Keys, randomText, signedHeaders } from "./sign.ts";
 import { Store } from "./store.ts";
 import { parseXml } from "./xml.ts";
@@ -67,6 +67,7 @@ export async function resumeSession(): Promise<boolean> {
 
 /** Gets a new session with the OpenID provider's refresh token. Returns whether that worked. */
 export async function renewWithProvider(): Promise<boolean> {
+  if (!hello.get().providers.some(({ kind }) => kind === "openid")) return false;
   try {
     const tokens = await consoleCall<ProviderTokens | null>("POST", "oidc-refresh");
     if (tokens !== null) await signInWithTokens(tokens, session.get()?.revokeType);
