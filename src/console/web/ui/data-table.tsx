@@ -15,7 +15,9 @@ import {
 } from "react";
 import { classes, Icon } from "./controls.tsx";
 
-const OVERSCAN_ROWS = 8;
+const OVERSCAN_ROWS = 4;
+/** The rendered rows change in steps of this many, so that most frames of a scroll need no layout. */
+const STEP_ROWS = 8;
 const HEADER_PX = 32;
 /** `onNearEnd` is called when fewer rows than this are left below the view. */
 const NEAR_END_ROWS = 300;
@@ -65,7 +67,7 @@ export function DataTable<Row>(props: DataTableProps<Row>) {
 
   const pressed = (event: KeyboardEvent, index: number) => {
     if (event.target !== event.currentTarget) return;
-    const page = end - first - 2 * OVERSCAN_ROWS;
+    const page = Math.max(1, end - first - 2 * OVERSCAN_ROWS - STEP_ROWS);
     const steps: Record<string, number> = {
       ArrowDown: 1,
       ArrowUp: -1,
@@ -223,8 +225,8 @@ function useWindow(count: number) {
     if (element === null) return;
     const rowPx = Number.parseFloat(getComputedStyle(element).getPropertyValue("--row"));
     const [top, shown] = [
-      Math.floor(element.scrollTop / rowPx),
-      Math.ceil(Math.min(element.clientHeight, innerHeight) / rowPx),
+      Math.floor(element.scrollTop / rowPx / STEP_ROWS) * STEP_ROWS,
+      Math.ceil(Math.min(element.clientHeight, innerHeight) / rowPx) + STEP_ROWS,
     ];
     setView((old) => (old.top === top && old.shown === shown && old.rowPx === rowPx ? old : { top, shown, rowPx }));
   });
