@@ -92,3 +92,21 @@ test("the forecast needs a week, and one large deletion does not tilt it", () =>
   expect(growthOf(days.slice(0, 7))).toBeNull();
   expect(growthOf(days)?.perDay).toBeCloseTo(10);
 });
+
+test("other records are made after each archived point", async () => {
+  const [clock, times] = [new SimulatedClock(START_MS), [] as number[]];
+  const log = createLog({ json: true, quiet: true, clock, write: () => undefined });
+  const history = new MetricHistory({
+    ...{ clock, log, documents: new Documents(), peers: NO_PEERS },
+    ...{ counters: () => ({}), gauges: () => ({}), space: async () => ({}) },
+    recorders: [
+      async (nowMs) => {
+        times.push(nowMs);
+      },
+    ],
+  });
+  history.start();
+  await clock.advance(11 * MINUTE_MS);
+  await history.stop();
+  expect(times).toHaveLength(2);
+});
