@@ -130,6 +130,11 @@ export function link(within: Page | Locator, name: string): Locator {
   return within.getByRole("link", { name, exact: true });
 }
 
+/** Waits until no row has this text. A search by role would not do: an open dialog hides all rows from it. */
+export function rowIsGone(page: Page, text: string): Promise<void> {
+  return page.locator(".rows tr", { hasText: text }).waitFor({ state: "detached" });
+}
+
 /** Waits until the text is visible. */
 export function sees(within: Page | Locator, text: string | RegExp): Promise<void> {
   return within.getByText(text).filter({ visible: true }).first().waitFor();

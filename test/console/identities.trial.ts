@@ -1,7 +1,7 @@
 /** Users, groups, access keys and policies, and what a person with few permissions sees. */
 import { beforeAll, expect, test } from "bun:test";
 import type { Page } from "playwright-core";
-import { button, clicks, inspect, link, sees, useConsole } from "./harness.ts";
+import { button, clicks, inspect, link, rowIsGone, sees, useConsole } from "./harness.ts";
 
 const web = useConsole({ env: { MINIO_SITE_NAME: "atlas" } });
 const EDITORS = {
@@ -89,7 +89,7 @@ test("a person gets an account with a policy, joins a group, is disabled and del
   expect(await statusOf("GET")).toBe(403);
   await act(page, "marta", "Delete");
   await button(page, "Delete user").click();
-  await link(page, "marta").waitFor({ state: "detached" });
+  await rowIsGone(page, "marta");
 });
 
 test("the editor finds a misspelt action, tries a request, and saves", async () => {

@@ -6,7 +6,7 @@ import type { Page } from "playwright-core";
 import { SIGNED_HOST } from "../../src/console/protocol.ts";
 import { SECRET, USER } from "../cluster/server-process.ts";
 import { requestOf, texts } from "../s3/server.ts";
-import { button, clicks, inspect, link, sees, targetOf, useConsole } from "./harness.ts";
+import { button, clicks, inspect, link, rowIsGone, sees, targetOf, useConsole } from "./harness.ts";
 
 const web = useConsole({ env: { MINIO_SITE_NAME: "atlas", MINIO_KMS_SECRET_KEY: `key:${btoa("k".repeat(32))}` } });
 const VERSIONED = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
@@ -148,7 +148,7 @@ test("without versions, a move keeps encryption and replaces nothing, and a dele
   await act(page, "old/", "Rename");
   await page.getByLabel("New name").fill("new");
   await page.keyboard.press("Enter");
-  await link(page, "old/").waitFor({ state: "detached" });
+  await rowIsGone(page, "old/");
   expect((await web.s3("GET", "/plain/new/deep/2")).text).toBe("2");
   expect((await web.s3("HEAD", "/plain/new/1")).headers.get("x-amz-server-side-encryption")).toBe("aws:kms");
   expect((await web.s3("GET", "/plain/b.txt")).text).toBe("b");
@@ -170,7 +170,7 @@ test("without versions, a move keeps encryption and replaces nothing, and a dele
   await page.getByLabel("Type plain to confirm").fill("plain");
   await button(page, "Delete bucket").click();
   await sees(page, "Deleted plain.");
-  await link(page, "plain").waitFor({ state: "detached" });
+  await rowIsGone(page, "plain");
   await inspect(page, "buckets");
 });
 
@@ -256,5 +256,8 @@ test("the list of buckets shows growth, finds a tag, and says what a takeover ha
   await button(page, "What is different").waitFor({ state: "detached" });
   await page.keyboard.press("Control+k");
   await page.getByRole("combobox").fill("audit");
-  await page.getByRole("option", { name: /^Settings: / }).first().waitFor();
+  await page
+    .getByRole("option", { name: /^Settings: / })
+    .first()
+    .waitFor();
 });

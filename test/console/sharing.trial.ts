@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { zipSync } from "fflate";
 import type { Page } from "playwright-core";
 import { texts } from "../s3/server.ts";
-import { button, inspect, link, sees, useConsole } from "./harness.ts";
+import { button, inspect, link, rowIsGone, sees, useConsole } from "./harness.ts";
 
 const web = useConsole({ env: { MINIO_KMS_SECRET_KEY: `key:${btoa("k".repeat(32))}` } });
 const HOSTILE = `<img src=x onerror="document.title='ran'">`;
@@ -154,13 +154,15 @@ test("metadata is edited without losing tags, encryption or other headers; rows 
   await button(page, "Create folder").click();
   await sees(page, "This folder is empty");
   await link(page, "meta").click();
+  await link(page, "done/").waitFor(); // it moves the other rows down
   await link(page, "b.txt").dragTo(link(page, "done/"));
   await button(page.getByRole("dialog"), "Move").click();
-  await link(page, "b.txt").waitFor({ state: "detached" });
+  await rowIsGone(page, "b.txt");
   expect(await keysIn("meta")).toEqual(["a.js", "done/", "done/b.txt"]);
 });
 
 test("a bucket is made with locks and a quota; a locked version is marked, and cannot be deleted", async () => {
+  await web.s3("PUT", "/not-the-first");
   const page = await web.open("/buckets?create=1");
   await page.getByLabel("Bucket name").fill("vault");
   await page.getByText("Object lock and quota").click();
