@@ -1,11 +1,19 @@
 /** What changes when a node runs several processes: their number, stamps, failure domains and metrics. */
 import { expect, test } from "bun:test";
+import { PeerHandlers } from "../../../src/cluster/peer-handlers.ts";
+import { QuorumLocks } from "../../../src/cluster/quorum-locks.ts";
 import { RemoteHost, RemoteNode } from "../../../src/cluster/remote-node.ts";
-import { nodeOfPeer, type Peer, peerNumber, processOfPeer, retiredPeers } from "../../../src/core/peers.ts";
+import { bad } from "../../../src/core/fan-out.ts";
+import { nodeOfPeer, type Peer, type Peers, peerNumber, processOfPeer, retiredPeers } from "../../../src/core/peers.ts";
+import { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import { spareOf } from "../../../src/erasure/set/redundancy.ts";
 import { Stamps } from "../../../src/erasure/set/stamps.ts";
 import { memoryShare, processCount } from "../../../src/node/processes/process-count.ts";
 import { MetricTotals, type RecordedFamily } from "../../../src/observe/metric-totals.ts";
+import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { realClock } from "../../../src/sys/clock.ts";
 import { cgroupCpuLimit } from "../../../src/sys/memory-limit.ts";
+import { realRng } from "../../../src/sys/rng.ts";
 
 const GIB = 1024 ** 3;
 
@@ -66,11 +74,51 @@ test("the first process of a node takes over from those that it no longer runs",
   expect(of(peerNumber(3, 1))).toEqual([]);
 });
 
-test("the drives of all processes of a node have one failure domain", () => {
-  const host = new RemoteHost("n1:9000");
-  const drives = ["a", "b"].map((id) => new RemoteNode({} as never, host).drive(id, id));
-  expect(drives[0]?.node).not.toBe(drives[1]?.node);
-  expect(drives.map((drive) => drive.host)).toEqual(["n1:9000", "n1:9000"]);
+test("a write keeps enough spare shards for the loss of a node, however many processes it runs", () => {
+  const drivesOf = (name: string, processes: number): Drive[] => {
+    const host = new RemoteHost(name);
+    const remotes = Array.from({ length: processes }, () => new RemoteNode({} as never, host));
+    return [0, 1, 2, 3].map((i) => {
+      const { node, host: domain } = (remotes[i % processes] as RemoteNode).drive(`${name}/${i}`, "");
+      return { node, host: domain, state: "ok" } as Drive;
+    });
+  };
+  const own = [{ state: "ok" } as Drive, ...drivesOf("", 3).slice(1)];
+  const drives = [...own, ...drivesOf("b", 2), ...drivesOf("c", 4), ...drivesOf("d", 2)];
+  const links = { contendedOf: () => null, hintsOf: () => null } as never;
+  const set = new ErasureSet(0, 0, drives, 4, 1, { clock: realClock() } as never, links);
+  expect(set.nodes.map(({ length }) => length)).toEqual([4, 4, 4, 4]);
+  expect(spareOf(set, 4)).toBe(4);
+});
+
+test("only the first process of a node votes on a lock, and the others learn of the claim", async () => {
+  const numbers = [0, peerNumber(0, 1), peerNumber(0, 2), 1, 2];
+  const handlers = new Map(numbers.map((number) => [number, new PeerHandlers()]));
+  const offline = new Set([1, 2]);
+  const peerAt = (number: number): Peer => ({
+    ...{ name: "", number, isConnected: true },
+    request: (topic, request) =>
+      offline.has(number)
+        ? Promise.resolve(bad(new Error("offline")))
+        : (handlers.get(number) as PeerHandlers).handle(topic, request, ""),
+  });
+  const clock = { ...realClock(), elapsedMs: () => 0, after: () => () => undefined };
+  const [, claimant, sibling] = numbers.map((number) => {
+    const others = numbers.filter((other) => other !== number).map(peerAt);
+    const handle: Peers["handle"] = (topic, handler) => handlers.get(number)?.set(topic, handler);
+    return new QuorumLocks({ place: { number, count: numbers.length }, others, handle }, clock, realRng());
+  }) as [QuorumLocks, QuorumLocks, QuorumLocks];
+  const spec = { purpose: "", voters: [0, 1, 2], isAnnounced: true };
+
+  const alone = claimant.claim({ ...spec, name: "first" });
+  await new Promise(setImmediate); // the responses need only microtasks
+  expect(sibling.claimants("first")).toEqual([peerNumber(0, 1)]);
+  alone[Symbol.dispose]();
+  expect(await alone.granted).toBe(false);
+
+  offline.delete(1);
+  using second = claimant.claim({ ...spec, name: "second" });
+  expect(await second.granted).toBe(true);
 });
 
 test("metrics add up over the processes, and counters do not fall when one ends", () => {
