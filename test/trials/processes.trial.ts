@@ -49,14 +49,16 @@ test("the number of processes changes node by node, and the cluster still counts
   await trial.audit();
   const { servers } = JSON.parse((await trial.insist(1, "GET", "/minio/admin/v3/info", EMPTY_BODY)).text);
   expect(servers).toMatchObject(ALL.map(() => ({ state: "online", drives: { length: 4 } })));
+});
 
-  // With one node down, the writes get more parity, and no second node may stop: not even one of two processes.
+test("a node that restarts with fewer processes replays the hints of all of them", async () => {
+  await using trial = await Trial.start({ options: (number) => withProcesses(number === 1 ? 3 : 1) });
   await trial.nodes.node(4).kill();
   const paths = pathsOf("missed", 20);
-  for (const path of paths) await trial.put(1, path, "300000 missed");
-  const probe = await trial.client(3).get("/minio/health/cluster", "maintenance=true");
+  await Promise.all(paths.map((path) => trial.put(1, path, "300000 missed"))); // on several connections
+  // One process has at most two drives, which the set could spare. The node has four.
+  const probe = await trial.client(1).get("/minio/health/cluster", "maintenance=true");
   expect(probe.status).toBe(412);
-  // Node 1 has the hints in both of its processes, and comes back with one.
   await restart(trial, 1, 1);
   await trial.nodes.start(4);
   await trial.becomesWhole(paths);
