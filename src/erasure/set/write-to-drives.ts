@@ -39,20 +39,25 @@ export async function writeToDrives<T>(set: ErasureSet, step: WriteStep<T>): Pro
   const { positions, needed, wanted = needed, call, fine = [] } = step;
   const outcomes: DriveOutcome<T>[] = [];
   let succeeded = 0;
-  const slow = await set.writeTimeout.collect(
-    positions.map((position) => ({ position, response: call(set.drives[position] as Drive, position) })),
+  const calls = positions.map((position) => ({ position, response: call(set.drives[position] as Drive, position) }));
+  // A request that has waited for a drive in its commit must not wait for it again in its next step.
+  const known = knownToHang(set, calls);
+  const hanging = known.length <= set.standardParity ? known : [];
+  const overdue = await set.writeTimeout.collect(
+    calls.filter((one) => !hanging.includes(one)),
     (position, outcome: DriveOutcome<T>) => {
       outcomes[position] = outcome;
       if (hasSucceeded(outcome, fine)) succeeded++;
     },
   );
+  const slow = [...overdue, ...hanging];
   const isEnough = succeeded >= needed;
   // Computed before the first wait: once a node resumes, its drives are no longer flagged, and respond one by one.
   const silent = succeeded < wanted ? slow.filter(({ position }) => set.drives[position]?.isUnresponsive === true) : [];
   for (const call of slow) {
     const { position, response } = call;
-    outcomes[position] =
-      isEnough && !silent.includes(call) ? leftOut(set.drives[position] as Drive, response) : await response;
+    const isLeftOut = isEnough && !silent.includes(call) && !isFulfilled(response);
+    outcomes[position] = isLeftOut ? leftOut(set.drives[position] as Drive, response) : await response;
   }
   return positions.map((position) => outcomes[position] as DriveOutcome<T>);
 }
@@ -72,7 +77,7 @@ export async function callDrives<T>(
     if (response instanceof Promise) calls.push({ position, response });
     else outcomes[position] = response;
   }
-  const hanging = calls.filter(({ position, response }) => !isFulfilled(response) && set.isHanging(position));
+  const hanging = knownToHang(set, calls);
   const slow = await set.stepTimeout.collect(
     calls.filter((one) => !hanging.includes(one)),
     (position, outcome) => {
@@ -84,6 +89,10 @@ export async function callDrives<T>(
     outcomes[position] =
       isEnough && !isFulfilled(response) ? leftOut(set.drives[position] as Drive, response) : await response;
   return outcomes;
+}
+
+function knownToHang<T>(set: ErasureSet, calls: readonly PendingCall<T>[]): readonly PendingCall<T>[] {
+  return calls.filter(({ position, response }) => !isFulfilled(response) && set.isHanging(position));
 }
 
 /** True if the drive has not failed, but was merely not waited for. */

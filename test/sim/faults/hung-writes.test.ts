@@ -165,6 +165,16 @@ test("an upload begins, takes its parts and ends without a drive that hangs", as
   }
 });
 
+test("a Complete does not wait for a drive that is known to hang in commits", async () => {
+  const { pools, clock, disk, position } = await hung(1);
+  const upload = { key: "uploaded", id: (await timed(clock, beginUpload(pools, "uploaded"))).value };
+  for (const number of [1, 2]) await timed(clock, sendPart(pools, upload, number, LARGE));
+  disk.fail({ prefix: DRIVES[position] as string, effect: "hang" });
+  await timed(clock, putBytes(pools, "small", Buffer.from("its commit is never answered")));
+  await clock.advance(WAIT_MS.commit);
+  expect((await timed(clock, completeUpload(pools, upload))).ms).toBeLessThan(WAIT_MS.transfer);
+});
+
 test("buckets are made and removed without a drive that hangs", async () => {
   for (let seed = 1; seed <= SEEDS; seed++) {
     const store = await hung(seed + 80);
