@@ -8,7 +8,7 @@ const [USER, PASSWORD] = ["bench-user", "bench-password"];
 const DRIVES = 4;
 const READY_MS = 60_000;
 /** A deployment counts as idle when it uses less than this share of a core during one poll. */
-const IDLE = { share: 0.1, pollMs: 200, waitMsMax: 5_000 };
+const IDLE = { share: 0.1, pollMs: 100, waitMsMax: 5_000 };
 
 export interface Setup {
   readonly name: string;

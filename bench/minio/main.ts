@@ -16,7 +16,7 @@ const USAGE = `bun bench/minio/main.ts [options]     needs \`minio\` on the PATH
   --only REGEX    only these rows, for example 'GET|range'
   --setups REGEX  only these columns, for example '^4 nodes$'
   --rounds N      measured rounds of each row, after one to warm up (3)
-  --seconds N     for how long a round starts operations (1)
+  --seconds N     for how long a round starts operations (0.6)
   --where DIR     the folder for the drives, on a disk with 15 GB free (/var/tmp)
   --sherd FILE    the executable (dist/sherd)`;
 const SETUPS: readonly Setup[] = [
@@ -35,7 +35,7 @@ const { values } = parseArgs({
     only: { type: "string", default: "" },
     setups: { type: "string", default: "" },
     rounds: { type: "string", default: "3" },
-    seconds: { type: "string", default: "1" },
+    seconds: { type: "string", default: "0.6" },
     where: { type: "string", default: "/var/tmp" },
     sherd: { type: "string", default: join(import.meta.dir, "../../dist/sherd") },
   },

@@ -131,8 +131,7 @@ const REBUILD: Workload = {
 const [PUT_SMALL, GET_SMALL] = putAndGet("4 KiB", 4 * KIB, 16, DELETED_OBJECTS);
 
 export const WORKLOADS: readonly Workload[] = [
-  PUT_SMALL,
-  GET_SMALL,
+  ...[PUT_SMALL, GET_SMALL].map((workload) => ({ ...workload, appliesTo: withoutTls })),
   {
     ...GET_SMALL,
     name: "HEAD 4 KiB",

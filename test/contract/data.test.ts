@@ -65,6 +65,21 @@ for (const maker of DRIVE_MAKERS) {
       expect(slots.map(({ slot }) => slot[32 + 5])).toEqual([7, 8, 9]);
     });
 
+    on("shards are read without their hashes, as a run or apart, and not beyond the file", async (drive) => {
+      await stage(drive, { op: "op1", dataDir: D1 }, shardFile(3, 7));
+      await commit(drive, put(10n, "one", { dataDir: D1, data: staged("op1") }), 10n);
+      const read = async (...blocks: number[]): Promise<unknown> => {
+        const frames = blocks.map((block) => ({
+          slot: new Uint8Array(new ArrayBuffer(SHARD_BYTES)),
+          offset: block * (32 + SHARD_BYTES),
+          withoutHash: true,
+        }));
+        const outcome = await drive.readFrames({ ...KEY, dataDir: D1, part: 1 }, frames);
+        return outcome.ok ? frames.map(({ slot }) => slot[5]) : codeOf(outcome);
+      };
+      expect([await read(0, 1, 2), await read(2, 0), await read(2, 3)]).toEqual([[7, 8, 9], [9, 7], "Corrupt"]);
+    });
+
     on("what a write replaced is removed when only the write after it is settled", async (drive) => {
       for (const [op, dataDir] of [
         ["op1", D1],

@@ -54,7 +54,7 @@ async function scene() {
     return copies === null ? null : Buffer.from(copies.files);
   };
   const settle = async (stamp: bigint): Promise<void> => must(await node.settle(drives, KEY, stamp));
-  return { second, own, commit, metas, copy, settle, node, drives };
+  return { second, own, commit, metas, copy, settle, node, drives, connection: calls[0] };
 }
 
 test.each([300, 90_000])("shards of %d bytes are committed, settled and copied back", async (size) => {
@@ -86,6 +86,26 @@ test.each([299, 301, 400])("nothing is copied if one file has another size (%d)"
   await commit(10n, [300, size]);
   await settle(10n);
   expect(await copy((await metas())[0]?.length as number)).toBeNull();
+});
+
+test("a node holds a key on its drives until the release, or until the connection ends", async () => {
+  const { own, node, drives, connection } = await scene();
+  let held = 0;
+  const allReleased = Promise.withResolvers<void>();
+  const release = (): Promise<void> => Promise.resolve(--held === 0 ? allReleased.resolve() : undefined);
+  for (const { local } of own)
+    spyOn(local as NonNullable<Drive["local"]>, "holdNow").mockImplementation(() => {
+      held++;
+      return { release };
+    });
+  const holds = [node.hold(drives, KEY), node.hold(drives, KEY)];
+  for (const { granted } of holds) must(await granted);
+  expect(held).toBe(4);
+  await holds[0]?.release();
+  await holds[0]?.release();
+  expect(held).toBe(2);
+  connection.close();
+  await allReleased.promise;
 });
 
 test("a stamp from the far future settles nothing", async () => {
