@@ -142,7 +142,11 @@ export const WORKLOADS: readonly Workload[] = [
     name: "DELETE 4 KiB",
     clients: 16,
     appliesTo: withoutTls,
-    beforeRound: (on) => inParallel(16, DELETED_OBJECTS, (n) => PUT_SMALL.run(on, n)).finally(() => on.untilIdle()),
+    async beforeRound(on) {
+      await inParallel(16, DELETED_OBJECTS, (n) => PUT_SMALL.run(on, n));
+      await on.untilIdle();
+      return DELETED_OBJECTS;
+    },
     run: (on, n) => on.send({ method: "DELETE", path: `${BUCKET}/${4 * KIB}/${n}` }),
   },
   ...putAndGet("1 MiB", MIB, 16, 64).map((workload) => ({ ...workload, appliesTo: withoutTls })),
