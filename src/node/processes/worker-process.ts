@@ -82,10 +82,18 @@ export class WorkerProcess {
   }
 
   private watch(): void {
-    this.cancelWatchdog = this.clock.after(WATCHDOG.everyMs, async () => {
+    this.cancelWatchdog = this.clock.after(WATCHDOG.everyMs, () => {
       this.watch();
       if (++this.misses > WATCHDOG.missesMax) this.child.kill();
-      else if ((await this.query("ping")) !== null) this.misses = 0;
+      else this.ping().catch(broken);
     });
   }
+
+  private async ping(): Promise<void> {
+    if ((await this.query("ping")) !== null) this.misses = 0;
+  }
+}
+
+function broken(error: unknown): never {
+  throw error;
 }
