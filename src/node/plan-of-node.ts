@@ -29,7 +29,9 @@ export function planOfNode(
   }
   const obstacles = layouts.flatMap((layout) => obstaclesIn(layout, nodes, isOwn));
   const verdict = obstacles.length === 0 ? `the drives of ${ownName} can be served` : obstacles.join("\n");
-  return { text: `${text}${verdict}\n`, isPossible: obstacles.length === 0 };
+  // The states of the pools are erasure-coded over all nodes, so one node's drives cannot tell.
+  const note = layouts.length > 1 ? "`sherd pool status` says whether the pools allow a return to MinIO\n" : "";
+  return { text: `${text}${note}${verdict}\n`, isPossible: obstacles.length === 0 };
 }
 
 function obstaclesIn(

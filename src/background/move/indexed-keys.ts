@@ -4,6 +4,7 @@
  * must follow.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
+import { storedOn } from "../../erasure/list/bucket-usage.ts";
 import { listPage } from "../../erasure/list/list-page.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import type { ListPage } from "../../erasure/store.ts";
@@ -15,14 +16,16 @@ import { decodeKey, pathOf } from "../../storage/drive/key-path.ts";
 const PAGE_KEYS = 128;
 
 /**
- * Yields the keys of a bucket after `path`. Ends early at a page that cannot be listed because of a damaged key. Throws
- * QuorumError when the set has no quorum, and on abort.
+ * Yields the keys of a bucket after `path`. Ends early if the indexes are incomplete, or at a page that cannot be
+ * listed because of a damaged key. Throws QuorumError when the set has no quorum, and on abort.
  */
 export async function* indexedKeys(
   set: ErasureSet,
   { bucket, path }: Entry["key"],
   signal: AbortSignal,
 ): AsyncGenerator<Entry> {
+  // Without indexes, every page would read its directories again.
+  if ((await storedOn([set], [bucket])) === null) return requireQuorum(set);
   const where = { setsOf: () => [set], allSets: [set], bucket, prefix: "", signal };
   const request = { ...where, delimiter: "", inclusive: false, limit: PAGE_KEYS, allVersions: true };
   for (let after = decodeKey(path); ; ) {
