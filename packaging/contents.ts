@@ -8,6 +8,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { SELF_CONTAINED } from "../scripts/compile.ts";
+import { licencesOf, packagesIn } from "../scripts/licences.ts";
 import { VERSION } from "../src/config/version.ts";
 
 const ROOT = resolve(import.meta.dir, "..");
@@ -34,11 +35,7 @@ async function bundledPackages(): Promise<string[]> {
     plugins: [SELF_CONTAINED],
   });
   const web = await Bun.build({ entrypoints: [resolve(ROOT, "src/console/web/main.ts")], metafile: true });
-  const fonts = ["inter", "jetbrains-mono"].map((font) => `node_modules/@fontsource-variable/${font}/`);
-  // React Aria imports "client-only", which is an empty file.
-  const code = Object.entries({ ...metafile?.inputs, ...web.metafile?.inputs }).filter(([, { bytes }]) => bytes > 0);
-  const inputs = [...code.map(([path]) => path), ...fonts];
-  return [...new Set(inputs.flatMap((path) => /.*node_modules\/((?:@[^/]+\/)?[^/]+)\//.exec(path)?.[1] ?? []))].sort();
+  return packagesIn({ ...metafile?.inputs, ...web.metafile?.inputs });
 }
 
 function npmPart(name: string, lock: string): Part {
@@ -116,13 +113,7 @@ async function licences(): Promise<string> {
     `bun ${Bun.version}: MIT. It contains JavaScriptCore and WebKit (LGPL-2.0-or-later and BSD) and other libraries:`,
     `https://github.com/oven-sh/bun/blob/bun-v${Bun.version}/LICENSE.md names them.`,
   ];
-  for (const name of await bundledPackages()) {
-    const folder = resolve(ROOT, "node_modules", name);
-    const file = readdirSync(folder).find((entry) => /^licen[cs]e(?:\.|$)/i.test(entry));
-    if (file === undefined) throw new Error(`${name} has no licence text`);
-    texts.push("", `${"-".repeat(20)} ${name}`, "", readFileSync(resolve(folder, file), "utf8").trim());
-  }
-  return texts.join("\n");
+  return [...texts, "", licencesOf(await bundledPackages())].join("\n");
 }
 
 const [what, arch = "", controls] = process.argv.slice(2);

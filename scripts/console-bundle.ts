@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 import { brotliCompress } from "node:zlib";
 import type { BunPlugin } from "bun";
 import { zipSync } from "fflate";
+import { licencesOf, packagesIn } from "./licences.ts";
 
 const ROOT = resolve(import.meta.dir, "..");
 const WEB = join(ROOT, "src/console/web");
@@ -48,6 +49,7 @@ const built = await Bun.build({
   target: "browser",
   minify: true,
   splitting: true,
+  metafile: true,
   naming: { entry: "main-[hash].js", chunk: "[name]-[hash].js" },
   define: { "process.env.NODE_ENV": '"production"' },
   plugins: [englishOnly],
@@ -61,6 +63,7 @@ for (const output of built.outputs) {
 for (const font of ["inter", "jetbrains-mono"])
   add(`${font}.woff2`, readFileSync(join(FONTS, font, "files", `${font}-latin-wght-normal.woff2`)));
 for (const picture of ["plate.svg", "mark.svg"]) add(picture, readFileSync(join(WEB, picture)));
+add("licences.txt", Buffer.from(licencesOf(packagesIn(built.metafile?.inputs))));
 
 // The sheets are joined in the order of their names. Bun's CSS bundler would inline the fonts and rewrite light-dark().
 const sheets = readdirSync(join(WEB, "styles")).sort();

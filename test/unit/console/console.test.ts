@@ -38,6 +38,11 @@ describe("the built application", () => {
     expect(archive.length / 1000).toBeLessThan(900);
   });
 
+  test("carries the licences of its libraries and fonts", () => {
+    const text = textOf(/rel="license" href="([^"]+)"/.exec(textOf("index.html"))?.[1] ?? "");
+    for (const name of ["react", "react-dom", "@fontsource-variable/inter"]) expect(text).toContain(`- ${name}\n`);
+  });
+
   test("loads nothing from elsewhere", () => {
     for (const name of named(/\.(?:html|css)$/)) expect(textOf(name)).not.toMatch(/["(](?:https?:)?\/\//);
   });

@@ -135,6 +135,15 @@ function About() {
               Nodes: servers.length,
               Parity: backend.standardSCParity,
               "Deployment ID": <code>{deploymentID}</code>,
+              Licences: (
+                <a
+                  href={document.querySelector<HTMLLinkElement>("link[rel=license]")?.href}
+                  target="_blank"
+                  rel="noreferrer"
+                >
+                  Libraries and fonts of the console
+                </a>
+              ),
             }}
           />
         )}
