@@ -63,8 +63,13 @@ export class ScrubJob implements Job {
       this.totals.bytes += bytes;
       return pass.pace(0, bytes);
     };
-    const lacking = (await inspectOrRepair(this.set, key, this.deps, { deep: true, pace }))?.lacking ?? [];
+    const inspect = async (): Promise<readonly number[]> =>
+      (await inspectOrRepair(this.set, key, this.deps, { deep: true, pace }))?.lacking ?? [];
+    const suspects = await inspect();
     this.totals.objects++;
+    if (suspects.length === 0) return;
+    // A commit that has reached only some drives looks like damage, and would raise a false alarm about the others.
+    const lacking = (await inspect()).filter((position) => suspects.includes(position));
     if (lacking.length === 0) return;
     this.totals.damaged++;
     pass.status.found++;

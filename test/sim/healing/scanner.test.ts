@@ -8,6 +8,7 @@ import { good } from "../../../src/core/fan-out.ts";
 import { recheckRow } from "../../../src/erasure/list/stale-rows.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import { restoreQuarantined } from "../../../src/erasure/repair/quarantine-version.ts";
+import type { Drive, LocalAccess } from "../../../src/storage/drive/drive.ts";
 import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { Errno, Ignore, step } from "../../../src/sys/disk.ts";
@@ -122,6 +123,22 @@ test("the scrub finds a flipped bit, which the scanner does not, and it is heale
   await store.queue.idle();
   expect(await unlike(store, KEYS)).toEqual([]);
   expect((await getBytes(store.pools, "big"))?.equals(BIG)).toBe(true);
+});
+
+test("the scrub reports no damage that a second inspection does not confirm", async () => {
+  const { set, scrub } = await filled(3);
+  const drive = set.drives[0] as Drive;
+  const key = { bucket: "bucket", path: "big" };
+  const before = await drive.read({ bucket: "bucket", path: "never written" });
+  const local = drive.local as LocalAccess;
+  const readNow = local.readNow.bind(local);
+  let lagging = 1; // the drive responds once as if the commit had not reached it yet
+  spyOn(local, "readNow").mockImplementation((asked) =>
+    asked.path === key.path && before.ok && lagging-- > 0 ? before.value : readNow(asked),
+  );
+  await scrub.round(signal);
+  expect(lagging).toBeLessThan(0);
+  expect(scrub.jobs[0]?.totals).toMatchObject({ damaged: 0, objects: 5 });
 });
 
 test("data that no version names is removed when it is old enough, and nothing similar is", async () => {
