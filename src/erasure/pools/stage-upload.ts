@@ -12,6 +12,7 @@ import {
   type Held,
   heldOf,
   layoutOf,
+  type PartRepair,
   parityOf,
   restorePart,
   sourcesOf,
@@ -19,7 +20,7 @@ import {
   verifyUnchanged,
 } from "../repair/upload-parts.ts";
 import { writeQuorum } from "../set/quorum.ts";
-import { isAvailable, spareOf } from "../set/redundancy.ts";
+import { ackFloor, isAvailable, spareOf } from "../set/redundancy.ts";
 import { writeToDrives } from "../set/write-to-drives.ts";
 import type { UploadPart } from "../store.ts";
 import { type Elsewhere, ensureRedundancy, StagedShards } from "../write/staged-shards.ts";
@@ -82,24 +83,23 @@ async function completeHolders(
   parts: readonly UploadPart[],
   held: readonly (Held | null)[],
 ): Promise<readonly number[]> {
-  const whole: number[] = [];
+  const lackingOn = (has: Held): readonly UploadPart[] => parts.filter((part) => !has.has(part.number));
+  const whole = held.flatMap((has, position) => (has !== null && lackingOn(has).length === 0 ? [position] : []));
   for (const [position, has] of held.entries()) {
-    if (has === null) continue;
-    const lacking = parts.filter((part) => !has.has(part.number));
-    if (lacking.length === 0 || (await rebuildParts(place, position, lacking, held))) whole.push(position);
+    if (has === null || whole.includes(position)) continue;
+    // A drive that lacks a part has often missed it because it hangs, which this node may not have noticed yet.
+    const { promise: abandoned, resolve } = Promise.withResolvers<false>();
+    const isNeeded = whole.length < ackFloor(place.set, place.parity);
+    const repair = { held, targets: [position], ...(isNeeded ? {} : { onHang: () => resolve(false) }) };
+    if (await Promise.race([rebuildParts(place, lackingOn(has), repair), abandoned])) whole.push(position);
   }
   return whole;
 }
 
 /** Rebuilds the parts that a drive lacks. False: not possible now. */
-async function rebuildParts(
-  place: UploadPlace,
-  position: number,
-  lacking: readonly UploadPart[],
-  held: readonly (Held | null)[],
-): Promise<boolean> {
+async function rebuildParts(place: UploadPlace, lacking: readonly UploadPart[], repair: PartRepair): Promise<boolean> {
   try {
-    for (const part of lacking) await restorePart(place, part, { held, targets: [position] });
+    for (const part of lacking) await restorePart(place, part, repair);
     return true;
   } catch (error) {
     if (error instanceof DriveError || error instanceof QuorumError) return false; // the other drives decide

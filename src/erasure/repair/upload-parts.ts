@@ -116,15 +116,23 @@ export function heldOf(
   return held;
 }
 
+export interface PartRepair {
+  /** What each drive has, by position. */
+  readonly held: readonly (Held | null)[];
+  readonly targets: readonly number[];
+  /** Called when a call to a target exceeds the write timeout. The repair goes on waiting for it. */
+  readonly onHang?: () => void;
+}
+
 /**
- * Rebuilds one part for the drives at `targets`, from one reading of the other drives. `held`: what each drive has, by
- * position. Returns the bytes that each target was given. Throws the DriveError of the first target that fails, and
- * QuorumError if fewer than k drives can supply the part.
+ * Rebuilds one part for the drives at `targets`, from one reading of the other drives. Returns the bytes that each
+ * target was given. Throws the DriveError of the first target that fails, and QuorumError if fewer than k drives can
+ * supply the part.
  */
 export async function restorePart(
   place: UploadPlace,
   part: UploadPart,
-  { held, targets }: { readonly held: readonly (Held | null)[]; readonly targets: readonly number[] },
+  { held, targets, onHang }: PartRepair,
 ): Promise<number> {
   const { set, path, dataDir, dist } = place;
   const sources = sourcesOf(part, held);
@@ -134,21 +142,27 @@ export async function restorePart(
     throw new QuorumError("ReadQuorum", `${sources.length} of ${layout.k} needed drives have part ${part.number}`);
   const op = set.resources.rng.uuid();
   const drives = targets.map((position) => driveAt(set, position));
-  const open: { readonly writer: ShardWriter; readonly shard: number }[] = [];
+  const watched = async <T>(i: number, response: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> => {
+    const call = { position: targets[i] as number, response };
+    if (onHang !== undefined && (await set.writeTimeout.collect([call], () => undefined)).length > 0) onHang();
+    return await response;
+  };
+  const open: ShardWriter[] = [];
   try {
-    for (const [i, drive] of drives.entries()) {
-      const shard = present(dist[targets[i] as number], "a shard") - 1;
-      open.push({ writer: must(await drive.stage(op, dataDir, 1)), shard });
-    }
-    const bytes = await rebuildPart(set, layout, part, open);
-    for (const closed of await Promise.all(open.splice(0).map(({ writer }) => writer.close()))) must(closed);
+    for (const [i, drive] of drives.entries()) open.push(must(await watched(i, drive.stage(op, dataDir, 1))));
+    const receivers = open.map((writer, i) => ({
+      writer: { append: (region: Uint8Array, lead: number) => watched(i, writer.append(region, lead)) },
+      shard: present(dist[targets[i] as number], "a shard") - 1,
+    }));
+    const bytes = await rebuildPart(set, layout, part, receivers);
+    for (const closed of await Promise.all(open.splice(0).map((writer, i) => watched(i, writer.close())))) must(closed);
     await verifyUnchanged(place, [part], () => sources);
     const request = { op, uploadPath: path, dataDir, part: part.number, meta };
-    for (const put of await Promise.all(drives.map((drive) => drive.putPart(request)))) must(put);
+    for (const put of await Promise.all(drives.map((drive, i) => watched(i, drive.putPart(request))))) must(put);
     return bytes;
   } finally {
-    await Promise.all(open.map(({ writer }) => writer.abort()));
-    await Promise.all(drives.map((drive) => drive.unstage(op)));
+    await Promise.all(open.map((writer) => writer.abort()));
+    await Promise.all(drives.map((drive, i) => watched(i, drive.unstage(op))));
   }
 }
 

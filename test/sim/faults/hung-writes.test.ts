@@ -8,7 +8,7 @@ import { loadCodec } from "../../../src/codec/native.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import type { Committed, HintSink } from "../../../src/erasure/set/damage.ts";
 import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
-import { Op } from "../../../src/sys/disk.ts";
+import { Errno, Op } from "../../../src/sys/disk.ts";
 import { type SimulatedClock, timed } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, getBytes, guardedStore, putBytes, type SimulatedStore } from "../simulated-store.ts";
@@ -173,6 +173,23 @@ test("a Complete does not wait for a drive that is known to hang in commits", as
   await timed(clock, putBytes(pools, "small", Buffer.from("its commit is never answered")));
   await clock.advance(WAIT_MS.commit);
   expect((await timed(clock, completeUpload(pools, upload))).ms).toBeLessThan(WAIT_MS.transfer);
+});
+
+test("a Complete stops rebuilding a part for a drive whose writes hang", async () => {
+  const store = await hung(2);
+  const { pools, clock, disk, position } = store;
+  const prefix = DRIVES[position] as string;
+  const upload = { key: "uploaded", id: (await timed(clock, beginUpload(pools, "uploaded"))).value };
+  await timed(clock, sendPart(pools, upload, 1, LARGE));
+  const accept = disk.fail({ prefix: `${prefix}/.minio.sys/tmp`, effect: Errno.ENOSPC });
+  await timed(clock, sendPart(pools, upload, 2, LARGE));
+  accept();
+  await clock.advance(60_000);
+  const lift = disk.fail({ prefix: `${prefix}/.minio.sys/tmp`, effect: "hang" });
+  const { ms } = await timed(clock, completeUpload(pools, upload));
+  expect(ms).toBeGreaterThanOrEqual(WAIT_MS.transfer);
+  expect(ms).toBeLessThan(3_000);
+  await expectWholeAfter(lift, store, new Map([["uploaded", Buffer.concat([LARGE, LARGE])]]));
 });
 
 test("buckets are made and removed without a drive that hangs", async () => {
