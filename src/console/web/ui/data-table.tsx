@@ -151,7 +151,7 @@ export function DataTable<Row>(props: DataTableProps<Row>) {
   );
 }
 
-function CellsOf<Row>({ row, table }: { row: Row; table: DataTableProps<Row> }) {
+function CellsOf<Row>({ row, table }: { row: Row; table: DataTableProps<Row> }): ReactNode {
   return table.columns.map(({ title, className, cell }) => (
     <td key={title} className={className}>
       {cell(row)}
