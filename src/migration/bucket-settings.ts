@@ -37,6 +37,8 @@ const SETTINGS: readonly BucketSetting[] = [
 ];
 const REPLICATION: BucketSetting = { name: "replication", stage: "late", isSet: /<Rule>/ };
 
+const POLICY = SETTINGS.find(({ name }) => name === "policy") as BucketSetting;
+
 /** Creates the bucket unless it exists, and returns whether it did. Throws RemoteError. */
 export async function createBucket(from: Place, to: Place): Promise<boolean> {
   if (await hasBucket(to)) return false;
@@ -66,6 +68,17 @@ export async function copyBucketSettings(from: Place, to: Place, stage: Stage, t
       ? await read(from, REPLICATION).catch((error) => (isPermanent(error) ? null : Promise.reject(error)))
       : null;
   if (rules !== null) tally.note(`replication of bucket ${from.bucket}`, "its rules are not copied: set them up again");
+}
+
+/**
+ * Removes the target's bucket policy if the source has none. A bucket that was made private during the move must not
+ * stay public. A policy with a Deny is kept, because removing it would grant something. Throws RemoteError.
+ */
+export async function removeRevokedPolicy(from: Place, to: Place, tally: Tally): Promise<void> {
+  const present = await read(to, POLICY);
+  if (present === null || present.includes('"Deny"') || (await read(from, POLICY)) !== null) return;
+  await fetchBody(to, { method: "DELETE", bucket: to.bucket, query: { policy: "" } });
+  tally.note(`policy of bucket ${to.bucket}`, `removed, because ${from.name} has none`);
 }
 
 /** The only setting copied from another vendor's bucket. Copying object locks requires it. */

@@ -42,6 +42,11 @@ export class BucketSync {
   private unanswered = 0;
   /** An empty source more likely means a wrong address or a teardown than an intent to delete everything. */
   private isSourceEmpty = false;
+  /**
+   * With `sinceMs`: the source's later versions that the target has had, or had replaced, in this run. If it lacks one
+   * in a later pass, a client has deleted it there.
+   */
+  private readonly delivered = new Set<string>();
 
   constructor(
     readonly from: Place,
@@ -76,6 +81,7 @@ export class BucketSync {
       );
     };
     if (pair.a.length !== pair.b.length || !pair.a.every(isEqual)) return await this.syncUntilStable(pair, tally);
+    for (const version of pair.a) this.noteDelivered(pair.key, version);
     tally.add("equal", pair.a.length);
     tally.add("versions", pair.a.length);
   }
@@ -112,8 +118,10 @@ export class BucketSync {
       done.add(versionId);
       await this.guarded(key, versionId, tally, async () => {
         const outcome = await this.syncVersion(key, version, copy, sameMs, tally);
-        if (outcome !== "present" && outcome !== "changed") tally.add(outcome);
-        else if (isLast) tally.problem(this.nameOf(key), this.reasonOf(outcome), versionId);
+        if (outcome !== "present" && outcome !== "changed") {
+          tally.add(outcome);
+          this.noteDelivered(key, version);
+        } else if (isLast) tally.problem(this.nameOf(key), this.reasonOf(outcome), versionId);
         else done.delete(versionId);
         // A versioned target has kept the older null version under another id, which the next round removes.
         if (outcome === "copied" && copy !== undefined && this.rules.removes && !isLast) isStable = false;
@@ -143,6 +151,7 @@ export class BucketSync {
       return (await this.copier.copySettings(key, version)) ? "updated" : "equal";
     }
     if (sinceMs !== null && version.modTimeMs < sinceMs) return "skipped";
+    if (this.delivered.has(writeOf(key, version))) return "skipped";
     let modTimeNs = BigInt(version.modTimeMs) * NS_PER_MS + extraNs;
     if (copy !== undefined && version.versionId !== "null")
       throw new RemoteError("BadResponse", `${this.to.name} has other content under this version id`);
@@ -162,6 +171,11 @@ export class BucketSync {
         tally.note(this.nameOf(key), "copied, but its ETag is not the MD5 of its content", version.versionId),
     });
     return outcome === "stored" ? "copied" : outcome;
+  }
+
+  private noteDelivered(key: string, version: ListedVersion): void {
+    if (version.modTimeMs >= (this.rules.sinceMs ?? Number.POSITIVE_INFINITY))
+      this.delivered.add(writeOf(key, version));
   }
 
   /** What a client wrote at the target, or at a site that replicates to it, is never touched. */
@@ -231,6 +245,10 @@ export class BucketSync {
 function isCopyOf(version: ListedVersion, copy: ListedVersion): boolean {
   const isCurrent = version.versionId !== "null" || copy.modTimeMs >= version.modTimeMs;
   return version.versionId === copy.versionId && hasSameContent(version, copy) && isCurrent;
+}
+
+function writeOf(key: string, { versionId, modTimeMs }: ListedVersion): string {
+  return `${versionId} ${modTimeMs} ${key}`;
 }
 
 function isReplica(headers: Headers | null): boolean {

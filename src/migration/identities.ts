@@ -1,6 +1,6 @@
 /**
  * Copies users, groups, policies and access keys through the admin API's export and import. Only entries that differ
- * are sent. Nothing is removed at the target: entries that exist only there are reported. Throws RemoteError.
+ * are sent. No identity is removed at the target: those that exist only there are reported. Throws RemoteError.
  */
 import { unzipSync, zipSync } from "fflate";
 import { z } from "zod";
@@ -37,8 +37,21 @@ const FILES = [
   { file: "stsuser_mappings.json", noun: "policies of external user", fields: ["policy"] },
 ] as const;
 
-/** `onlyNew`: entries that the target has are left as they are, because they may have been changed there. */
-export async function copyIdentities(from: Server, to: Server, onlyNew: boolean, tally: Tally): Promise<void> {
+/** For each file of attached policies, the file of those to whom they are attached. */
+const HOLDERS: Readonly<Record<string, string>> = {
+  "user_mappings.json": "users.json",
+  "group_mappings.json": "groups.json",
+};
+
+export interface IdentityRules {
+  /** Entries that the target has are left as they are, because they may have been changed there. */
+  readonly onlyNew: boolean;
+  /** A user or group that has no policies at the source loses those at the target. */
+  readonly revokes: boolean;
+}
+
+export async function copyIdentities(from: Server, to: Server, rules: IdentityRules, tally: Tally): Promise<void> {
+  const { onlyNew, revokes } = rules;
   const [source, target] = await Promise.all([exportOf(from), exportOf(to)]);
   for (const { file, noun, fields } of FILES) {
     const wanted = new Map(source(file));
@@ -58,12 +71,21 @@ export async function copyIdentities(from: Server, to: Server, onlyNew: boolean,
     tally.add("identities", wanted.size - failed);
     for (const [name, entry] of present) {
       const members = new Set(membersOf(wanted.get(name)));
-      if (!wanted.has(name)) tally.note(`${noun} ${name}`, `only ${to.name} has it; remove it there if it is obsolete`);
+      if (!wanted.has(name) && revokes && source(HOLDERS[file] ?? "").has(name)) {
+        await detachPolicies(to, name, file === "group_mappings.json");
+        tally.note(`${noun} ${name}`, `detached, because it has none at ${from.name}`);
+      } else if (!wanted.has(name))
+        tally.note(`${noun} ${name}`, `only ${to.name} has it; remove it there if it is obsolete`);
       else
         for (const member of membersOf(entry).filter((one) => !members.has(one)))
           tally.note(`${noun} ${name}`, `${member} is a member only at ${to.name}`);
     }
   }
+}
+
+async function detachPolicies(to: Server, userOrGroup: string, isGroup: boolean): Promise<void> {
+  const query = { policyName: "", userOrGroup, isGroup: String(isGroup) };
+  await fetchBody(to, { method: "PUT", path: "/minio/admin/v3/set-user-or-group-policy", query });
 }
 
 function membersOf(entry: Entry | undefined): string[] {

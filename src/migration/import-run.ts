@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import { isRefusal, RemoteError } from "../remote/errors.ts";
-import { copyBucketSettings, copyObjectLock, createBucket } from "./bucket-settings.ts";
+import { copyBucketSettings, copyObjectLock, createBucket, removeRevokedPolicy } from "./bucket-settings.ts";
 import { BucketSync, type SyncRules } from "./bucket-sync.ts";
 import { ChangeFeed } from "./change-feed.ts";
 import { copyIdentities } from "./identities.ts";
@@ -43,8 +43,9 @@ export class Import {
     const { from, to } = this;
     if (from.bucket !== "" && !(await hasBucket(from)))
       throw new MigrationError("NoSuchBucket", `${from.name} has no bucket ${from.bucket}`);
+    const how = { onlyNew: this.rules.sinceMs !== null, revokes: this.revokes };
     if (from.bucket === "" && from.kind !== "s3")
-      await reported("identities", tally, () => copyIdentities(from, to, this.rules.sinceMs !== null, tally));
+      await reported("identities", tally, () => copyIdentities(from, to, how, tally));
     const names = from.bucket === "" ? await listBuckets(from) : [from.bucket];
     const listed = new Set(names);
     for (const name of this.buckets.keys()) if (!listed.has(name)) this.buckets.delete(name);
@@ -106,10 +107,16 @@ export class Import {
     return this.from.kind !== "s3" && this.from.prefix === "";
   }
 
+  /** Rights that the source does not grant are withdrawn, unless clients use the target already. */
+  private get revokes(): boolean {
+    return this.rules.removes && this.rules.sinceMs === null;
+  }
+
   private async prepare(name: string, tally: Tally): Promise<BucketSync> {
     const from = { ...this.from, bucket: name };
     const to = { ...this.to, bucket: this.to.bucket || name };
     const isNew = await createBucket(from, to);
+    if (this.revokes && this.copiesSettings) await removeRevokedPolicy(from, to, tally);
     if (from.kind === "s3") await copyObjectLock(from, to);
     else if (isNew || (this.copiesSettings && this.rules.sinceMs === null))
       await copyBucketSettings(from, to, "early", tally);

@@ -5,6 +5,14 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { makeVersionedBucket, replicateBucket } from "../../scripts/replicate-bucket.ts";
+import { BucketSync } from "../../src/migration/bucket-sync.ts";
+import { Tally } from "../../src/migration/report.ts";
+import { connect, type Place } from "../../src/migration/server.ts";
+import { uploadSlots } from "../../src/migration/version-copy.ts";
+import { RemoteClient } from "../../src/remote/client.ts";
+import { realClock } from "../../src/sys/clock.ts";
+import { fetchTransport } from "../../src/sys/net/transport.ts";
+import { TrustStore } from "../../src/sys/net/trust-store.ts";
 import { PROGRAM } from "../cluster/program.ts";
 import { findMinio, type Server, startMinio, startSherd } from "../differential/servers.ts";
 import { AdminClient } from "./admin-client.ts";
@@ -185,6 +193,39 @@ test("verify names each later change, and --final applies them without touching 
   expect((await send(to, "GET", "/plain/both")).text).toBe("newer");
   expect((await send(to, "GET", "/locked/many")).text).toBe((await send(from, "GET", "/locked/many")).text);
   expect((await send(to, "GET", "/plain?lifecycle=")).text).toContain("tmp/");
+});
+
+test("--final withdraws a bucket policy and a user's policies that the source has withdrawn", async () => {
+  const statement = { Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: "arn:aws:s3:::plain/*" };
+  await send(to, "PUT", "/plain?policy=", JSON.stringify({ Version: "2012-10-17", Statement: [statement] }));
+  const query = "isGroup=false&policyName=&userOrGroup=alice";
+  await new AdminClient(from).call("PUT", "set-user-or-group-policy", { query });
+  expect(await sherd("import", "--final", "old", "new")).toEqual(succeeded("removed, because old has none"));
+  expect((await fetch(`http://127.0.0.1:${to.port}/plain/all`)).status).toBe(403);
+  const keys = { user: "alice", secret: "alice-secret", region: "us-east-1" };
+  expect((await to.call("GET", "/plain/all", { keys })).status).toBe(403);
+});
+
+test("a later pass with --since does not bring back what an earlier one copied and a client deleted", async () => {
+  const clock = realClock();
+  const placeAt = async ({ port }: Server): Promise<Place> => {
+    const credentials = { accessKey: KEYS.user, secretKey: KEYS.secret, sessionToken: "" };
+    const client = new RemoteClient(
+      { origin: `http://127.0.0.1:${port}`, region: "", credentials },
+      { transport: fetchTransport(new TrustStore(clock, {}, [])), clock },
+    );
+    const given = { name: `${port}`, client, signal: new AbortController().signal, bucket: "late" };
+    return { ...(await connect({ ...given, credentialsFrom: "" })), bucket: "late", prefix: "" };
+  };
+  for (const server of [from, to]) await send(server, "PUT", "/late");
+  await send(from, "PUT", "/late/k", "1");
+  const rules = { removes: true, sinceMs: 0, workers: 1, uploads: uploadSlots() };
+  const sync = new BucketSync(await placeAt(from), await placeAt(to), rules);
+  const tally = new Tally({ found: () => undefined, progressed: () => undefined });
+  await sync.pass(tally);
+  await send(to, "DELETE", "/late/k");
+  await sync.pass(tally);
+  expect(tally.counts).toMatchObject({ copied: 1, skipped: 1 });
 });
 
 test("--follow copies what is written while it runs, and --since does not bring back what clients deleted here", async () => {
