@@ -469,8 +469,9 @@ function explained(parts: SignedParts, scope: Scope, date: string, signature: st
     stringToSign: signed,
     signatureProvided: signature,
     stringToSignBytes: bytesOf(signed),
-    canonicalRequest: canonical,
-    canonicalRequestBytes: bytesOf(canonical),
+    // Browsers send the console's HttpOnly cookies to this port too. An uploaded page could name them among its signed
+    // headers, and read an administrator's session from this response.
+    ...(/cookie/i.test(canonical) ? {} : { canonicalRequest: canonical, canonicalRequestBytes: bytesOf(canonical) }),
   };
 }
 

@@ -24,6 +24,13 @@ test("an error document has code, message, resource and the request's id", async
   expect(Number(answer.headers.get("content-length"))).toBe(answer.body.length);
 });
 
+test("a refused signature does not echo cookies, which a page in the browser could not read otherwise", async () => {
+  const keys = { user: "wire-admin", secret: "another-secret", region: "us-east-1" };
+  const { code, text } = await s3.call("GET", "/bucket/k", { keys, headers: { cookie: "sherd-session-1=hidden" } });
+  expect(code).toBe("SignatureDoesNotMatch");
+  expect(text).not.toMatch(/hidden|68 69 64 64 65 6e/);
+});
+
 test("a refused signature is answered with the text that the server signed, and without the secret", async () => {
   const wrong = { user: "wire-admin", secret: "another-secret", region: "us-east-1" };
   const signed = await s3.call("GET", "/bucket/k", { keys: wrong });
