@@ -77,6 +77,8 @@ export async function asPut(
       "key",
       "",
     );
+  // Such a key satisfies a policy's prefix, but a client that mirrors the prefix would write it outside its directory.
+  if (key.split("/").includes("..")) throw invalidArgument("The key of a form must not contain '..'.", "key", key);
   if ((form.fields.get("bucket") ?? bucket) !== bucket)
     throw new WireError("AccessDenied", "The form is for another bucket.");
   const fields = new Map([...form.fields, ["key", key], ["bucket", bucket]]);

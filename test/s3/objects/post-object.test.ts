@@ -55,6 +55,12 @@ function signedV4(fields: readonly Field[], conditions: readonly unknown[], ageM
 const BASE = [{ bucket: "bucket" }, ["starts-with", "$key", ""]];
 const content = async (key: string): Promise<string> => (await s3.call("GET", `/bucket/${key}`)).text;
 
+test("a form cannot leave the prefix of its policy by '..'", async () => {
+  const conditions = [{ bucket: "bucket" }, ["starts-with", "$key", "inbox/"]];
+  expect((await post(signedV4([["key", "inbox/../boss"]], conditions), "x")).status).toBe(400);
+  expect((await post(signedV4([["key", "inbox/a..b"]], conditions), "x")).status).toBe(204);
+});
+
 test("a form signed with V4 or V2 stores its file with the metadata of its fields", async () => {
   const fields: Field[] = [
     ["key", "up/${filename}"],
