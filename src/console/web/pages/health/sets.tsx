@@ -126,7 +126,7 @@ function Tolerance({ set }: { set: SetRow }) {
   return (
     <span className={`push ${isWhole ? "quiet" : tolerance > 0 ? "mending" : "bad"}`}>
       can lose {Math.max(0, tolerance)}
-      {set.readTolerance > tolerance && `, or ${set.readTolerance} and stay readable`}
+      {set.readTolerance > tolerance && ` and stay writable, ${set.readTolerance} and stay readable`}
     </span>
   );
 }
