@@ -46,15 +46,15 @@ test("a rebuild does not fail because another node overwrites its current key", 
   const { pools, healQueue } = all.store(4);
   await all.time.finish(healQueue.stop());
   const drive = pools.allSets[0]?.drives[3] as Drive;
-  const stage = drive.stage.bind(drive);
-  drive.stage = async (...call) => {
-    drive.stage = stage;
+  const stage = drive.stageWhole.bind(drive);
+  drive.stageWhole = async (...call) => {
+    drive.stageWhole = stage;
     await overwrite();
     await all.node(4).clock.sleep(1_000);
     return await stage(...call);
   };
   const { failed } = await all.time.finish(healDrives(pools, { deep: false, signal: new AbortController().signal }));
-  expect([failed, drive.stage]).toEqual([0, stage]);
+  expect([failed, drive.stageWhole]).toEqual([0, stage]);
 });
 
 test("a node that stops with a write in doubt reports that its drive is not ready for another server", async () => {

@@ -309,6 +309,8 @@ test("a download begins although another node replaces the key, and the first dr
     return await hold(...given);
   };
   Object.assign(asked ?? {}, { hold: holdLate });
+  // Only the full read pins a key drive by drive, after other drives have responded.
+  Object.assign(asked?.node ?? {}, { copyMetas: () => Promise.resolve({ ok: true, value: null }) });
   await at.do(clients.get({ node: 1, key }));
   expect(at.history.map(({ outcome }) => outcome)).toEqual(["ok", "ok", "ok"]);
   expect(canBe(at.history)).toBe(true);
