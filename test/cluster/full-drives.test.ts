@@ -63,12 +63,18 @@ interface Contents {
   readonly versions: readonly string[];
 }
 
-async function fillStore(client: S3Client, body: Uint8Array): Promise<Contents> {
+/** Creates the buckets, and returns the ids of the versions of `/versioned/key`. */
+async function putVersions(client: S3Client): Promise<string[]> {
   for (const bucket of ["/plain", "/versioned", "/empty"]) await eventually(() => client.put(bucket, ""));
   await client.call("PUT", "/versioned", { query: "versioning", body: VERSIONING });
   const versions: string[] = [];
   for (const bytes of [LARGE, ...new Array<Buffer>(12).fill(SMALL)])
     versions.push((await client.put("/versioned/key", bytes)).headers.get("x-amz-version-id") ?? "");
+  return versions;
+}
+
+async function fillStore(client: S3Client, body: Uint8Array): Promise<Contents> {
+  const versions = await putVersions(client);
   const plain = await putUntilFull(client, "/plain/many", body);
   expect(plain.length).toBeGreaterThan(2);
   return { plain, versions };
@@ -84,7 +90,6 @@ async function deleteAll(client: S3Client, { plain, versions }: Contents, body: 
   expect((await client.get("/versioned", "versions")).text).not.toContain("<Key>");
   for (const path of plain) expect((await client.delete(path)).text).toBe("");
   expect((await client.get("/plain", "list-type=2")).text).not.toContain("<Key>");
-  await eventually(() => client.put("/plain/again", LARGE));
 }
 
 test.skipIf(refusal !== null)(
@@ -103,6 +108,25 @@ test.skipIf(refusal !== null)(
     drives.fill();
     await using third = await ServerProcess.start(options);
     await deleteAll(third.client, contents, INLINE);
+    await eventually(() => third.client.put("/plain/again", LARGE));
+  },
+);
+
+test.skipIf(refusal !== null)(
+  "writes that are stuck in the log leave the space that deletes need (needs mounts)",
+  async () => {
+    using drives = new Drives();
+    drives.mount("d1", "d2", "d3", "d4");
+    const options = { cwd: drives.cwd, flags: FLAGS };
+    await using first = await ServerProcess.start(options);
+    const versions = await putVersions(first.client);
+    await first.stop();
+    await using second = await ServerProcess.start(options);
+    // As if another program had taken the space of the ballast at the instant when it was released.
+    for (const name of ["d1", "d2", "d3", "d4"]) rmSync(join(drives.cwd, name, ".minio.sys/sherd/reserve/ballast"));
+    drives.fill();
+    const plain = await putUntilFull(second.client, "/plain/many", INLINE);
+    await deleteAll(second.client, { plain, versions }, INLINE);
   },
 );
 
@@ -170,6 +194,7 @@ test.skipIf(refusal !== null)("four nodes that are full (needs mounts)", async (
   await nodes.start(...nodes.numbers);
   for (const number of nodes.numbers) await eventually(() => nodes.client(number).get("/minio/health/ready"));
   await deleteAll(nodes.client(2), contents, LARGE);
+  await eventually(() => nodes.client(2).put("/plain/again", LARGE));
 });
 
 test.skipIf(refusal !== null)(

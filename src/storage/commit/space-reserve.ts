@@ -26,6 +26,10 @@ const SEGMENT_BYTES_MIN = MIB;
 const SEGMENT_SHARE = 1 / 256;
 const BALLAST_SHARE = 1 / 64;
 const BALLAST_MIB = { min: 4, max: 64 };
+/** On a nearly full drive, writes wait while applying the log would take more than this share of the ballast. */
+const BACKLOG_SHARE = 1 / 3;
+/** The images of deletes may take this share of the ballast's size, in a file of their own. */
+const IMAGES_SHARE = 1 / 4;
 /** The space that a small key takes in the directory tree: a block for its directory, and one for its xl.meta. */
 const KEY_BYTES = 8 * KIB;
 const FREE_INODES_MIN = 64;
@@ -140,7 +144,7 @@ export class SpaceReserve {
     return this.refusal !== null || this.isBehind;
   }
   private get isBehind(): boolean {
-    return this.isTight && this.hasBallast && 3 * this.backlogBytes > this.ballastBytes;
+    return this.isTight && this.hasBallast && this.backlogBytes > BACKLOG_SHARE * this.ballastBytes;
   }
   /** The space that applying the log takes. Inline data count too: a few keys can fill the ballast with them. */
   private get backlogBytes(): number {
@@ -190,7 +194,8 @@ export class SpaceReserve {
       if (this.deps.backlog() === 0 || retries === SETTLE_RETRIES) break;
       await clock.sleep(SETTLE_RETRY_MS);
     }
-    // The last resort is a ballast file of its own, which no backlog can use up.
+    // The last resort is a ballast file of its own. It covers the backlog too: if another program took the space of the
+    // ballast, acknowledged writes are stuck in the log, and no later image is freed until they are applied.
     await files.disk.run([step.unlink(this.imageBallast, Ignore.any)]);
     await this.drain();
     await attempt();
@@ -232,7 +237,7 @@ export class SpaceReserve {
     const hasInodes = totalInodes === 0 || freeInodes >= FREE_INODES_MIN;
     if (!this.hasBallast && (freeBytes < LOW_BYTES || !hasInodes)) {
       if (this.holders > 0 && this.refusal !== null) return;
-      const imageMib = Math.ceil(mib / 4);
+      const imageMib = Math.ceil(mib * (IMAGES_SHARE + BACKLOG_SHARE));
       const missing = Math.max(0, SEGMENTS_KEPT - segments.all.length) * segments.segmentBytes;
       const fits = hasInodes && freeBytes >= missing + (mib + imageMib + 1) * MIB;
       this.hasBallast =
