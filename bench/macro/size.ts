@@ -3,12 +3,13 @@
  * PUT, memory, the start after a clean stop and after kill -9, a full listing, a round of the scanner and the rebuild
  * of a drive. Costs are given per key, so a column that rises from one size to the next is a fault.
  * `bun bench/macro/size.ts --start dist/sherd --where DIR [--keys 1000000,5000000] [--drives 4]`
+ * `--sample SECONDS` ends the scanner's round and the rebuild after that time, and extrapolates their duration.
  * Each key takes two inodes and up to two blocks on each drive.
  */
 import { mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { SECRET, ServerProcess, USER } from "../../test/cluster/server-process.ts";
+import { type LogLine, SECRET, ServerProcess, USER } from "../../test/cluster/server-process.ts";
 import { type Call, Client, Payload, runLoad } from "./load.ts";
 import { usageOf } from "./server-process.ts";
 
@@ -18,13 +19,15 @@ const { values } = parseArgs({
     where: { type: "string", default: "/var/tmp" },
     keys: { type: "string", default: "1000000,5000000" },
     drives: { type: "string", default: "4" },
+    sample: { type: "string", default: "Infinity" },
   },
 });
 const BODY = Payload.random(100);
 const DIRECTORIES = 4096;
 const PROGRESS_KEYS = 100_000;
-/** Written right before kill -9, so that the commit logs have something to replay. */
-const KILLED_KEYS = 10_000;
+/** Enough to include the deferred work of applying the commit logs several times. */
+const MEASURED_PUTS = 300_000;
+const SAMPLE_MS = Number(values.sample) * 1000;
 const DAY_MS = 86_400_000;
 
 /** Consecutive keys go to different directories, as hashed names do. */
@@ -38,13 +41,15 @@ class Store {
 
   constructor(private readonly folder: string) {}
 
-  async start(...flags: string[]): Promise<void> {
+  /** By default the scanner is slowed down, so that its work is not counted in the other rows. */
+  async start(flags = ["--scanner-speed", "slowest"]): Promise<void> {
     this.startedMs = performance.now();
     this.server = await ServerProcess.start({
       cwd: this.folder,
       program: [resolve(values.start)],
       endpoints: [`./d{1...${values.drives}}`],
       flags: ["--allow-root-drive", "--scrub-days", "0", ...flags],
+      env: { MINIO_PROMETHEUS_AUTH_TYPE: "public" },
     });
     const keys = { accessKey: USER, secretKey: SECRET };
     this.client = new Client({ endpoint: new URL(this.server.url), ...keys, signsPayload: false });
@@ -61,7 +66,9 @@ class Store {
     return text;
   }
 
-  async fill(keys: number): Promise<void> {
+  /** Returns the number of keys added. */
+  async fill(keys: number): Promise<number> {
+    const before = this.keys;
     const call = (): Call | null => {
       if (this.keys >= keys) return null;
       if (this.keys % PROGRESS_KEYS === 0) console.error(`${this.keys} of ${keys} keys`);
@@ -69,9 +76,10 @@ class Store {
     };
     const { failures, firstFailure } = await runLoad(this.client, { clients: 64, seconds: DAY_MS / 1000, call });
     if (failures > 0) throw new Error(firstFailure);
+    return this.keys - before;
   }
 
-  async list(): Promise<void> {
+  async list(): Promise<number> {
     let listed = 0;
     for (let token: string | undefined = ""; token !== undefined; ) {
       const query: string = `${token === "" ? "" : `continuation-token=${encodeURIComponent(token)}&`}list-type=2`;
@@ -80,56 +88,73 @@ class Store {
       token = /<NextContinuationToken>([^<]*)/.exec(page)?.[1];
     }
     if (listed !== this.keys) throw new Error(`${listed} of ${this.keys} keys are listed`);
+    return listed;
   }
 
-  async logged(event: string): Promise<void> {
-    if ((await this.server.until((line) => line.event === event, DAY_MS)) === null)
-      throw new Error(`the server ended before "${event}":\n${this.server.lines.join("\n")}`);
+  /** Waits for the end of the scanner's round or of the sample. Returns the number of keys scanned. */
+  async scanned(): Promise<number> {
+    const isFinished = (): boolean => this.server.lines.some((line) => line.includes('"scan finished"'));
+    while (!isFinished() && performance.now() - this.startedMs < SAMPLE_MS) await Bun.sleep(100);
+    const metrics = await this.send({ method: "GET", path: "/minio/v2/metrics/node" });
+    return Math.min(this.keys, Number(/^minio_node_scanner_objects_scanned\S* (\d+)/m.exec(metrics)?.[1]));
   }
 
-  /** Prints the server's CPU time for each of `keys` keys, the elapsed time, and its memory afterwards. */
-  async measure(what: string, keys: number, work: () => Promise<void>): Promise<void> {
+  /** Waits for the end of the rebuild or of the sample. Returns the number of keys rebuilt. */
+  async rebuilt(): Promise<number> {
+    const isLast = ({ event, seconds }: LogLine): boolean =>
+      event === "rebuild finished" || (event === "rebuild progress" && Number(seconds) * 1000 >= SAMPLE_MS);
+    const line = await this.server.until(isLast, DAY_MS);
+    if (line === null) throw new Error(`the server ended during the rebuild:\n${this.server.lines.join("\n")}`);
+    return Math.min(this.keys, Number(line["keys"]));
+  }
+
+  /** Prints the server's CPU time per key, the time for all keys, and its memory. `work` returns its number of keys. */
+  async measure(what: string, work: () => Promise<number>): Promise<void> {
     const [before, beganMs] = [usageOf(this.server.pid), performance.now()];
-    await work();
+    const keys = await work();
     const micros = ((usageOf(this.server.pid).cpuSeconds - before.cpuSeconds) * 1e6) / keys;
-    this.show(what, `${micros.toFixed(1)} CPU-µs a key`, beganMs);
+    const label = keys < this.keys ? `${what}, from ${keys.toLocaleString("en-US")} keys` : what;
+    this.show(label, `${micros.toFixed(1)} CPU-µs a key`, ((performance.now() - beganMs) * this.keys) / keys);
   }
 
   /** Prints the time from the start of the process until it has served an object. */
   async measureStart(what: string): Promise<void> {
     await this.start();
     await this.send({ method: "GET", path: pathOf(this.keys - 1) });
-    this.show(what, `${usageOf(this.server.pid).cpuSeconds.toFixed(2)} CPU-s`, this.startedMs);
+    this.show(what, `${usageOf(this.server.pid).cpuSeconds.toFixed(2)} CPU-s`, performance.now() - this.startedMs);
   }
 
-  private show(what: string, cost: string, beganMs: number): void {
-    const seconds = `${((performance.now() - beganMs) / 1000).toFixed(1)} s`;
+  private show(what: string, cost: string, elapsedMs: number): void {
+    const seconds = `${(elapsedMs / 1000).toFixed(1)} s`;
     const memory = `${(usageOf(this.server.pid).anonymousBytes / 2 ** 20).toFixed(0)} MiB`;
     console.log(`| ${[this.keys.toLocaleString("en-US"), what, cost, seconds, memory].join(" | ")} |`);
   }
 }
 
 async function measureAt(store: Store, folder: string, keys: number): Promise<void> {
-  const sampled = Math.ceil(keys / 5);
-  await store.fill(keys - KILLED_KEYS - sampled);
-  await store.measure("PUT", sampled, () => store.fill(keys - KILLED_KEYS));
-  await store.fill(keys);
+  await store.fill(keys - Math.min(MEASURED_PUTS, keys / 2));
+  await store.measure("PUT", () => store.fill(keys));
   await store.stop("kill");
   await store.measureStart("start after kill -9");
   await store.stop("stop");
   await store.measureStart("start after a clean stop");
-  await store.measure("full listing", keys, () => store.list());
+  await store.measure("full listing", () => store.list());
   await store.stop("stop");
 
-  await store.start("--scanner-speed", "fastest", "--scanner-interval", "1s");
-  await store.measure("scanner round", keys, () => store.logged("scan finished"));
+  await store.start(["--scanner-speed", "fastest", "--scanner-interval", "1s"]);
+  await store.measure("scanner round", () => store.scanned());
   await store.stop("stop");
 
-  // Deleting millions of files now would make the file system slow at creating them.
-  renameSync(join(folder, "d1"), join(folder, `replaced-at-${keys}`));
-  mkdirSync(join(folder, "d1"));
+  // The old drive returns afterwards. Deleting millions of files would make the file system slow at creating them.
+  const [drive, old] = [join(folder, "d1"), join(folder, "old")];
+  renameSync(drive, old);
+  mkdirSync(drive);
   await store.start();
-  await store.measure("rebuild of a drive", keys, () => store.logged("rebuild finished"));
+  await store.measure("rebuild of a drive", () => store.rebuilt());
+  await store.stop("stop");
+  renameSync(drive, join(folder, `rebuilt-at-${keys}`));
+  renameSync(old, drive);
+  await store.start();
 }
 
 const folder = mkdtempSync(join(resolve(values.where), "bench-"));
