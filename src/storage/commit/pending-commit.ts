@@ -76,6 +76,9 @@ export class PendingCommit {
       arriving,
     };
     overlay.set(entry, needed === undefined);
+    // The bytes of a heal belong to its caller.
+    if (entry.image !== null && applied.single === null && applied.meta !== null && !record.heals)
+      images.keep(entry.image, applied.meta, known?.image ?? null);
     memory.accept(name, record.stamp);
     changes?.changed(placed.sequence, record.key, applied.parsed, record.stamp);
   }

@@ -14,6 +14,9 @@ import type { Entry, Image, SegmentImage } from "./overlay.ts";
 
 const PREFIX = "image-";
 const REMOVE_AT_ONCE = 32;
+/** Smaller images are as cheap to copy from the page cache. */
+const KEPT_IMAGE_BYTES_MIN = 4 * 1024;
+const KEPT_BYTES_MAX = 2 * 1024 * 1024;
 
 export class LogImages {
   /** File name -> sequence of the last record that names the file. */
@@ -22,6 +25,9 @@ export class LogImages {
   private readonly sizes = new Map<string, number>();
   /** The sum of those sizes. */
   fileBytes = 0;
+  /** See `keep`. The oldest first. */
+  private readonly kept = new Map<Image, Uint8Array>();
+  private keptBytes = 0;
 
   constructor(
     private readonly parts: {
@@ -98,10 +104,31 @@ export class LogImages {
     return { image: known?.image ?? { kind: "tree", key }, needed: known?.placed };
   }
 
+  /**
+   * Keeps the image of a key with many versions in memory, in place of the one that it replaces. Such a key is likely to
+   * be read and changed again, and readers of the same buffer share its decoding.
+   */
+  keep(image: Image, meta: Uint8Array, replaced: Image | null): void {
+    if (replaced !== null) this.forget(replaced);
+    if (meta.length < KEPT_IMAGE_BYTES_MIN || meta.length > KEPT_BYTES_MAX) return;
+    this.keptBytes += meta.length;
+    for (const oldest of this.kept.keys()) {
+      if (this.keptBytes <= KEPT_BYTES_MAX) break;
+      this.forget(oldest);
+    }
+    this.kept.set(image, meta);
+  }
+
+  private forget(image: Image): void {
+    this.keptBytes -= this.kept.get(image)?.length ?? 0;
+    this.kept.delete(image);
+  }
+
   /** The bytes, if they are in memory, the kernel's page cache included. Undefined: the disk must be read. */
   readNow(image: Image | null): Uint8Array | null | undefined {
     if (image === null) return null;
-    if (image.kind === "file") return undefined;
+    const kept = this.kept.get(image);
+    if (kept !== undefined || image.kind === "file") return kept;
     const { disk, drive } = this.parts;
     if (image.kind === "tree") return drive.readMetaNow(image.key);
     if (disk.preadCached === undefined) return undefined;
