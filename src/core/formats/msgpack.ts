@@ -50,6 +50,11 @@ export class MsgpackWriter {
     this.#length = 0;
   }
 
+  /** Overwrites the byte at `at`. */
+  patchByte(at: number, value: number): void {
+    this.#bytes[at] = value;
+  }
+
   /** Overwrites the four bytes at `at` with `value`, big-endian. */
   patchUint32(at: number, value: number): void {
     this.#uint32(at, value);
@@ -217,6 +222,11 @@ export class MsgpackWriter {
     const view = this.#dataView();
     view.setBigInt64(at + 3, seconds);
     view.setUint32(at + 11, Number(rest));
+  }
+
+  /** Writes four big-endian bytes without a tag. */
+  fixed32(value: number): void {
+    this.#uint32(this.#reserve(4), value);
   }
 
   /** Appends bytes that are already msgpack. */
@@ -394,7 +404,9 @@ export class MsgpackReader {
   binReader(): MsgpackReader {
     const length = this.#binLength();
     const at = this.#take(length);
-    return new MsgpackReader(this.#lent ?? this.bytes, at, at + length);
+    const reader = new MsgpackReader(this.#lent ?? this.bytes, at, at + length);
+    reader.#view = this.#dataView(); // one for all headers of a file
+    return reader;
   }
 
   /** Reads a byte string as lower-case hexadecimal text. */

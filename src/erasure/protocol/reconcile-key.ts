@@ -8,7 +8,7 @@ import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { fingerprint } from "../../storage/index/index-row.ts";
 import { readMeta, type XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
-import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
+import { sameId, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { HintSink } from "../set/damage.ts";
 import { deleteQuorum, readQuorum } from "../set/quorum.ts";
 import { doubtQuorum, evaluateDoubts } from "./doubts.ts";
@@ -133,7 +133,7 @@ function sameVersions(a: XlMeta | null, b: XlMeta | null): boolean {
 }
 
 function isSame(a: XlHeader, b: XlHeader): boolean {
-  return a.signature === b.signature && a.modTime === b.modTime && a.versionId === b.versionId && a.type === b.type;
+  return a.signature === b.signature && a.modTime === b.modTime && sameId(a, b) && a.type === b.type;
 }
 
 /**

@@ -143,11 +143,11 @@ export function writeContainer(versions: readonly XlVersion[], inline: InlineSec
   writer.uint(HEADER_VERSION);
   writer.uint(META_VERSION);
   writer.int(versions.length);
-  const scratch = new MsgpackWriter(HEADER_BYTES_MAX);
   for (const { header, body } of versions) {
-    scratch.clear();
-    writeHeader(scratch, header);
-    writer.bin(scratch.finish());
+    writer.binHeader(0); // a header is short enough for one byte of length
+    const at = writer.length;
+    writeHeader(writer, header);
+    writer.patchByte(at - 1, writer.length - at);
     writer.bin(body);
   }
   const payload = writer.finish().subarray(start);

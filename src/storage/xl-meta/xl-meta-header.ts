@@ -157,7 +157,7 @@ export function compareHeaders(a: XlHeader, b: XlHeader): number {
   return compareIds(b.id, a.id) || b.flags - a.flags;
 }
 
-export function sameId(a: XlHeader, b: XlHeader): boolean {
+export function sameId(a: Pick<XlHeader, "id">, b: Pick<XlHeader, "id">): boolean {
   return compareIds(a.id, b.id) === 0;
 }
 
@@ -169,8 +169,8 @@ export function writeHeader(writer: MsgpackWriter, header: XlHeader): void {
   writer.arrayHeader(7);
   writer.bin(header.id);
   writer.int64(header.modTime);
-  const { signature } = header;
-  writer.bin(Uint8Array.of(signature >>> 24, signature >>> 16, signature >>> 8, signature));
+  writer.binHeader(4);
+  writer.fixed32(header.signature);
   writer.uint(header.type);
   writer.uint(header.flags);
   writer.uint(header.ecN);
