@@ -4,7 +4,7 @@
  */
 import { indexRow } from "../../src/storage/index/index-row.ts";
 import { KeyIndex } from "../../src/storage/index/key-index.ts";
-import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
+import { RowCache } from "../../src/storage/index/row-cache.ts";
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
 import { SqliteTables } from "../../src/sys/sqlite-tables.ts";
 
@@ -58,12 +58,12 @@ export async function writeIndexes(
     if (typeof opened === "string") throw new Error(`${drive}: the index is ${opened}`);
     indexes.push(opened);
   }
-  const [meta, summaries] = [object(metaSys), new SummaryCache()];
+  const [meta, rowCache] = [object(metaSys), new RowCache()];
   for (let from = 0; from < keys; from += ROWS_AT_ONCE) {
     const rows = Array.from({ length: Math.min(ROWS_AT_ONCE, keys - from) }, (_, i) => {
       const number = from + i;
       const path = `prefix-${String(Math.floor((number * prefixes) / keys)).padStart(3, "0")}/object-${String(number).padStart(9, "0")}`;
-      return indexRow({ bucket: "listed", path }, meta, 1n, summaries);
+      return indexRow({ bucket: "listed", path }, meta, 1n, rowCache);
     });
     for (const index of indexes) index.note(rows, index.position());
     for (const index of indexes) await index.flushed();

@@ -15,8 +15,8 @@ import type { SpanSink } from "../observe/live/trace.ts";
 import type { Log } from "../observe/log.ts";
 import { namedWaits } from "../observe/long-turns.ts";
 import { LOG_DEFAULTS } from "../storage/commit/drive-log.ts";
+import { RowCache } from "../storage/index/row-cache.ts";
 import { DriveOwners, type OwnerIdentity } from "../storage/slot/drive-owners.ts";
-import { SummaryCache } from "../storage/xl-meta/version-summary.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { SystemTrust } from "../sys/net/trust-store.ts";
 import type { Rng } from "../sys/rng.ts";
@@ -171,7 +171,7 @@ async function openOwned(
     refusesNew,
     acceptLoss: options.acceptLoss,
     commitLog: { ...LOG_DEFAULTS, totalBytes: options.logSizeBytes, applyAfterMs: options.applyAfterMs, keysMax },
-    index: { tables, clock, summaries: new SummaryCache(), warn },
+    index: { tables, clock, rowCache: new RowCache(), warn },
   };
   peerNodes?.registerHandlers(native, deps);
   peerNodes?.readSiblingsWith(native);

@@ -12,7 +12,7 @@ import { NativePool } from "../../src/codec/pool.ts";
 import { layoutPools } from "../../src/config/endpoints.ts";
 import { walkPage } from "../../src/erasure/list/walk-page.ts";
 import type { ListRequest } from "../../src/erasure/store.ts";
-import { SummaryCache } from "../../src/storage/xl-meta/version-summary.ts";
+import { RowCache } from "../../src/storage/index/row-cache.ts";
 import { type Clock, realClock } from "../../src/sys/clock.ts";
 import { realRng } from "../../src/sys/rng.ts";
 import { SqliteTables } from "../../src/sys/sqlite-tables.ts";
@@ -38,7 +38,7 @@ async function takenOver(set: string, folder: string): Promise<SimulatedStore> {
     ...layout,
     endpoints: layout.endpoints.map((path) => resolve(folder, path)),
   }));
-  const index = { tables, clock, summaries: new SummaryCache(), warn: () => undefined };
+  const index = { tables, clock, rowCache: new RowCache(), warn: () => undefined };
   const parity = Math.floor(Math.min(...layouts.map(({ setSize }) => setSize)) / 2);
   const store = await simulatedStore(codec, native, { clock, rng, index }, { layouts, parity, reducedParity: parity });
   for (const drive of store.drives) await drive?.indexed();

@@ -9,7 +9,6 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import type { BucketUsageFacts } from "../../observe/usage-families.ts";
 import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
 import { addUsage, type BucketUsage, countsOf, usageOf } from "../../storage/drive/usage.ts";
-import { NULL_VERSION_ID } from "../../storage/xl-meta/uuid.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { queryDrives } from "../set/query-drives.ts";
 import { readQuorum } from "../set/quorum.ts";
@@ -55,7 +54,7 @@ export async function bucketUsage(
 function countKeys(entries: readonly ListedKey[]): BucketUsage {
   const sums = new Map<number, number>();
   for (const { versions } of entries) {
-    const counts = countsOf(versions.map((v) => ({ ...v, isNull: v.versionId === NULL_VERSION_ID })));
+    const counts = countsOf(versions);
     for (let i = 0; i + 1 < counts.length; i += 2) {
       const [sum, amount] = [counts[i] as number, counts[i + 1] as number];
       sums.set(sum, (sums.get(sum) ?? 0) + amount);

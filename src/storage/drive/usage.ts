@@ -46,7 +46,7 @@ export interface BucketUsage {
 
 export interface CountedVersion {
   readonly isDeleteMarker: boolean;
-  readonly isNull: boolean;
+  readonly versionId: string;
   readonly sizeBytes: number;
 }
 
@@ -71,7 +71,7 @@ export function countsOf(versions: readonly CountedVersion[]): number[] {
     for (const version of versions) if (!version.isDeleteMarker && rangeOf(version.sizeBytes) === range) inRange++;
     add(counts, SUM.sizes + range, inRange);
   }
-  const isUnversioned = versions.length === 1 && latest.isNull;
+  const isUnversioned = versions.length === 1 && latest.versionId === "null";
   const many = COUNT_RANGES.findIndex(([, below]) => versions.length < below);
   add(counts, SUM.versionCounts + (isUnversioned ? 0 : Math.max(1, many)), 1);
   return counts;

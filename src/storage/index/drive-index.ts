@@ -16,12 +16,12 @@ import type { IndexListRequest, IndexPage } from "../drive/index-page.ts";
 import { decodeKey } from "../drive/key-path.ts";
 import { indexPath, SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { BucketUsage } from "../drive/usage.ts";
-import type { SummaryCache } from "../xl-meta/version-summary.ts";
 import type { FoundMeta } from "../xl-meta/xl-meta.ts";
 import { buildIndex, type Tree, TreeFailed } from "./index-build.ts";
 import { listIndex } from "./index-list.ts";
 import { indexRow } from "./index-row.ts";
 import { KeyIndex } from "./key-index.ts";
+import type { RowCache } from "./row-cache.ts";
 
 const RETRY_MS = 30_000;
 /** To give clients priority, the build pauses for this fraction of each step's duration, and at least PAUSE_MS_MIN. */
@@ -40,7 +40,7 @@ export interface IndexOptions {
   readonly tables: Tables;
   readonly clock: Clock;
   /** One cache for all drives, because a version is on several of them. */
-  readonly summaries: SummaryCache;
+  readonly rowCache: RowCache;
   readonly warn: (message: string) => void;
 }
 export interface DriveIndexOptions extends IndexOptions {
@@ -161,7 +161,7 @@ export class DriveIndex implements CommitSink {
     this.touched?.add(`${key.bucket}/${decodeKey(key.path)}`);
     if (this.correcting.size > 0)
       for (const touched of this.correcting) touched.add(`${key.bucket}/${decodeKey(key.path)}`);
-    this.index?.note([indexRow(key, meta, stamp, this.options.summaries)], BigInt(sequence));
+    this.index?.note([indexRow(key, meta, stamp, this.options.rowCache)], BigInt(sequence));
   }
 
   dropped(sequence: number, bucket: string): void {
@@ -212,8 +212,8 @@ export class DriveIndex implements CommitSink {
     }
   }
 
-  get summaries(): SummaryCache {
-    return this.options.summaries;
+  get rowCache(): RowCache {
+    return this.options.rowCache;
   }
 
   /**
@@ -345,7 +345,7 @@ export class DriveIndex implements CommitSink {
     let startedMs = this.options.clock.elapsedMs();
     await buildIndex({
       tree: this.options.tree,
-      summaries: this.options.summaries,
+      rowCache: this.options.rowCache,
       position: index.getNote(BUILT_TO) ?? "",
       signal: this.stopping.signal,
       begin: () => {

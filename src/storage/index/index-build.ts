@@ -6,9 +6,9 @@
 import { compareKeys } from "../../core/key-order.ts";
 import type { TableChange } from "../../sys/ordered-table.ts";
 import type { DriveError, DriveOutcome, KeyState, ObjectPath } from "../drive/drive.ts";
-import type { SummaryCache } from "../xl-meta/version-summary.ts";
 import { readMeta, versionsIn } from "../xl-meta/xl-meta.ts";
 import { indexRow } from "./index-row.ts";
+import type { RowCache } from "./row-cache.ts";
 
 const READS_AT_ONCE = 32;
 
@@ -23,7 +23,7 @@ export interface Tree {
 }
 export interface BuildOptions {
   readonly tree: Tree;
-  readonly summaries: SummaryCache;
+  readonly rowCache: RowCache;
   /** The rows of one step are made between `begin` and `end`. The caller records which keys change in that time. */
   begin(): void;
   end(rows: readonly TableChange[], position: string): Promise<void>;
@@ -80,7 +80,7 @@ async function walk(options: BuildOptions, bucket: string, level: Level): Promis
     for (const [i, readWithChildren] of results.entries()) {
       const { state, directories } = demand(readWithChildren);
       const key = { bucket, path: base + (group[i] as string) };
-      if (state.meta !== null) rows.push(indexRow(key, readMeta(state.meta), state.stamp, options.summaries));
+      if (state.meta !== null) rows.push(indexRow(key, readMeta(state.meta), state.stamp, options.rowCache));
       below.push(withoutDataDirs(directories, state.meta));
     }
     // The position stays at the first name of the step until everything below these names is done.

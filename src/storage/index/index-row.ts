@@ -8,20 +8,24 @@
  */
 import { FormatError } from "../../core/format-error.ts";
 import type { TableChange } from "../../sys/ordered-table.ts";
-import type { Stamp } from "../drive/drive.ts";
+import { nameOf, type Stamp } from "../drive/drive.ts";
 import { decodeKey } from "../drive/key-path.ts";
 import { countsOf } from "../drive/usage.ts";
-import { isHidden } from "../xl-meta/version-state.ts";
+import { isPurged } from "../xl-meta/version-state.ts";
 import {
   joinSummaries,
-  type Summarized,
-  type SummaryCache,
   splitSummaries,
+  summarize,
   summaryOfFields,
+  summaryText,
   type VersionSummary,
 } from "../xl-meta/version-summary.ts";
 import type { FoundMeta, XlMeta } from "../xl-meta/xl-meta.ts";
-import { outboxRows } from "./outbox-rows.ts";
+import type { XlVersion } from "../xl-meta/xl-meta-container.ts";
+import type { XlHeader } from "../xl-meta/xl-meta-header.ts";
+import { decodeVersion } from "../xl-meta/xl-meta-version.ts";
+import { outboxRows, type RowName } from "./outbox-rows.ts";
+import { type IndexedVersion, isIndexedAs, type RowCache } from "./row-cache.ts";
 
 const FIELD = "\u001f";
 /**
@@ -46,7 +50,7 @@ export function indexRow(
   key: { readonly bucket: string; readonly path: string },
   meta: FoundMeta,
   stamp: Stamp,
-  summaries: SummaryCache,
+  cache: RowCache,
 ): TableChange {
   const name = { group: key.bucket, key: decodeKey(key.path) };
   if (meta === "absent") return { ...name, value: null, own: "", extra: null, counts: [] };
@@ -55,70 +59,65 @@ export function indexRow(
     return { ...name, value, own: stamp.toString(), extra: null, counts: [] };
   }
   const own = stamp.toString();
-  const [first] = meta.versions;
-  const only = meta.versions.length === 1 ? first : undefined;
+  const only = meta.versions.length === 1 ? meta.versions[0] : undefined;
   // All drives of a set share the object of a version that was put, and so its row.
   const known = only?.row;
   if (known?.own === own && known.key === name.key && known.group === name.group) return known;
-  const last = summaries.lastRow;
-  if (only === undefined && last?.row.key === name.key && last.row.group === name.group && last.matches(meta))
-    return { ...last.row, own };
-  const visible = visibleIn(meta, summaries);
-  const secondary = visible === null ? null : queuedIn(name, meta, summaries);
-  if (visible === null || secondary === null) return indexRow(key, "unreadable", stamp, summaries);
-  const head = [fingerprint(meta), dataShardsMax(meta), visible.length].join(FIELD);
+  const cached = only === undefined ? cache.get(nameOf(key)) : undefined;
+  const versions = indexedVersions(name, meta, cached?.versions ?? []);
+  if (versions === null) return indexRow(key, "unreadable", stamp, cache);
+  if (cached?.versions.length === versions.length && versions.every((one, i) => one === cached.versions[i]))
+    return { ...cached.row, own };
+  const visible = versions.filter(({ summary }) => summary !== null);
+  const head = [hashOf(versions.map(({ print }) => print)), dataShardsMax(meta), visible.length].join(FIELD);
+  const secondary = versions.flatMap(({ queued }) => queued);
   const row = {
     ...name,
     value: `${head}${FIELD}${visible.length === 0 ? "" : (visible[0]?.text ?? UNKNOWN)}`,
     own,
     extra: olderText(visible.slice(1)),
-    counts: countsOf(visible.map(({ summary }) => ({ ...summary, isNull: summary.versionId === "null" }))),
-    secondary,
+    counts: countsOf(visible.map(({ summary }) => summary as VersionSummary)),
+    secondary: secondary.length === 0 ? undefined : secondary,
   };
   if (only !== undefined) only.row = row;
-  else summaries.lastRow = { row, matches: sameVersionsAs(meta) };
+  else cache.set(nameOf(key), { row, versions });
   return row;
 }
 
-/** Returns null if a version cannot be decoded, which a file with a good checksum does not rule out. */
-function visibleIn(meta: XlMeta, summaries: SummaryCache): Summarized[] | null {
+/**
+ * Indexes the versions of a file, reusing the unchanged ones of `before`. Returns null if a version cannot be decoded,
+ * which a file with a good checksum does not rule out.
+ */
+function indexedVersions(name: RowName, meta: XlMeta, before: readonly IndexedVersion[]): IndexedVersion[] | null {
+  let at = 0;
   try {
-    return meta.versions.filter((version) => !isHidden(version)).map((version) => summaries.of(version));
+    return meta.versions.map((version) => {
+      // Both lists are ordered by time, newest first.
+      while (at < before.length && (before[at] as IndexedVersion).modTime > version.header.modTime) at++;
+      if (!isIndexedAs(before[at], version.header)) return indexedVersion(name, version);
+      return before[at++] as IndexedVersion;
+    });
   } catch (error) {
     if (error instanceof FormatError) return null;
     throw error;
   }
 }
 
-/** Returns null if a version cannot be decoded. */
-function queuedIn(...args: Parameters<typeof outboxRows>): TableChange["secondary"] | null {
-  try {
-    return outboxRows(...args);
-  } catch (error) {
-    if (error instanceof FormatError) return null;
-    throw error;
-  }
-}
-
-/** Copies what it compares, because the versions are views of a file that may be large. */
-function sameVersionsAs({ versions }: XlMeta): (other: XlMeta) => boolean {
-  const known = versions.map(({ header: { versionId, modTime, signature, type } }) => ({
-    versionId,
+function indexedVersion(name: RowName, version: XlVersion): IndexedVersion {
+  const { header } = version;
+  const { modTime, signature, type } = header;
+  const body = header.isFreeVersion ? null : (version.decoded ?? decodeVersion(version.body));
+  const summary = body === null || isPurged(body) ? null : summarize(body);
+  return {
+    id: new Uint8Array(header.id),
     modTime,
     signature,
     type,
-  }));
-  return (other) =>
-    other.versions.length === known.length &&
-    known.every(({ versionId, modTime, signature, type }, i) => {
-      const header = other.versions[i]?.header;
-      return (
-        header?.signature === signature &&
-        header.modTime === modTime &&
-        header.type === type &&
-        header.versionId === versionId
-      );
-    });
+    print: printOf(header),
+    summary,
+    text: summary === null ? null : summaryText(summary),
+    queued: body === null ? [] : outboxRows(name, version, body, summary?.sizeBytes ?? 0),
+  };
 }
 
 /** False for the row of a key whose xl.meta is absent or cannot be decoded. */
@@ -161,7 +160,7 @@ export function olderVersions(indexed: IndexedKey, extra: string | null): readon
   return extra === null ? null : splitSummaries(extra);
 }
 
-function olderText(older: readonly Summarized[]): string | null {
+function olderText(older: readonly IndexedVersion[]): string | null {
   if (older.length === 0) return null;
   const texts: string[] = [];
   let length = 0;
@@ -175,10 +174,15 @@ function olderText(older: readonly Summarized[]): string | null {
 
 /** A hash over what drives must agree on: id, time, type and signature of every version, free versions included. */
 export function fingerprint(meta: XlMeta): string {
-  let text = "";
-  for (const { header } of meta.versions)
-    text += `${header.versionId} ${header.modTime} ${header.type} ${header.signature} `;
-  return (Bun.hash.xxHash64(text) as bigint).toString(36);
+  return hashOf(meta.versions.map(({ header }) => printOf(header)));
+}
+
+function printOf({ versionId, modTime, type, signature }: XlHeader): string {
+  return `${versionId} ${modTime} ${type} ${signature} `;
+}
+
+function hashOf(prints: readonly string[]): string {
+  return (Bun.hash.xxHash64(prints.join("")) as bigint).toString(36);
 }
 
 /** No reader needs this field any more. It stays so that existing indexes need no rebuild. */

@@ -191,7 +191,7 @@ export class LocalMaintenance implements DriveMaintenance {
       for (let at = 0; at < names.length; at += IO_BATCH) {
         const some = names.slice(at, at + IO_BATCH);
         for (const { key, state } of await Promise.all(some.map((name) => this.readKey(bucket, name)))) {
-          if (state.ok) rows.push(indexRow(key, readMeta(state.value.meta), state.value.stamp, index.summaries));
+          if (state.ok) rows.push(indexRow(key, readMeta(state.value.meta), state.value.stamp, index.rowCache));
           else failed = state.error;
         }
       }

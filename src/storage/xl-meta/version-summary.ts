@@ -3,12 +3,8 @@
  * is equal on every drive that holds the same version. Sizes are those that clients sent, times ms since 1970.
  */
 import { decodeChecksumRecords } from "../../codec/checksum.ts";
-import { Generations } from "../../core/generations.ts";
-import type { TableChange } from "../../sys/ordered-table.ts";
-import type { XlMeta } from "./xl-meta.ts";
-import type { XlVersion } from "./xl-meta-container.ts";
 import { isTransitioned } from "./xl-meta-header.ts";
-import { type AnyVersion, decodeVersion } from "./xl-meta-version.ts";
+import type { AnyVersion } from "./xl-meta-version.ts";
 
 export interface VersionSummary {
   /** "null" or a UUID as text. */
@@ -43,7 +39,6 @@ const OWN_CHECKSUM_KEY = "x-minio-internal-sherd-crc";
 const TIER_KEY = "x-minio-internal-transition-tier";
 const ENCRYPTION_MARK = "x-minio-internal-server-side-encryption-";
 const NO_ENTRIES: ReadonlyMap<string, Uint8Array> = new Map();
-const CACHED_MAX = 32_768;
 
 /** The summary of a delete marker. `modTimeMs` is in ms since 1970. */
 export function deleteMarkerSummary(versionId: string, modTimeMs: number): VersionSummary {
@@ -159,34 +154,4 @@ export function joinSummaries(texts: readonly string[]): string {
 }
 export function splitSummaries(text: string): VersionSummary[] {
   return text === "" ? [] : text.split(RECORD).map((one) => summaryOfFields(one.split(FIELD), 0));
-}
-
-export interface Summarized {
-  readonly summary: VersionSummary;
-  readonly text: string | null;
-}
-
-/**
- * Caches the summaries of recently seen versions. The same version is on several drives, and remains when its key gets
- * another.
- */
-export class SummaryCache {
-  /** The last index row of a key with several versions. The other drives of its set are about to make the same. */
-  lastRow: { readonly row: TableChange; matches(meta: XlMeta): boolean } | null = null;
-  private readonly known = new Generations<Summarized>(CACHED_MAX);
-
-  of({ header, body, decoded }: XlVersion): Summarized {
-    if (decoded != null) return summarized(decoded); // cheaper than a cache lookup
-    const name = `${header.versionId} ${header.signature} ${header.modTime}`;
-    const found = this.known.get(name);
-    if (found !== undefined) return found;
-    const made = summarized(decodeVersion(body));
-    this.known.set(name, made);
-    return made;
-  }
-}
-
-function summarized(version: AnyVersion): Summarized {
-  const summary = summarize(version);
-  return { summary, text: summaryText(summary) };
 }

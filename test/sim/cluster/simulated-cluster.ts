@@ -15,10 +15,10 @@ import { Maintenance } from "../../../src/node/maintenance.ts";
 import type { StoreDeps } from "../../../src/node/store-deps.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { inspectRoot, type RemoteSlot } from "../../../src/storage/slot/drive-root.ts";
 import { type DriveFormat, freshFormats } from "../../../src/storage/slot/format.ts";
 import { prepareFormat, takeFormat, tmpFormat } from "../../../src/storage/slot/use-drive.ts";
-import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
 import type { Rng } from "../../../src/sys/rng.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { seededRng } from "../seeded.ts";
@@ -186,7 +186,7 @@ export class SimulatedNode {
           ? {
               tables: new MemoryTables(),
               clock,
-              summaries: new SummaryCache(),
+              rowCache: new RowCache(),
               warn: (message) => log.warn("drive", { message }),
             }
           : null,

@@ -10,7 +10,7 @@ import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import type { GuardedDrive } from "../../../src/storage/drive/guarded-drive.ts";
 import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
-import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { realClock } from "../../../src/sys/clock.ts";
 import { Op } from "../../../src/sys/disk.ts";
 import { MemoryTables } from "../memory-tables.ts";
@@ -48,7 +48,7 @@ async function cold(seed: number, hasIndex = false): Promise<Slow> {
   const before = SimulatedDisk.create(codec, seed, DRIVES);
   const tables = new MemoryTables();
   const gentle = { ...realClock(), sleep: () => Promise.resolve() };
-  const index = { tables, clock: gentle, summaries: new SummaryCache(), warn: () => undefined };
+  const index = { tables, clock: gentle, rowCache: new RowCache(), warn: () => undefined };
   const indexed = hasIndex ? { index } : {};
   const first = await simulatedStore(codec, before, { clock, rng: seededRng(seed), ...indexed });
   for (const drive of first.drives) await drive?.indexed();

@@ -5,7 +5,7 @@ import { readKey } from "../../../src/erasure/protocol/read-version.ts";
 import { reconcileKey } from "../../../src/erasure/protocol/reconcile-key.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import type { IndexOptions } from "../../../src/storage/index/drive-index.ts";
-import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { clock, codec } from "../managed-store.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { seededRng } from "../seeded.ts";
@@ -97,7 +97,7 @@ test("a lost version does not keep the other versions of its key from being heal
 });
 
 function newIndex(): IndexOptions {
-  return { tables: new MemoryTables(), clock, summaries: new SummaryCache(), warn: () => undefined };
+  return { tables: new MemoryTables(), clock, rowCache: new RowCache(), warn: () => undefined };
 }
 
 test.each(Object.entries(BODIES))(

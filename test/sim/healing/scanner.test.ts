@@ -9,7 +9,7 @@ import { recheckRow } from "../../../src/erasure/list/stale-rows.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import { restoreQuarantined } from "../../../src/erasure/repair/quarantine-version.ts";
 import type { Drive, LocalAccess } from "../../../src/storage/drive/drive.ts";
-import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { Errno, Ignore, step } from "../../../src/sys/disk.ts";
 import { listQuarantine } from "../listed-quarantine.ts";
@@ -40,7 +40,7 @@ async function scanned(seed: number): Promise<Scanned> {
   const disk = SimulatedDisk.create(codec, seed, DRIVES);
   const tables = new MemoryTables();
   const gentle = { ...clock, sleep: () => Promise.resolve() };
-  const index = { tables, clock: gentle, summaries: new SummaryCache(), warn: () => undefined };
+  const index = { tables, clock: gentle, rowCache: new RowCache(), warn: () => undefined };
   const store = await managedStore(disk, seed, { index });
   for (const drive of store.drives) await drive?.indexed();
   await store.pools.makeBucket("bucket");

@@ -5,7 +5,7 @@
 import { expect, test } from "bun:test";
 import { healDrives } from "../../../src/background/heal/drive-healer.ts";
 import { encodeKey } from "../../../src/storage/drive/key-path.ts";
-import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 import { Errno, step } from "../../../src/sys/disk.ts";
 import { clock, codec, type ManagedStore, managedStore, signal, unlike } from "../managed-store.ts";
@@ -23,7 +23,7 @@ const bodyOf = (key: string): Buffer => Buffer.alloc(key.length % 2 === 0 ? 300_
 async function opened(disk: SimulatedDisk, seed: number, by: Clock = clock): Promise<ManagedStore> {
   const tables = new MemoryTables();
   const gentle = { ...clock, sleep: () => Promise.resolve() };
-  const index = { tables, clock: gentle, summaries: new SummaryCache(), warn: () => undefined };
+  const index = { tables, clock: gentle, rowCache: new RowCache(), warn: () => undefined };
   const store = await managedStore(disk, seed, { index, clock: by });
   for (const drive of store.drives) await drive?.indexed();
   return store;

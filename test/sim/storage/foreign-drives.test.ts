@@ -1,6 +1,6 @@
 /** Drives that MinIO has used are compared and healed; drives that only sherd has used are not. */
 import { expect, test } from "bun:test";
-import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { step } from "../../../src/sys/disk.ts";
 import { clock, codec, type ManagedStore, managedStore, signal, unlike } from "../managed-store.ts";
 import { MemoryTables } from "../memory-tables.ts";
@@ -13,7 +13,7 @@ test.each([
 ])("drives that come from MinIO %s are compared, also if the first startup is interrupted", async (_, removed) => {
   const disk = SimulatedDisk.create(codec, 1, DRIVES);
   const gentle = { ...clock, sleep: () => Promise.resolve() };
-  const index = { tables: new MemoryTables(), clock: gentle, summaries: new SummaryCache(), warn: () => undefined };
+  const index = { tables: new MemoryTables(), clock: gentle, rowCache: new RowCache(), warn: () => undefined };
   let starts = 0;
   const start = (): Promise<ManagedStore> => managedStore(disk, ++starts, { index });
   const fresh = await start();

@@ -7,7 +7,7 @@ import { loadCodec } from "../../../src/codec/native.ts";
 import type { Pools } from "../../../src/erasure/pools/pools.ts";
 import type { ListRequest } from "../../../src/erasure/store.ts";
 import type { IndexOptions } from "../../../src/storage/index/drive-index.ts";
-import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { type Clock, realClock } from "../../../src/sys/clock.ts";
 import { Errno, step } from "../../../src/sys/disk.ts";
 import { randomKey } from "../../unit/storage/index-model.ts";
@@ -30,7 +30,7 @@ const codec = loadCodec();
 const clock: Clock = { ...realClock(), sleep: () => Promise.resolve() };
 
 function indexIn(tables: MemoryTables, warnings: string[] = []): IndexOptions {
-  return { tables, clock, summaries: new SummaryCache(), warn: (message) => warnings.push(message) };
+  return { tables, clock, rowCache: new RowCache(), warn: (message) => warnings.push(message) };
 }
 async function indexedStore(disk: SimulatedDisk, index: IndexOptions, seed = 1): Promise<SimulatedStore> {
   const store = await simulatedStore(codec, disk, { clock, rng: seededRng(seed), index });
@@ -273,7 +273,7 @@ test("an interrupted build resumes after a clean stop, with the writes in betwee
   const first = await simulatedStore(codec, disk, {
     clock,
     rng: seededRng(2),
-    index: { tables, clock: slow, summaries: new SummaryCache(), warn: () => undefined },
+    index: { tables, clock: slow, rowCache: new RowCache(), warn: () => undefined },
   });
   await putBytes(first.pools, "d0/new", Buffer.alloc(10));
   await deleteKey(first.pools, "d39/k39");

@@ -8,7 +8,7 @@ import { loadCodec } from "../../../src/codec/native.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import type { Pools } from "../../../src/erasure/pools/pools.ts";
 import { KeyIndex } from "../../../src/storage/index/key-index.ts";
-import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 import { Op } from "../../../src/sys/disk.ts";
 import { MemoryTables } from "../memory-tables.ts";
@@ -71,7 +71,7 @@ class Run {
       created.push(path);
       return create(path);
     };
-    const index = { tables: this.tables, clock: eager, summaries: new SummaryCache(), warn: () => undefined };
+    const index = { tables: this.tables, clock: eager, rowCache: new RowCache(), warn: () => undefined };
     const store = await simulatedStore(codec, this.disk, { clock, rng: this.rng, index });
     for (const drive of store.drives) await drive?.indexed();
     this.rebuilt += created.length;

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { good } from "../../../src/core/fan-out.ts";
 import { DriveIndex } from "../../../src/storage/index/drive-index.ts";
-import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { type Clock, realClock } from "../../../src/sys/clock.ts";
 import { step } from "../../../src/sys/disk.ts";
 import { SqliteTables } from "../../../src/sys/sqlite-tables.ts";
@@ -50,7 +50,7 @@ function indexAt(place: Place): DriveIndex {
   const { root, disk, warnings, life } = place;
   const mortal: Clock = { ...clock, after: (ms, run) => clock.after(ms, () => (life.isOver ? undefined : run())) };
   return new DriveIndex({
-    ...{ tables, clock: mortal, disk, root, endpoint: root, summaries: new SummaryCache() },
+    ...{ tables, clock: mortal, disk, root, endpoint: root, rowCache: new RowCache() },
     warn: (message) => warnings.push(message),
     newIdentity: () => seededRng(warnings.length + place.inspections + 1).uuid(),
     tree: {

@@ -9,7 +9,8 @@ import { listIndex } from "../../../src/storage/index/index-list.ts";
 import { indexRow, isShown, olderVersions, parseIndexed } from "../../../src/storage/index/index-row.ts";
 import { hashRange, verifyRange } from "../../../src/storage/index/index-verify.ts";
 import { KeyIndex } from "../../../src/storage/index/key-index.ts";
-import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import { RowCache } from "../../../src/storage/index/row-cache.ts";
+import { STATUS_KEY } from "../../../src/storage/xl-meta/replication-status.ts";
 import { readMeta, XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { SqliteTables } from "../../../src/sys/sqlite-tables.ts";
 import { put } from "../../contract/changes.ts";
@@ -23,7 +24,7 @@ afterAll(async () => {
   await sqlite.close();
   rmSync(folder, { recursive: true, force: true });
 });
-const summaries = new SummaryCache();
+const rowCache = new RowCache();
 const failed = (error: unknown): never => {
   throw error;
 };
@@ -31,7 +32,7 @@ const failed = (error: unknown): never => {
 test("a file with a good checksum and a version that cannot be decoded is an unreadable row", () => {
   const { header } = put(20n, "tag") as Required<PutChange>;
   const meta = XlMeta.of({ header, body: new Uint8Array([0xc1]) });
-  expect(indexRow(pathOf("key"), meta, 1n, summaries)).toEqual(indexRow(pathOf("key"), "unreadable", 1n, summaries));
+  expect(indexRow(pathOf("key"), meta, 1n, rowCache)).toEqual(indexRow(pathOf("key"), "unreadable", 1n, rowCache));
 });
 
 function randomVersions(rng: ReturnType<typeof seededRng>, clock: { ns: bigint }): ModelKey {
@@ -42,6 +43,31 @@ function randomVersions(rng: ReturnType<typeof seededRng>, clock: { ns: bigint }
     modTime: (clock.ns += 1_000_000n),
   })).reverse();
 }
+
+test("a row made from the cached versions of a key equals one made from scratch, after every kind of change", () => {
+  const rng = seededRng(5);
+  const clock = { ns: 1_700_000_000_000_000_000n };
+  const meta = XlMeta.empty();
+  const cache = new RowCache();
+  let queued = 0;
+  for (let step = 0; step < 300; step++) {
+    const dice = rng.next();
+    const versionId = meta.versions[Math.floor(rng.next() * meta.versions.length)]?.header.versionId;
+    if (versionId === undefined || dice < 0.3) {
+      if (dice < 0.1) clock.ns -= 2_000_000n; // versions with equal times
+      for (const version of metaOf(randomVersions(rng, clock)).versions) meta.setEncoded(version);
+    } else if (dice < 0.6) meta.removeVersion(versionId);
+    else {
+      const status = Buffer.from(dice < 0.8 ? "arn=PENDING;" : "arn=COMPLETED;");
+      meta.patchMeta(versionId, new Map([["X-Amz-Tagging", `n=${step}`]]), new Map([[STATUS_KEY, status]]));
+    }
+    const expected = indexRow(pathOf("key"), XlMeta.decode(meta.encode()), 1n, new RowCache());
+    for (const own of [1n, 2n])
+      expect(indexRow(pathOf("key"), XlMeta.decode(meta.encode()), own, cache)).toEqual({ ...expected, own: `${own}` });
+    queued += expected.secondary?.length ?? 0;
+  }
+  expect(queued).toBeGreaterThan(0);
+});
 
 /** Pages of `limit` until the end, as keys and `prefix*`. */
 function listAll(index: KeyIndex, request: IndexListRequest, doubts: readonly string[] = []): string[] {
@@ -68,11 +94,11 @@ test("listings of random keys with versions agree with a simple model, from tabl
     const key = randomKey(rng.next);
     if (rng.next() < 0.25) {
       model.delete(key);
-      index.note([indexRow(pathOf(key), "absent", 1n, summaries)], ++sequence);
+      index.note([indexRow(pathOf(key), "absent", 1n, rowCache)], ++sequence);
     } else {
       const versions = randomVersions(rng, clock);
       model.set(key, versions);
-      index.note([indexRow(pathOf(key), metaOf(versions), 1n, summaries)], ++sequence);
+      index.note([indexRow(pathOf(key), metaOf(versions), 1n, rowCache)], ++sequence);
     }
   };
   for (let round = 0; round < 120; round++) {
@@ -113,7 +139,7 @@ test("usage counts objects, versions, markers and bytes, and the ranges of MinIO
       sizeBytes: sizeBytes ?? 0,
       modTime: BigInt(100 - i) * 1_000_000n,
     }));
-    index.note([indexRow(pathOf(key), metaOf(model), 1n, summaries)], 1n);
+    index.note([indexRow(pathOf(key), metaOf(model), 1n, rowCache)], 1n);
   };
   put("plain", [1023], true);
   put("versions", [2_000_000, 70_000]);
@@ -142,7 +168,7 @@ test("a bucket that is dropped and filled again holds what came after the drop",
       pathOf(key),
       metaOf([{ versionId: "null", isDeleteMarker: false, sizeBytes: 1, modTime: 5n }]),
       1n,
-      summaries,
+      rowCache,
     );
   index.note([row("old")], 1n);
   await index.flushed();
@@ -162,7 +188,7 @@ test("notes survive a clean close, with their sequence", async () => {
   const path = join(folder, "reopen.db");
   const index = await KeyIndex.create(sqlite, path, failed);
   const version = { versionId: "null", isDeleteMarker: false, sizeBytes: 3, modTime: 9_000_000n };
-  index.note([indexRow(pathOf("dir/"), metaOf([version]), 1n, summaries)], 41n);
+  index.note([indexRow(pathOf("dir/"), metaOf([version]), 1n, rowCache)], 41n);
   index.setNote("any", "text");
   expect(await index.sync()).toBe(41n);
   await index.close();
@@ -179,7 +205,7 @@ test("notes survive a clean close, with their sequence", async () => {
 test("keys in doubt are marked, also where the index has no row, and make their common prefix doubtful", async () => {
   const index = await KeyIndex.create(new MemoryTables(), "doubts", failed);
   const version = { versionId: "null", isDeleteMarker: false, sizeBytes: 3, modTime: 9_000_000n };
-  for (const key of ["a", "p/b", "q"]) index.note([indexRow(pathOf(key), metaOf([version]), 1n, summaries)], 1n);
+  for (const key of ["a", "p/b", "q"]) index.note([indexRow(pathOf(key), metaOf([version]), 1n, rowCache)], 1n);
   const ask = (delimiter: string, limit: number): [string, boolean][] =>
     listIndex(index, { bucket: "b", prefix: "", delimiter, after: "", inclusive: true, limit, allVersions: false }, [
       "p/a",
@@ -205,7 +231,7 @@ test("a key that does not fit in a row is marked as one to read", () => {
     sizeBytes: i,
     modTime: BigInt(1000 - i) * 1_000_000n,
   }));
-  const row = indexRow(pathOf("k"), metaOf(many), 1n, summaries);
+  const row = indexRow(pathOf("k"), metaOf(many), 1n, rowCache);
   const parsed = parseIndexed(row.value as string);
   expect({ versionCount: parsed?.versionCount, sizeBytes: parsed?.latest?.sizeBytes, extra: row.extra }).toEqual({
     versionCount: 400,
@@ -213,16 +239,16 @@ test("a key that does not fit in a row is marked as one to read", () => {
     extra: null,
   });
   expect(parsed === null ? undefined : olderVersions(parsed, row.extra)).toBeNull();
-  const few = indexRow(pathOf("k"), metaOf(many.slice(0, 3)), 1n, summaries);
+  const few = indexRow(pathOf("k"), metaOf(many.slice(0, 3)), 1n, rowCache);
   const reported = parseIndexed(few.value as string);
   expect(reported === null ? [] : olderVersions(reported, few.extra)?.map((v) => v.sizeBytes)).toEqual([1, 2]);
-  expect(parseIndexed(indexRow(pathOf("k"), readMeta(new Uint8Array(20)), 1n, summaries).value as string)).toBeNull();
+  expect(parseIndexed(indexRow(pathOf("k"), readMeta(new Uint8Array(20)), 1n, rowCache).value as string)).toBeNull();
 });
 
 test("writers wait while too many rows are in memory", async () => {
   const index = await KeyIndex.create(sqlite, join(folder, "room.db"), failed);
   const version = { versionId: "null", isDeleteMarker: false, sizeBytes: 3, modTime: 9_000_000n };
-  const { value, ...rest } = indexRow(pathOf("k"), metaOf([version]), 1n, summaries);
+  const { value, ...rest } = indexRow(pathOf("k"), metaOf([version]), 1n, rowCache);
   index.note(
     Array.from({ length: 20_000 }, (_, i) => ({ ...rest, value, key: `k${i}` })),
     1n,
@@ -241,7 +267,7 @@ test("ranges are compared by hash, and keys that differ from the tree are found"
     const index = await KeyIndex.create(new MemoryTables(), name, failed);
     for (let i = 0; i < 2500; i++) {
       const version = { versionId: "null", isDeleteMarker: false, sizeBytes: i, modTime: 9_000_000n };
-      const row = indexRow(pathOf(`k${String(i).padStart(5, "0")}`), metaOf([version]), BigInt(i), summaries);
+      const row = indexRow(pathOf(`k${String(i).padStart(5, "0")}`), metaOf([version]), BigInt(i), rowCache);
       index.note([row], 1n);
     }
     await index.flushed();

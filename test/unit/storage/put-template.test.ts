@@ -4,7 +4,7 @@ import { applyChange } from "../../../src/storage/commit/commit-rules.ts";
 import type { Change, DataSource, PutChange } from "../../../src/storage/drive/drive.ts";
 import { PutTemplate, ReceivedPuts } from "../../../src/storage/drive/put-template.ts";
 import { indexRow } from "../../../src/storage/index/index-row.ts";
-import { SummaryCache } from "../../../src/storage/xl-meta/version-summary.ts";
+import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { versionsIn, XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { INLINE_DATA_KEY } from "../../../src/storage/xl-meta/xl-meta-header.ts";
 import type { ObjectVersion } from "../../../src/storage/xl-meta/xl-meta-version.ts";
@@ -101,12 +101,12 @@ test("the template gives the index the same row as the bytes", () => {
     const { template, dataOf } = draw(seed);
     const applied = applyChange(null, template.changeFor(1, dataOf()));
     const key = { bucket: "b", path: `k${seed}` };
-    const reported = indexRow(key, applied?.parsed ?? "absent", 7n, new SummaryCache());
-    const read = indexRow(key, XlMeta.decode(applied?.meta as Uint8Array), 7n, new SummaryCache());
+    const reported = indexRow(key, applied?.parsed ?? "absent", 7n, new RowCache());
+    const read = indexRow(key, XlMeta.decode(applied?.meta as Uint8Array), 7n, new RowCache());
     expect(reported).toEqual(read);
     // Another key or another stamp is another row.
-    expect(indexRow({ ...key, path: "other" }, applied?.parsed ?? "absent", 7n, new SummaryCache()).key).toBe("other");
-    expect(indexRow(key, applied?.parsed ?? "absent", 8n, new SummaryCache()).own).toBe("8");
+    expect(indexRow({ ...key, path: "other" }, applied?.parsed ?? "absent", 7n, new RowCache()).key).toBe("other");
+    expect(indexRow(key, applied?.parsed ?? "absent", 8n, new RowCache()).own).toBe("8");
   }
 });
 
