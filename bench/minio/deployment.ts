@@ -3,6 +3,7 @@ import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Answer, type Call, Client } from "../macro/load.ts";
 import { freePort, usageOf } from "../macro/server-process.ts";
+import { type Profile, profileBy, profileOf } from "./profile.ts";
 
 const [USER, PASSWORD] = ["bench-user", "bench-password"];
 const DRIVES = 4;
@@ -87,6 +88,12 @@ export class Deployment {
     return this.nodes
       .flatMap(({ process }) => treeOf(process.pid))
       .reduce((sum, pid) => sum + usageOf(pid).cpuSeconds, 0);
+  }
+
+  /** `cpuSeconds`, by where they were spent. */
+  get profile(): Profile {
+    const profiles = this.nodes.flatMap(({ process }) => treeOf(process.pid)).map(profileOf);
+    return profileBy((part) => profiles.reduce((sum, one) => sum + one[part], 0));
   }
 
   /** Waits for the work that follows the last response. */

@@ -8,7 +8,8 @@ import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { messageOf } from "../../src/core/message-of.ts";
 import { Deployment, makeCertificate, type Setup } from "./deployment.ts";
-import { chartOf, type Ratios, tableOf } from "./report.ts";
+import { PARTS, profileBy } from "./profile.ts";
+import { chartOf, profileTableOf, type Ratios, tableOf } from "./report.ts";
 import { BUCKET, inParallel, WORKLOADS, type Workload } from "./workloads.ts";
 
 const USAGE = `bun bench/minio/main.ts [options]     needs \`minio\` on the PATH or in MINIO, and \`openssl\`
@@ -16,7 +17,7 @@ const USAGE = `bun bench/minio/main.ts [options]     needs \`minio\` on the PATH
   --only REGEX    only these rows, for example 'GET|range'
   --setups REGEX  only these columns, for example '^4 nodes$'
   --rounds N      measured rounds of each row, after one to warm up (3)
-  --seconds N     for how long a round starts operations (0.6)
+  --seconds N     for how long a round starts operations (1)
   --where DIR     the folder for the drives, on a disk with 15 GB free (/var/tmp)
   --sherd FILE    the executable (dist/sherd)`;
 const SETUPS: readonly Setup[] = [
@@ -26,6 +27,7 @@ const SETUPS: readonly Setup[] = [
   { name: "4 nodes, TLS", nodes: 4, hasTls: true },
 ];
 const RECORDED = /(<!-- make bench-minio -->\n)[\s\S]*?(<!-- end -->)/;
+const RECORDED_PROFILES = /(<!-- make bench-minio: profiles -->\n)[\s\S]*?(<!-- end -->)/;
 const IDLE_MS = { before: 5_000, measured: 10_000 };
 
 const { values } = parseArgs({
@@ -35,7 +37,7 @@ const { values } = parseArgs({
     only: { type: "string", default: "" },
     setups: { type: "string", default: "" },
     rounds: { type: "string", default: "3" },
-    seconds: { type: "string", default: "0.6" },
+    seconds: { type: "string", default: "1" },
     where: { type: "string", default: "/var/tmp" },
     sherd: { type: "string", default: join(import.meta.dir, "../../dist/sherd") },
   },
@@ -52,14 +54,15 @@ for (const { name } of WORKLOADS) if (only.test(name)) results.set(name, new Map
 const notes: string[] = [];
 
 /** One round. `cpu`: seconds per operation, including the work that follows the last response. */
-async function measure(workload: Workload, on: Deployment): Promise<{ cpu: number; rate: number }> {
+async function measure(workload: Workload, on: Deployment): Promise<Ratios> {
   const most = (await workload.beforeRound?.(on)) ?? Number.POSITIVE_INFINITY;
-  const [cpuBefore, startedMs] = [on.cpuSeconds, performance.now()];
+  const [before, cpuBefore, startedMs] = [on.profile, on.cpuSeconds, performance.now()];
   const goesOn = (): boolean => performance.now() < startedMs + Number(values.seconds) * 1000;
   const count = await inParallel(workload.clients, most, (n) => workload.run(on, n), goesOn);
   const rate = (count * 1000) / (performance.now() - startedMs);
   await on.untilIdle();
-  return { cpu: (on.cpuSeconds - cpuBefore) / count, rate };
+  const [cpu, after] = [(on.cpuSeconds - cpuBefore) / count, on.profile];
+  return { cpu, rate, profile: profileBy((part) => after[part] - before[part]) };
 }
 
 function median(numbers: readonly number[]): number {
@@ -80,8 +83,18 @@ async function compare(workload: Workload, pair: readonly [Deployment, Deploymen
       .toFixed(1)
       .padStart(7)} op/s`;
   console.error(`  ${workload.name.padEnd(30)} sherd ${figuresOf(0)}   MinIO ${figuresOf(1)}`);
+  const cpu = median(rounds.map(([ours, theirs]) => ours.cpu / theirs.cpu));
+  // The time of a codec thread that has ended moves to "engine", so a part can be slightly negative.
+  const spent = profileBy((part) =>
+    Math.max(
+      0,
+      rounds.reduce((sum, [ours]) => sum + ours.profile[part], 0),
+    ),
+  );
+  const total = PARTS.reduce((sum, part) => sum + spent[part], 0);
   return {
-    cpu: median(rounds.map(([ours, theirs]) => ours.cpu / theirs.cpu)),
+    cpu,
+    profile: profileBy((part) => (cpu * spent[part]) / total),
     rate: median(rounds.map(([ours, theirs]) => ours.rate / theirs.rate)),
   };
 }
@@ -139,12 +152,15 @@ notes.push(
   `Measured on ${new Date().toISOString().slice(0, 10)} against MinIO ${version}, on ${machine} that servers and clients share.`,
 );
 const report = `${tableOf(results, names)}\n\n${notes.join("\n")}\n`;
-console.log(report);
+const profiles = `${profileTableOf(results, names)}\n`;
+console.log(`${report}\n${profiles}`);
 if (values.record === true) {
   const page = join(import.meta.dir, "../README.md");
   writeFileSync(
     page,
-    readFileSync(page, "utf8").replace(RECORDED, (_, start, end) => `${start}\n${report}\n${end}`),
+    readFileSync(page, "utf8")
+      .replace(RECORDED, (_, start, end) => `${start}\n${report}\n${end}`)
+      .replace(RECORDED_PROFILES, (_, start, end) => `${start}\n${profiles}\n${end}`),
   );
   writeFileSync(join(import.meta.dir, "../minio.svg"), chartOf(results, names));
 }

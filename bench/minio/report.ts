@@ -1,4 +1,5 @@
 /** The results of a comparison as a Markdown table and as an SVG chart. */
+import { PARTS, type Profile } from "./profile.ts";
 
 /** sherd's figures as multiples of MinIO's. */
 export interface Ratios {
@@ -6,6 +7,8 @@ export interface Ratios {
   readonly cpu: number;
   /** Operations per second. */
   readonly rate: number;
+  /** The parts of `cpu`. */
+  readonly profile: Profile;
 }
 
 /** By workload, then by setup. Null: a request failed. */
@@ -15,13 +18,26 @@ export type Results = ReadonlyMap<string, ReadonlyMap<string, Ratios | null>>;
 export function tableOf(results: Results, setups: readonly string[]): string {
   const figure = (ratio: number, isBehind: boolean): string =>
     isBehind ? `**${ratio.toFixed(2)}**` : ratio.toFixed(2);
+  return markdown("CPU time (rate), MinIO = 1", results, setups, ({ cpu, rate }) => {
+    return `${figure(cpu, cpu > 1)} (${figure(rate, rate < 1)})`;
+  });
+}
+
+/** The CPU time of `tableOf` as the sum of its parts. */
+export function profileTableOf(results: Results, setups: readonly string[]): string {
+  return markdown("kernel + JavaScript + codec + engine", results, setups, ({ profile }) =>
+    PARTS.map((part) => profile[part].toFixed(2)).join(" + "),
+  );
+}
+
+function markdown(title: string, results: Results, setups: readonly string[], show: (found: Ratios) => string): string {
   const cellOf = (found: Ratios | null | undefined): string => {
     if (found == null) return found === null ? "failed" : "–";
-    return `${figure(found.cpu, found.cpu > 1)} (${figure(found.rate, found.rate < 1)})`;
+    return show(found);
   };
   const rows = [...results].map(([name, cells]) => [name, ...setups.map((setup) => cellOf(cells.get(setup)))]);
   const head = [
-    ["CPU time (rate), MinIO = 1", ...setups],
+    [title, ...setups],
     ["---", ...setups.map(() => "---")],
   ];
   return [...head, ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
