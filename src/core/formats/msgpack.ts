@@ -50,7 +50,6 @@ export class MsgpackWriter {
     this.#length = 0;
   }
 
-  /** Overwrites the byte at `at`. */
   patchByte(at: number, value: number): void {
     this.#bytes[at] = value;
   }
@@ -512,8 +511,12 @@ export class MsgpackReader {
    */
   skip(): Uint8Array {
     const start = this.offset;
-    for (let left = 1; left > 0; left--) left += this.#skipOne();
+    this.skipValues(1);
     return this.#piece(start, this.offset);
+  }
+
+  skipValues(count: number): void {
+    for (let left = count; left > 0; left--) left += this.#skipOne();
   }
 
   /** Skips one value. Throws FormatError if it is truncated or contains an extension type. */

@@ -3,7 +3,7 @@ import type { Stamp } from "../../storage/drive/drive.ts";
 import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
 import type { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { decodedVersion, type XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
-import { compareHeaders, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
+import { compareHeaders, isSameHeader, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { ackQuorum, readQuorum, versionQuorum } from "../set/quorum.ts";
 
 /** One drive's state of a key. A drive that was not queried, failed or timed out has no view. */
@@ -78,19 +78,10 @@ export function mergeVersions(
     ({ header }) => versionName(header),
   );
   const unresponsive = drives - views.length;
-  const groups = new Map<string, Vote[]>();
-  for (const { meta, drive, isBehind = false } of views) {
-    for (const version of meta?.versions ?? []) {
-      const key = versionName(version.header);
-      const group = groups.get(key);
-      if (group === undefined) groups.set(key, [{ version, drive, isBehind }]);
-      else group.push({ version, drive, isBehind });
-    }
-  }
   const accepted = new Map<string, MergedVersion>();
   const undecided: XlHeader[] = [];
   const dropped: XlHeader[] = [];
-  for (const [name, votes] of groups) {
+  for (const [name, votes] of votesByName(views)) {
     const had = votes.length + (vanished.get(name)?.length ?? 0);
     const { header, holders } = lastChanged(votes);
     const needed = versionQuorum(header, drives, defaultData);
@@ -115,6 +106,26 @@ export function mergeVersions(
     // Drives that responded before a write reached them must not make its version appear lost.
     versions.some(({ header, copies }) => copies.length < versionQuorum(header, drives, defaultData));
   return { versions, undecided, differing, hasRemnants };
+}
+
+/** Groups the drives' versions by `versionName`. */
+function votesByName(views: readonly View[]): ReadonlyMap<string, readonly Vote[]> {
+  const groups = new Map<string, Vote[]>();
+  // Most versions are equal on all drives, and making their names is most of the cost of a key with many versions.
+  const byTime = new Map<bigint, { readonly header: XlHeader; readonly group: Vote[] }>();
+  for (const { meta, drive, isBehind = false } of views)
+    for (const version of meta?.versions ?? []) {
+      const { header } = version;
+      let known = byTime.get(header.modTime);
+      if (known === undefined || !isSameHeader(known.header, header)) {
+        const name = versionName(header);
+        known = { header, group: groups.get(name) ?? [] };
+        groups.set(name, known.group);
+        byTime.set(header.modTime, known);
+      }
+      known.group.push({ version, drive, isBehind });
+    }
+  return groups;
 }
 
 /**

@@ -8,7 +8,7 @@ import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { fingerprint } from "../../storage/index/index-row.ts";
 import { readMeta, type XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
-import { sameId, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
+import { isSameHeader, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { HintSink } from "../set/damage.ts";
 import { deleteQuorum, readQuorum } from "../set/quorum.ts";
 import { doubtQuorum, evaluateDoubts } from "./doubts.ts";
@@ -128,12 +128,8 @@ function sameVersions(a: XlMeta | null, b: XlMeta | null): boolean {
   if (a === null || b === null) return a === b;
   if (a.versions.length !== b.versions.length) return false;
   for (let i = 0; i < a.versions.length; i++)
-    if (!isSame((a.versions[i] as XlVersion).header, (b.versions[i] as XlVersion).header)) return false;
+    if (!isSameHeader((a.versions[i] as XlVersion).header, (b.versions[i] as XlVersion).header)) return false;
   return true;
-}
-
-function isSame(a: XlHeader, b: XlHeader): boolean {
-  return a.signature === b.signature && a.modTime === b.modTime && sameId(a, b) && a.type === b.type;
 }
 
 /**

@@ -22,10 +22,10 @@ import {
 } from "../xl-meta/version-summary.ts";
 import type { FoundMeta, XlMeta } from "../xl-meta/xl-meta.ts";
 import type { XlVersion } from "../xl-meta/xl-meta-container.ts";
-import type { XlHeader } from "../xl-meta/xl-meta-header.ts";
+import { isSameHeader, type XlHeader } from "../xl-meta/xl-meta-header.ts";
 import { decodeVersion } from "../xl-meta/xl-meta-version.ts";
 import { outboxRows, type RowName } from "./outbox-rows.ts";
-import { type IndexedVersion, isIndexedAs, type RowCache } from "./row-cache.ts";
+import type { IndexedVersion, RowCache } from "./row-cache.ts";
 
 const FIELD = "\u001f";
 /**
@@ -94,8 +94,10 @@ function indexedVersions(name: RowName, meta: XlMeta, before: readonly IndexedVe
     return meta.versions.map((version) => {
       // Both lists are ordered by time, newest first.
       while (at < before.length && (before[at] as IndexedVersion).modTime > version.header.modTime) at++;
-      if (!isIndexedAs(before[at], version.header)) return indexedVersion(name, version);
-      return before[at++] as IndexedVersion;
+      const known = before[at];
+      if (known === undefined || !isSameHeader(known, version.header)) return indexedVersion(name, version);
+      at++;
+      return known;
     });
   } catch (error) {
     if (error instanceof FormatError) return null;

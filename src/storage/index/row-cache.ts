@@ -5,14 +5,14 @@
  */
 import type { SecondaryRow, TableChange } from "../../sys/ordered-table.ts";
 import type { VersionSummary } from "../xl-meta/version-summary.ts";
-import { sameId, type XlHeader } from "../xl-meta/xl-meta-header.ts";
+import type { HeaderIdentity } from "../xl-meta/xl-meta-header.ts";
 
 /** Of all cached keys together. A version takes about 1 KB. */
 const VERSIONS_MAX = 16_384;
 const KEYS_MAX = 256;
 
 /** What one version contributes to the row of its key. It refers to no buffer of an xl.meta. */
-export interface IndexedVersion extends Pick<XlHeader, "id" | "modTime" | "signature" | "type"> {
+export interface IndexedVersion extends HeaderIdentity {
   /** Its part of the text that the key's fingerprint hashes. */
   readonly print: string;
   /** Null if no client may see the version. */
@@ -26,16 +26,6 @@ export interface CachedRow {
   readonly row: TableChange;
   /** In the order of the xl.meta. */
   readonly versions: readonly IndexedVersion[];
-}
-
-/** True if `known` was made from a version with this header. The signature covers the body. */
-export function isIndexedAs(known: IndexedVersion | undefined, header: XlHeader): known is IndexedVersion {
-  return (
-    known?.signature === header.signature &&
-    known.modTime === header.modTime &&
-    known.type === header.type &&
-    sameId(known, header)
-  );
 }
 
 export class RowCache {

@@ -5,13 +5,14 @@
  */
 import { FormatError } from "../../core/format-error.ts";
 import { parseHttpDate } from "../../core/formats/go-time.ts";
-import { encodedBytes, type MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
+import { encodedBytes, encodedKey, type MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
 import { NULL_ID, UUID_BYTES, versionIdBytes, versionIdText } from "./uuid.ts";
 import { writeLegacy } from "./xl-meta-legacy.ts";
 import {
   type AnyVersion,
   decodeVersion,
   type ObjectVersion,
+  systemEntryOf,
   writeMarkerFields,
   writeObjectFields,
 } from "./xl-meta-version.ts";
@@ -22,7 +23,8 @@ export const INLINE_DATA_KEY = "x-minio-internal-inline-data";
 export const FREE_VERSION_KEY = "x-minio-internal-free-version";
 /** In a version that was given its modTime: the stamp of the commit that wrote it, in decimal digits. */
 export const WRITE_STAMP_KEY = "x-minio-internal-sherd-born";
-const WRITE_STAMP_MARK = Buffer.from(WRITE_STAMP_KEY);
+const WRITE_STAMP_ENCODED = encodedKey(WRITE_STAMP_KEY);
+const STAMP_DIGITS_MAX = 19;
 export const TRANSITION_STATUS_KEY = "x-minio-internal-transition-status";
 const RESTORED = /^ongoing-request="false", expiry-date="([^"]*)"$/;
 
@@ -103,22 +105,27 @@ export function headerOf(v: AnyVersion, nowNs?: bigint): XlHeader {
   return new XlHeader(id, modTime, signatureOf(v), v.type, flagsOf(v, nowNs), parity, data).of(v);
 }
 
-/** An entry below modTime is left over from an earlier version: MinIO copies MetaSys along with an object. */
 function writeStampOf(version: AnyVersion, modTime: bigint): bigint {
-  const entry = version.type === 3 ? undefined : version.metaSys.get(WRITE_STAMP_KEY);
-  const text = entry === undefined ? "" : Buffer.from(entry).toString("latin1");
-  return /^\d{1,19}$/.test(text) && BigInt(text) > modTime ? BigInt(text) : modTime;
+  return stampAbove(version.type === 3 ? undefined : version.metaSys.get(WRITE_STAMP_KEY), modTime);
 }
 
-/** Decodes only bodies that mention the entry. */
+/** Does not decode the body: a read needs the stamps of all versions of a key, from every drive. */
 function writeStampIn(body: Uint8Array, modTime: bigint): bigint {
-  if (!Buffer.prototype.includes.call(body, WRITE_STAMP_MARK)) return modTime;
+  if (!Buffer.prototype.includes.call(body, WRITE_STAMP_ENCODED)) return modTime;
   try {
-    return writeStampOf(decodeVersion(body), modTime);
+    return stampAbove(systemEntryOf(body, WRITE_STAMP_ENCODED), modTime);
   } catch (error) {
     if (error instanceof FormatError) return modTime; // reported when the version itself is read
     throw error;
   }
+}
+
+/** An entry below modTime is left over from an earlier version: MinIO copies MetaSys along with an object. */
+function stampAbove(entry: Uint8Array | undefined, modTime: bigint): bigint {
+  if (entry === undefined || entry.length > STAMP_DIGITS_MAX) return modTime;
+  const text = Buffer.prototype.toString.call(entry, "latin1");
+  const stamp = /^\d+$/.test(text) ? BigInt(text) : modTime;
+  return stamp > modTime ? stamp : modTime;
 }
 
 /** The VERSION_FLAG bits of a version's header. `nowNs`: as for `headerOf`. */
@@ -157,9 +164,16 @@ export function compareHeaders(a: XlHeader, b: XlHeader): number {
   return compareIds(b.id, a.id) || b.flags - a.flags;
 }
 
+/** True if the headers are of the same version with the same metadata. The signature covers the body. */
+export function isSameHeader(a: HeaderIdentity, b: HeaderIdentity): boolean {
+  return a.signature === b.signature && a.modTime === b.modTime && a.type === b.type && sameId(a, b);
+}
+
 export function sameId(a: Pick<XlHeader, "id">, b: Pick<XlHeader, "id">): boolean {
   return compareIds(a.id, b.id) === 0;
 }
+
+export type HeaderIdentity = Pick<XlHeader, "id" | "modTime" | "signature" | "type">;
 
 /** The longest encoded header in bytes, without its own length byte. */
 export const HEADER_BYTES_MAX = 44;

@@ -122,6 +122,24 @@ export function decodeVersion(body: Uint8Array): AnyVersion {
   return readVersion(new MsgpackReader(body));
 }
 
+const BODY_KEYS = ["V2Obj", "DelObj"].map(encodedKey);
+const SYSTEM_KEYS = [encodedKey("MetaSys")];
+
+/** One entry of a version's MetaSys, without decoding the rest. `name`: from `encodedKey`. Throws FormatError. */
+export function systemEntryOf(body: Uint8Array, name: Uint8Array): Uint8Array | undefined {
+  const reader = new MsgpackReader(body);
+  return seek(reader, BODY_KEYS) && seek(reader, SYSTEM_KEYS) && seek(reader, [name]) ? reader.bin() : undefined;
+}
+
+/** Enters a map, and moves to the value of its first key that is among the encoded `keys`. False: there is none. */
+function seek(reader: MsgpackReader, keys: readonly Uint8Array[]): boolean {
+  for (let left = reader.takeNil() ? 0 : reader.mapHeader(); left > 0; left--) {
+    for (const key of keys) if (reader.takeKey(key)) return true;
+    reader.skipValues(2);
+  }
+  return false;
+}
+
 /** Like `decodeVersion`, from the reader's position. */
 export function readVersion(reader: MsgpackReader): AnyVersion {
   const count = reader.mapHeader();
