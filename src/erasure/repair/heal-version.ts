@@ -20,7 +20,14 @@ import { isUploadKey } from "../../storage/drive/paths.ts";
 import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
 import { hasLocalData } from "../../storage/xl-meta/version-state.ts";
 import { isReadable, XlMeta } from "../../storage/xl-meta/xl-meta.ts";
-import { decodeVersion, encodeVersion, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
+import { decodedVersion } from "../../storage/xl-meta/xl-meta-container.ts";
+import { isSameHeader } from "../../storage/xl-meta/xl-meta-header.ts";
+import {
+  type AnyVersion,
+  decodeVersion,
+  encodeVersion,
+  type ObjectVersion,
+} from "../../storage/xl-meta/xl-meta-version.ts";
 import { type MergedVersion, versionName } from "../protocol/merge-versions.ts";
 import { readKeyUnreported } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
@@ -58,9 +65,10 @@ async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how:
   }
   using _pin = new ReadPin([set], key);
   // Reporting now would make the heal queue do the same work concurrently.
-  const heal: Heal = { set, reading: await readKeyUnreported(set, key), locks, healed: [], lost: new Map(), bytes: 0 };
+  const reading = await readKeyUnreported(set, key);
+  const heal: Heal = { set, reading, locks, how, healed: [], lost: new Map(), bytes: 0 };
   try {
-    return await healRead(heal, how);
+    return await healRead(heal);
   } finally {
     reportUnhealed(heal);
   }
@@ -75,8 +83,8 @@ function reportUnhealed({ set, reading, healed }: Heal): void {
     set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" });
 }
 
-async function healRead(heal: Heal, how: HealOptions): Promise<HealOutcome> {
-  const { set, reading, healed } = heal;
+async function healRead(heal: Heal): Promise<HealOutcome> {
+  const { set, reading, how, healed } = heal;
   const isUndecided = reading.merged.undecided.length > 0 && set.drives.some((_, i) => isUnresponsive(set, reading, i));
   const toHeal = await targetsOf(set, reading, how);
   // If healed without an undecided version, a drive whose xl.meta is unreadable would vote against that version.
@@ -116,6 +124,7 @@ interface Heal {
   readonly set: ErasureSet;
   readonly reading: KeyReading;
   readonly locks: Locks;
+  readonly how: HealOptions;
   readonly healed: number[];
   /** Versions whose shards cannot be rebuilt any more, each with the reason. */
   readonly lost: Map<MergedVersion, string>;
@@ -215,7 +224,7 @@ export async function dataState(
   version: Pick<MergedVersion, "header">,
   at: { position: number; how: HealOptions },
 ): Promise<"ok" | "missing" | "corrupt"> {
-  const body = bodyOn(reading, version, at.position);
+  const body = layoutOn(reading, version, at.position);
   if (body.type !== 1 || body.sizeBytes === 0 || !hasLocalData(version.header, body)) return "ok";
   const inline = reading.metas[at.position]?.inlineData(version.header.versionId);
   const file = { ...reading.key, dataDir: body.dataDir };
@@ -272,8 +281,21 @@ function bodyOn(
   reading: Pick<KeyReading, "metas">,
   version: Pick<MergedVersion, "header">,
   position: number,
-): ReturnType<typeof decodeVersion> {
+): AnyVersion {
   return decodeVersion(present(reading.metas[position]?.find(version.header.versionId), "a holder's version").body);
+}
+
+/** Like `bodyOn`, but drives with equal headers share one decoded body, so its shard number may be another drive's. */
+function layoutOn(
+  reading: Pick<KeyReading, "metas">,
+  { header }: Pick<MergedVersion, "header">,
+  position: number,
+): AnyVersion {
+  const own = present(reading.metas[position]?.find(header.versionId), "a holder's version");
+  const first = reading.metas.find((meta) => meta != null)?.find(header.versionId);
+  // The oldest format has no signatures.
+  const isShared = first !== undefined && own.header.signature !== 0 && isSameHeader(first.header, own.header);
+  return decodedVersion(isShared ? first : own);
 }
 
 /** The data staged for a drive. */
@@ -295,7 +317,11 @@ async function healDrives(heal: Heal, targets: readonly Target[]): Promise<void>
     return { ...target, op, meta, dataDirs: [], bytes: 0 };
   });
   try {
-    for (const [version, those] of byVersion(stagings)) await stageOrMarkLost(heal, version, those);
+    for (const [version, those] of byVersion(stagings)) {
+      const withoutData: Staging[] = [];
+      for (const staging of those) if (!(await stageMetadata(heal, version, staging))) withoutData.push(staging);
+      if (withoutData.length > 0) await stageOrMarkLost(heal, version, withoutData);
+    }
     for (const { meta, gone } of stagings) for (const id of gone) meta.removeVersion(id);
     const improvable = stagings.filter((staging) => canImprove(heal, staging));
     if (improvable.length === 0) return;
@@ -342,6 +368,24 @@ function byVersion(stagings: readonly Staging[]): ReadonlyMap<MergedVersion, rea
   for (const staging of stagings)
     for (const version of staging.lacking) found.set(version, [...(found.get(version) ?? []), staging]);
   return found;
+}
+
+/**
+ * Updates a drive that has the version's data and missed only a change of its metadata. Rebuilding its shard would cost
+ * as much as the object is large, and fail while just k drives are online. False: the drive needs the data.
+ */
+async function stageMetadata({ set, reading, how }: Heal, version: MergedVersion, to: Staging): Promise<boolean> {
+  const { position, meta } = to;
+  const { header, holders, copies } = version;
+  if (holders.includes(position) || !copies.includes(position)) return false;
+  const [own, body] = [bodyOn(reading, version, position), bodyOn(reading, version, holders[0] as number)];
+  if (own.type !== 1 || body.type !== 1 || own.dataDir !== body.dataDir) return false;
+  const ownHeader = present(meta.find(header.versionId), "the drive's copy").header;
+  const hasSameData = ownHeader.flags === header.flags && hasLocalData(ownHeader, own) && hasLocalData(header, body);
+  if (!hasSameData || own.erasureIndex !== body.distribution[position]) return false;
+  if ((await dataState(set, reading, version, { position, how })) !== "ok") return false;
+  meta.putBody(encodeVersion({ ...body, erasureIndex: own.erasureIndex }), meta.inlineData(header.versionId), header);
+  return true;
 }
 
 /**

@@ -1,7 +1,10 @@
 /** Drives go offline and return under writes. Hint replay alone brings them up to date. */
 import { expect, test } from "bun:test";
 import type { ComparisonJob } from "../../../src/background/comparison.ts";
-import { Errno } from "../../../src/sys/disk.ts";
+import { processLocks } from "../../../src/core/process-locks.ts";
+import { readKey } from "../../../src/erasure/protocol/read-version.ts";
+import { healKey } from "../../../src/erasure/repair/heal-version.ts";
+import { Errno, step } from "../../../src/sys/disk.ts";
 import {
   codec,
   type ManagedStore as Kept,
@@ -42,6 +45,32 @@ async function workWithout(disk: SimulatedDisk, { pools }: Kept, seed: number): 
   lift();
   return model;
 }
+
+test("a drive that missed a change of metadata keeps its shard, and gets a new one only if that is gone", async () => {
+  const disk = SimulatedDisk.create(codec, 1, DRIVES);
+  const store = await open(disk, 1);
+  const { pools } = store;
+  await pools.makeBucket("bucket");
+  const sizes = { inline: 900, files: 700_000, damaged: 700_000 };
+  for (const [key, size] of Object.entries(sizes)) await putBytes(pools, key, Buffer.alloc(size, key));
+  await pools.background.idle();
+  const lift = disk.fail({ prefix: DRIVES[0] as string, effect: Errno.EROFS });
+  for (const key of Object.keys(sizes)) await tagKey(pools, key, "a=1");
+  await pools.background.idle();
+  lift();
+  const { metas } = await readKey(store.set, { bucket: "bucket", path: "damaged" }, true);
+  const [dataDir] = metas[0]?.dataDirs() ?? [];
+  expect((await disk.run([step.unlink(`${DRIVES[0]}/bucket/damaged/${dataDir}/part.1`)])).error).toBe(0);
+  const bytes: number[] = [];
+  for (const path of Object.keys(sizes)) {
+    const outcome = await healKey(store.set, { bucket: "bucket", path }, processLocks(), { deep: false });
+    expect(outcome.healed).toEqual([0]);
+    bytes.push(outcome.bytes);
+  }
+  expect(bytes).toEqual([0, 0, 350_000]);
+  expect(await unlike(store, Object.keys(sizes))).toEqual([]);
+  await store.hintStore.close();
+});
 
 for (let seed = 1; seed <= 4; seed++) {
   test(`a drive that missed writes is complete after hint replay alone, seed ${seed}`, async () => {
