@@ -7,6 +7,7 @@
  * proportional to the number of missed writes. If it is unknown what a drive missed, its set is compared instead
  * (`comparison.ts`).
  */
+import { Generations } from "../core/generations.ts";
 import type { HintStore } from "../erasure/repair/hint-store.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Entry, Job } from "../jobs/job.ts";
@@ -26,6 +27,11 @@ const POLL_MS = 5_000;
  */
 const RETRY_MS = 50;
 const RETRY_MS_MAX = 60_000;
+/**
+ * After a heal that took longer than `fromMs`, its key waits `factor` times as long. On an overloaded cluster, writes of
+ * a busy key miss drives and make its heals fail. Heals in a row would add to the load that causes their hints.
+ */
+const COOLDOWN = { fromMs: 200, factor: 8, maxMs: 30_000, keysMax: 4_096 };
 /** A bucket that only this drive has is not removed before it is this old, because it may be under construction. */
 const STRAY_BUCKET_MS = 60_000;
 
@@ -46,6 +52,8 @@ export class ReplayJob implements Job {
   private readonly backoffs = new Map<Drive, { readonly untilMs: number; readonly tries: number }>();
   /** For each drive, from the first attempt until it has no hints or goes offline. */
   private readonly work = new Map<Drive | null, WorkCounter>();
+  /** Key name → the end of its cooldown. */
+  private cooldowns = new Generations<number>(COOLDOWN.keysMax);
   /** The drives of this pass. */
   private targets: readonly Target[] = [];
 
@@ -68,7 +76,10 @@ export class ReplayJob implements Job {
 
   /** `isForced`: a drive may have come back. */
   async due({ round }: JobStatus, isForced: boolean): Promise<string | null> {
-    if (isForced) this.backoffs.clear();
+    if (isForced) {
+      this.backoffs.clear();
+      this.cooldowns = new Generations(COOLDOWN.keysMax);
+    }
     await this.deps.left?.takeOver(this.set, this.hintStore);
     this.targets = this.findTargets();
     return this.targets.length > 0 ? String(round + 1) : null;
@@ -89,8 +100,9 @@ export class ReplayJob implements Job {
     for (const { drive, position } of this.targets)
       for (const { key } of this.hintStore.hintsFor(position)) {
         if (drive.state === "faulty") break;
-        if (seen.has(nameOf(key))) continue;
-        seen.add(nameOf(key));
+        const name = nameOf(key);
+        if (seen.has(name) || (this.cooldowns.peek(name) ?? 0) > this.set.clock.elapsedMs()) continue;
+        seen.add(name);
         yield { key };
       }
   }
@@ -101,7 +113,7 @@ export class ReplayJob implements Job {
    */
   async visit({ key }: Entry): Promise<void> {
     const hints = this.hintStore.hintsOf(key);
-    const outcome = await repairKey(this.set, key, this.deps, { deep: false }).catch((error: unknown) => {
+    const outcome = await this.repair(key).catch((error: unknown) => {
       this.totals.failed++;
       for (const { position, work } of this.targets) if (hints[position] != null) work.failed++;
       throw error;
@@ -118,6 +130,18 @@ export class ReplayJob implements Job {
       if (healed.includes(position)) work.bytes += Math.round(bytes / healed.length);
       work.bucket = key.bucket;
       work.key = key.path;
+    }
+  }
+
+  private async repair(key: Entry["key"]): ReturnType<typeof repairKey> {
+    const { clock } = this.set;
+    const beganMs = clock.elapsedMs();
+    try {
+      return await repairKey(this.set, key, this.deps, { deep: false });
+    } finally {
+      const tookMs = clock.elapsedMs() - beganMs;
+      if (tookMs > COOLDOWN.fromMs)
+        this.cooldowns.set(nameOf(key), clock.elapsedMs() + Math.min(COOLDOWN.maxMs, COOLDOWN.factor * tookMs));
     }
   }
 

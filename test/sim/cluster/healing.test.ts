@@ -1,4 +1,5 @@
 /** Healing in a cluster: the status that each node reports, admin heals, and readiness. */
+
 import { expect, spyOn, test } from "bun:test";
 import { AdminCall, type AdminRequest } from "../../../src/admin/call.ts";
 import type { AdminContext } from "../../../src/admin/context.ts";
@@ -6,6 +7,7 @@ import type { AdminError } from "../../../src/admin/errors.ts";
 import { heal } from "../../../src/admin/heal-operations.ts";
 import type { ComparisonJob } from "../../../src/background/comparison.ts";
 import { type HealStatus, healStatus } from "../../../src/background/heal/heal-status.ts";
+import type { ReplayJob } from "../../../src/background/hint-replay.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";
 import { PEER_TOPIC } from "../../../src/core/peers.ts";
@@ -155,6 +157,28 @@ test("a hint that could not be replayed is retried within a second", async () =>
   await at.all.time.run(() => failures >= KEYS.length, 10_000);
   commit.mockRestore();
   await at.all.time.pass(1_000);
+  expect(await at.keysOnLast()).toBe(16);
+});
+
+test("a key whose replay was slow waits eight times as long for the next one", async () => {
+  const at = await Scene.missed();
+  await at.start(4);
+  const { time } = at.all;
+  const job = at.maintenance(1).jobs.replay.jobs[0] as ReplayJob;
+  const refusal = { ok: true, value: { accepted: false, reason: "prior", stamp: 0n } } as const;
+  const commit = spyOn(at.all.store(4).drives()[0] as Drive, "commit");
+  commit.mockImplementation(() => job.set.clock.sleep(400).then(() => refusal));
+  await time.pass(3_000);
+  const visit = job.visit.bind(job);
+  const startsMs: number[] = [];
+  spyOn(job, "visit").mockImplementation((entry) => {
+    if (entry.key.path === KEYS[0]) startsMs.push(job.set.clock.elapsedMs());
+    return visit(entry);
+  });
+  await time.run(() => startsMs.length >= 2, 30_000);
+  expect((startsMs[1] as number) - (startsMs[0] as number)).toBeGreaterThanOrEqual(9 * 400);
+  commit.mockRestore();
+  await time.pass(30_000);
   expect(await at.keysOnLast()).toBe(16);
 });
 
