@@ -66,9 +66,9 @@ async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how:
   using _pin = new ReadPin([set], key);
   // Reporting now would make the heal queue do the same work concurrently.
   const reading = await readKeyUnreported(set, key);
-  const heal: Heal = { set, reading, locks, how, healed: [], lost: new Map(), bytes: 0 };
+  const heal: Heal = { set, reading, locks, healed: [], lost: new Map(), bytes: 0 };
   try {
-    return await healRead(heal);
+    return await healRead(heal, how);
   } finally {
     reportUnhealed(heal);
   }
@@ -83,8 +83,8 @@ function reportUnhealed({ set, reading, healed }: Heal): void {
     set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" });
 }
 
-async function healRead(heal: Heal): Promise<HealOutcome> {
-  const { set, reading, how, healed } = heal;
+async function healRead(heal: Heal, how: HealOptions): Promise<HealOutcome> {
+  const { set, reading, healed } = heal;
   const isUndecided = reading.merged.undecided.length > 0 && set.drives.some((_, i) => isUnresponsive(set, reading, i));
   const toHeal = await targetsOf(set, reading, how);
   // If healed without an undecided version, a drive whose xl.meta is unreadable would vote against that version.
@@ -93,7 +93,7 @@ async function healRead(heal: Heal): Promise<HealOutcome> {
   const groups = groupsOf(targets);
   for (const group of groups)
     try {
-      await healDrives(heal, group);
+      if ((await healDrives(heal, group)) === "changed") break;
     } catch (error) {
       if (!(error instanceof DriveError)) throw error;
       // A drive that fails does not keep the others from being healed.
@@ -124,7 +124,6 @@ interface Heal {
   readonly set: ErasureSet;
   readonly reading: KeyReading;
   readonly locks: Locks;
-  readonly how: HealOptions;
   readonly healed: number[];
   /** Versions whose shards cannot be rebuilt any more, each with the reason. */
   readonly lost: Map<MergedVersion, string>;
@@ -138,6 +137,8 @@ interface Target {
   /** The stamp of what the drive holds now. */
   readonly stamp: Stamp;
   readonly lacking: readonly MergedVersion[];
+  /** Those of `lacking` that need only their metadata. */
+  readonly withData: ReadonlySet<MergedVersion>;
   /** Ids of the versions to remove (gone-versions.ts). */
   readonly gone: readonly string[];
 }
@@ -168,15 +169,40 @@ async function targetAt(
   const lacking = await lackingVersions(set, reading, position, how);
   const removed = set.hints?.removed(position, reading.key) ?? null;
   const gone = goneVersions(reading, position, { removed, rebuilding: set.rebuilding });
-  return lacking.length + gone.length === 0 ? null : { drive, position, stamp, lacking, gone };
+  const withData = new Set<MergedVersion>();
+  for (const version of lacking)
+    if (await lacksOnlyMetadata(set, reading, version, { position, how })) withData.add(version);
+  return lacking.length + gone.length === 0 ? null : { drive, position, stamp, lacking, withData, gone };
 }
 
 /**
- * Drives that have nothing of what they lack are healed together, so that the others are read once for a whole node. A
+ * True if the drive has missed a change of the version's metadata, and its data are intact. Rebuilding its shard would
+ * cost as much as the object is large, and fail while just k drives are online.
+ */
+async function lacksOnlyMetadata(
+  set: ErasureSet,
+  reading: KeyReading,
+  version: MergedVersion,
+  { position, how }: { position: number; how: HealOptions },
+): Promise<boolean> {
+  const { header, holders, copies } = version;
+  if (holders.includes(position) || !copies.includes(position)) return false;
+  const copy = present(reading.metas[position]?.find(header.versionId), "the drive's copy");
+  const [own, body] = [decodedVersion(copy), bodyOn(reading, version, holders[0] as number)];
+  if (own.type !== 1 || body.type !== 1 || own.dataDir !== body.dataDir) return false;
+  const hasSameData =
+    copy.header.flags === header.flags && hasLocalData(copy.header, own) && hasLocalData(header, body);
+  if (!hasSameData || own.erasureIndex !== body.distribution[position]) return false;
+  return (await dataState(set, reading, version, { position, how })) === "ok";
+}
+
+/**
+ * Drives that have no data of what they lack, or all of it, are healed together, so that the others are read once for a whole node. A
  * drive with a damaged copy is healed alone and first: its good blocks may be needed for the rest.
  */
 function groupsOf(targets: readonly Target[]): (readonly Target[])[] {
-  const hasCopy = ({ lacking, position }: Target): boolean => lacking.some(({ copies }) => copies.includes(position));
+  const hasCopy = ({ lacking, withData, position }: Target): boolean =>
+    lacking.some((version) => version.header.type !== 2 && version.copies.includes(position) && !withData.has(version));
   const groups = [...targets.filter(hasCopy).map((target) => [target]), targets.filter((target) => !hasCopy(target))];
   return groups.filter((group) => group.length > 0);
 }
@@ -307,7 +333,7 @@ interface Staging extends Target {
 }
 
 /** Stages and commits. If the key has changed or its lock is lost, nothing is committed. */
-async function healDrives(heal: Heal, targets: readonly Target[]): Promise<void> {
+async function healDrives(heal: Heal, targets: readonly Target[]): Promise<"done" | "changed"> {
   const { set, reading } = heal;
   const { key } = reading;
   const op = set.resources.rng.uuid();
@@ -318,19 +344,19 @@ async function healDrives(heal: Heal, targets: readonly Target[]): Promise<void>
   });
   try {
     for (const [version, those] of byVersion(stagings)) {
-      const withoutData: Staging[] = [];
-      for (const staging of those) if (!(await stageMetadata(heal, version, staging))) withoutData.push(staging);
+      const withoutData = those.filter(({ withData }) => !withData.has(version));
+      for (const staging of those) if (staging.withData.has(version)) stageMetadata(heal, version, staging);
       if (withoutData.length > 0) await stageOrMarkLost(heal, version, withoutData);
     }
     for (const { meta, gone } of stagings) for (const id of gone) meta.removeVersion(id);
     const improvable = stagings.filter((staging) => canImprove(heal, staging));
-    if (improvable.length === 0) return;
+    if (improvable.length === 0) return "done";
     using _ = withTimeLimit(set, await heal.locks.acquire(nameOf(key)));
     const states = await unchanged(set, reading, improvable);
     // The commit's conditions protect it, with or without the lock.
     if (states === null) {
       set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" }); // to be healed again later
-      return;
+      return "changed";
     }
     const commits = improvable.map(async (staging, i) => {
       if (!(await commitHealed(set, key, staging, states[i] as KeyState))) return;
@@ -338,6 +364,7 @@ async function healDrives(heal: Heal, targets: readonly Target[]): Promise<void>
       heal.bytes += staging.bytes;
     });
     for (const commit of await Promise.allSettled(commits)) if (commit.status === "rejected") throw commit.reason;
+    return "done";
   } finally {
     await Promise.all(targets.map(({ drive }) => drive.unstage(op)));
   }
@@ -370,22 +397,12 @@ function byVersion(stagings: readonly Staging[]): ReadonlyMap<MergedVersion, rea
   return found;
 }
 
-/**
- * Updates a drive that has the version's data and missed only a change of its metadata. Rebuilding its shard would cost
- * as much as the object is large, and fail while just k drives are online. False: the drive needs the data.
- */
-async function stageMetadata({ set, reading, how }: Heal, version: MergedVersion, to: Staging): Promise<boolean> {
-  const { position, meta } = to;
-  const { header, holders, copies } = version;
-  if (holders.includes(position) || !copies.includes(position)) return false;
-  const [own, body] = [bodyOn(reading, version, position), bodyOn(reading, version, holders[0] as number)];
-  if (own.type !== 1 || body.type !== 1 || own.dataDir !== body.dataDir) return false;
-  const ownHeader = present(meta.find(header.versionId), "the drive's copy").header;
-  const hasSameData = ownHeader.flags === header.flags && hasLocalData(ownHeader, own) && hasLocalData(header, body);
-  if (!hasSameData || own.erasureIndex !== body.distribution[position]) return false;
-  if ((await dataState(set, reading, version, { position, how })) !== "ok") return false;
-  meta.putBody(encodeVersion({ ...body, erasureIndex: own.erasureIndex }), meta.inlineData(header.versionId), header);
-  return true;
+/** Gives a drive the current metadata of a version whose data it has. */
+function stageMetadata({ reading }: Heal, version: MergedVersion, { meta, position }: Staging): void {
+  const { header, holders } = version;
+  const body = bodyOn(reading, version, holders[0] as number) as ObjectVersion;
+  const erasureIndex = body.distribution[position] as number;
+  meta.putBody(encodeVersion({ ...body, erasureIndex }), meta.inlineData(header.versionId), header);
 }
 
 /**
