@@ -113,7 +113,8 @@ export class ReplayJob implements Job {
    */
   async visit({ key }: Entry): Promise<void> {
     const hints = this.hintStore.hintsOf(key);
-    const outcome = await this.repair(key).catch((error: unknown) => {
+    const suspects = [...this.set.positions].filter((position) => hints[position] != null);
+    const outcome = await this.repair(key, suspects).catch((error: unknown) => {
       this.totals.failed++;
       for (const { position, work } of this.targets) if (hints[position] != null) work.failed++;
       throw error;
@@ -133,11 +134,12 @@ export class ReplayJob implements Job {
     }
   }
 
-  private async repair(key: Entry["key"]): ReturnType<typeof repairKey> {
+  private async repair(key: Entry["key"], suspects: readonly number[]): ReturnType<typeof repairKey> {
     const { clock } = this.set;
     const beganMs = clock.elapsedMs();
     try {
-      return await repairKey(this.set, key, this.deps, { deep: false });
+      // Checking the other drives would take an RPC for each of their shard files. The scanner does that.
+      return await repairKey(this.set, key, this.deps, { deep: false, suspects });
     } finally {
       const tookMs = clock.elapsedMs() - beganMs;
       if (tookMs > COOLDOWN.fromMs)

@@ -46,6 +46,8 @@ export interface HealOptions {
   readonly deep: boolean;
   /** Called before bytes are read for verification, for throttling. */
   readonly pace?: (bytes: number) => Promise<void>;
+  /** Positions of the drives whose data are checked even for versions whose metadata they have. Default: all. */
+  readonly suspects?: readonly number[];
 }
 
 /** Heals an object, a system document, or an open upload with its parts. */
@@ -235,9 +237,14 @@ export async function lackingVersions(
   how: HealOptions,
 ): Promise<MergedVersion[]> {
   const lacking: MergedVersion[] = [];
+  const isSuspect = how.suspects?.includes(position) ?? true;
   for (const version of reading.merged.versions) {
     if (!version.holders.includes(position)) lacking.push(version);
-    else if (version.header.type === 1 && (await dataState(set, reading, version, { position, how })) !== "ok")
+    else if (
+      isSuspect &&
+      version.header.type === 1 &&
+      (await dataState(set, reading, version, { position, how })) !== "ok"
+    )
       lacking.push(version);
   }
   return lacking;
