@@ -21,18 +21,14 @@ import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
 import { hasLocalData } from "../../storage/xl-meta/version-state.ts";
 import { isReadable, XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { decodedVersion } from "../../storage/xl-meta/xl-meta-container.ts";
-import { isSameHeader } from "../../storage/xl-meta/xl-meta-header.ts";
-import {
-  type AnyVersion,
-  decodeVersion,
-  encodeVersion,
-  type ObjectVersion,
-} from "../../storage/xl-meta/xl-meta-version.ts";
+import { isSameHeader, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
+import { hasFramedShards } from "../../storage/xl-meta/xl-meta-legacy.ts";
+import { type AnyVersion, decodeVersion, encodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { type MergedVersion, versionName } from "../protocol/merge-versions.ts";
 import { readKeyUnreported } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { isInDoubt, resolveDoubt } from "../protocol/resolve-doubt.ts";
-import { shardSources } from "../protocol/shard-sources.ts";
+import { shardSources, storedParts } from "../protocol/shard-sources.ts";
 import type { HealOutcome, LostVersion } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { ReadPin } from "../set/read-pin.ts";
@@ -242,7 +238,7 @@ export async function lackingVersions(
     if (!version.holders.includes(position)) lacking.push(version);
     else if (
       isSuspect &&
-      version.header.type === 1 &&
+      !version.header.isDeleteMarker &&
       (await dataState(set, reading, version, { position, how })) !== "ok"
     )
       lacking.push(version);
@@ -258,7 +254,7 @@ export async function dataState(
   at: { position: number; how: HealOptions },
 ): Promise<"ok" | "missing" | "corrupt"> {
   const body = layoutOn(reading, version, at.position);
-  if (body.type !== 1 || body.sizeBytes === 0 || !hasLocalData(version.header, body)) return "ok";
+  if (body.type === 2 || body.sizeBytes === 0 || !hasShards(version.header, body)) return "ok";
   const inline = reading.metas[at.position]?.inlineData(version.header.versionId);
   const file = { ...reading.key, dataDir: body.dataDir };
   const { blockSizeBytes, dataShards } = body;
@@ -268,8 +264,7 @@ export async function dataState(
       ? "ok"
       : "corrupt";
   const drive = present(set.drives[at.position], "a drive");
-  for (const [i, part] of body.partNumbers.entries()) {
-    const partBytes = body.partSizes[i] ?? 0;
+  for (const { number: part, sizeBytes: partBytes } of storedParts(body)) {
     const size = await drive.shardSize({ ...file, part });
     if (!size.ok || size.value === null) return "missing";
     if (size.value !== framedFileBytes(partBytes, blockSizeBytes, dataShards)) return "corrupt";
@@ -279,7 +274,22 @@ export async function dataState(
   return "ok";
 }
 
-function framesAreGood(set: ErasureSet, stream: Uint8Array, body: ObjectVersion): boolean {
+/** True if the drives should have shards that can be checked and rebuilt. */
+function hasShards(header: XlHeader, body: StoredBody): boolean {
+  return body.type === 3 ? hasFramedShards(body) : hasLocalData(header, body);
+}
+
+/** The body as the drive is to have it. With another drive's shard number, readers would join the wrong shards. */
+function bodyFor({ position, meta }: Staging, body: StoredBody): Uint8Array {
+  const erasureIndex = body.distribution[position] ?? 1;
+  const copy = body.type === 3 ? meta.find(body.versionId) : undefined;
+  const own = copy === undefined ? null : decodeVersion(copy.body);
+  // In the oldest format, each drive has the hashes of its own files.
+  const hashes = own?.type === 3 && own.modTime === body.modTime ? { checksums: own.checksums } : {};
+  return encodeVersion({ ...body, ...hashes, erasureIndex });
+}
+
+function framesAreGood(set: ErasureSet, stream: Uint8Array, body: StoredBody): boolean {
   const full = shardBytesOf(body.blockSizeBytes, body.dataShards);
   for (let at = 0; at < stream.length; at += 32 + full) {
     const frame = stream.subarray(at, at + 32 + full);
@@ -330,6 +340,8 @@ function layoutOn(
   const isShared = first !== undefined && own.header.signature !== 0 && isSameHeader(first.header, own.header);
   return decodedVersion(isShared ? first : own);
 }
+
+type StoredBody = Exclude<AnyVersion, { type: 2 }>;
 
 /** The data staged for a drive. */
 interface Staging extends Target {
@@ -405,11 +417,10 @@ function byVersion(stagings: readonly Staging[]): ReadonlyMap<MergedVersion, rea
 }
 
 /** Gives a drive the current metadata of a version whose data it has. */
-function stageMetadata({ reading }: Heal, version: MergedVersion, { meta, position }: Staging): void {
+function stageMetadata({ reading }: Heal, version: MergedVersion, to: Staging): void {
   const { header, holders } = version;
-  const body = bodyOn(reading, version, holders[0] as number) as ObjectVersion;
-  const erasureIndex = body.distribution[position] as number;
-  meta.putBody(encodeVersion({ ...body, erasureIndex }), meta.inlineData(header.versionId), header);
+  const body = bodyOn(reading, version, holders[0] as number) as StoredBody;
+  to.meta.putBody(bodyFor(to, body), to.meta.inlineData(header.versionId), header);
 }
 
 /**
@@ -424,25 +435,25 @@ async function stageOrMarkLost(heal: Heal, version: MergedVersion, to: readonly 
     heal.lost.set(version, error.message);
   }
   const body = bodyOn(heal.reading, version, version.holders[0] as number);
-  if (body.type !== 1) return;
-  for (const { meta, position } of to) {
+  if (body.type === 2) return;
+  for (const staging of to) {
+    const { meta, position } = staging;
     const own = version.copies.includes(position) ? meta.inlineData(version.header.versionId) : undefined;
-    meta.putBody(encodeVersion({ ...body, erasureIndex: body.distribution[position] ?? 1 }), own, version.header);
+    meta.putBody(bodyFor(staging, body), own, version.header);
   }
 }
 
 async function stageVersion({ set, reading }: Heal, version: MergedVersion, to: readonly Staging[]): Promise<void> {
   const [{ position, op }] = to as readonly [Staging];
   const body = bodyOn(reading, version, version.holders.find((holder) => holder !== position) ?? position);
-  if (body.type !== 1) {
+  if (body.type === 2) {
     for (const { meta } of to) meta.putBody(encodeVersion(body), undefined, version.header);
     return;
   }
   const { dataDir } = body;
   const shardOf = (staging: Staging): number => (body.distribution[staging.position] ?? 1) - 1;
-  if (!hasLocalData(version.header, body)) {
-    for (const staging of to)
-      staging.meta.putBody(encodeVersion({ ...body, erasureIndex: shardOf(staging) + 1 }), undefined, version.header);
+  if (!hasShards(version.header, body)) {
+    for (const staging of to) staging.meta.putBody(bodyFor(staging, body), undefined, version.header);
     return;
   }
   const sources = withoutShards(shardSources(reading, version), to.map(shardOf));
@@ -454,7 +465,7 @@ async function stageVersion({ set, reading }: Heal, version: MergedVersion, to: 
   for (const staging of to) {
     const shard = shardOf(staging);
     const data = hasFiles ? undefined : inline === null ? new Uint8Array(0) : present(inline[shard], "a shard");
-    staging.meta.putBody(encodeVersion({ ...body, erasureIndex: shard + 1 }), data, version.header);
+    staging.meta.putBody(bodyFor(staging, body), data, version.header);
     staging.bytes += data?.length ?? fileBytes;
     if (hasFiles) staging.dataDirs.push(dataDir);
   }

@@ -41,6 +41,15 @@ export interface LegacyVersion {
   readonly writerRelease?: number | null;
 }
 
+const STREAMING_HIGHWAYHASH = 3;
+
+/** True if the shard files are in a data directory, and have a hash before each block, like those of xl.meta. */
+export function hasFramedShards({ dataDir, checksums }: LegacyVersion): boolean {
+  return (
+    dataDir !== "" && checksums.length > 0 && checksums.every(({ algorithm }) => algorithm === STREAMING_HIGHWAYHASH)
+  );
+}
+
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 const EMPTY: LegacyVersion = {
