@@ -31,7 +31,9 @@ const RETRY_MS_MAX = 60_000;
  * After a heal that took longer than `fromMs`, its key waits `factor` times as long. On an overloaded cluster, writes of
  * a busy key miss drives and make its heals fail. Heals in a row would add to the load that causes their hints.
  */
-const COOLDOWN = { fromMs: 200, factor: 8, maxMs: 30_000, keysMax: 4_096 };
+const COOLDOWN = { fromMs: 200, factor: 8, maxMs: 20_000, keysMax: 4_096 };
+/** While a key is in its cooldown, the backoff of its drives stays under a second, so that other keys do not wait. */
+const COOLING_TRIES_MAX = 4;
 /** A bucket that only this drive has is not removed before it is this old, because it may be under construction. */
 const STRAY_BUCKET_MS = 60_000;
 
@@ -54,6 +56,8 @@ export class ReplayJob implements Job {
   private readonly work = new Map<Drive | null, WorkCounter>();
   /** Key name → the end of its cooldown. */
   private cooldowns = new Generations<number>(COOLDOWN.keysMax);
+  /** This pass has skipped a key because of its cooldown. */
+  private hasSkipped = false;
   /** The drives of this pass. */
   private targets: readonly Target[] = [];
 
@@ -86,6 +90,7 @@ export class ReplayJob implements Job {
   }
 
   async begin(): Promise<void> {
+    this.hasSkipped = false;
     const buckets = (await bucketsOfSet(this.set)).filter(({ isCertain }) => isCertain).map(({ name }) => name);
     const ready: Target[] = [];
     for (const at of this.targets)
@@ -101,9 +106,10 @@ export class ReplayJob implements Job {
       for (const { key } of this.hintStore.hintsFor(position)) {
         if (drive.state === "faulty") break;
         const name = nameOf(key);
-        if (seen.has(name) || (this.cooldowns.peek(name) ?? 0) > this.set.clock.elapsedMs()) continue;
+        if (seen.has(name)) continue;
         seen.add(name);
-        yield { key };
+        if ((this.cooldowns.peek(name) ?? 0) > this.set.clock.elapsedMs()) this.hasSkipped = true;
+        else yield { key };
       }
   }
 
@@ -186,7 +192,7 @@ export class ReplayJob implements Job {
     if (left === 0) this.work.delete(drive);
     const ms = Math.round(nowMs - startedMs);
     if (settled < before && left > 0) {
-      const tries = settled > 0 ? 0 : work.retries + 1;
+      const tries = settled > 0 ? 0 : Math.min(work.retries + 1, this.hasSkipped ? COOLING_TRIES_MAX : Infinity);
       this.backoffs.set(drive, { untilMs: nowMs + Math.min(RETRY_MS_MAX, Math.max(ms, RETRY_MS * 2 ** tries)), tries });
     } else this.backoffs.delete(drive);
     if (settled === 0 && left > 0) return;
