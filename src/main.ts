@@ -211,7 +211,8 @@ async function serve(command: OnDrives, files: Assignment["files"]): Promise<voi
   const supervisor = supervisorOf(process.env["NOTIFY_SOCKET"] ?? "", runtime.log);
   supervisor?.starting();
   const starting = { ...runtime, stop: waiting.signal };
-  if (processes < options.processes) runtime.log.warn("fewer drives than processes", { processes });
+  if (processes < options.processes)
+    runtime.log.warn("fewer drives than processes", { wanted: options.processes, processes });
   const server: RunningSherd =
     processes === 1
       ? await startServer(options, endpoints, starting).catch(restartIfMistaken)
