@@ -11,7 +11,7 @@ import { bucketDirectoryTime } from "../../erasure/pools/bucket-directories.ts";
 import type { Pool } from "../../erasure/pools/pool-layout.ts";
 import { usableSpaceOf } from "../../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
-import { deleteQuorum } from "../../erasure/set/quorum.ts";
+import { deleteQuorum, readQuorum } from "../../erasure/set/quorum.ts";
 import type { Entry, Job, Pass } from "../../jobs/job.ts";
 import type { JobKind, RunnerDeps } from "../../jobs/runner.ts";
 import { type FailedKey, hasPassed, type JobStatus, noteOf, saveStatus } from "../../jobs/status.ts";
@@ -178,13 +178,14 @@ export class MoveJob implements Job {
 
   /**
    * True if most drives have no entry for the key. The others have missed its removal, and the emptiness check ignores
-   * them.
+   * them. Once half of the drives lack the key, offline ones are assumed to lack it too: otherwise a drain would end
+   * only after a whole pass without an outage. If they do have it, the emptiness check fails, and a later pass moves it.
    */
-  private isLeftover({ views }: Entry): boolean {
-    const without = views?.filter(
-      (view, at) => view?.hasMeta === false && !view.inDoubt && !this.set.rebuilding.has(at),
-    );
-    return (without?.length ?? 0) >= deleteQuorum(this.set.size);
+  private isLeftover({ views = [] }: Entry): boolean {
+    const { size, rebuilding } = this.set;
+    const without = views.filter((view, at) => view?.hasMeta === false && !view.inDoubt && !rebuilding.has(at)).length;
+    const offline = views.filter((view) => view === null).length;
+    return without >= readQuorum(size) && without + offline >= deleteQuorum(size);
   }
 
   async visit({ key }: Entry, pass: Pass): Promise<void> {

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { present } from "../../../src/core/assert.ts";
-import { good } from "../../../src/core/fan-out.ts";
+import { bad, good } from "../../../src/core/fan-out.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { moveKey } from "../../../src/erasure/move/move-key.ts";
 import type { Pool } from "../../../src/erasure/pools/pool-layout.ts";
@@ -12,7 +12,7 @@ import { readKey } from "../../../src/erasure/protocol/read-version.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { VersionChange } from "../../../src/erasure/store.ts";
 import { bodyOf } from "../../../src/erasure/write/copy-version.ts";
-import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
 import { FREE_VERSION_KEY, TRANSITION_STATUS_KEY } from "../../../src/storage/xl-meta/xl-meta-header.ts";
 import { Errno } from "../../../src/sys/disk.ts";
 import { NO_SIGNAL, putBytes } from "../simulated-store.ts";
@@ -151,6 +151,34 @@ test("a drain ends soon after the key that it cannot move is deleted, whatever i
   await lab.do(pools.commit({ bucket: "bucket", key: "k0", reads: "latest", signal: NO_SIGNAL, decide }));
   await lab.all.time.pass(20_000);
   expect(await lab.states()).toBe("drained,open");
+});
+
+test("the leftover of a removal does not hold up a drain, although every pass meets an outage", async () => {
+  const lab = await Lab.start();
+  await lab.fill(1, 900);
+  const [set] = lab.pool(0).sets as [ErasureSet];
+  const key = { bucket: "bucket", path: "k0" };
+  await lab.all.time.pass(1_000);
+  const { highest } = await lab.do(readKey(set, key, true));
+  // As if the first drive had missed the removal, and its hint had been lost with a node.
+  for (const drive of set.drives.slice(1) as Drive[]) {
+    const terms = { stamp: highest + 1n, prior: null, settles: [] };
+    await lab.do(drive.commit(key, { kind: "delete-version", versionId: "null" }, terms));
+    await lab.do(drive.settle(key, terms.stamp));
+  }
+  const last = set.drives[3] as Drive;
+  const offline = Promise.resolve(bad(new DriveError("Faulty", "offline")));
+  lab.wrap(0, (drive) =>
+    drive === last
+      ? {
+          local: null,
+          read: (at) => (at.path === "k0" ? offline : drive.read(at)),
+          readWithChildren: (at) => (at.path === "k0" ? offline : drive.readWithChildren(at)),
+        }
+      : {},
+  );
+  await lab.do(drain(lab.all.store(1), lab.pool(0), "drain"));
+  await lab.until("drained,open");
 });
 
 test("clients do not slow a drain down to one key at a time", async () => {
