@@ -297,6 +297,10 @@ export class MoveJob implements Job {
   }
 
   async idle(status: JobStatus): Promise<void> {
+    // Only these keys may be left. After an outage, their backoff would hold up the drain for up to an hour.
+    const latestMs = this.set.clock.nowMs() + PAUSE_MS_MAX;
+    if (this.moveId === status.id)
+      for (const failed of status.failed) failed.retryMs = Math.min(failed.retryMs, latestMs);
     if (this.set !== this.pool.sets[0] || this.moveId !== status.id) return;
     const { obstacle, needsOperator = false } = await concludeMove(this.pool, status, this.deps);
     const record = this.recordOf(status);
