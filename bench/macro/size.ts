@@ -94,7 +94,14 @@ class Store {
   /** Waits for the end of the scanner's round or of the sample. Returns the number of keys scanned. */
   async scanned(): Promise<number> {
     const isFinished = (): boolean => this.server.lines.some((line) => line.includes('"scan finished"'));
-    while (!isFinished() && performance.now() - this.startedMs < SAMPLE_MS) await Bun.sleep(100);
+    // A round begins by comparing the key indexes, which can outlast the sample.
+    while (!isFinished() && (await this.scannedSoFar()) === 0) await Bun.sleep(1_000);
+    for (const endMs = performance.now() + SAMPLE_MS; !isFinished() && performance.now() < endMs; )
+      await Bun.sleep(100);
+    return await this.scannedSoFar();
+  }
+
+  private async scannedSoFar(): Promise<number> {
     const metrics = await this.send({ method: "GET", path: "/minio/v2/metrics/node" });
     return Math.min(this.keys, Number(/^minio_node_scanner_objects_scanned\S* (\d+)/m.exec(metrics)?.[1]));
   }
