@@ -7,13 +7,9 @@
  * as copies if the input is lent (LentBytes). It throws FormatError for malformed input.
  */
 import { FormatError } from "../format-error.ts";
+import { readTime, TIME_BYTES, writeTime } from "./msgpack-time.ts";
 
 const TWO_32 = 0x1_0000_0000;
-const NANOS_PER_SECOND = 1_000_000_000n;
-/** Size of an encoded time: the tag, the length, the type, 8 bytes of seconds, 4 bytes of nanoseconds. */
-const TIME_BYTES = 15;
-const TIME_EXTENSION = 5;
-const STANDARD_TIME_EXTENSION = 0xff;
 
 /**
  * Arrays up to this size are copied instead of viewed. JavaScriptCore stores them inside the object and has to move the
@@ -50,6 +46,7 @@ export class MsgpackWriter {
     this.#length = 0;
   }
 
+  /** Overwrites the byte at `at`. */
   patchByte(at: number, value: number): void {
     this.#bytes[at] = value;
   }
@@ -208,19 +205,8 @@ export class MsgpackWriter {
 
   /** Writes a Go time from nanoseconds since 1970. `go-time.ts` has Go's zero time. */
   time(nanoseconds: bigint): void {
-    let seconds = nanoseconds / NANOS_PER_SECOND;
-    let rest = nanoseconds % NANOS_PER_SECOND;
-    if (rest < 0n) {
-      seconds -= 1n;
-      rest += NANOS_PER_SECOND;
-    }
     const at = this.#reserve(TIME_BYTES);
-    this.#bytes[at] = 0xc7;
-    this.#bytes[at + 1] = 12;
-    this.#bytes[at + 2] = TIME_EXTENSION;
-    const view = this.#dataView();
-    view.setBigInt64(at + 3, seconds);
-    view.setUint32(at + 11, Number(rest));
+    writeTime(this.#dataView(), at, nanoseconds);
   }
 
   /** Writes four big-endian bytes without a tag. */
@@ -494,16 +480,7 @@ export class MsgpackReader {
     if (length < 0) throw this.#wrong("time", tag);
     const extension = this.#u8();
     const at = this.#take(length);
-    const view = this.#dataView();
-    if (length === 12 && extension === TIME_EXTENSION) {
-      return view.getBigInt64(at) * NANOS_PER_SECOND + BigInt(view.getInt32(at + 8));
-    }
-    if (extension !== STANDARD_TIME_EXTENSION) throw new FormatError(`msgpack: extension ${extension} is not a time`);
-    if (length === 4) return BigInt(view.getUint32(at)) * NANOS_PER_SECOND;
-    if (length === 12) return view.getBigInt64(at + 4) * NANOS_PER_SECOND + BigInt(view.getUint32(at));
-    if (length !== 8) throw new FormatError(`msgpack: time of ${length} bytes`);
-    const packed = view.getBigUint64(at);
-    return (packed & 0x3_ffff_ffffn) * NANOS_PER_SECOND + (packed >> 34n);
+    return readTime(this.#dataView(), at, length, extension);
   }
 
   /**
