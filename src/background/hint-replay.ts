@@ -28,8 +28,8 @@ const POLL_MS = 5_000;
 const RETRY_MS = 50;
 const RETRY_MS_MAX = 60_000;
 /**
- * After a heal that took longer than `fromMs`, its key waits `factor` times as long. On an overloaded cluster, writes of
- * a busy key miss drives and make its heals fail. Heals in a row would add to the load that causes their hints.
+ * After a heal that took longer than `fromMs`, its key waits `factor` times as long. On an overloaded cluster, writes
+ * of a busy key miss drives and make its heals fail. Heals in a row would add to the load that causes their hints.
  */
 const COOLDOWN = { fromMs: 200, factor: 8, maxMs: 20_000, keysMax: 4_096 };
 /** While a key is in its cooldown, the backoff of its drives stays under a second, so that other keys do not wait. */

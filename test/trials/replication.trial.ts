@@ -126,7 +126,7 @@ async function until(what: string, isDone: () => Promise<boolean>): Promise<numb
   return Math.round((performance.now() - began) / 1000);
 }
 
-/** Returns the seconds until both sites report a lag of 0. That depends on the machine, so only a stall is a failure. */
+/** Returns the seconds until both sites report a lag of 0. That depends on the machine, so only a stall fails. */
 async function catchUp(name: string, sites: readonly Trial[], bucket: string): Promise<number> {
   const began = performance.now();
   for (let least = { count: Number.POSITIVE_INFINITY, atMs: began }; ; await Bun.sleep(100)) {

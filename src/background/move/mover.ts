@@ -180,7 +180,7 @@ export class MoveJob implements Job {
   /**
    * True if most drives have no entry for the key. The others have missed its removal, and the emptiness check ignores
    * them. Once half of the drives lack the key, offline ones are assumed to lack it too: otherwise a drain would end
-   * only after a whole pass without an outage. If they do have it, the emptiness check fails, and a later pass moves it.
+   * only after a whole pass without an outage. If they do have it, the emptiness check fails, and a new pass moves it.
    */
   private isLeftover({ views = [] }: Entry): boolean {
     const { size, rebuilding } = this.set;

@@ -195,8 +195,8 @@ async function lacksOnlyMetadata(
 }
 
 /**
- * Drives that have no data of what they lack, or all of it, are healed together, so that the others are read once for a whole node. A
- * drive with a damaged copy is healed alone and first: its good blocks may be needed for the rest.
+ * Drives that have no data of what they lack, or all of it, are healed together, so that the others are read once for a
+ * whole node. A drive with a damaged copy is healed alone and first: its good blocks may be needed for the rest.
  */
 function groupsOf(targets: readonly Target[]): (readonly Target[])[] {
   const hasCopy = ({ lacking, withData, position }: Target): boolean =>

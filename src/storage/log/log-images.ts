@@ -105,8 +105,8 @@ export class LogImages {
   }
 
   /**
-   * Keeps the image of a key with many versions in memory, in place of the one that it replaces. Such a key is likely to
-   * be read and changed again, and readers of the same buffer share its decoding.
+   * Keeps the image of a key with many versions in memory, in place of the one that it replaces. Such a key is likely
+   * to be read and changed again, and readers of the same buffer share its decoding.
    */
   keep(image: Image, meta: Uint8Array, replaced: Image | null): void {
     if (replaced !== null) this.forget(replaced);
