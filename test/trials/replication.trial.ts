@@ -9,8 +9,6 @@ import { ALL, contentOf, each, size, Trial, tell } from "./trial.ts";
 
 const KEYS = 24;
 const CATCH_UP_MS = 300_000;
-/** Twice the longest backoff of a sender. */
-const STALL_MS = 120_000;
 const SHAPE = { drivesEach: size(4, 2), options: () => ({ program: PROGRAM }) };
 const LOCAL = { "x-minio-source-proxy-request": "false" };
 
@@ -126,19 +124,6 @@ async function until(what: string, isDone: () => Promise<boolean>): Promise<numb
   return Math.round((performance.now() - began) / 1000);
 }
 
-/** Returns the seconds until both sites report a lag of 0. That depends on the machine, so only a stall fails. */
-async function catchUp(name: string, sites: readonly Trial[], bucket: string): Promise<number> {
-  const began = performance.now();
-  for (let least = { count: Number.POSITIVE_INFINITY, atMs: began }; ; await Bun.sleep(100)) {
-    const lags = await Promise.all(sites.map((site) => lagOf(site, bucket)));
-    const [count, atMs] = [lags.reduce((sum, lag) => sum + lag.count, 0), performance.now()];
-    const isComplete = lags.every((lag) => lag.isComplete);
-    if (isComplete && count === 0) return Math.round((atMs - began) / 1000);
-    if (isComplete && count < least.count) least = { count, atMs };
-    if (atMs - least.atMs > STALL_MS) throw new Error(`${name}: the lag stays at ${count}`);
-  }
-}
-
 async function verify(a: Trial, b: Trial, bucket: string): Promise<string> {
   const places = [a, b].map((site) => `${site.nodes.urlOf(pick(ALL))}/${bucket}`);
   const env = { SHERD_ROOT_USER: USER, SHERD_ROOT_PASSWORD: SECRET };
@@ -169,7 +154,9 @@ test("two clusters converge after kills and a cut link, and their lag is 0 exact
   };
   /** The link is cut as soon as both say 0, so that nothing can arrive between that and the comparison. */
   const converges = async (name: string, bucket = "both"): Promise<void> => {
-    const seconds = await catchUp(name, sites, bucket);
+    const seconds = await until(`${name}: a lag of 0`, async () =>
+      (await Promise.all(sites.map((site) => lagOf(site, bucket)))).every((lag) => lag.count === 0 && lag.isComplete),
+    );
     for (const link of links) link.cut();
     const verdict = await verify(a, b, bucket);
     expect(verdict).toEndWith("no difference.\n");
