@@ -1,5 +1,6 @@
 /** The mover as a job: drains and rebalances from start to finish, in bad states too. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
+import { MoveJob } from "../../../src/background/move/mover.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { present } from "../../../src/core/assert.ts";
 import { bad, good } from "../../../src/core/fan-out.ts";
@@ -151,6 +152,25 @@ test("a drain ends soon after the key that it cannot move is deleted, whatever i
   await lab.do(pools.commit({ bucket: "bucket", key: "k0", reads: "latest", signal: NO_SIGNAL, decide }));
   await lab.all.time.pass(20_000);
   expect(await lab.states()).toBe("drained,open");
+});
+
+test("a drain backs off for a minute at most after a long pass, and for 15 s from a failed key", async () => {
+  using idle = spyOn(MoveJob.prototype, "idle");
+  const lab = await Lab.start();
+  await lab.fill(1, 50_000);
+  lab.pools.chooser.choose = (sets, { bucket }) =>
+    bucket === "bucket"
+      ? Promise.reject(new QuorumError("StorageFull", "full"))
+      : Promise.resolve(sets[1] as ErasureSet);
+  await lab.do(drain(lab.all.store(1), lab.pool(0), "drain"));
+  await lab.all.time.pass(120_000);
+  const [set] = lab.pool(0).sets as [ErasureSet];
+  const last = idle.mock.contexts.findLastIndex((job) => (job as MoveJob).set === set);
+  const [job, [status]] = [idle.mock.contexts[last] as MoveJob, present(idle.mock.calls[last], "a call")];
+  expect(status.failed[0]?.attempts).toBeGreaterThan(3);
+  expect((status.failed[0]?.retryMs ?? Number.NaN) - set.clock.nowMs()).toBeLessThanOrEqual(15_000);
+  const endedMs = set.clock.nowMs() - 61_000;
+  expect(job.due({ ...status, startedMs: endedMs - 3_600_000, endedMs })).toBe(status.id);
 });
 
 test("the leftover of a removal does not hold up a drain, although every pass meets an outage", async () => {
