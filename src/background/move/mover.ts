@@ -37,8 +37,8 @@ const FILES_MAX = 8;
 /** Directories that a walk reads at once. Their xl.meta files are decoded in one turn of the event loop. */
 const READ_AHEAD = 8;
 const PAUSE_MS_MAX = 15_000;
-/** The pause after a long pass. Its duration may include outages, and says little about the next one. */
-const REST_MS_MAX = 60_000;
+/** Caps the backoff after a long pass. Its duration may include outages, and says little about the next one. */
+const BACKOFF_MS_MAX = 60_000;
 const RATE_MS = 5_000;
 /** A rebalance measures the free space again after this many bytes, or after RATE_MS. */
 const MEASURE_BYTES = 16 * MIB;
@@ -118,8 +118,9 @@ export class MoveJob implements Job {
     if (this.isRebalanceSource) return null;
     // While a drain waits for an upload or a drive, the set is not walked all the time.
     const { idlePasses, idleSinceMs } = recordIn(status, id);
-    const restMs = Math.min(REST_MS_MAX, 2 * (status.endedMs - status.startedMs));
-    const pauseMs = idlePasses === 0 ? 0 : Math.max(restMs, Math.min(PAUSE_MS_MAX, (status.endedMs - idleSinceMs) / 4));
+    const backoffMs = Math.min(BACKOFF_MS_MAX, 2 * (status.endedMs - status.startedMs));
+    const pauseMs =
+      idlePasses === 0 ? 0 : Math.max(backoffMs, Math.min(PAUSE_MS_MAX, (status.endedMs - idleSinceMs) / 4));
     return hasPassed(pauseMs, status.endedMs, this.set.clock.nowMs()) ? id : null;
   }
 

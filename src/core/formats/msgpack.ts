@@ -492,6 +492,7 @@ export class MsgpackReader {
     return this.#piece(start, this.offset);
   }
 
+  /** Skips `count` values of any kind, without allocating. */
   skipValues(count: number): void {
     for (let left = count; left > 0; left--) left += this.#skipOne();
   }

@@ -28,7 +28,7 @@ import { type MergedVersion, versionName } from "../protocol/merge-versions.ts";
 import { readKeyUnreported } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { isInDoubt, resolveDoubt } from "../protocol/resolve-doubt.ts";
-import { shardSources, storedParts } from "../protocol/shard-sources.ts";
+import { shardSources, storedParts, versionOn } from "../protocol/shard-sources.ts";
 import type { HealOutcome, LostVersion } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { ReadPin } from "../set/read-pin.ts";
@@ -185,7 +185,7 @@ async function lacksOnlyMetadata(
 ): Promise<boolean> {
   const { header, holders, copies } = version;
   if (holders.includes(position) || !copies.includes(position)) return false;
-  const copy = present(reading.metas[position]?.find(header.versionId), "the drive's copy");
+  const copy = versionOn(reading, version, position);
   const [own, body] = [decodedVersion(copy), bodyOn(reading, version, holders[0] as number)];
   if (own.type !== 1 || body.type !== 1 || own.dataDir !== body.dataDir) return false;
   const hasSameData =

@@ -3,6 +3,8 @@
  * row of the key index adds to. The ranges of the histograms have MinIO's names. Sizes are those that clients sent, in
  * bytes.
  */
+import { NULL_VERSION_ID } from "../xl-meta/uuid.ts";
+
 export const SUM = { objects: 0, versions: 1, deleteMarkers: 2, bytes: 3, sizes: 10, versionCounts: 30 } as const;
 
 const KIB = 1024;
@@ -71,7 +73,7 @@ export function countsOf(versions: readonly CountedVersion[]): number[] {
     for (const version of versions) if (!version.isDeleteMarker && rangeOf(version.sizeBytes) === range) inRange++;
     add(counts, SUM.sizes + range, inRange);
   }
-  const isUnversioned = versions.length === 1 && latest.versionId === "null";
+  const isUnversioned = versions.length === 1 && latest.versionId === NULL_VERSION_ID;
   const many = COUNT_RANGES.findIndex(([, below]) => versions.length < below);
   add(counts, SUM.versionCounts + (isUnversioned ? 0 : Math.max(1, many)), 1);
   return counts;
