@@ -30,10 +30,16 @@ export interface Version extends Labels {
 }
 export type Versions = readonly Version[];
 
+export interface Patch {
+  readonly id: string;
+  readonly writeStamp: Stamp;
+  readonly set: Partial<Version>;
+}
+
 export type Change =
   | { readonly kind: "put"; readonly version: Version }
   | { readonly kind: "remove"; readonly ids: readonly string[] }
-  | { readonly kind: "patch"; readonly id: string; readonly writeStamp: Stamp; readonly set: Partial<Version> }
+  | { readonly kind: "patch"; readonly patches: readonly Patch[] }
   | { readonly kind: "replace"; readonly versions: Versions };
 
 export interface Held {
@@ -72,17 +78,18 @@ export interface Fenced {
 /** The code remembers sixteen. With fewer, short runs exceed the limit. */
 const ACCEPTED_MAX = 4;
 
-/** Null: no version that the change names is there. */
-function applied(versions: Versions, change: Change): Versions | null {
+/** Null: no version that a removal names is there, or not every version that a patch names. */
+function applied(versions: Versions, change: Change, plant: Plant | null): Versions | null {
   if (change.kind === "replace") return change.versions;
   if (change.kind === "put") return [change.version, ...versions.filter(({ id }) => id !== change.version.id)];
   if (change.kind === "remove") {
     const left = versions.filter(({ id }) => !change.ids.includes(id));
     return left.length === versions.length ? null : left;
   }
-  const found = versions.find(({ id }) => id === change.id);
-  if (found?.writeStamp !== change.writeStamp) return null;
-  return versions.map((version) => (version === found ? { ...found, ...change.set } : version));
+  const patchOf = (version: Version): Patch | undefined =>
+    change.patches.find(({ id, writeStamp }) => id === version.id && writeStamp === version.writeStamp);
+  if (versions.filter(patchOf).length < (plant === "patch-of-some" ? 1 : change.patches.length)) return null;
+  return versions.map((version) => ({ ...version, ...patchOf(version)?.set }));
 }
 
 export class Drive {
@@ -113,7 +120,7 @@ export class Drive {
     if (this.accepted.includes(terms.stamp)) return { vote: "accepted", highest };
     if (terms.settles.includes(this.cur.stamp)) this.prev = null;
     const refusal = this.refusal(terms, highest) ?? (this.hasOnlySome(change) ? "prior" : null);
-    const versions = refusal === null ? applied(this.cur.versions, change) : null;
+    const versions = refusal === null ? applied(this.cur.versions, change, this.plant) : null;
     if (versions !== null) this.accept({ stamp: terms.stamp, versions }, terms);
     else if (this.plant !== "refusal-not-kept") this.promised = Math.max(this.promised, terms.stamp);
     return { vote: refusal ?? (versions === null ? "missing" : "accepted"), highest };
@@ -187,7 +194,7 @@ export class Drive {
     const newest = this.plant === "help-passes-removal" ? this.last : this.promised;
     if ((this.fenced !== fence || newest > fence) && this.plant !== "help-late") return false;
     if (this.cur.stamp > stamp || this.prev !== null || this.hasOnlySome(change)) return false;
-    const versions = applied(this.cur.versions, change);
+    const versions = applied(this.cur.versions, change, this.plant);
     if (versions !== null) this.accept({ stamp, versions });
     return versions !== null;
   }

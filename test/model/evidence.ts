@@ -93,6 +93,12 @@ export function evidenceOf({ plant }: Setting, state: State, doubt: State): "set
   const isOutlived = (version: Version): boolean =>
     own.some((held) => held.id === version.id && follows(held, version));
   if (put.length > 0 && put.every(isOutlived)) return "settled";
+  // A later change of one version says nothing of the others. The operation's own stamp in one of them does.
+  const isPatched = (version: Version): boolean =>
+    plant === "one-later-patch"
+      ? isOutlived(version)
+      : version.changed === stamp && own.some((v) => isSame(v, version));
+  if (put.some(isPatched) && plant !== "patched-one-ignored") return "settled";
   if (allOf(state).some(({ id }) => removed.includes(id))) return "not";
   return removed.length > 0 && state.promised >= stamp ? "absent" : "not";
 }

@@ -35,7 +35,7 @@ export function* keepUnchanged(
 function names(change: Change, id: string): boolean {
   if (change.kind === "replace") return false;
   if (change.kind === "remove") return change.ids.includes(id);
-  return (change.kind === "put" ? change.version.id : change.id) === id;
+  return change.kind === "put" ? change.version.id === id : change.patches.some((patch) => patch.id === id);
 }
 
 export class FencedSet {

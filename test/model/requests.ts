@@ -3,7 +3,7 @@
  * src/erasure/pools/optimistic-removal.ts.
  */
 import { type Action, type KeyOperation, NOTHING } from "../sim/cluster/key-history.ts";
-import type { Stamp, Version } from "./drive.ts";
+import type { Patch, Stamp, Version } from "./drive.ts";
 import { agreeing, copiesOf, hasShards, majority, pickVersion, quorumOf, type Reading } from "./evidence.ts";
 import { readKey, readRound } from "./read.ts";
 import { patchBetween } from "./resolve.ts";
@@ -35,15 +35,22 @@ function* change(by: Coordinator, action: Write): Steps<Outcome> {
   return ending === "committed" ? "ok" : ending === "unknown" ? ending : "failed";
 }
 
+/** The ids that a request names. None: it is about the latest version. */
+function namedBy(action: Write): readonly string[] {
+  if (action.kind === "remove") return [action.id, ...(action.also ?? [])];
+  return action.kind === "tag" ? (action.ids ?? []) : [];
+}
+
 /** `only`: no other version may be changed. */
 function* writeOnRead(by: Coordinator, action: Write, only?: Version): Steps<Outcome> {
   for (let readings = 0; readings < READINGS_MAX; readings++) {
     const reading = yield* readKey(by, false);
     if (reading === null) return "failed";
-    const current = pickVersion(reading, action.kind === "remove" ? action.id : null);
+    const [first = null, ...more] = namedBy(action);
+    const current = pickVersion(reading, first);
     if (current === "undecided" || (only !== undefined && (current ?? only).writeStamp !== only.writeStamp))
       return "failed";
-    const others = action.kind === "remove" ? (action.also ?? []).map((id) => pickVersion(reading, id)) : [];
+    const others = more.map((id) => pickVersion(reading, id));
     if (others.includes("undecided")) return "failed";
     const plan = others.includes(undefined) ? null : planOf(by, action, reading, current);
     if (plan === null) return "refused";
@@ -79,13 +86,18 @@ function planOf(by: Coordinator, action: Write, reading: Reading | null, current
     return { ...usual, removes: ids, isPlain, changeAt: () => ({ kind: "remove", ids }) };
   }
   if (action.kind === "tag") {
-    if (current === undefined || current.content === 0) return null;
-    const from = (position: number): Version => {
-      const own = reading?.views[position]?.find(({ writeStamp }) => writeStamp === current.writeStamp);
-      return by.world.plant === "patch-on-old-metadata" ? current : (own ?? current);
+    if (current === undefined) return null;
+    const named = action.ids?.map((id) => pickVersion(reading as Reading, id) as Version) ?? [current];
+    if (named.some(({ content }) => content === 0)) return null;
+    const patchOf = (version: Version, changed: Stamp, position: number): Patch => {
+      const own = reading?.views[position]?.find(({ writeStamp }) => writeStamp === version.writeStamp);
+      const from = by.world.plant === "patch-on-old-metadata" ? version : (own ?? version);
+      return patchBetween(from, { ...version, [action.name]: action.value, changed });
     };
-    const next = { ...current, [action.name]: action.value };
-    return { ...usual, changeAt: (changed, position) => patchBetween(from(position), { ...next, changed }) };
+    return {
+      ...usual,
+      changeAt: (changed, at) => ({ kind: "patch", patches: named.map((version) => patchOf(version, changed, at)) }),
+    };
   }
   if (action.kind === "put" && action.over !== null && action.over !== (current?.content ?? 0)) return null;
   const [content, k] = action.kind === "put" ? [action.content, by.world.pick(classes)] : [0, 0];

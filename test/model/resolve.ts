@@ -2,7 +2,7 @@
  * How a coordinator decides the newest operation in doubt (docs/protocol.md §3.4). The code is
  * src/erasure/protocol/resolve-doubt.ts and src/erasure/protocol/roll-forward.ts.
  */
-import type { Change, Fenced, Held, Stamp, State, Version } from "./drive.ts";
+import type { Change, Fenced, Held, Patch, Stamp, State, Version } from "./drive.ts";
 import {
   areSame,
   changeOf,
@@ -161,20 +161,25 @@ function* rollForward(by: Coordinator, { fence, stamp, able, wanted, changeFor }
   return false;
 }
 
-/** The change that gives a drive what the operation gave its holder. Null: it brought several versions. */
+/** The change that gives a drive what the operation gave its holder. Null: it is a heal of several versions. */
 function derivedChange({ world }: Coordinator, doubt: State, helped: State): Change | null {
   const { put, removed } = changeOf(doubt);
   const [version] = put;
   if (version === undefined) return removed.length === 0 ? null : { kind: "remove", ids: removed };
-  if (put.length > 1) return null;
-  const before = doubt.prev?.versions.find(({ writeStamp }) => writeStamp === version.writeStamp);
-  if (before === undefined) return { kind: "put", version };
-  const own = helped.versions.find(({ writeStamp }) => writeStamp === version.writeStamp);
-  return patchBetween(world.plant === "help-patches-the-holder" ? before : (own ?? before), version);
+  const patches = put.flatMap((next) => {
+    const isIt = ({ writeStamp }: Version): boolean => writeStamp === next.writeStamp;
+    const [before, own] = [doubt.prev?.versions.find(isIt), helped.versions.find(isIt)];
+    if (before === undefined) return [];
+    return [patchBetween(world.plant === "help-patches-the-holder" ? before : (own ?? before), next)];
+  });
+  if (patches.length === 0) return put.length > 1 ? null : { kind: "put", version };
+  const isPatch = patches.length === put.length && (put.length === 1 || put.every((v) => v.changed === doubt.stamp));
+  if (!isPatch) return null;
+  return { kind: "patch", patches: world.plant === "help-patches-one" ? patches.slice(0, 1) : patches };
 }
 
 /** Names only what differs. */
-export function patchBetween(from: Version, { id, writeStamp, changed, tag, note }: Version): Change {
+export function patchBetween(from: Version, { id, writeStamp, changed, tag, note }: Version): Patch {
   const set = { changed, ...(tag === from.tag ? {} : { tag }), ...(note === from.note ? {} : { note }) };
-  return { kind: "patch", id, writeStamp, set };
+  return { id, writeStamp, set };
 }

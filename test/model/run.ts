@@ -31,13 +31,14 @@ const SPARE_SHAPES: readonly Shape[] = [
 ];
 const KINDS = ["get", "get", "put", "put on a condition", "tag", "remove", "remove plainly", "mark", "heal"] as const;
 type Kind = (typeof KINDS)[number] | "fence" | "rewrite";
-/** Runs from these seeds on have several pools, batched removals, spare shards, given times, and two sets. */
+/** From these seeds on: several pools, batched removals, spare shards, given times, two sets, batched patches. */
 export const FIRST_SEED = {
   pools: 1_000_001,
   batches: 2_000_001,
   spare: 3_000_001,
   times: 4_000_001,
   twoSets: 5_000_001,
+  patches: 6_000_001,
 } as const;
 /** Writes whose outcome is not known. With more, the search for an order can take minutes. */
 const OPEN_WRITES_MAX = 5;
@@ -70,6 +71,7 @@ class Run {
       this.kinds = ["put", "put", "remove", "remove", ...this.kinds.slice(0, 3)];
       this.versioning = 1;
     }
+    if (world.shape.hasPatchBatches === true) this.kinds = ["get", "get", "tag", "tag", "tag", ...this.kinds.slice(3)];
     if (world.shape.hasGivenTimes === true) this.kinds = [world.pick(["rewrite", "put"] as const), ...this.kinds];
     const [death, cut, lag] = [world.pick([0, 0, 0.2]), world.pick([0, 0.2, 0.5]), world.pick([0.1, 0.3, 0.5])];
     this.faults = { death, cut, lag, skewMs: world.pick([0, 20, 500]) };
@@ -83,6 +85,10 @@ class Run {
   /** Something that a drive has, so that conditions often hold. */
   private someVersion(): { readonly id: string; readonly content: number } {
     return this.world.pick(this.world.drives).read().versions[0] ?? { id: "null", content: 0 };
+  }
+
+  private heldIds(): readonly string[] {
+    return [...new Set(this.world.drives.flatMap((drive) => drive.read().versions.map(({ id }) => id)))];
   }
 
   /** The null version is often given the same time again. Different ids never share one. */
@@ -102,19 +108,17 @@ class Run {
         const over = kind === "put" ? null : this.someVersion().content;
         return { kind: "put", id, content: ++this.numbers, over, ...this.aged(id) };
       }
-      case "tag":
-        return { kind, name: world.pick(["tag", "note"] as const), value: ++this.numbers };
+      case "tag": {
+        const name = world.pick(["tag", "note"] as const);
+        const ids = world.shape.hasPatchBatches === true ? this.heldIds().filter(() => world.chance(0.6)) : [];
+        return { kind, name, value: ++this.numbers, ...(ids.length > 0 ? { ids } : {}) };
+      }
       case "remove": {
         const { id, content } = this.someVersion();
         if (world.shape.hasBatches === true) {
-          const ids = new Set(world.drives.flatMap((drive) => drive.read().versions.map((version) => version.id)));
-          return {
-            kind,
-            id,
-            also: [...ids].filter((one) => one !== id && world.chance(0.6)),
-            isPlain: false,
-            over: null,
-          };
+          const share = world.shape.hasPatchBatches === true ? 0.1 : 0.6;
+          const also = this.heldIds().filter((one) => one !== id && world.chance(share));
+          return { kind, id, also, isPlain: false, over: null };
         }
         return { kind, id, isPlain: false, over: world.chance(0.5) ? content : null };
       }
@@ -216,12 +220,14 @@ function* then(steps: Steps<void>, next: () => void): Steps<void> {
 }
 
 export function runModel(seed: number, plant: Plant | null = null, isTraced = false): Verdict {
-  if (seed >= FIRST_SEED.twoSets) return { ...runTwoSets(seed, plant, isTraced), history: [] };
-  const hasBatches = seed >= FIRST_SEED.batches && seed < FIRST_SEED.spare;
+  const hasPatchBatches = seed >= FIRST_SEED.patches;
+  if (seed >= FIRST_SEED.twoSets && !hasPatchBatches) return { ...runTwoSets(seed, plant, isTraced), history: [] };
+  const hasBatches = hasPatchBatches || (seed >= FIRST_SEED.batches && seed < FIRST_SEED.spare);
   const hasOtherPools = seed >= FIRST_SEED.batches ? seed % 4 === 0 : seed >= FIRST_SEED.pools;
-  const hasGivenTimes = seed >= FIRST_SEED.times;
-  const shapes = seed < FIRST_SEED.spare || (hasGivenTimes && seed % 5 < 3) ? SHAPES : SPARE_SHAPES;
-  const shape = { ...(shapes[seed % shapes.length] as Shape), hasOtherPools, hasBatches, hasGivenTimes };
+  const hasGivenTimes = hasPatchBatches ? seed % 7 === 0 : seed >= FIRST_SEED.times;
+  const shapes = seed < FIRST_SEED.spare || (seed >= FIRST_SEED.times && seed % 5 < 3) ? SHAPES : SPARE_SHAPES;
+  const features = { hasOtherPools, hasBatches, hasPatchBatches, hasGivenTimes };
+  const shape = { ...(shapes[seed % shapes.length] as Shape), ...features };
   const world = new World(seed, shape, plant, isTraced);
   const run = new Run(world);
   const gapMs = world.pick([2, 20, 100]);

@@ -19,6 +19,8 @@ export interface Shape {
   readonly hasOtherPools?: boolean;
   /** A removal may name several versions. */
   readonly hasBatches?: boolean;
+  /** So may a change of metadata. */
+  readonly hasPatchBatches?: boolean;
   /** Puts and delete markers may be given a time, and versions are written again with theirs. */
   readonly hasGivenTimes?: boolean;
   /** How many drives beyond its data shards a new version must reach to commit in one round. Default: none. */

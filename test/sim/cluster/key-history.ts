@@ -28,8 +28,8 @@ export type Action =
   | { readonly kind: "get"; readonly id: string | null }
   /** `over`: only over that content (If-Match, appends; 0 = If-None-Match). null = whatever is there. */
   | ({ readonly kind: "put"; readonly id: string; readonly content: Content; readonly over: Content | null } & Aged)
-  /** Metadata of the latest version. */
-  | { readonly kind: "tag"; readonly name: "tag" | "note"; readonly value: number }
+  /** Metadata of the latest version, or of all of `ids` in one step, and only if all are there. */
+  | { readonly kind: "tag"; readonly name: "tag" | "note"; readonly value: number; readonly ids?: readonly string[] }
   | ({ readonly kind: "mark"; readonly id: string } & Aged)
   /**
    * `over`: only if the version has that content. `isPlain`: a DELETE without conditions in a bucket without versions.
@@ -85,10 +85,12 @@ function after({ action, outcome, seen }: KeyOperation, state: State): State | n
       if (!isOk) return state;
       return becomes(withVersion(versions, { ...NOTHING, id, content, age }));
     }
-    case "tag":
-      if ((latest.content !== 0) !== isOk) return null;
+    case "tag": {
+      const named = action.ids?.map((id) => versions.find((version) => version.id === id) ?? NOTHING) ?? [latest];
+      if (named.every(({ content }) => content !== 0) !== isOk) return null;
       if (!isOk) return state;
-      return becomes([{ ...(versions[0] as Version), [action.name]: action.value }, ...versions.slice(1)]);
+      return becomes(versions.map((one) => (named.includes(one) ? { ...one, [action.name]: action.value } : one)));
+    }
     case "mark":
       return becomes(withVersion(versions, { ...NOTHING, id: action.id, age: action.age }));
     case "remove": {
