@@ -37,7 +37,9 @@ export class RangeComparison {
       // Each drive returns a range of its own length. The shortest one is covered by all drives.
       const ends = first.flatMap(({ last }) => (last === null ? [] : [last])).sort(compareKeys);
       const last = ends[0] ?? null;
-      const keys = await this.differing({ bucket, after, last, limit: Number.MAX_SAFE_INTEGER });
+      const isSameRange = first.every((one) => one.last === last);
+      const range = { bucket, after, last, limit: Number.MAX_SAFE_INTEGER };
+      const keys = await this.differing(range, isSameRange ? first : null);
       if (keys === null) return false;
       for (const key of keys) {
         await this.pass.pace(1);
@@ -48,8 +50,12 @@ export class RangeComparison {
     }
   }
 
-  private async differing(range: IndexRangeRequest): Promise<readonly string[] | null> {
-    const hashed = await this.query(range, false);
+  /** `known`: the drives' hashes of the range, if the caller has them. */
+  private async differing(
+    range: IndexRangeRequest,
+    known: readonly IndexRangeResponse[] | null,
+  ): Promise<readonly string[] | null> {
+    const hashed = known ?? (await this.query(range, false));
     if (hashed === null) return null;
     this.ranges++;
     if (hashed.every(({ hash, keys }) => hash === hashed[0]?.hash && keys === hashed[0].keys)) return [];

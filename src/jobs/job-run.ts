@@ -4,6 +4,7 @@
  */
 import { forEachLimit } from "../core/map-limit.ts";
 import { messageOf } from "../core/message-of.ts";
+import { Pace } from "../core/pace.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import type { Clock } from "../sys/clock.ts";
 import { forgetFailure, noteFailure, untilRetry } from "./failed-keys.ts";
@@ -36,6 +37,7 @@ export async function runOnce(job: PassJob, deps: Pick<JobRunDeps, "signal" | "o
 export class JobRun implements Pass {
   readonly signal: AbortSignal;
   private readonly clock: Clock;
+  private readonly slices: Pace;
   private deadline: Deadline | null = null;
   private checkpointMs: number;
   private savedMs: number;
@@ -48,6 +50,7 @@ export class JobRun implements Pass {
   ) {
     this.signal = deps.signal;
     this.clock = job.set.clock;
+    this.slices = new Pace(this.clock);
     this.checkpointMs = this.savedMs = this.clock.elapsedMs();
   }
 
@@ -56,6 +59,8 @@ export class JobRun implements Pass {
     signal.throwIfAborted();
     const floor = deadline === null ? NO_FLOOR : floorOf(deadline, status, this.clock.nowMs());
     await this.deps.throttle?.take(operations, bytes, signal, floor);
+    // At full speed over cached data nothing else waits, and a job would occupy the event loop until a cache miss.
+    await this.slices.pause();
     status.operations += operations;
     status.bytes += bytes;
   }
