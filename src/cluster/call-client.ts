@@ -8,6 +8,7 @@ import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import { MsgpackWriter } from "../core/formats/msgpack.ts";
 import { DriveError, type DriveOutcome, type DriveState } from "../storage/drive/drive.ts";
+import type { WriteProgress } from "../storage/drive/stall-detector.ts";
 import { WAIT_MS } from "../storage/drive/wait-limits.ts";
 import { untilNextTick } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
@@ -85,6 +86,7 @@ export class CallClient implements LinkUser {
   private isDrained = false;
   private stopHeartbeat: () => void = () => undefined;
   private states: readonly DriveState[] = [];
+  private progress: readonly WriteProgress[] = [];
   private reason = "";
 
   constructor(
@@ -118,6 +120,11 @@ export class CallClient implements LinkUser {
     if (!this.link.isOpen) return "faulty";
     if (this.isUnresponsive) return "suspect";
     return this.states[drive] ?? "faulty";
+  }
+
+  /** As of the last heartbeat. */
+  progressOf(drive: number): WriteProgress {
+    return this.progress[drive] ?? "ok";
   }
 
   /** Sends a call. `drive`: the peer's number for the drive. `endpoint`: its name in errors; "" = none. */
@@ -223,6 +230,7 @@ export class CallClient implements LinkUser {
 
   private onPong(message: Heartbeat): void {
     this.states = message.states;
+    this.progress = message.progress;
     this.options.onHeartbeat?.(message, this.pingedMs);
   }
 

@@ -324,8 +324,10 @@ export class DriveService implements LinkUser, Responder {
   }
 
   private sendPong(): void {
-    const states = this.options.self.drives.map(({ state }) => state);
-    heartbeat.write(this.fields, { states, nowMs: this.options.clock.nowMs() });
+    const { drives } = this.options.self;
+    const states = drives.map(({ state }) => state);
+    const progress = drives.map((drive) => drive.progress ?? "ok");
+    heartbeat.write(this.fields, { states, nowMs: this.options.clock.nowMs(), progress });
     this.send(FRAME.pong, 0, 0);
   }
 

@@ -3,10 +3,11 @@
  * heartbeat in response to each ping.
  */
 import type { DriveState } from "../storage/drive/drive.ts";
+import { WRITE_PROGRESS, type WriteProgress } from "../storage/drive/stall-detector.ts";
 import { DRIVE_STATES } from "./wire/drive-error-shape.ts";
 import { count, list, mapOf, oneOf, record, type Shape, text } from "./wire/shape.ts";
 
-export const PROTOCOL_VERSION = 7;
+export const PROTOCOL_VERSION = 8;
 
 export interface DriveStatus {
   readonly id: string;
@@ -67,6 +68,8 @@ export interface Heartbeat {
   readonly states: readonly DriveState[];
   /** The node's clock: ms since 1970. */
   readonly nowMs: number;
+  /** In the order of the hello. */
+  readonly progress: readonly WriteProgress[];
 }
 
 const driveState: Shape<DriveState> = oneOf(DRIVE_STATES);
@@ -80,7 +83,11 @@ const poolFacts = record<PoolFacts>(
   },
   { argument: "", hosts: [], need: "unknown" },
 );
-export const heartbeat: Shape<Heartbeat> = record<Heartbeat>({ states: list(driveState), nowMs: count });
+export const heartbeat: Shape<Heartbeat> = record<Heartbeat>({
+  states: list(driveState),
+  nowMs: count,
+  progress: list(oneOf(WRITE_PROGRESS)),
+});
 export const hello: Shape<Hello> = record<Hello>({
   version: count,
   drives: list(record<DriveStatus>({ id: text, endpoint: text, state: driveState })),

@@ -2,6 +2,7 @@
  * RemoteDrive: a drive of another node. Its calls are those in the tables of drive-calls.ts, sent over the node's two
  * connections: object data on one, everything else on the other, so that no small call waits behind a large one.
  */
+
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import { Semaphore } from "../core/semaphore.ts";
@@ -29,6 +30,7 @@ import {
   forwarding,
   MAINTENANCE_CALLS,
 } from "../storage/drive/drive-calls.ts";
+import type { WriteProgress } from "../storage/drive/stall-detector.ts";
 import type { CallClient, Request } from "./call-client.ts";
 import type { Lanes } from "./node-calls.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./wire/call-shapes.ts";
@@ -102,6 +104,9 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   }
   get isUnresponsive(): boolean {
     return this.lanes.calls?.isUnresponsive !== false || this.lanes.data?.isUnresponsive !== false;
+  }
+  get progress(): WriteProgress {
+    return this.lanes.calls?.progressOf(this.number) ?? "ok";
   }
 
   override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): Result {

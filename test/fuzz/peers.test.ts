@@ -209,7 +209,9 @@ fuzz("answers of another node", {
         },
       }),
     ),
-    frameOf({ kind: FRAME.pong, number: 0 }, (to) => heartbeat.write(to, { states: ["ok", "faulty"], nowMs: 1 })),
+    frameOf({ kind: FRAME.pong, number: 0 }, (to) =>
+      heartbeat.write(to, { states: ["ok", "faulty"], nowMs: 1, progress: ["ok", "slow"] }),
+    ),
     frameOf({ kind: FRAME.refusal, number: 1 }, (to) => {
       to.str("words");
       to.mapHeader(1);

@@ -50,6 +50,7 @@ export interface RoundPlace {
   readonly drives?: readonly (Pick<Drive, "isUnresponsive"> | null)[];
   readonly lateness: Lateness;
   readonly clock: Clock;
+  isStalled?(position: number): boolean;
 }
 
 /** Receives the responses that arrive after the round has ended. */
@@ -168,6 +169,7 @@ export class CommitRound implements GraceWaiter, Watched {
     const isUnresponsive = drives?.[position]?.isUnresponsive === true;
     const ms = before.onResponded === onResponded && !isUnresponsive ? before.ms + STRAGGLER_POLL_MS : 0;
     this.stalls.set(position, { onResponded, ms });
+    if (!isUnresponsive && this.place.isStalled?.(position) === true) return true;
     return ms >= WAIT_MS.spare || (ms >= 2 * STRAGGLER_POLL_MS && lateness.isHanging(position));
   }
 

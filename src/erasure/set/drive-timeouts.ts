@@ -29,8 +29,8 @@ export class DriveTimeouts {
 
   /**
    * For a set of `size` drives, of which `parity` may be missing. A call is abandoned between `limitMs` and 1.25 *
-   * `limitMs`. `isUnresponsive`: whether the node of the drive at a position is missing heartbeats; null = all drives
-   * are local.
+   * `limitMs`. `isUnresponsive`: whether the node of the drive at a position is missing heartbeats, or reports in them
+   * that the drive is stalled; null = all drives are local.
    */
   constructor(
     size: number,

@@ -159,20 +159,12 @@ export class ErasureSet {
       ? (position: number): boolean => drives[position]?.isUnresponsive === true
       : null;
     this.readTimeout = new DriveTimeouts(drives.length, standardParity, resources.clock, WAIT_MS.read, isUnresponsive);
-    this.writeTimeout = new DriveTimeouts(
-      drives.length,
-      standardParity,
-      resources.clock,
-      WAIT_MS.transfer,
-      isUnresponsive,
-    );
-    this.stepTimeout = new DriveTimeouts(
-      drives.length,
-      standardParity,
-      resources.clock,
-      WAIT_MS.commit,
-      isUnresponsive,
-    );
+    const takesNoWrites =
+      isUnresponsive && ((position: number) => isUnresponsive(position) || this.isStalled(position));
+    const writeTimeouts = (limitMs: number): DriveTimeouts =>
+      new DriveTimeouts(drives.length, standardParity, resources.clock, limitMs, takesNoWrites);
+    this.writeTimeout = writeTimeouts(WAIT_MS.transfer);
+    this.stepTimeout = writeTimeouts(WAIT_MS.commit);
     const nodes = [...Map.groupBy(this.byNode, (position) => failureDomainOf(drives[position])).values()];
     this.nodes = nodes.length > 1 ? nodes : [];
     this.distributions = drives.map((_, start) => distributionFrom(start, drives.length));
@@ -206,7 +198,14 @@ export class ErasureSet {
     return storageClass === "REDUCED_REDUNDANCY" ? this.reducedParity : this.standardParity;
   }
 
-  /** True while a change sent to the drive is overdue, or its node is missing heartbeats. */
+  /** Whether its owner reports the drive as stalled. If parity cannot replace all slow drives, the cause is load. */
+  isStalled(position: number): boolean {
+    if (this.drives[position]?.progress !== "stalled") return false;
+    const slow = this.drives.filter((drive) => (drive?.progress ?? "ok") !== "ok" || drive?.isUnresponsive === true);
+    return slow.length <= this.standardParity;
+  }
+
+  /** True while a change sent to the drive is overdue, or its node is missing heartbeats or reports it as stalled. */
   isHanging(position: number): boolean {
     return (
       this.lateness.isHanging(position) || this.stepTimeout.isHanging(position) || this.writeTimeout.isHanging(position)

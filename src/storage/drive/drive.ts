@@ -13,6 +13,7 @@ import type { QueueEntry, QueueRange, QueueSummary } from "../xl-meta/outbox-que
 import type { XlMeta } from "../xl-meta/xl-meta.ts";
 import type { XlHeader } from "../xl-meta/xl-meta-header.ts";
 import type { IndexListRequest, IndexPage } from "./index-page.ts";
+import type { WriteProgress } from "./stall-detector.ts";
 import type { BucketUsage } from "./usage.ts";
 
 export type DriveErrorCode =
@@ -124,19 +125,22 @@ export interface SingleVersion {
   /** The id of the version if its data are inline, else null. */
   readonly inlineVersion: string | null;
 }
+export interface PatchChange {
+  readonly kind: "patch";
+  readonly versionId: string;
+  /** `XlHeader.writeStamp` of the version. A drive that has another write of this id refuses the change. */
+  readonly writeStamp: Stamp;
+  readonly metaUsr: ReadonlyMap<string, string | null>;
+  readonly metaSys: ReadonlyMap<string, Uint8Array | null>;
+}
 export type Change =
   | PutChange
   | { readonly kind: "delete-version"; readonly versionId: string }
   /** Distinct ids. A drive that has only some of these versions refuses the change as "prior". */
   | { readonly kind: "delete-versions"; readonly versionIds: readonly string[] }
-  | {
-      readonly kind: "patch";
-      readonly versionId: string;
-      /** `XlHeader.writeStamp` of the version. A drive that has another write of this id refuses the change. */
-      readonly writeStamp: Stamp;
-      readonly metaUsr: ReadonlyMap<string, string | null>;
-      readonly metaSys: ReadonlyMap<string, Uint8Array | null>;
-    }
+  | PatchChange
+  /** Distinct ids. A drive applies all of them, or refuses the change as "missing". */
+  | { readonly kind: "patch-versions"; readonly patches: readonly PatchChange[] }
   /**
    * Used by heals: replaces the whole xl.meta, or removes it if no version is left. The data directories in `dataDirs`
    * are taken from the staged data of `op`.
@@ -450,6 +454,8 @@ export interface Drive extends DriveCalls {
   readonly state: DriveState;
   /** True while the drive's node is missing heartbeats. Absent for a local drive. */
   readonly isUnresponsive?: boolean;
+  /** Advisory: how the drive keeps up with commits, as its owner sees it. */
+  readonly progress?: WriteProgress;
   /** The same object for all drives of one peer. Absent for a local drive. */
   readonly node?: DriveNode;
   /** The failure domain of a remote drive: the name of its machine, or "" for this one. Default: its `node`. */

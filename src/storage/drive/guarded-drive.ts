@@ -40,6 +40,7 @@ import {
   forwarding,
   MAINTENANCE_CALLS,
 } from "./drive-calls.ts";
+import { StallDetector, type WriteProgress } from "./stall-detector.ts";
 import { WAIT_MS } from "./wait-limits.ts";
 
 const SUSPECT_AFTER = 3;
@@ -49,6 +50,9 @@ const IN_FLIGHT_MAX = 1_024;
 
 /** Calls whose result is or contains a KeyState. */
 const SHOWS_STATE: ReadonlySet<CallName> = new Set(["read", "fence", "readWithChildren"]);
+
+/** Calls that wait for the commit log. A frozen file system still serves the others from memory. */
+const LOGGED: ReadonlySet<string> = new Set<CallName>(["commit", "fence", "rollBack", "rollForward", "precommit"]);
 
 function markIncomplete(outcome: DriveOutcome<unknown>): DriveOutcome<unknown> {
   if (!outcome.ok) return outcome;
@@ -99,6 +103,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private overdue = 0;
   private readonly deadlineMs: number;
   private readonly watch: DeadlineWatch;
+  private readonly stalls: StallDetector;
 
   /** `drive`: null = no drive is attached (drive-slot.ts). */
   constructor(
@@ -108,6 +113,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     super();
     this.deadlineMs = options.deadlineMs ?? WAIT_MS.call;
     this.watch = new DeadlineWatch((ms, run) => options.clock.after(ms, run), this.deadlineMs);
+    this.stalls = new StallDetector(options.clock);
     if (drive === null) this.health = "faulty";
   }
 
@@ -119,6 +125,9 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   }
   get state(): DriveState {
     return this.health === "ok" && this.drive !== null ? this.drive.state : this.health;
+  }
+  get progress(): WriteProgress {
+    return this.stalls.progress;
   }
 
   /** For the metrics. `meanMs`: mean times of the last minute in ms, by the name of the call. */
@@ -284,6 +293,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     const call = new GuardedCommit(this, key, waiter, this.options.clock.elapsedMs());
     if (this.drive?.local?.commitNow(key, change, terms, call) !== true) return false;
     this.inFlight++;
+    this.stalls.began();
     this.watch.watch(call);
     return true;
   }
@@ -298,6 +308,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
       return response;
     }
     this.inFlight++;
+    if (LOGGED.has(what)) this.stalls.began();
     const startedMs = this.options.clock.elapsedMs();
     return new Promise((resolve, reject) => {
       const call = this.watch.begin(() => resolve(this.hung(what)));
@@ -309,6 +320,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
         (error: unknown) => {
           // The caller decides what a throw means. For an RPC from a peer it must not crash this process.
           this.inFlight--;
+          if (LOGGED.has(what)) this.stalls.ended();
           this.watch.end(call);
           reject(error);
         },
@@ -333,6 +345,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     const nowMs = this.options.clock.elapsedMs();
     this.times.note(what, nowMs - startedMs, nowMs);
     this.inFlight--;
+    if (LOGGED.has(what)) this.stalls.ended();
     this.recordOutcome(outcome.ok ? null : outcome.error);
     this.watch.end(call);
   }

@@ -7,6 +7,7 @@
 import { BucketCatalog } from "../../../src/bucket/catalog.ts";
 import type { Codec } from "../../../src/codec/native.ts";
 import type { PoolLayout } from "../../../src/config/endpoints.ts";
+import { isFulfilled } from "../../../src/core/fan-out.ts";
 import { NO_PEERS } from "../../../src/core/peers.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
@@ -124,6 +125,12 @@ export class SimulatedNode {
     const served = this.served.get(endpoint) ?? Promise.withResolvers<Drive>();
     this.served.set(endpoint, served);
     return served.promise;
+  }
+
+  /** What this node's heartbeats report of the drive. */
+  progressOf(endpoint: string): Drive["progress"] {
+    const drive = this.drive(endpoint);
+    return isFulfilled(drive) ? (Bun.peek(drive) as Drive).progress : "ok";
   }
 
   async start(): Promise<void> {
@@ -337,8 +344,9 @@ export class SimulatedCluster {
           : new Promise(() => undefined), // the process is dead
     };
     const silence = this.shape.tellsSilence === true ? { isUnresponsive: { get: () => to.isFrozen } } : {};
+    const health = { ...silence, progress: { get: () => (way.isOpen ? to.progressOf(endpoint) : "ok") } };
     return {
-      drive: (driveId) => Object.defineProperties(new TravellingDrive(driveId, endpoint, way, to.asNode), silence),
+      drive: (driveId) => Object.defineProperties(new TravellingDrive(driveId, endpoint, way, to.asNode), health),
       prepareFormat: () => Promise.resolve("the drives are formatted before"),
       readFormat: async () => {
         const answer = await network.call(from.number, to.number, async () => {

@@ -256,6 +256,29 @@ test("writers that refuse each other do not wait for a drive that hangs, and log
     expect(all.log.join()).toMatch(new RegExp(`"debug","event":"${event}","key":"bucket/k","stamp":"\\d{19}"`));
 });
 
+test.each([SMALL, LARGE])("once one node has waited for a drive that hangs, the others do not", async (body) => {
+  const all = await start();
+  all.node(4).disk.fail({ prefix: "/n4d1", effect: "hang" });
+  await all.time.finish(putBytes(all.store(1).pools, key, SMALL));
+  await all.time.pass(200);
+  for (const node of [2, 3, 4]) {
+    const beganMs = all.time.now;
+    await all.time.finish(putBytes(all.store(node).pools, `other${node}`, body));
+    expect(all.time.now - beganMs).toBeLessThan(300);
+  }
+});
+
+test("when all drives are slow, the last ones to respond do not count as stalled", async () => {
+  const all = await start();
+  for (const { number, disk, clock } of all.nodes) {
+    const resumed = clock.sleep(number === 4 ? 1_400 : 1_000);
+    for (const drive of [1, 2]) disk.fail({ prefix: `/n${number}d${drive}`, effect: () => resumed });
+  }
+  await all.time.finish(putBytes(all.store(1).pools, key, SMALL));
+  const { merged } = await all.time.finish(readKey(all.store(1).pools.allSets[0] as ErasureSet, KEY, true));
+  expect(merged.versions[0]).toMatchObject({ header: { ecN: 2 }, copies: { length: 8 } });
+});
+
 test.each([SMALL, LARGE])("a write that a resolver finishes gets spare shards without its node", async (body) => {
   const all = await start();
   const never = (): Promise<never> => new Promise(() => undefined);

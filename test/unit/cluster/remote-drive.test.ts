@@ -77,6 +77,13 @@ function served(answers: Partial<Drive>): Drive {
 const never = (): Promise<never> => new Promise(() => undefined);
 const codeOf = (outcome: DriveOutcome<unknown>): string => (outcome.ok ? "ok" : outcome.error.code);
 
+test("heartbeats report a stalled drive", async () => {
+  const { drive, clock } = await connected({ progress: "stalled" });
+  expect(drive.progress).toBe("ok");
+  await clock.pass(1_100);
+  expect(drive.progress).toBe("stalled");
+});
+
 test.each(Object.keys(EVERY_CALL) as PlainCallName[])(
   "%s arrives as it was called, and so does its response",
   async (name) => {
