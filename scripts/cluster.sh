@@ -30,10 +30,13 @@ elif [ -n "${SHORT:-}" ]; then
   lane partition freeze
 else
   lane latency
-  lane kill drain replication &
+  lane kill &
   lane outage partition odd-requests &
   lane freeze observe stuck-streams processes &
   lane known-losses
+  wait
+  # Each of these saturates two cores, and would make the others miss their time limits.
+  lane drain replication
 fi
 wait
 
