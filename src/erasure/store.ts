@@ -62,6 +62,14 @@ export interface VersionReader extends AsyncDisposable {
   stream(sink: ByteSink, offset: number, length: number): Promise<void>;
 }
 
+/** The versions of a key as one read found them, for a caller that opens many. Dispose it after its readers. */
+export interface KeyReader extends Disposable {
+  /** Like `Store.readAllVersions`. */
+  readonly versions: readonly StoredVersion[];
+  /** Opens a version as it was read. If its data have been removed since, this is `Store.openVersion`. */
+  open(versionId: string): Promise<VersionReader | null>;
+}
+
 /**
  * The shards of one part, which no reader sees before a commit. They are synced on the drives, or in memory if they are
  * inline. Disposing removes what was not committed.
@@ -129,13 +137,19 @@ export type VersionChange =
    * All of these versions must exist. One commit removes one at least, and usually all: `Committed.removed` says which.
    */
   | { readonly kind: "delete-versions"; readonly versionIds: readonly string[] }
-  | {
-      readonly kind: "patch";
-      readonly versionId: string;
-      /** null removes the key. */
-      readonly metaUsr?: ReadonlyMap<string, string | null>;
-      readonly metaSys?: ReadonlyMap<string, Uint8Array | null>;
-    };
+  | VersionPatch
+  /**
+   * All of these versions must exist. One commit patches the first few, usually all: `Committed.patched` says which.
+   */
+  | { readonly kind: "patch-versions"; readonly patches: readonly VersionPatch[] };
+
+export interface VersionPatch {
+  readonly kind: "patch";
+  readonly versionId: string;
+  /** null removes the key. */
+  readonly metaUsr?: ReadonlyMap<string, string | null>;
+  readonly metaSys?: ReadonlyMap<string, Uint8Array | null>;
+}
 
 export interface Committed {
   readonly versionId: string;
@@ -144,6 +158,8 @@ export interface Committed {
   readonly stamp: Stamp;
   /** For "delete-versions": the ids that this commit removed. */
   readonly removed?: readonly string[];
+  /** For "patch-versions": the ids that this commit patched. */
+  readonly patched?: readonly string[];
 }
 
 /** The versions of a key, as they were read under the key's lock. There are none if nothing was read. */
@@ -310,6 +326,7 @@ export interface Store {
   readAllVersions(bucket: string, key: string): Promise<readonly StoredVersion[]>;
   /** Finds a version like `readVersion`, and opens it. A delete marker opens without content. */
   openVersion(bucket: string, key: string, versionId?: string): Promise<VersionReader | null>;
+  openKey(bucket: string, key: string): Promise<KeyReader>;
   stage(request: StageRequest): Promise<Staged>;
   /**
    * Stages the stored bytes and the parts of an open version again, for a put under the same key. Returns null if the

@@ -209,7 +209,7 @@ export class VersionWrite implements Disposable {
 
   /** Throws Unreleased if the change would drop a reference to data in a tier that the tier journal does not have. */
   private requireReleased(change: VersionChange, current: StoredVersion | null, versionOf: VersionLookup): void {
-    if (change.kind === "patch") return;
+    if (change.kind === "patch" || change.kind === "patch-versions") return;
     const remotes = (change.kind === "delete-versions" ? change.versionIds : [change.versionId]).flatMap((id) => {
       const version = current?.versionId === id ? current : this.ctx.hasTiers ? versionOf(id, true) : null;
       const remote = version === null ? null : remoteDataOf(version);

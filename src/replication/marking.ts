@@ -29,7 +29,7 @@ const SETTING_ENTRIES: readonly string[] = SETTING_NAMES.flatMap((name) => SETTI
 /** Returns the change to commit in place of the proposed one. */
 export function markChange(book: RuleCache, proposed: ProposedChange, nowNs: bigint): VersionChange {
   const { bucket, key, by, origin, change, versionOf } = proposed;
-  if (origin === "server" || change.kind === "delete-versions") return change;
+  if (origin === "server" || change.kind === "delete-versions" || change.kind === "patch-versions") return change;
   if (origin === "replica" && isTombstone(change)) {
     // This site may have sent the version to a target after that target's own tombstone was gone.
     const held = versionOf(change.versionId, true);

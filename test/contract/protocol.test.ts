@@ -420,6 +420,19 @@ for (const maker of DRIVE_MAKERS) {
       },
     );
 
+    on("a patch of several versions changes all of them, or none", async (drive) => {
+      await commit(drive, put(10n, "one", { versionId: V1 }), 10n);
+      await commit(drive, put(20n, "two", { versionId: V2 }), 20n, { settles: [10n] });
+      const patch = (versionId: string, writeStamp: bigint, tag: string) =>
+        ({ kind: "patch", versionId, writeStamp, metaUsr: new Map([["tag", tag]]), metaSys: new Map() }) as const;
+      const both = (writeStamp: bigint) =>
+        ({ kind: "patch-versions", patches: [patch(V1, 10n, "a"), patch(V2, writeStamp, "b")] }) as const;
+      expect(await commit(drive, both(19n), 30n, { settles: [20n] })).toBe("missing");
+      expect(await tags(drive)).toEqual(["two", "one"]);
+      expect(await commit(drive, both(20n), 40n)).toBe("accepted");
+      expect(await shown(drive)).toEqual({ tags: ["b", "a"], stamp: 40n, prev: ["two", "one"] });
+    });
+
     on("replace sets the whole key to its state on another drive", async (drive) => {
       await settled(drive, 10n, "stale");
       const elsewhere = must(await drive.read(KEY)).meta as Uint8Array;

@@ -97,19 +97,16 @@ class Attacker {
 
 /** Each kind of change goes to a key that has a version. Then the key is removed, which frees what the change named. */
 async function sendOddChanges(attacker: Attacker): Promise<void> {
+  const entries = { metaUsr: new Map([["a", "b"]]), metaSys: new Map([["a", META]]) };
+  const patch = { kind: "patch", versionId: "null", writeStamp: 20n, ...entries } as const;
   const changes: readonly Change[] = [
     put(20n, "tag"),
     put(20n, "tag", { dataDir: D1, data: { kind: "staged", op: "op0" } }),
     put(20n, "tag", { dataDir: D1, data: { kind: "upload", path: "multipart/p/u", keepParts: [1], attempts: [1n] } }),
     { kind: "replace", meta: META, op: "op0", dataDirs: [] },
     { kind: "replace", meta: META, op: "op0", dataDirs: [D1] },
-    {
-      kind: "patch",
-      versionId: "null",
-      writeStamp: 20n,
-      metaUsr: new Map([["a", "b"]]),
-      metaSys: new Map([["a", META]]),
-    },
+    patch,
+    { kind: "patch-versions", patches: [patch, patch] },
     remove(),
   ];
   let keys = 0;

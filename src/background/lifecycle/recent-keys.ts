@@ -42,7 +42,8 @@ export class RecentKeys implements CommitHook {
   afterCommit({ bucket, key, cause, kind, after }: CommittedChange): void {
     if (bucket.lifecycle.length === 0 || cause !== undefined || this.queue.size >= KEYS_MAX) return;
     const nowMs = this.objects.time.nowMs();
-    const isOld = (kind === "put" || kind === "patch") && nowMs - Number(after.modTimeNs / 1_000_000n) >= DAY_MS;
+    const isKept = kind === "put" || kind === "patch" || kind === "patch-versions";
+    const isOld = isKept && nowMs - Number(after.modTimeNs / 1_000_000n) >= DAY_MS;
     const mayAct = (rule: LifecycleRule): boolean => (isOld ? rule.isEnabled : actsAtOnce(rule, nowMs));
     if (!bucket.lifecycle.some((rule) => mayAct(rule) && key.startsWith(rule.filter.prefix))) return;
     this.queue.add(`${bucket.name}/${key}`);

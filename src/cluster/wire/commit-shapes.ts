@@ -8,6 +8,7 @@ import {
   type DataSource,
   type FenceResponse,
   type KeyState,
+  type PatchChange,
   PRECOMMITTED,
   type PutChange,
   type Stamp,
@@ -30,7 +31,14 @@ const versionIds = list(names.versionId);
 const attempts = optional(list(nanoseconds));
 
 const DATA = { inline: 0, none: 1, staged: 2, upload: 3 } as const;
-const CHANGE = { put: 0, "delete-version": 1, patch: 2, replace: 3, "delete-versions": 4 } as const;
+const CHANGE = {
+  put: 0,
+  "delete-version": 1,
+  patch: 2,
+  replace: 3,
+  "delete-versions": 4,
+  "patch-versions": 5,
+} as const;
 
 function writeData(to: MsgpackWriter, data: DataSource): void {
   to.uint(DATA[data.kind]);
@@ -68,28 +76,49 @@ function readPut(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8Array | nul
   return puts.complete({ kind: "put", body, versionId, dataDir, data });
 }
 
+const patch: Shape<PatchChange> = shape(
+  (to, { versionId, writeStamp, metaUsr, metaSys }) => {
+    to.str(versionId);
+    to.int64(writeStamp);
+    userChanges.write(to, metaUsr);
+    systemChanges.write(to, metaSys);
+  },
+  (from) => ({
+    kind: "patch",
+    versionId: names.versionId.read(from),
+    writeStamp: from.int64(),
+    metaUsr: userChanges.read(from),
+    metaSys: systemChanges.read(from),
+  }),
+);
+const patches = list(patch);
+
 export const change: Shape<Change> = shape(
   (to, value) => {
     to.uint(CHANGE[value.kind]);
-    if (value.kind === "replace") {
-      to.bin(value.meta);
-      to.str(value.op);
-      directories.write(to, value.dataDirs);
-      return;
-    }
-    if (value.kind === "delete-versions") {
-      versionIds.write(to, value.versionIds);
-      return;
-    }
-    to.str(value.versionId);
-    if (value.kind === "put") {
-      to.str(value.dataDir);
-      writeData(to, value.data);
-      to.bin(value.body);
-    } else if (value.kind === "patch") {
-      to.int64(value.writeStamp);
-      userChanges.write(to, value.metaUsr);
-      systemChanges.write(to, value.metaSys);
+    switch (value.kind) {
+      case "put":
+        to.str(value.versionId);
+        to.str(value.dataDir);
+        writeData(to, value.data);
+        to.bin(value.body);
+        break;
+      case "delete-version":
+        to.str(value.versionId);
+        break;
+      case "delete-versions":
+        versionIds.write(to, value.versionIds);
+        break;
+      case "patch":
+        patch.write(to, value);
+        break;
+      case "patch-versions":
+        patches.write(to, value.patches);
+        break;
+      case "replace":
+        to.bin(value.meta);
+        to.str(value.op);
+        directories.write(to, value.dataDirs);
     }
   },
   (from) => readChange(from, new ReceivedPuts(), null),
@@ -101,17 +130,8 @@ export function readChange(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8A
   if (kind === CHANGE.put) return readPut(from, puts, bulk);
   if (kind === CHANGE["delete-version"]) return { kind: "delete-version", versionId: names.versionId.read(from) };
   if (kind === CHANGE["delete-versions"]) return { kind: "delete-versions", versionIds: versionIds.read(from) };
-  if (kind === CHANGE.patch) {
-    const versionId = names.versionId.read(from);
-    const writeStamp = from.int64();
-    return {
-      kind: "patch",
-      versionId,
-      writeStamp,
-      metaUsr: userChanges.read(from),
-      metaSys: systemChanges.read(from),
-    };
-  }
+  if (kind === CHANGE.patch) return patch.read(from);
+  if (kind === CHANGE["patch-versions"]) return { kind: "patch-versions", patches: patches.read(from) };
   if (kind !== CHANGE.replace) throw new FormatError(`unknown change kind ${kind}`);
   // A change that stages no data has no operation.
   return { kind: "replace", meta: from.bin(), op: names.nameOrNone.read(from), dataDirs: directories.read(from) };

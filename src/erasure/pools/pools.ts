@@ -18,14 +18,13 @@ import {
 } from "../../storage/drive/drive.ts";
 import { dataDirectoryName, storedAs } from "../../storage/drive/key-path.ts";
 import { isUploadKey, SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
-import { TRANSITION_STATUS_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { bucketUsage } from "../list/bucket-usage.ts";
 import { pageOverPools } from "../list/concurrent-removals.ts";
 import { listPage } from "../list/list-page.ts";
 import { clearAfterDelete, recheckAfterMiss, recheckUnlessLost, removeLeftoversBelow } from "../list/stale-rows.ts";
 import { writeOnRead } from "../protocol/commit-version.ts";
 import { MARK_KEY } from "../protocol/pool-mark.ts";
-import { readLocked, whenDecided } from "../protocol/when-decided.ts";
+import { whenDecided } from "../protocol/when-decided.ts";
 import { KeyLocator, namingOfflinePool } from "../read/key-locator.ts";
 import {
   combine,
@@ -37,10 +36,8 @@ import {
   locateKey,
   placeOf,
   readPools,
-  storedIn,
   versionIn,
 } from "../read/locate.ts";
-import { NO_DATA, openData, PinnedVersion } from "../read/open-version.ts";
 import { quickRead } from "../read/quick-read.ts";
 import { clearDamage } from "../repair/clear-damage.ts";
 import { partParityFor, type UploadPlace } from "../repair/upload-parts.ts";
@@ -49,7 +46,6 @@ import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { SetChooser } from "../set/placement.ts";
 import { deleteQuorum } from "../set/quorum.ts";
-import { ReadPin } from "../set/read-pin.ts";
 import { parityFor } from "../set/redundancy.ts";
 import { hasSucceeded, writeToDrives, writeToQuorum } from "../set/write-to-drives.ts";
 import { stageShards } from "../shards/write-shards.ts";
@@ -59,6 +55,7 @@ import type {
   CompleteRequest,
   DamagedKeyPolicy,
   DocumentChange,
+  KeyReader,
   ListPage,
   ListRequest,
   Staged,
@@ -75,6 +72,7 @@ import type {
 import {
   changeOld,
   type LockedKey,
+  patchVersions,
   putDeleteMarker,
   putVersion,
   removeVersions,
@@ -89,6 +87,7 @@ import { changed, decideOn } from "./confirm-reading.ts";
 import { type DocumentFallback, Documents, fallBack } from "./documents.ts";
 import { KnownLayout, mayHoldKeys, type PoolState } from "./layout.ts";
 import { markKey, withMark } from "./mark-key.ts";
+import { openKey, openVersion } from "./open-readers.ts";
 import { removeWithoutRead } from "./optimistic-removal.ts";
 import { PoolChooser } from "./pool-choice.ts";
 import type { Pool, PoolsOptions } from "./pool-layout.ts";
@@ -100,16 +99,6 @@ import { Uploads } from "./uploads.ts";
 const SETTLED_MS = 5000;
 const NO_SETS: readonly ErasureSet[] = [];
 const NO_SIGNAL = new AbortController().signal;
-/** The pin of data that are in memory and need none. */
-const NOTHING_TO_KEEP: Disposable = {
-  [Symbol.dispose]() {
-    /* deliberately nothing */
-  },
-};
-/** Maximum restarts of a read because the version was replaced. After that, whatever data remains is read. */
-const REPLACED_MAX = 20;
-/** After this many restarts, a read in a cluster takes the key's locks. */
-const REPLACED_UNLOCKED = 4;
 const USAGE_KEYS_MAX = 1000;
 /**
  * Errors that count as success when a bucket is created or removed: the drive has already done it, or a newer request
@@ -130,7 +119,7 @@ export class Pools implements Store {
   readonly chooser: PoolChooser;
   private readonly documents = new Documents(this);
   private fallback: DocumentFallback | null = null;
-  private readonly locator = new KeyLocator(() => this.markEra);
+  readonly locator = new KeyLocator(() => this.markEra);
   readonly uploads: Uploads;
   /** The pools that are not drained. */
   private readable: readonly { readonly sets: readonly ErasureSet[]; readonly chooser: SetChooser }[] = [];
@@ -334,42 +323,11 @@ export class Pools implements Store {
   }
 
   openVersion(bucket: string, key: string, versionId?: string): Promise<VersionReader | null> {
-    return this.open({ bucket, key, versionId }, 0);
+    return openVersion(this, { bucket, key, versionId });
   }
 
-  /** `tries`: how often the version was replaced between reading its metadata and holding its data. */
-  private async open(readable: VersionRequest, tries: number): Promise<VersionReader | null> {
-    const { bucket, key, versionId } = readable;
-    const place = placeOf(this, bucket, key);
-    const path = place instanceof Promise ? await place : place;
-    const sets = this.setsOf(path);
-    const tried =
-      sets.length === 1 ? quickRead(sets, path, versionId, true) : this.locator.quickRead(sets, path, versionId, true);
-    const quick = tried instanceof Promise ? await tried : tried;
-    if (quick !== null) return new PinnedVersion(quick.version, quick.data, quick.pin ?? NOTHING_TO_KEEP);
-    const pin = new ReadPin(sets, path); // before reading, so that what is found stays
-    try {
-      const located = await this.locate(path, tries >= REPLACED_UNLOCKED);
-      const found = findVersion(located, versionId);
-      if (found === undefined) {
-        if (located.versions.length === 0) await recheckAfterMiss(sets, bucket, key);
-        pin[Symbol.dispose]();
-        return null;
-      }
-      const version = storedIn(located, found);
-      const isRemote = !found.merged.header.usesDataDir && version.metaSys.has(TRANSITION_STATUS_KEY);
-      const opening = version.isDeleteMarker || isRemote ? NO_DATA : openData(found.set, found.reading, found.merged);
-      const data = opening instanceof Promise ? await opening : opening;
-      const held = data === null || data.files === null || pin.reach(found.set, data.files);
-      const isHeld = held instanceof Promise ? await held : held;
-      if (data !== null && (isHeld || tries === REPLACED_MAX)) return new PinnedVersion(version, data, pin);
-      pin[Symbol.dispose]();
-      const again = (): Promise<VersionReader | null> => this.open(readable, tries + 1);
-      return await (tries + 1 === REPLACED_UNLOCKED ? readLocked(this, path, null, again) : again());
-    } catch (error) {
-      pin[Symbol.dispose]();
-      throw error;
-    }
+  openKey(bucket: string, key: string): Promise<KeyReader> {
+    return openKey(this, bucket, key);
   }
 
   async stage(request: StageRequest): Promise<Staged> {
@@ -488,6 +446,7 @@ export class Pools implements Store {
         );
       return await this.putAmongPools({ ...at, located }, set, change);
     }
+    if (change.kind === "patch-versions") return await patchVersions(at, change.patches);
     if (hasSeveralPools && change.kind !== "patch") {
       const versionIds = change.kind === "delete-versions" ? change.versionIds : [change.versionId];
       if (await dropShadowed(at, versionIds)) throw changed(path);
@@ -578,12 +537,6 @@ export class Pools implements Store {
 /** The next write or removal of the version drops a shadowed copy that could not be dropped now. */
 function leaveToNextWrite(error: unknown): void {
   if (!(error instanceof QuorumError)) throw error;
-}
-
-interface VersionRequest {
-  readonly bucket: string;
-  readonly key: string;
-  readonly versionId: string | undefined;
 }
 
 function decisionOf(request: CommitRequest, located: LocatedKey | null): VersionChange | null {

@@ -99,6 +99,11 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   // Another in-doubt operation may be rolled back, so its changes are no evidence for this one.
   const own = versionsOf(settledOf(state));
   if (put.length > 0 && put.every((version) => own.some((held) => isOrFollows(held, version, stamp)))) return "settled";
+  // Of a patch of several versions, some may have been removed since. One that still has the patch's stamp proves the
+  // whole patch. One that was changed later does not: that change may be the reason why the patch was refused.
+  const isPatched = (version: XlVersion): boolean =>
+    changedAt(version) === stamp && own.some((held) => isSameCopy(held.header, version.header));
+  if (put.length > 1 && put.some(isPatched)) return "settled";
   const ids = new Set(removed);
   if (hasVersion(settledOf(state), ids) || hasVersion(state.meta, ids)) return "not";
   if (state.isIncomplete === true) return "inconclusive";
@@ -172,6 +177,10 @@ export function changeOf(doubt: KeyState): Changed {
   const after = versionsOf(doubt.meta);
   const put = after.filter(({ header }) => before.get(versionName(header))?.signature !== header.signature);
   return { put, removed: put.length > 0 ? [] : removedBy(doubt) };
+}
+
+function isSameCopy(one: XlHeader, other: XlHeader): boolean {
+  return one.versionId === other.versionId && one.writeStamp === other.writeStamp && one.signature === other.signature;
 }
 
 /**

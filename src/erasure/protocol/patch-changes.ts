@@ -1,31 +1,29 @@
 /** The change that each drive applies to change the metadata of a version (docs/protocol.md §3.1). */
-import type { Change, Stamp } from "../../storage/drive/drive.ts";
+import type { PatchChange, Stamp } from "../../storage/drive/drive.ts";
 import { STAMP_KEY, stampEntry } from "../../storage/xl-meta/version-stamp.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { type AnyVersion, decodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import type { VersionChange } from "../store.ts";
+import type { VersionPatch } from "../store.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import type { KeyReading } from "./reconcile-key.ts";
-
-type Patch = Extract<Change, { kind: "patch" }>;
 
 /**
  * A metadata change of `version`. It records its stamp, because it keeps the version's time. A drive that missed
  * earlier changes gets those too, since the stamp makes all of its metadata authoritative.
  */
 export function patchChanges(
-  { versionId, metaUsr, metaSys }: Extract<VersionChange, { kind: "patch" }>,
+  { versionId, metaUsr, metaSys }: VersionPatch,
   { header, holders, copies }: MergedVersion,
   { metas, states }: KeyReading,
-): (stamp: Stamp) => readonly Change[] {
+): (stamp: Stamp) => readonly PatchChange[] {
   const counted = metas[holders[0] as number]?.find(versionId);
   const missed = states.map((_, position) => {
     const own = copies.includes(position) && !holders.includes(position) ? metas[position]?.find(versionId) : undefined;
     return own === undefined || counted === undefined ? null : patchBetween(own, counted);
   });
   return (stamp) => {
-    const patch: Patch = {
+    const patch: PatchChange = {
       kind: "patch",
       versionId,
       writeStamp: header.writeStamp,
@@ -36,7 +34,7 @@ export function patchChanges(
   };
 }
 
-function joined(first: Patch, second: Patch): Patch {
+function joined(first: PatchChange, second: PatchChange): PatchChange {
   return {
     ...second,
     metaUsr: new Map([...first.metaUsr, ...second.metaUsr]),
@@ -45,7 +43,7 @@ function joined(first: Patch, second: Patch): Patch {
 }
 
 /** The patch that turns one copy's metadata into another's. Null: the version has the legacy format. */
-export function patchBetween(own: XlVersion, other: XlVersion): Patch | null {
+export function patchBetween(own: XlVersion, other: XlVersion): PatchChange | null {
   const [from, to] = [decodeVersion(own.body), decodeVersion(other.body)];
   if (from.type === 3 || to.type === 3) return null;
   const usr = (one: AnyVersion): ReadonlyMap<string, string> => (one.type === 1 ? one.metaUsr : new Map());

@@ -10,8 +10,10 @@ import {
   type FenceResponse,
   type KeyState,
   type ObjectPath,
+  type PatchChange,
   type Stamp,
 } from "../../storage/drive/drive.ts";
+import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
 import { readMeta } from "../../storage/xl-meta/xl-meta.ts";
 import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { decodeVersion, encodeVersion } from "../../storage/xl-meta/xl-meta-version.ts";
@@ -66,23 +68,25 @@ export async function rollForwardDrives(
 /** The change that reproduces the operation on this drive. Null: it cannot be constructed. */
 async function changeFor(
   set: ErasureSet,
-  { key, doubt, responses }: RollForward,
+  completion: RollForward,
   position: number,
   op: string,
 ): Promise<Change | null> {
+  const { key, doubt, responses } = completion;
   const { put, removed } = changeOf(doubt);
   const [version] = put;
   if (removed.length > 1) return { kind: "delete-versions", versionIds: removed };
+  if (put.length > 1) {
+    // A heal changes several versions too, but leaves its stamp in none of them.
+    const patches = put.flatMap((one) => (changedAt(one) === doubt.stamp && patchFor(completion, position, one)) || []);
+    return patches.length === put.length ? { kind: "patch-versions", patches } : null;
+  }
   if (put.length + removed.length !== 1) return null;
   if (version === undefined) return { kind: "delete-version", versionId: removed[0] as string };
   const { versionId, writeStamp } = version.header;
   const body = decodeVersion(version.body);
-  const before = versionIn(doubt.prev?.meta ?? null, versionId);
-  if (before?.header.writeStamp === writeStamp) {
-    const response = responses[position];
-    const held = versionIn(response?.ok === true ? response.value.state.meta : null, versionId);
-    return patchBetween(held?.header.writeStamp === writeStamp ? held : before, version);
-  }
+  if (versionIn(doubt.prev?.meta ?? null, versionId)?.header.writeStamp === writeStamp)
+    return patchFor(completion, position, version);
   const data = { kind: "none" } as const;
   if (body.type !== 1) return { kind: "put", body: version.body, versionId, dataDir: "", data };
   const shard = (body.distribution[position] ?? 1) - 1;
@@ -97,6 +101,16 @@ async function changeFor(
   if (drive == null) return null;
   await rebuildFiles(set, sources, { op, dataDir, receivers: [{ drive, shard }] });
   return { ...own, data: { kind: "staged", op } };
+}
+
+/** The patch that gives the drive the metadata of `version`. Null: the operation did not patch it, or it is legacy. */
+function patchFor({ doubt, responses }: RollForward, position: number, version: XlVersion): PatchChange | null {
+  const { versionId, writeStamp } = version.header;
+  const before = versionIn(doubt.prev?.meta ?? null, versionId);
+  if (before?.header.writeStamp !== writeStamp) return null;
+  const response = responses[position];
+  const held = versionIn(response?.ok === true ? response.value.state.meta : null, versionId);
+  return patchBetween(held?.header.writeStamp === writeStamp ? held : before, version);
 }
 
 function versionIn(meta: Uint8Array | null, versionId: string): XlVersion | undefined {

@@ -24,7 +24,7 @@ import { deleteQuorum, readQuorum, writeQuorum } from "../set/quorum.ts";
 import { ackFloor, ackWanted, countAvailable } from "../set/redundancy.ts";
 import { writeToDrives } from "../set/write-to-drives.ts";
 import { BLOCK_BYTES } from "../shards/write-shards.ts";
-import type { Committed, StoredPart, VersionChange } from "../store.ts";
+import type { Committed, StoredPart, VersionChange, VersionPatch } from "../store.ts";
 import type { KeptFields, StagedShards } from "./staged-shards.ts";
 
 const TRUE = new TextEncoder().encode("true");
@@ -188,6 +188,36 @@ export async function changeOld(
 }
 
 /**
+ * Patches the first of these versions, and those after it as far as the same drives hold them. Each must be shown. None
+ * is skipped, because replication to plain S3 must queue them in order.
+ */
+export async function patchVersions(at: LockedKey, patches: readonly VersionPatch[]): Promise<Committed> {
+  const { key, located, above, background } = at;
+  const shown = new Map((located ? placedEntries(located) : []).map((one) => [one.merged.header.versionId, one]));
+  const named = patches.map((patch) => ({ patch, ...present(shown.get(patch.versionId), "a version to patch") }));
+  const first = present(named[0], "a patch");
+  const { set, reading, merged } = first;
+  // A legacy version has no MetaSys for the stamp, by which resolvers recognize the commit.
+  const isLegacy = (one: PlacedVersion): boolean => one.merged.header.type === 3;
+  const end = named.findIndex((one) => isLegacy(one) || !hasSameDrives(one, first));
+  const batch = end < 0 ? named : named.slice(0, Math.max(1, end));
+  const each = batch.map((one) => patchChanges(one.patch, one.merged, reading));
+  const changesAt: ChangesAt = (stamp) => {
+    const all = each.map((changes) => changes(stamp));
+    return set.drives.map((_, i) => ({ kind: "patch-versions", patches: all.flatMap((changes) => changes[i] ?? []) }));
+  };
+  const elsewhere = otherPools(located, set);
+  const plan = { key, quorum: deleteQuorum(set.size), removes: false, changesAt, reading, above, elsewhere };
+  const stamp = await commitChange(set, plan, background);
+  const patched = batch.map(({ patch }) => patch.versionId);
+  return { versionId: merged.header.versionId, modTimeNs: merged.header.modTime, stamp, patched };
+}
+
+function hasSameDrives(one: PlacedVersion, other: PlacedVersion): boolean {
+  return one.set === other.set && one.merged.copies.join() === other.merged.copies.join();
+}
+
+/**
  * Removes the newest of these versions, and with it all others that the same drives hold. Each version must be shown,
  * and the caller has dropped all other copies.
  */
@@ -196,10 +226,7 @@ export async function removeVersions(at: LockedKey, versionIds: readonly string[
   const all = at.located === null ? [] : placedEntries(at.located);
   const shown = all.filter(({ merged }) => named.has(merged.header.versionId));
   const first = present(shown[0], "a version to remove");
-  const holders = first.merged.copies.join();
-  const isEquivalent = ({ set, merged }: PlacedVersion): boolean =>
-    set === first.set && merged.copies.join() === holders;
-  const removed = shown.filter(isEquivalent).map(({ merged }) => merged.header.versionId);
+  const removed = shown.filter((one) => hasSameDrives(one, first)).map(({ merged }) => merged.header.versionId);
   const stamp = await removeIn(at, first, removed, false);
   return { versionId: first.merged.header.versionId, modTimeNs: first.merged.header.modTime, stamp, removed };
 }

@@ -18,7 +18,7 @@ export function changeBy(
   change: VersionChange,
   at: { readonly bucket: Bucket; readonly versionOf: VersionLookup; readonly nowMs: number },
 ): VersionChange {
-  if (change.kind === "delete-versions") return change;
+  if (change.kind === "delete-versions" || change.kind === "patch-versions") return change;
   const held = at.versionOf(change.versionId);
   if (held !== null) {
     if (weakensGovernance(held, change, at.nowMs)) sender.demandNotDenied("s3:BypassGovernanceRetention");

@@ -173,9 +173,13 @@ export function applyChange(current: Uint8Array | null, change: Change): Applied
       const freedDirs = [...before].filter((dir) => !kept.has(dir));
       return { ...(meta.versions.length === 0 ? GONE : encoded(meta)), freedDirs, replacesDamaged: false };
     }
-    case "patch": {
-      if (meta.find(change.versionId)?.header.writeStamp !== change.writeStamp) return null;
-      meta.patchMeta(change.versionId, change.metaUsr, change.metaSys);
+    case "patch":
+    case "patch-versions": {
+      // All or none, because a resolver infers the whole change from one holder.
+      const patches = change.kind === "patch" ? [change] : change.patches;
+      if (patches.some(({ versionId, writeStamp }) => meta.find(versionId)?.header.writeStamp !== writeStamp))
+        return null;
+      for (const { versionId, metaUsr, metaSys } of patches) meta.patchMeta(versionId, metaUsr, metaSys);
       return { ...encoded(meta), freedDirs: [], replacesDamaged: false };
     }
     case "replace": {

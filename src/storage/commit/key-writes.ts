@@ -211,7 +211,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const noSpace = treeFull();
     const refusal = noSpace ?? reserve?.refusal ?? null;
     if (refusal === null || addsData(key, change)) return refusal;
-    const isRemoval = change.kind !== "put" && change.kind !== "patch";
+    const isRemoval = change.kind !== "put" && change.kind !== "patch" && change.kind !== "patch-versions";
     return isRemoval || log.usedFraction <= BACKLOG_MAX ? null : noSpace;
   }
 

@@ -220,7 +220,9 @@ export class XlMeta {
     const at = versions.findIndex(({ header }) => sameId(header, version.header));
     if (at >= 0) {
       versions[at] = version;
-      versions.sort((a, b) => compareHeaders(a.header, b.header));
+      const isBefore = (a?: XlVersion, b?: XlVersion): boolean => !a || !b || compareHeaders(a.header, b.header) <= 0;
+      if (!isBefore(versions[at - 1], version) || !isBefore(version, versions[at + 1]))
+        versions.sort((a, b) => compareHeaders(a.header, b.header));
       return;
     }
     const before = versions.findIndex(({ header }) => header.modTime <= version.header.modTime);

@@ -32,6 +32,8 @@ export interface RunPlan {
   readonly layout?: Layout;
   /** Puts, Completes and delete markers carry times of their own, and removals may leave tombstones. */
   readonly givesTimes?: boolean;
+  /** All clients work on the key with versions, and often change the metadata of two versions in one commit. */
+  readonly patchesTwo?: boolean;
   /** "movers": two of them move keys in all directions. "operator": drains are started and canceled, and one ends. */
   readonly moving?: "movers" | "operator";
 }
@@ -77,7 +79,8 @@ class Run {
     const { cluster, plan } = this;
     for (let i = 0; i < plan.operationsEach; i++) {
       await new Promise<void>((resolve) => void cluster.time.after(cluster.rng.next() * this.gapMs, resolve));
-      await this.operation(plan.areRivals === true ? rivalKey(cluster.seed) : this.pick(KEYS));
+      if (plan.patchesTwo === true) await (cluster.rng.next() < 0.3 ? this.tagTwo() : this.operation("versioned"));
+      else await this.operation(plan.areRivals === true ? rivalKey(cluster.seed) : this.pick(KEYS));
       if (cluster.rng.next() < 0.1) await this.flush(this.pick(this.nodes));
     }
   }
@@ -130,6 +133,15 @@ class Run {
       case "upload":
         if (!isVersioned) await clients.upload(at, this.pick(plan.writers ?? this.nodes), [20_000, 5_000]);
     }
+  }
+
+  private async tagTwo(): Promise<void> {
+    const at = { node: this.pick(this.nodes), key: "versioned" };
+    const ids = [...this.clients.idsOf(at.key)].slice(-4);
+    const [one, other] = [this.pick(ids), this.pick(ids)];
+    const [value, name] = [Math.ceil(this.cluster.rng.next() * 1000), this.pick(["tag", "note"] as const)];
+    if (one === other) await this.clients.put(at, this.pick(SIZES), { isVersioned: true });
+    else await this.clients.tagBoth(at, [one, other], value, name);
   }
 
   private removeVersions(at: Doing): Promise<void> {

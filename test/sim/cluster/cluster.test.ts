@@ -71,6 +71,13 @@ if (env("SIM") === "all") {
       expect(await firstFailure(seeds, { ...RIVALS, ...where })).toBe("");
     }, 3_600_000);
 
+    test(`${name}: so are changes of the metadata of two versions in one commit`, async () => {
+      const plan = { ...where, patchesTwo: true };
+      expect(await firstFailure(seeds, { ...RIVALS, ...plan })).toBe("");
+      const faults = faultsNamed(env("FAULTS"));
+      expect(await firstFailure(seeds, { faults, clients: 4, operationsEach: 10, ...plan })).toBe("");
+    }, 3_600_000);
+
     test(`${name}: what clients see of every key is linearizable, and all drives become whole, with every node writing`, async () => {
       const faults = faultsNamed(env("FAULTS"));
       const plan = { faults, clients: 5, operationsEach: 14, isCalm: faults.length === 0, ...where };
@@ -94,6 +101,12 @@ if (env("SIM") === "all") {
     expect(await firstFailure(upTo(3), { ...RIVALS, givesTimes: true })).toBe("");
     const plan = { faults: FAULT_NAMES, clients: 5, operationsEach: 10, givesTimes: true };
     expect(await firstFailure([2], plan)).toBe("");
+    expect(await firstFailure([1], { ...plan, layout: { pools: 2, sets: 1 } })).toBe("");
+  });
+
+  test("changes of the metadata of two versions in one commit are linearizable", async () => {
+    expect(await firstFailure(upTo(4), { ...RIVALS, patchesTwo: true })).toBe("");
+    const plan = { faults: FAULT_NAMES, clients: 4, operationsEach: 10, patchesTwo: true };
     expect(await firstFailure([1], { ...plan, layout: { pools: 2, sets: 1 } })).toBe("");
   });
 

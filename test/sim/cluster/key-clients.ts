@@ -129,6 +129,25 @@ export class KeyClients {
         : { kind: "patch", versionId: current.versionId, metaUsr: new Map([[ENTRIES[name], String(value)]]) },
     );
   }
+  /** Changes the metadata of two versions. Each is an operation of its own, and they share a commit if they can. */
+  async tagBoth(at: Doing, ids: readonly [string, string], value: number, name: keyof typeof ENTRIES): Promise<void> {
+    const metaUsr = new Map([[ENTRIES[name], String(value)]]);
+    let found: readonly string[] = [];
+    const decide: CommitRequest["decide"] = (_, versionOf) => {
+      found = ids.filter((id) => versionOf(id)?.isDeleteMarker === false);
+      const patches = found.map((versionId) => ({ kind: "patch", versionId, metaUsr }) as const);
+      return found.length === 0 ? null : { kind: "patch-versions", patches };
+    };
+    const request = { bucket: "bucket", key: at.key, reads: { versionId: ids[0] }, signal: NO_SIGNAL, decide };
+    let commit: Promise<Committed | null> | undefined;
+    const entry = (id: string): Promise<KeyOperation> =>
+      this.perform(at, { kind: "tag", name, value, ids: [id] }, async (pools) => {
+        commit ??= pools.commit(request);
+        if ((await commit)?.patched?.includes(id) === true) return;
+        throw found.includes(id) ? new QuorumError("WriteQuorum", "left for another commit") : new Refused();
+      });
+    await Promise.all(ids.map(entry));
+  }
   async mark(at: Doing): Promise<void> {
     const id = this.newId(true);
     const age = this.ageFor(id);

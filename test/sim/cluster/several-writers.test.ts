@@ -251,6 +251,39 @@ describe("a key is removed by one node while another one heals the drive that la
   });
 });
 
+test("a patch of two versions that its writer left on half of the drives is rolled forward whole", async () => {
+  const at = await scene();
+  const { all, clients } = at;
+  for (let i = 0; i < 2; i++) await at.do(clients.put({ node: 1, key }, SMALL, { isVersioned: true }));
+  await all.time.pass(1_000);
+  const ids = [...clients.idsOf(key)] as [string, string];
+  for (const drive of all.store(4).sets[0]?.set.drives.slice(2, 3) ?? [])
+    Object.assign(drive ?? {}, { commit: () => new Promise(() => undefined) });
+  for (const drive of all.store(4).sets[0]?.set.drives ?? [])
+    for (const callee of [drive, drive?.node])
+      Object.assign(callee ?? {}, { settle: () => new Promise(() => undefined) });
+  await at.do(clients.tagBoth({ node: 4, key }, ids, 7, "tag"));
+  all.node(4).kill();
+  for (const id of ids) expect(await at.do(clients.get({ node: 3, key }, { id }))).toMatchObject({ tag: 7 });
+});
+
+test("a patch of several versions ends before the first one that other drives hold", async () => {
+  const at = await scene();
+  const { all, clients } = at;
+  const put = (): Promise<unknown> => at.do(clients.put({ node: 1, key }, SMALL, { isVersioned: true }));
+  await put();
+  await at.do(all.node(4).stop());
+  await put();
+  await at.do(all.node(4).start());
+  await all.time.pass(2_000);
+  await put();
+  const ids = [...clients.idsOf(key)];
+  const patches = ids.map((versionId) => ({ kind: "patch", versionId }) as const);
+  const decide = () => ({ kind: "patch-versions", patches }) as const;
+  const request = { bucket: "bucket", key, reads: "latest", signal: new AbortController().signal, decide } as const;
+  expect((await at.do(all.store(1).pools.commit(request)))?.patched).toEqual(ids.slice(0, 1));
+});
+
 test("a hung drive delays no download through another node", async () => {
   const at = await scene();
   const { all, clients } = at;

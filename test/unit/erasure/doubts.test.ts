@@ -61,9 +61,9 @@ describe("evaluateDoubts", () => {
 
 describe("evidenceOf", () => {
   const first = put(20n, "one");
-  const patch = (stamp: bigint, of = 10n): Change => ({
+  const patch = (stamp: bigint, of = 10n, versionId = "null"): Change => ({
     kind: "patch",
-    versionId: "null",
+    versionId,
     writeStamp: of,
     metaUsr: new Map([["tag", `${stamp}`]]),
     metaSys: new Map([[STAMP_KEY, stampEntry(stamp)]]),
@@ -84,6 +84,10 @@ describe("evidenceOf", () => {
   const putIt = over(metaOf(first), 20n);
   const removed = over(null, 20n);
   const patched = over(metaOf(put(10n, "old"), patch(20n)), 20n);
+  const V2 = "22222222-2222-4222-8222-222222222222";
+  const two = [put(10n, "old"), put(11n, "second", { versionId: V2 })];
+  const both = [...two, patch(20n), patch(20n, 11n, V2)];
+  const patchedBoth = held(metaOf(...both), 20n, { meta: metaOf(...two), stamp: 11n });
   test.each<[string, KeyState, KeyState, Evidence]>([
     ["the same operation in doubt", putIt, putIt, "taken"],
     ["its stamp, settled", putIt, held(null, 20n), "settled"],
@@ -108,6 +112,8 @@ describe("evidenceOf", () => {
     ["the metadata before", patched, held(old, 0n), "not"],
     ["newer metadata", patched, held(metaOf(put(10n, "old"), patch(30n)), 0n), "settled"],
     ["older metadata", patched, held(metaOf(put(10n, "old"), patch(15n)), 0n), "not"],
+    ["one of two patched versions, and the other removed", patchedBoth, held(metaOf(...both, remove()), 0n), "settled"],
+    ["newer metadata of only one of two patched versions", patchedBoth, held(metaOf(...two, patch(30n)), 0n), "not"],
   ])("%s", (_, doubt, state, evidence) => {
     expect(evidenceOf(state, doubt)).toBe(evidence);
   });
