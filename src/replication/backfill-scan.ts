@@ -8,7 +8,7 @@ import type { ObjectContext } from "../object/context/context.ts";
 import { REPLICA_KEY, REPLICA_TIME_KEY, timeOf } from "../object/context/replication-meta.ts";
 import { actualSize, modTimeMs, TAGGING_KEY } from "../object/context/version-info.ts";
 import type { Scan } from "./backfill-state.ts";
-import { editMarks, noteOf, RESYNC_KEY, statusesOf } from "./marks.ts";
+import { editMarksOfAll, noteOf, RESYNC_KEY, statusesOf, VERSIONS_A_COMMIT } from "./marks.ts";
 import type { RuleCache } from "./rule-cache.ts";
 
 const PAGE_KEYS = 500;
@@ -66,20 +66,21 @@ function mayNeedMarks({ book, bucket }: ScanContext, scan: Scan, { key, versions
 async function markKey(context: ScanContext, scan: Scan, key: string, queued: Scan["queued"]): Promise<void> {
   const { objects, bucket } = context;
   // Oldest first, because plain S3 orders versions by arrival.
-  for (const listed of (await objects.store.readAllVersions(bucket.name, key)).toReversed()) {
-    if (!needsMark(context, scan, key, listed)) continue;
+  const all = (await objects.store.readAllVersions(bucket.name, key)).toReversed();
+  const needed = all.filter((version) => needsMark(context, scan, key, version));
+  for (let from = 0; from < needed.length; from += VERSIONS_A_COMMIT) {
+    const listed = new Map(needed.slice(from, from + VERSIONS_A_COMMIT).map((one) => [one.versionId, one]));
     let isDisplaced = false;
-    const isMarked = await editMarks({ ...context, key }, listed.versionId, (marks, version) => {
-      isDisplaced = version.modTimeNs !== listed.modTimeNs;
-      if (!needsMark(context, scan, key, version)) return;
+    const marked = await editMarksOfAll({ ...context, key }, [...listed.keys()], (marks, version) => {
+      isDisplaced ||= version.modTimeNs !== listed.get(version.versionId)?.modTimeNs;
+      if (isDisplaced || !needsMark(context, scan, key, version)) return;
       marks.pending(scan.arn, objects.clock.nowNs());
       if (scan.kind === "resync") marks.note(RESYNC_KEY, scan.arn, scan.id);
     });
+    queued.count += marked.length;
+    for (const [versionId, version] of listed) if (marked.includes(versionId)) queued.bytes += actualSize(version);
     // A replica has moved the null version to another id since the key was read.
     if (isDisplaced) return await markKey(context, scan, key, queued);
-    if (!isMarked) continue;
-    queued.count++;
-    queued.bytes += actualSize(listed);
   }
 }
 

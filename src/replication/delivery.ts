@@ -12,6 +12,7 @@ import type { Log } from "../observe/log.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { ReplicaTarget } from "../remote/replica-target.ts";
 import { isOutstanding } from "../storage/xl-meta/replication-status.ts";
+import { DeliveryBatch } from "./delivery-batch.ts";
 import { editMarks, isDue, type KeyContext, REMOTE_ID_KEY, statusesOf } from "./marks.ts";
 import { sealedObstacle, UnsendableVersion } from "./replica-source.ts";
 import { type Sent, sendVersion, type Transfer } from "./send-version.ts";
@@ -38,9 +39,23 @@ export interface DeliveryJob extends KeyContext {
 /** "idle": nothing was due. "retry": something is still due, after a transient failure. */
 export type DeliveryOutcome = "progress" | "idle" | "retry";
 
+interface KeyJob extends DeliveryJob {
+  readonly batch: DeliveryBatch;
+}
+
 /** Throws what reading or patching the key throws. Failures of the target are outcomes. */
 export async function deliverKey(job: DeliveryJob): Promise<DeliveryOutcome> {
-  const { objects, bucket, key, hint, link, remote } = job;
+  using batch = new DeliveryBatch(job);
+  try {
+    return await deliverVersions({ ...job, batch });
+  } finally {
+    // Also after an error, or one unreadable version would have those before it sent again and again.
+    await batch.commit();
+  }
+}
+
+async function deliverVersions(job: KeyJob): Promise<DeliveryOutcome> {
+  const { objects, bucket, key, hint, link, remote, batch } = job;
   const { arn } = link.target;
   const nowNs = objects.clock.nowNs();
   if (hint.bytes <= SMALL_BYTES_MAX && remote.kind !== "s3") {
@@ -49,15 +64,18 @@ export async function deliverKey(job: DeliveryJob): Promise<DeliveryOutcome> {
     if (reader?.version.versionCount === 1 && reader.version.sizeBytes <= SMALL_BYTES_MAX)
       return isDue(reader.version, arn, nowNs) ? await deliverVersion(job, reader.version, [], reader) : "idle";
   }
-  const versions = await objects.store.readAllVersions(bucket.name, key);
+  const versions = await batch.versions();
   let outcome: DeliveryOutcome = "idle";
   for (let i = versions.length - 1; i >= 0; i--) {
     const version = versions[i] as StoredVersion;
     if (!isOutstanding(statusesOf(version).get(arn))) continue;
     const newer = remote.kind === "s3" ? versions.slice(0, i) : [];
-    const result = isDue(version, arn, nowNs) ? await deliverInSlot(job, version, newer) : "idle";
+    const isDueNow = isDue(version, arn, nowNs);
+    if (isDueNow) await batch.takeTurn(link.slots.versionsOfKeys, versions.length);
+    const result = isDueNow ? await deliverInSlot(job, version, newer) : "idle";
     if (outcome !== "retry" && result !== "idle") outcome = result;
     if (result === "retry" && link.remote === null) break;
+    if (batch.isFull || remote.kind === "s3") await batch.commit();
     if (remote.kind === "s3" && (await blocksNewer(job, version))) break;
   }
   return outcome;
@@ -80,11 +98,13 @@ async function blocksNewer({ objects, bucket, key, link }: DeliveryJob, version:
 }
 
 async function deliverInSlot(
-  job: DeliveryJob,
+  job: KeyJob,
   version: StoredVersion,
   newer: readonly StoredVersion[],
 ): Promise<DeliveryOutcome> {
   if (version.isPurged || actualSize(version) <= SMALL_BYTES_MAX) return await deliverVersion(job, version, newer);
+  // A large version can take hours. The earlier ones must not count as lag meanwhile.
+  await job.batch.commit();
   const { slots } = job.link;
   if (slots.largeVersions >= 2 * LARGE_VERSIONS_MAX) return "retry";
   const bodies = Math.max(1, Math.min(PARTS_AT_ONCE, version.parts.length));
@@ -97,17 +117,19 @@ async function deliverInSlot(
   } finally {
     slots.largeBodies.release(bodies);
     slots.largeVersions--;
+    await job.batch.commit();
   }
 }
 
 async function deliverVersion(
-  job: DeliveryJob,
+  job: KeyJob,
   version: StoredVersion,
   newer: readonly StoredVersion[],
   reader?: VersionReader,
 ): Promise<DeliveryOutcome> {
   const { link } = job;
-  const transfer: Transfer = { ...job, version, newer, reader };
+  const open = (): Promise<VersionReader | null> => job.batch.open(version.versionId);
+  const transfer: Transfer = { ...job, version, newer, reader, open };
   const beganMs = job.objects.clock.elapsedMs();
   let sent: Sent;
   try {
@@ -150,10 +172,10 @@ async function refusalIn({ link, isFirstAttempt }: DeliveryJob, error: unknown):
   throw error;
 }
 
-async function recordSuccess(job: DeliveryJob, sentVersion: StoredVersion, sent: Sent): Promise<void> {
+async function recordSuccess(job: KeyJob, sentVersion: StoredVersion, sent: Sent): Promise<void> {
   const { arn } = job.link.target;
   if (sent.outcome !== "skipped") await publishOutcome(job, sentVersion, "COMPLETED");
-  await editMarks(job, sentVersion.versionId, (marks, version) => {
+  job.batch.add(sentVersion.versionId, (marks, version) => {
     // Also if the version was purged meanwhile: its tombstone needs the id.
     if (sent.remoteId !== undefined) marks.note(REMOTE_ID_KEY, arn, sent.remoteId);
     if (!isStillDue(version, sentVersion, arn)) return;

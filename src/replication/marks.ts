@@ -2,7 +2,7 @@
 
 import type { Bucket } from "../bucket/catalog.ts";
 import type { Cancellation } from "../core/cancellation.ts";
-import type { StoredVersion, VersionChange } from "../erasure/store.ts";
+import type { StoredVersion, VersionChange, VersionPatch } from "../erasure/store.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { purgeStatusEntry, UPLOAD_KEY } from "../object/context/replication-meta.ts";
 import { VersionWrite } from "../object/write-version.ts";
@@ -25,6 +25,9 @@ export const RESYNC_KEY = "x-minio-internal-sherd-outbox-resync";
 
 /** How long a version that a target has refused waits before the next attempt. */
 export const RETRY_FAILED_NS = 3_600_000_000_000n;
+
+/** The most versions to pass to `editMarksOfAll`. It bounds how long one commit occupies a drive's event loop. */
+export const VERSIONS_A_COMMIT = 64;
 
 type Marked = Pick<StoredVersion, "metaSys" | "isPurged">;
 
@@ -125,27 +128,57 @@ export interface KeyContext {
  * exists or `decide` returns null.
  */
 export async function changeVersion(
-  { objects, bucket, key, signal }: KeyContext,
+  context: KeyContext,
   versionId: string,
   decide: (version: StoredVersion) => VersionChange | null,
 ): Promise<boolean> {
-  const target = { bucket: bucket.name, key, by: { accessKey: null, signal }, origin: "server" } as const;
-  const change = await new VersionWrite(objects, bucket, target).commit({ versionId }, (_, versionOf) => {
+  const change = await serverWrite(context).commit({ versionId }, (_, versionOf) => {
     const version = versionOf(versionId, true);
     return version === null ? null : decide(version);
   });
   return change !== null;
 }
 
+function serverWrite({ objects, bucket, key, signal }: KeyContext): VersionWrite {
+  const target = { bucket: bucket.name, key, by: { accessKey: null, signal }, origin: "server" } as const;
+  return new VersionWrite(objects, bucket, target);
+}
+
+export type MarkEditor = (marks: MarkEdit, version: StoredVersion) => void;
+
 /** Commits the changes that `edit` makes to the marks of a version. Returns false if there are none. */
-export function editMarks(
+export function editMarks(context: KeyContext, versionId: string, edit: MarkEditor): Promise<boolean> {
+  return changeVersion(context, versionId, (version) => patchOf(version, edit));
+}
+
+/**
+ * Like `editMarks` for several versions of a key, with as few commits as possible: each rewrites the whole xl.meta on
+ * every drive. Returns the ids of the versions that it changed. If it throws, some may have been changed.
+ */
+export async function editMarksOfAll(
   context: KeyContext,
-  versionId: string,
-  edit: (marks: MarkEdit, version: StoredVersion) => void,
-): Promise<boolean> {
-  return changeVersion(context, versionId, (version) => {
-    const marks = new MarkEdit(version);
-    edit(marks, version);
-    return marks.entries.size === 0 ? null : { kind: "patch", versionId, metaSys: marks.entries };
-  });
+  versionIds: readonly string[],
+  edit: MarkEditor,
+): Promise<readonly string[]> {
+  const changed: string[] = [];
+  let left = versionIds;
+  while (left.length > 0) {
+    let patches: readonly VersionPatch[] = [];
+    const committed = await serverWrite(context).commit({ versionId: left[0] as string }, (_, versionOf) => {
+      patches = left.flatMap((id) => patchOf(versionOf(id, true), edit) ?? []);
+      return patches.length > 1 ? { kind: "patch-versions", patches } : (patches[0] ?? null);
+    });
+    if (committed === null) break;
+    const { versionId, patched = [versionId] } = committed.after;
+    changed.push(...patched);
+    left = patches.map((patch) => patch.versionId).filter((id) => !patched.includes(id));
+  }
+  return changed;
+}
+
+function patchOf(version: StoredVersion | null, edit: MarkEditor): VersionPatch | null {
+  if (version === null) return null;
+  const marks = new MarkEdit(version);
+  edit(marks, version);
+  return marks.entries.size === 0 ? null : { kind: "patch", versionId: version.versionId, metaSys: marks.entries };
 }

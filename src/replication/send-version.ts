@@ -27,6 +27,8 @@ export interface Transfer extends KeyContext {
   readonly newer: readonly StoredVersion[];
   /** The version, if it is open already. */
   readonly reader: VersionReader | undefined;
+  /** Otherwise this opens it. Null: it is gone. */
+  open(): Promise<VersionReader | null>;
 }
 
 export interface Sent {
@@ -99,8 +101,7 @@ async function wouldHideNewer({ newer, remote, link, key, signal }: Transfer): P
 /** `versionId`: the id to send it under. `plainId`: the id under which a plain S3 target already has the version. */
 async function sendObject(transfer: Transfer, versionId: string, plainId: string | undefined): Promise<Sent> {
   const { objects, bucket, key, version, remote, link, signal } = transfer;
-  await using opened =
-    transfer.reader === undefined ? await objects.store.openVersion(bucket.name, key, version.versionId) : null;
+  await using opened = transfer.reader === undefined ? await transfer.open() : null;
   const reader = transfer.reader ?? opened;
   if (reader?.version.modTimeNs !== version.modTimeNs) return { outcome: "superseded" };
   const destination = { ...link.target, kind: remote.kind };

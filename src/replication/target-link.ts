@@ -28,6 +28,8 @@ const AS_CLIENT = { user: "\0replication", address: "" };
 export class ServerSlots {
   /** Keys that are being sent, other than large versions. */
   readonly keys = new Semaphore(32);
+  /** The sum of all versions of those keys that have many. Each request for such a key rewrites all of them. */
+  readonly versionsOfKeys = new Semaphore(256);
   /** Requests with a large body. */
   readonly largeBodies = new Semaphore(8);
   /** Queues that are being probed or read. */

@@ -1,5 +1,5 @@
 /** The sender: what is sent, how failures are handled, and what it reports. Several tests name a fault of MinIO. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { listBacklog } from "../../../src/replication/backlog.ts";
 import { resyncStatus, startResync } from "../../../src/replication/resync.ts";
@@ -45,6 +45,17 @@ test("a version is on an idle target within a second, from any node, and is sent
     expect([await a.status(`k${i}`, id), await b.status(`k${i}`, id)]).toEqual(["COMPLETED", "REPLICA"]);
   }
   expect(sites.writes).toHaveLength(8);
+});
+
+test("many versions of one key share their reads and commits, when they are queued and when they are sent", async () => {
+  const { sites, a, b } = await oneWay(null);
+  for (let i = 0; i < 100; i++) await a.put("k", `version ${i}`);
+  const { store } = a.server.objects;
+  const [commits, opens] = [spyOn(store, "commit"), spyOn(store, "openKey")];
+  await a.replicateTo(b, { enables: ["ExistingObjectReplication"] });
+  expect(await sites.converged("k", 15_000)).toHaveLength(100);
+  expect(sites.writes).toHaveLength(100);
+  expect(commits.mock.calls.filter(([{ key }]) => key === "k").length + opens.mock.calls.length).toBeLessThan(12);
 });
 
 test("the other nodes send the keys of a dead node", async () => {
