@@ -33,6 +33,8 @@ const NOTHING = Promise.resolve();
 
 export class HeldKeys {
   private readonly held = new Map<string, HeldKey>();
+  /** By key: resolves when the removals that have begun are over. */
+  private readonly removing = new Map<string, Promise<unknown>>();
 
   hold(name: string): Hold {
     const key = this.held.get(name);
@@ -46,7 +48,21 @@ export class HeldKeys {
     const key = this.held.get(name);
     if (key === undefined || --key.holds > 0) return NOTHING;
     this.held.delete(name);
-    return key.later.length === 0 ? NOTHING : removeAll(key.later);
+    return key.later.length === 0 ? NOTHING : this.track(name, removeAll(key.later));
+  }
+
+  /** Registers a removal of the key's data that has begun, and that a later hold cannot stop any more. */
+  track<T>(name: string, removal: Promise<T>): Promise<T> {
+    const all = Promise.allSettled([this.removing.get(name), removal]).then(() => {
+      if (this.removing.get(name) === all) this.removing.delete(name);
+    });
+    this.removing.set(name, all);
+    return removal;
+  }
+
+  /** Undefined: no removal is in progress. Data that a holder finds afterwards stay until it releases the key. */
+  removalsOver(name: string): Promise<unknown> | undefined {
+    return this.removing.get(name);
   }
 
   has(name: string): boolean {

@@ -284,7 +284,8 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const earlier = this.takeCleanups(name, stamp);
     for (const { newDirs, oldDirs } of own === null ? earlier : [...earlier, own]) {
       const isLater = oldDirs.length > 0 && this.held.postpone(name, () => this.discard(key, oldDirs));
-      const cleaned = await cleanUpAfterSettle(files, key, { newDirs, oldDirs: isLater ? [] : oldDirs });
+      const cleaning = cleanUpAfterSettle(files, key, { newDirs, oldDirs: isLater ? [] : oldDirs });
+      const cleaned = await (isLater || oldDirs.length === 0 ? cleaning : this.held.track(name, cleaning));
       if (!cleaned.ok) return cleaned;
     }
     return good(undefined);

@@ -465,6 +465,8 @@ export class LocalDrive implements Drive {
   /** For remote callers, which name the data directory that they read. Local callers use `holdNow`. */
   async hold(key: ObjectPath, dataDir: string): Promise<DriveOutcome<boolean>> {
     const hold = this.log.commits.holdNow(key);
+    // The stat could overtake a removal that is under way, and promise the reader data that then vanish.
+    await this.log.commits.held.removalsOver(nameOf(key));
     const { error } = await this.disk.run([step.stat(`${this.files.objectDirectory(key)}/${dataDir}`)], true);
     if (error === 0) return good(true);
     await hold.release();

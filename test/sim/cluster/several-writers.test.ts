@@ -10,6 +10,9 @@ import { Contention } from "../../../src/erasure/protocol/contention.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { Drive, ObjectPath } from "../../../src/storage/drive/drive.ts";
+import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
+import { Op } from "../../../src/sys/disk.ts";
+import { must } from "../../contract/drive-makers.ts";
 import { KeyClients } from "./key-clients.ts";
 import { canBe, type KeyOperation } from "./key-history.ts";
 import { type ClusterShape, SimulatedCluster } from "./simulated-cluster.ts";
@@ -282,6 +285,19 @@ test("a patch of several versions ends before the first one that other drives ho
   const decide = () => ({ kind: "patch-versions", patches }) as const;
   const request = { bucket: "bucket", key, reads: "latest", signal: new AbortController().signal, decide } as const;
   expect((await at.do(all.store(1).pools.commit(request)))?.patched).toEqual(ids.slice(0, 1));
+});
+
+test("a drive grants no hold on data that it has begun to remove", async () => {
+  const at = await scene();
+  const { all, clients } = at;
+  const [drive, path] = [await all.node(4).drive("/n4d1"), { bucket: "bucket", path: key }];
+  await at.do(clients.put({ node: 1, key }, LARGE));
+  const [dataDir = ""] = XlMeta.decode(must(await at.do(drive.read(path))).meta as Uint8Array).dataDirs();
+  const effect = (): Promise<void> => all.node(4).clock.sleep(500);
+  all.node(4).disk.fail({ prefix: `/n4d1/bucket/${key}/${dataDir}`, ops: [Op.rename], effect });
+  await at.do(clients.put({ node: 1, key }, SMALL));
+  await all.time.pass(100);
+  expect(await at.do(drive.hold(path, dataDir))).toEqual(good(false));
 });
 
 test("a hung drive delays no download through another node", async () => {
