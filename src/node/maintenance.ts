@@ -87,6 +87,8 @@ export class Maintenance {
     queue.overflows.listen(() => jobs.scanner.wake("forced"));
     reconnects.listen(() => jobs.driveReturned());
     reconnects.listen(() => this.readiness.driveReturned());
+    // After a freeze of a few seconds this node's own connections are still open, so nothing reconnects.
+    this.lag.pauses.listen(() => this.readiness.driveReturned());
     REPLAY_HINTS.handle(peers, () => {
       jobs.replay.wake("forced");
       return {};

@@ -3,12 +3,16 @@
  * twice a second and keeps the maximum of the last minute, because a scrape sees a single moment. Values are in
  * seconds.
  */
+import { Emitter } from "../core/emitter.ts";
 import { type Clock, untilNextTick } from "../sys/clock.ts";
 
 const PROBE_MS = 500;
 const PROBES_KEPT = 120;
+const PAUSE_SECONDS = 1;
 
 export class EventLoopLag {
+  /** Emits when the process resumes after a pause that was long enough for its peers to consider it offline. */
+  readonly pauses = new Emitter();
   private readonly kept = new Float64Array(PROBES_KEPT);
   private next = 0;
   private stopTimer: (() => void) | null = null;
@@ -38,6 +42,7 @@ export class EventLoopLag {
       this.kept[this.next] = Math.max(0, this.clock.elapsedMs() - due) / 1000;
       this.next = (this.next + 1) % PROBES_KEPT;
       this.probe();
+      if (this.lastSeconds >= PAUSE_SECONDS) this.pauses.emit();
     });
   }
 }

@@ -147,6 +147,24 @@ test("a node that was cut off is ready again when it has all keys, and the other
   expect([await at.keysOnLast(), ...(await ready())]).toEqual([16, 200, 200]);
 });
 
+test("a node that was frozen is not ready before it has all keys, even if none of its connections broke", async () => {
+  const at = new Scene(await SimulatedCluster.start(codec, 1, FOUR));
+  const { time } = at.all;
+  await time.pass(10_000);
+  const { replay } = at.maintenance(1).jobs;
+  await time.finish(replay.stop());
+  spyOn(at.all.store(4).reconnects, "emit").mockImplementation(() => undefined);
+  at.all.node(4).freeze();
+  const clients = new KeyClients(at.all);
+  for (const key of KEYS) await time.finish(clients.put({ node: 1, key }, 900));
+  await time.pass(2_000);
+  at.all.node(4).thaw();
+  await time.pass(1_500);
+  expect(await at.health(4, "ready")).toBe(503);
+  await time.finish(replay.round(new AbortController().signal));
+  expect([await at.keysOnLast(), await at.health(4, "ready")]).toEqual([16, 200]);
+});
+
 test("a hint that could not be replayed is retried within a second", async () => {
   const at = await Scene.missed();
   await at.start(4);
