@@ -50,6 +50,8 @@ export class Readiness {
   private isLogged = false;
   /** When a peer or a drive last came back. Null: this node has caught up since. */
   private returnedMs: number | null = null;
+  /** The last check found that this node is catching up after an outage. */
+  private isCatchingUp = false;
 
   constructor(private readonly options: ReadinessOptions) {
     const { clock, log, isShared } = options;
@@ -95,7 +97,9 @@ export class Readiness {
     const hintCount = missed.reduce((sum, drive) => sum + drive.hintCount, 0);
     if (hintCount < this.lastHintCount) this.progressMs = nowMs;
     this.lastHintCount = hintCount;
-    if (nowMs - this.progressMs < OUTAGE_STALLED_MS && sets.some((set) => wasOffline(set, missed))) return false;
+    const hasProgress = nowMs - this.progressMs < OUTAGE_STALLED_MS;
+    this.isCatchingUp = hasProgress && sets.some((set) => wasOffline(set, missed, this.isCatchingUp));
+    if (this.isCatchingUp) return false;
     if (sinceMs >= RECONNECT_MS) this.returnedMs = null;
     return true;
   }
@@ -204,11 +208,15 @@ export class Readiness {
   }
 }
 
-/** True if all local drives of the set missed writes, and most drives did not: half of the nodes stay ready. */
-function wasOffline({ set, slots }: ManagedSet, missed: readonly DriveReport[]): boolean {
+/**
+ * True if all local drives of the set missed writes, and most drives did not: half of the nodes stay ready. Once the
+ * outage `isKnown`, one lagging drive suffices, or the node would be ready as soon as its first drive has caught up.
+ */
+function wasOffline({ set, slots }: ManagedSet, missed: readonly DriveReport[], isKnown: boolean): boolean {
   const lagging = new Set(missed.filter((one) => one.set === set.id).map(({ position }) => position));
   const own = [...slots.entries()].filter(([, slot]) => slot.remote === null && canCatchUp(slot));
-  return own.length > 0 && own.every(([position]) => lagging.has(position)) && 2 * lagging.size <= set.size;
+  const behind = own.filter(([position]) => lagging.has(position)).length;
+  return behind > 0 && (isKnown || behind === own.length) && 2 * lagging.size <= set.size;
 }
 
 function canCatchUp({ guard, drive }: ManagedSet["slots"][number]): boolean {

@@ -148,7 +148,7 @@ test("a node that was cut off is ready again when it has all keys, and the other
 });
 
 test("a node that was frozen is not ready before it has all keys, even if none of its connections broke", async () => {
-  const at = new Scene(await SimulatedCluster.start(codec, 1, FOUR));
+  const at = new Scene(await SimulatedCluster.start(codec, 1, { ...FOUR, drivesEach: 2 }));
   const { time } = at.all;
   await time.pass(10_000);
   const { replay } = at.maintenance(1).jobs;
@@ -161,8 +161,14 @@ test("a node that was frozen is not ready before it has all keys, even if none o
   at.all.node(4).thaw();
   await time.pass(1_500);
   expect(await at.health(4, "ready")).toBe(503);
+  const refusal = { ok: true, value: { accepted: false, reason: "prior", stamp: 0n } } as const;
+  const commit = spyOn(await at.all.node(4).drive("/n4d2"), "commit").mockResolvedValue(refusal);
   await time.finish(replay.round(new AbortController().signal));
-  expect([await at.keysOnLast(), await at.health(4, "ready")]).toEqual([16, 200]);
+  expect(await at.health(4, "ready")).toBe(503);
+  commit.mockRestore();
+  await time.pass(5_000);
+  await time.finish(replay.round(new AbortController().signal));
+  expect(await at.health(4, "ready")).toBe(200);
 });
 
 test("a hint that could not be replayed is retried within a second", async () => {
