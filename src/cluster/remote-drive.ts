@@ -2,7 +2,6 @@
  * RemoteDrive: a drive of another node. Its calls are those in the tables of drive-calls.ts, sent over the node's two
  * connections: object data on one, everything else on the other, so that no small call waits behind a large one.
  */
-
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import { Semaphore } from "../core/semaphore.ts";

@@ -9,13 +9,13 @@ import { editMarksOfAll, type KeyContext, type MarkEditor, VERSIONS_A_COMMIT } f
 
 /** Bounds how stale a version is when it is opened, and how long a delivered version still counts as lag. */
 const BATCH_MS = 5_000;
-/** Keys with fewer versions need no turn. */
+/** Keys with fewer versions need no slots. */
 const MANY_VERSIONS = 16;
 
 export class DeliveryBatch implements Disposable {
   private key: KeyReader | null = null;
   private beganMs = 0;
-  private endTurn: (() => void) | null = null;
+  private releaseSlots: (() => void) | null = null;
   private readonly edits = new Map<string, MarkEditor>();
 
   constructor(private readonly context: KeyContext) {}
@@ -31,20 +31,20 @@ export class DeliveryBatch implements Disposable {
 
   /**
    * Waits until this batch may work on a key with that many versions. Dozens of such keys at once overload both sites:
-   * drives time out, miss writes and must be healed, which costs more than the sending. A turn ends after BATCH_MS even
-   * if a request hangs, so that one key cannot stop the others.
+   * drives time out, miss writes and must be healed, which costs more than the sending. The slots are released after
+   * BATCH_MS even if a request hangs, so that one key cannot stop the others.
    */
-  async takeTurn(slots: Semaphore, versions: number): Promise<void> {
-    if (versions < MANY_VERSIONS || this.endTurn !== null) return;
+  async acquireSlots(slots: Semaphore, versions: number): Promise<void> {
+    if (versions < MANY_VERSIONS || this.releaseSlots !== null) return;
     const { objects, signal } = this.context;
     if (!slots.tryAcquire(versions)) {
       this.closeKey();
       await slots.acquire(versions);
       this.beganMs = objects.clock.elapsedMs();
     }
-    const cancel = objects.clock.after(BATCH_MS, () => this.endTurn?.());
-    this.endTurn = () => {
-      this.endTurn = null;
+    const cancel = objects.clock.after(BATCH_MS, () => this.releaseSlots?.());
+    this.releaseSlots = () => {
+      this.releaseSlots = null;
       cancel();
       slots.release(versions);
     };
@@ -67,13 +67,13 @@ export class DeliveryBatch implements Disposable {
     this.edits.clear();
     this.closeKey();
     await editMarksOfAll(this.context, [...edits.keys()], (marks, now) => edits.get(now.versionId)?.(marks, now));
-    this.endTurn?.();
+    this.releaseSlots?.();
     this.beganMs = this.context.objects.clock.elapsedMs();
   }
 
   [Symbol.dispose](): void {
     this.closeKey();
-    this.endTurn?.();
+    this.releaseSlots?.();
   }
 
   private closeKey(): void {

@@ -71,7 +71,7 @@ async function deliverVersions(job: KeyJob): Promise<DeliveryOutcome> {
     if (!isOutstanding(statusesOf(version).get(arn))) continue;
     const newer = remote.kind === "s3" ? versions.slice(0, i) : [];
     const isDueNow = isDue(version, arn, nowNs);
-    if (isDueNow) await batch.takeTurn(link.slots.versionsOfKeys, versions.length);
+    if (isDueNow) await batch.acquireSlots(link.slots.versionsOfKeys, versions.length);
     const result = isDueNow ? await deliverInSlot(job, version, newer) : "idle";
     if (outcome !== "retry" && result !== "idle") outcome = result;
     if (result === "retry" && link.remote === null) break;

@@ -2,7 +2,7 @@
 import type { ObjectPath } from "../../storage/drive/drive.ts";
 import { TRANSITION_STATUS_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { recheckAfterMiss } from "../list/stale-rows.ts";
-import { readLocked } from "../protocol/when-decided.ts";
+import { type Deciding, readLocked } from "../protocol/when-decided.ts";
 import type { KeyLocator } from "../read/key-locator.ts";
 import { entriesIn, type Found, findVersion, type LocatedKey, placeOf, storedIn } from "../read/locate.ts";
 import { NO_DATA, openData, PinnedVersion } from "../read/open-version.ts";
@@ -22,11 +22,10 @@ const REPLACED_MAX = 20;
 const REPLACED_UNLOCKED = 4;
 
 /** What is needed of `Pools`. */
-type KeySource = Parameters<typeof placeOf>[0] &
-  Parameters<typeof readLocked>[0] & {
-    readonly locator: KeyLocator;
-    locate(path: ObjectPath, isLocked?: boolean): Promise<LocatedKey>;
-  };
+interface KeySource extends Deciding {
+  readonly locator: KeyLocator;
+  locate(path: ObjectPath, isLocked?: boolean): Promise<LocatedKey>;
+}
 
 interface VersionRequest {
   readonly bucket: string;

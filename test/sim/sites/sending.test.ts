@@ -58,6 +58,19 @@ test("many versions of one key share their reads and commits, when they are queu
   expect(commits.mock.calls.filter(([{ key }]) => key === "k").length + opens.mock.calls.length).toBeLessThan(12);
 });
 
+test("many versions of one key, one of them large, arrive from two pools of two sets while a node is dead", async () => {
+  const { sites, a, b, network } = await oneWay({}, { shapes: [{ ...FOUR_NODES, drivesEach: 4, pools: 2, sets: 2 }] });
+  network.cut(a, b);
+  for (let i = 0; i < 20; i++) await a.put("k", i === 9 ? Buffer.alloc(2 * MIB, "large") : `version ${i}`);
+  a.cluster.node(2).kill();
+  await sites.time.pass(3_000);
+  for (let i = 0; i < 5; i++) await a.put("k", `later ${i}`);
+  network.mendAll();
+  await sites.settle(30_000);
+  expect(await b.describe("k")).toEqual(await a.describe("k"));
+  expect([(await b.versions("k")).length, await a.isInSync()]).toEqual([25, true]);
+});
+
 test("the other nodes send the keys of a dead node", async () => {
   const { sites, a, b, network } = await oneWay({}, { shapes: [FOUR_NODES] });
   network.cut(a, b);
