@@ -1,40 +1,31 @@
 /**
  * Readiness decides when a starting node reports ready: once its drives have caught up with all nodes' hints. A rolling
  * update waits for that before it stops the next node. The node serves requests before then too (ADR 0051). Afterwards
- * it is unready only while it is partitioned, and until it has caught up after that (ADR 0061).
+ * it is unready only while it is partitioned, and until it has caught up after an outage (ADR 0061, 0122).
  */
 import { nodeOfPeer, processOfPeer } from "../core/peers.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
-import { type ClusterHealth, clusterHealth, isOnline, type SetHealth } from "../erasure/set/health.ts";
+import { type ClusterHealth, clusterHealth, type SetHealth } from "../erasure/set/health.ts";
 import { RoundWorker } from "../jobs/worker.ts";
-import type { Log } from "../observe/log.ts";
-import type { Clock } from "../sys/clock.ts";
-import { type DriveReport, type HealReports, isBehind, type Survey } from "./heal/heal-report.ts";
+import { type DriveReport, isBehind, type Survey } from "./heal/heal-report.ts";
 import type { ManagedSet } from "./managed-set.ts";
+import {
+  canCatchUp,
+  OutageRecovery,
+  type OutageRecoveryOptions,
+  POLL_MS,
+  REPORT_TIMEOUT_MS,
+  STALLED_MS,
+} from "./outage-recovery.ts";
 
-const POLL_MS = 500;
-/** How long to wait for a connected node that sends no report. It may be starting, or run an older version. */
-const REPORT_TIMEOUT_MS = 10_000;
-/** A node whose drives make no progress for this long reports ready anyway. */
-const STALLED_MS = 5 * 60_000;
 /** After a takeover no node is ready before the drives are compared, but a large store serves after this time. */
 const TAKEOVER_MS = 60_000;
-/** After an outage, the peers reconnect within this time. */
-const RECONNECT_MS = 3_000;
-/** A node that is catching up after an outage reports ready anyway if it makes no progress for this long. */
-const OUTAGE_STALLED_MS = 30_000;
 
-export interface ReadinessOptions {
-  readonly sets: readonly ManagedSet[];
+export interface ReadinessOptions extends OutageRecoveryOptions {
   /** Its sets are those that requests use. A drained pool, or one that has not joined yet, may be offline. */
   readonly pools: Pick<Pools, "allSets">;
-  readonly reports: HealReports;
   /** Whether the store has other nodes. */
   readonly isShared: boolean;
-  /** The number of this process among the peers. Only a node with several processes needs it. */
-  readonly number?: number;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 export class Readiness {
@@ -48,15 +39,13 @@ export class Readiness {
   private progressMs: number;
   private lastHintCount = Number.POSITIVE_INFINITY;
   private isLogged = false;
-  /** When a peer or a drive last came back. Null: this node has caught up since. */
-  private returnedMs: number | null = null;
-  /** The last check found that this node is catching up after an outage. */
-  private isCatchingUp = false;
+  private readonly recovery: OutageRecovery;
 
   constructor(private readonly options: ReadinessOptions) {
     const { clock, log, isShared } = options;
     this.isReady = !isShared;
     this.startedMs = this.offlineMs = this.reportedMs = this.progressMs = clock.elapsedMs();
+    this.recovery = new OutageRecovery(options);
     this.worker = new RoundWorker({
       name: "readiness",
       clock,
@@ -68,40 +57,30 @@ export class Readiness {
 
   start(): void {
     this.worker.start();
+    this.recovery.start();
   }
-  stop(): Promise<void> {
-    return this.worker.stop();
+  async stop(): Promise<void> {
+    await this.recovery.stop();
+    await this.worker.stop();
   }
 
   /** Called when a peer or a drive is back. For all that this node knows, it was the one that was offline. */
   driveReturned(): void {
-    if (!this.isReady || !this.options.isShared) return;
-    this.returnedMs = this.progressMs = this.options.clock.elapsedMs();
-    this.lastHintCount = Number.POSITIVE_INFINITY;
+    if (this.isReady && this.options.isShared) this.recovery.driveReturned();
+  }
+  /** Called when this process resumes after a pause. */
+  resumed(): void {
+    if (this.isReady && this.options.isShared) this.recovery.resumed();
   }
 
-  /**
-   * Whether the node has caught up, since its start and since its last outage. Until then the writes that it missed
-   * lack its shards, so whoever waits for readiness before stopping another node must go on waiting.
-   */
+  get isCatchingUp(): boolean {
+    return this.recovery.isCatchingUp;
+  }
+
+  /** Whether the node has caught up, since its start and since its last outage. */
   async isCaughtUp(): Promise<boolean> {
-    if (!this.isReady || this.returnedMs === null) return this.isReady;
-    const { reports, sets, clock } = this.options;
-    const { drives } = await reports.survey();
-    const nowMs = clock.elapsedMs();
-    const sinceMs = nowMs - (this.returnedMs ?? Number.NEGATIVE_INFINITY);
-    // Younger hints are due to load. A peer that still has the drive offline cannot replay, and is not waited for.
-    const missed = drives.filter(
-      (one) => one.hintCount > 0 && one.oldestHintMs >= sinceMs && (!one.isOffline || sinceMs < RECONNECT_MS),
-    );
-    const hintCount = missed.reduce((sum, drive) => sum + drive.hintCount, 0);
-    if (hintCount < this.lastHintCount) this.progressMs = nowMs;
-    this.lastHintCount = hintCount;
-    const hasProgress = nowMs - this.progressMs < OUTAGE_STALLED_MS;
-    this.isCatchingUp = hasProgress && sets.some((set) => wasOffline(set, missed, this.isCatchingUp));
-    if (this.isCatchingUp) return false;
-    if (sinceMs >= RECONNECT_MS) this.returnedMs = null;
-    return true;
+    if (!this.isReady || !this.options.isShared) return this.isReady;
+    return !(await this.recovery.isUnready());
   }
 
   /** Whether requests that fail on this node for lack of drives may succeed on another one. */
@@ -160,7 +139,7 @@ export class Readiness {
 
   /** The first process of each other node. Majorities count machines. */
   private oncePerNode({ others }: Survey): Survey["others"] {
-    const own = nodeOfPeer(this.options.number ?? -1);
+    const own = nodeOfPeer(this.options.peers.place.number);
     return others.filter(({ peer }) => processOfPeer(peer.number) === 0 && peer.number !== own);
   }
 
@@ -198,7 +177,8 @@ export class Readiness {
       const slot = this.setWith(set)?.slots[position];
       return slot?.remote === null && canCatchUp(slot);
     });
-    if (own.some(({ isOffline }) => isOffline)) this.offlineMs = nowMs;
+    // A comparison leaves hints for the keys that it cannot heal.
+    if (own.some(({ isOffline, needsComparison }) => isOffline || needsComparison)) this.offlineMs = nowMs;
     // A survey takes up to a second, and a node may have written without the drive until the next one.
     const backMs = nowMs - this.offlineMs - POLL_MS - 2_000;
     return own.filter(
@@ -206,19 +186,4 @@ export class Readiness {
         one.isOffline || one.needsComparison || one.needsRebuild || (one.hintCount > 0 && one.oldestHintMs >= backMs),
     );
   }
-}
-
-/**
- * True if all local drives of the set missed writes, and most drives did not: half of the nodes stay ready. Once the
- * outage `isKnown`, one lagging drive suffices, or the node would be ready as soon as its first drive has caught up.
- */
-function wasOffline({ set, slots }: ManagedSet, missed: readonly DriveReport[], isKnown: boolean): boolean {
-  const lagging = new Set(missed.filter((one) => one.set === set.id).map(({ position }) => position));
-  const own = [...slots.entries()].filter(([, slot]) => slot.remote === null && canCatchUp(slot));
-  const behind = own.filter(([position]) => lagging.has(position)).length;
-  return behind > 0 && (isKnown || behind === own.length) && 2 * lagging.size <= set.size;
-}
-
-function canCatchUp({ guard, drive }: ManagedSet["slots"][number]): boolean {
-  return isOnline(guard) && guard.noSpaceErrors === 0 && !drive?.writeFailure;
 }

@@ -73,10 +73,10 @@ export class Maintenance {
     });
     this.moves = new PoolMoves({ pools, layoutStore, settings, clock, rng: store.resources.rng });
     const { jobs } = this;
-    const isReady = (): boolean => this.readiness.isReady;
-    this.reports = new HealReports({ pools, sets, nodesOf: store.nodesOf, queue, jobs, isReady, peers, clock });
-    const place = { isShared: pools.isShared && onOtherNodes(peers).length > 0, number: peers.place.number };
-    this.readiness = new Readiness({ sets, pools, reports: this.reports, ...place, clock, log });
+    const readiness = (): Readiness => this.readiness;
+    this.reports = new HealReports({ pools, sets, nodesOf: store.nodesOf, queue, jobs, readiness, peers, clock });
+    const isShared = pools.isShared && onOtherNodes(peers).length > 0;
+    this.readiness = new Readiness({ sets, pools, reports: this.reports, isShared, peers, lag: this.lag, clock, log });
     this.heals = new HealSequences({ store: pools, peers, clock, rng: store.resources.rng, log });
     this.leases.acquisitions.listen(() => jobs.leaseAcquired());
     let { allSets } = pools;
@@ -87,8 +87,7 @@ export class Maintenance {
     queue.overflows.listen(() => jobs.scanner.wake("forced"));
     reconnects.listen(() => jobs.driveReturned());
     reconnects.listen(() => this.readiness.driveReturned());
-    // After a freeze of a few seconds this node's own connections are still open, so nothing reconnects.
-    this.lag.pauses.listen(() => this.readiness.driveReturned());
+    this.lag.pauses.listen(() => this.readiness.resumed());
     REPLAY_HINTS.handle(peers, () => {
       jobs.replay.wake("forced");
       return {};

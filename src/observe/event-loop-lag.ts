@@ -15,6 +15,7 @@ export class EventLoopLag {
   readonly pauses = new Emitter();
   private readonly kept = new Float64Array(PROBES_KEPT);
   private next = 0;
+  private dueMs = Number.POSITIVE_INFINITY;
   private stopTimer: (() => void) | null = null;
 
   constructor(private readonly clock: Clock) {}
@@ -26,6 +27,12 @@ export class EventLoopLag {
   stop(): void {
     this.stopTimer?.();
     this.stopTimer = null;
+    this.dueMs = Number.POSITIVE_INFINITY;
+  }
+
+  /** True between the end of a pause and `pauses`: requests that arrived meanwhile may be handled before the timer. */
+  get isResuming(): boolean {
+    return this.clock.elapsedMs() - this.dueMs >= PAUSE_SECONDS * 1000;
   }
 
   get lastSeconds(): number {
@@ -37,9 +44,9 @@ export class EventLoopLag {
 
   private probe(): void {
     const waitMs = untilNextTick(this.clock, PROBE_MS);
-    const due = this.clock.elapsedMs() + waitMs;
+    this.dueMs = this.clock.elapsedMs() + waitMs;
     this.stopTimer = this.clock.after(waitMs, () => {
-      this.kept[this.next] = Math.max(0, this.clock.elapsedMs() - due) / 1000;
+      this.kept[this.next] = Math.max(0, this.clock.elapsedMs() - this.dueMs) / 1000;
       this.next = (this.next + 1) % PROBES_KEPT;
       this.probe();
       if (this.lastSeconds >= PAUSE_SECONDS) this.pauses.emit();

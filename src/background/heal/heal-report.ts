@@ -42,7 +42,10 @@ export interface DriveReport {
 }
 
 export interface NodeReport {
+  /** The node has caught up since its start, or has stopped waiting for that. */
   readonly isReady: boolean;
+  /** The node's drives lag after a freeze or a partition. */
+  readonly isCatchingUp: boolean;
   /** Only drives that are offline or behind. */
   readonly drives: readonly DriveReport[];
   /** Keys in the heal queue. */
@@ -52,6 +55,8 @@ export interface NodeReport {
 }
 
 export interface Survey {
+  /** When the requests were sent, on the monotonic clock. A shared survey may be older than its caller. */
+  readonly beganMs: number;
   readonly own: NodeReport;
   /** `report`: null = the node did not respond within a second. */
   readonly others: readonly { readonly peer: Peer; readonly report: NodeReport | null }[];
@@ -81,7 +86,13 @@ const DRIVE = z.object({
 });
 const REPORT = new RpcTopic<object, NodeReport>(PEER_TOPIC.healReport, {
   request: z.object({}),
-  response: z.object({ isReady: z.boolean(), drives: z.array(DRIVE), damaged: COUNT, scanned: COUNT }),
+  response: z.object({
+    isReady: z.boolean(),
+    isCatchingUp: z.boolean().default(false),
+    drives: z.array(DRIVE),
+    damaged: COUNT,
+    scanned: COUNT,
+  }),
 });
 
 /** Requests the keys of these sets whose hash modulo `parts` is `part`. */
@@ -102,7 +113,7 @@ export interface HealReportsOptions {
   readonly nodesOf: (set: ErasureSet) => readonly number[];
   readonly queue: HealQueue;
   readonly jobs: MaintenanceJobs;
-  readonly isReady: () => boolean;
+  readonly readiness: () => Pick<NodeReport, "isReady" | "isCatchingUp">;
   readonly peers: Peers;
   readonly clock: Clock;
 }
@@ -125,6 +136,7 @@ export class HealReports {
   survey(): Promise<Survey> {
     const { pools, nodesOf, peers, clock } = this.options;
     const asked = peers.others;
+    const beganMs = clock.elapsedMs();
     this.surveying ??= REPORT.broadcast(asked, {}, clock).then((reports) => {
       this.surveying = null;
       const own = this.report();
@@ -133,7 +145,7 @@ export class HealReports {
       const others = asked
         .map((peer, i) => ({ peer, report: reports[i] ?? null }))
         .filter(({ peer, report }) => report !== null || !unused.has(nodeOfPeer(peer.number)));
-      return { own, others, drives: [own, ...reports].flatMap((report) => report?.drives ?? []) };
+      return { beganMs, own, others, drives: [own, ...reports].flatMap((report) => report?.drives ?? []) };
     });
     return this.surveying;
   }
@@ -159,10 +171,12 @@ export class HealReports {
   }
 
   private report(): NodeReport {
-    const { pools, sets, queue, jobs, isReady } = this.options;
+    const { pools, sets, queue, jobs, readiness } = this.options;
+    const { isReady, isCatchingUp } = readiness();
     const drives = sets.filter(({ set }) => pools.allSets.includes(set)).flatMap((managed) => this.drivesOf(managed));
     return {
-      isReady: isReady(),
+      isReady,
+      isCatchingUp,
       drives: drives.filter((drive) => drive.isOffline || isBehind(drive)),
       damaged: queue.length + queue.givenUp.size,
       scanned: jobs.scanned.objects,

@@ -11,6 +11,8 @@ import type { ReplayJob } from "../../../src/background/hint-replay.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";
 import { PEER_TOPIC } from "../../../src/core/peers.ts";
+import type { Hint } from "../../../src/erasure/repair/hint-queue.ts";
+import type { HintStore } from "../../../src/erasure/repair/hint-store.ts";
 import type { HttpExchange } from "../../../src/http/server.ts";
 import type { Maintenance } from "../../../src/node/maintenance.ts";
 import { healthRoute } from "../../../src/node/probe-routes.ts";
@@ -62,6 +64,21 @@ class Scene {
     const deps = { pools: this.all.store(node).pools, readiness: this.maintenance(node).readiness, kms: null };
     await this.all.time.finish(healthRoute(deps).handle(exchange as unknown as HttpExchange));
     return await promise;
+  }
+  /** The nodes that report unready. */
+  async unready(): Promise<number[]> {
+    const found: number[] = [];
+    for (const node of [1, 2, 3, 4]) if ((await this.health(node, "ready")) !== 200) found.push(node);
+    return found;
+  }
+  hints(node: number): HintStore {
+    return this.all.store(node).sets[0]?.hintStore as HintStore;
+  }
+  /** Freezes the nodes for three seconds. */
+  async pause(...nodes: number[]): Promise<void> {
+    for (const node of nodes) this.all.node(node).freeze();
+    await this.all.time.pass(3_000);
+    for (const node of nodes) this.all.node(node).thaw();
   }
   /** The response's JSON, or `{ code }`. */
   heal(node: number, path: string, query: object = {}, options: object = {}): Promise<Record<string, unknown>> {
@@ -144,6 +161,7 @@ test("a node that was cut off is ready again when it has all keys, and the other
   for (const node of [1, 2, 3, 4]) at.all.store(node).reconnects.emit(); // as the listener does when a node connects
   expect(await ready()).toEqual([200, 503]);
   await time.finish(replay.round(new AbortController().signal));
+  await time.pass(1_500);
   expect([await at.keysOnLast(), ...(await ready())]).toEqual([16, 200, 200]);
 });
 
@@ -169,6 +187,92 @@ test("a node that was frozen is not ready before it has all keys, even if none o
   await time.pass(5_000);
   await time.finish(replay.round(new AbortController().signal));
   expect(await at.health(4, "ready")).toBe(200);
+});
+
+/** Four idle nodes, of which the first neither replays hints nor compares drives. */
+async function withoutRepair(): Promise<Scene> {
+  const at = new Scene(await SimulatedCluster.start(codec, 1, FOUR));
+  await at.all.time.pass(10_000);
+  const { replay, comparison } = at.maintenance(1).jobs;
+  await at.all.time.finish(Promise.all([replay.stop(), comparison.stop()]));
+  return at;
+}
+const MISSED = { key: { bucket: "bucket", path: "k" }, stamp: 1n, removed: [] };
+
+test("a node that was frozen is not ready while a peer must compare its drives", async () => {
+  const at = await withoutRepair();
+  // The peer's comparison after a crash ends without the frozen node's drive, so it keeps no hints for that.
+  at.hints(1).comparesAll = true;
+  at.hints(1).compared([0, 1, 2]);
+  await at.pause(4);
+  await at.all.time.pass(60_000);
+  expect(await at.unready()).toEqual([4]);
+  // What the comparison cannot heal becomes a hint, which is younger than the outage.
+  at.hints(1).comparisonBegins();
+  at.hints(1).addHint(MISSED, [3]);
+  at.hints(1).compared([0, 1, 2, 3]);
+  await at.all.time.pass(10_000);
+  expect(await at.unready()).toEqual([4]);
+  await at.all.time.finish(at.maintenance(1).jobs.replay.round(new AbortController().signal));
+  expect(await at.unready()).toEqual([]);
+});
+
+test("a node that was frozen is not ready while a peer's reports time out", async () => {
+  const at = await withoutRepair();
+  const reports = at.maintenance(1).reports as unknown as { report(): unknown };
+  at.hints(1).addHint(MISSED, [3]);
+  const report = spyOn(reports, "report").mockImplementation(() => {
+    throw new Error("overloaded");
+  });
+  await at.pause(4);
+  await at.all.time.pass(8_000);
+  expect(await at.health(4, "ready")).toBe(503);
+  await at.all.time.pass(5_000);
+  expect(await at.health(4, "ready")).toBe(200);
+  report.mockRestore();
+  expect(await at.health(4, "ready")).toBe(503);
+});
+
+test("a node that was cut off is not ready before its last peer has reconnected", async () => {
+  const at = await withoutRepair();
+  const { time, network } = at.all;
+  const connect = (other: number, how: "cut" | "mend"): void => {
+    network[how](4, other);
+    network[how](other, 4);
+  };
+  for (const other of [1, 2, 3]) connect(other, "cut");
+  await time.pass(5_000);
+  at.hints(1).addHint(MISSED, [3]);
+  for (const other of [2, 3]) {
+    connect(other, "mend");
+    await time.run(() => at.all.store(4).pools.allSets[0]?.drives[other - 1]?.state === "ok", 5_000);
+    at.all.store(4).reconnects.emit(); // as the listener does when a node connects
+  }
+  expect(await at.health(4, "ready")).toBe(503);
+});
+
+test("if all nodes lag after an outage, half of them are unready, and the others take their turn", async () => {
+  const at = await withoutRepair();
+  at.hints(1).addHint(MISSED, [0, 1, 2, 3]);
+  await at.pause(1, 2, 3, 4);
+  await at.all.time.pass(10_000);
+  expect(await at.unready()).toEqual([1, 2]);
+  for (const position of [0, 1, 2]) at.hints(1).settled(position, at.hints(1).hintsFor(position)[0] as Hint);
+  expect(await at.unready()).toEqual([4]);
+  await at.all.time.pass(4 * 60_000);
+  expect(await at.unready()).toEqual([4]);
+  await at.all.time.pass(60_000);
+  expect(await at.unready()).toEqual([]);
+});
+
+test("a probe that is handled before the first timer after a freeze finds the node unready", async () => {
+  const at = await withoutRepair();
+  at.hints(1).addHint(MISSED, [3]);
+  at.all.node(4).freeze();
+  await at.all.time.pass(3_000);
+  const probe = at.maintenance(4).readiness.isCaughtUp();
+  at.all.node(4).thaw();
+  expect(await at.all.time.finish(probe)).toBe(false);
 });
 
 test("a hint that could not be replayed is retried within a second", async () => {
