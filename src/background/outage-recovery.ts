@@ -1,7 +1,7 @@
 /**
- * OutageRecovery keeps a running node unready after a freeze or a partition, until its drives have caught up. The writes
- * that it missed lack its shards, so whoever waits for readiness before stopping another node must go on waiting. At
- * most half of the nodes are unready for this reason (ADR 0122).
+ * OutageRecovery keeps a running node unready after a freeze or a partition, until its drives have caught up. The
+ * writes that it missed lack its shards, so whoever waits for readiness before stopping another node must go on
+ * waiting. At most half of the nodes are unready for this reason (ADR 0122).
  */
 import { nodeOfPeer, onOtherNodes, type Peers, processOfPeer } from "../core/peers.ts";
 import { isOnline } from "../erasure/set/health.ts";
@@ -21,6 +21,12 @@ export const STALLED_MS = 5 * 60_000;
 const RECONNECT_MS = 3_000;
 /** A commit that waited in the socket of a frozen node gets its hint only after the node has resumed and refused it. */
 const LATE_HINTS_MS = 1_000;
+/** How long a probe waits for the peers if no outage is known. Load balancers give up after a second. */
+const PROBE_MS = 200;
+/** A node that has caught up stays unready this long while a higher one lags. */
+const HANDOVER_MS = 2_000;
+/** A drive counts as full for this long after a write found no space. Hints are retried every minute at least. */
+const FULL_MS = 2 * 60_000;
 
 export interface OutageRecoveryOptions {
   readonly sets: readonly ManagedSet[];
@@ -33,7 +39,7 @@ export interface OutageRecoveryOptions {
 
 /** Times are on the monotonic clock. */
 interface Outage {
-  /** It was this node that was offline. Otherwise a peer or a drive has returned, and only the reports can tell. */
+  /** It was this node that was offline. Otherwise a peer or a drive has returned, and the reports must tell. */
   isLocal: boolean;
   readonly returnedMs: number;
   /** Later hints are due to load, and are not waited for. */
@@ -46,9 +52,12 @@ interface Outage {
 }
 
 export class OutageRecovery {
-  /** Whether the drives lag, or may. Peers see it, so that they agree on which nodes are unready. */
-  isCatchingUp = false;
+  /** Whether the drives lag, or may. */
+  private isCatchingUp = false;
   private outage: Outage | null = null;
+  /** When this node last stopped catching up, and when it last did so for lack of progress. */
+  private caughtUpMs = Number.NEGATIVE_INFINITY;
+  private stalledMs = Number.NEGATIVE_INFINITY;
   private readonly worker: RoundWorker;
 
   constructor(private readonly options: OutageRecoveryOptions) {
@@ -63,9 +72,18 @@ export class OutageRecovery {
     return this.worker.stop();
   }
 
+  /** Peers see it, so that they agree on which nodes are unready. */
+  get state(): NodeReport["recovery"] {
+    if (this.isCatchingUp) return "catching-up";
+    return this.options.clock.elapsedMs() - this.caughtUpMs < HANDOVER_MS ? "done" : "none";
+  }
+
   /** Called when a peer or a drive is back. If it is the first peer to reconnect, this node was the one cut off. */
   driveReturned(): void {
-    const nodes = onOtherNodes(this.options.peers).filter(({ number }) => processOfPeer(number) === 0);
+    const unused = this.options.reports.unusedNodes();
+    const nodes = onOtherNodes(this.options.peers).filter(
+      ({ number }) => processOfPeer(number) === 0 && !unused.has(number),
+    );
     this.begin(2 * nodes.filter(({ isConnected }) => isConnected).length <= nodes.length);
   }
 
@@ -74,35 +92,51 @@ export class OutageRecovery {
     this.begin(true);
   }
 
-  /** Whether this node must report unready. Surveys the peers if it has not caught up since its last outage. */
+  /** Whether this node must report unready. Surveys the peers. */
   async isUnready(): Promise<boolean> {
-    if (this.options.lag.isResuming) this.resumed();
-    if (this.outage === null) return false;
-    const { others } = await this.check();
-    if (!this.isCatchingUp) return false;
-    // Lower numbers go first. So one node at least is unready while any lags, and half of them still get clients.
-    const own = nodeOfPeer(this.options.peers.place.number);
-    const nodes = new Set([own]);
-    const unready = new Set<number>();
-    for (const { peer, report } of others) {
-      const node = nodeOfPeer(peer.number);
-      nodes.add(node);
-      if (report !== null && node !== own && (!report.isReady || (report.isCatchingUp && node < own)))
-        unready.add(node);
+    const { lag, peers } = this.options;
+    if (lag.isResuming) this.resumed();
+    const survey = await (this.outage === null ? this.withinProbe(this.check()) : this.check());
+    // A node without peers takes no writes that it could have missed, and may be the only one left to serve reads.
+    if (survey === null || !survey.others.some(({ peer }) => peer.isConnected)) return false;
+    const own = nodeOfPeer(peers.place.number);
+    const nodesThat = (matches: (report: NodeReport | null, node: number) => boolean): number => {
+      const found = survey.others.filter(({ peer, report }) => matches(report, nodeOfPeer(peer.number)));
+      return new Set([own, ...found.map(({ peer }) => nodeOfPeer(peer.number))]).size - 1;
+    };
+    if (!this.isCatchingUp) {
+      // A higher node may just have answered "ready" because this one was not. Another node must be left to serve.
+      const serves = (report: NodeReport | null, node: number): boolean =>
+        report?.isReady === true && (report.recovery === "none" || (report.recovery === "done" && node > own));
+      const isAwaited = nodesThat((report, node) => report?.recovery === "catching-up" && node > own) > 0;
+      return this.state === "done" && isAwaited && nodesThat(serves) > 0;
     }
-    return 2 * (unready.size + 1) <= nodes.size;
+    // Lower numbers go first. So one node at least is unready while any lags, and half of them still get clients.
+    const unready = nodesThat(
+      (report, node) => report !== null && (!report.isReady || (report.recovery === "catching-up" && node < own)),
+    );
+    return 2 * (unready + 1) <= nodesThat(() => true) + 1;
+  }
+
+  /** Null if the survey takes longer than PROBE_MS. */
+  private withinProbe(survey: Promise<Survey>): Promise<Survey | null> {
+    const { promise: timeout, resolve } = Promise.withResolvers<null>();
+    const stopTimer = this.options.clock.after(PROBE_MS, () => resolve(null));
+    return Promise.race([survey, timeout]).finally(stopTimer);
   }
 
   private begin(isLocal: boolean): void {
     const nowMs = this.options.clock.elapsedMs();
-    const cutoffMs = Math.max(nowMs + (isLocal ? LATE_HINTS_MS : 0), this.outage?.cutoffMs ?? 0);
+    const open = this.outage;
+    // A peer or a drive that flaps must not restart the wait for progress.
+    const waiting = open !== null && this.isCatchingUp && !isLocal ? open : null;
     this.outage = {
-      isLocal: isLocal || this.outage?.isLocal === true,
+      isLocal: isLocal || open?.isLocal === true,
       returnedMs: nowMs,
-      cutoffMs,
+      cutoffMs: Math.max(nowMs + (isLocal ? LATE_HINTS_MS : 0), open?.cutoffMs ?? 0),
       reportedMs: nowMs,
-      progressMs: nowMs,
-      fewestHints: Number.POSITIVE_INFINITY,
+      progressMs: waiting?.progressMs ?? nowMs,
+      fewestHints: waiting?.fewestHints ?? Number.POSITIVE_INFINITY,
     };
     this.isCatchingUp ||= isLocal;
     this.worker.wake();
@@ -118,12 +152,12 @@ export class OutageRecovery {
   private async check(): Promise<Survey> {
     const { reports, sets, clock, log } = this.options;
     const survey = await reports.survey();
+    const nowMs = clock.elapsedMs();
+    // Peers may have had this node offline although its own connections held, and its timers were on time.
+    if (this.outage?.isLocal !== true && sets.some((set) => this.wasOffline(set, survey, nowMs))) this.begin(true);
     const { outage } = this;
     if (outage === null) return survey;
-    const nowMs = clock.elapsedMs();
-    const lagging = sets.flatMap((set) => laggingDrives(set, survey, outage));
-    // Once all local drives have been seen to lag, the node must not be ready as soon as the first one has caught up.
-    outage.isLocal ||= lagging.length > 0;
+    const lagging = outage.isLocal ? sets.flatMap((set) => laggingDrives(set, survey, outage.cutoffMs, nowMs)) : [];
     const hintCount = lagging.reduce((sum, drive) => sum + drive.hintCount, 0);
     if (hintCount < outage.fewestHints || lagging.some(({ isBusy }) => isBusy)) outage.progressMs = nowMs;
     outage.fewestHints = Math.min(outage.fewestHints, hintCount);
@@ -140,36 +174,55 @@ export class OutageRecovery {
       (isSilent && nowMs - outage.reportedMs < REPORT_TIMEOUT_MS) ||
       (isEarly && survey.others.some(({ report }) => report === null));
     const isStalled = nowMs - outage.progressMs > STALLED_MS;
-    if (isStalled && lagging.length > 0) log.warn("node ready with lagging drives", { hintCount });
-    this.isCatchingUp = !isStalled && outage.isLocal && (lagging.length > 0 || isUnknown);
-    if (isStalled || !(this.isCatchingUp || isUnknown || isSilent || isEarly)) this.outage = null;
+    if (isStalled && lagging.length > 0) {
+      log.warn("node ready with lagging drives", { hintCount });
+      this.stalledMs = nowMs;
+    }
+    const isCatchingUp = !isStalled && outage.isLocal && (lagging.length > 0 || isUnknown);
+    if (this.isCatchingUp && !isCatchingUp) this.caughtUpMs = nowMs;
+    this.isCatchingUp = isCatchingUp;
+    if (isStalled || !(isCatchingUp || isUnknown || isSilent || isEarly)) this.outage = null;
     return survey;
+  }
+
+  /**
+   * Whether all of this node's drives in the set lack writes that they missed while they were offline. One slow drive
+   * must not move the load to other nodes.
+   */
+  private wasOffline({ set, slots }: ManagedSet, survey: Survey, nowMs: number): boolean {
+    const isNew = (agoMs: number | null): boolean => agoMs !== null && nowMs - agoMs > this.stalledMs;
+    // A drive is compared for other reasons too, so that counts only just after a return.
+    const hasReturned = this.outage !== null && nowMs - this.stalledMs > STALLED_MS;
+    const missed = reportsOn(set, survey).filter(
+      (one) => isNew(one.offlineAgoMs) || (hasReturned && one.needsComparison),
+    );
+    const own = [...slots.entries()].filter(
+      ([i, slot]) => (slot.remote === null || set.drives[i]?.host === "") && canCatchUp(slot, nowMs),
+    );
+    return own.length > 0 && own.every(([i]) => missed.some(({ position }) => position === i));
   }
 }
 
-/**
- * The reports that show a local drive of the set as lagging because of the outage. Unless the outage is known to be this
- * node's, all its drives must lag: one slow drive must not move the load to other nodes.
- */
-function laggingDrives({ set, slots }: ManagedSet, survey: Survey, { isLocal, cutoffMs }: Outage): DriveReport[] {
-  const own = new Set([...slots.keys()].filter((i) => slots[i]?.remote === null && canCatchUp(slots[i])));
-  const laggingIn = (report: NodeReport | null): readonly DriveReport[] => {
-    const drives = report?.drives.filter((drive) => drive.set === set.id) ?? [];
+/** What all nodes report on the drives of a set. `needsComparison` is true only where it singles out some drives. */
+function reportsOn({ id, size }: ManagedSet["set"], { own, others }: Survey): DriveReport[] {
+  return [own, ...others.map(({ report }) => report)].flatMap((report) => {
+    const drives = report?.drives.filter(({ set }) => set === id) ?? [];
     // A node that has crashed compares all drives, and is unready itself meanwhile.
-    const comparesAll = drives.filter(({ needsComparison }) => needsComparison).length === set.size;
-    return drives.filter(
-      (drive) =>
-        own.has(drive.position) &&
-        ((drive.hintCount > 0 && drive.oldestHintMs >= survey.beganMs - cutoffMs) ||
-          (drive.needsComparison && !comparesAll) ||
-          (drive.isOffline && isLocal)),
-    );
-  };
-  const lagging = [survey.own, ...survey.others.map(({ report }) => report)].flatMap(laggingIn);
-  return isLocal || new Set(lagging.map(({ position }) => position)).size === own.size ? lagging : [];
+    const comparesAll = drives.filter(({ needsComparison }) => needsComparison).length === size;
+    return comparesAll ? drives.map((drive) => ({ ...drive, needsComparison: false })) : drives;
+  });
+}
+
+/** The reports that show one of this process's drives in the set as lagging since before `cutoffMs`. */
+function laggingDrives({ set, slots }: ManagedSet, survey: Survey, cutoffMs: number, nowMs: number): DriveReport[] {
+  return reportsOn(set, survey).filter((one) => {
+    const slot = slots[one.position];
+    if (slot?.remote !== null || !canCatchUp(slot, nowMs)) return false;
+    return one.isOffline || one.needsComparison || (one.hintCount > 0 && one.oldestHintMs >= survey.beganMs - cutoffMs);
+  });
 }
 
 /** False for a drive that has failed or is full. Readiness does not wait for it. */
-export function canCatchUp({ guard, drive }: ManagedSet["slots"][number]): boolean {
-  return isOnline(guard) && guard.noSpaceErrors === 0 && !drive?.writeFailure;
+export function canCatchUp({ guard, drive }: ManagedSet["slots"][number], nowMs: number): boolean {
+  return isOnline(guard) && nowMs - guard.noSpaceMs > FULL_MS && !drive?.writeFailure;
 }

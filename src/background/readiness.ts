@@ -7,7 +7,7 @@ import { nodeOfPeer, processOfPeer } from "../core/peers.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import { type ClusterHealth, clusterHealth, type SetHealth } from "../erasure/set/health.ts";
 import { RoundWorker } from "../jobs/worker.ts";
-import { type DriveReport, isBehind, type Survey } from "./heal/heal-report.ts";
+import { type DriveReport, isBehind, type NodeReport, type Survey } from "./heal/heal-report.ts";
 import type { ManagedSet } from "./managed-set.ts";
 import {
   canCatchUp,
@@ -70,11 +70,11 @@ export class Readiness {
   }
   /** Called when this process resumes after a pause. */
   resumed(): void {
-    if (this.isReady && this.options.isShared) this.recovery.resumed();
+    if (this.options.isShared) this.recovery.resumed();
   }
 
-  get isCatchingUp(): boolean {
-    return this.recovery.isCatchingUp;
+  get state(): Pick<NodeReport, "isReady" | "recovery"> {
+    return { isReady: this.isReady, recovery: this.recovery.state };
   }
 
   /** Whether the node has caught up, since its start and since its last outage. */
@@ -175,7 +175,7 @@ export class Readiness {
   private lagging(drives: readonly DriveReport[], nowMs: number): readonly DriveReport[] {
     const own = drives.filter(({ set, position }) => {
       const slot = this.setWith(set)?.slots[position];
-      return slot?.remote === null && canCatchUp(slot);
+      return slot?.remote === null && canCatchUp(slot, nowMs);
     });
     // A comparison leaves hints for the keys that it cannot heal.
     if (own.some(({ isOffline, needsComparison }) => isOffline || needsComparison)) this.offlineMs = nowMs;

@@ -73,7 +73,7 @@ export class Maintenance {
     });
     this.moves = new PoolMoves({ pools, layoutStore, settings, clock, rng: store.resources.rng });
     const { jobs } = this;
-    const readiness = (): Readiness => this.readiness;
+    const readiness = (): Readiness["state"] => this.readiness.state;
     this.reports = new HealReports({ pools, sets, nodesOf: store.nodesOf, queue, jobs, readiness, peers, clock });
     const isShared = pools.isShared && onOtherNodes(peers).length > 0;
     this.readiness = new Readiness({ sets, pools, reports: this.reports, isShared, peers, lag: this.lag, clock, log });

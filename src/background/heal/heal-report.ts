@@ -31,6 +31,8 @@ export interface DriveReport {
   /** Keys for which the node has hints for the drive, and the age of the oldest hint. */
   readonly hintCount: number;
   readonly oldestHintMs: number;
+  /** How long ago the drive last missed a write because it was offline. Null: those hints have been replayed. */
+  readonly offlineAgoMs: number | null;
   /** The node does not know what the drive has missed until it has compared the set's drives. */
   readonly needsComparison: boolean;
   /** Reported only by the drive's own node. */
@@ -44,8 +46,8 @@ export interface DriveReport {
 export interface NodeReport {
   /** The node has caught up since its start, or has stopped waiting for that. */
   readonly isReady: boolean;
-  /** The node's drives lag after a freeze or a partition. */
-  readonly isCatchingUp: boolean;
+  /** Whether the node's drives lag after a freeze or a partition. "done": they did until a moment ago. */
+  readonly recovery: "none" | "catching-up" | "done";
   /** Only drives that are offline or behind. */
   readonly drives: readonly DriveReport[];
   /** Keys in the heal queue. */
@@ -71,6 +73,7 @@ const DRIVE = z.object({
   isOffline: z.boolean(),
   hintCount: COUNT,
   oldestHintMs: z.number(),
+  offlineAgoMs: z.number().nullable().default(null),
   needsComparison: z.boolean(),
   needsRebuild: z.boolean(),
   isBusy: z.boolean(),
@@ -88,7 +91,7 @@ const REPORT = new RpcTopic<object, NodeReport>(PEER_TOPIC.healReport, {
   request: z.object({}),
   response: z.object({
     isReady: z.boolean(),
-    isCatchingUp: z.boolean().default(false),
+    recovery: z.enum(["none", "catching-up", "done"]).default("none"),
     drives: z.array(DRIVE),
     damaged: COUNT,
     scanned: COUNT,
@@ -113,7 +116,7 @@ export interface HealReportsOptions {
   readonly nodesOf: (set: ErasureSet) => readonly number[];
   readonly queue: HealQueue;
   readonly jobs: MaintenanceJobs;
-  readonly readiness: () => Pick<NodeReport, "isReady" | "isCatchingUp">;
+  readonly readiness: () => Pick<NodeReport, "isReady" | "recovery">;
   readonly peers: Peers;
   readonly clock: Clock;
 }
@@ -134,20 +137,25 @@ export class HealReports {
 
   /** Queries all nodes. Concurrent callers share one survey, so that clients cannot flood the nodes. */
   survey(): Promise<Survey> {
-    const { pools, nodesOf, peers, clock } = this.options;
+    const { peers, clock } = this.options;
     const asked = peers.others;
     const beganMs = clock.elapsedMs();
     this.surveying ??= REPORT.broadcast(asked, {}, clock).then((reports) => {
       this.surveying = null;
       const own = this.report();
-      // Nodes of a pool that has not joined yet, or is drained, are not missed.
-      const unused = new Set(pools.everySet.flatMap(nodesOf)).difference(new Set(pools.allSets.flatMap(nodesOf)));
+      const unused = this.unusedNodes();
       const others = asked
         .map((peer, i) => ({ peer, report: reports[i] ?? null }))
         .filter(({ peer, report }) => report !== null || !unused.has(nodeOfPeer(peer.number)));
       return { beganMs, own, others, drives: [own, ...reports].flatMap((report) => report?.drives ?? []) };
     });
     return this.surveying;
+  }
+
+  /** The nodes whose pools have not joined yet, or are drained. They are not missed if they are offline. */
+  unusedNodes(): ReadonlySet<number> {
+    const { pools, nodesOf } = this.options;
+    return new Set(pools.everySet.flatMap(nodesOf)).difference(new Set(pools.allSets.flatMap(nodesOf)));
   }
 
   /**
@@ -172,11 +180,9 @@ export class HealReports {
 
   private report(): NodeReport {
     const { pools, sets, queue, jobs, readiness } = this.options;
-    const { isReady, isCatchingUp } = readiness();
     const drives = sets.filter(({ set }) => pools.allSets.includes(set)).flatMap((managed) => this.drivesOf(managed));
     return {
-      isReady,
-      isCatchingUp,
+      ...readiness(),
       drives: drives.filter((drive) => drive.isOffline || isBehind(drive)),
       damaged: queue.length + queue.givenUp.size,
       scanned: jobs.scanned.objects,
@@ -187,7 +193,7 @@ export class HealReports {
     const { jobs, clock } = this.options;
     const rebuild = jobs.rebuild.on(set);
     const isRebuilding = rebuild?.isRunning === true && rebuild.job.repeats === 0;
-    return hintStore.facts().map(({ position, keys, oldestMs, isIncomplete }) => {
+    return hintStore.facts().map(({ position, keys, oldestMs, offlineMs, isIncomplete }) => {
       const drive = set.drives[position] ?? null;
       const needsRebuild = slots[position]?.remote === null && slots[position].isIncomplete;
       return {
@@ -196,6 +202,7 @@ export class HealReports {
         isOffline: !isOnline(drive),
         hintCount: keys,
         oldestHintMs: oldestMs === null ? 0 : clock.nowMs() - oldestMs,
+        offlineAgoMs: offlineMs === null ? null : clock.nowMs() - offlineMs,
         needsComparison: isIncomplete,
         needsRebuild,
         isBusy: needsRebuild ? isRebuilding : isIncomplete && jobs.comparison.on(set)?.isRunning === true,

@@ -30,6 +30,8 @@ export interface HintFacts {
   readonly keys: number;
   /** ms since 1970; null = there are no hints. */
   readonly oldestMs: number | null;
+  /** When the drive last missed a write because it was offline. Null: no hint is as old as that. */
+  readonly offlineMs: number | null;
   readonly isIncomplete: boolean;
 }
 
@@ -46,6 +48,8 @@ export class HintStore implements HintSink {
   private readonly noted = new Set<string>();
   /** By position: the last run in which the drive took part; 0 = not known. */
   private seen: number[];
+  /** By position: when the drive last missed a write because it was offline; 0 = never. */
+  private readonly offlineMs: number[];
   /** Positions of drives that are joining: their hints are not durable yet. */
   private readonly joining = new Set<number>();
   /**
@@ -67,6 +71,7 @@ export class HintStore implements HintSink {
   ) {
     this.queues = set.drives.map(() => new HintQueue(bytesMax));
     this.seen = set.drives.map(() => 0);
+    this.offlineMs = set.drives.map(() => 0);
   }
 
   /** Each node has its own directory of notes. A single node is number 0. */
@@ -79,9 +84,11 @@ export class HintStore implements HintSink {
 
   addHint({ key, stamp, removed }: Committed, positions: readonly number[], isIntact = false): void {
     const sinceMs = this.set.resources.clock.nowMs();
-    for (const position of positions)
+    for (const position of positions) {
+      if (this.set.drives[position]?.state === "faulty") this.offlineMs[position] = sinceMs;
       for (const id of removed.length === 0 ? [""] : removed)
         this.queues[position]?.add({ key, stamp, removed: id, sinceMs, isIntact });
+    }
     this.hasNewHints = true;
     this.flushLater();
   }
@@ -124,6 +131,8 @@ export class HintStore implements HintSink {
       bytes: keys === 0 ? 0 : bytes,
       keys,
       oldestMs,
+      offlineMs:
+        oldestMs !== null && oldestMs <= (this.offlineMs[position] ?? 0) ? (this.offlineMs[position] ?? 0) : null,
       isIncomplete: isIncomplete || this.comparesAll || this.isUnsure(position),
     }));
   }

@@ -88,8 +88,8 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private health: DriveState = "ok";
   /** Counts refusals, I/O errors and timeouts. As long as it is unchanged, every call was executed. */
   errorCount = 0;
-  /** Calls that failed because the drive was full. */
-  noSpaceErrors = 0;
+  /** When a call last failed because the drive was full, on the monotonic clock. */
+  noSpaceMs = Number.NEGATIVE_INFINITY;
   /** Calls refused because the drive was offline. */
   private refusedCalls = 0;
   private timeouts = 0;
@@ -452,7 +452,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
   private recordOutcome(error: DriveError | null): void {
     if (error?.code === "Io") this.ioErrors++;
-    if (error?.code === "NoSpace") this.noSpaceErrors++;
+    if (error?.code === "NoSpace") this.noSpaceMs = this.options.clock.elapsedMs();
     if (error?.code === "Faulty" || error?.code === "Io" || error?.code === "Timeout") this.errorCount++;
     if (error?.code === "Faulty") {
       this.setState("faulty"); // there is no drive behind it

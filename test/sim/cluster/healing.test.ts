@@ -257,12 +257,50 @@ test("if all nodes lag after an outage, half of them are unready, and the others
   await at.pause(1, 2, 3, 4);
   await at.all.time.pass(10_000);
   expect(await at.unready()).toEqual([1, 2]);
-  for (const position of [0, 1, 2]) at.hints(1).settled(position, at.hints(1).hintsFor(position)[0] as Hint);
-  expect(await at.unready()).toEqual([4]);
+  const catchUp = (position: number): void => at.hints(1).settled(position, at.hints(1).hintsFor(position)[0] as Hint);
+  catchUp(2);
+  await at.all.time.pass(5_000);
+  for (const position of [0, 1]) catchUp(position);
+  // The last node may have answered "ready" a moment ago, because the first two were not.
+  expect(await at.unready()).toEqual([1, 2, 4]);
   await at.all.time.pass(4 * 60_000);
+  at.all.store(4).reconnects.emit(); // a peer that flaps does not prolong the wait
   expect(await at.unready()).toEqual([4]);
   await at.all.time.pass(60_000);
   expect(await at.unready()).toEqual([]);
+});
+
+test("a node that has not noticed its outage learns of it from its peers' reports", async () => {
+  const at = await withoutRepair();
+  const { time } = at.all;
+  spyOn(at.maintenance(4).readiness, "resumed").mockImplementation(() => undefined);
+  spyOn(at.all.store(4).reconnects, "emit").mockImplementation(() => undefined);
+  at.all.node(4).freeze();
+  await time.pass(3_000);
+  await time.finish(new KeyClients(at.all).put({ node: 1, key: "k" }, 900));
+  at.all.node(4).thaw();
+  await time.pass(20_000);
+  expect(await at.unready()).toEqual([4]);
+  await time.finish(at.maintenance(1).jobs.replay.round(new AbortController().signal));
+  await time.pass(2_000);
+  expect(await at.unready()).toEqual([]);
+});
+
+test("hints that are due to load make no node unready when a peer returns", async () => {
+  const at = await withoutRepair();
+  at.hints(1).addHint(MISSED, [0, 1, 2, 3]);
+  for (const node of [1, 2, 3, 4]) at.all.store(node).reconnects.emit();
+  expect(await at.unready()).toEqual([]);
+});
+
+test("a drive that was full long ago is waited for", async () => {
+  const at = await withoutRepair();
+  for (const { guard } of at.all.store(4).sets[0]?.slots ?? []) guard.noSpaceMs = at.all.node(4).clock.elapsedMs();
+  await at.all.time.pass(3 * 60_000);
+  at.hints(1).addHint(MISSED, [3]);
+  await at.pause(4);
+  await at.all.time.pass(10_000);
+  expect(await at.unready()).toEqual([4]);
 });
 
 test("a probe that is handled before the first timer after a freeze finds the node unready", async () => {
