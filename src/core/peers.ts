@@ -30,6 +30,8 @@ export const PEER_TOPIC = {
   replayHints: 13,
   /** An administrator has requested that all nodes restart or stop. */
   service: 14,
+  /** A read needs the removals that drives have missed of one key: replay them now. */
+  replayRemovals: 15,
   /** Replication queues have new entries. */
   wakeReplication: 30,
   /** Reports what the node has sent to replication targets, and received. */

@@ -13,6 +13,7 @@ import { MaintenanceJobs, type MaintenanceSettings } from "../background/mainten
 import { PoolMoves } from "../background/move/pool-moves.ts";
 import { OrphanedHints } from "../background/orphaned-hints.ts";
 import { Readiness } from "../background/readiness.ts";
+import { RemovalReplay } from "../background/removal-replay.ts";
 import { SetLeases } from "../background/set-leases.ts";
 import { onOtherNodes, PEER_TOPIC } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
@@ -96,6 +97,8 @@ export class Maintenance {
       jobs.replay.wake("forced");
       background.track(REPLAY_HINTS.broadcast(peers.others, {}, clock).then(() => undefined));
     });
+    const removals = new RemovalReplay(pools, peers, clock);
+    pools.replayRemovals = (key) => removals.replay(key);
     const shared = pools.isShared ? pools.everySet : [];
     this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), log }));
     for (const sweep of this.doubts) reconnects.listen(() => sweep.driveReturned());

@@ -34,8 +34,9 @@ function healedVersions({ world }: Coordinator, reading: Reading, position: numb
   const [own, view] = [states[position], reading.views[position]];
   if (own === undefined || view === undefined) return null;
   const isProvenGone = ({ id, writeStamp }: Version): boolean => {
-    if (own.prev !== null || undecided.some((version) => version.id === id)) return false;
+    if (own.prev !== null) return false;
     if (world.removals.some((removal) => removal.id === id && writeStamp <= removal.stamp)) return true;
+    if (undecided.some((version) => version.id === id)) return false;
     const since = Math.max(writeStamp, own.stamp);
     const empty = count(states, (state) => state?.versions.length === 0 && state.prev === null && state.stamp > since);
     return empty >= majority(states.length);

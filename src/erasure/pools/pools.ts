@@ -31,6 +31,7 @@ import {
   entriesIn,
   entryIn,
   findVersion,
+  hasUndecided,
   highestOf,
   type LocatedKey,
   locateKey,
@@ -115,6 +116,8 @@ export class Pools implements Store {
   allSets: readonly ErasureSet[] = NO_SETS;
   /** Emits when drives refuse to remove a bucket in which no listing shows anything. */
   readonly leftovers = new Emitter();
+  /** See `Deciding`. The background maintenance sets it. */
+  replayRemovals: (key: ObjectPath) => Promise<void> = () => Promise.resolve();
   hasSeveralPools = false;
   readonly chooser: PoolChooser;
   private readonly documents = new Documents(this);
@@ -295,7 +298,14 @@ export class Pools implements Store {
   // ---- versions
 
   /** Reads a key for a reader: in all pools, or in the one that has its mark. `isLocked`: the caller has its lock. */
-  locate(path: ObjectPath, isLocked = false): Promise<LocatedKey> {
+  async locate(path: ObjectPath, isLocked = false): Promise<LocatedKey> {
+    const located = await this.locateOnce(path, isLocked);
+    if (isLocked || !hasUndecided(located)) return located;
+    await this.replayRemovals(path);
+    return await this.locateOnce(path, false);
+  }
+
+  private locateOnce(path: ObjectPath, isLocked: boolean): Promise<LocatedKey> {
     const sets = this.setsOf(path);
     const read = (): Promise<LocatedKey> =>
       sets.length === 1 ? locateKey(sets, path) : this.locator.locate(sets, path);

@@ -57,6 +57,13 @@ export class InDoubt extends QuorumError {
     super("ReadQuorum", explanation, { key, stamp: stamp.toString() });
   }
 }
+/** A version may be committed, and only drives that did not respond could tell. */
+export class UndecidedVersion extends QuorumError {
+  constructor(readonly key: ObjectPath) {
+    const explanation = `too few drives responded to determine the newest version of ${key.bucket}/${key.path}`;
+    super("ReadQuorum", explanation, { key });
+  }
+}
 /** The key changed during every attempt to read it. */
 export class UnstableKey extends QuorumError {
   constructor(readonly key: ObjectPath) {

@@ -1,14 +1,15 @@
 /**
  * Runs a read, resolving other nodes' writes that block it. A write may be in doubt because its node has died. If the
  * responding drives cannot determine whether it committed, it is resolved and the read is retried. A key that changes
- * during every attempt is reread under its locks, on which its writers queue.
+ * during every attempt is reread under its locks, on which its writers queue. A key with an undecided version is reread
+ * once, after all nodes have replayed the removals that its drives missed.
  */
 import type { Locks } from "../../core/locks.ts";
 import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { Contention } from "./contention.ts";
-import { InDoubt, UnstableKey } from "./reconcile-key.ts";
+import { InDoubt, UndecidedVersion, UnstableKey } from "./reconcile-key.ts";
 
 /** How long a read is retried, in ms. One listing page may meet many such writes. */
 const DECIDING_MS = 20_000;
@@ -18,6 +19,8 @@ export interface Deciding {
   readonly background: BackgroundWork;
   readonly allSets: readonly ErasureSet[];
   setsOf(key: ObjectPath): readonly ErasureSet[];
+  /** Has all nodes replay the removals of the key that drives missed. It needs the key's lock. Never throws. */
+  replayRemovals?(key: ObjectPath): Promise<void>;
 }
 
 /** `locked`: the name of the key whose lock the caller has; null = none. */
@@ -25,15 +28,24 @@ export async function whenDecided<T>(by: Deciding, locked: string | null, read: 
   const { clock } = by.allSets[0] as ErasureSet;
   const untilMs = clock.elapsedMs() + DECIDING_MS;
   let unstable: ObjectPath | null = null;
+  let replayed: Set<string> | null = null;
   for (;;)
     try {
       return await (unstable === null ? read() : readLocked(by, unstable, locked, read));
     } catch (error) {
-      if (!(error instanceof InDoubt || error instanceof UnstableKey) || clock.elapsedMs() > untilMs) throw error;
+      const mayPass = error instanceof InDoubt || error instanceof UnstableKey || error instanceof UndecidedVersion;
+      if (!mayPass || clock.elapsedMs() > untilMs) throw error;
       const { key } = error;
       unstable = error instanceof UnstableKey ? key : null;
       if (unstable !== null) continue;
       const name = nameOf(key);
+      if (error instanceof UndecidedVersion) {
+        replayed ??= new Set();
+        if (name === locked || replayed.has(name)) throw error;
+        replayed.add(name);
+        await by.replayRemovals?.(key);
+        continue;
+      }
       // A write of this node holds the lock until it is decided.
       using _ = name === locked ? null : await by.locks.acquire(name);
       if (!(await clearDoubts(by, key))) throw error;

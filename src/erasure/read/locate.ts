@@ -4,7 +4,6 @@
  * and the others are shadowed (docs/protocol.md §3.7). pools.ts decides where a new version goes.
  */
 
-import { QuorumError } from "../../core/quorum-error.ts";
 import type { ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { formerPath, pathOf } from "../../storage/drive/key-path.ts";
@@ -16,7 +15,7 @@ import { compareHeaders, type XlHeader } from "../../storage/xl-meta/xl-meta-hea
 import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
 import { type PoolReading, readKey } from "../protocol/read-version.ts";
-import { type KeyReading, pickVersion, UnstableKey } from "../protocol/reconcile-key.ts";
+import { type KeyReading, pickVersion, UndecidedVersion, UnstableKey } from "../protocol/reconcile-key.ts";
 import { storedParts, versionOn } from "../protocol/shard-sources.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { versionQuorum } from "../set/quorum.ts";
@@ -175,12 +174,13 @@ export function findVersion(located: LocatedKey, versionId: string | undefined):
     const { set, reading, merged } = found;
     return { set, reading, merged, isLatest: found === located.versions[0] };
   }
-  const key = located.pools[0]?.reading.key;
-  throw new QuorumError(
-    "ReadQuorum",
-    `too few drives responded to determine the newest version of ${key?.bucket}/${key?.path}`,
-    { key },
-  );
+  const { key } = (located.pools[0] as PoolReading).reading;
+  throw new UndecidedVersion(key);
+}
+
+/** True if some version is undecided because a drive did not respond. */
+export function hasUndecided({ pools }: LocatedKey): boolean {
+  return pools.some(({ reading }) => reading.merged.undecided.length > 0 && reading.states.includes(undefined));
 }
 
 /** Names the sets that may hold a key, one in each pool. */

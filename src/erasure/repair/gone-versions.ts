@@ -35,13 +35,17 @@ export function goneVersions(
   const own = reading.states[position];
   const held = reading.metas[position]?.versions ?? [];
   if (held.length === 0 || own === undefined || own.prev !== null) return [];
-  const kept = new Set([...versions.map((v) => v.header), ...undecided].map((header) => header.versionId));
+  const kept = new Set(versions.map(({ header }) => header.versionId));
+  const undecidedIds = new Set(undecided.map(({ versionId }) => versionId));
   const hasHint: Proof = ({ versionId, writeStamp }) => writeStamp <= (removed?.get(versionId) ?? -1n);
   const isDeletedSince = keyIsGone(reading, position, own.stamp);
   const isBehindGap = rebuilding.has(position) ? othersShowNone(reading, rebuilding) : NO_PROOF;
   return held.flatMap(({ header }) => {
     if (kept.has(header.versionId)) return [];
-    return hasHint(header) || isDeletedSince(header) || isBehindGap(header) ? [header.versionId] : [];
+    // Only a hint is independent of what the offline drives hold (ADR 0123).
+    if (hasHint(header)) return [header.versionId];
+    if (undecidedIds.has(header.versionId)) return [];
+    return isDeletedSince(header) || isBehindGap(header) ? [header.versionId] : [];
   });
 }
 

@@ -57,6 +57,7 @@ test.each<[readonly Answer[], readonly number[], bigint | null, readonly string[
   [["both", "new", "new", "offline"], [0, 1], null, []], // one vote
   [["new", "new", "both", "new"], [0], null, []],
   [["both", "new", "new", "new"], [], 15n, [OLD]],
+  [["both", "new", "offline", "offline"], [], 15n, [OLD]], // undecided, but the hint is proof
   [["both", "new", "new", "new"], [], 5n, []], // the version is younger than what was missed
   [["both", "none", "none", "none"], [], null, [NEW, OLD]],
   [["both", "none", "none", "offline"], [], null, []],

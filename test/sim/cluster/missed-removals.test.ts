@@ -1,0 +1,65 @@
+/**
+ * A removal has reached only its quorum, and then a node dies. The copies that are left look like a committed version
+ * whose other holders are on that node (ADR 0123). Four nodes with two drives each.
+ */
+import { expect, test } from "bun:test";
+import { loadCodec } from "../../../src/codec/native.ts";
+import { bad } from "../../../src/core/fan-out.ts";
+import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import type { VersionChange } from "../../../src/erasure/store.ts";
+import type { Maintenance } from "../../../src/node/maintenance.ts";
+import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
+import { getBytes, listRequest, putBytes } from "../simulated-store.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
+
+const SHAPE = { nodes: 4, drivesEach: 2, parity: 2, inlineBytesMax: 4096, hasMaintenance: true };
+const [OBJECT, MARKER] = ["11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"];
+const BODY = Buffer.from("undeleted");
+
+/** Node 1 removes a delete marker, and three drives of nodes 2 and 3 miss that. Node 4 dies before any heal. */
+async function missedRemoval(): Promise<SimulatedCluster> {
+  const all = await SimulatedCluster.start(loadCodec(), 1, SHAPE);
+  const { time } = all;
+  await time.pass(2_000);
+  for (const node of all.nodes) {
+    const maintenance = node.process?.maintenance as Maintenance;
+    await time.finish(maintenance.jobs.stop());
+    await time.finish(all.store(node.number).healQueue.stop());
+  }
+  const { pools } = all.store(1);
+  const { signal } = new AbortController();
+  const commit = (change: VersionChange) =>
+    time.finish(pools.commit({ bucket: "bucket", key: "k", reads: "latest", signal, decide: () => change }));
+  await time.finish(putBytes(pools, "k", BODY, OBJECT));
+  await commit({ kind: "delete-marker", versionId: MARKER });
+  await time.pass(100);
+  const missing = (pools.allSets[0] as ErasureSet).drives.slice(2, 5) as Drive[];
+  const commits = missing.map((drive) => drive.commit.bind(drive));
+  const fail = () => Promise.resolve(bad(new DriveError("Timeout", "missed")));
+  for (const drive of missing) Object.assign(drive, { commit: fail });
+  await commit({ kind: "delete-version", versionId: MARKER });
+  await time.pass(100);
+  all.node(4).kill();
+  await time.pass(100);
+  for (const [i, drive] of missing.entries()) Object.assign(drive, { commit: commits[i] });
+  return all;
+}
+
+test.each([1, 2, 3])("node %d lists the key without the removed version", async (node) => {
+  const all = await missedRemoval();
+  const { entries } = await all.time.finish(all.store(node).pools.list(listRequest({ allVersions: true })));
+  expect(entries).toMatchObject([{ key: "k", versions: [{ versionId: OBJECT }] }]);
+});
+
+test.each([1, 2, 3])("node %d serves the version below it", async (node) => {
+  const all = await missedRemoval();
+  expect(await all.time.finish(getBytes(all.store(node).pools, "k"))).toEqual(BODY);
+});
+
+test("without the hint, the read fails instead of guessing", async () => {
+  const all = await missedRemoval();
+  const { hints } = all.store(1).pools.allSets[0] as ErasureSet;
+  Object.assign(hints as object, { removed: () => null });
+  for (const node of [1, 2])
+    await expect(all.time.finish(getBytes(all.store(node).pools, "k"))).rejects.toMatchObject({ code: "ReadQuorum" });
+});
