@@ -28,6 +28,9 @@ function poolLines(
   const spare = spareForWrites(setSize, parity);
   /** The most nodes that may be offline, in the worst case, without any set losing more than `drives` drives. */
   const offlineMax = (drives: number): number => Math.min(...sets.map((set) => nodesWithin(drives, set, hostOf)));
+  const largest = Math.max(...sets.flatMap((set) => drivesByNode(set, hostOf)));
+  const isRaised = classes.reducedCoversNode === true && largest <= parity;
+  const reducedParity = isRaised ? Math.max(classes.reducedParity, largest) : classes.reducedParity;
   const named = (endpoint: string): string => {
     const state = stateOf(endpoint);
     return state === null ? endpoint : `${endpoint} (${state})`;
@@ -35,19 +38,21 @@ function poolLines(
   return [
     `pool ${index + 1}: ${layout.argument}`,
     `  ${endpoints.length} drives on ${counted(nodes, "node")}, ${counted(setCount, "erasure set")} of ${setSize}`,
-    ...protectionLines(layout, classes),
+    ...protectionLines(layout, { ...classes, reducedParity }),
     `  any ${counted(offlineMax(parity), "node")} may be offline for reads, ${offlineMax(spare)} for writes`,
     ...sets.map((set, s) => `  set ${s + 1}: ${set.map(named).join(" ")}`),
     "",
   ];
 }
 
+function drivesByNode(set: readonly string[], hostOf: NodeEndpoints["hostOf"]): number[] {
+  return [...Map.groupBy(set, (endpoint) => hostOf(endpoint).name).values()].map((own) => own.length);
+}
+
 function nodesWithin(drives: number, set: readonly string[], hostOf: NodeEndpoints["hostOf"]): number {
-  const each = new Map<string, number>();
-  for (const endpoint of set) each.set(hostOf(endpoint).name, (each.get(hostOf(endpoint).name) ?? 0) + 1);
   let left = drives;
   let count = 0;
-  for (const own of [...each.values()].sort((a, b) => b - a)) {
+  for (const own of drivesByNode(set, hostOf).sort((a, b) => b - a)) {
     left -= own;
     if (left < 0) break;
     count++;

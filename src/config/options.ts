@@ -198,7 +198,7 @@ const OPTIONS = {
     schema: storageClassText,
     fallback: "",
     value: "EC:N",
-    help: "parity of objects stored as REDUCED_REDUNDANCY; default EC:1",
+    help: "parity of objects stored as REDUCED_REDUNDANCY; default EC:1, in a cluster enough for one node",
   }),
   storageClassOptimize: row({
     flag: null,

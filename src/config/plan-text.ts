@@ -24,6 +24,8 @@ export const ESCAPED_COUNTED_MAX = 10_000;
 export interface PlanClasses {
   readonly standardParity: number;
   readonly reducedParity: number;
+  /** In a cluster, `reducedParity` is raised to the drives of a node (ADR 0124). */
+  readonly reducedCoversNode?: boolean;
 }
 
 /** Returns the plan for a single node as text. `factsOf` is called once per drive. */

@@ -220,6 +220,7 @@ function resourcesOf(
     ...by,
     inlineBytesMax: settings.inlineBytesMax,
     parityGrows: settings.parityGrows,
+    reducedCoversNode: settings.reducedCoversNode === true,
   };
 }
 

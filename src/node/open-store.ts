@@ -177,6 +177,7 @@ async function openOwned(
   peerNodes?.readSiblingsWith(native);
   const store = await assembleStore(layouts, deps, {
     ...classes,
+    reducedCoversNode: options.reducedClass === "",
     inlineBytesMax: options.inlineBlockBytes ?? INLINE_BYTES_DEFAULT,
     parityGrows: options.storageClassOptimize === "availability",
     writeBytesMax: budget.writeBytes,

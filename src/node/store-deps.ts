@@ -46,6 +46,8 @@ export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
 export interface StoreSettings {
   readonly standardParity: number;
   readonly reducedParity: number;
+  /** True unless the operator chose `reducedParity`. See `SetResources`. */
+  readonly reducedCoversNode?: boolean;
   /** A PUT whose shards have at most this many bytes is stored inside `xl.meta`. */
   readonly inlineBytesMax: number;
   /** Whether objects written while drives are offline get more parity. */

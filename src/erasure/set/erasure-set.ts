@@ -70,6 +70,8 @@ export interface SetResources {
    * `optimize=availability`. Otherwise parity is added only where the spare shards need it.
    */
   readonly parityGrows?: boolean;
+  /** Raises the parity of REDUCED_REDUNDANCY to the drives of a node, if STANDARD has as much (ADR 0124). */
+  readonly reducedCoversNode?: boolean;
   /** Receives traces of this work. Default: none are made. */
   readonly spans?: SpanSink | undefined;
 }
@@ -195,7 +197,9 @@ export class ErasureSet {
   /** The number of parity shards of a storage class while all drives are online; see redundancy.ts. */
   classParity(bucket: string, storageClass: string): number {
     if (bucket === ".minio.sys") return Math.floor(this.size / 2);
-    return storageClass === "REDUCED_REDUNDANCY" ? this.reducedParity : this.standardParity;
+    if (storageClass !== "REDUCED_REDUNDANCY") return this.standardParity;
+    const largest = this.resources.reducedCoversNode === true ? Math.max(0, ...this.nodes.map((own) => own.length)) : 0;
+    return largest <= this.standardParity ? Math.max(this.reducedParity, largest) : this.reducedParity;
   }
 
   /** Whether its owner reports the drive as stalled. If parity cannot replace all slow drives, the cause is load. */

@@ -33,7 +33,8 @@ export const plan: RunCommand = async ({ options, endpoints }, runtime, print) =
     { standard: options.standardClass, reduced: options.reducedClass },
   );
   if (nodes !== null) {
-    const { text, isPossible } = planOfNode(layouts, classes, nodes, options.node);
+    const reducedCoversNode = options.reducedClass === "";
+    const { text, isPossible } = planOfNode(layouts, { ...classes, reducedCoversNode }, nodes, options.node);
     print(text);
     return isPossible ? 0 : 1;
   }

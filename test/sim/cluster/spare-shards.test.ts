@@ -102,6 +102,29 @@ test.each(Object.keys(WRITES))("%s that hits a hung drive takes under 3 s, and s
   }
 });
 
+const MARKER = { kind: "delete-marker", versionId: "null" } as const;
+const { signal } = new AbortController();
+const HALF_PARITY: Record<string, (pools: Pools) => Promise<unknown>> = {
+  "a delete marker": (pools) => pools.commit({ bucket: "bucket", key, reads: "latest", signal, decide: () => MARKER }),
+  "a document": (pools) => pools.writeDocument("config/document", SMALL),
+};
+
+test.each(Object.keys(HALF_PARITY))("%s is acknowledged on a read quorum and one node more", async (name) => {
+  const all = await start();
+  const { pools } = all.store(1);
+  let waiting = 0;
+  // Five drives respond at once, which is a write quorum.
+  for (const [i, drive] of ((pools.allSets[0] as ErasureSet).drives.slice(5) as Drive[]).entries()) {
+    const commit = drive.commit.bind(drive);
+    drive.commit = async (...args) => {
+      waiting++;
+      await all.node(1).clock.sleep(50 * (i + 1));
+      return await commit(...args).finally(() => waiting--);
+    };
+  }
+  expect(await all.time.finish((HALF_PARITY[name] as (typeof HALF_PARITY)[string])(pools).then(() => waiting))).toBe(2);
+});
+
 test("a part that is acknowledged while a node is dead survives the loss of one more drive", async () => {
   const all = await start();
   const { pools } = all.store(1);
@@ -158,9 +181,11 @@ const LAYOUTS = [
   { nodes: 4, drivesEach: 2, parity: 2 },
   { nodes: 4, drivesEach: 1, parity: 2 },
   { nodes: 3, drivesEach: 2, parity: 3 },
-];
+].map((layout) => ({ ...layout, storageClass: "STANDARD" }));
+const REDUCED = { nodes: 4, drivesEach: 2, parity: 2, reducedParity: 1, storageClass: "REDUCED_REDUNDANCY" };
+const DYING_WRITER = "$nodes x $drivesEach, $storageClass: a writer that dies in its commit leaves the key usable";
 
-test.each(LAYOUTS)("$nodes x $drivesEach: a writer that dies in its commit leaves the key usable", async (layout) => {
+test.each([...LAYOUTS, REDUCED])(DYING_WRITER, async (layout) => {
   for (const body of [SMALL, LARGE])
     for (let reached = 0; reached < layout.nodes; reached++) {
       const all = await start(layout);
@@ -172,7 +197,7 @@ test.each(LAYOUTS)("$nodes x $drivesEach: a writer that dies in its commit leave
         Object.assign(drive as object, { commit: () => new Promise(() => undefined) });
       for (const drive of drives) Object.assign(drive as object, { settle: () => new Promise(() => undefined) });
       for (const drive of drives) Object.assign(drive?.node ?? {}, { settle: () => new Promise(() => undefined) });
-      putBytes(all.store(1).pools, key, body).catch(String);
+      putBytes(all.store(1).pools, key, body, "null", layout.storageClass).catch(String);
       await all.time.pass(50);
       all.node(1).kill();
       const { pools } = all.store(2);

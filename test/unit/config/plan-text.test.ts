@@ -59,10 +59,12 @@ test("the plan of several nodes says how many of them may be offline", () => {
       9000,
     ) as NodeEndpoints;
     const stateOf = (endpoint: string): string | null => (endpoint.startsWith("http://n1:") ? "empty" : null);
-    return clusterPlanText(layouts, { standardParity, reducedParity: 1 }, nodes, stateOf);
+    return clusterPlanText(layouts, { standardParity, reducedParity: 1, reducedCoversNode: true }, nodes, stateOf);
   };
   const four = planOf(["http://n{1...4}:9000/d{1...4}"], 4);
   expect(four).toContain("16 drives on 4 nodes, 1 erasure set of 16");
+  expect(four).toContain("(REDUCED_REDUNDANCY EC:4)");
+  expect(planOf(["http://n{1...4}/d{1...4}"], 3)).toContain("(REDUCED_REDUNDANCY EC:1)");
   expect(four).toContain("any 1 node may be offline for reads, 1 for writes");
   expect(four).toContain("set 1: http://n1:9000/d1 (empty) http://n2:9000/d1 http://n3:9000/d1");
   expect(planOf(["http://n{1...4}/d"], 2)).toContain("any 2 nodes may be offline for reads, 1 for writes");
