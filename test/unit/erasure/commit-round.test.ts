@@ -1,7 +1,12 @@
 /** How long a commit waits for the responses of its drives: until enough have accepted it, or all have answered. */
 import { expect, test } from "bun:test";
 import { bad, good } from "../../../src/core/fan-out.ts";
-import { CommitRound, type RoundResponse, type RoundRules } from "../../../src/erasure/protocol/commit-round.ts";
+import {
+  CommitRound,
+  evaluateCommit,
+  type RoundResponse,
+  type RoundRules,
+} from "../../../src/erasure/protocol/commit-round.ts";
 import { Lateness } from "../../../src/erasure/set/lateness.ts";
 import {
   type Change,
@@ -192,4 +197,8 @@ test("a round that needs more drives waits until they hang, and not at all for t
   const third = new CommitRound(place, KEY, waitForAll);
   for (const position of [0, 1]) third.onResponded(position, YES);
   expect(await soon(third.over)).toEqual([YES, YES, null]);
+});
+
+test("a quorum that two writes could both reach is an assertion failure", () => {
+  expect(() => evaluateCommit(["accepted", "accepted", "refused", "refused"], 2)).toThrow("any two write quorums");
 });
