@@ -22,10 +22,13 @@ const REPLAY_REMOVALS = new RpcTopic(PEER_TOPIC.replayRemovals, {
 const TIMEOUT_MS = 1_000;
 /** A heal fails if a client changes the key meanwhile. */
 const ATTEMPTS = 3;
+/** More keys than this are left to the regular replay. */
+const KEYS_MAX = 64;
 
 export class RemovalReplay {
   /** By key name. Readers of one key share a heal. */
   private readonly running = new Map<string, Promise<void>>();
+  private isStopped = false;
 
   constructor(
     private readonly pools: Pick<Pools, "setsOf" | "locks" | "background">,
@@ -33,6 +36,11 @@ export class RemovalReplay {
     private readonly clock: Clock,
   ) {
     REPLAY_REMOVALS.handle(peers, (key) => this.replayLocal(key).then(() => ({})));
+  }
+
+  /** Starts no more heals. Those that run are background work, for which the shutdown waits. */
+  stop(): void {
+    this.isStopped = true;
   }
 
   /** Resolves when all nodes have replayed their hints for removals of the key, or after a second. Never throws. */
@@ -48,16 +56,15 @@ export class RemovalReplay {
 
   private replayLocal(key: ObjectPath): Promise<void> {
     const name = nameOf(key);
-    let running = this.running.get(name);
-    if (running === undefined) {
-      const heals = this.pools.setsOf(key).map((set) => this.heal(set, key));
-      running = Promise.all(heals)
-        .then(() => undefined)
-        .finally(() => this.running.delete(name));
-      this.running.set(name, running);
-      this.pools.background.track(running);
-    }
-    return running;
+    const running = this.running.get(name);
+    if (running !== undefined || this.isStopped || this.running.size >= KEYS_MAX) return running ?? Promise.resolve();
+    const heals = this.pools.setsOf(key).map((set) => this.heal(set, key));
+    for (const heal of heals) this.pools.background.track(heal); // logs what is unexpected
+    const done = Promise.allSettled(heals).then(() => {
+      this.running.delete(name);
+    });
+    this.running.set(name, done);
+    return done;
   }
 
   /** The hints stay. The regular replay clears them, and retries what fails here. */
@@ -65,7 +72,8 @@ export class RemovalReplay {
     const hasMissedRemoval = (position: number): boolean =>
       isOnline(set.drives[position] ?? null) && (set.hints?.removed(position, key)?.size ?? 0) > 0;
     try {
-      for (let attempt = 0; attempt < ATTEMPTS && [...set.positions].some(hasMissedRemoval); attempt++) {
+      for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+        if (this.isStopped || ![...set.positions].some(hasMissedRemoval)) return;
         const { lacking } = await healKey(set, key, this.pools.locks, { deep: false, suspects: [] });
         if (!lacking.some(hasMissedRemoval)) return;
       }

@@ -106,7 +106,10 @@ function factsOf(
     })),
     settings: new Map([
       ["drives", layouts.map(({ argument }) => argument).join(" ")],
-      ["storage classes", `EC:${standardParity}, reduced EC:${reducedParity}`],
+      [
+        "storage classes",
+        `EC:${standardParity}, reduced EC:${reducedParity}${options.reducedClass === "" ? "" : " exactly"}`,
+      ],
       ["region", options.region],
       ["master key", masterKey],
       // Only the names: the values may be secrets.

@@ -50,6 +50,7 @@ export class Maintenance {
   readonly heals: HealSequences;
   readonly moves: PoolMoves;
   private readonly drives: DriveWatch;
+  private readonly removals: RemovalReplay;
   /** Empty if no other node writes to the drives. */
   private readonly doubts: readonly DoubtSweep[];
 
@@ -97,8 +98,8 @@ export class Maintenance {
       jobs.replay.wake("forced");
       background.track(REPLAY_HINTS.broadcast(peers.others, {}, clock).then(() => undefined));
     });
-    const removals = new RemovalReplay(pools, peers, clock);
-    pools.replayRemovals = (key) => removals.replay(key);
+    this.removals = new RemovalReplay(pools, peers, clock);
+    pools.replayRemovals = (key) => this.removals.replay(key);
     const shared = pools.isShared ? pools.everySet : [];
     this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), log }));
     for (const sweep of this.doubts) reconnects.listen(() => sweep.driveReturned());
@@ -115,6 +116,7 @@ export class Maintenance {
 
   async stop(): Promise<void> {
     this.drives.stop();
+    this.removals.stop();
     await this.readiness.stop();
     await this.heals.stop();
     await Promise.all(this.doubts.map((sweep) => sweep.stop()));

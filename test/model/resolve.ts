@@ -87,7 +87,10 @@ function* decide(by: Coordinator, doubt: State, fence: Stamp): Steps<Stamp | "op
       isCommitted = yield* precommit(by, fence, doubt.stamp, quorum);
   }
   if (!isCommitted) return "blocked";
-  settleAll(by, doubt.stamp, changeOf(doubt).removed);
+  // It may be a heal that dropped a leftover. Its stamp then says nothing about later writes of the same id.
+  for (const { id, writeStamp } of doubt.prev?.versions ?? [])
+    if (!doubt.versions.some((kept) => kept.id === id)) world.removals.push({ id, stamp: writeStamp });
+  settleAll(by, doubt.stamp, []);
   return doubt.stamp;
 }
 

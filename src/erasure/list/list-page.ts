@@ -13,6 +13,7 @@ import type { Drive, DriveOutcome, ObjectPath } from "../../storage/drive/drive.
 import { groupOf, type IndexEntry, type IndexListRequest, type IndexPage } from "../../storage/drive/index-page.ts";
 import { type IndexedKey, olderVersions, parseIndexed } from "../../storage/index/index-row.ts";
 import type { VersionSummary } from "../../storage/xl-meta/version-summary.ts";
+import { UndecidedVersion } from "../protocol/reconcile-key.ts";
 import { listedVersions, locateKey, placeOf } from "../read/locate.ts";
 import { isCorruptMetaError, isUnrecoverable, REMAINS } from "../repair/clear-damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -191,13 +192,16 @@ class IndexedPage {
     return { kind: "key", entry: { key, versions: this.request.allVersions ? versions : [latest] } };
   }
 
-  private async versionsOf(path: ObjectPath): Promise<readonly VersionSummary[]> {
+  private async versionsOf(path: ObjectPath, isRetry = false): Promise<readonly VersionSummary[]> {
     const sets = this.options.setsOf(path);
     try {
       return listedVersions(await locateKey(sets, path), this.request.allVersions);
     } catch (error) {
       if (isCorruptMetaError(error) && (await isUnrecoverable(sets, path))) return REMAINS;
-      throw error;
+      if (isRetry || !(error instanceof UndecidedVersion)) throw error;
+      // `whenDecided` would do this too, but one key at a time, and with a new page for each.
+      await this.options.replayRemovals?.(path);
+      return await this.versionsOf(path, true);
     }
   }
 

@@ -50,6 +50,8 @@ export interface WalkOptions {
   /** The set of a key in each pool. */
   setsOf(key: ObjectPath): readonly ErasureSet[];
   readonly allSets: readonly ErasureSet[];
+  /** See `Deciding`. */
+  readonly replayRemovals?: (key: ObjectPath) => Promise<void>;
   readonly bucket: string;
   readonly prefix: string;
   readonly signal: Cancellation;

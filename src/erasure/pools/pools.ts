@@ -486,7 +486,8 @@ export class Pools implements Store {
 
   list(request: ListRequest): Promise<ListPage> {
     const { bucket, prefix, signal } = request;
-    const keys = { setsOf: (key: ObjectPath) => this.setsOf(key), allSets: this.allSets, bucket, prefix, signal };
+    const { allSets, replayRemovals } = this;
+    const keys = { setsOf: (key: ObjectPath) => this.setsOf(key), allSets, replayRemovals, bucket, prefix, signal };
     const page = this.tracked(whenDecided(this, null, () => pageOverPools(keys, request, listPage)));
     return this.hasSeveralPools ? namingOfflinePool(this.allSets, page) : page;
   }

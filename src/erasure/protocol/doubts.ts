@@ -74,6 +74,11 @@ export function removedBy(state: KeyState): readonly string[] {
   );
 }
 
+/** The write stamps of the versions that the drive had before its operation in doubt, by id. */
+export function writeStampsBefore({ prev }: KeyState): ReadonlyMap<string, Stamp> {
+  return new Map(versionsOf(prev?.meta ?? null).map(({ header }) => [header.versionId, header.writeStamp]));
+}
+
 export function versionIdsOf(meta: Uint8Array | null): readonly string[] {
   return versionsOf(meta).map(({ header }) => header.versionId);
 }

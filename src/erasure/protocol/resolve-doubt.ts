@@ -30,6 +30,7 @@ import {
   mayRollForward,
   removedBy,
   roundsOf,
+  writeStampsBefore,
 } from "./doubts.ts";
 import { type RollForward, rollForwardDrives } from "./roll-forward.ts";
 
@@ -80,8 +81,10 @@ export async function decideNewest(set: ErasureSet, key: ObjectPath): Promise<De
  */
 async function decide(set: ErasureSet, key: ObjectPath, doubt: KeyState, highest: Stamp): Promise<Decided> {
   const { stamp } = doubt;
-  const removed = removedBy(doubt);
-  if (set.unsettled.get(nameOf(key))?.stamp === stamp) return { kind: "settled", stamp, removed };
+  // The operation may be a heal that dropped a leftover. A hint with its stamp would also condemn a later write of the
+  // same id, which that drive has missed.
+  const removal = { removed: removedBy(doubt), removedUpTo: writeStampsBefore(doubt) };
+  if (set.unsettled.get(nameOf(key))?.stamp === stamp) return { kind: "settled", stamp, ...removal };
   const fence = set.resources.stamps.above(highest);
   const responses = await callDrives(set, (drive) => drive.fence(key, fence));
   const fenced = { key, fence, doubt, responses };
@@ -93,7 +96,7 @@ async function decide(set: ErasureSet, key: ObjectPath, doubt: KeyState, highest
   set.trace(TRACED[kind], key, stamp);
   if (kind === "settled" && votes.kind === "waiting" && responses.some(({ ok }) => !ok))
     set.rolledForward.emit({ key, stamp });
-  return { kind, stamp, removed };
+  return { kind, stamp, ...removal };
 }
 
 const TRACED = { settled: "roll forward", restored: "roll back", waiting: "still in doubt" } as const;

@@ -120,9 +120,9 @@ export function removedIn(changes: Changes): readonly string[] {
 
 /** Resolves an earlier in-doubt write that blocks this one. True if it no longer blocks. */
 export async function decideDoubt(set: ErasureSet, key: ObjectPath, background: BackgroundWork): Promise<boolean> {
-  const { kind, stamp, removed } = await decideNewest(set, key);
+  const { kind, ...decided } = await decideNewest(set, key);
   if (kind !== "settled") return kind !== "waiting";
-  settleInBackground(set, { key, stamp, removed }, background);
+  settleInBackground(set, { key, ...decided }, background);
   return true;
 }
 

@@ -82,12 +82,12 @@ export class HintStore implements HintSink {
     return `${this.folder}/run`;
   }
 
-  addHint({ key, stamp, removed }: Committed, positions: readonly number[], isIntact = false): void {
+  addHint({ key, stamp, removed, removedUpTo }: Committed, positions: readonly number[], isIntact = false): void {
     const sinceMs = this.set.resources.clock.nowMs();
     for (const position of positions) {
       if (this.set.drives[position]?.state === "faulty") this.offlineMs[position] = sinceMs;
-      for (const id of removed.length === 0 ? [""] : removed)
-        this.queues[position]?.add({ key, stamp, removed: id, sinceMs, isIntact });
+      for (const id of removed.length === 0 || removedUpTo !== undefined ? [...removed, ""] : removed)
+        this.queues[position]?.add({ key, stamp: removedUpTo?.get(id) ?? stamp, removed: id, sinceMs, isIntact });
     }
     this.hasNewHints = true;
     this.flushLater();

@@ -21,6 +21,8 @@ export interface Committed {
   readonly stamp: Stamp;
   /** Ids of the versions that the write removed. */
   readonly removed: readonly string[];
+  /** For each of `removed`, the newest write of that id that is gone. Default: every write up to `stamp`. */
+  readonly removedUpTo?: ReadonlyMap<string, Stamp>;
 }
 export interface HintSink {
   /**

@@ -5,8 +5,9 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";
+import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
-import type { VersionChange } from "../../../src/erasure/store.ts";
+import type { StoredVersion, VersionChange } from "../../../src/erasure/store.ts";
 import type { Maintenance } from "../../../src/node/maintenance.ts";
 import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
 import { getBytes, listRequest, putBytes } from "../simulated-store.ts";
@@ -62,4 +63,21 @@ test("without the hint, the read fails instead of guessing", async () => {
   Object.assign(hints as object, { removed: () => null });
   for (const node of [1, 2])
     await expect(all.time.finish(getBytes(all.store(node).pools, "k"))).rejects.toMatchObject({ code: "ReadQuorum" });
+});
+
+test("a resolver's hint names the removed write, and no later one of the same id", async () => {
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...SHAPE, hasMaintenance: false });
+  const { time } = all;
+  const { pools } = all.store(1);
+  await time.finish(putBytes(pools, "k", BODY));
+  await time.pass(100);
+  const { writeStamp } = (await time.finish(pools.readVersion("bucket", "k"))) as StoredVersion;
+  all.node(4).kill();
+  await time.pass(3_000);
+  const key = { bucket: "bucket", path: "k" };
+  const set = pools.allSets[0] as ErasureSet;
+  const terms = { stamp: set.resources.stamps.above(writeStamp), prior: null, settles: [] };
+  await time.finish(set.each((drive) => drive.commit(key, { kind: "delete-version", versionId: "null" }, terms)));
+  await time.finish(resolveDoubt(set, key));
+  expect(set.hints?.removed(7, key)).toEqual(new Map([["null", writeStamp]]));
 });
