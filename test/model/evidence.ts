@@ -52,8 +52,10 @@ export function doubtQuorum({ shape: { size }, plant }: Setting, doubt: State): 
   if (plant === "one-quorum") return majority(size);
   return Math.max(majority(size), ...brought(doubt).map((version) => quorumOf(version, size)));
 }
-export function doubtCopies({ shape: { size } }: Setting, doubt: State): number {
-  return Math.max(holdersMin(size), ...brought(doubt).map(({ k }) => k));
+/** Fewer than half of the drives may have missed a delete marker's removal, and still have the marker in doubt. */
+export function doubtCopies({ shape: { size }, plant }: Setting, doubt: State): number {
+  const copies = brought(doubt).map((version) => (plant === "marker-from-few" ? version.k : copiesOf(version, size)));
+  return Math.max(holdersMin(size), ...copies);
 }
 /** No operation is rolled forward from fewer drives, so that a writer can abandon its write on a hung drive. */
 export function holdersMin(size: number): number {

@@ -114,7 +114,7 @@ function putPlan(by: Coordinator, reading: Reading | null, version: Version, tim
     const writeStamp = by.world.plant === "time-for-stamp" ? Math.abs(time ?? stamp) : stamp;
     return { kind: "put", version: { ...version, writeStamp, changed: writeStamp, time: time ?? stamp } };
   };
-  return { quorum, fastQuorum, removes: null, isPlain: false, reading, changeAt };
+  return { quorum, fastQuorum, prefersPrecommit: version.k === 0, removes: null, isPlain: false, reading, changeAt };
 }
 
 /** Writes a version again with its id, time and metadata, as the mover of a pool does. No client may notice. */

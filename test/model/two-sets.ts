@@ -31,6 +31,11 @@ function hasEffect({ id, removes }: Write, versions: Versions): boolean {
   return versions.some((version) => version.id === id) !== removes;
 }
 
+/** Two, so that two removals can race in one pool. Only they are rolled forward from few drives. */
+function initialIds(pool: number): readonly string[] {
+  return [`first${pool}`, `second${pool}`];
+}
+
 class TwoSets {
   private readonly sets: readonly (readonly Drive[])[];
   private readonly writes: Write[] = [];
@@ -39,11 +44,12 @@ class TwoSets {
   constructor(private readonly world: World) {
     this.sets = [world.drives, world.drives.map(() => new Drive(world.plant))];
     for (const pool of POOLS)
-      for (const drive of this.sets[pool] ?? []) {
-        const terms = { stamp: 1 + pool, prior: null, promised: null, settles: [] };
-        drive.commit({ kind: "put", version: marker(`first${pool}`, terms.stamp) }, terms);
-        drive.settle(terms.stamp);
-      }
+      for (const drive of this.sets[pool] ?? [])
+        for (const [i, id] of initialIds(pool).entries()) {
+          const terms = { stamp: 1 + pool + 2 * i, prior: null, promised: null, settles: [] };
+          drive.commit({ kind: "put", version: marker(id, terms.stamp) }, terms);
+          drive.settle(terms.stamp);
+        }
   }
 
   /** A coordinator of `pool` that does not reach `offline` adjacent drives of each set. */
@@ -71,9 +77,9 @@ class TwoSets {
     const { size } = world.shape;
     const [reading, other] = [yield* readKey(by, false), yield* readKey(by.other, false)];
     if (reading === null || other === null || reading.undecided.length + other.undecided.length > 0) return;
-    const first = `first${pool}`;
-    const removes = world.chance(0.4) && !this.writes.some(({ id }) => id === first);
-    const id = removes ? first : by.name;
+    const unnamed = initialIds(pool).find((one) => !this.writes.some(({ id }) => id === one));
+    const removes = world.chance(0.7) && unnamed !== undefined;
+    const id = removes ? unnamed : by.name;
     this.writes.push({ id, removes, read: [...reading.versions, ...other.versions] });
     const changeAt = (stamp: Stamp): Change =>
       removes ? { kind: "remove", ids: [id] } : { kind: "put", version: marker(id, stamp) };

@@ -3,7 +3,18 @@
  * src/erasure/protocol/commit-version.ts and src/erasure/protocol/write-outcome.ts.
  */
 import type { Change, CommitResponse, Fenced, Stamp, State, Terms, Version, Versions } from "./drive.ts";
-import { allOf, count, fastRule, half, hasCopy, highestOf, holdersMin, isLevel, type Reading } from "./evidence.ts";
+import {
+  allOf,
+  copiesOf,
+  count,
+  fastRule,
+  half,
+  hasCopy,
+  highestOf,
+  holdersMin,
+  isLevel,
+  type Reading,
+} from "./evidence.ts";
 import { readRound } from "./read.ts";
 import { fenceAll, mayRollForward, precommit, resolve, settleAll } from "./resolve.ts";
 import type { Coordinator, Responses, Steps } from "./world.ts";
@@ -15,6 +26,8 @@ export interface Plan {
   readonly quorum: number;
   /** This many drives commit the change in one round. With fewer, but `quorum`, it takes a precommit. */
   readonly fastQuorum: number;
+  /** If W drives have accepted it, the writer precommits it, even if it could roll it back. */
+  readonly prefersPrecommit?: boolean;
   /** The ids of the versions that the change removes, if it does. */
   readonly removes: readonly string[] | null;
   /** The client gets the same response whether this removal or another one removed the version. */
@@ -111,7 +124,8 @@ function* endOf(by: Coordinator, attempt: Attempt): Steps<WriteOutcome> {
   const { plan, stamp, votes } = attempt;
   if (count(votes, isDone) >= plan.fastQuorum) return "committed";
   const isRefused = count(votes, (vote) => vote === "refused" || vote === "untouched") > votes.length - plan.fastQuorum;
-  if (isRefused || plant === "writer-undoes-unsure") {
+  const isKept = plan.prefersPrecommit === true && count(votes, isDone) >= plan.quorum;
+  if ((isRefused && !isKept) || plant === "writer-undoes-unsure") {
     const back = yield* by.query(`restore ${stamp}`, (position) =>
       mayHold(votes[position]) ? (drive) => drive.rollBack(stamp, stamp) : null,
     );
@@ -174,8 +188,9 @@ function* outcomeOf(by: Coordinator, attempt: Attempt): Steps<WriteOutcome> {
     const voters = yield* collectVotes(by, attempt, fence);
     const found = (plan.removes === null ? evaluateWrite : evaluateRemoval)(by, plan, voters);
     if (found === "committed") return found;
-    if (found === "short" && (yield* isGone(by, attempt, fence, voters))) return "gone";
-    if (found === "open" && (yield* finish(by, attempt, fence, voters))) return "committed";
+    const isKept = plan.prefersPrecommit === true && fencedHolders(voters).length >= plan.quorum;
+    if (found === "short" && !isKept && (yield* isGone(by, attempt, fence, voters))) return "gone";
+    if ((found === "open" || isKept) && (yield* finish(by, attempt, fence, voters))) return "committed";
   }
   return "unknown";
 }
@@ -251,7 +266,9 @@ function* isGone(
     (has === false || back[position] === true) &&
     (plan.removes === null || plan.removes.every((id) => fenced && allOf(fenced.state).some((held) => held.id === id)));
   const change = plan.changeAt(stamp, 0);
-  const copies = Math.max(holdersMin(voters.length), change.kind === "put" ? change.version.k : 0);
+  const copiesIn = (version: Version): number =>
+    by.world.plant === "marker-from-few" ? version.k : copiesOf(version, voters.length);
+  const copies = Math.max(holdersMin(voters.length), change.kind === "put" ? copiesIn(change.version) : 0);
   const areFew = voters.length - count(voters, isClean) < copies || by.world.plant === "writer-abandons-holders";
   if (areFew && keepers.every(({ fenced }) => fenced === undefined)) return true;
   if (keepers.some(({ fenced, isInDoubt }) => fenced === undefined || isInDoubt)) return false;

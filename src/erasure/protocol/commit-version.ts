@@ -189,7 +189,8 @@ async function finishOrRollBack(
   const { plan, changes } = proposal;
   const { key } = plan;
   const { stamp } = proposal.terms;
-  if (verdict === "refused" && (await rollBack(set, key, stamp, votes))) return "gone";
+  const isKept = set.size - missedIn(votes).length >= (plan.precommitFrom ?? Number.POSITIVE_INFINITY);
+  if (verdict === "refused" && !isKept && (await rollBack(set, key, stamp, votes))) return "gone";
   const writeOutcome = await outcomeOf(set, proposal, votes, contention);
   if (writeOutcome !== "committed") return writeOutcome;
   addHintsForMissed(set, { plan, name: nameOf(key), stamp, votes, changes, isFirstTry: false }, replacedDamaged);

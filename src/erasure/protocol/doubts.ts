@@ -25,10 +25,13 @@ export function doubtQuorum(state: KeyState, drives: number, defaultData: number
   );
 }
 
-/** Drives that must hold the operation in doubt so that it can be rolled forward on others. */
+/**
+ * Drives that must hold the operation in doubt so that it can be rolled forward on others. A delete marker needs a read
+ * quorum: fewer drives may have missed both its SETTLE and its removal, and would bring it back (ADR 0125).
+ */
 export function doubtCopies(state: KeyState, drives: number, defaultData: number): number {
-  const objects = addedVersions(state).filter(({ type }) => type !== 2);
-  return Math.max(holdersMin(drives), ...objects.map((header) => versionQuorum(header, drives, defaultData)));
+  const copies = addedVersions(state).map((header) => versionQuorum(header, drives, defaultData));
+  return Math.max(holdersMin(drives), ...copies);
 }
 
 /** What the holders of an in-doubt operation report about its fast quorum and its precommit (docs/protocol.md §3.1). */

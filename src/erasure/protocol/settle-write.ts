@@ -33,6 +33,11 @@ export interface CommitPlan {
    * The number of drives that commit it in one round, with shards to spare. Fewer need a precommit. Default: `quorum`.
    */
   readonly fastQuorum?: number;
+  /**
+   * If this many drives have accepted the change, it is precommitted even if it could be rolled back, because another
+   * attempt would do no better. At least `quorum`. Default: never.
+   */
+  readonly precommitFrom?: number;
   /** The number of drives to wait for unless they hang, although fewer would do. Default: `fastQuorum`. */
   readonly wanted?: number;
   /**

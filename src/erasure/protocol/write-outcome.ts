@@ -75,8 +75,9 @@ export async function outcomeOf(
     const found = removed.size === 0 ? evaluateWrite(proposal, voters) : evaluateRemoval(proposal, removed, voters);
     set.trace("fence", proposal.plan.key, proposal.terms.stamp, { fence: String(round.fence), found });
     if (found === "committed") return found;
-    if (found === "short" && (await isGone(set, proposal, round))) return "gone";
-    if (found === "open" && (await finish(set, proposal, round))) return "committed";
+    const isKept = fencedHolders(voters).length >= (proposal.plan.precommitFrom ?? Number.POSITIVE_INFINITY);
+    if (found === "short" && !isKept && (await isGone(set, proposal, round))) return "gone";
+    if ((found === "open" || isKept) && (await finish(set, proposal, round))) return "committed";
     const responded = count(voters, ({ fenced }) => fenced !== null);
     const mayFinish = responded >= proposal.plan.quorum && isHalf(voters, ({ isInDoubt }) => isInDoubt);
     const isSuperseded = voters.some(({ fenced }) => fenced?.promised === false);
@@ -237,13 +238,10 @@ function keepsAll({ fenced }: DriveVote, removed: readonly string[]): boolean {
 }
 
 /**
- * The fewest drives from which a resolver can roll the write forward. No object has fewer data shards than a read
- * quorum.
+ * The fewest drives from which a resolver can roll the write forward. Every new version needs a read quorum at least.
  */
 function copiesToFinish({ size }: ErasureSet, { changes }: Attempt): number {
-  return changes.some((change) => change?.kind === "put" && change.data.kind !== "none")
-    ? readQuorum(size)
-    : holdersMin(size);
+  return changes.some((change) => change?.kind === "put") ? readQuorum(size) : holdersMin(size);
 }
 
 /**

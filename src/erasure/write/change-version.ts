@@ -123,9 +123,13 @@ export async function putDeleteMarker(
   set: ErasureSet,
   marker: Marker,
 ): Promise<Committed> {
+  const quorums = quorumsWithoutShards(set, deleteQuorum(set.size));
   const plan: CommitPlan = {
     key,
-    ...quorumsWithoutShards(set, deleteQuorum(set.size)),
+    ...quorums,
+    // If this node dies, the others then hold enough copies to roll the marker forward, or few enough to roll it back.
+    fastQuorum: Math.max(quorums.fastQuorum, quorums.wanted),
+    precommitFrom: quorums.fastQuorum,
     removes: false,
     changesAt: deleteMarkerChanges(marker, set.size),
     reading: readingOf(located, set),
@@ -157,7 +161,7 @@ function timed(
 export function quorumsWithoutShards(
   set: ErasureSet,
   quorum: number,
-): Pick<CommitPlan, "quorum" | "fastQuorum" | "wanted" | "missedBy"> {
+): Required<Pick<CommitPlan, "quorum" | "fastQuorum" | "wanted" | "missedBy">> {
   const copies = readQuorum(set.size);
   const fastQuorum = Math.max(quorum, ackFloor(set, set.standardParity));
   const missedBy = (missed: readonly number[]): void => {

@@ -4,18 +4,23 @@
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
-import { bad } from "../../../src/core/fan-out.ts";
+import { bad, good } from "../../../src/core/fan-out.ts";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { StoredVersion, VersionChange } from "../../../src/erasure/store.ts";
 import type { Maintenance } from "../../../src/node/maintenance.ts";
-import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
+import { type CommitTerms, type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
 import { getBytes, listRequest, putBytes } from "../simulated-store.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
 const SHAPE = { nodes: 4, drivesEach: 2, parity: 2, inlineBytesMax: 4096, hasMaintenance: true };
 const [OBJECT, MARKER] = ["11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"];
 const BODY = Buffer.from("undeleted");
+
+function commitOn(all: SimulatedCluster, node: number, change: VersionChange): Promise<unknown> {
+  const { signal } = new AbortController();
+  return all.store(node).pools.commit({ bucket: "bucket", key: "k", reads: "latest", signal, decide: () => change });
+}
 
 /** Node 1 removes a delete marker, and three drives of nodes 2 and 3 miss that. Node 4 dies before any heal. */
 async function missedRemoval(): Promise<SimulatedCluster> {
@@ -28,9 +33,7 @@ async function missedRemoval(): Promise<SimulatedCluster> {
     await time.finish(all.store(node.number).healQueue.stop());
   }
   const { pools } = all.store(1);
-  const { signal } = new AbortController();
-  const commit = (change: VersionChange) =>
-    time.finish(pools.commit({ bucket: "bucket", key: "k", reads: "latest", signal, decide: () => change }));
+  const commit = (change: VersionChange) => time.finish(commitOn(all, 1, change));
   await time.finish(putBytes(pools, "k", BODY, OBJECT));
   await commit({ kind: "delete-marker", versionId: MARKER });
   await time.pass(100);
@@ -80,4 +83,65 @@ test("a resolver's hint names the removed write, and no later one of the same id
   await time.finish(set.each((drive) => drive.commit(key, { kind: "delete-version", versionId: "null" }, terms)));
   await time.finish(resolveDoubt(set, key));
   expect(set.hints?.removed(7, key)).toEqual(new Map([["null", writeStamp]]));
+});
+
+const THREE = { ...SHAPE, nodes: 3, parity: 3, hasMaintenance: false };
+const never = (): Promise<never> => new Promise(() => undefined);
+
+/** Three nodes with an object. Returns the drives as node 1 sees them. */
+async function threeNodes(): Promise<readonly [SimulatedCluster, readonly Drive[]]> {
+  const all = await SimulatedCluster.start(loadCodec(), 1, THREE);
+  await all.time.finish(putBytes(all.store(1).pools, "k", BODY, OBJECT));
+  await all.time.pass(100);
+  return [all, (all.store(1).pools.allSets[0] as ErasureSet).drives as Drive[]];
+}
+
+test("a node that has a removed delete marker in doubt does not bring it back (ADR 0125)", async () => {
+  const [all, drives] = await threeNodes();
+  const { time } = all;
+  const lost = () => Promise.resolve(bad(new DriveError("Timeout", "lost")));
+  for (const drive of drives.slice(4)) for (const to of [drive, drive.node]) Object.assign(to ?? {}, { settle: lost });
+  // As if its writer had counted on four drives only. With five, the resolver would roll it back.
+  const terms = (given: CommitTerms): CommitTerms => ({ ...given, fastQuorum: 0 });
+  for (const drive of drives) {
+    const commit = drive.commit.bind(drive);
+    drive.commit = (key, change, given) => commit(key, change, terms(given));
+  }
+  await time.finish(commitOn(all, 1, { kind: "delete-marker", versionId: MARKER }));
+  await time.pass(100);
+  all.node(3).kill();
+  await time.pass(3_000);
+  await time.finish(commitOn(all, 2, { kind: "delete-version", versionId: MARKER }));
+  await time.pass(100);
+  await time.finish(all.node(1).stop()); // its drives forget the stamp of the removal
+  await time.finish(all.node(1).start());
+  await time.pass(2_000);
+  all.node(2).kill();
+  await time.finish(all.node(3).start());
+  await time.pass(2_000);
+  await time.finish(getBytes(all.store(3).pools, "k")).catch(String);
+  await time.finish(all.node(2).start());
+  await time.pass(2_000);
+  expect(await time.finish(getBytes(all.store(1).pools, "k"))).toEqual(BODY);
+});
+
+test.each([0, 1, 2])(
+  "a writer dies when %d other nodes have its delete marker: the key stays usable",
+  async (nodes) => {
+    const [all, drives] = await threeNodes();
+    for (const drive of drives.slice(2 + 2 * nodes)) Object.assign(drive, { commit: never });
+    for (const drive of drives) for (const to of [drive, drive.node]) Object.assign(to ?? {}, { settle: never });
+    commitOn(all, 1, { kind: "delete-marker", versionId: MARKER }).catch(String);
+    await all.time.pass(50);
+    all.node(1).kill();
+    expect(await all.time.finish(getBytes(all.store(2).pools, "k"))).toEqual(nodes === 2 ? null : BODY);
+  },
+);
+
+test("a delete marker is acknowledged although a whole node refuses it", async () => {
+  const [all, drives] = await threeNodes();
+  const refusal = good({ accepted: false, reason: "stale", stamp: 1n });
+  for (const drive of drives.slice(4)) Object.assign(drive, { commit: () => Promise.resolve(refusal) });
+  await all.time.finish(commitOn(all, 1, { kind: "delete-marker", versionId: MARKER }));
+  expect(await all.time.finish(getBytes(all.store(2).pools, "k"))).toBeNull();
 });

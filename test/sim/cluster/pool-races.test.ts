@@ -8,6 +8,7 @@ import { ALL, TwoPools } from "./two-pools.ts";
 /** The drives of a node in each pool, with three nodes. */
 const NODE_1 = [1, 2];
 const NODE_2 = [3, 4];
+const FIRST_ID = "00000000-0000-4000-8000-000000000001";
 
 test("a slow PUT to another pool does not return after a DELETE that did not see it", async () => {
   const at = await TwoPools.open();
@@ -111,13 +112,14 @@ test.each([
   at.aim(1, 0);
   at.aim(2, 1);
   await at.put(1);
-  // The DELETE reaches node 1 after a delete marker for pool 1, which depends on the version, has fenced the others.
+  await at.run(at.clients.put({ node: 2, key }, 900, { isVersioned: true }));
+  // The DELETE reaches node 1 after a DELETE in pool 1, which has read its version, has fenced the others.
   const removal = at.in(0).disturb(1, "commit", [1, 2], DELAYED);
   at.disturb(1, "commit", [3, 4, 5, 6], LOST);
   await at.run(at.clients.remove({ node: 1, key }));
   at.disturb(2, "fence", [1, 2], LOST);
   at.in(1).disturb(2, "commit", [1, 2, 5, 6], LOST);
-  await at.run(at.clients.mark({ node: 2, key }));
+  await at.run(at.clients.remove({ node: 2, key }, FIRST_ID));
   for (const pool of [0, 1]) for (const node of [1, 2]) at.in(pool).disturb(node, "fence", [1, 2, 3, 4, 5, 6], LOST);
   if (arrives) {
     await removal();
@@ -125,14 +127,15 @@ test.each([
   }
   await resolve(1, [[], NODE_1]);
   await resolve(1, []);
-  expect(await at.versionsByPool(3)).toEqual(arrives ? [0, 0] : [1, 1]);
+  expect(await at.versionsByPool(3)).toEqual(arrives ? [0, 1] : [1, 0]);
 });
 
-test("a marker that one drive took is not rolled forward after the removal of the version that it read", async () => {
+test("a patch that one drive took is not rolled forward after the removal of a version that it read", async () => {
   const at = await Race.start({ nodes: 3, parity: 1 });
   const { all } = at;
+  await at.run(at.clients.put({ node: 1, key }, 900, { isVersioned: true }));
   at.disturb(1, "commit", [2, 3], LOST);
-  await at.run(at.clients.mark({ node: 1, key }));
+  await at.run(at.clients.tag({ node: 1, key }, 7));
   all.node(1).kill();
   await all.time.finish(at.clients.remove({ node: 2, key }));
   await at.restart(2);
@@ -233,7 +236,7 @@ test.each(["remove", "tag", "mark"] as const)(
     const { all, clients } = at;
     at.aim(1, 0);
     await at.put(1);
-    // The change reaches nodes 1 and 2, so it may have been acknowledged.
+    // The change reaches nodes 1 and 2, so it may have been acknowledged. A delete marker needs a third node for that.
     at.in(0).disturb(1, "commit", [5, 6], LOST);
     at.disturb(1, "settle", [1, 2, 3, 4], LOST);
     at.disturb(1, "commit", [1, 2], UNANSWERED);
@@ -241,7 +244,7 @@ test.each(["remove", "tag", "mark"] as const)(
     await at.run(what === "tag" ? clients.tag(doing, 7) : clients[what](doing));
     all.node(1).kill();
     const { pools } = all.store(3);
-    expect((await all.time.finish(pools.list(listRequest()))).entries).toHaveLength(what === "tag" ? 1 : 0);
+    expect((await all.time.finish(pools.list(listRequest()))).entries).toHaveLength(what === "remove" ? 0 : 1);
     await all.time.finish(putBytes(pools, key, Buffer.from("new")));
   },
 );

@@ -502,7 +502,15 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     find: " && missedNoRemoval(responses[position])",
     replace: "",
     by: POOLS,
-    test: "a marker that one drive took",
+    test: "a patch that one drive took",
+  },
+  {
+    name: "nodes: a delete marker is rolled forward from few drives",
+    file: "src/erasure/protocol/doubts.ts",
+    find: "addedVersions(state).map((header) => versionQuorum(",
+    replace: "addedVersions(state).filter(({ type }) => type !== 2).map((header) => versionQuorum(",
+    by: "test/sim/cluster/missed-removals.test.ts",
+    test: "a node that has a removed delete marker",
   },
   {
     name: "nodes: pools: a removal that uncovers a shadowed copy",
