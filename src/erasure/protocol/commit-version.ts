@@ -192,11 +192,11 @@ async function finishOrRollBack(
   const isKept = set.size - missedIn(votes).length >= (plan.precommitFrom ?? Number.POSITIVE_INFINITY);
   if (verdict === "refused" && !isKept && (await rollBack(set, key, stamp, votes))) return "gone";
   const writeOutcome = await outcomeOf(set, proposal, votes, contention);
-  if (writeOutcome !== "committed") return writeOutcome;
+  if (writeOutcome === "gone" || writeOutcome === "unknown") return writeOutcome;
   addHintsForMissed(set, { plan, name: nameOf(key), stamp, votes, changes, isFirstTry: false }, replacedDamaged);
   settleInBackground(set, { key, stamp, removed: removedIn(changes) }, background);
-  plan.missedBy?.(missedIn(votes));
-  return writeOutcome;
+  plan.missedBy?.(missedIn(votes), writeOutcome === "committed");
+  return "committed";
 }
 
 /** Clears what blocked an attempt, as far as a writer can, and returns the next step. */

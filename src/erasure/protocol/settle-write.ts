@@ -45,8 +45,11 @@ export interface CommitPlan {
    * accept the next attempt. Returns true to plan the change again without them.
    */
   readonly giveUpOn?: (positions: readonly number[], mayPass: boolean) => boolean;
-  /** Called if the change was committed after its first round, with the positions of the drives that missed that. */
-  readonly missedBy?: (positions: readonly number[]) => void;
+  /**
+   * Called if the change was committed after its first round, with the positions of the drives that missed that.
+   * `hasQuorum`: W drives are known to have it now.
+   */
+  readonly missedBy?: (positions: readonly number[], hasQuorum: boolean) => void;
   /** The change removes a version, so a drive that does not have it counts as a success. */
   readonly removes: boolean;
   /** The client gets the same response whether this removal or another one removed the version. */

@@ -59,13 +59,16 @@ interface VoteRound {
 /** "short": the write never had its quorum, and may be rolled back. */
 type Finding = "committed" | "short" | "open";
 
-/** Returns the outcome of a write that missed its quorum. `votes`: the responses to the write itself. */
+/**
+ * Returns the outcome of a write that missed its quorum. `votes`: the responses to the write itself. "below-quorum": it
+ * is committed, but fewer than W drives show it. A resolver settles such a write if a replaced drive may have had it.
+ */
 export async function outcomeOf(
   set: ErasureSet,
   proposal: Attempt,
   votes: readonly CommitVote[],
   contention: Contention,
-): Promise<WriteOutcome> {
+): Promise<WriteOutcome | "below-quorum"> {
   const removed = new Set(removedIn(proposal.changes));
   let isContended = false;
   for (let roundIndex = 0; roundIndex < ROUNDS || (isContended && (await contention.mayTryAgain())); roundIndex++) {
@@ -74,7 +77,8 @@ export async function outcomeOf(
     const { voters } = round;
     const found = removed.size === 0 ? evaluateWrite(proposal, voters) : evaluateRemoval(proposal, removed, voters);
     set.trace("fence", proposal.plan.key, proposal.terms.stamp, { fence: String(round.fence), found });
-    if (found === "committed") return found;
+    if (found === "committed")
+      return removed.size === 0 && count(voters, isHolder) < proposal.plan.quorum ? "below-quorum" : found;
     const isKept = fencedHolders(voters).length >= (proposal.plan.precommitFrom ?? Number.POSITIVE_INFINITY);
     if (found === "short" && !isKept && (await isGone(set, proposal, round))) return "gone";
     if ((found === "open" || isKept) && (await finish(set, proposal, round))) return "committed";

@@ -62,7 +62,7 @@ export async function putVersion({ key, located, above, background }: LockedKey,
   const reading = readingOf(located, set);
   if (reading?.states.includes(undefined) === true) await waitForUnread(staged, reading);
   const fastQuorum = staged.drivesWanted() ?? (await staged.makeRedundant());
-  let missed: readonly number[] | null = null;
+  let isRedundant = true;
   const plan: CommitPlan = {
     key,
     quorum: writeQuorum(staged.k, staged.shards.parity),
@@ -75,13 +75,13 @@ export async function putVersion({ key, located, above, background }: LockedKey,
     elsewhere: otherPools(located, set),
     takenByAll: staged.shards.recycle,
     giveUpOn: (positions, mayPass) => staged.exclude(mayPass ? staged.noteRefusals(positions) : positions),
-    missedBy: (positions) => {
-      missed = positions;
+    missedBy: (positions, hasQuorum) => {
+      isRedundant = isEnoughWithout(staged, plan, positions) && hasQuorum;
     },
   };
   const stamp = await commitChange(set, plan, background);
   const committed = { versionId: change.versionId, modTimeNs: change.modTimeNs ?? stamp, stamp };
-  if (missed === null || isEnoughWithout(staged, plan, missed)) return committed;
+  if (isRedundant) return committed;
   const layout = staged.layoutIn(key);
   staged.movedTo({ layoutOf: (part) => ({ ...layout, parts: [part] }) });
   throw new Underreplicated(change, committed);
@@ -164,8 +164,8 @@ export function quorumsWithoutShards(
 ): Required<Pick<CommitPlan, "quorum" | "fastQuorum" | "wanted" | "missedBy">> {
   const copies = readQuorum(set.size);
   const fastQuorum = Math.max(quorum, ackFloor(set, set.standardParity));
-  const missedBy = (missed: readonly number[]): void => {
-    if (fastQuorum > quorum && set.size - missed.length < fastQuorum)
+  const missedBy = (missed: readonly number[], hasQuorum: boolean): void => {
+    if (!hasQuorum || (fastQuorum > quorum && set.size - missed.length < fastQuorum))
       throw new QuorumError("OutcomeUnknown", "the write has no spare copy; the outcome is unknown");
   };
   return { quorum, fastQuorum, wanted: ackWanted(set, copies, set.standardParity, countAvailable(set)), missedBy };

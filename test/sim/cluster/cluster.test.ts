@@ -97,6 +97,12 @@ if (env("SIM") === "all") {
     expect(await firstFailure(upTo(8), { faults: FAULT_NAMES, clients: 5, operationsEach: 14 })).toBe("");
   });
 
+  test("a write that a resolver settled because of a replaced drive is acknowledged only with a spare", async () => {
+    expect(await firstFailure([75], { faults: FAULT_NAMES, clients: 5, operationsEach: 14 })).toBe("");
+    const plan = { faults: FAULT_NAMES, clients: 4, operationsEach: 10, patchesTwo: true };
+    expect(await firstFailure([335], plan)).toBe("");
+  });
+
   test("versions that are given their times, and tombstones, are linearizable too", async () => {
     expect(await firstFailure(upTo(3), { ...RIVALS, givesTimes: true })).toBe("");
     const plan = { faults: FAULT_NAMES, clients: 5, operationsEach: 10, givesTimes: true };
