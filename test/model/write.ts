@@ -26,7 +26,9 @@ export interface Plan {
   readonly quorum: number;
   /** This many drives commit the change in one round. With fewer, but `quorum`, it takes a precommit. */
   readonly fastQuorum: number;
-  /** If W drives have accepted it, the writer precommits it, even if it could roll it back. */
+  /**
+   * If W drives have accepted it, the writer precommits it even if it could roll it back. The code: not after conflicts.
+   */
   readonly prefersPrecommit?: boolean;
   /** The ids of the versions that the change removes, if it does. */
   readonly removes: readonly string[] | null;
@@ -293,7 +295,7 @@ function* finish(
   const wanted = plan.quorum - holders.length;
   if (count(able, (isAble) => isAble) < wanted) return false;
   const taken = yield* by.query(`help ${stamp}`, (position) =>
-    wanted > 0 && able[position] === true
+    (wanted > 0 || plan.prefersPrecommit === true) && able[position] === true
       ? (drive) => drive.rollForward(fence, stamp, plan.changeAt(stamp, position))
       : null,
   );

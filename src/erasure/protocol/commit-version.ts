@@ -52,7 +52,7 @@ import {
   settleWithLate,
   voteOf,
 } from "./settle-write.ts";
-import { type Attempt, outcomeOf, type WriteOutcome } from "./write-outcome.ts";
+import { type Attempt, outcomeOf, prefersPrecommit, type WriteOutcome } from "./write-outcome.ts";
 
 const NONE: ReadonlySet<number> = new Set();
 const NO_STAMPS: readonly Stamp[] = [];
@@ -189,7 +189,7 @@ async function finishOrRollBack(
   const { plan, changes } = proposal;
   const { key } = plan;
   const { stamp } = proposal.terms;
-  const isKept = set.size - missedIn(votes).length >= (plan.precommitFrom ?? Number.POSITIVE_INFINITY);
+  const isKept = prefersPrecommit(plan, votes, set.size - missedIn(votes).length);
   if (verdict === "refused" && !isKept && (await rollBack(set, key, stamp, votes))) return "gone";
   const writeOutcome = await outcomeOf(set, proposal, votes, contention);
   if (writeOutcome === "gone" || writeOutcome === "unknown") return writeOutcome;

@@ -34,8 +34,8 @@ export interface CommitPlan {
    */
   readonly fastQuorum?: number;
   /**
-   * If this many drives have accepted the change, it is precommitted even if it could be rolled back, because another
-   * attempt would do no better. At least `quorum`. Default: never.
+   * If this many drives have accepted the change and none has refused it, it is precommitted even if it could be rolled
+   * back, because another attempt would do no better. At least `quorum`. Default: never.
    */
   readonly precommitFrom?: number;
   /** The number of drives to wait for unless they hang, although fewer would do. Default: `fastQuorum`. */

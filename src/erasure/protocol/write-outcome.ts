@@ -79,7 +79,7 @@ export async function outcomeOf(
     set.trace("fence", proposal.plan.key, proposal.terms.stamp, { fence: String(round.fence), found });
     if (found === "committed")
       return removed.size === 0 && count(voters, isHolder) < proposal.plan.quorum ? "below-quorum" : found;
-    const isKept = fencedHolders(voters).length >= (proposal.plan.precommitFrom ?? Number.POSITIVE_INFINITY);
+    const isKept = prefersPrecommit(proposal.plan, votes, fencedHolders(voters).length);
     if (found === "short" && !isKept && (await isGone(set, proposal, round))) return "gone";
     if ((found === "open" || isKept) && (await finish(set, proposal, round))) return "committed";
     const responded = count(voters, ({ fenced }) => fenced !== null);
@@ -91,6 +91,14 @@ export async function outcomeOf(
       (isSuperseded || voters.some(({ isInDoubt }) => isInDoubt));
   }
   return "unknown";
+}
+
+/**
+ * Whether a write on so many drives is precommitted although it could be rolled back. After a conflict it is not: a
+ * retry will reach more drives.
+ */
+export function prefersPrecommit(plan: CommitPlan, votes: readonly CommitVote[], holders: number): boolean {
+  return plan.precommitFrom !== undefined && holders >= plan.precommitFrom && !votes.includes("refused");
 }
 
 function count(voters: readonly DriveVote[], isCounted: (voter: DriveVote, position: number) => boolean): number {
@@ -258,8 +266,10 @@ async function finish(set: ErasureSet, { plan, changes, terms }: Attempt, round:
   const holders = fencedHolders(voters);
   if (holders.length < readQuorum(set.size)) return false;
   const wanted = quorum - holders.length;
+  // A write that is acknowledged without another attempt gets as many copies as it can.
+  const isShort = wanted > 0 || plan.precommitFrom !== undefined;
   const given = voters.map(({ has, fenced }, position) =>
-    wanted > 0 && has === false && fenced?.promised === true && holders.some((one) => mayRollForward(fenced.state, one))
+    isShort && has === false && fenced?.promised === true && holders.some((one) => mayRollForward(fenced.state, one))
       ? (changes[position] ?? null)
       : null,
   );

@@ -114,11 +114,17 @@ export class HintQueue {
     return true;
   }
 
-  /** Drops the operations on this key up to `stamp`: the drive has caught up with them. */
-  settled(name: string, stamp: Stamp): void {
+  /**
+   * Drops the operations on this key up to `stamp`: the drive has caught up with them. `removed`: the removals that its
+   * heal knew of. A resolver may have added another since, with the old stamp of the removed write.
+   */
+  settled(name: string, stamp: Stamp, removed?: Hint["removed"]): void {
     const entry = this.entries.get(name);
     if (entry === undefined) return;
-    for (const line of entry.lines.values()) if (line.stamp <= stamp) this.drop(entry, line);
+    for (const line of entry.lines.values()) {
+      const upTo = line.removed === "" || removed === undefined ? stamp : (removed.get(line.removed) ?? -1n);
+      if (line.stamp <= upTo) this.drop(entry, line);
+    }
     if (entry.lines.size === 0) this.entries.delete(name);
   }
 

@@ -155,7 +155,7 @@ export class HintStore implements HintSink {
     return (this.queues[position]?.keys ?? 0) > 0;
   }
   settled(position: number, hint: Hint): void {
-    this.queues[position]?.settled(nameOf(hint.key), hint.stamp);
+    this.queues[position]?.settled(nameOf(hint.key), hint.stamp, hint.removed);
     this.flushLater();
   }
 

@@ -124,11 +124,14 @@ export async function putDeleteMarker(
   marker: Marker,
 ): Promise<Committed> {
   const quorums = quorumsWithoutShards(set, deleteQuorum(set.size));
+  // A marker can spare any minority of the drives, whatever the parity of objects.
+  const parity = Math.max(set.standardParity, set.size - deleteQuorum(set.size));
+  const wanted = ackWanted(set, readQuorum(set.size), set.nodes.length > 0 ? parity : 0, countAvailable(set));
   const plan: CommitPlan = {
     key,
     ...quorums,
     // If this node dies, the others then hold enough copies to roll the marker forward, or few enough to roll it back.
-    fastQuorum: Math.max(quorums.fastQuorum, quorums.wanted),
+    fastQuorum: Math.max(quorums.fastQuorum, wanted),
     precommitFrom: quorums.fastQuorum,
     removes: false,
     changesAt: deleteMarkerChanges(marker, set.size),

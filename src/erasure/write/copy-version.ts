@@ -3,7 +3,9 @@
  * erasure coding is new. The copy keeps the version's id, time and metadata. Its commit stamp becomes its `writeStamp`,
  * so it shadows its source (docs/protocol.md §3.8).
  */
+
 import { Digest } from "../../codec/checksum.ts";
+import { QuorumError } from "../../core/quorum-error.ts";
 import { type ByteSink, sourceOf } from "../../core/streams/byte-stream.ts";
 import { pipeContent } from "../../core/streams/pipe-content.ts";
 import type { ObjectPath } from "../../storage/drive/drive.ts";
@@ -156,7 +158,7 @@ export async function commitMetadataCopy(
   const plan = {
     key,
     // An edited version replaces its source at once, so it needs spare copies like a client's write.
-    ...(edited === undefined ? { quorum } : quorumsWithoutShards(target, quorum)),
+    ...(edited === undefined ? { quorum, missedBy: demandQuorum } : quorumsWithoutShards(target, quorum)),
     removes: false,
     changesAt: putChanges(version, () => ({ kind: "none" })),
     reading: readingOf(located, target),
@@ -187,4 +189,9 @@ function keptOf(body: AnyVersion): NewVersion["kept"] {
   if (body.type !== 1) return undefined;
   const { partEtags, partIndices, writerRelease = null, unknownKeys } = body;
   return { partEtags, partIndices, writerRelease, ...(unknownKeys === undefined ? {} : { unknownKeys }) };
+}
+
+/** The mover drops the source of an acknowledged copy. */
+function demandQuorum(_missed: readonly number[], hasQuorum: boolean): void {
+  if (!hasQuorum) throw new QuorumError("OutcomeUnknown", "the copy is on too few drives");
 }

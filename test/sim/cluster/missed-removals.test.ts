@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
-import { bad, good } from "../../../src/core/fan-out.ts";
+import { bad } from "../../../src/core/fan-out.ts";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { StoredVersion, VersionChange } from "../../../src/erasure/store.ts";
@@ -89,8 +89,8 @@ const THREE = { ...SHAPE, nodes: 3, parity: 3, hasMaintenance: false };
 const never = (): Promise<never> => new Promise(() => undefined);
 
 /** Three nodes with an object. Returns the drives as node 1 sees them. */
-async function threeNodes(): Promise<readonly [SimulatedCluster, readonly Drive[]]> {
-  const all = await SimulatedCluster.start(loadCodec(), 1, THREE);
+async function threeNodes(parity = 3): Promise<readonly [SimulatedCluster, readonly Drive[]]> {
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...THREE, parity });
   await all.time.finish(putBytes(all.store(1).pools, "k", BODY, OBJECT));
   await all.time.pass(100);
   return [all, (all.store(1).pools.allSets[0] as ErasureSet).drives as Drive[]];
@@ -138,10 +138,20 @@ test.each([0, 1, 2])(
   },
 );
 
-test("a delete marker is acknowledged although a whole node refuses it", async () => {
+test("a delete marker is acknowledged although all drives of a node fail it", async () => {
   const [all, drives] = await threeNodes();
-  const refusal = good({ accepted: false, reason: "stale", stamp: 1n });
-  for (const drive of drives.slice(4)) Object.assign(drive, { commit: () => Promise.resolve(refusal) });
+  const failure = bad(new DriveError("Corrupt", "xl.meta cannot be read"));
+  for (const drive of drives.slice(4)) Object.assign(drive, { commit: () => Promise.resolve(failure) });
   await all.time.finish(commitOn(all, 1, { kind: "delete-marker", versionId: MARKER }));
   expect(await all.time.finish(getBytes(all.store(2).pools, "k"))).toBeNull();
+});
+
+test("a writer dies when one other node has its delete marker, and parity covers no node: listings work", async () => {
+  const [all, drives] = await threeNodes(1);
+  for (const drive of drives.slice(4)) Object.assign(drive, { commit: never });
+  for (const drive of drives) for (const to of [drive, drive.node]) Object.assign(to ?? {}, { settle: never });
+  commitOn(all, 1, { kind: "delete-marker", versionId: MARKER }).catch(String);
+  await all.time.pass(50);
+  all.node(1).kill();
+  expect((await all.time.finish(all.store(2).pools.list(listRequest()))).entries).toHaveLength(1);
 });

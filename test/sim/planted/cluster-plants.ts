@@ -179,7 +179,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: a writer does not finish its write",
     file: FATE,
-    find: 'found === "open" && ',
+    find: '(found === "open" || isKept) && ',
     replace: "false && ",
     by: "test/sim/cluster/spare-shards.test.ts",
     test: "a small PUT that hits a hung drive",
@@ -275,7 +275,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: restore-unsure (a writer)",
     file: COMMIT,
-    find: 'verdict === "refused" && (await rollBack',
+    find: 'verdict === "refused" && !isKept && (await rollBack',
     replace: "(await rollBack",
     by: RACES,
     test: "got no responses",

@@ -40,7 +40,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "restore-unsure",
     file: COMMIT,
-    find: 'verdict === "refused" && (await rollBack',
+    find: 'verdict === "refused" && !isKept && (await rollBack',
     replace: "(await rollBack",
     by: "test/sim/quorum-loss.test.ts",
     test: "",

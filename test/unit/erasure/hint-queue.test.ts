@@ -52,6 +52,14 @@ test("an operation missed after the repair began keeps its hint", () => {
   expect(account.dirty().map(({ text }) => text)).toEqual([null]);
 });
 
+test("so does a removal that is recorded then, although it names an older write", () => {
+  const account = new HintQueue(1_000_000);
+  account.add(missed("k", 5n));
+  account.add(missed("k", 3n, "v1"));
+  account.settled("b/k", 5n, new Map());
+  expect(account.all()).toMatchObject([{ removed: new Map([["v1", 3n]]) }]);
+});
+
 test("a key overwritten many times costs one entry, and its persisted hints are removed when it is settled", () => {
   const account = new HintQueue(200_000);
   for (let i = 1; i <= 5_000; i++) {
