@@ -27,7 +27,8 @@ export interface Plan {
   /** This many drives commit the change in one round. With fewer, but `quorum`, it takes a precommit. */
   readonly fastQuorum: number;
   /**
-   * If W drives have accepted it, the writer precommits it even if it could roll it back. The code: not after conflicts.
+   * If W drives have accepted it, the writer precommits it even if it could roll it back. The code does so only if none
+   * has refused it.
    */
   readonly prefersPrecommit?: boolean;
   /** The ids of the versions that the change removes, if it does. */
