@@ -177,6 +177,8 @@ export class SetLoop<J extends Job> {
 
   private pauseMs(): number {
     const { pollMs } = this.kind;
+    // No round retries the failed keys of a drained pool, so they would be due for ever.
+    if (this.deps.isInUse?.(this.job.set) === false) return pollMs;
     if (this.errors > 0) return Math.min(pollMs, backoffMs(this.errors));
     const nowMs = this.clock.nowMs();
     const failed = this.lease?.aborted === false ? (this.status?.failed ?? []) : [];

@@ -103,6 +103,11 @@ if (env("SIM") === "all") {
     expect(await firstFailure([335], plan)).toBe("");
   });
 
+  test("a job whose pool is drained while it has failed keys does not spin", async () => {
+    const plan = { faults: FAULT_NAMES, clients: 5, operationsEach: 14, layout: { pools: 2, sets: 1 } };
+    expect(await firstFailure([9], { ...plan, moving: "operator" })).toBe("");
+  });
+
   test("versions that are given their times, and tombstones, are linearizable too", async () => {
     expect(await firstFailure(upTo(3), { ...RIVALS, givesTimes: true })).toBe("");
     const plan = { faults: FAULT_NAMES, clients: 5, operationsEach: 10, givesTimes: true };

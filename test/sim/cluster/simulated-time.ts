@@ -7,6 +7,8 @@ import type { Clock } from "../../../src/sys/clock.ts";
 import { turns } from "../seeded.ts";
 
 export const START_MS = 1_700_000_000_000;
+/** More events at one instant are a loop that would keep a real server busy. */
+const EVENTS_AT_ONCE_MAX = 50_000;
 
 interface Event {
   readonly at: number;
@@ -37,7 +39,8 @@ export class SimulatedTime {
   /** Runs until `isOver`, for at most `limitMs`. False: it timed out. */
   async run(isOver: () => boolean, limitMs: number): Promise<boolean> {
     const end = this.now + limitMs;
-    for (;;) {
+    for (let atOnce = 0; ; atOnce++) {
+      if (atOnce > EVENTS_AT_ONCE_MAX) throw new Error(`a timer loop spins at ${this.now} ms`);
       await turns();
       if (isOver()) return true;
       const next = this.events[0];
@@ -46,6 +49,7 @@ export class SimulatedTime {
         return false;
       }
       this.events.shift();
+      if (next.at > this.now) atOnce = 0;
       this.now = next.at;
       next.run();
     }
