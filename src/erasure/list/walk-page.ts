@@ -36,7 +36,8 @@ const AFTER_ALL = "\u{10FFFF}";
 
 interface WalkedKey {
   readonly key: string;
-  readonly place: ObjectPath;
+  /** The sets that were read. A pool may have been drained since, so `setsOf` may no longer match the readings. */
+  readonly sets: readonly ErasureSet[];
   /** One reading per pool; empty = the key is unreadable. */
   readonly readings: readonly KeyReading[];
 }
@@ -66,7 +67,7 @@ export async function walkPage(options: WalkOptions, request: ListRequest): Prom
   let next = request.after;
   let count = 0;
   for await (const found of walkKeys(options, cursor)) {
-    const versions = shownOf(options, found, request.allVersions);
+    const versions = shownOf(found, request.allVersions);
     const [latest] = versions;
     if (latest === undefined || (!request.allVersions && latest.isDeleteMarker)) continue;
     const group = groupOf(found.key, request);
@@ -88,8 +89,8 @@ export async function walkPage(options: WalkOptions, request: ListRequest): Prom
   return { entries, commonPrefixes, isTruncated: false, next };
 }
 
-function shownOf(options: WalkOptions, { place, readings }: WalkedKey, all: boolean): readonly VersionSummary[] {
-  return readings.length === 0 ? REMAINS : listedVersions(combine(options.setsOf(place), readings), all);
+function shownOf({ sets, readings }: WalkedKey, all: boolean): readonly VersionSummary[] {
+  return readings.length === 0 ? REMAINS : listedVersions(combine(sets, readings), all);
 }
 
 /** If the marker is a common prefix, an earlier page returned that prefix, and all keys below it are skipped. */
@@ -134,7 +135,7 @@ function comesBefore(a: WalkedKey, b: WalkedKey): boolean {
 // ---- the directory tree
 
 interface DirectoryRead {
-  readonly place: ObjectPath;
+  readonly sets: readonly ErasureSet[];
   /** One reading per pool; empty = the key is unreadable. */
   readonly readings: readonly KeyReading[];
   readonly directories: ReadonlySet<string>;
@@ -159,8 +160,8 @@ function wanted(cursor: WalkCursor, key: string): boolean {
   return order > 0 || (order === 0 && cursor.inclusive);
 }
 
-function walked(key: string, { place, readings }: DirectoryRead): WalkedKey {
-  return { key, place, readings };
+function walked(key: string, { sets, readings }: DirectoryRead): WalkedKey {
+  return { key, sets, readings };
 }
 
 function holdsVersions(read: DirectoryRead): boolean {
@@ -284,7 +285,7 @@ async function readDirectory(options: WalkOptions, path: string): Promise<Direct
   }
   for (const reading of readings)
     for (const meta of reading.metas) for (const dir of meta?.dataDirs() ?? []) directories.delete(dir);
-  return { place: key, readings, directories };
+  return { sets: own, readings, directories };
 }
 
 /** Readings of several pools may be from different instants, and show a shadowed copy (docs/protocol.md §3.7). */
@@ -355,6 +356,7 @@ function isBehind({ after }: WalkCursor, start: string): boolean {
 
 async function readAt(options: WalkOptions, path: string): Promise<WalkedKey> {
   const place = { bucket: options.bucket, path };
-  const readings = await Promise.all(options.setsOf(place).map((set) => readKey(set, place)));
-  return { key: decodeKey(path), place, readings };
+  const sets = options.setsOf(place);
+  const readings = await Promise.all(sets.map((set) => readKey(set, place)));
+  return { key: decodeKey(path), sets, readings };
 }

@@ -4,6 +4,7 @@
  * and the others are shadowed (docs/protocol.md §3.7). pools.ts decides where a new version goes.
  */
 
+import { assert } from "../../core/assert.ts";
 import type { ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { formerPath, pathOf } from "../../storage/drive/key-path.ts";
@@ -88,6 +89,7 @@ export function isSameReading(before: LocatedKey, after: LocatedKey): boolean {
 
 /** Merges one reading per pool into the key's visible versions. `readings`: in the order of `sets`. */
 export function combine(sets: readonly ErasureSet[], readings: readonly KeyReading[]): LocatedKey {
+  assert(sets.length === readings.length, "each pool has one reading");
   const [set] = sets;
   const [reading] = readings;
   const isUsual = set !== undefined && reading !== undefined && sets.length === 1;

@@ -103,9 +103,12 @@ if (env("SIM") === "all") {
     expect(await firstFailure([335], plan)).toBe("");
   });
 
-  test("a job whose pool is drained while it has failed keys does not spin", async () => {
+  test.each([
+    ["a job with failed keys there does not spin", 9],
+    ["a listing that is under way omits no key", 71],
+  ])("when a pool is drained, %s", async (_, seed) => {
     const plan = { faults: FAULT_NAMES, clients: 5, operationsEach: 14, layout: { pools: 2, sets: 1 } };
-    expect(await firstFailure([9], { ...plan, moving: "operator" })).toBe("");
+    expect(await firstFailure([seed], { ...plan, moving: "operator" })).toBe("");
   });
 
   test("versions that are given their times, and tombstones, are linearizable too", async () => {

@@ -92,6 +92,8 @@ export class Movers {
       if (states().every((state) => state === "open"))
         await cluster.time.finish(Promise.allSettled([drain(store, this.pick(options.pools), cluster.rng.uuid())]));
       await cluster.time.pass(3_000);
+      // A drain waits for open uploads, and the clients have ended. An operator would abort what they abandoned.
+      await cluster.time.finish(Promise.allSettled([store.pools.abortUploads("bucket", () => true)]));
     }
     if (!isOver()) {
       const status = await cluster.time.finish(maintenance?.moves.status() ?? Promise.resolve([]));
