@@ -2,7 +2,7 @@
  * A removal has reached only its quorum, and then a node dies. The copies that are left look like a committed version
  * whose other holders are on that node (ADR 0123). Four nodes with two drives each.
  */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
@@ -23,8 +23,8 @@ function commitOn(all: SimulatedCluster, node: number, change: VersionChange): P
 }
 
 /** Node 1 removes a delete marker, and three drives of nodes 2 and 3 miss that. Node 4 dies before any heal. */
-async function missedRemoval(): Promise<SimulatedCluster> {
-  const all = await SimulatedCluster.start(loadCodec(), 1, SHAPE);
+async function missedRemoval(shape = {}): Promise<SimulatedCluster> {
+  const all = await SimulatedCluster.start(loadCodec(), 1, { ...SHAPE, ...shape });
   const { time } = all;
   await time.pass(2_000);
   for (const node of all.nodes) {
@@ -37,7 +37,9 @@ async function missedRemoval(): Promise<SimulatedCluster> {
   await time.finish(putBytes(pools, "k", BODY, OBJECT));
   await commit({ kind: "delete-marker", versionId: MARKER });
   await time.pass(100);
-  const missing = (pools.allSets[0] as ErasureSet).drives.slice(2, 5) as Drive[];
+  const { versions } = await time.finish(pools.locate({ bucket: "bucket", path: "k" }));
+  const set = versions[0]?.set as ErasureSet;
+  const missing = set.drives.slice(2, 5) as Drive[];
   const commits = missing.map((drive) => drive.commit.bind(drive));
   const fail = () => Promise.resolve(bad(new DriveError("Timeout", "missed")));
   for (const drive of missing) Object.assign(drive, { commit: fail });
@@ -53,6 +55,19 @@ test.each([1, 2, 3])("node %d lists the key without the removed version", async 
   const all = await missedRemoval();
   const { entries } = await all.time.finish(all.store(node).pools.list(listRequest({ allVersions: true })));
   expect(entries).toMatchObject([{ key: "k", versions: [{ versionId: OBJECT }] }]);
+});
+
+test.each([
+  ["key indexes", { hasIndex: true }],
+  ["two sets", { drivesEach: 4, sets: 2 }],
+  ["two pools", { drivesEach: 4, pools: 2 }],
+])("with %s, one replay makes the listing succeed", async (_, shape) => {
+  const all = await missedRemoval(shape);
+  const { pools } = all.store(2);
+  const replay = spyOn(pools, "replayRemovals");
+  const { entries } = await all.time.finish(pools.list(listRequest({ allVersions: true })));
+  expect(entries).toMatchObject([{ key: "k", versions: [{ versionId: OBJECT }] }]);
+  expect(replay).toHaveBeenCalledTimes(1);
 });
 
 test.each([1, 2, 3])("node %d serves the version below it", async (node) => {
