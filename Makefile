@@ -71,7 +71,7 @@ native: ## the codec's C tests: every ISA, with sanitizers, and for arm64 under 
 	@scripts/codec-native.sh
 
 crash: setup ## kill -9 before every step of every operation, then under load for KILL_SECONDS (default 60)
-	@scripts/codec.sh && CRASH_STRIDE=1 KILL_SECONDS=$${KILL_SECONDS:-60} scripts/test-summary.sh test/cluster/crash.test.ts test/cluster/kill-loop.test.ts
+	@scripts/codec.sh && CRASH_STRIDE=1 KILL_SECONDS=$${KILL_SECONDS:-60} scripts/test-summary.sh test/process/crash.test.ts test/process/kill-loop.test.ts
 
 cluster: build ## four real nodes are killed, frozen, partitioned and replaced: SHORT=1 runs a short form, TRIALS="kill outage" picks some
 	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/cluster.sh $(TRIALS)

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Compiles the programs that tests start (test/cluster/program.ts) into the folder $1.
+# Compiles the programs that tests start (test/process/program.ts) into the folder $1.
 # They hold their bytecode, so that several hundred starts do not each parse all sources again.
 set -eu
 cd "$(dirname "$0")/.."
@@ -11,4 +11,4 @@ compile() { # ENTRY NAME
 folder=$1
 scripts/console.sh
 compile src/main.ts sherd
-compile test/cluster/crashing-server.ts sherd-crashing
+compile test/process/crashing-server.ts sherd-crashing

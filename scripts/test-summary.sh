@@ -19,7 +19,7 @@ if [ -z "$files" ]; then
 fi
 
 # The tests in these folders start servers. Each run compiles its own, so that none is older than the sources.
-case $files in *test/cluster/* | *test/s3/* | *test/security/*)
+case $files in *test/process/* | *test/s3/* | *test/security/*)
   if ! scripts/test-programs.sh "$run"; then
     echo "0 passed, 1 failed, 0 skipped"
     exit 1

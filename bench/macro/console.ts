@@ -9,8 +9,8 @@ import { parseArgs } from "node:util";
 import type { Page } from "playwright-core";
 import { zipped } from "../../src/admin/zip-archive.ts";
 import { mapLimit } from "../../src/core/map-limit.ts";
-import { SECRET, ServerProcess, USER } from "../../test/cluster/server-process.ts";
 import { button, ConsoleHarness, link, sees, WITH_CONSOLE } from "../../test/console/harness.ts";
+import { SECRET, ServerProcess, USER } from "../../test/process/server-process.ts";
 import { writeIndexes } from "./indexed-drives.ts";
 
 const { values } = parseArgs({

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { S3Client } from "../../test/cluster/s3-client.ts";
+import { S3Client } from "../../test/process/s3-client.ts";
 import { startServer, usageOf } from "./server-process.ts";
 
 const { values } = parseArgs({

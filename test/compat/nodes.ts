@@ -6,7 +6,7 @@
 import { execFileSync } from "node:child_process";
 import { cpSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
-import { NodeProcesses } from "../cluster/node-processes.ts";
+import { NodeProcesses } from "../process/node-processes.ts";
 
 const REQUEST_LINE = /^[A-Z]+ \S+ HTTP\/1\.1\r\n/;
 const flags = process.argv.slice(2);

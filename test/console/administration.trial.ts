@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { SECRET, ServerProcess, USER } from "../cluster/server-process.ts";
+import { SECRET, ServerProcess, USER } from "../process/server-process.ts";
 import { startLdapServer } from "../s3/ldap-server.ts";
 import { callAt } from "../s3/server.ts";
 import { button, clicks, consoleUrlOf, inspect, link, sees, useConsole, WITH_CONSOLE } from "./harness.ts";

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { unzipSync } from "fflate";
-import { SECRET, ServerProcess, USER } from "../cluster/server-process.ts";
+import { SECRET, ServerProcess, USER } from "../process/server-process.ts";
 import { callAt, md5Header } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";
 import { button, clicks, inspect, link, sees, useConsole } from "./harness.ts";

@@ -7,7 +7,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Browser, type BrowserContext, chromium, type Locator, type Page } from "playwright-core";
-import { SECRET, ServerProcess, type StartOptions, USER } from "../cluster/server-process.ts";
+import { SECRET, ServerProcess, type StartOptions, USER } from "../process/server-process.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import { type Answer, callAt, type Options } from "../s3/server.ts";
 

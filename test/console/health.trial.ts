@@ -7,8 +7,8 @@ import type { Page } from "playwright-core";
 import { type History, type Sample, SERIES_NAMES } from "../../src/observe/history/series.ts";
 import type { StatusSummary } from "../../src/observe/status-summary.ts";
 import { evaluateStatus } from "../../src/observe/status-verdict.ts";
-import { NodeProcesses } from "../cluster/node-processes.ts";
-import { SECRET, USER } from "../cluster/server-process.ts";
+import { NodeProcesses } from "../process/node-processes.ts";
+import { SECRET, USER } from "../process/server-process.ts";
 import { button, consoleUrlOf, inspect, link, sees, signIn, useConsole, WITH_CONSOLE } from "./harness.ts";
 import { createUser, fill, replaceResponse } from "./operations.ts";
 

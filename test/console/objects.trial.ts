@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { SIGNED_HOST } from "../../src/console/protocol.ts";
-import { SECRET, USER } from "../cluster/server-process.ts";
+import { SECRET, USER } from "../process/server-process.ts";
 import { requestOf, texts } from "../s3/server.ts";
 import { button, clicks, inspect, link, rowIsGone, sees, targetOf, useConsole } from "./harness.ts";
 

@@ -1,7 +1,7 @@
 /** Editing the rules and documents of a bucket that other clients have written. */
 import { expect, test } from "bun:test";
 import type { Page } from "playwright-core";
-import { SECRET, USER } from "../cluster/server-process.ts";
+import { SECRET, USER } from "../process/server-process.ts";
 import { md5Header } from "../s3/server.ts";
 import { button, inspect, sees, useConsole } from "./harness.ts";
 import { fill, menuItem } from "./operations.ts";

@@ -5,7 +5,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
 import type { Page } from "playwright-core";
-import { SECRET, ServerProcess, USER } from "../cluster/server-process.ts";
+import { SECRET, ServerProcess, USER } from "../process/server-process.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import { startLdapServer } from "../s3/ldap-server.ts";
 import { button, consoleUrlOf, inspect, link, sees, signIn, useConsole, WITH_CONSOLE } from "./harness.ts";

@@ -8,8 +8,8 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { S3Client } from "../cluster/s3-client.ts";
-import { ServerProcess } from "../cluster/server-process.ts";
+import type { S3Client } from "../process/s3-client.ts";
+import { ServerProcess } from "../process/server-process.ts";
 
 const MIB = 1024 * 1024;
 const BOUND_BYTES = 600 * MIB;

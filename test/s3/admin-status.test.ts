@@ -4,7 +4,7 @@ import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KeyReport } from "../../src/observe/key-report-shape.ts";
 import type { StatusSummary } from "../../src/observe/status-summary.ts";
-import { PROGRAM } from "../cluster/program.ts";
+import { PROGRAM } from "../process/program.ts";
 import { AdminClient } from "./admin-client.ts";
 import { KEYS, type S3Server, startServer } from "./server.ts";
 

@@ -13,8 +13,8 @@ import { RemoteClient } from "../../src/remote/client.ts";
 import { realClock } from "../../src/sys/clock.ts";
 import { fetchTransport } from "../../src/sys/net/transport.ts";
 import { TrustStore } from "../../src/sys/net/trust-store.ts";
-import { PROGRAM } from "../cluster/program.ts";
 import { findMinio, type Server, startMinio, startSherd } from "../differential/servers.ts";
+import { PROGRAM } from "../process/program.ts";
 import { AdminClient } from "./admin-client.ts";
 import { type Answer, KEYS, md5, texts } from "./server.ts";
 

@@ -5,8 +5,8 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { displacedId } from "../../src/object/context/null-versions.ts";
-import { ServerProcess } from "../cluster/server-process.ts";
 import RECORDED from "../fixtures/replication/from-minio.json";
+import { ServerProcess } from "../process/server-process.ts";
 import { AdminClient } from "./admin-client.ts";
 import {
   type Answer,

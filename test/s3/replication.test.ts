@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { makeVersionedBucket, replicateBucket } from "../../scripts/replicate-bucket.ts";
 import { unzipped } from "../../src/admin/zip-archive.ts";
-import { PROGRAM } from "../cluster/program.ts";
+import { PROGRAM } from "../process/program.ts";
 import { AdminClient } from "./admin-client.ts";
 import { enableVersioning, KEYS, md5Header, type S3Server, startServer } from "./server.ts";
 

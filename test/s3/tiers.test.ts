@@ -3,8 +3,8 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { PROGRAM } from "../cluster/program.ts";
 import { fixturePath } from "../fixtures.ts";
+import { PROGRAM } from "../process/program.ts";
 import { AdminClient } from "./admin-client.ts";
 import {
   beginUpload,

@@ -11,8 +11,8 @@ import { join } from "node:path";
 import { dialNode } from "../../src/cluster/node-connections.ts";
 import { clusterKey } from "../../src/cluster/proof.ts";
 import { RemoteNode } from "../../src/cluster/remote-node.ts";
-import { NodeProcesses } from "../cluster/node-processes.ts";
-import { SECRET, USER } from "../cluster/server-process.ts";
+import { NodeProcesses } from "../process/node-processes.ts";
+import { SECRET, USER } from "../process/server-process.ts";
 import { peerOptions } from "../unit/cluster/peer-options.ts";
 import { Relay } from "./relay.ts";
 

@@ -14,8 +14,8 @@ import type { PlainCallName } from "../../src/cluster/wire/call-shapes.ts";
 import { PEER_TOPIC } from "../../src/core/peers.ts";
 import { encodeMessage } from "../../src/core/rpc-topic.ts";
 import type { Change } from "../../src/storage/drive/drive.ts";
-import { NodeProcesses } from "../cluster/node-processes.ts";
 import { put, remove, terms } from "../contract/changes.ts";
+import { NodeProcesses } from "../process/node-processes.ts";
 import { EVERY_CALL } from "../unit/cluster/every-call.ts";
 import { peerOptions } from "../unit/cluster/peer-options.ts";
 import {

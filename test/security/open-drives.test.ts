@@ -14,7 +14,7 @@ import { driveFiles, inspectDrive } from "../../src/sys/drive-facts.ts";
 import { TrustStore } from "../../src/sys/net/trust-store.ts";
 import { shortPaths } from "../../src/sys/open-folders.ts";
 import { realRng } from "../../src/sys/rng.ts";
-import { ServerProcess } from "../cluster/server-process.ts";
+import { ServerProcess } from "../process/server-process.ts";
 
 const codec = loadCodec();
 const pool = new NativePool(codec, { threads: 1, threadsMax: 2 });

@@ -10,7 +10,7 @@ import { fetchJson } from "../../src/sys/net/fetch-json.ts";
 import { openHttpClient, plainHttpCall } from "../../src/sys/net/http-client.ts";
 import { ldapDirectory } from "../../src/sys/net/ldap-directory.ts";
 import { TrustStore } from "../../src/sys/net/trust-store.ts";
-import { NodeProcesses } from "../cluster/node-processes.ts";
+import { NodeProcesses } from "../process/node-processes.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-trust-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));

@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { NodeProcesses } from "../cluster/node-processes.ts";
-import { SECRET, USER } from "../cluster/server-process.ts";
+import { NodeProcesses } from "../process/node-processes.ts";
+import { SECRET, USER } from "../process/server-process.ts";
 import { KEYS, startServer } from "../s3/server.ts";
 import { WebhookReceiver } from "../s3/webhook-receiver.ts";
 import { eventually, freePort, isInstalled, Sandbox } from "./real-server.ts";

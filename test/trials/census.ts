@@ -6,8 +6,8 @@ import { RemoteNode } from "../../src/cluster/remote-node.ts";
 import type { Drive } from "../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
 import { decodeVersion } from "../../src/storage/xl-meta/xl-meta-version.ts";
-import type { NodeProcesses } from "../cluster/node-processes.ts";
-import { SECRET, USER } from "../cluster/server-process.ts";
+import type { NodeProcesses } from "../process/node-processes.ts";
+import { SECRET, USER } from "../process/server-process.ts";
 import { peerOptions } from "../unit/cluster/peer-options.ts";
 
 const CENSUS_SECRET = "the secret of the census";

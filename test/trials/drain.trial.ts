@@ -1,8 +1,8 @@
 /** A pool is drained under load while a node is killed every few seconds. DRAIN_OBJECTS=n sets the size. */
 import { expect, test } from "bun:test";
 import type { PoolMoveFacts } from "../../src/observe/pool-families.ts";
-import type { NodeProcesses } from "../cluster/node-processes.ts";
-import { randomOf } from "../cluster/traffic.ts";
+import type { NodeProcesses } from "../process/node-processes.ts";
+import { randomOf } from "../process/traffic.ts";
 import { ALL, each, size, Trial, tell } from "./trial.ts";
 
 const OBJECTS = Number(process.env["DRAIN_OBJECTS"] ?? size(100_000, 1_500));

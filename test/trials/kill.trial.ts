@@ -1,6 +1,6 @@
 /** kill -9 under load. CLUSTER_SECONDS=n bounds the run. */
 import { expect, test } from "bun:test";
-import { randomOf } from "../cluster/traffic.ts";
+import { randomOf } from "../process/traffic.ts";
 import { ALL, size, Trial, tell } from "./trial.ts";
 
 const SECONDS = Number(process.env["CLUSTER_SECONDS"] ?? size(600, 5));

@@ -1,6 +1,6 @@
 /** Cases in which other servers were seen to lose data, by their numbers in docs/protocol.md §7.3. */
 import { expect, test } from "bun:test";
-import { bytesOf, completion, uploadOf } from "../cluster/traffic.ts";
+import { bytesOf, completion, uploadOf } from "../process/traffic.ts";
 import { census } from "./census.ts";
 import { ALL, contentOf, each, IS_SHORT, pathsOf, size, Trial, tell } from "./trial.ts";
 

@@ -1,6 +1,6 @@
 /** Trace, log, audit, status, inspect and speed tests over two pools of two nodes each, and with one node dead. */
 import { expect, test } from "bun:test";
-import { SECRET, USER } from "../cluster/server-process.ts";
+import { SECRET, USER } from "../process/server-process.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import { AdminStream } from "../s3/admin-stream.ts";
 import { Collector } from "../s3/collector.ts";

@@ -1,6 +1,6 @@
 /** No request of a client makes a node send what another one refuses: that would end their connection. */
 import { expect, test } from "bun:test";
-import { completion, uploadOf } from "../cluster/traffic.ts";
+import { completion, uploadOf } from "../process/traffic.ts";
 import { each, Trial } from "./trial.ts";
 
 const ODD = [

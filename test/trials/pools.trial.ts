@@ -9,10 +9,10 @@ import { join } from "node:path";
 import { loadCodec } from "../../src/codec/native.ts";
 import { PasswordEnvelope } from "../../src/iam/password-envelope.ts";
 import { realRng } from "../../src/sys/rng.ts";
-import { NodeProcesses } from "../cluster/node-processes.ts";
-import { type Answer, type CallOptions, S3Client } from "../cluster/s3-client.ts";
-import { SECRET, USER } from "../cluster/server-process.ts";
-import { Traffic } from "../cluster/traffic.ts";
+import { NodeProcesses } from "../process/node-processes.ts";
+import { type Answer, type CallOptions, S3Client } from "../process/s3-client.ts";
+import { SECRET, USER } from "../process/server-process.ts";
+import { Traffic } from "../process/traffic.ts";
 import { each, pathsOf, size, tell } from "./trial.ts";
 
 /** The AWS SDKs make three attempts, and wait up to a second and then up to two. */

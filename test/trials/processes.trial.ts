@@ -1,6 +1,6 @@
 /** Nodes with several processes: workers are killed under load, and the number changes node by node. */
 import { expect, test } from "bun:test";
-import { randomOf } from "../cluster/traffic.ts";
+import { randomOf } from "../process/traffic.ts";
 import { ALL, pathsOf, size, Trial, tell } from "./trial.ts";
 
 const EMPTY_BODY = { headers: { "x-amz-content-sha256": new Bun.CryptoHasher("sha256").digest("hex") } };

@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { connect, createServer, type Socket } from "node:net";
 import { makeVersionedBucket, replicateBucket, type Site } from "../../scripts/replicate-bucket.ts";
-import { PROGRAM } from "../cluster/program.ts";
-import { SECRET, USER } from "../cluster/server-process.ts";
-import { bytesOf } from "../cluster/traffic.ts";
+import { PROGRAM } from "../process/program.ts";
+import { SECRET, USER } from "../process/server-process.ts";
+import { bytesOf } from "../process/traffic.ts";
 import { ALL, contentOf, each, size, Trial, tell } from "./trial.ts";
 
 const KEYS = 24;

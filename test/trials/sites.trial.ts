@@ -1,6 +1,6 @@
 /** A cluster of four nodes joins a site with many users and buckets, loses a node meanwhile, and then takes changes. */
 import { expect, test } from "bun:test";
-import { SECRET, USER } from "../cluster/server-process.ts";
+import { SECRET, USER } from "../process/server-process.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import { callAt, KEYS, startServer } from "../s3/server.ts";
 import { each, size, Trial, tell } from "./trial.ts";

@@ -6,9 +6,9 @@ import { expect, setDefaultTimeout } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { NodeProcesses, type NodesShape } from "../cluster/node-processes.ts";
-import type { Answer, CallOptions, S3Client } from "../cluster/s3-client.ts";
-import { bytesOf, Traffic } from "../cluster/traffic.ts";
+import { NodeProcesses, type NodesShape } from "../process/node-processes.ts";
+import type { Answer, CallOptions, S3Client } from "../process/s3-client.ts";
+import { bytesOf, Traffic } from "../process/traffic.ts";
 import { CLUSTER_SECRETS, census } from "./census.ts";
 import type { Faults } from "./faulty-server.ts";
 

@@ -8,7 +8,7 @@ import { loadCodec } from "../../../src/codec/native.ts";
 import { PasswordEnvelope } from "../../../src/iam/password-envelope.ts";
 import { canonicalIdOf } from "../../../src/iam/principal.ts";
 import { realRng } from "../../../src/sys/rng.ts";
-import { S3Client } from "../../cluster/s3-client.ts";
+import { S3Client } from "../../process/s3-client.ts";
 
 const [address, file] = Bun.argv.slice(2) as [string, string];
 const { protocol, hostname, port } = new URL(address);

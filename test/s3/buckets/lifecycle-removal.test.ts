@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { PROGRAM } from "../../cluster/program.ts";
+import { PROGRAM } from "../../process/program.ts";
 import { enableVersioning, KEYS, type S3Server, startServer, texts } from "../server.ts";
 
 const PAST = "<Expiration><Date>2001-01-01T00:00:00Z</Date></Expiration>";

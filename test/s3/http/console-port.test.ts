@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CONSOLE_HEADER, SESSION_PROOF_TEXT, SIGNED_HOST } from "../../../src/console/protocol.ts";
-import { SECRET, ServerProcess, USER } from "../../cluster/server-process.ts";
+import { SECRET, ServerProcess, USER } from "../../process/server-process.ts";
 import { AdminClient, sealedWith } from "../admin-client.ts";
 import { exchange } from "../raw-http.ts";
 import { callAt, type Options, requestOf, texts } from "../server.ts";

@@ -4,8 +4,8 @@ import { createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Answer, S3Client } from "../../cluster/s3-client.ts";
-import { ServerProcess } from "../../cluster/server-process.ts";
+import type { Answer, S3Client } from "../../process/s3-client.ts";
+import { ServerProcess } from "../../process/server-process.ts";
 
 const KIB = 1024;
 const PACKAGE = 64 * KIB;
