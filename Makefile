@@ -3,23 +3,39 @@
 export PATH := $(CURDIR)/.tools/bin:$(CURDIR)/node_modules/.bin:$(PATH)
 # The architecture of `image` and `deb`: amd64 or arm64. Either can be built on both.
 ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
-.PHONY: run unit test test-busy check build image deb release packages bench bench-minio model model-pools sim sim-cluster sim-sites sim-planted fuzz fuzz-native native crash memory memory-limit \
-	cluster compat targets differential interop console-test s3-tests coverage ci setup reference format clean
+# No target is a file.
+.PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' Makefile)
+
+##@ Every day
 
 run: build ## a server on ./data{1...4}; NODES=4: a four-node cluster, on ports 9000 to 9003; SITES=2: two stores that replicate a bucket
 	@NODES=$(NODES) SITES=$(SITES) scripts/run.sh
 
-test: setup ## all tests but the client suites; last line "N passed, N failed, N skipped"
-	@scripts/codec.sh && scripts/short-lived.sh scripts/test-summary.sh test
+help: ## this list
+	@awk -f scripts/help.awk Makefile
+
+check: setup ## format, lint, floating promises, types, tidy rules
+	@scripts/check.sh
 
 unit: setup ## the quick tests, for each save: under a minute
 	@scripts/codec.sh && scripts/test-summary.sh test/unit test/contract test/tidy.test.ts
 
-test-busy: setup ## all tests while four busy loops load the CPU
-	@scripts/codec.sh && scripts/test-busy.sh
+test: setup ## all tests that need no other programs, or TESTS="test/s3 …"; last line "N passed, N failed, N skipped"
+	@scripts/codec.sh && scripts/short-lived.sh scripts/test-summary.sh $(or $(TESTS),test)
 
-check: setup ## format, lint, floating promises, types, tidy rules
-	@scripts/check.sh
+format: setup ## rewrite the sources in the project's format
+	@biome format --write .
+
+reference: setup ## docs/reference from the tables in the sources
+	@bun test/unit/pages/reference.ts
+
+ci: ## check, test, native, build, compat, differential, cluster and packages, with one sum at the end
+	@scripts/ci.sh
+
+##@ Build and package
+
+setup: ## Bun into .tools, dependencies into node_modules, the console's browser application into build
+	@scripts/setup.sh && scripts/console.sh
 
 build: setup ## dist/sherd, one executable
 	@scripts/codec.sh && scripts/build.sh
@@ -33,14 +49,10 @@ deb: setup ## a Debian package with a unit for systemd, in dist/: ARCH=arm64
 release: setup ## all files of a release in dist/release: KEY=FILE signs them (docs/release.md)
 	@scripts/codec.sh && KEY='$(KEY)' packaging/release.sh
 
-packages: setup ## entry point, image, Debian package and chart, each tested as a user would run it: SUITES="entrypoint image debian chart" picks some
-	@test/compat/run.sh $(or $(SUITES),entrypoint image debian chart)
+clean: ## removes build outputs; never data
+	@rm -rf build dist
 
-bench: build ## micro benchmarks, then load against a running server
-	@scripts/bench.sh $(ARGS)
-
-bench-minio: build ## the table and the chart of bench/README.md, against `minio` on the PATH or MINIO=FILE: ARGS="--help"
-	@MINIO='$(MINIO)' bun bench/minio/main.ts $(ARGS)
+##@ Models, simulators and fuzzers
 
 model: setup ## the model of the protocol: SEEDS=n sets the number of runs (50000), FROM=n sets the first seed, SEED=n traces one run, PLANT=name plants a bug
 	@SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) PLANT='$(PLANT)' bun test/model/main.ts
@@ -61,6 +73,9 @@ sim-sites: setup ## two and three sites that replicate to each other, under part
 sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one, PLANT=nodes those of a cluster, PLANT=sites those of replication
 	@scripts/codec.sh && PLANT='$(PLANT)' bun test/sim/planted/main.ts
 
+crash-points: setup ## a recorded run of the storage layer, with a power cut at every step, unsynced writes lost in sampled subsets
+	@scripts/codec.sh && CRASH_STRIDE=1 scripts/test-summary.sh test/sim/crash-points.test.ts
+
 fuzz: setup ## SECONDS_EACH=n bounds each target, SEED=n selects another sequence
 	@scripts/codec.sh && SHERD_FUZZ_SEED=$(SEED) SHERD_FUZZ_SECONDS=$(SECONDS_EACH) scripts/test-summary.sh test/fuzz
 
@@ -70,26 +85,24 @@ fuzz-native: ## the codec's C code with sanitizers: SECONDS_EACH=n bounds each t
 native: ## the codec's C tests: every ISA, with sanitizers, and for arm64 under qemu
 	@scripts/codec-native.sh
 
-crash: setup ## kill -9 before every step of every operation, then under load for KILL_SECONDS (default 60)
-	@scripts/codec.sh && CRASH_STRIDE=1 KILL_SECONDS=$${KILL_SECONDS:-60} scripts/test-summary.sh test/process/crash.test.ts test/process/kill-loop.test.ts
+##@ Real servers under faults
+
+test-busy: setup ## `make test` while four busy loops load the CPU
+	@scripts/codec.sh && scripts/short-lived.sh scripts/test-busy.sh $(TESTS)
 
 cluster: build ## four real nodes are killed, frozen, partitioned and replaced: SHORT=1 runs a short form, TRIALS="kill outage" picks some
 	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/cluster.sh $(TRIALS)
 
-crash-points: setup ## a recorded run of the storage layer, with a power cut at every step, unsynced writes lost in sampled subsets
-	@scripts/codec.sh && CRASH_STRIDE=1 scripts/test-summary.sh test/sim/crash-points.test.ts
+crash: setup ## kill -9 before every step of every operation, then under load for KILL_SECONDS (default 60)
+	@scripts/codec.sh && CRASH_STRIDE=1 KILL_SECONDS=$${KILL_SECONDS:-60} scripts/test-summary.sh test/process/crash.test.ts test/process/kill-loop.test.ts
 
 memory: setup ## 64 slow uploads and downloads, a PUT of 5 GiB, 10,000 parts: under 4 minutes, 12 GB below TMPDIR
 	@scripts/codec.sh && bun test/memory/main.ts
 
-memory-limit: build ## the peak memory of dist/sherd under a limit: ARGS="--limit 256 --drives 4 --where DIR"
-	@bun bench/macro/memory.ts $(ARGS)
+##@ Against other programs
 
 compat: build ## real clients and MinIO's drives against dist/sherd; SUITES="aws rclone" picks some, NODES=4 runs four nodes
 	@test/compat/run.sh $(SUITES)
-
-targets: build ## events to real servers, naming those that are not installed: TARGETS="redis nats" picks some, KAFKA_LIBS=DIR has Kafka's jars
-	@SHERD_BIN=$(CURDIR)/dist/sherd TARGETS='$(TARGETS)' scripts/test-summary.sh test/targets/targets.trial.ts
 
 differential: setup ## the same requests to sherd and to MinIO (`minio` on the PATH, or MINIO=FILE): SEED=n, SEEDS=n (3), ONLY=regex, VERBOSE=1
 	@scripts/codec.sh && MINIO='$(MINIO)' SEED=$(SEED) SEEDS=$(SEEDS) ONLY='$(ONLY)' VERBOSE=$(VERBOSE) bun test/differential/main.ts
@@ -99,6 +112,9 @@ interop: setup ## site replication with mc, and import from a real MinIO (`minio
 	@scripts/test-summary.sh test/targets/minio-client.trial.ts
 	@MINIO='$(MINIO)' test/compat/sites.sh
 
+targets: build ## events to real servers, naming those that are not installed: TARGETS="redis nats" picks some, KAFKA_LIBS=DIR has Kafka's jars
+	@SHERD_BIN=$(CURDIR)/dist/sherd TARGETS='$(TARGETS)' scripts/test-summary.sh test/targets/targets.trial.ts
+
 console-test: build ## the web console in Chromium (`chromium` on the PATH, or CHROMIUM=FILE): ONLY="objects users" picks files
 	@SHERD_BIN=$(CURDIR)/dist/sherd CHROMIUM='$(CHROMIUM)' TESTS_AT_ONCE=1 scripts/test-summary.sh \
 		$(if $(ONLY),$(ONLY:%=test/console/%.trial.ts),$(wildcard test/console/*.trial.ts))
@@ -106,21 +122,20 @@ console-test: build ## the web console in Chromium (`chromium` on the PATH, or C
 s3-tests: build ## ceph's s3-tests against dist/sherd: S3TESTS_DIR names a checkout, ARGS="-k acl" picks some
 	@test/compat/s3-tests/run.sh $(ARGS)
 
+packages: setup ## entry point, image, Debian package and chart, each tested as a user would run it: SUITES="entrypoint image debian chart" picks some
+	@test/compat/run.sh $(or $(SUITES),entrypoint image debian chart)
+
+##@ Measure
+
+bench: build ## micro benchmarks, then load against a running server
+	@scripts/bench.sh $(ARGS)
+
+bench-minio: build ## the table and the chart of bench/README.md, against `minio` on the PATH or MINIO=FILE: ARGS="--help"
+	@MINIO='$(MINIO)' bun bench/minio/main.ts $(ARGS)
+
+memory-limit: build ## the peak memory of dist/sherd under a limit: ARGS="--limit 256 --drives 4 --where DIR"
+	@bun bench/macro/memory.ts $(ARGS)
+
 coverage: setup ## line coverage of the tests that run in-process: a table, and coverage/lcov.info
 	@scripts/codec.sh && bun test --timeout 600000 --only-failures --coverage --coverage-reporter=text --coverage-reporter=lcov \
 		$(or $(TESTS),test/unit test/contract test/sim test/fuzz)
-
-ci: ## check, test, native, build, compat, differential, cluster and packages, with one sum at the end
-	@scripts/ci.sh
-
-setup: ## Bun into .tools, dependencies into node_modules, the console's browser application into build
-	@scripts/setup.sh && scripts/console.sh
-
-reference: setup ## docs/reference from the tables in the sources
-	@bun test/unit/pages/reference.ts
-
-format: setup ## rewrite the sources in the project's format
-	@biome format --write .
-
-clean: ## removes build outputs; never data
-	@rm -rf build dist
