@@ -1,12 +1,11 @@
 #!/bin/sh
 # Runs `bun test` on the folders or files given and ends with the plain line "N passed, N failed, N skipped".
-# An error outside a test, and a run that died before its summary, count as one failure. Exit status 0 only when nothing failed.
+# Exit status 0 only when nothing failed. TESTS_AT_ONCE=n sets how many files run in parallel.
 set -u
 cd "$(dirname "$0")/.."
 
 mkdir -p build
 run=$(mktemp -d "$PWD/build/test-run.XXXXXX")
-output=$run/output
 trap 'rm -rf "$run"' EXIT
 trap 'exit 130' INT TERM
 
@@ -27,21 +26,6 @@ case $files in *test/process/* | *test/s3/* | *test/security/*)
   export SHERD_BIN="${SHERD_BIN:-$run/sherd}" CRASHING_BIN="$run/sherd-crashing"
 esac
 
-# Only a test that hangs takes ten minutes: a slow machine slows tests down, but does not fail them.
-# Three files at a time (TESTS_AT_ONCE): most tests wait for processes and drives as long as they compute.
-# The names are made by `find` in this tree: kebab-case, no blanks. "./" makes them paths, not filters.
-{ bun test --timeout 600000 "--parallel=${TESTS_AT_ONCE:-3}" $(printf './%s ' $files) 2>&1; echo "exit status $?" ; } | tee "$output" | grep -v '^exit status '
-
-awk '
-  / pass$/ && NF == 2 { passed = $1; summary = 1 }
-  / fail$/ && NF == 2 { failed = $1 }
-  / errors?$/ && NF == 2 { errors = $1 }
-  / skip$/ && NF == 2 { skipped += $1 }
-  / todo$/ && NF == 2 { skipped += $1 }
-  /^exit status / { status = $3 }
-  END {
-    if (errors > failed) failed = errors # Bun counts them as failed tests too
-    if ((!summary || status != 0) && failed == 0) failed = 1
-    printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped
-    exit failed > 0
-  }' "$output"
+# The names are made by `find` in this tree: kebab-case, no blanks.
+# shellcheck disable=SC2086
+bun test/runner/main.ts "$run" $files

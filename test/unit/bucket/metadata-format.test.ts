@@ -15,7 +15,7 @@ import { fixture, hex, onSamples } from "../storage/xl-meta-fixtures.ts";
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
 describe("bucket metadata that MinIO wrote", () => {
-  onSamples("external samples: decodes, and encodes to the same bytes", () => {
+  onSamples("external samples (needs SHERD_FIXTURES): decodes, and encodes to the same bytes", () => {
     const bytes = fixture("bucket-metadata.bin");
     const file = decodeBucketMetadata(bytes);
     expect(file.name).toBe("interop");

@@ -33,7 +33,7 @@ test("every script names every command and every flag", () => {
 });
 
 for (const shell of ["zsh", "fish"] as const)
-  test.skipIf(Bun.which(shell) === null)(`${shell} reads its script`, () => {
+  test.skipIf(Bun.which(shell) === null)(`${shell} reads its script (needs ${shell})`, () => {
     const ran = Bun.spawnSync([shell, "-n", "/dev/stdin"], { stdin: Buffer.from(completionFor(shell, rows)) });
     expect([ran.exitCode, ran.stderr.toString()]).toEqual([0, ""]);
   });

@@ -30,7 +30,7 @@ const CASES = [
   ["minio_cluster_capacity_usable_free_bytes", "50x5 9x200", "SherdFull"],
 ] as const;
 
-test.skipIf(Bun.which("promtool") === null)("each alert fires when it should, and not before", () => {
+test.skipIf(Bun.which("promtool") === null)("each alert fires when it should, and not before (needs promtool)", () => {
   const tests = CASES.map(([series, values, alert]) => ({
     interval: "1m",
     input_series: [

@@ -114,7 +114,7 @@ describe("files that MinIO wrote", () => {
     expect(hex(rebuilt.encode())).toBe(hex(fixture(name)));
   });
 
-  onSamples("external samples: bodies of every fixture re-encode to the same bytes", () => {
+  onSamples("external samples (needs SHERD_FIXTURES): bodies of every fixture re-encode to the same bytes", () => {
     for (const [name] of EXPECTED) {
       for (const { body } of XlMeta.decode(fixture(name)).versions.slice(0, 20)) {
         expect(hex(encodeVersion(decodeVersion(body)))).toBe(hex(body));
@@ -122,13 +122,16 @@ describe("files that MinIO wrote", () => {
     }
   });
 
-  onSamples("external samples: the ten drives of one object agree, whatever container they wrote", () => {
-    const signatures = new Set<number>();
-    for (const [name] of EXPECTED.filter(([file]) => file.startsWith("xl-meta-consist"))) {
-      for (const { header } of XlMeta.decode(fixture(name)).versions) signatures.add(header.signature);
-    }
-    expect(signatures.size).toBe(1);
-  });
+  onSamples(
+    "external samples (needs SHERD_FIXTURES): the ten drives of one object agree, whatever container they wrote",
+    () => {
+      const signatures = new Set<number>();
+      for (const [name] of EXPECTED.filter(([file]) => file.startsWith("xl-meta-consist"))) {
+        for (const { header } of XlMeta.decode(fixture(name)).versions) signatures.add(header.signature);
+      }
+      expect(signatures.size).toBe(1);
+    },
+  );
 });
 
 const ID = ["11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"] as const;
