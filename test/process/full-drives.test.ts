@@ -4,9 +4,11 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, rmdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { IS_LONG } from "../long-form.ts";
+import { waitFor } from "../wait-for.ts";
 import { MountedDrive, mountRefusal } from "./mounted-drive.ts";
 import { NodeProcesses } from "./node-processes.ts";
-import type { Answer, S3Client } from "./s3-client.ts";
+import type { S3Client } from "./s3-client.ts";
 import { ServerProcess } from "./server-process.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-full-"));
@@ -19,8 +21,10 @@ const LARGE = randomBytes(2 * MIB);
 const INLINE = randomBytes(200_000);
 const SMALL = randomBytes(24_000);
 const VERSIONING = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>";
-const refusal = mountRefusal();
-if (refusal !== null) process.stdout.write(`full stores are not tried: mounting is refused: ${refusal}\n`);
+
+const shortTest = test.skipIf(mountRefusal() !== null);
+/** `make test` has these cases in the simulator: test/sim/faults/full-drives.test.ts. */
+const longTest = IS_LONG ? shortTest : () => undefined;
 
 class Drives implements Disposable {
   readonly cwd = mkdtempSync(join(root, "store-"));
@@ -38,11 +42,6 @@ class Drives implements Disposable {
   [Symbol.dispose](): void {
     for (const drive of this.mounted) drive[Symbol.dispose]();
   }
-}
-
-/** Space returns when the commit log has been applied, and clients get no notification of that. */
-async function eventually(request: () => Promise<Answer>): Promise<void> {
-  while ((await request()).status !== 200) await Bun.sleep(50);
 }
 
 /** Puts objects until one is refused. Returns the paths of those that were stored. */
@@ -65,7 +64,8 @@ interface Contents {
 
 /** Creates the buckets, and returns the ids of the versions of `/versioned/key`. */
 async function putVersions(client: S3Client): Promise<string[]> {
-  for (const bucket of ["/plain", "/versioned", "/empty"]) await eventually(() => client.put(bucket, ""));
+  for (const bucket of ["/plain", "/versioned", "/empty"])
+    await waitFor("a quorum", async () => (await client.put(bucket, "")).status === 200);
   await client.call("PUT", "/versioned", { query: "versioning", body: VERSIONING });
   const versions: string[] = [];
   for (const bytes of [LARGE, ...new Array<Buffer>(12).fill(SMALL)])
@@ -92,45 +92,39 @@ async function deleteAll(client: S3Client, { plain, versions }: Contents, body: 
   expect((await client.get("/plain", "list-type=2")).text).not.toContain("<Key>");
 }
 
-test.skipIf(refusal !== null)(
-  "one node that is full of inline objects, after a kill and after a stop (needs mounts)",
-  async () => {
-    using drives = new Drives();
-    drives.mount("d1", "d2", "d3", "d4");
-    const options = { cwd: drives.cwd, flags: FLAGS };
-    await using first = await ServerProcess.start(options);
-    const contents = await fillStore(first.client, INLINE);
-    await first.kill();
-    drives.fill();
-    await using second = await ServerProcess.start(options);
-    expect((await second.client.put("/plain/more", LARGE)).status).toBe(507);
-    await second.stop();
-    drives.fill();
-    await using third = await ServerProcess.start(options);
-    await deleteAll(third.client, contents, INLINE);
-    await eventually(() => third.client.put("/plain/again", LARGE));
-  },
-);
+shortTest("one node that is full of inline objects, after a kill and after a stop (needs mounts)", async () => {
+  using drives = new Drives();
+  drives.mount("d1", "d2", "d3", "d4");
+  const options = { cwd: drives.cwd, flags: FLAGS };
+  await using first = await ServerProcess.start(options);
+  const contents = await fillStore(first.client, INLINE);
+  await first.kill();
+  drives.fill();
+  await using second = await ServerProcess.start(options);
+  expect((await second.client.put("/plain/more", LARGE)).status).toBe(507);
+  await second.stop();
+  drives.fill();
+  await using third = await ServerProcess.start(options);
+  await deleteAll(third.client, contents, INLINE);
+  expect((await third.client.put("/plain/again", LARGE)).text).toBe("");
+});
 
-test.skipIf(refusal !== null)(
-  "writes that are stuck in the log leave the space that deletes need (needs mounts)",
-  async () => {
-    using drives = new Drives();
-    drives.mount("d1", "d2", "d3", "d4");
-    const options = { cwd: drives.cwd, flags: FLAGS };
-    await using first = await ServerProcess.start(options);
-    const versions = await putVersions(first.client);
-    await first.stop();
-    await using second = await ServerProcess.start(options);
-    // As if another program had taken the space of the ballast at the instant when it was released.
-    for (const name of ["d1", "d2", "d3", "d4"]) rmSync(join(drives.cwd, name, ".minio.sys/sherd/reserve/ballast"));
-    drives.fill();
-    const plain = await putUntilFull(second.client, "/plain/many", INLINE);
-    await deleteAll(second.client, { plain, versions }, INLINE);
-  },
-);
+longTest("writes that are stuck in the log leave the space that deletes need (needs mounts)", async () => {
+  using drives = new Drives();
+  drives.mount("d1", "d2", "d3", "d4");
+  const options = { cwd: drives.cwd, flags: FLAGS };
+  await using first = await ServerProcess.start(options);
+  const versions = await putVersions(first.client);
+  await first.stop();
+  await using second = await ServerProcess.start(options);
+  // As if another program had taken the space of the ballast at the instant when it was released.
+  for (const name of ["d1", "d2", "d3", "d4"]) rmSync(join(drives.cwd, name, ".minio.sys/sherd/reserve/ballast"));
+  drives.fill();
+  const plain = await putUntilFull(second.client, "/plain/many", INLINE);
+  await deleteAll(second.client, { plain, versions }, INLINE);
+});
 
-test.skipIf(refusal !== null)(
+shortTest(
   "inline versions are deleted one by one from drives that many clients have filled (needs mounts)",
   async () => {
     using drives = new Drives();
@@ -154,35 +148,52 @@ test.skipIf(refusal !== null)(
     for (const [path, id] of stored.slice(0, 40)) expect((await client.delete(path, `versionId=${id}`)).text).toBe("");
     for (const path of new Map(stored).keys())
       expect((await client.call("DELETE", path, { headers: { "x-minio-force-delete": "true" } })).text).toBe("");
-    await eventually(() => client.put("/versioned/again", SMALL));
+    expect((await client.put("/versioned/again", SMALL)).text).toBe("");
   },
 );
 
-test.skipIf(refusal !== null)(
-  "concurrent deletes of inline versions leave the space that applying them needs (needs mounts)",
-  async () => {
-    using drives = new Drives();
-    drives.mount("d1", "d2", "d3", "d4");
-    await using server = await ServerProcess.start({ cwd: drives.cwd, flags: FLAGS });
-    const { client } = server;
-    await client.put("/versioned", "");
-    await client.call("PUT", "/versioned", { query: "versioning", body: VERSIONING });
-    const paths = Array.from({ length: 20 }, (_, n) => `/versioned/${n}`);
-    const ids = new Map(paths.map((path): [string, string[]] => [path, []]));
-    for (const path of paths)
-      for (let n = 0; n < 14; n++)
-        ids.get(path)?.push((await client.put(path, SMALL)).headers.get("x-amz-version-id") ?? "");
-    await putUntilFull(client, "/versioned/many", INLINE);
-    drives.fill();
-    // Together, the images of these deletes are larger than all reserves.
-    for (let round = 0; round < 2; round++) {
-      const answers = await Promise.all(paths.map((path) => client.delete(path, `versionId=${ids.get(path)?.pop()}`)));
-      expect(answers.map(({ text }) => text).join("")).toBe("");
-    }
-  },
-);
+longTest("deletes succeed while 64 writers take every byte that they free (needs mounts)", async () => {
+  using drives = new Drives();
+  drives.mount("d1", "d2", "d3", "d4");
+  await using server = await ServerProcess.start({ cwd: drives.cwd, flags: FLAGS });
+  const { client } = server;
+  const { plain, versions } = await fillStore(client, INLINE);
 
-test.skipIf(refusal !== null)("four nodes that are full (needs mounts)", async () => {
+  let isOver = false;
+  const press = async (writer: number): Promise<void> => {
+    const body = [SMALL, INLINE, LARGE][writer % 3] as Buffer;
+    while (!isOver) await putUntilFull(client, `/versioned/writer-${writer}`, body);
+  };
+  const remove = async (): Promise<void> => {
+    for (const id of versions) expect((await client.delete("/versioned/key", `versionId=${id}`)).text).toBe("");
+    for (const path of plain) expect((await client.delete(path)).text).toBe("");
+    isOver = true;
+  };
+  await Promise.all([...Array.from({ length: 64 }, (_, writer) => press(writer)), remove()]);
+});
+
+longTest("concurrent deletes of inline versions leave the space that applying them needs (needs mounts)", async () => {
+  using drives = new Drives();
+  drives.mount("d1", "d2", "d3", "d4");
+  await using server = await ServerProcess.start({ cwd: drives.cwd, flags: FLAGS });
+  const { client } = server;
+  await client.put("/versioned", "");
+  await client.call("PUT", "/versioned", { query: "versioning", body: VERSIONING });
+  const paths = Array.from({ length: 20 }, (_, n) => `/versioned/${n}`);
+  const ids = new Map(paths.map((path): [string, string[]] => [path, []]));
+  for (const path of paths)
+    for (let n = 0; n < 14; n++)
+      ids.get(path)?.push((await client.put(path, SMALL)).headers.get("x-amz-version-id") ?? "");
+  await putUntilFull(client, "/versioned/many", INLINE);
+  drives.fill();
+  // Together, the images of these deletes are larger than all reserves.
+  for (let round = 0; round < 2; round++) {
+    const answers = await Promise.all(paths.map((path) => client.delete(path, `versionId=${ids.get(path)?.pop()}`)));
+    expect(answers.map(({ text }) => text).join("")).toBe("");
+  }
+});
+
+longTest("four nodes that are full (needs mounts)", async () => {
   using drives = new Drives();
   await using nodes = await NodeProcesses.create(drives.cwd);
   for (const number of nodes.numbers) rmdirSync(join(drives.cwd, `d${number}`));
@@ -192,12 +203,13 @@ test.skipIf(refusal !== null)("four nodes that are full (needs mounts)", async (
   await Promise.all(nodes.numbers.map((number) => nodes.node(number).stop()));
   drives.fill();
   await nodes.start(...nodes.numbers);
-  for (const number of nodes.numbers) await eventually(() => nodes.client(number).get("/minio/health/ready"));
+  for (const number of nodes.numbers)
+    await waitFor("readiness", async () => (await nodes.client(number).get("/minio/health/ready")).status === 200);
   await deleteAll(nodes.client(2), contents, LARGE);
-  await eventually(() => nodes.client(2).put("/plain/again", LARGE));
+  expect((await nodes.client(2).put("/plain/again", LARGE)).text).toBe("");
 });
 
-test.skipIf(refusal !== null)(
+shortTest(
   "full drives that sherd has never used are read, and written when there is space (needs mounts)",
   async () => {
     using drives = new Drives();
@@ -214,29 +226,26 @@ test.skipIf(refusal !== null)(
     await using second = await ServerProcess.start(options);
     expect((await second.client.get("/plain/key")).bytes.equals(LARGE)).toBe(true);
     drives.makeRoom();
-    await eventually(() => second.client.put("/plain/more", LARGE));
+    await waitFor("the logs to open", async () => (await second.client.put("/plain/more", LARGE)).status === 200);
   },
 );
 
-test.skipIf(refusal !== null)(
-  "a key of a full pool is overwritten into another pool, and frees its old copy (needs mounts)",
-  async () => {
-    using drives = new Drives();
-    drives.mount("a1", "a2", "a3", "a4");
-    await using alone = await ServerProcess.start({ cwd: drives.cwd, flags: FLAGS, endpoints: ["./a{1...4}"] });
-    await alone.client.put("/plain", "");
-    const paths = await putUntilFull(alone.client, "/plain/many", LARGE);
-    await alone.stop();
-    drives.fill();
-    for (const number of [1, 2, 3, 4]) mkdirSync(join(drives.cwd, `b${number}`));
-    await using both = await ServerProcess.start({
-      cwd: drives.cwd,
-      flags: FLAGS,
-      endpoints: ["./a{1...4}", "./b{1...4}"],
-    });
-    for (const path of paths) expect((await both.client.put(path, INLINE)).text).toBe("");
-    for (const path of paths) expect((await both.client.get(path)).bytes.equals(INLINE)).toBe(true);
-    await both.stop();
-    expect(new Bun.Glob("a*/plain/**/part.1").scanSync(drives.cwd).next().done).toBe(true);
-  },
-);
+shortTest("a key of a full pool is overwritten into another pool, and frees its old copy (needs mounts)", async () => {
+  using drives = new Drives();
+  drives.mount("a1", "a2", "a3", "a4");
+  await using alone = await ServerProcess.start({ cwd: drives.cwd, flags: FLAGS, endpoints: ["./a{1...4}"] });
+  await alone.client.put("/plain", "");
+  const paths = await putUntilFull(alone.client, "/plain/many", LARGE);
+  await alone.stop();
+  drives.fill();
+  for (const number of [1, 2, 3, 4]) mkdirSync(join(drives.cwd, `b${number}`));
+  await using both = await ServerProcess.start({
+    cwd: drives.cwd,
+    flags: FLAGS,
+    endpoints: ["./a{1...4}", "./b{1...4}"],
+  });
+  for (const path of paths) expect((await both.client.put(path, INLINE)).text).toBe("");
+  for (const path of paths) expect((await both.client.get(path)).bytes.equals(INLINE)).toBe(true);
+  await both.stop();
+  expect(new Bun.Glob("a*/plain/**/part.1").scanSync(drives.cwd).next().done).toBe(true);
+});

@@ -178,6 +178,10 @@ export class SimulatedDisk implements SharedDisk {
     for (const { files } of this.mounts) files.syncAll();
     return this.afterCrash(seed, "ordered");
   }
+  /** The file system at a path, to set its size or to fill it. */
+  fileSystem(path: string): SimulatedFiles {
+    return this.locate(path).files;
+  }
   /** Empties a mount: the drive was replaced. */
   wipe(path: string): void {
     const mount = this.mounts.find((m) => m.path === path);
@@ -613,7 +617,12 @@ export class SimulatedDisk implements SharedDisk {
     const to = typeof tmp === "string" ? this.locate(tmp).names : names;
     const node = this.openNode(files, to, typeof tmp === "string" ? 0o200 : 0o100);
     if (node.bytes.length > 0) files.resize(node, 0);
-    files.write(node, bytes, 0);
+    try {
+      files.write(node, bytes, 0);
+    } catch (error) {
+      if (typeof tmp === "string") files.remove(to, "file");
+      throw error;
+    }
     if (typeof tmp === "string") files.rename(to, names);
     return 0;
   }
@@ -803,7 +812,9 @@ function statInto(files: SimulatedFiles, node: Node, into: Uint8Array | number):
 
 function statvfsInto(files: SimulatedFiles, into: Uint8Array): number {
   const view = new DataView(into.buffer, into.byteOffset);
-  for (const [i, value] of [TOTAL_BYTES, TOTAL_BYTES / 2, TOTAL_BYTES / 2, 1e6, 1e6, files.device].entries())
+  const totalBytes = Math.min(files.totalBytes, TOTAL_BYTES);
+  const freeBytes = Math.min(files.freeBytes, TOTAL_BYTES / 2);
+  for (const [i, value] of [totalBytes, freeBytes, freeBytes, 1e6, 1e6, files.device].entries())
     view.setBigUint64(i * 8, BigInt(value), true);
   return 0;
 }

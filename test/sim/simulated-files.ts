@@ -7,6 +7,7 @@ import { Errno } from "../../src/sys/disk.ts";
 import type { Rng } from "../../src/sys/rng.ts";
 
 export const SECTOR_BYTES = 512;
+const BLOCK_BYTES = 4096;
 
 /** How much of the directory changes a crash may lose. */
 export type CrashOrder =
@@ -26,6 +27,8 @@ export interface Node {
   durableBytes: Uint8Array;
   pending: { readonly offset: number; readonly bytes: Uint8Array }[];
   mtimeNs: bigint;
+  /** The number of its names. Without one it takes no space. */
+  links: number;
 }
 
 type Change =
@@ -48,6 +51,14 @@ export class FsError extends Error {
 
 export class SimulatedFiles {
   readonly root: Node;
+  /** Beyond this, writes fail with ENOSPC. A directory takes one block, and a file whole blocks. */
+  totalBytes = Number.POSITIVE_INFINITY;
+  /** The number of writes that have failed so. */
+  refusals = 0;
+  /** Includes `foreignBytes`. */
+  private usedBytes = 0;
+  /** What another program has taken. */
+  private foreignBytes = 0;
   private journal: Change[] = [];
   private dirty = new Set<Node>();
   private nextId = 2;
@@ -67,7 +78,49 @@ export class SimulatedFiles {
       durableBytes: none,
       pending: [],
       mtimeNs: BigInt(this.nextId),
+      links: 0,
     };
+  }
+
+  // ---- space
+
+  get freeBytes(): number {
+    return Math.max(0, this.totalBytes - this.usedBytes);
+  }
+
+  /** Another program takes this much, or all that is left. */
+  occupy(bytes: number): void {
+    const taken = Math.min(bytes, this.freeBytes);
+    this.foreignBytes += taken;
+    this.usedBytes += taken;
+  }
+
+  /** The other program frees what it took. */
+  vacate(): void {
+    this.usedBytes -= this.foreignBytes;
+    this.foreignBytes = 0;
+  }
+
+  private allocate(bytes: number): void {
+    if (bytes > this.freeBytes) {
+      this.refusals++;
+      throw new FsError(Errno.ENOSPC);
+    }
+    this.usedBytes += bytes;
+  }
+
+  private reallocate(file: Node, size: number): void {
+    if (file.links > 0) this.allocate(wholeBlocks(size) - spaceOf(file));
+  }
+
+  private addName(node: Node): void {
+    if (node.links === 0) this.allocate(spaceOf(node));
+    node.links++;
+  }
+
+  private dropName(node: Node): void {
+    node.links--;
+    if (node.links === 0) this.usedBytes -= spaceOf(node);
   }
 
   // ---- names
@@ -96,6 +149,7 @@ export class SimulatedFiles {
     const { dir, name } = this.parent(names);
     if (dir.entries.has(name)) throw new FsError(Errno.EEXIST);
     const node = this.node(isDirectory);
+    this.addName(node);
     dir.entries.set(name, node);
     this.journal.push({ kind: "add", dir, name, node });
     return node;
@@ -104,6 +158,7 @@ export class SimulatedFiles {
     const node = this.find(from);
     const { dir, name } = this.parent(to);
     if (dir.entries.has(name)) throw new FsError(Errno.EEXIST);
+    this.addName(node);
     dir.entries.set(name, node);
     this.journal.push({ kind: "add", dir, name, node });
   }
@@ -114,6 +169,7 @@ export class SimulatedFiles {
     if (kind === "file" && node.isDirectory) throw new FsError(Errno.EISDIR);
     if (kind === "directory" && !node.isDirectory) throw new FsError(Errno.ENOTDIR);
     if (node.entries.size > 0) throw new FsError(Errno.ENOTEMPTY);
+    this.dropName(node);
     dir.entries.delete(name);
     this.journal.push({ kind: "remove", dir, name, node });
   }
@@ -128,6 +184,7 @@ export class SimulatedFiles {
       if (node.isDirectory && !there.isDirectory) throw new FsError(Errno.ENOTDIR);
       if (!node.isDirectory && there.isDirectory) throw new FsError(Errno.EISDIR);
       if (there.entries.size > 0) throw new FsError(Errno.ENOTEMPTY);
+      this.dropName(there);
     }
     from.dir.entries.delete(from.name);
     to.dir.entries.set(to.name, node);
@@ -137,6 +194,7 @@ export class SimulatedFiles {
   // ---- bytes
 
   write(file: Node, bytes: Uint8Array, offset: number): void {
+    this.reallocate(file, Math.max(file.bytes.length, offset + bytes.length));
     const copy = new Uint8Array(bytes);
     file.bytes = written(file.bytes, copy, offset);
     file.pending.push({ offset, bytes: copy });
@@ -145,6 +203,7 @@ export class SimulatedFiles {
   }
   /** Extends or truncates. Here that is durable immediately if nothing else is pending; no code relies on it. */
   resize(file: Node, size: number): void {
+    this.reallocate(file, size);
     const next = new Uint8Array(size);
     next.set(file.bytes.subarray(0, size));
     file.bytes = shared(next);
@@ -219,11 +278,22 @@ export class SimulatedFiles {
         into.entries.set(name, twin);
         into.durableEntries.set(name, twin);
         if (known === undefined) copy(child, twin);
+        after.addName(twin);
       }
     };
     copy(this.root, after.root);
+    after.totalBytes = this.totalBytes;
+    after.occupy(this.foreignBytes);
     return after;
   }
+}
+
+function wholeBlocks(bytes: number): number {
+  return Math.ceil(bytes / BLOCK_BYTES) * BLOCK_BYTES;
+}
+
+function spaceOf(node: Node): number {
+  return node.isDirectory ? BLOCK_BYTES : wholeBlocks(node.bytes.length);
 }
 
 function applyDurably(change: Change): void {

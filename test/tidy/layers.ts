@@ -7,7 +7,7 @@ import { posix } from "node:path";
 export const FOLDER_FILES_MAX = 25;
 
 export const LAYERS: Readonly<Record<string, readonly string[]>> = {
-  "src/storage": ["xl-meta", "drive", "files", "log", "commit", "index", "local", "repair", "slot"],
+  "src/storage": ["xl-meta", "drive", "files", "log", "space", "commit", "index", "local", "repair", "slot"],
   "src/erasure": [".", "set", "shards", "protocol", "read", "write", "repair", "list", "pools", "move"],
   "src/object": ["context", "coding", "archive", ".", "replica"],
   "src/select": ["values", "syntax", "formats", "."],

@@ -21,8 +21,8 @@ import type { CommitLog } from "../log/commit-log.ts";
 import type { LogHealth } from "../log/log-health.ts";
 import type { LogImages } from "../log/log-images.ts";
 import type { Entry, Image, Overlay } from "../log/overlay.ts";
+import type { SpaceReserve } from "../space/space-reserve.ts";
 import type { CommitSink } from "./commit-sink.ts";
-import type { SpaceReserve } from "./space-reserve.ts";
 
 /** A drive is idle after this long without a commit. */
 export const IDLE_MS = 200;
@@ -236,7 +236,6 @@ export class ApplyLog {
   /** Applies records up to `last()` and checkpoints, while `shouldContinue` is true and there is progress. */
   private async pass(shouldContinue: () => boolean, last: () => number = everything, isSteady = false): Promise<void> {
     using _ = await this.passLock.acquire("");
-    using _held = this.parts.reserve?.hold();
     this.isMissing = false;
     for (let more = true; more && this.parts.log.failure === null; ) {
       const before = this.checkpointSequence;
@@ -248,8 +247,8 @@ export class ApplyLog {
       if (failed !== null) this.fail(failed);
       if (this.isMissing) break;
       const hasSpent = this.full !== null && this.parts.reserve !== null && (await this.parts.reserve.spend());
-      const madeProgress = hasSpent || reached > before || (this.full !== null && this.removed > removed);
-      more = shouldContinue() && madeProgress && this.parts.overlay.size > 0;
+      const madeProgress = reached > before || (this.full !== null && this.removed > removed);
+      more = shouldContinue() && (hasSpent || (madeProgress && this.parts.overlay.size > 0));
     }
     if (this.full !== null && this.stopTimer === null && !this.isClosed) this.wait(FULL_RETRY_MS);
   }
@@ -260,6 +259,7 @@ export class ApplyLog {
     const reached = this.checkpointSequence;
     const failed = unnoted ?? (await this.relocateDoubts(limit));
     if (failed !== null && isAbsence(failed)) this.onMissing(failed);
+    else if (failed?.code === "NoSpace") this.becomeFull(failed);
     else if (failed !== null) this.parts.health.end(untilStart(failed));
     return reached;
   }
@@ -488,17 +488,21 @@ export class ApplyLog {
   }
 
   /**
-   * Relocates old in-doubt records so that they do not pin their segments, unless that would free little more space
-   * than it uses.
+   * Relocates old in-doubt records so that they do not pin segments and image files, unless that would free little more
+   * space than it uses.
    */
   private async relocateDoubts(limit: number): Promise<DriveError | null> {
-    const { overlay, log, relocate } = this.parts;
-    if (log.usedFraction <= URGENT_FROM) return null;
+    const { overlay, log, images, reserve, relocate } = this.parts;
+    if (log.usedFraction <= URGENT_FROM && reserve?.isWaitingForImages !== true) return null;
+
     const old = [...overlay.doubts()].filter((entry) => entry.placed.sequence <= limit);
+    const freedBytes = log.bytesUpTo(limit) + images.fileBytesWithout(overlay.doubts());
     const bytes = old.reduce((sum, entry) => sum + bytesInLog(entry), 0);
-    if (bytes > log.bytesUpTo(limit) * RELOCATED_MAX) return null;
+    if (bytes > freedBytes * RELOCATED_MAX || this.full !== null) return null;
+
     for (const { name } of old) {
       const failed = await relocate(name);
+      if (failed?.code === "NoSpace") break; // the record stays valid where it is
       if (failed !== null) return failed;
     }
     return old.length > 0 ? await this.checkpoint() : null;

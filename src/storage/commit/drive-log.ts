@@ -23,12 +23,13 @@ import { LogImages } from "../log/log-images.ts";
 import { type LogEnd, readLog } from "../log/log-replay.ts";
 import { LogSegments, type LogSize } from "../log/log-segments.ts";
 import { Overlay } from "../log/overlay.ts";
+import { SpaceReserve, type SpaceReserveDeps } from "../space/space-reserve.ts";
+import { logSizeFor } from "../space/space-rule.ts";
 import { ApplyLog } from "./apply-log.ts";
 import type { CommitSink } from "./commit-sink.ts";
 import { KeyWrites } from "./key-writes.ts";
 import { LogRecovery } from "./log-recovery.ts";
 import { hadConcurrentOwners, TWO_OWNERS } from "./mixed-log.ts";
-import { logSizeFor, SpaceReserve } from "./space-reserve.ts";
 
 export interface LogOptions extends LogSize {
   /** Minimum interval in ms between attempts to write the log on a full or read-only drive. */
@@ -37,7 +38,7 @@ export interface LogOptions extends LogSize {
   readonly applyAfterMs?: number;
   /** The log counts as full at this many keys, each of which uses memory. Default: only its bytes count. */
   readonly keysMax?: number;
-  /** Reserves space for startup and deletes, and scales the log to a small drive (space-reserve.ts). Default: no. */
+  /** Reserves space for startup and deletes, and scales the log to a small drive (ADR 0062). Default: no. */
   readonly reservesSpace?: boolean;
 }
 /** The defaults for each drive. */
@@ -83,15 +84,20 @@ export class DriveLog {
     this.overlay = overlay;
     this.memory = memory;
     this.images = images;
-    const retryMs = options.size.retryMs ?? LOG_RETRY_MS;
+    const { retryMs = LOG_RETRY_MS, keysMax = Number.POSITIVE_INFINITY } = options.size;
     this.health = new LogHealth({ endpoint: files.endpoint, clock, retryMs, warn });
-    const applying = {
+    const reserveDeps: SpaceReserveDeps = {
+      files,
+      segments,
+      overlay,
+      images,
+      clock,
+      warn,
       onTight: () => this.apply.applySoon(),
-      backlog: () => overlay.size,
-      imageBytes: () => images.fileBytes,
+      isStuck: () => this.apply.full !== null,
       drain: () => this.drain(),
     };
-    const reserve = options.size.reservesSpace ? new SpaceReserve({ files, segments, clock, warn, ...applying }) : null;
+    const reserve = options.size.reservesSpace ? new SpaceReserve(reserveDeps) : null;
     this.reserve = reserve;
     const log = new CommitLog({
       disk,
@@ -103,7 +109,8 @@ export class DriveLog {
       nextSequence: end.sequence + 1,
       mark,
       expedite: () => this.apply.expedite(),
-      keysFraction: () => overlay.settledSize / (options.size.keysMax ?? Number.POSITIVE_INFINITY),
+      keysFraction: () => Math.max(overlay.settledSize / keysMax, reserve?.backlogFraction ?? 0),
+      isHeldByDoubt: () => overlay.oldest()?.doubt != null,
       onFull: reserve === null ? undefined : () => reserve.spend(),
     });
     this.log = log;

@@ -28,10 +28,12 @@ import {
 import { later } from "../drive/key-memory.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { GroupSync } from "../files/group-sync.ts";
-import type { CommitLog } from "../log/commit-log.ts";
+import type { Absorb, CommitLog } from "../log/commit-log.ts";
 import type { LogHealth } from "../log/log-health.ts";
 import type { StoredImage } from "../log/log-record.ts";
 import type { Doubt, Entry } from "../log/overlay.ts";
+import type { SpaceReserve } from "../space/space-reserve.ts";
+import { needOf, type SpaceNeed } from "../space/space-rule.ts";
 import { readMeta } from "../xl-meta/xl-meta.ts";
 import { cleanUpAfterRollBack, cleanUpAfterSettle } from "./commit-cleanup.ts";
 import {
@@ -56,7 +58,6 @@ import {
 } from "./pending-commit.ts";
 import { RecentRemovals } from "./recent-removals.ts";
 import { RecordImages } from "./record-images.ts";
-import { addsData, BACKLOG_MAX, type SpaceReserve } from "./space-reserve.ts";
 
 export interface KeyWritesParts extends CommitParts {
   readonly log: CommitLog;
@@ -70,6 +71,13 @@ export interface KeyWritesParts extends CommitParts {
 interface Cleanup extends Pick<Doubt, "newDirs" | "oldDirs"> {
   readonly stamp: Stamp;
 }
+type Decided = Pick<Acceptance, "state" | "terms" | "applied">;
+
+/**
+ * While the directory tree is full, delete markers, patches and documents may take this fraction of the log. They stay
+ * there, so the rest is kept for removals.
+ */
+const STUCK_SHARE_MAX = 0.6;
 const NO_DIRECTORIES: readonly NewDirectory[] = [];
 
 export class KeyWrites extends KeyReads implements LocalAccess {
@@ -109,7 +117,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
   /** Implements LocalAccess.commitNow. A heal is declined, because it may bring data. */
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean {
     const { log, changes, gate, files } = this.parts;
-    if (this.isSealed || this.parts.reserve?.needsAdmission === true) return false;
+    if (this.isSealed || this.parts.reserve?.isLow === true || this.parts.treeFull() !== null) return false;
     if (!log.isOpen || !gate.isKnown(key.bucket) || (changes?.backpressure() ?? null) !== null) return false;
     if (change.kind === "replace" || files.sourceDirectories(change).length > 0 || !gate.enter(key.bucket))
       return false;
@@ -144,7 +152,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const state = unread ?? this.readToChange(key, name);
     if (state === null) return null;
     const applied = unread === null ? decideCommit(state, change, terms) : decideInlineRemoval(unread, terms);
-    if (typeof applied === "string" || this.full(key, change) !== null) return null;
+    if (typeof applied === "string") return null;
     const stored = this.images.now(key, applied, state);
     if (stored === null) return null;
     const record = commitRecord(key, change, { state, terms, stored, applied, newDirs: NO_DIRECTORIES });
@@ -184,6 +192,8 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     if (applied === "damaged") return bad(this.damaged(key));
     if (typeof applied === "string") return await this.refuse(key, terms.stamp, state, applied);
     const response = await this.accept(key, change, { state, terms, applied });
+    // As after a fence at this stamp: the writer rolls back on the other drives, backs off and retries.
+    if (response === "busy") return await this.refuse(key, terms.stamp, state, "stale");
     return response.ok || change.kind !== "put"
       ? response
       : bad(await this.undoUnplaced(key, terms.stamp, response.error));
@@ -205,14 +215,13 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     return this.parts.files.error(`read ${nameOf(key)}/xl.meta`, Errno.EBADMSG);
   }
 
-  /** The error if the drive has no space for the change, else null. */
-  private full(key: ObjectPath, change: Change): DriveError | null {
-    const { treeFull, reserve, log } = this.parts;
-    const noSpace = treeFull();
-    const refusal = noSpace ?? reserve?.refusal ?? null;
-    if (refusal === null || addsData(key, change)) return refusal;
-    const isRemoval = change.kind !== "put" && change.kind !== "patch" && change.kind !== "patch-versions";
-    return isRemoval || log.usedFraction <= BACKLOG_MAX ? null : noSpace;
+  /** The error if the change must not join those that are stuck in the log, else null. */
+  private refusalIfStuck(change: Change, { purpose }: SpaceNeed): DriveError | null {
+    const noSpace = this.parts.treeFull();
+    if (noSpace === null || purpose === "data") return noSpace;
+
+    const { usedBytes, totalBytes } = this.parts.log.size;
+    return isDelete(change) || usedBytes <= STUCK_SHARE_MAX * totalBytes ? null : noSpace;
   }
 
   /**
@@ -403,6 +412,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
       if (applied === "damaged") return bad(this.damaged(key));
       if (typeof applied === "string") return good(applied === "there");
       const response = await this.accept(key, change, { state, terms: { stamp, basis: UNKNOWN_BASIS }, applied });
+      if (response === "busy") return good(false);
       return response.ok ? good(true) : response;
     });
   }
@@ -458,6 +468,11 @@ export class KeyWrites extends KeyReads implements LocalAccess {
       newDirs: doubt.newDirs,
       oldDirs: doubt.oldDirs,
     };
+    // A relocation must not wait for room: the pass that would make it is waiting for the relocation.
+    if (fastQuorum === undefined && !log.hasRoomFor(record)) {
+      images.disown(record, log.durableSequence);
+      return this.parts.files.error("relocate a record", Errno.ENOSPC);
+    }
     return await log.appendUrgent(record, (placed, at) => {
       const now = overlay.get(name) as Entry;
       const moved = {
@@ -474,28 +489,50 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     return bytes.ok ? await this.parts.images.store(bytes.value, image) : bytes;
   }
 
-  private async accept(
-    key: ObjectPath,
-    change: Change,
-    at: Pick<Acceptance, "state" | "terms" | "applied">,
-  ): Promise<DriveOutcome<CommitResponse>> {
-    const { files, gate, log, onCommit, reserve } = this.parts;
+  /** Claims the space for a change, and records it. "busy": commits in doubt hold that space; nothing has changed. */
+  private async accept(key: ObjectPath, change: Change, at: Decided): Promise<DriveOutcome<CommitResponse> | "busy"> {
+    const { reserve, images } = this.parts;
+    const oldBytes = at.state.meta?.length ?? 0;
+    const newBytes = (at.applied.single ?? at.applied.meta)?.length ?? 0;
+    const isLarge = images.isTooLargeForRecord(Math.max(oldBytes, newBytes));
+    const need = needOf(key, change, { oldBytes, newBytes, isLarge });
+
+    const claimed = reserve === null ? good(null) : await reserve.claimCommit(need);
+    if (claimed === "busy" || !claimed.ok) return claimed;
+    using _claim = claimed.value;
+
+    const stuck = this.refusalIfStuck(change, need);
+    if (stuck !== null) return bad(stuck);
+
+    const response = await this.record(key, change, at);
+    if (!response.ok && response.error.detail["isBusy"] === true) return "busy";
+    if (reserve === null || !isLarge) return response;
+    await reserve.noteLargeKey(key, response.ok ? newBytes : oldBytes);
+
+    // A writer that makes no claims has taken the blocks since they were measured.
+    const isOvertaken = !response.ok && response.error.code === "NoSpace" && need.purpose !== "data";
+    return isOvertaken && (await reserve.spend()) ? "busy" : response;
+  }
+
+  private async record(key: ObjectPath, change: Change, at: Decided): Promise<DriveOutcome<CommitResponse>> {
+    const { files, gate, log, images, reserve, onCommit } = this.parts;
     const { state, terms, applied } = at;
-    if (reserve?.needsAdmission === true && addsData(key, change)) await reserve.admit();
-    const full = this.full(key, change);
-    if (full !== null) return bad(full);
     const newDirs = files.sourceDirectories(change);
     const ready = newDirs.length === 0 && gate.isKnown(key.bucket) ? null : await this.prepare(key, newDirs);
     if (ready !== null) return bad(ready);
     const now = this.images.now(key, applied, state);
-    const found = now === null ? await this.images.store(key, change, applied, state) : good(now);
+    const found = now === null ? await this.images.store(key, applied, state) : good(now);
     if (!found.ok) return found;
     const stored = found.value;
     const record = commitRecord(key, change, { state, terms, stored, applied, newDirs });
     const moved = newDirs.length > 0 ? Promise.withResolvers<DriveError | null>() : null;
     const facts = { record, applied, wasAbsent: state.meta === null, arriving: moved?.promise ?? null };
     const pending = new PendingCommit(this.parts, facts);
-    const failed = await log.append(record, (placed, offsets) => pending.absorb(placed, offsets));
+    const absorb: Absorb = (placed, offsets) => pending.absorb(placed, offsets);
+    // Only deletes can free a log that cannot be applied, so they may use its last segment.
+    const isUrgent = reserve?.isOverdrawn === true && isDelete(change);
+    const failed = await (isUrgent ? log.appendUrgent(record, absorb) : log.append(record, absorb));
+    if (failed?.code === "NoSpace") images.disown(record, log.durableSequence);
     if (failed !== null) return bad(failed);
     onCommit();
     if (moved === null) return ACCEPTED;
@@ -537,6 +574,10 @@ export function dataDirsIn({ meta, prev }: KeyState): ReadonlySet<string> {
     if (typeof found !== "string") for (const dir of found.dataDirs()) named.add(dir);
   }
   return named;
+}
+
+function isDelete({ kind }: Change): boolean {
+  return kind !== "put" && kind !== "patch" && kind !== "patch-versions";
 }
 
 function noBucket(files: DriveFiles, bucket: string): DriveError {

@@ -1,26 +1,20 @@
 /** RecordImages: stores the new and the old xl.meta for the record of a commit, and knows which are large. */
 
-import { bad, good } from "../../core/fan-out.ts";
-import { Errno } from "../../sys/disk.ts";
-import { type Change, type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../drive/drive.ts";
+import { good } from "../../core/fan-out.ts";
+import { type DriveOutcome, type KeyState, nameOf, type ObjectPath } from "../drive/drive.ts";
 import type { CommitRecord } from "../log/log-record.ts";
 import type { Applied } from "./commit-rules.ts";
 import type { KeyReadsParts } from "./key-reads.ts";
-import { addsData, type SpaceReserve } from "./space-reserve.ts";
 
 const LARGE_KEYS_MAX = 1024;
 
 type Images = Pick<CommitRecord, "image" | "prev">;
 
-export interface RecordImagesDeps extends Pick<KeyReadsParts, "files" | "images" | "overlay"> {
-  readonly reserve: SpaceReserve | null;
-}
-
 export class RecordImages {
   /** Names of keys whose last xl.meta was too large for a record, the oldest first. */
   private readonly large = new Set<string>();
 
-  constructor(private readonly deps: RecordImagesDeps) {}
+  constructor(private readonly deps: Pick<KeyReadsParts, "images" | "overlay">) {}
 
   isLarge(key: ObjectPath): boolean {
     return this.large.size > 0 && this.large.has(nameOf(key));
@@ -36,20 +30,8 @@ export class RecordImages {
     return image === undefined || prev === undefined ? null : { image, prev };
   }
 
-  /** Stores images of any size. On a full drive, a change that adds no data may spend the reserve for them. */
-  async store(key: ObjectPath, change: Change, applied: Applied, state: KeyState): Promise<DriveOutcome<Images>> {
-    const { reserve } = this.deps;
-    if (reserve === null || addsData(key, change)) return await this.write(key, applied, state);
-    let stored = reserve.isTight ? null : await this.write(key, applied, state);
-    if (stored !== null && (stored.ok || stored.error.code !== "NoSpace")) return stored;
-    await reserve.storeWithHeadroom(Math.max(applied.meta?.length ?? 0, state.meta?.length ?? 0), async () => {
-      stored = await this.write(key, applied, state);
-      return stored.ok || stored.error.code !== "NoSpace";
-    });
-    return stored ?? bad(this.deps.files.error("write an image of xl.meta", Errno.ENOSPC));
-  }
-
-  private async write(key: ObjectPath, applied: Applied, state: KeyState): Promise<DriveOutcome<Images>> {
+  /** Stores images of any size. */
+  async store(key: ObjectPath, applied: Applied, state: KeyState): Promise<DriveOutcome<Images>> {
     const { images, overlay } = this.deps;
     const name = nameOf(key);
     const image = await images.store(applied.meta, null);

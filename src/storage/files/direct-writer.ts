@@ -7,6 +7,12 @@ import { assert } from "../../core/assert.ts";
 import { type Disk, PAGE_BYTES, type Step, step } from "../../sys/disk.ts";
 import type { DriveOutcome, ShardWriter } from "../drive/drive.ts";
 
+export interface DirectWriterDeps {
+  readonly outcome: (errno: number) => DriveOutcome<void>;
+  /** Runs `write` if the drive may take `bytes` more. */
+  readonly claiming: (bytes: number, write: () => Promise<DriveOutcome<void>>) => Promise<DriveOutcome<void>>;
+}
+
 export class DirectWriter implements ShardWriter {
   private readonly tail = new Uint8Array(new ArrayBuffer(PAGE_BYTES));
   private size = 0;
@@ -17,7 +23,7 @@ export class DirectWriter implements ShardWriter {
     private readonly disk: Disk,
     private readonly path: string,
     private descriptor: number | null,
-    private readonly outcome: (errno: number) => DriveOutcome<void>,
+    private readonly deps: DirectWriterDeps,
   ) {}
 
   /**
@@ -27,14 +33,14 @@ export class DirectWriter implements ShardWriter {
   static async create(
     disk: Disk,
     { before, path }: { readonly before: Step; readonly path: string },
-    outcome: (errno: number) => DriveOutcome<void>,
+    deps: DirectWriterDeps,
   ): Promise<DirectWriter | number> {
     const staysOpen = disk.keptFiles?.tryAcquire(1) !== false;
     const { error, results } = await disk.run(
       [before, step.openDirect(path), ...(staysOpen ? [step.keep()] : [])],
       true,
     );
-    if (error === 0) return new DirectWriter(disk, path, staysOpen ? (results[2] as number) : null, outcome);
+    if (error === 0) return new DirectWriter(disk, path, staysOpen ? (results[2] as number) : null, deps);
     if (staysOpen) disk.keptFiles?.release(1);
     return error;
   }
@@ -43,10 +49,16 @@ export class DirectWriter implements ShardWriter {
     assert(lead === this.size % PAGE_BYTES, "a frame has leading space for the tail of the previous one");
     const to = { tail: this.tail, offset: this.size - lead };
     this.size += region.length - lead;
+
+    const write = async (): Promise<DriveOutcome<void>> => {
+      const { error } = await this.disk.run([this.opening(false), step.append(region, lead, to)]);
+      return this.deps.outcome(error);
+    };
+
     // Appends run one after the other, because they share the tail.
-    const run = this.last.then(() => this.disk.run([this.opening(false), step.append(region, lead, to)]));
+    const run = this.last.then(() => this.deps.claiming(region.length, write));
     this.last = run;
-    return this.outcome((await run).error);
+    return await run;
   }
 
   async close(): Promise<DriveOutcome<void>> {
@@ -57,7 +69,7 @@ export class DirectWriter implements ShardWriter {
       step.flush(this.tail, left, this.size - left),
       step.fdatasync(),
     ]);
-    return this.outcome(error);
+    return this.deps.outcome(error);
   }
 
   async abort(): Promise<void> {

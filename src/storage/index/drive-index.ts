@@ -49,6 +49,8 @@ export interface DriveIndexOptions extends IndexOptions {
   readonly endpoint: string;
   readonly newIdentity: () => string;
   readonly tree: Tree;
+  /** False: a build would take the space that the drive keeps for deletes. */
+  readonly hasRoom?: () => Promise<boolean>;
 }
 
 export class DriveIndex implements CommitSink {
@@ -360,11 +362,16 @@ export class DriveIndex implements CommitSink {
         index.setNote(BUILT_TO, position);
         await index.backpressure();
         await this.pause(Math.max(PAUSE_MS_MIN, (this.options.clock.elapsedMs() - startedMs) * PAUSE_SHARE));
+        await this.waitForRoom();
       },
     });
     index.setNote(COMPLETE, "yes");
     await index.flushed();
     if (this.index === index) this.isComplete = true;
+  }
+
+  private async waitForRoom(): Promise<void> {
+    while (!this.stopping.signal.aborted && (await this.options.hasRoom?.()) === false) await this.pause(RETRY_MS);
   }
 
   private async create(): Promise<KeyIndex> {

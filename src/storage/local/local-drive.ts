@@ -6,7 +6,7 @@
 
 import { bad, good } from "../../core/fan-out.ts";
 import type { Clock } from "../../sys/clock.ts";
-import { type Disk, Errno, Ignore, PAGE_BYTES, type Step, step } from "../../sys/disk.ts";
+import { type Disk, Errno, Ignore, type Step, step } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
 import type { CommitSink } from "../commit/commit-sink.ts";
 import { DriveLog, LOG_DEFAULTS, type LogOptions } from "../commit/drive-log.ts";
@@ -37,7 +37,6 @@ import type { IndexListRequest, IndexPage } from "../drive/index-page.ts";
 import { decodeKey } from "../drive/key-path.ts";
 import { isBucketDirectory, SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { BucketUsage } from "../drive/usage.ts";
-import { DirectWriter } from "../files/direct-writer.ts";
 import { DriveFiles } from "../files/drive-files.ts";
 import { readFrameStep } from "../files/frame-steps.ts";
 import type { GroupSync } from "../files/group-sync.ts";
@@ -45,21 +44,10 @@ import { DriveIndex, type IndexOptions } from "../index/drive-index.ts";
 import type { Tree } from "../index/index-build.ts";
 import { BucketOrder } from "./bucket-order.ts";
 import { DriveNotes } from "./drive-notes.ts";
+import { DriveStaging } from "./drive-staging.ts";
 import { DriveUploads } from "./drive-uploads.ts";
 import { markForeign } from "./foreign-mark.ts";
 import { LocalMaintenance, restoreSeal } from "./local-maintenance.ts";
-
-/** Smaller files are written through the page cache, which is cheaper for them. */
-const DIRECT_BYTES_MIN = 64 * 1024;
-
-/** No write takes this long. A node that dies between staging and commit never removes what it staged here. */
-const ABANDONED_MS = 7 * 86_400_000;
-
-interface Staging {
-  readonly dataDirs: Set<string>;
-  /** Monotonic time of the first file. */
-  readonly sinceMs: number;
-}
 
 export interface LocalDriveOptions {
   readonly id: string;
@@ -103,12 +91,7 @@ export class LocalDrive implements Drive {
   private readonly disk: Disk;
   private readonly groupSync: GroupSync;
   private readonly clock: Clock;
-  /** Operation -> its staged data directories. What a crash left is removed at the next start. */
-  private readonly staged = new Map<string, Staging>();
-  /** Operations whose commit is in flight. Their staged data must stay. */
-  private readonly committing = new Set<string>();
-  /** Operations in `committing` that were unstaged since. Their data are removed when the commit ends. */
-  private readonly abandoned = new Set<string>();
+  private readonly staging: DriveStaging;
   private readonly uploads: DriveUploads;
   private readonly buckets = new BucketOrder();
 
@@ -132,9 +115,11 @@ export class LocalDrive implements Drive {
       isHeld: (key) => this.log.commits.held.has(nameOf(key)),
       id: options.id,
       refusePuts: () => this.log.commits.seal(),
-      isWanted: (op) => this.isStaging(op) || this.committing.has(op) || this.log.awaits(op),
+      isWanted: (op) => this.staging.isWanted(op) || this.log.awaits(op),
+      reserve: log.reserve,
     });
     this.clock = options.clock;
+    this.staging = new DriveStaging(files, options.clock, log.reserve);
     this.uploads = new DriveUploads({ files, log, disk: options.disk, groupSync: options.groupSync });
   }
 
@@ -157,6 +142,7 @@ export class LocalDrive implements Drive {
             endpoint,
             newIdentity: () => rng.uuid(),
             tree: treeOf(files, () => holder.drive as LocalDrive),
+            hasRoom: async () => (await holder.drive?.log.reserve?.hasRoomFor("bookkeeping")) ?? true,
           });
     // Must come before tmp is replaced. MinIO empties tmp at its start, and the index's mark with it.
     const unmarked = (await index?.readMark()) === false ? await markForeign(files) : 0;
@@ -261,11 +247,8 @@ export class LocalDrive implements Drive {
     await this.index?.settled();
   }
 
-  /** A drive that refuses new data has no free space: what is left is its reserve. */
-  async space(): Promise<DriveOutcome<DriveSpace>> {
-    const isFull = this.log.reserve?.refusal != null && (await this.log.reserve.admit()) !== null;
-    const space = await this.files.space();
-    return isFull && space.ok ? good({ ...space.value, freeBytes: 0, usedBytes: space.value.totalBytes }) : space;
+  space(): Promise<DriveOutcome<DriveSpace>> {
+    return (this.log.reserve ?? this.files).space();
   }
 
   // ---- buckets
@@ -353,67 +336,14 @@ export class LocalDrive implements Drive {
 
   // ---- staging
 
-  async stage(op: string, dataDir: string, part: number): Promise<DriveOutcome<ShardWriter>> {
-    const refusal = this.isRefusingData() ? await this.log.reserve?.admit() : null;
-    if (refusal != null) return bad(refusal);
-    const directory = this.stageDirectory(op, dataDir);
-    const file = { before: step.mkdir(directory, Ignore.eexist), path: `${directory}/part.${part}` };
-    const made = await DirectWriter.create(this.disk, file, (error) => this.files.outcome(`write ${op}`, error));
-    return typeof made === "number" ? bad(this.files.error(`stage ${op}`, made)) : good(made);
+  stage(op: string, dataDir: string, part: number): Promise<DriveOutcome<ShardWriter>> {
+    return this.staging.stage(op, dataDir, part);
   }
-
-  async stageWhole(op: string, dataDir: string, part: number, bytes: Uint8Array): Promise<DriveOutcome<void>> {
-    const refusal = this.isRefusingData() ? await this.log.reserve?.admit() : null;
-    if (refusal != null) return bad(refusal);
-    const directory = this.stageDirectory(op, dataDir);
-    const made = step.mkdir(directory, Ignore.eexist);
-    const path = `${directory}/part.${part}`;
-    if (bytes.length < DIRECT_BYTES_MIN) {
-      const { error } = await this.disk.run([made, step.writeFile(path, bytes)]);
-      return this.files.outcome(`stage ${op}`, error);
-    }
-    const tail = new Uint8Array(new ArrayBuffer(PAGE_BYTES));
-    const left = bytes.length % PAGE_BYTES;
-    const { error } = await this.disk.run([
-      made,
-      step.openDirect(path),
-      step.append(bytes, 0, { tail, offset: 0 }),
-      step.flush(tail, left, bytes.length - left),
-    ]);
-    return this.files.outcome(`stage ${op}`, error);
+  stageWhole(op: string, dataDir: string, part: number, bytes: Uint8Array): Promise<DriveOutcome<void>> {
+    return this.staging.stageWhole(op, dataDir, part, bytes);
   }
-
-  /** Parts of uploads fill a drive without any commit, so staging keeps the reserve up to date too. */
-  private isRefusingData(): boolean {
-    const { reserve } = this.log;
-    reserve?.poll(this.clock.elapsedMs());
-    return reserve?.refusal != null;
-  }
-
-  private stageDirectory(op: string, dataDir: string): string {
-    const known = this.staged.get(op);
-    if (known === undefined) this.staged.set(op, { dataDirs: new Set([dataDir]), sinceMs: this.clock.elapsedMs() });
-    else known.dataDirs.add(dataDir);
-    return this.files.stageDirectory(op, dataDir);
-  }
-
-  private isStaging(op: string): boolean {
-    const known = this.staged.get(op);
-    return known !== undefined && this.clock.elapsedMs() - known.sinceMs < ABANDONED_MS;
-  }
-
-  async unstage(op: string): Promise<DriveOutcome<void>> {
-    if (this.committing.has(op)) {
-      this.abandoned.add(op);
-      return good(undefined);
-    }
-    const steps = [...(this.staged.get(op)?.dataDirs ?? [])].map((dir) =>
-      step.removeTree(this.files.stageDirectory(op, dir)),
-    );
-    this.staged.delete(op);
-    if (steps.length === 0) return good(undefined);
-    const { error } = await this.disk.run(steps, true);
-    return this.files.outcome(`unstage ${op}`, error);
+  unstage(op: string): Promise<DriveOutcome<void>> {
+    return this.staging.unstage(op);
   }
 
   // ---- the commit protocol
@@ -421,13 +351,10 @@ export class LocalDrive implements Drive {
   read(key: ObjectPath): Promise<DriveOutcome<KeyState>> {
     return this.log.commits.read(key);
   }
-  /** Staged data stays while its commit is in flight, and after an "Io" error, because the record may be durable. */
   commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitResponse>> {
     const op = operationOf(change);
-    const staged = op === null ? undefined : this.staged.get(op);
-    if (op !== null && staged !== undefined)
-      return this.commitStaged(op, staged, () => this.log.commits.commit(key, change, terms));
     const commit = (): Promise<DriveOutcome<CommitResponse>> => this.log.commits.commit(key, change, terms);
+    if (op !== null && this.staging.has(op)) return this.staging.commit(op, commit);
     if (change.kind !== "put" || change.data.kind !== "upload") return commit();
     const { path, keepParts, attempts } = change.data;
     const isDone = async (): Promise<boolean> => {
@@ -440,18 +367,6 @@ export class LocalDrive implements Drive {
       commit,
       isDone,
     });
-  }
-  private async commitStaged<T>(
-    op: string,
-    staged: Staging,
-    commit: () => Promise<DriveOutcome<T>>,
-  ): Promise<DriveOutcome<T>> {
-    this.staged.delete(op);
-    this.committing.add(op);
-    const response = await commit().finally(() => this.committing.delete(op));
-    if (response.ok || response.error.code !== "Io") this.staged.set(op, staged);
-    if (this.abandoned.delete(op)) await this.unstage(op);
-    return response;
   }
   settle(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
     return this.log.commits.settle(key, stamp);
@@ -480,8 +395,7 @@ export class LocalDrive implements Drive {
   rollForward(key: ObjectPath, fence: Stamp, stamp: Stamp, change: Change): Promise<DriveOutcome<boolean>> {
     const rollForward = (): Promise<DriveOutcome<boolean>> => this.log.commits.rollForward(key, fence, stamp, change);
     const op = operationOf(change);
-    const staged = op === null ? undefined : this.staged.get(op);
-    return op === null || staged === undefined ? rollForward() : this.commitStaged(op, staged, rollForward);
+    return op !== null && this.staging.has(op) ? this.staging.commit(op, rollForward) : rollForward();
   }
   precommit(key: ObjectPath, fence: Stamp, stamp: Stamp): Promise<DriveOutcome<boolean>> {
     return this.log.commits.precommit(key, fence, stamp);
@@ -558,13 +472,8 @@ export class LocalDrive implements Drive {
     return this.uploads.readParts(uploadPath, dataDir, only);
   }
 
-  /** Staged data stay until the part is stored. */
-  async putPart(request: Parameters<Drive["putPart"]>[0]): Promise<DriveOutcome<void>> {
-    const { op } = request;
-    this.committing.add(op);
-    const put = await this.uploads.putPart(request).finally(() => this.committing.delete(op));
-    if (this.abandoned.delete(op)) await this.unstage(op);
-    return put;
+  putPart(request: Parameters<Drive["putPart"]>[0]): Promise<DriveOutcome<void>> {
+    return this.staging.putPart(request.op, () => this.uploads.putPart(request));
   }
 
   removeUpload(uploadPath: string): Promise<DriveOutcome<void>> {

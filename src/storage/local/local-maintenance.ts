@@ -21,6 +21,8 @@ import type { GroupSync } from "../files/group-sync.ts";
 import type { DriveIndex } from "../index/drive-index.ts";
 import { fingerprintIn, indexRow, isOfReadableFile } from "../index/index-row.ts";
 import { hashRange, verifyRange } from "../index/index-verify.ts";
+import type { SpaceReserve } from "../space/space-reserve.ts";
+import { BLOCK_BYTES } from "../space/space-rule.ts";
 import type { QueueEntry, QueueRange, QueueSummary } from "../xl-meta/outbox-queue.ts";
 import { isUuidText } from "../xl-meta/uuid.ts";
 import { readMeta } from "../xl-meta/xl-meta.ts";
@@ -51,6 +53,7 @@ export interface LocalMaintenanceOptions {
   readonly isHeld: (key: ObjectPath) => boolean;
   /** True if the staged data of the operation are still needed. */
   readonly isWanted: (op: string) => boolean;
+  readonly reserve: SpaceReserve | null;
   /** The drive's UUID. */
   readonly id: string;
   /** Refuses new versions from now on, and resolves when the commits in flight have ended. */
@@ -74,7 +77,12 @@ export class LocalMaintenance implements DriveMaintenance {
     return this.notes.read(name);
   }
   writeNote(name: string, bytes: Uint8Array | null, isUrgent: boolean): Promise<DriveOutcome<void>> {
-    return this.notes.write(name, bytes, isUrgent);
+    const { reserve } = this.options;
+    const write = (): Promise<DriveOutcome<void>> => this.notes.write(name, bytes, isUrgent);
+
+    // Notes of one block are few, and one of them says that hints were dropped.
+    if (reserve === null || bytes === null || bytes.length <= BLOCK_BYTES) return write();
+    return reserve.within("bookkeeping", bytes.length + BLOCK_BYTES, write);
   }
   noteNames(folder: string): Promise<DriveOutcome<readonly string[]>> {
     return this.notes.names(folder);

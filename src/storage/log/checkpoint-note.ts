@@ -69,6 +69,7 @@ export class NoteFile {
     const at = (this.counter % 2) * SLOT_STRIDE;
     const steps = [...this.guard, step.openAppend(this.path), step.pwrite(slot, at), step.fdatasync()];
     const { error } = await this.disk.run(steps);
+    if (error !== 0) this.counter--; // a retry must not overwrite the only slot that is known to be intact
     return error;
   }
 }

@@ -30,6 +30,11 @@ const GATHER_MS_MAX = 10;
 const GATHERED = 32;
 /** A log that stays full this long refuses the record with "NoSpace". */
 const FULL_WAIT_MS = 10_000;
+/**
+ * How long a commit waits for space that commits in doubt hold. Those may be waiting on another drive for the space that
+ * this one holds there, so it must give up. Its error has `isBusy`, and the writer retries.
+ */
+export const BUSY_AFTER_MS = 200;
 
 /** The location of a record. */
 export interface Placed {
@@ -42,6 +47,8 @@ export type Absorb = (placed: Placed, images: ImageOffsets) => void;
 /** Receives the outcome of an append. */
 export interface Recorded {
   readonly absorb: Absorb;
+  /** True if an error with `isBusy` leads to a retry. */
+  readonly retries?: boolean;
   /** Called at the end. Null: the record and its whole batch are durable and absorbed. */
   over(failure: DriveError | null): void;
 }
@@ -70,8 +77,10 @@ export interface CommitLogOptions {
   readonly mark: number;
   /** Called when the log needs space to continue. */
   readonly expedite: () => void;
-  /** How much of the memory for the keys of the log is used, from 0 to 1. */
+  /** The used fraction of what else limits the log: the memory for its keys, and the space to apply them. */
   readonly keysFraction?: () => number;
+  /** True if the oldest record cannot be applied because it is in doubt. */
+  readonly isHeldByDoubt?: () => boolean;
   /** Called when the drive has no space for another segment. Resolves when `segments` may have been capped. */
   readonly onFull?: (() => Promise<unknown>) | undefined;
 }
@@ -98,6 +107,8 @@ export class CommitLog {
   private readonly batchBytes: number;
   /** True if the last batch had records of several clients. */
   private isConcurrent = false;
+  /** An urgent record has taken the last free segment. Others must not fill it, or no doubt could be resolved. */
+  private isOnLastSegment = false;
 
   constructor(private readonly options: CommitLogOptions) {
     this.next = options.nextSequence;
@@ -163,6 +174,15 @@ export class CommitLog {
     return await done;
   }
 
+  /** True if an urgent record would be written without waiting for the log to be applied. */
+  hasRoomFor(record: LogRecord): boolean {
+    const { active, freeCount } = this.options.segments;
+    if (freeCount > 0) return true;
+
+    const queuedBytes = this.urgent.reduce((sum, batch) => sum + batch.fill, 0);
+    return active !== null && active.fill + queuedBytes + recordBytesMax(record) <= active.sizeBytes;
+  }
+
   /** Records that the commit at `sequence` is settled. This is piggybacked on the next batch. */
   settle(sequence: number): void {
     if (this.failure === null) this.settles.push(sequence);
@@ -183,7 +203,10 @@ export class CommitLog {
   /** Allows segments without a record after `sequence` to be overwritten. */
   release(sequence: number): void {
     const isQuiescent = this.running === null || this.wake !== null;
-    if (this.options.segments.release(sequence, isQuiescent)) this.wake?.();
+    if (!this.options.segments.release(sequence, isQuiescent)) return;
+
+    this.fullSinceMs = null;
+    this.wake?.();
   }
 
   /** The position of the next record, for the checkpoint file. Correct only while nothing is being written. */
@@ -196,7 +219,7 @@ export class CommitLog {
     const { failure } = this;
     if (failure !== null) return Promise.resolve(failure);
     const { promise, resolve } = Promise.withResolvers<DriveError | null>();
-    this.enqueue(queue, record, { absorb, over: resolve });
+    this.enqueue(queue, record, { absorb, over: resolve, retries: true });
     return promise;
   }
 
@@ -231,7 +254,7 @@ export class CommitLog {
       const queue = this.urgent.length > 0 ? this.urgent : this.batches;
       const [batch] = queue;
       if (batch === undefined) break;
-      const room = this.failure ?? (await this.makeRoom(batch.fill, queue === this.urgent));
+      const room = this.failure ?? (await this.makeRoom(batch, queue === this.urgent));
       if (room === "wait") continue; // an urgent record may have come
       queue.shift();
       const error = room === "there" ? await this.write(batch) : room;
@@ -293,7 +316,7 @@ export class CommitLog {
     for (const { offset, images, listener } of batch.waiting)
       listener.absorb({ sequence: sequence++, segment, offset: start + offset }, images);
     this.durable = segment.lastSequence;
-    this.options.segments.prepare();
+    this.options.segments.prepare(this.options.onFull);
     return null;
   }
 
@@ -305,33 +328,44 @@ export class CommitLog {
     return taken;
   }
 
-  /** Ensures that the active segment has room for `bytes`. "wait": something has changed, so retry. */
-  private async makeRoom(bytes: number, isUrgent: boolean): Promise<"there" | "wait" | DriveError> {
-    const { segments, clock, endpoint } = this.options;
+  /** Ensures that the active segment has room for the batch. "wait": something has changed, so retry. */
+  private async makeRoom(batch: Batch, isUrgent: boolean): Promise<"there" | "wait" | DriveError> {
+    const { segments } = this.options;
     const { active } = segments;
-    const isThere = active !== null && active.fill + Math.max(bytes, ROOM_BYTES_MIN) <= active.sizeBytes;
-    if (isThere) this.fullSinceMs = null;
+    this.isOnLastSegment &&= segments.freeCount === 0;
+    const fits = active !== null && active.fill + Math.max(batch.fill, ROOM_BYTES_MIN) <= active.sizeBytes;
+    const isThere = fits && (isUrgent || !this.isOnLastSegment);
+    if (isThere && !isUrgent) this.fullSinceMs = null;
     if (isThere) return "there";
     if (segments.freeCount >= (isUrgent || (active === null && segments.isCapped) ? 1 : 2)) {
       const error = await segments.advance();
+      this.isOnLastSegment = error === 0 && isUrgent && active !== null;
       if (error === Errno.ENOSPC || error === Errno.EDQUOT) {
         await this.options.onFull?.();
         if (segments.isCapped && active !== null) return "wait"; // applying frees a segment that is there
       }
       return error === 0 ? "wait" : this.stop(error, async () => (await segments.advance()) === 0);
     }
+    return await this.waitForRoom(!isUrgent && batch.waiting.every(({ listener }) => listener.retries === true));
+  }
+
+  private async waitForRoom(mayGiveUp: boolean): Promise<"wait" | DriveError> {
+    const { clock, endpoint } = this.options;
+    this.options.expedite();
+
     this.fullSinceMs ??= clock.elapsedMs();
-    const leftMs = this.fullSinceMs + FULL_WAIT_MS - clock.elapsedMs();
-    if (leftMs <= 0) {
-      this.fullSinceMs = null;
+    const fullMs = clock.elapsedMs() - this.fullSinceMs;
+    const isOver = fullMs >= FULL_WAIT_MS;
+    const isBusy = !isOver && mayGiveUp && fullMs >= BUSY_AFTER_MS && this.options.isHeldByDoubt?.() === true;
+    if (isOver || isBusy) {
       const explanation =
         "the commit log is full and applying does not free it: is an operation waiting for a missing drive?";
-      return new DriveError("NoSpace", `${endpoint}: ${explanation}`);
+      return new DriveError("NoSpace", `${endpoint}: ${explanation}`, { isBusy });
     }
-    this.options.expedite();
+
     const { promise, resolve } = Promise.withResolvers<void>();
     this.wake = resolve;
-    const stop = clock.after(leftMs, resolve);
+    const stop = clock.after(BUSY_AFTER_MS, resolve);
     await promise;
     stop();
     this.wake = null;

@@ -13,6 +13,8 @@ import type { CommitRecord, StoredImage } from "./log-record.ts";
 import type { Entry, Image, SegmentImage } from "./overlay.ts";
 
 const PREFIX = "image-";
+/** In place of a sequence: keeps a file until the record that names it is written. */
+const UNRECORDED = Number.MAX_SAFE_INTEGER;
 const REMOVE_AT_ONCE = 32;
 /** Smaller images are as cheap to copy from the page cache. */
 const KEPT_IMAGE_BYTES_MIN = 4 * 1024;
@@ -40,10 +42,25 @@ export class LogImages {
     },
   ) {}
 
+  isTooLargeForRecord(bytes: number): boolean {
+    return bytes > this.parts.inRecordBytesMax;
+  }
+
+  /** The size of the files that durable records name, and that none of these entries needs. */
+  fileBytesWithout(entries: Iterable<Entry>): number {
+    const images = [...entries].flatMap(({ image, doubt }) => [image, doubt?.prev.image]);
+    const needed = new Set(images.flatMap((image) => (image?.kind === "file" ? [image.name] : [])));
+
+    let bytes = 0;
+    for (const [name, sequence] of this.files)
+      if (sequence !== UNRECORDED && !needed.has(name)) bytes += this.sizes.get(name) ?? 0;
+    return bytes;
+  }
+
   /** The form in which a record holds `meta`; undefined = it is too large for a record. */
   storeNow(meta: Uint8Array | SingleVersion | null): StoredImage | null | undefined {
     if (meta === null) return null;
-    if (meta.length > this.parts.inRecordBytesMax) return undefined;
+    if (this.isTooLargeForRecord(meta.length)) return undefined;
     return meta instanceof Uint8Array ? { kind: "bytes", bytes: meta } : { kind: "made", bytes: meta };
   }
 
@@ -56,7 +73,7 @@ export class LogImages {
     if (meta === null || stored !== undefined) return good(stored ?? null);
     const { disk, rng, directory, drive } = this.parts;
     const name = known?.kind === "file" ? known.name : `${PREFIX}${rng.uuid()}`;
-    this.files.set(name, Number.MAX_SAFE_INTEGER); // keeps the file until the record that names it is written
+    this.files.set(name, UNRECORDED);
     if (known?.kind === "file") return good({ kind: "file", name });
     this.sizes.set(name, meta.length);
     this.fileBytes += meta.length;
@@ -75,6 +92,11 @@ export class LogImages {
     if (stored?.kind !== "file") return;
     this.files.delete(stored.name);
     await this.remove([stored.name]);
+  }
+
+  /** For a record that the log has refused. Its files stay as long as a record up to `sequence` may name them too. */
+  disown({ image, prev }: CommitRecord, sequence: number): void {
+    for (const stored of [image, prev]) if (stored?.kind === "file") this.files.set(stored.name, sequence);
   }
 
   /** The image of a record that has been written. `at`: where the image begins in the record. */

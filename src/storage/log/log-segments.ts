@@ -29,7 +29,7 @@ export interface Segment {
 }
 
 export class LogSegments {
-  /** The drive is full: the log makes do with the files that it has. */
+  /** The drive is nearly full: the log makes do with the files that it has. */
   isCapped = false;
   /** Held while a file is made. */
   private readonly making = processLocks();
@@ -124,8 +124,11 @@ export class LogSegments {
     this.current = segment;
   }
 
-  /** Creates the next segment ahead of time, so that no record waits for it. If that fails, `advance` tries again. */
-  prepare(): void {
+  /**
+   * Creates the next segment ahead of time, so that no record waits for it. If that fails, `advance` tries again.
+   * `onFull` hears of a full drive while half of the active segment is left for deletes.
+   */
+  prepare(onFull?: () => Promise<unknown>): void {
     const { current } = this;
     if (current === null || current === this.preparedFor || current.fill < current.sizeBytes * PREPARE_FROM) return;
     this.preparedFor = current;
@@ -133,15 +136,23 @@ export class LogSegments {
       (s) => s !== current && s.sizeBytes === this.size.segmentBytes && s.lastSequence === 0,
     );
     if (isThere || this.segments.length >= this.limit) return;
-    this.preparing = this.allocate(this.segments.length + 1).then(() => {
+    this.preparing = this.allocate(this.segments.length + 1).then(async (error) => {
+      if (error === Errno.ENOSPC || error === Errno.EDQUOT) await onFull?.();
       this.preparing = null;
     });
+  }
+
+  /** The bytes that `allocate(count)` would take. */
+  missingBytes(count: number): number {
+    const { totalBytes, segmentBytes } = this.size;
+    const wanted = Math.min(count, Math.floor(totalBytes / segmentBytes));
+    return Math.max(0, wanted - this.segments.length) * segmentBytes;
   }
 
   /** Creates segments until there are `count`, or as many as the configured size allows. Returns the errno. */
   async allocate(count: number): Promise<number> {
     using _ = this.making.take("") ?? (await this.making.acquire(""));
-    while (this.segments.length < Math.min(count, Math.floor(this.size.totalBytes / this.size.segmentBytes))) {
+    while (this.missingBytes(count) > 0) {
       const error = (await this.make()) || (await this.enlarge(this.segments.at(-1) as Segment));
       if (error !== 0) return error;
     }

@@ -82,6 +82,10 @@ export class Overlay {
   private readonly root = newNode(null, "");
   /** The number of entries dropped so far. A read of the directory tree that sees it change must retry. */
   drops = 0;
+  /** The number of directories on the paths of all entries. */
+  directories = 0;
+  /** The size of the entries' images that are inside segments. */
+  imageBytes = 0;
 
   get size(): number {
     return this.nodes.size;
@@ -118,6 +122,7 @@ export class Overlay {
     if (isNewest || known === undefined) this.nodes.set(name, node);
     const before = node.entry;
     node.entry = entry;
+    this.imageBytes += bytesInSegment(entry) - bytesInSegment(before);
     if (entry.doubt !== null) this.doubtful.set(name, entry);
     else this.doubtful.delete(name);
     count(node, before === null ? null : isLive(before), isLive(entry));
@@ -129,8 +134,9 @@ export class Overlay {
     this.nodes.delete(entry.name);
     if (entry.doubt !== null) this.doubtful.delete(entry.name);
     node.entry = null;
+    this.imageBytes -= bytesInSegment(entry);
     count(node, isLive(entry), null);
-    prune(node);
+    this.prune(node);
     this.drops++;
   }
 
@@ -182,17 +188,33 @@ export class Overlay {
   }
 
   private make(key: ObjectPath): Node {
-    let node = childOf(this.root, key.bucket);
-    for (const part of key.path.split("/")) node = childOf(node, part);
+    let node = this.childOf(this.root, key.bucket);
+    for (const part of key.path.split("/")) node = this.childOf(node, part);
     return node;
+  }
+
+  private childOf(parent: Node, name: string): Node {
+    parent.children ??= new Map();
+    const known = parent.children.get(name);
+    if (known !== undefined) return known;
+
+    const child = newNode(parent, name);
+    parent.children.set(name, child);
+    this.directories++;
+    return child;
+  }
+
+  /** Removes nodes without an entry and without children. */
+  private prune(node: Node): void {
+    for (let at = node; at.parent !== null && at.entry === null && (at.children?.size ?? 0) === 0; at = at.parent) {
+      at.parent.children?.delete(at.name);
+      this.directories--;
+    }
   }
 }
 
-function childOf(parent: Node, name: string): Node {
-  parent.children ??= new Map();
-  let child = parent.children.get(name);
-  if (child === undefined) parent.children.set(name, (child = newNode(parent, name)));
-  return child;
+function bytesInSegment(entry: Entry | null): number {
+  return entry?.image?.kind === "segment" ? entry.image.sizeBytes : 0;
 }
 
 /**
@@ -207,12 +229,6 @@ function count(node: Node, before: boolean | null, after: boolean | null): void 
     above.live += live;
     above.gone += gone;
   }
-}
-
-/** Removes nodes without an entry and without children. */
-function prune(node: Node): void {
-  for (let at = node; at.parent !== null && at.entry === null && (at.children?.size ?? 0) === 0; at = at.parent)
-    at.parent.children?.delete(at.name);
 }
 
 function collect(node: Node, into: Entry[]): Entry[] {

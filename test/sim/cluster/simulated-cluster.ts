@@ -15,6 +15,7 @@ import { type AssembledStore, assembleStore } from "../../../src/node/assemble-s
 import { Maintenance } from "../../../src/node/maintenance.ts";
 import type { StoreDeps } from "../../../src/node/store-deps.ts";
 import { createLog } from "../../../src/observe/log.ts";
+import { LOG_DEFAULTS } from "../../../src/storage/commit/drive-log.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { inspectRoot, type RemoteSlot } from "../../../src/storage/slot/drive-root.ts";
@@ -31,6 +32,8 @@ import { NodeClock, SimulatedTime } from "./simulated-time.ts";
 import { TravellingDrive, TravellingNode, type Way } from "./travelling-drive.ts";
 
 const BLOCKS_BYTES_MAX = 64 * 1024 * 1024;
+/** Small, so that it is applied often. */
+const SMALL_LOG = { segmentBytes: 65_536, totalBytes: 262_144, retryMs: 0 };
 const START_LIMIT_MS = 120_000;
 /** The delay between a node's attempts to start. */
 const RETRY_MS = 1_000;
@@ -66,6 +69,10 @@ export interface ClusterShape {
   readonly logsDebug?: boolean;
   /** The drives have key indexes. A process that starts rebuilds them. */
   readonly hasIndex?: boolean;
+  /** Drives of this size, with the log and the reserve of a server. Default: they never fill up. */
+  readonly driveBytes?: number;
+  /** All drives of a node are folders of one file system. */
+  readonly sharesFileSystem?: boolean;
   /** For several clusters that share one simulated clock. */
   readonly time?: SimulatedTime;
 }
@@ -104,7 +111,13 @@ export class SimulatedNode {
     readonly number: number,
     readonly endpoints: readonly string[],
   ) {
-    this.disk = SimulatedDisk.create(cluster.codec, cluster.seed * 10 + number, endpoints);
+    const { driveBytes = Number.POSITIVE_INFINITY, sharesFileSystem = false } = cluster.shape;
+    this.disk = SimulatedDisk.create(cluster.codec, cluster.seed * 10 + number, sharesFileSystem ? [] : endpoints);
+    for (const endpoint of endpoints) {
+      const files = this.disk.fileSystem(endpoint);
+      files.totalBytes = sharesFileSystem ? driveBytes * endpoints.length : driveBytes;
+      if (sharesFileSystem) files.create([endpoint.slice(1)], true);
+    }
     this.clock = new NodeClock(cluster.time);
   }
 
@@ -187,7 +200,7 @@ export class SimulatedNode {
       absolute: (path) => path,
       owners: null,
       allowRootDrive: true,
-      commitLog: { segmentBytes: 65_536, totalBytes: 262_144, retryMs: 0 },
+      commitLog: cluster.shape.driveBytes === undefined ? SMALL_LOG : LOG_DEFAULTS,
       index:
         cluster.shape.hasIndex === true
           ? {

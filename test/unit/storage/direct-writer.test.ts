@@ -30,10 +30,17 @@ test.each([
     const path = join(folder, `${sizes.length}-${skew}`);
     const disk = { run: pool.run.bind(pool), keptFiles: new Semaphore(1) };
     if (!isKept) disk.keptFiles.tryAcquire(1);
-    const writer = await DirectWriter.create(disk, { before: step.stat(folder), path }, (errno) => {
-      expect(errno).toBe(0);
-      return good(undefined);
-    });
+    const writer = await DirectWriter.create(
+      disk,
+      { before: step.stat(folder), path },
+      {
+        outcome: (errno) => {
+          expect(errno).toBe(0);
+          return good(undefined);
+        },
+        claiming: (_, write) => write(),
+      },
+    );
     if (typeof writer === "number") throw new Error(`errno ${writer}`);
     const wanted: Uint8Array[] = [];
     for (let i = 0, written = 0; i < sizes.length; i++) {
