@@ -54,33 +54,36 @@ clean: ## removes build outputs; never data
 
 ##@ Models, simulators and fuzzers
 
+# The variables of `seedsToRun` in test/sim/seeded.ts, for one family of tests.
+seeds = SHERD_$(1)_SEED=$(SEED) SHERD_$(1)_SEEDS=$(or $(SEEDS),$(2)) SHERD_$(1)_FROM=$(FROM)
+
 model: setup ## the model of the protocol: SEEDS=n sets the number of runs (50000), FROM=n sets the first seed, SEED=n traces one run, PLANT=name plants a bug
 	@SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) PLANT='$(PLANT)' bun test/model/main.ts
 
-model-pools: setup ## the model of several pools, with moves and marks: SEEDS=n (50000), SEED=n traces one run, PLANT=name or all
-	@SEED=$(SEED) SEEDS=$(SEEDS) PLANT='$(PLANT)' bun test/model/pools/main.ts
+model-pools: setup ## the model of several pools, with moves and marks: SEEDS=n (50000), FROM=n, SEED=n traces one run, PLANT=name or all
+	@SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) PLANT='$(PLANT)' bun test/model/pools/main.ts
 
-sim: setup ## SEED=n replays one run, SEEDS=n sets the number of runs
-	@scripts/codec.sh && SHERD_SIM_SEED=$(SEED) SHERD_SIM_SEEDS=$(SEEDS) scripts/test-summary.sh test/sim
+sim: setup ## SEED=n replays one run, SEEDS=n sets the number of runs, FROM=n the first seed, TESTS=file picks tests
+	@scripts/codec.sh && LONG=1 $(call seeds,SIM) scripts/test-summary.sh $(or $(TESTS),test/sim)
 
-sim-cluster: setup ## several nodes that all write, under every fault: SEED=n, SEEDS=n (300), FAULTS=cut,kill or none, TIMES=given, MOVING=movers or operator, LAYOUT=2x1 (pools x sets; docs/cluster.md)
-	@scripts/codec.sh && SHERD_CLUSTER_SIM=all SHERD_CLUSTER_SEED=$(SEED) SHERD_CLUSTER_SEEDS=$(SEEDS) SHERD_CLUSTER_FAULTS=$(FAULTS) \
-		SHERD_CLUSTER_LAYOUT=$(LAYOUT) SHERD_CLUSTER_TIMES=$(TIMES) SHERD_CLUSTER_MOVING=$(MOVING) scripts/test-summary.sh test/sim/cluster/cluster.test.ts
+sim-cluster: setup ## several nodes that all write, under every fault: SEED=n, SEEDS=n (300), FROM=n, FAULTS=cut,kill or none, TIMES=given, MOVING=movers or operator, LAYOUT=2x1 (pools x sets; docs/cluster.md)
+	@scripts/codec.sh && LONG=1 SHERD_CLUSTER_SIM=all $(call seeds,CLUSTER) SHERD_CLUSTER_FAULTS=$(FAULTS) \
+		SHERD_CLUSTER_LAYOUT=$(LAYOUT) SHERD_CLUSTER_TIMES=$(TIMES) SHERD_CLUSTER_MOVING=$(MOVING) scripts/test-summary.sh $(or $(TESTS),test/sim/cluster/cluster.test.ts)
 
-sim-sites: setup ## two and three sites that replicate to each other, under partitions and wrong clocks: SEED=n, SEEDS=n (200)
-	@scripts/codec.sh && SHERD_SITES_SEED=$(SEED) SHERD_SITES_SEEDS=$(or $(SEEDS),200) scripts/test-summary.sh test/sim/sites
+sim-sites: setup ## two and three sites that replicate to each other, under partitions and wrong clocks: SEED=n, SEEDS=n (200), FROM=n
+	@scripts/codec.sh && LONG=1 $(call seeds,SITES,200) scripts/test-summary.sh $(or $(TESTS),test/sim/sites)
 
 sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one, PLANT=nodes those of a cluster, PLANT=sites those of replication
-	@scripts/codec.sh && PLANT='$(PLANT)' bun test/sim/planted/main.ts
+	@scripts/codec.sh && PLANT="$(PLANT)" bun test/sim/planted/main.ts
 
-crash-points: setup ## a recorded run of the storage layer, with a power cut at every step, unsynced writes lost in sampled subsets
-	@scripts/codec.sh && CRASH_STRIDE=1 scripts/test-summary.sh test/sim/crash-points.test.ts
+crash-points: setup ## a recorded run of the storage layer, with a power cut at every step, unsynced writes lost in sampled subsets: SEED=n, SEEDS=n (2), FROM=n
+	@scripts/codec.sh && LONG=1 CRASH_STRIDE=1 $(call seeds,CRASH) scripts/test-summary.sh test/sim/crash-points.test.ts
 
-fuzz: setup ## SECONDS_EACH=n bounds each target, SEED=n selects another sequence
-	@scripts/codec.sh && SHERD_FUZZ_SEED=$(SEED) SHERD_FUZZ_SECONDS=$(SECONDS_EACH) scripts/test-summary.sh test/fuzz
+fuzz: setup ## SECONDS_EACH=n bounds each target, SEED=n selects another sequence, TESTS=file picks targets
+	@scripts/codec.sh && SHERD_FUZZ_SEED=$(SEED) SHERD_FUZZ_SECONDS=$(SECONDS_EACH) scripts/test-summary.sh $(or $(TESTS),test/fuzz)
 
-fuzz-native: ## the codec's C code with sanitizers: SECONDS_EACH=n bounds each target (60), TARGETS="s2 dare" picks some
-	@SECONDS_EACH=$(SECONDS_EACH) SEED=$(SEED) TARGETS='$(TARGETS)' scripts/fuzz-native.sh
+fuzz-native: ## the codec's C code with sanitizers: SECONDS_EACH=n bounds each target (60), TARGETS="s2 dare" picks some, INPUTS=file replays a failure
+	@SECONDS_EACH=$(SECONDS_EACH) SEED=$(SEED) TARGETS='$(TARGETS)' INPUTS='$(INPUTS)' scripts/fuzz-native.sh
 
 native: ## the codec's C tests: every ISA, with sanitizers, and for arm64 under qemu
 	@scripts/codec-native.sh

@@ -3,6 +3,7 @@
 # for SECONDS_EACH,
 # from its corpus and from what earlier runs found (build/fuzz-native). An input that fails stays as build/fuzz-native/TARGET-failed-….
 #   SECONDS_EACH=60    TARGETS="s2 dare"    SEED=1    0 seconds: only the inputs that are there
+#   INPUTS="FILE…"     runs only these, once: it replays a failure
 #   CORPUS=keep        afterwards the corpus is the smallest inputs that reach what all of them reach, and those that have a name with
 #                      a hyphen: what once failed
 # The targets have the entry point of libFuzzer, but clang 14 refuses the codec: it wants a constant where reed-solomon-kernels.c has an
@@ -34,7 +35,10 @@ for source in "$sources"/*-fuzz.c; do
   echo "fuzz-native: $target"
   found=$work/$target corpus=test/codec-native/corpus/$target
   mkdir -p "$found"
-  if TMPDIR=$PWD/$work/tmp "$work/$target-fuzz" --seconds "${SECONDS_EACH:-60}" --seed "${SEED:-1}" --keep "$found" "$corpus" "$found"; then
+  set -- --seconds "${SECONDS_EACH:-60}" --seed "${SEED:-1}" --keep "$found" "$corpus" "$found"
+  # shellcheck disable=SC2086
+  [ -z "${INPUTS:-}" ] || set -- $INPUTS
+  if TMPDIR=$PWD/$work/tmp "$work/$target-fuzz" "$@"; then
     passed=$((passed + 1))
   else
     failed=$((failed + 1))

@@ -40,6 +40,8 @@ export const FIRST_SEED = {
   twoSets: 5_000_001,
   patches: 6_000_001,
 } as const;
+/** The ranges of FIRST_SEED repeat after so many seeds, so that none of them runs out of fresh ones. */
+export const SEED_CYCLE = 10_000_000;
 /** Writes whose outcome is not known. With more, the search for an order can take minutes. */
 const OPEN_WRITES_MAX = 5;
 
@@ -220,12 +222,13 @@ function* then(steps: Steps<void>, next: () => void): Steps<void> {
 }
 
 export function runModel(seed: number, plant: Plant | null = null, isTraced = false): Verdict {
-  const hasPatchBatches = seed >= FIRST_SEED.patches;
-  if (seed >= FIRST_SEED.twoSets && !hasPatchBatches) return { ...runTwoSets(seed, plant, isTraced), history: [] };
-  const hasBatches = hasPatchBatches || (seed >= FIRST_SEED.batches && seed < FIRST_SEED.spare);
-  const hasOtherPools = seed >= FIRST_SEED.batches ? seed % 4 === 0 : seed >= FIRST_SEED.pools;
-  const hasGivenTimes = hasPatchBatches ? seed % 7 === 0 : seed >= FIRST_SEED.times;
-  const shapes = seed < FIRST_SEED.spare || (seed >= FIRST_SEED.times && seed % 5 < 3) ? SHAPES : SPARE_SHAPES;
+  const place = seed % SEED_CYCLE;
+  const hasPatchBatches = place >= FIRST_SEED.patches;
+  if (place >= FIRST_SEED.twoSets && !hasPatchBatches) return { ...runTwoSets(seed, plant, isTraced), history: [] };
+  const hasBatches = hasPatchBatches || (place >= FIRST_SEED.batches && place < FIRST_SEED.spare);
+  const hasOtherPools = place >= FIRST_SEED.batches ? seed % 4 === 0 : place >= FIRST_SEED.pools;
+  const hasGivenTimes = hasPatchBatches ? seed % 7 === 0 : place >= FIRST_SEED.times;
+  const shapes = place < FIRST_SEED.spare || (place >= FIRST_SEED.times && seed % 5 < 3) ? SHAPES : SPARE_SHAPES;
   const features = { hasOtherPools, hasBatches, hasPatchBatches, hasGivenTimes };
   const shape = { ...(shapes[seed % shapes.length] as Shape), ...features };
   const world = new World(seed, shape, plant, isTraced);

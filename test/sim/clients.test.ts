@@ -14,7 +14,7 @@ import { DriveError } from "../../src/storage/drive/drive.ts";
 import { Errno, Op } from "../../src/sys/disk.ts";
 import type { Rng } from "../../src/sys/rng.ts";
 import { describeHistory, isLinearizable, type Operation } from "./linearizable.ts";
-import { HastyClock, type SimulatedClock, seededRng } from "./seeded.ts";
+import { HastyClock, type SimulatedClock, seededRng, seedsToRun } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import {
   doubtsOn,
@@ -317,9 +317,7 @@ test.each([
 ])(
   "the history of a key, read %s, is linearizable under drive faults and power loss",
   async (_, hasCache) => {
-    const only = Number(process.env["SHERD_SIM_SEED"] ?? "");
-    const count = Number(process.env["SHERD_SIM_SEEDS"] ?? "") || SEEDS_DEFAULT;
-    const seeds = only > 0 ? [only] : [...Array.from({ length: count }, (__, i) => i + 1), ...SEEDS_FOUND];
+    const seeds = seedsToRun("SIM", SEEDS_DEFAULT, SEEDS_FOUND);
     const problems: string[] = [];
     for (const seed of seeds) {
       const found = await runSeed(seed, hasCache).catch((error: unknown) => [

@@ -9,7 +9,7 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
 import { Op } from "../../src/sys/disk.ts";
-import { SimulatedClock, seededRng } from "./seeded.ts";
+import { SimulatedClock, seededRng, seedsToRun } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import type { CrashOrder } from "./simulated-files.ts";
 import { DRIVES, deleteKey, getBytes, putBytes, type SimulatedStore, simulatedStore } from "./simulated-store.ts";
@@ -105,8 +105,8 @@ async function evaluate({ step, allowed, images }: Point, seed: number): Promise
   }
 }
 
-test.each([1, 2])(
-  "what was acknowledged survives a cut before every step of a recorded run, number %p",
+test.each(seedsToRun("CRASH", 2))(
+  "what was acknowledged survives a cut before every step of a recorded run, seed %p",
   async (seed) => {
     let points = 0;
     for (let pass = 0; pass < PASSES; pass++) {

@@ -13,14 +13,13 @@ import type { ObjectContext } from "../../../src/object/context/context.ts";
 import { ObjectError } from "../../../src/object/context/errors.ts";
 import { VersionWrite } from "../../../src/object/write-version.ts";
 import { hasOrder } from "../linearizable.ts";
+import { seedsToRun } from "../seeded.ts";
 import { listRequest, NO_SIGNAL } from "../simulated-store.ts";
 import { type FaultName, Trouble } from "./faults.ts";
 import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec();
 const FOUR = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 4096, hasMaintenance: false } as const;
-const SEEDS = Number(process.env["SHERD_CLUSTER_SEEDS"] ?? "");
-const SEEDS_USUAL = [1, 2, 3, 4, 5, 6, 7, 8];
 const FAULTS: readonly FaultName[] = ["reset", "cut", "deaf", "alone", "freeze", "kill", "clock", "slow"];
 const RUN_MS_MAX = 3_600_000;
 const name = "raced";
@@ -147,8 +146,7 @@ function wordsOf({ start, end, node, kind, key, outcome, seen }: Operation): str
 }
 
 test("a bucket that several nodes create, remove and fill concurrently is linearizable", async () => {
-  const seeds = SEEDS > 0 ? Array.from({ length: SEEDS }, (_, i) => i + 1) : SEEDS_USUAL;
-  for (const seed of seeds) expect(await race(seed)).toBe("");
+  for (const seed of seedsToRun("CLUSTER", 8)) expect(await race(seed)).toBe("");
 });
 
 /** A bucket that exists. Node 1 begins `first`, and node 2 does `between` when node 1 has made its first `step`. */

@@ -7,6 +7,7 @@
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
+import { seedsToRun } from "../seeded.ts";
 import { type Layout, type RunPlan, runCluster } from "./cluster-run.ts";
 import { FAULT_NAMES, type FaultName } from "./faults.ts";
 import { KeyClients } from "./key-clients.ts";
@@ -46,15 +47,14 @@ const LAYOUTS: readonly Layout[] = [
 ];
 
 if (env("SIM") === "all") {
-  const only = Number(env("SEED"));
-  const count = Number(env("SEEDS")) || SEEDS_DEFAULT;
+  const allSeeds = seedsToRun("CLUSTER", SEEDS_DEFAULT);
   const isChosen = (name: string): boolean => env("LAYOUT") === "" || env("LAYOUT") === name;
 
   for (const layout of [undefined, ...LAYOUTS]) {
     const name = `${layout?.pools ?? 1}x${layout?.sets ?? 1}`;
     if (!isChosen(name)) continue;
     const share = layout === undefined || env("LAYOUT") !== "" ? 1 : LAYOUTS.length;
-    const seeds = only > 0 ? [only] : upTo(Math.ceil(count / share));
+    const seeds = allSeeds.slice(0, Math.ceil(allSeeds.length / share));
     const where = { givesTimes: env("TIMES") === "given", ...(layout === undefined ? {} : { layout }) };
 
     for (const moving of (layout?.pools ?? 1) > 1 ? (["movers", "operator"] as const) : []) {

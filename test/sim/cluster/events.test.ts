@@ -17,12 +17,11 @@ import { createLog } from "../../../src/observe/log.ts";
 import type { ConfigStore } from "../../../src/settings/config-store.ts";
 import { type Message, MessageRejected } from "../../../src/sys/targets/connection.ts";
 import { notificationRule } from "../../s3/webhook-receiver.ts";
-import { seededRng } from "../seeded.ts";
+import { seededRng, seedsToRun } from "../seeded.ts";
 import { type ClusterShape, type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec({ isa: -1 });
 const SHAPE = { nodes: 4, drivesEach: 1, parity: 2, inlineBytesMax: 128 * 1024, hasMaintenance: false };
-const SEEDS = Number(process.env["SHERD_SIM_SEEDS"] || 4);
 const BUCKET = "logs";
 const SIGNAL = new AbortController().signal;
 const EXPIRE_ALL =
@@ -121,7 +120,7 @@ function refuse(): never {
   throw new Error("connection refused");
 }
 
-test.each(Array.from({ length: SEEDS }, (_, i) => i + 1))(
+test.each(seedsToRun("SIM", 4))(
   "seed %i: every acknowledged write has its event, although nodes crash, one for good, and the target fails",
   async (seed) => {
     const world = await World.start(seed, seed % 2 === 0 ? { drivesEach: 2, pools: 2 } : {});

@@ -1,6 +1,6 @@
 /**
  * `make sim-planted`: each bug of plants.ts must be caught within ten minutes, by a test that passes without the bug on
- * the same seeds. PLANT=name tries one, PLANT=nodes those of cluster-plants.ts.
+ * the same seeds. PLANT=name tries one, PLANT=nodes those of cluster-plants.ts, PLANT=file those of one test file.
  */
 import { PLANTS } from "./plants.ts";
 import { runPlant, runSound } from "./run-plant.ts";
@@ -10,7 +10,7 @@ const SEEDS = 1_200;
 const TIMEOUT_MS = 590_000;
 
 const only = process.env["PLANT"] ?? "";
-const chosen = PLANTS.filter(({ name }) => only === "" || name === only || name.startsWith(`${only}: `));
+const chosen = PLANTS.filter(({ name, by }) => ["", name, by].includes(only) || name.startsWith(`${only}: `));
 if (chosen.length === 0) throw new Error(`there is no plant ${only}`);
 let wrong = 0;
 /** For each test, its result without a planted bug. */
