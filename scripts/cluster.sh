@@ -5,15 +5,22 @@ set -u
 cd "$(dirname "$0")/.."
 PATH=$PATH:/usr/sbin:/sbin
 
+mkdir -p build
+logs=${CLUSTER_LOGS:-$(mktemp -d build/cluster-output.XXXXXX)}
+trap 'rm -rf "$logs"' EXIT
+
+# The full run begins with the long forms of `make test`. They mount loop devices, which the namespace below forbids.
+if [ $# = 0 ] && [ -z "${SHORT:-}${OWN_NETWORK:-}" ]; then
+  # shellcheck disable=SC2046
+  LONG=1 scripts/test-summary.sh $(grep -rl --include='*.test.ts' IS_LONG test/process test/s3 test/security) |
+    tee "$logs/long-forms"
+fi
+
 # Where it is possible, everything runs in a network namespace of its own, in which partitions are made.
 probe='command -v nsenter && ip link add hub type bridge && ip link add to1 type veth && nft add table ip cut'
 if [ -z "${OWN_NETWORK:-}" ] && unshare --map-root-user --net sh -c "$probe" > /dev/null 2>&1; then
-  OWN_NETWORK=1 exec unshare --map-root-user --net sh -c 'ip link set lo up && exec scripts/cluster.sh "$@"' sh "$@"
+  OWN_NETWORK=1 CLUSTER_LOGS=$logs exec unshare --map-root-user --net sh -c 'ip link set lo up && exec scripts/cluster.sh "$@"' sh "$@"
 fi
-
-mkdir -p build
-logs=$(mktemp -d build/cluster-output.XXXXXX)
-trap 'rm -rf "$logs"' EXIT
 
 # lane NAME…: one trial after the other.
 lane() {
