@@ -15,6 +15,7 @@ import { KeyMemory } from "../drive/key-memory.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { GroupSync } from "../files/group-sync.ts";
+import { SpaceLedger } from "../files/space-ledger.ts";
 import { BucketGate } from "../log/bucket-gate.ts";
 import { type CheckpointNote, NoteFile } from "../log/checkpoint-note.ts";
 import { CommitLog } from "../log/commit-log.ts";
@@ -23,7 +24,7 @@ import { LogImages } from "../log/log-images.ts";
 import { type LogEnd, readLog } from "../log/log-replay.ts";
 import { LogSegments, type LogSize } from "../log/log-segments.ts";
 import { Overlay } from "../log/overlay.ts";
-import { SpaceReserve, type SpaceReserveDeps } from "../space/space-reserve.ts";
+import { SpaceReserve } from "../space/space-reserve.ts";
 import { logSizeFor } from "../space/space-rule.ts";
 import { ApplyLog } from "./apply-log.ts";
 import type { CommitSink } from "./commit-sink.ts";
@@ -56,6 +57,7 @@ export interface DriveLogOptions {
   readonly rng: Rng;
   readonly clock: Clock;
   readonly groupSync: GroupSync;
+  readonly ledger?: SpaceLedger | undefined;
   readonly size: LogOptions;
   /** Steps around each write. They fail with ESTALE if another process owns the drive (`drive-owners.ts`). */
   readonly guard: readonly Step[];
@@ -86,18 +88,7 @@ export class DriveLog {
     this.images = images;
     const { retryMs = LOG_RETRY_MS, keysMax = Number.POSITIVE_INFINITY } = options.size;
     this.health = new LogHealth({ endpoint: files.endpoint, clock, retryMs, warn });
-    const reserveDeps: SpaceReserveDeps = {
-      files,
-      segments,
-      overlay,
-      images,
-      clock,
-      warn,
-      onTight: () => this.apply.applySoon(),
-      isStuck: () => this.apply.full !== null,
-      drain: () => this.drain(),
-    };
-    const reserve = options.size.reservesSpace ? new SpaceReserve(reserveDeps) : null;
+    const reserve = options.size.reservesSpace ? this.newReserve() : null;
     this.reserve = reserve;
     const log = new CommitLog({
       disk,
@@ -147,6 +138,23 @@ export class DriveLog {
       groupSync,
       changes,
       onCommit: () => this.apply.touched(),
+    });
+  }
+
+  private newReserve(): SpaceReserve {
+    const { files, ledger = new SpaceLedger(), clock, warn } = this.options;
+    const { segments, overlay, images } = this.at;
+    return new SpaceReserve({
+      files,
+      ledger,
+      segments,
+      overlay,
+      images,
+      clock,
+      warn,
+      onTight: () => this.apply.applySoon(),
+      isStuck: () => this.apply.full !== null,
+      drain: () => this.drain(),
     });
   }
 

@@ -208,7 +208,11 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const isRecorded = (): boolean => this.parts.overlay.get(name)?.stamp === stamp;
     if (!isRecorded()) return error;
     await this.restoreLocked(key, name, stamp, stamp);
-    return isRecorded() ? error : new DriveError(error.code, error.message, { ...error.detail, isRolledBack: true });
+    if (isRecorded()) return error;
+
+    // As an I/O error, a lack of space would take the drive offline, for deletes too.
+    const code = error.detail["errno"] === Errno.ENOSPC ? "NoSpace" : error.code;
+    return new DriveError(code, error.message, { ...error.detail, isRolledBack: true });
   }
 
   private damaged(key: ObjectPath): DriveError {

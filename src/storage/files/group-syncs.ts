@@ -1,12 +1,14 @@
-/** GroupSyncs: one GroupSync for each file system that drives are on. */
+/** GroupSyncs: one GroupSync and one SpaceLedger for each file system that drives are on. */
 import type { Clock } from "../../sys/clock.ts";
 import type { DriveDisk, SharedDisk } from "../../sys/disk.ts";
 import { GroupSync } from "./group-sync.ts";
+import { SpaceLedger } from "./space-ledger.ts";
 import { whileResponsive } from "./while-responsive.ts";
 
 /** Finds the GroupSync of a file system by its device number. */
 export class GroupSyncs {
   private readonly byDevice = new Map<number, { readonly groupSync: GroupSync; readonly disk: DriveDisk }>();
+  private readonly ledgers = new Map<number, SpaceLedger>();
   constructor(private readonly disk: SharedDisk) {}
   of(device: number, path: string): GroupSync {
     for (const [other, { groupSync }] of this.byDevice) if (other !== device) groupSync.removePath(path);
@@ -17,6 +19,11 @@ export class GroupSyncs {
     const groupSync = new GroupSync(disk, path);
     this.byDevice.set(device, { groupSync, disk });
     return groupSync;
+  }
+  ledgerOf(device: number): SpaceLedger {
+    const ledger = this.ledgers.get(device) ?? new SpaceLedger();
+    this.ledgers.set(device, ledger);
+    return ledger;
   }
   all(): readonly GroupSync[] {
     return [...this.byDevice.values()].map(({ groupSync }) => groupSync);

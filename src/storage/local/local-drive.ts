@@ -40,6 +40,7 @@ import type { BucketUsage } from "../drive/usage.ts";
 import { DriveFiles } from "../files/drive-files.ts";
 import { readFrameStep } from "../files/frame-steps.ts";
 import type { GroupSync } from "../files/group-sync.ts";
+import type { SpaceLedger } from "../files/space-ledger.ts";
 import { DriveIndex, type IndexOptions } from "../index/drive-index.ts";
 import type { Tree } from "../index/index-build.ts";
 import { BucketOrder } from "./bucket-order.ts";
@@ -58,6 +59,8 @@ export interface LocalDriveOptions {
   readonly clock: Clock;
   /** Shared by all drives on the same file system. */
   readonly groupSync: GroupSync;
+  /** Shared likewise. Default: the drive has its file system to itself. */
+  readonly ledger?: SpaceLedger;
   readonly log?: LogOptions;
   /** Steps around each write of the commit log. They fail with ESTALE if another process owns the drive. */
   readonly guard?: readonly Step[];
@@ -155,6 +158,7 @@ export class LocalDrive implements Drive {
       groupSync,
       warn,
       size,
+      ledger: options.ledger,
       guard: options.guard ?? [],
       changes: options.changes ?? index,
     });

@@ -31,8 +31,8 @@ const GATHERED = 32;
 /** A log that stays full this long refuses the record with "NoSpace". */
 const FULL_WAIT_MS = 10_000;
 /**
- * How long a commit waits for space that commits in doubt hold. Those may be waiting on another drive for the space that
- * this one holds there, so it must give up. Its error has `isBusy`, and the writer retries.
+ * How long a commit waits for space that commits in doubt hold. Those may be waiting on another drive for the space
+ * that this one holds there, so it must give up. Its error has `isBusy`, and the writer retries.
  */
 export const BUSY_AFTER_MS = 200;
 

@@ -185,6 +185,7 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
     rng,
     clock,
     groupSync: syncs.of(root.device, root.path),
+    ledger: syncs.ledgerOf(root.device),
     index: index ?? null,
     ...(commitLog === undefined ? {} : { log: commitLog }),
     warn,

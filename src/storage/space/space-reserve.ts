@@ -8,13 +8,13 @@ import { processLocks } from "../../core/process-locks.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { DriveError, type DriveOutcome, type DriveSpace, type ObjectPath } from "../drive/drive.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
+import type { Amount, LedgerDrive, SpaceLedger } from "../files/space-ledger.ts";
 import { BUSY_AFTER_MS } from "../log/commit-log.ts";
 import type { LogImages } from "../log/log-images.ts";
 import type { LogSegments } from "../log/log-segments.ts";
 import type { Overlay } from "../log/overlay.ts";
 import { Ballast } from "./ballast.ts";
 import { OversizedKeys } from "./oversized-keys.ts";
-import { SpaceLedger } from "./space-ledger.ts";
 import {
   backlogBytes,
   ballastBytesFor,
@@ -43,6 +43,7 @@ const BUSY_POLL_MS = 10;
 
 export interface SpaceReserveDeps {
   readonly files: DriveFiles;
+  readonly ledger: SpaceLedger;
   readonly segments: LogSegments;
   readonly overlay: Overlay;
   readonly images: LogImages;
@@ -56,20 +57,20 @@ export interface SpaceReserveDeps {
   readonly drain: () => Promise<unknown>;
 }
 
-export class SpaceReserve {
+export class SpaceReserve implements LedgerDrive {
   /** True while a change of a large key waits for the images of earlier ones to be freed. */
   isWaitingForImages = false;
   private isFull = false;
   private isOpen = false;
   /** The size that the ballast should have. */
-  private ballastBytes = 0;
+  private ballastBytes = ballastBytesFor(0);
   private overdraftBytes = 0;
   private measuredMs = 0;
   private largeClaimMs = 0;
   private polling: Promise<void> | null = null;
   private nextMeasurement: Promise<void> | null = null;
   private draining: Promise<unknown> | null = null;
-  private readonly ledger = new SpaceLedger();
+  private readonly ledger: SpaceLedger;
   private readonly ballast: Ballast;
   private readonly oversized: OversizedKeys;
   private readonly noSpace: DriveError;
@@ -81,24 +82,37 @@ export class SpaceReserve {
     const { endpoint } = deps.files;
     const explanation = `${endpoint}: the drive is full, and rejects new data until there is space. Deletes and reads continue`;
     this.noSpace = new DriveError("NoSpace", explanation, { endpoint });
+    this.ledger = deps.ledger;
     this.ballast = new Ballast(deps.files);
     this.oversized = new OversizedKeys(deps.files);
   }
 
-  /** Called once the log is writable. Until then, every claim is granted. */
+  /** Called once the log is writable. */
   async open(): Promise<void> {
     await this.ballast.open();
     await this.oversized.open();
     this.isOpen = true;
+    this.ledger.drives.add(this);
     await this.measure();
   }
 
   async close(): Promise<void> {
     this.isOpen = false;
+    this.ledger.drives.delete(this);
     using _ = await this.ballastLock.acquire("");
   }
 
   // ---- state
+
+  get backlog(): Amount {
+    const { overlay, images } = this.deps;
+    return { bytes: backlogBytes(overlay, images.fileBytes), inodes: overlay.directories + overlay.size };
+  }
+
+  /** The drives on this file system. Each is taken to need the same reserve. */
+  private get drives(): number {
+    return Math.max(1, this.ledger.drives.size);
+  }
 
   /** Every commit must claim its space. */
   get isLow(): boolean {
@@ -118,7 +132,7 @@ export class SpaceReserve {
   /** The backlog of the log as a fraction of what the ballast would cover if another program filled the drive. */
   get backlogFraction(): number {
     const { overlay, images } = this.deps;
-    const surplusBytes = Math.max(0, this.ledger.freeBytes - LOW_BYTES);
+    const surplusBytes = Math.max(0, this.ledger.freeBytes - LOW_BYTES) / this.drives;
     const allowedBytes = BACKLOG_BALLAST_SHARE * this.ballastBytes + BACKLOG_SURPLUS_SHARE * surplusBytes;
     return backlogBytes(overlay, images.fileBytes) / allowedBytes;
   }
@@ -129,7 +143,8 @@ export class SpaceReserve {
     const space = await this.deps.files.space();
     if (!space.ok || !this.isLow) return space;
 
-    const freeBytes = this.isFull ? 0 : Math.max(0, space.value.freeBytes - this.reservedFrom("data"));
+    const reservedBytes = Math.max(0, this.reservedFrom("data"));
+    const freeBytes = this.isFull ? 0 : Math.max(0, space.value.freeBytes - reservedBytes);
     return good({ ...space.value, freeBytes, usedBytes: space.value.totalBytes - freeBytes });
   }
 
@@ -144,7 +159,7 @@ export class SpaceReserve {
   private reservedFrom(purpose: Purpose): number {
     const leftBytes = bytesToLeave(purpose, this.ballastBytes, this.oversized.largestBytes);
     const segmentBytes = purpose === "data" ? this.deps.segments.missingBytes(SEGMENTS_KEPT) : 0;
-    return leftBytes + segmentBytes - this.ballast.heldBytes;
+    return this.drives * (leftBytes + segmentBytes - this.ballast.heldBytes);
   }
 
   private roomFor(purpose: Purpose): number {
@@ -301,21 +316,15 @@ export class SpaceReserve {
   }
 
   private async updateLedger(): Promise<void> {
-    const { files, overlay, images } = this.deps;
-    const bytes = backlogBytes(overlay, images.fileBytes);
-    this.ledger.beginMeasurement({ bytes, inodes: overlay.directories + overlay.size });
-
-    const space = await files.space();
-    if (!space.ok || space.value.totalBytes === 0) return;
-    this.ledger.endMeasurement(space.value);
-    this.ballastBytes = ballastBytesFor(space.value.totalBytes);
+    const totalBytes = await this.ledger.measure(() => this.deps.files.space());
+    if (totalBytes > 0) this.ballastBytes = ballastBytesFor(totalBytes);
   }
 
   /** Allocates the missing segments and ballast, as far as that leaves what a removal needs. */
   private async replenish(): Promise<void> {
     const { segments } = this.deps;
     const { ledger, ballast } = this;
-    const leftBytes = bytesToLeave("metadata", this.ballastBytes, this.oversized.largestBytes);
+    const leftBytes = this.drives * bytesToLeave("metadata", this.ballastBytes, this.oversized.largestBytes);
     const fits = (bytes: number): boolean =>
       bytes > 0 && ledger.freeBytes - bytes >= leftBytes && ledger.freeInodes >= FREE_INODES_MIN;
 

@@ -67,8 +67,8 @@ async function expectRecovery(store: FillingStore): Promise<void> {
   expect(store.cluster.log.filter((line) => line.includes("rejects writes"))).toEqual([]);
 }
 
-test("the store's own writes never meet ENOSPC, however many are in flight", async () => {
-  const store = await FillingStore.start(1);
+test.each(["one node", "folders of one file system"] as const)("%s: 64 writers never meet ENOSPC", async (shape) => {
+  const store = await FillingStore.start(1, SHAPES[shape]);
   await store.fill({ sizes: [200_000, 3 * MIB], versionsPerKey: 1 }, WRITERS);
 
   expect(store.fileSystems.map(({ refusals }) => refusals)).toEqual([0, 0, 0, 0]);
@@ -139,6 +139,16 @@ test("a write that stays in doubt does not keep the images of later deletes", as
 
   await store.run(store.removeSome(Number.POSITIVE_INFINITY, 1));
   expect(await store.run(doubtsOn(store.drives))).toHaveLength(4);
+});
+
+test("shards that cannot be moved for lack of space do not take their drive offline", async () => {
+  const store = await FillingStore.start(1);
+  const { disk, endpoints } = store.cluster.node(1);
+  const lifts = endpoints.map((drive) => disk.fail({ prefix: `${drive}/bucket`, effect: Errno.ENOSPC }));
+
+  await store.fill({ sizes: [300_000], versionsPerKey: 1 }, 16);
+  for (const lift of lifts) lift();
+  await expectRecovery(store);
 });
 
 test("a checkpoint without space is repeated, as a copy-on-write file system needs", async () => {

@@ -1,0 +1,64 @@
+/**
+ * SpaceLedger: a lower bound of a file system's free space between two measurements. It subtracts what statvfs cannot
+ * know yet: the backlog of each drive's log, and the claims of writes in flight. Sizes are in bytes.
+ */
+import type { DriveOutcome, DriveSpace } from "../drive/drive.ts";
+
+/** What one claim may create: a staging directory, a shard file, the key's directory and its xl.meta. */
+const INODES_PER_CLAIM = 4;
+
+export interface Amount {
+  bytes: number;
+  inodes: number;
+}
+
+export interface LedgerDrive {
+  /** What applying its log can take at most. */
+  readonly backlog: Amount;
+}
+
+export class SpaceLedger {
+  /** The open drives of this process that are on the file system. */
+  readonly drives = new Set<LedgerDrive>();
+  /** Infinite if the file system reports no size. Negative if another program took what the logs need. */
+  freeBytes = Number.POSITIVE_INFINITY;
+  freeInodes = Number.POSITIVE_INFINITY;
+  /** True if `freeBytes` includes estimates, so that it may rise when those writes have ended. */
+  hasPendingWrites = false;
+  private readonly inFlight: Amount = { bytes: 0, inodes: 0 };
+  /** For each measurement in progress, what it may miss. */
+  private readonly unseen = new Set<Amount>();
+
+  /** Dispose of the claim when its bytes are on the drive, or in the backlog. Only a measurement returns them. */
+  claim(bytes: number): Disposable {
+    this.freeBytes -= bytes;
+    this.freeInodes -= INODES_PER_CLAIM;
+    this.hasPendingWrites = true;
+    for (const unseen of this.unseen) add(unseen, bytes, INODES_PER_CLAIM);
+
+    add(this.inFlight, bytes, INODES_PER_CLAIM);
+    return { [Symbol.dispose]: () => add(this.inFlight, -bytes, -INODES_PER_CLAIM) };
+  }
+
+  /** Returns the size of the file system; 0 = it is unknown, and nothing has changed. */
+  async measure(statvfs: () => Promise<DriveOutcome<DriveSpace>>): Promise<number> {
+    // Counted first: a write that ends between statvfs and its result would otherwise be in neither.
+    const unseen = { ...this.inFlight };
+    for (const { backlog } of this.drives) add(unseen, backlog.bytes, backlog.inodes);
+
+    this.unseen.add(unseen);
+    const space = await statvfs();
+    this.unseen.delete(unseen);
+    if (!space.ok || space.value.totalBytes === 0) return 0;
+
+    this.freeBytes = space.value.freeBytes - unseen.bytes;
+    if (space.value.totalInodes > 0) this.freeInodes = space.value.freeInodes - unseen.inodes;
+    this.hasPendingWrites = unseen.bytes > 0;
+    return space.value.totalBytes;
+  }
+}
+
+function add(sum: Amount, bytes: number, inodes: number): void {
+  sum.bytes += bytes;
+  sum.inodes += inodes;
+}
