@@ -13,6 +13,7 @@ import { healKey } from "../../src/erasure/repair/heal-version.ts";
 import { DriveError } from "../../src/storage/drive/drive.ts";
 import { Errno, Op } from "../../src/sys/disk.ts";
 import type { Rng } from "../../src/sys/rng.ts";
+import { IS_DEEP } from "./depth.ts";
 import { describeHistory, isLinearizable, type Operation } from "./linearizable.ts";
 import { HastyClock, type SimulatedClock, seededRng, seedsToRun } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
@@ -28,7 +29,7 @@ import {
 import { beginUpload, completeUpload, sendPart } from "./upload-steps.ts";
 
 const codec = loadCodec();
-const SEEDS_DEFAULT = 120;
+const SEEDS_DEFAULT = IS_DEEP ? 120 : 10;
 /** Seeds that once found a bug: docs/protocol.md. */
 const SEEDS_FOUND = [743, 1151, 1485, 2603, 3638, 3856, 3996, 5439, 5686, 6516, 6897, 7102];
 const KEYS = ["a/k", "b"] as const;

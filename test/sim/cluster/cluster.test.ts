@@ -7,6 +7,7 @@
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
+import { IS_DEEP } from "../depth.ts";
 import { seedsToRun } from "../seeded.ts";
 import { type Layout, type RunPlan, runCluster } from "./cluster-run.ts";
 import { FAULT_NAMES, type FaultName } from "./faults.ts";
@@ -86,15 +87,17 @@ if (env("SIM") === "all") {
   }
 } else {
   test("competing writes of one key are linearizable, in whatever order their calls arrive", async () => {
-    expect(await firstFailure(upTo(12), RIVALS)).toBe("");
+    expect(await firstFailure(upTo(IS_DEEP ? 12 : 3), RIVALS)).toBe("");
   });
 
   test("without faults every operation succeeds, and is linearizable", async () => {
-    expect(await firstFailure(upTo(4), { faults: [], clients: 3, operationsEach: 8, isCalm: true })).toBe("");
+    expect(await firstFailure(upTo(IS_DEEP ? 4 : 1), { faults: [], clients: 3, operationsEach: 8, isCalm: true })).toBe(
+      "",
+    );
   });
 
   test("under every fault: linearizable, and afterwards the drives are identical", async () => {
-    expect(await firstFailure(upTo(8), { faults: FAULT_NAMES, clients: 5, operationsEach: 14 })).toBe("");
+    expect(await firstFailure(upTo(IS_DEEP ? 8 : 2), { faults: FAULT_NAMES, clients: 5, operationsEach: 14 })).toBe("");
   });
 
   test("a write that a resolver settled because of a replaced drive is acknowledged only with a spare", async () => {
@@ -112,14 +115,14 @@ if (env("SIM") === "all") {
   });
 
   test("versions that are given their times, and tombstones, are linearizable too", async () => {
-    expect(await firstFailure(upTo(3), { ...RIVALS, givesTimes: true })).toBe("");
+    expect(await firstFailure(upTo(IS_DEEP ? 3 : 1), { ...RIVALS, givesTimes: true })).toBe("");
     const plan = { faults: FAULT_NAMES, clients: 5, operationsEach: 10, givesTimes: true };
     expect(await firstFailure([2], plan)).toBe("");
     expect(await firstFailure([1], { ...plan, layout: { pools: 2, sets: 1 } })).toBe("");
   });
 
   test("changes of the metadata of two versions in one commit are linearizable", async () => {
-    expect(await firstFailure(upTo(4), { ...RIVALS, patchesTwo: true })).toBe("");
+    expect(await firstFailure(upTo(IS_DEEP ? 4 : 1), { ...RIVALS, patchesTwo: true })).toBe("");
     const plan = { faults: FAULT_NAMES, clients: 4, operationsEach: 10, patchesTwo: true };
     expect(await firstFailure([1], { ...plan, layout: { pools: 2, sets: 1 } })).toBe("");
   });

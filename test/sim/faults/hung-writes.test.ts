@@ -9,6 +9,7 @@ import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import type { Committed, HintSink } from "../../../src/erasure/set/damage.ts";
 import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
 import { Errno, Op } from "../../../src/sys/disk.ts";
+import { IS_DEEP } from "../depth.ts";
 import { type SimulatedClock, timed } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import { DRIVES, getBytes, guardedStore, putBytes, type SimulatedStore } from "../simulated-store.ts";
@@ -20,7 +21,7 @@ const A_MOMENT_MS = WAIT_MS.transfer * 1.25;
 /** The time of an operation without data: the rounds of a commit, and reads. */
 const AT_ONCE_MS = 2 * WAIT_MS.commit + 3 * WAIT_MS.read;
 const LARGE = Buffer.alloc(3_500_000, "some blocks ");
-const SEEDS = 8;
+const SEEDS = IS_DEEP ? 8 : 2;
 
 interface Hung extends SimulatedStore {
   readonly disk: SimulatedDisk;
@@ -116,7 +117,7 @@ test("bodies that have waited for memory do not give it to a drive that hangs me
 
 test("a drive that hangs in the middle of a body is left out of it", async () => {
   for (const op of [Op.append, Op.flush, Op.open]) {
-    for (let seed = 1; seed <= 4; seed++) {
+    for (let seed = 1; seed <= SEEDS / 2; seed++) {
       const store = await hung(seed + 20);
       const { pools, clock, disk, position, hinted } = store;
       let steps = 0;

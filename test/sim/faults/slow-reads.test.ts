@@ -13,6 +13,7 @@ import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
 import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { realClock } from "../../../src/sys/clock.ts";
 import { Op } from "../../../src/sys/disk.ts";
+import { IS_DEEP } from "../depth.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { SimulatedClock, seededRng, timed } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
@@ -33,6 +34,7 @@ import {
 const codec = loadCodec();
 const DEADLINE_MS = 30_000;
 const ONCE_MS = WAIT_MS.read * 1.25 + 15;
+const SEEDS = IS_DEEP ? 8 : 4;
 const SMALL = Buffer.from("a small one");
 const LARGE = Buffer.alloc(3_500_000, "some blocks ");
 
@@ -71,7 +73,7 @@ function contents(): [string, Buffer][] {
 }
 
 test("every kind of read waits once for a drive that hangs, and all work when it comes back", async () => {
-  for (let seed = 1; seed <= 12; seed++) {
+  for (let seed = 1; seed <= (IS_DEEP ? 12 : SEEDS); seed++) {
     const { pools, set, disk, clock } = await cold(seed);
     const hanging = seed % 4;
     const lift = disk.fail({ prefix: DRIVES[hanging] as string, effect: "hang" });
@@ -142,7 +144,7 @@ test("listings, of indexes and walked, usage and the buckets wait once for a dri
   };
   const answers = { index: keys, walk: keys, usage: keys.length, buckets: ["bucket"] };
   const names = Object.keys(questions) as (keyof typeof answers)[];
-  for (let seed = 1; seed <= 16; seed++) {
+  for (let seed = 1; seed <= (IS_DEEP ? 16 : SEEDS); seed++) {
     const slow = await cold(seed, true);
     const { pools, set, clock } = slow;
     const hanging = seed % 4;
@@ -165,7 +167,7 @@ test("listings, of indexes and walked, usage and the buckets wait once for a dri
 });
 
 test("a listing restarts its page without a drive that stops responding", async () => {
-  for (let seed = 1; seed <= 8; seed++) {
+  for (let seed = 1; seed <= SEEDS; seed++) {
     const { pools, set, clock } = await cold(seed, true);
     for (const key of ["a", "b", "c", "d"])
       await timed(
@@ -200,7 +202,7 @@ test("a listing restarts its page without a drive that stops responding", async 
 test.each(["this node", "another node"])(
   "data that hang on %s are read elsewhere, and keep their memory",
   async (node) => {
-    for (let seed = 1; seed <= 8; seed++) {
+    for (let seed = 1; seed <= SEEDS; seed++) {
       const { pools, set, disk, clock, damage } = await cold(seed);
       if (node === "another node")
         for (const drive of set.drives) Object.defineProperty(drive, "local", { value: null });
@@ -231,7 +233,7 @@ test.each(["this node", "another node"])(
 
 test("a drive that hangs from its first data read on is not queried for metadata", async () => {
   let asked = 0;
-  for (let seed = 1; seed <= 8; seed++) {
+  for (let seed = 1; seed <= SEEDS; seed++) {
     const { pools, disk, clock } = await cold(seed);
     const prefix = DRIVES[seed % 4] as string;
     let wasAsked = false;
@@ -252,7 +254,7 @@ test("a drive that hangs from its first data read on is not queried for metadata
 });
 
 test("a drive that is slow but needed is waited for, and no request fails for a lack of quorum", async () => {
-  for (let seed = 1; seed <= 8; seed++) {
+  for (let seed = 1; seed <= SEEDS; seed++) {
     const { pools, disk, clock } = await cold(seed);
     const slow = {
       effect: () => clock.sleep(5 * WAIT_MS.read),
@@ -271,7 +273,7 @@ test("a drive that is slow but needed is waited for, and no request fails for a 
 });
 
 test("where all drives are slow it is the load, and reads are not hedged", async () => {
-  for (let seed = 1; seed <= 8; seed++) {
+  for (let seed = 1; seed <= SEEDS; seed++) {
     const { pools, set, disk, clock } = await cold(seed);
     let reads = 0;
     const effect = (): Promise<void> => {

@@ -13,6 +13,7 @@ import { JobRunner } from "../../../src/jobs/runner.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { step } from "../../../src/sys/disk.ts";
+import { IS_DEEP } from "../depth.ts";
 import { quietLog, signal, upkeepOf } from "../managed-store.ts";
 import { getBytes, putBytes } from "../simulated-store.ts";
 import { BIG, SHAPES, TimedStore } from "../timed-store.ts";
@@ -47,15 +48,17 @@ function rebuildOf(maintenance: MaintenanceJobs, set = 0): RebuildJob {
   return maintenance.rebuild.jobs[set] as RebuildJob;
 }
 
-test.each([0, 1])("four sets of 1 PB meet a deadline of 30 days under load, %i s late", async (eventLoopLag) => {
+const DAYS = IS_DEEP ? 30 : 3;
+
+test.each([0, 1])(`four sets of 1 PB meet a deadline of ${DAYS} days under load, %i s late`, async (eventLoopLag) => {
   const at = await TimedStore.open(SHAPES["two pools of two sets"]);
-  const deadline = { withinMs: 30 * DAY_MS, bytes: 1e15, bytesPerSecondMax: Number.POSITIVE_INFINITY };
+  const deadline = { withinMs: DAYS * DAY_MS, bytes: 1e15, bytesPerSecondMax: Number.POSITIVE_INFINITY };
   const jobs = at.store.sets.map((set) => ({
     ...jobOver(set, 40, (_, pass) => pass.pace(1, 1e15 / 40)),
     deadline: () => Promise.resolve(deadline),
   }));
-  await at.time.finish(runnerOf(at, jobs, eventLoopLag).round(signal), 30 * DAY_MS);
-  expect(at.time.now / DAY_MS).toBeWithin(20, 28);
+  await at.time.finish(runnerOf(at, jobs, eventLoopLag).round(signal), DAYS * DAY_MS);
+  expect(at.time.now / deadline.withinMs).toBeWithin(20 / 30, 28 / 30);
 });
 
 test("a deadline is met although visits come in bursts, with stalls between them", async () => {

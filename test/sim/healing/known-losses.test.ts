@@ -10,9 +10,11 @@ import { type ByteSource, sourceOf } from "../../../src/core/streams/byte-stream
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 import { Errno, Op, step } from "../../../src/sys/disk.ts";
+import { IS_DEEP } from "../depth.ts";
 import { forgetfulClock } from "../forgetful-clock.ts";
 import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
+import type { CrashOrder } from "../simulated-files.ts";
 import {
   DRIVES,
   deleteKey,
@@ -112,7 +114,7 @@ describe("3: readers that poll a key during its first write never harm it", () =
   );
   test.each(CASES)("$pools, inline up to $inlineBytesMax", async ({ inlineBytesMax, pools }) => {
     const shape: StoreShape = { ...(pools === "one pool" ? {} : TWO_POOLS), inlineBytesMax };
-    for (let seed = 1; seed <= 40; seed++) {
+    for (let seed = 1; seed <= (IS_DEEP ? 40 : 5); seed++) {
       const store = await made(seed, shape);
       const bytes = Buffer.alloc(5_000 + seed, `${seed} `);
       let acknowledged = false;
@@ -147,7 +149,7 @@ describe("3: readers that poll a key during its first write never harm it", () =
 });
 
 test("4: a stalled writer blocks no other, and its condition is evaluated when it resumes", async () => {
-  for (let seed = 1; seed <= 20; seed++) {
+  for (let seed = 1; seed <= (IS_DEEP ? 20 : 5); seed++) {
     const { pools } = await made(seed);
     const bytes = Buffer.alloc(2_000, "stalled");
     const resume = Promise.withResolvers<void>();
@@ -183,7 +185,7 @@ test("4: a stalled writer blocks no other, and its condition is evaluated when i
 });
 
 test("6: an overwrite stays in its pool, and with that pool offline nothing older is shown", async () => {
-  for (let seed = 1; seed <= 30; seed++) {
+  for (let seed = 1; seed <= (IS_DEEP ? 30 : 5); seed++) {
     const store = await made(seed, TWO_POOLS);
     const next = Buffer.alloc(4_000, `last of ${seed} `);
     for (let i = 0; i < 6; i++) await putBytes(store.pools, KEY, Buffer.alloc(3_000 + i, `${i} `));
@@ -238,6 +240,7 @@ test("6: half of a set cannot prove that its pool has nothing newer than another
 // ---- 8 and S8: uploads
 
 const PARTS = [Buffer.alloc(400_000, "part 1 "), Buffer.alloc(90_000, "part 2 ")];
+const CRASH_ORDERS: readonly CrashOrder[] = IS_DEEP ? ["ordered", "any"] : ["any"];
 const JOINED = Buffer.concat(PARTS);
 const BEFORE = Buffer.alloc(2_000, "before");
 
@@ -294,7 +297,7 @@ test("8, S8: a Complete that any number of drives refuse at the commit can be re
 
 test("8, S8: a Complete during which drives fail at random steps is done, or can be repeated", async () => {
   const seen = new Set<string>();
-  for (let seed = 1; seed <= 150; seed++) {
+  for (let seed = 1; seed <= (IS_DEEP ? 150 : 50); seed++) {
     const rng = seededRng(seed);
     const pick = <T>(of: readonly T[]): T => of[Math.floor(rng.next() * of.length)] as T;
     const store = await made(seed, { inlineBytesMax: 0 });
@@ -320,7 +323,7 @@ test("8, S8: a Complete during which drives fail at random steps is done, or can
 });
 
 test("8, S8: a Complete cut at any step is done, or can be repeated", async () => {
-  for (const order of ["ordered", "any"] as const) {
+  for (const order of CRASH_ORDERS) {
     let steps = 0;
     for (let isCut = true; isCut && steps < 400; steps++) {
       const store = await made(steps + 1, { inlineBytesMax: 0 });
@@ -342,7 +345,7 @@ test("8, S8: a Complete cut at any step is done, or can be repeated", async () =
 });
 
 test("8, S8: after an acknowledged Complete neither a power cut nor a returning drive revives the upload", async () => {
-  for (let seed = 1; seed <= 20; seed++) {
+  for (let seed = 1; seed <= (IS_DEEP ? 20 : 5); seed++) {
     const store = await made(seed, { inlineBytesMax: 0 });
     const upload = await uploaded(store);
     const offline = DRIVES[seed % 5]; // or none
@@ -445,7 +448,7 @@ test("S8: parts that too few drives can confirm are not treated as never sent", 
 test("S1: of two first writes in different pools the later one counts, whatever the clock says", async () => {
   let aheadNs = 0n;
   const jumping: Clock = { ...clock, nowNs: () => clock.nowNs() + aheadNs };
-  for (let seed = 1; seed <= 40; seed++) {
+  for (let seed = 1; seed <= (IS_DEEP ? 40 : 5); seed++) {
     const disk = SimulatedDisk.create(codec, seed, [...mounts(4, "a"), ...mounts(4, "b")]);
     const { pools } = await simulatedStore(codec, disk, { clock: jumping, rng: seededRng(seed) }, TWO_POOLS);
     await pools.makeBucket("bucket");
@@ -485,7 +488,7 @@ function stagedBytes(
 }
 
 test("S8: Completes of one upload at the same time, and a delete after one, never bring two objects", async () => {
-  for (let seed = 1; seed <= 40; seed++) {
+  for (let seed = 1; seed <= (IS_DEEP ? 40 : 5); seed++) {
     const store = await made(seed, { inlineBytesMax: 0 });
     const upload = await uploaded(store);
     const outcomes = await Promise.all([1, 2, 3].map(() => outcomeOf(completeUpload(store.pools, upload))));

@@ -1,12 +1,13 @@
 /**
- * Planted bugs that a test catches within seconds. `make test` tries every fourth, continuous integration all of them
- * (PLANT_STRIDE=1), and `make sim-planted` also the slow ones. Another test checks that every plant still applies to
+ * Planted bugs that a test catches within seconds. `make test` tries one, `make sim` every fourth (all of them with
+ * PLANT_STRIDE=1), and `make sim-planted` also the slow ones. Another test checks that every plant still applies to
  * the code.
  */
 
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { IS_DEEP } from "../depth.ts";
 import { PLANTS } from "./plants.ts";
 import { runPlant, runSound } from "./run-plant.ts";
 
@@ -23,7 +24,10 @@ test.each(PLANTS.map(({ name, file, find, replace }) => ({ name, file, find, rep
 );
 
 const STRIDE = Number(process.env["PLANT_STRIDE"] ?? "4");
-const QUICK = PLANTS.filter(({ isQuick }) => isQuick === true).filter((_, i) => i % STRIDE === 0);
+const QUICK =
+  IS_DEEP || process.env["PLANT_STRIDE"] !== undefined
+    ? PLANTS.filter(({ isQuick }) => isQuick === true).filter((_, i) => i % STRIDE === 0)
+    : PLANTS.filter(({ name }) => name === "a stamp given twice");
 const GUARDS = [...new Map(QUICK.map(({ by, test: name }) => [`${by} ${name}`, { by, test: name }])).values()];
 
 test.each(GUARDS)("planted: $by $test passes with no bug planted", async (guard) => {

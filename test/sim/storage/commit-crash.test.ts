@@ -6,6 +6,7 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { Errno } from "../../../src/sys/disk.ts";
+import { IS_DEEP } from "../depth.ts";
 import { forgetfulClock } from "../forgetful-clock.ts";
 import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
@@ -17,8 +18,8 @@ const clock = forgetfulClock();
 const KEY = "dir/key";
 const SMALL_OLD = Buffer.alloc(3000, "old");
 const SMALL_NEW = Buffer.alloc(3500, "new");
-const LARGE_OLD = Buffer.alloc(700_000, "OLD!");
-const LARGE_NEW = Buffer.alloc(1_300_000, "NEW!");
+const LARGE_OLD = Buffer.alloc(IS_DEEP ? 700_000 : 300_000, "OLD!");
+const LARGE_NEW = Buffer.alloc(IS_DEEP ? 1_300_000 : 350_000, "NEW!");
 const STEPS_MAX = 400;
 
 /** A disk with the old object. The stores that were made before must not be used any more. */

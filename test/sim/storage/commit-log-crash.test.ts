@@ -10,6 +10,7 @@ import { later } from "../../../src/storage/drive/key-memory.ts";
 import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
 import { LogSegments } from "../../../src/storage/log/log-segments.ts";
 import { type Disk, Op, type Step } from "../../../src/sys/disk.ts";
+import { IS_DEEP } from "../depth.ts";
 import { DELETE, keyOf, must, openDrive, put, simulatedDisk, tagOf, terms } from "../one-drive.ts";
 import { SimulatedClock, seededRng } from "../seeded.ts";
 import type { SimulatedDisk } from "../simulated-disk.ts";
@@ -160,7 +161,7 @@ async function run(
 test.each(["ordered", "any"] as const)(
   "acknowledged operations survive power cuts at any step, changes lost: %s",
   async (order) => {
-    for (let seed = 1; seed <= 120; seed++) expect(await run(seed, order)).toEqual([]);
+    for (let seed = 1; seed <= (IS_DEEP ? 120 : 20); seed++) expect(await run(seed, order)).toEqual([]);
   },
 );
 

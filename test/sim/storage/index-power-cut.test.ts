@@ -11,6 +11,7 @@ import { KeyIndex } from "../../../src/storage/index/key-index.ts";
 import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 import { Op } from "../../../src/sys/disk.ts";
+import { IS_DEEP } from "../depth.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { SimulatedClock, seededRng, turns } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
@@ -25,7 +26,7 @@ import {
 } from "../simulated-store.ts";
 
 const codec = loadCodec();
-const SEEDS = 40;
+const SEEDS = IS_DEEP ? 40 : 6;
 const ROUNDS = 4;
 const STEPS_MAX = 260;
 const KEYS = ["a", "a/b", "c/d/e", "c/d/f", "g", "h/i"];

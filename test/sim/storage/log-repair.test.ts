@@ -12,6 +12,7 @@ import { isMarkedForRebuild, markRebuild, unmarkRebuild } from "../../../src/sto
 import { repairLog } from "../../../src/storage/repair/repair-log.ts";
 import { Errno } from "../../../src/sys/disk.ts";
 import type { Rng } from "../../../src/sys/rng.ts";
+import { IS_DEEP } from "../depth.ts";
 import { SimulatedClock, seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
 import {
@@ -28,7 +29,7 @@ import {
 
 const codec = loadCodec();
 const SIZE = { segmentBytes: 65_536, totalBytes: 262_144 };
-const SEEDS = 80;
+const SEEDS = IS_DEEP ? 80 : 10;
 const START_MS = 1_700_000_000_000;
 const KEYS = ["a", "b/c", "b/d", "e", "f/g/h", "i"];
 

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { inspectKey } from "../../../src/erasure/repair/inspect-key.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { IS_DEEP } from "../depth.ts";
 import { forgetfulClock } from "../forgetful-clock.ts";
 import { codec } from "../managed-store.ts";
 import { seededRng } from "../seeded.ts";
@@ -14,7 +15,7 @@ const PARTS = [Buffer.alloc(3000, "one"), Buffer.alloc(2000, "two")] as const;
 const KEY = { bucket: "bucket", path: "k" };
 /** More steps than there are. */
 const STEPS_MAX = 40;
-const SEEDS = 12;
+const SEEDS = IS_DEEP ? 12 : 1;
 
 function start(disk: SimulatedDisk, seed: number): Promise<SimulatedStore> {
   return simulatedStore(codec, disk, { clock, rng: seededRng(seed) });
