@@ -1,14 +1,17 @@
 /**
  * The fuzzer. A target is a parser, samples of its input, and the errors that it may throw. The mutations of the
- * samples depend only on the target's name and SHERD_FUZZ_SEED, and each target runs for SHERD_FUZZ_SECONDS (1). A
- * target fails if it throws another error, answers slowly or takes more and more memory. The failure prints seed, round
- * and input.
+ * samples depend only on the target's name and SHERD_FUZZ_SEED. Each target runs for SHERD_FUZZ_SECONDS (1 if it is
+ * empty), or for a few rounds if that is not defined. A target fails if it throws another error, computes for long or
+ * takes more and more memory. The failure prints seed, round and input.
  */
 import { test } from "bun:test";
 
+const IS_TIMED = process.env["SHERD_FUZZ_SECONDS"] !== undefined;
+/** `make test` tries the same inputs on every machine. */
+const SHORT_ROUNDS = 100;
 const SECONDS = Number(process.env["SHERD_FUZZ_SECONDS"] || "1");
 const SEED = Number(process.env["SHERD_FUZZ_SEED"] || "1");
-/** Far above what any input here needs, even on a busy machine. A longer time counts as a hang. */
+/** CPU time, far above what any input here needs. A longer time counts as a hang. */
 const MILLISECONDS_MAX = 3000;
 const GROWTH_BYTES_MAX = 512 * 1024 * 1024;
 const ROUNDS_BETWEEN_LOOKS = 64;
@@ -55,10 +58,12 @@ export function fuzz(name: string, target: Target): void {
     async () => {
       const chance = new Chance(SEED + [...name].reduce((sum, c) => Math.imul(sum, 31) + c.charCodeAt(0), 7));
       const end = performance.now() + SECONDS * 1000;
-      const found = await attempt(target, chance, Number.POSITIVE_INFINITY, () => performance.now() < end);
+      const found = IS_TIMED
+        ? await attempt(target, chance, Number.POSITIVE_INFINITY, () => performance.now() < end)
+        : await attempt(target, chance, SHORT_ROUNDS);
       if (found !== null) throw found;
     },
-    SECONDS * 1000 + 60_000,
+    SECONDS * 1000 + 600_000,
   );
 }
 
@@ -91,14 +96,14 @@ export async function attempt(
 }
 
 async function once(target: Target, input: Uint8Array, chance: Chance, where: string): Promise<void> {
-  const started = performance.now();
+  const started = process.cpuUsage();
   const kept = input.slice();
   try {
     await target.run(input, chance);
   } catch (cause) {
     if (!target.errors.some((allowed) => cause instanceof allowed)) throw failure("wrong answer", kept, where, cause);
   }
-  const spent = performance.now() - started;
+  const spent = process.cpuUsage(started).user / 1000;
   if (spent > MILLISECONDS_MAX) throw failure(`took ${spent.toFixed(0)} ms`, kept, where, undefined);
 }
 
