@@ -9,6 +9,7 @@ import { PEER_TOPIC } from "../../../src/core/peers.ts";
 import { type RunningServer, startHttpServer } from "../../../src/http/server.ts";
 import type { Log } from "../../../src/observe/log.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
+import { waitFor } from "../../wait-for.ts";
 import { peerOptions } from "./peer-options.ts";
 
 const KEY = await clusterKey("secret", true);
@@ -80,10 +81,6 @@ async function leave(nodes: readonly Node[]): Promise<void> {
   for (const { server } of nodes) await server.stop(1_000);
 }
 
-async function until(holds: () => boolean): Promise<void> {
-  while (!holds()) await new Promise((resolve) => setTimeout(resolve, 5));
-}
-
 test("nodes find themselves among the hosts, and exchange RPCs", async () => {
   const nodes = [await listening(), await listening(), await listening()];
   const hosts = nodes.map(({ host }) => host);
@@ -91,7 +88,9 @@ test("nodes find themselves among the hosts, and exchange RPCs", async () => {
   await Promise.all(clusters.map((cluster) => cluster.start()));
   expect(clusters.map(({ name }) => name)).toEqual(hosts.map(({ name }) => name));
   expect(clusters.map(({ place }) => place.number)).toEqual([0, 1, 2]);
-  await until(() => clusters.every(({ others }) => others.every(({ isConnected }) => isConnected)));
+  await waitFor("all connections", () =>
+    clusters.every(({ others }) => others.every(({ isConnected }) => isConnected)),
+  );
   const [first, second] = clusters as [Cluster, Cluster];
   second.handle(PEER_TOPIC.changes, (request, from) =>
     Promise.resolve(new TextEncoder().encode(`${request.length} of ${from}`)),
@@ -120,12 +119,12 @@ test("a drive is used as soon as its node serves it, and again when its node is 
   await first.start();
   expect(drive.state).toBe("faulty");
   const second = await serving();
-  await until(() => drive.state === "ok");
+  await waitFor("the drive to be online", () => drive.state === "ok");
   second.stop();
-  await until(() => drive.state === "faulty");
+  await waitFor("the drive to be offline", () => drive.state === "faulty");
   const before = returns;
   await serving();
-  await until(() => drive.state === "ok");
+  await waitFor("the drive to be back", () => drive.state === "ok");
   expect([before > 0, returns > before]).toEqual([true, true]);
   await leave(nodes);
 });
@@ -139,7 +138,10 @@ test("a node with another shape or another deployment is refused, one with other
   join(nodes[2], hosts).belongsTo("d2");
   join(nodes[3], hosts, { facts: { pools: POOLS, settings: new Map([["region", "eu-1"]]), version: "1" } });
   await Promise.all(nodes.map(({ cluster }) => cluster?.start()));
-  await until(() => first.node(hosts[3]?.name as string).isConnected && nodes[0].lines.length >= 5);
+  await waitFor(
+    "the last node to connect",
+    () => first.node(hosts[3]?.name as string).isConnected && nodes[0].lines.length >= 5,
+  );
   expect(first.others.map(({ isConnected }) => isConnected)).toEqual([false, false, true]);
   const said = nodes[0].lines.join("\n");
   expect(said).toContain("it is configured with 8 drives in sets of 8, this node with 4 drives in sets of 4");
@@ -155,7 +157,7 @@ test("a node of another deployment is dropped when the drives here are read afte
   const [first, second] = nodes.map((node) => join(node, hosts)) as [Cluster, Cluster];
   second.belongsTo("d2");
   await Promise.all([first.start(), second.start()]);
-  await until(() => first.others[0]?.isConnected === true);
+  await waitFor("the other node to connect", () => first.others[0]?.isConnected === true);
   first.belongsTo("d1");
   expect(first.others[0]?.isConnected).toBe(false);
   await leave(nodes);
@@ -201,7 +203,9 @@ test("a node behind a cut link is reached through a third one, until the link is
   const first = join(nodes[0], hosts.with(1, { ...nodes[1].host, port: link.port }));
   const [second, third] = [join(nodes[1], hosts), join(nodes[2], hosts)];
   await Promise.all([first, second, third].map((cluster) => cluster.start()));
-  await until(() => [first, third].every(({ others }) => others.every(({ isDirect }) => isDirect)));
+  await waitFor("direct connections", () =>
+    [first, third].every(({ others }) => others.every(({ isDirect }) => isDirect)),
+  );
   second.handle(PEER_TOPIC.changes, (question) => Promise.resolve(question.slice()));
   const peer = first.node(nodes[1].host.name);
   const large = new Uint8Array(900_000).map((_, i) => i % 251);
@@ -212,7 +216,7 @@ test("a node behind a cut link is reached through a third one, until the link is
   expect(echoes.map((answer) => answer.ok && Buffer.from(answer.value).equals(large))).toEqual([true, true, true]);
   expect(nodes[0].lines.at(-1)).toStartWith("node reached through a relay");
   link.isCut = false;
-  await until(() => peer.isDirect);
+  await waitFor("a direct connection", () => peer.isDirect);
   expect((await echo()).ok).toBe(true);
   await leave(nodes);
 });

@@ -17,6 +17,7 @@ import { type Clock, realClock } from "../../../src/sys/clock.ts";
 import { TrustStore } from "../../../src/sys/net/trust-store.ts";
 import { must } from "../../contract/drive-makers.ts";
 import { Relay } from "../../security/relay.ts";
+import { waitFor } from "../../wait-for.ts";
 import { MemoryConnection } from "./memory-connection.ts";
 import { peerOptions } from "./peer-options.ts";
 
@@ -99,7 +100,7 @@ describe.each([false, true])("with TLS: %p", (isTls) => {
     await Promise.all(slots.map((slot) => remote.readFrames(file, [{ slot, offset: 0 }]).then(must)));
     expect(slots.every((slot) => slot.every((byte) => byte === 7))).toBe(true);
     expect(await server.stop(1_000)).toBe(true);
-    while (remote.state !== "faulty") await new Promise((resolve) => setImmediate(resolve));
+    await waitFor("the drive to be offline", () => remote.state === "faulty");
   });
 
   test("another secret is refused; while one is changed, either will do", async () => {
@@ -154,7 +155,7 @@ test("a captured proof cannot be replayed on another connection", async () => {
   const [greeting, proof] = [40, 130].map((length) => proxy.seen.find((bytes) => bytes.length === length));
   const heard = await knock(server.port, [greeting, proof] as Buffer[]);
   expect(heard.length).toBe(74); // greeting, nonce and public key, and no proof
-  while (listener.connections > 0) await new Promise((resolve) => setImmediate(resolve));
+  await waitFor("all connections to close", () => listener.connections === 0);
   await server.stop(1_000);
 });
 

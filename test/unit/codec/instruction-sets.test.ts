@@ -58,10 +58,12 @@ function slotsOf(content: Uint8Array, shape: { k: number; m: number }, gap = 0) 
 /** Repeatable bytes. */
 function noise(bytes: number, seed: number): Uint8Array {
   let x = (seed * 2654435761 + 1) >>> 0;
-  return Uint8Array.from({ length: bytes }, () => {
+  const out = new Uint8Array(bytes);
+  for (let i = 0; i < bytes; i++) {
     x = (Math.imul(x, 1664525) + 1013904223) >>> 0;
-    return x >>> 24;
-  });
+    out[i] = x >>> 24;
+  }
+  return out;
 }
 
 test("the best isa of this CPU is among those tested", () => {

@@ -6,7 +6,8 @@ import { connect } from "node:net";
 import { NativePool } from "../../../src/codec/pool.ts";
 import { type BulkSender, NO_BULK_SENDER, threadSender } from "../../../src/http/bulk-sender.ts";
 import type { HttpHandler } from "../../../src/http/server.ts";
-import { bareServer, codec, nextTurn, talk } from "./bare-server.ts";
+import { waitFor } from "../../wait-for.ts";
+import { bareServer, codec, talk } from "./bare-server.ts";
 
 const BLOCK_BYTES = 1024 * 1024;
 const BODY = randomBytes(24 * BLOCK_BYTES);
@@ -76,9 +77,9 @@ test("bytes for a client that has left reach no later connection, and stay pinne
   leaving.write(GET);
   await queued.promise;
   leaving.destroy();
-  while (!hasLeft()) await nextTurn();
+  await waitFor("the server to notice that the client left", () => hasLeft());
   const later = talk(server, LAST);
-  while (hasLeft()) await nextTurn();
+  await waitFor("the next request", () => !hasLeft());
   expect(server.failures).toEqual([]);
   released.resolve();
   expect(checked(await later)).toEqual([true]);

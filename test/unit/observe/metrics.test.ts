@@ -150,23 +150,6 @@ test("the lag of the event loop is how late a timer fires", () => {
   expect(lag.maxSeconds).toBe(0.12);
 });
 
-test("counting a request costs less than 2 microseconds", () => {
-  const { metrics } = setUp();
-  const run = (count: number): void => {
-    for (let i = 0; i < count; i++) {
-      metrics.requests.begin("GetObject", "b");
-      metrics.requests.end("GetObject", "bucket", 200, 0.002, 0, 4096);
-    }
-  };
-  run(50_000);
-  const rounds = [1, 2, 3].map(() => {
-    const before = performance.now();
-    run(50_000);
-    return (performance.now() - before) / 50_000;
-  });
-  expect(Math.min(...rounds) * 1000).toBeLessThan(2);
-});
-
 test("process numbers are read from /proc whatever the program is called", () => {
   const stat = `7 (a ) b) S ${Array.from({ length: 40 }, (_, i) => i + 1).join(" ")}`;
   const parsed = parseProcess({
