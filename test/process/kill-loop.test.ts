@@ -1,18 +1,23 @@
 /**
- * kill -9 at random moments under mixed load, again and again for a bounded time; after each restart every acknowledged
- * operation is there. A key has one writer, whose last acknowledged state and whose one attempt in flight are known.
+ * kill -9 at random moments under mixed load, again and again; after each restart every acknowledged operation is
+ * there. A key has one writer, whose last acknowledged state and whose one attempt in flight are known.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { IS_LONG } from "../long-form.ts";
+import { waitFor } from "../wait-for.ts";
 import type { S3Client } from "./s3-client.ts";
 import { ServerProcess } from "./server-process.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-kill-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-const SECONDS = Number(process.env["KILL_SECONDS"] ?? "10");
+/** A round takes about a second on an idle machine. */
+const ROUNDS = Number(process.env["KILL_SECONDS"] ?? (IS_LONG ? 10 : 2));
+const OPERATIONS_PER_ROUND_MAX = 100;
+const HANG_MS = (10 + ROUNDS) * 60_000;
 const WRITERS = 12;
 const KEYS_EACH = 4;
 const SIZES = [0, 500, 30_000, 300_000, 1_500_000];
@@ -84,7 +89,7 @@ function randomOf(seed: number): () => number {
 }
 
 test(
-  `kill -9 under mixed load for ${SECONDS} s loses, tears and revives no key`,
+  `kill -9 under mixed load in ${ROUNDS} rounds loses, tears and revives no key`,
   async () => {
     const seed = Number(process.env["KILL_SEED"] ?? String(process.pid));
     const random = randomOf(seed);
@@ -92,23 +97,23 @@ test(
     await using first = await ServerProcess.start({ cwd: root });
     expect((await first.client.put("/kill", "")).status).toBe(200);
     expect(await first.stop()).toBe(0);
-    let rounds = 0;
-    for (const until = performance.now() + SECONDS * 1000; performance.now() < until; rounds++) {
+
+    const operations = (): number => writers.reduce((sum, writer) => sum + writer.operations, 0);
+    for (let round = 0; round < ROUNDS; round++) {
       await using server = await ServerProcess.start({ cwd: root });
       for (const writer of writers)
-        expect({ seed, rounds, audit: await writer.audit(server.client) }).toEqual({ seed, rounds, audit: [] });
+        expect({ seed, round, audit: await writer.audit(server.client) }).toEqual({ seed, round, audit: [] });
+
+      const killAt = operations() + random() * OPERATIONS_PER_ROUND_MAX;
       const work = writers.map((writer) => writer.run(server.client));
-      const { promise: soon, resolve } = Promise.withResolvers<void>();
-      setTimeout(resolve, 100 + random() * 900);
-      await soon;
+      await waitFor("the operations of this round", () => operations() > killAt);
       await server.kill();
       await Promise.all(work);
     }
+
     await using last = await ServerProcess.start({ cwd: root });
     for (const writer of writers) expect({ seed, audit: await writer.audit(last.client) }).toEqual({ seed, audit: [] });
     expect(await last.stop()).toBe(0);
-    expect(rounds).toBeGreaterThan(1);
-    expect(writers.reduce((sum, writer) => sum + writer.operations, 0)).toBeGreaterThan(rounds);
   },
-  (SECONDS + 60) * 1000,
+  HANG_MS,
 );

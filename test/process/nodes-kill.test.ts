@@ -6,31 +6,21 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { IS_LONG } from "../long-form.ts";
+import { waitFor } from "../wait-for.ts";
 import { NodeProcesses } from "./node-processes.ts";
 import { randomOf, Traffic } from "./traffic.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-nodes-kill-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
-const SECONDS = 4;
+const ROUNDS = IS_LONG ? 3 : 1;
+const WRITES_BETWEEN_FAULTS = IS_LONG ? 30 : 6;
 const ALL = [1, 2, 3, 4] as const;
 
-async function disturb(nodes: NodeProcesses, random: () => number): Promise<void> {
-  const number = 1 + Math.floor(random() * 4);
-  const what = random();
-  if (what < 0.15) {
-    await Promise.all(ALL.map((one) => nodes.node(one).kill()));
-    await nodes.start(...ALL);
-  } else if (what < 0.45) {
-    const { pid } = nodes.node(number);
-    process.kill(pid, "SIGSTOP");
-    await Bun.sleep(200 + random() * 5_000);
-    process.kill(pid, "SIGCONT");
-  } else {
-    await nodes.node(number).kill();
-    await Bun.sleep(random() * 1_000);
-    await nodes.start(number);
-  }
+async function moreWrites(traffic: Traffic): Promise<void> {
+  const wanted = traffic.acknowledged + WRITES_BETWEEN_FAULTS;
+  await waitFor("more acknowledged writes", () => traffic.acknowledged >= wanted);
 }
 
 test("nodes that are killed and frozen under load lose nothing that was acknowledged", async () => {
@@ -40,10 +30,33 @@ test("nodes that are killed and frozen under load lose nothing that was acknowle
   await nodes.start(...ALL);
   expect((await nodes.client(1).put("/kill", "")).status).toBe(200);
   const through = ALL.map((number) => nodes.client(number));
-  await using traffic = new Traffic({ through, below: "/kill/k", clients: 8, pauseMs: 5, seed });
-  for (const until = performance.now() + SECONDS * 1000; performance.now() < until || traffic.acknowledged === 0; ) {
-    await Bun.sleep(200 + random() * 800);
-    await disturb(nodes, random);
+
+  for (let round = 0; round < ROUNDS; round++) {
+    const victim = 1 + Math.floor(random() * ALL.length);
+    const others = ALL.filter((number) => number !== victim).map((number) => nodes.client(number));
+    await using traffic = new Traffic({ through, below: `/kill/all-${round}`, clients: 4, seed: seed + round });
+    await moreWrites(traffic);
+
+    // Clients that use all nodes soon wait for the frozen one, so others have to write meanwhile.
+    nodes.node(victim).signal("SIGSTOP");
+    await using meanwhile = new Traffic({ through: others, below: `/kill/others-${round}`, clients: 4, seed });
+    await moreWrites(meanwhile);
+    nodes.node(victim).signal("SIGCONT");
+    await meanwhile.stop();
+    await moreWrites(traffic);
+
+    await nodes.node(victim).kill();
+    await moreWrites(traffic);
+    if (IS_LONG) {
+      await nodes.start(victim);
+      await moreWrites(traffic);
+    }
+
+    await Promise.all(ALL.map((number) => nodes.node(number).kill()));
+    await traffic.stop();
+    await nodes.start(...ALL);
+
+    for (const one of [traffic, meanwhile])
+      expect({ seed, wrong: await one.audit(through) }).toEqual({ seed, wrong: [] });
   }
-  expect({ seed, wrong: await traffic.audit(through) }).toEqual({ seed, wrong: [] });
 });

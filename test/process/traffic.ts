@@ -4,6 +4,7 @@
  * audit.
  */
 import { createHash } from "node:crypto";
+import { waitFor } from "../wait-for.ts";
 import type { Answer, CallOptions, S3Client } from "./s3-client.ts";
 
 const SIZES = [0, 500, 500, 30_000, 30_000, 300_000, 2_000_000];
@@ -35,13 +36,20 @@ export function uploadOf({ text }: Answer): string {
   return `uploadId=${encodeURIComponent(/<UploadId>([^<]*)/.exec(text)?.[1] ?? "")}`;
 }
 
+/** Real time, which only trials use. */
+export interface Pace {
+  /** Called after each operation of a client. */
+  pause(): Promise<void>;
+  elapsedMs(): number;
+}
+
 export interface TrafficOptions {
   readonly through: readonly S3Client[];
   /** `/bucket/prefix`. */
   readonly below: string;
   readonly clients: number;
-  /** After each operation of a client. */
-  readonly pauseMs: number;
+  /** Without it, clients never pause and requests are not timed. */
+  readonly pace?: Pace;
   readonly seed?: number;
 }
 
@@ -78,14 +86,17 @@ export class Traffic implements AsyncDisposable {
   async audit(through: readonly S3Client[]): Promise<readonly string[]> {
     await this.stop();
     for (const path of this.known.keys()) {
-      let answer = await this.pick(through).get(path);
-      for (let tries = 0; isRefusal(answer) && tries < 600; tries++) {
-        await Bun.sleep(50);
-        answer = await this.pick(through).get(path);
-      }
+      const answer = await waitFor(`a read of ${path} that is not refused`, async () => {
+        const read = await this.pick(through).get(path);
+        return !isRefusal(read) && read;
+      });
       this.evaluateReadConditions(path, answer);
     }
     return this.wrong;
+  }
+
+  private elapsedMs(): number {
+    return this.options.pace?.elapsedMs() ?? 0;
   }
 
   private pick<T>(of: readonly T[]): T {
@@ -103,15 +114,15 @@ export class Traffic implements AsyncDisposable {
       else if (what < 0.5) this.wrote(path, null, await this.call("DELETE", path));
       else if (what < 0.6) await this.list(path);
       else await this.get(path);
-      await Bun.sleep(this.options.pauseMs);
+      await this.options.pace?.pause();
     }
   }
 
   private async call(method: string, path: string, options: CallOptions = {}): Promise<Answer> {
     const client = this.pick(this.options.through);
-    const began = performance.now();
+    const began = this.elapsedMs();
     const answer = await client.call(method, path, options);
-    const ms = Math.round(performance.now() - began);
+    const ms = Math.round(this.elapsedMs() - began);
     const bytes = options.body instanceof Uint8Array ? options.body.length : answer.bytes.length;
     const request = `${new Date().toISOString()} ${method} ${client.urlOf(path, options.query)}, ${bytes} bytes`;
     if (ms > this.slowest.ms) this.slowest = { ms, request };

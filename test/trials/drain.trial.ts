@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import type { PoolMoveFacts } from "../../src/observe/pool-families.ts";
 import type { NodeProcesses } from "../process/node-processes.ts";
 import { randomOf } from "../process/traffic.ts";
+import { waitFor } from "../wait-for.ts";
 import { ALL, each, size, Trial, tell } from "./trial.ts";
 
 const OBJECTS = Number(process.env["DRAIN_OBJECTS"] ?? size(100_000, 1_500));
@@ -42,7 +43,9 @@ test(
 
     tell(`${OBJECTS} objects written`);
     await restartWith(1, 2);
-    while (!(await admin(4, "GET", "pools/moves")).text.match(/("state":"open".*){2}/)) await Bun.sleep(200);
+    await waitFor("two open pools", async () =>
+      /("state":"open".*){2}/.test((await admin(4, "GET", "pools/moves")).text),
+    );
 
     const traffic = trial.traffic(ALL, 3, 100);
     const random = randomOf(process.pid);

@@ -1,5 +1,6 @@
 /** A node that is frozen for a long time, and one whose clock is wrong. */
 import { expect, test } from "bun:test";
+import { waitFor } from "../wait-for.ts";
 import { ALL, IS_SHORT, Trial } from "./trial.ts";
 
 test("9: a node that is frozen for 10, 60 and 200 s while it writes undoes nothing when it resumes", async () => {
@@ -23,7 +24,7 @@ test("a node whose clock is ten minutes ahead refuses writes, and hides no write
   const refusal = async (): Promise<string> => (await trial.client(2).put("/trial/shared", "ahead")).text;
   await trial.keepsAlive(traffic);
   await trial.afflict(2, { clockAheadMs: 600_000 });
-  while (!(await refusal()).includes("this node's clock")) await Bun.sleep(50);
+  await waitFor("node 2 to refuse writes", async () => (await refusal()).includes("this node's clock"));
   await trial.put(1, "/trial/shared", "9 later");
   await trial.shows(ALL, "/trial/shared", "9 later");
   await trial.keepsAlive(traffic, 30);

@@ -5,6 +5,7 @@ import { AdminClient } from "../s3/admin-client.ts";
 import { AdminStream } from "../s3/admin-stream.ts";
 import { Collector } from "../s3/collector.ts";
 import { callAt } from "../s3/server.ts";
+import { waitFor } from "../wait-for.ts";
 import { Trial } from "./trial.ts";
 
 test("any node shows what all nodes do, and a dead one stops nothing", async () => {
@@ -19,12 +20,11 @@ test("any node shows what all nodes do, and a dead one stops nothing", async () 
     SECRET,
   );
   const keys = { user: USER, secret: SECRET, region: "" };
-  const stateIs = async (wanted: string) => {
-    for (; ; await Bun.sleep(100)) {
+  const stateIs = (wanted: string) =>
+    waitFor(`the state ${wanted}`, async () => {
       const { json } = await admin.call("GET", "sherd/summary");
-      if (json.state === wanted) return json;
-    }
-  };
+      return json.state === wanted && json;
+    });
   expect(await stateIs("safe")).toMatchObject({ nodes: { online: 4, all: 4 }, sets: [{ pool: 0 }, { pool: 1 }] });
 
   await admin.call("PUT", "set-config-kv", { sealed: `audit_webhook:a endpoint=${collector.url}` });
@@ -33,8 +33,10 @@ test("any node shows what all nodes do, and a dead one stops nothing", async () 
   await trial.put(3, "/trial/one", "9 one");
   expect(await trace.next(({ path }) => path === "/trial/one")).toMatchObject({ nodename: nameOf(3) });
   // A node may apply the configuration a moment after the response.
-  while (!collector.received.some(({ entry }) => entry.requestNode === nameOf(3)))
+  await waitFor("an audit entry of node 3", async () => {
     await trial.client(3).get("/trial/one");
+    return collector.received.some(({ entry }) => entry.requestNode === nameOf(3));
+  });
   const { sets } = (await admin.call("GET", "sherd/inspect", { query: "bucket=trial&key=one" })).json;
   expect(sets.map(({ versionCount }: { versionCount: number }) => versionCount).sort()).toEqual([0, 1]);
   const objects = (await admin.call("POST", "speedtest", { query: "size=1000&concurrent=2&duration=200ms" })).json;

@@ -13,11 +13,11 @@ import { NodeProcesses } from "../process/node-processes.ts";
 import { type Answer, type CallOptions, S3Client } from "../process/s3-client.ts";
 import { SECRET, USER } from "../process/server-process.ts";
 import { Traffic } from "../process/traffic.ts";
-import { each, pathsOf, size, tell } from "./trial.ts";
+import { waitFor } from "../wait-for.ts";
+import { each, paceOf, pathsOf, size, tell } from "./trial.ts";
 
 /** The AWS SDKs make three attempts, and wait up to a second and then up to two. */
 const BACKOFF_MS = [500, 1_000];
-const DEADLINE_MS = 240_000;
 
 /** An SDK in front of a load balancer, which sends each attempt to the next node that is in service. */
 class Balancer extends S3Client {
@@ -35,11 +35,6 @@ class Balancer extends S3Client {
       await Bun.sleep(backoffMs);
     }
   }
-}
-
-async function until(what: string, holds: () => Promise<boolean> | boolean): Promise<void> {
-  for (const end = performance.now() + DEADLINE_MS; !(await holds()); await Bun.sleep(200))
-    if (performance.now() > end) throw new Error(`not in time: ${what}`);
 }
 
 /** A pool has two drives, `NAME1` and `NAME2`, on each of the nodes `first` to `last`. */
@@ -73,7 +68,7 @@ class Operator implements AsyncDisposable {
   }
   async putInService(node: number): Promise<void> {
     const client = this.clients.get(node) as S3Client;
-    await until(`node ${node} is ready`, async () => {
+    await waitFor(`node ${node} to be ready`, async () => {
       expect(this.nodes.node(node).errorText.value).toBe("");
       return (await client.get("/minio/health/ready")).status === 200;
     });
@@ -88,8 +83,8 @@ class Operator implements AsyncDisposable {
   async roll(nodes: readonly number[], pools: readonly PoolShape[]): Promise<void> {
     for (const node of nodes) {
       const client = this.clients.get(node) as S3Client;
-      await until(
-        `node ${node} may stop`,
+      await waitFor(
+        `permission to stop node ${node}`,
         async () => (await client.get("/minio/health/cluster", "maintenance=true")).status === 200,
       );
       await this.stop(node);
@@ -137,7 +132,7 @@ test.each([
   expect((await balancer.call("PUT", "/trial")).status).toBe(200);
   const paths = pathsOf("before", size(1_000, 100));
   await each(paths, 8, async (path) => expect((await balancer.put(path, path)).status).toBe(200));
-  await using traffic = new Traffic({ through: [balancer], below: "/trial/load", clients: 4, pauseMs: 50 });
+  await using traffic = new Traffic({ through: [balancer], below: "/trial/load", clients: 4, pace: paceOf(50) });
   done("one pool");
 
   if (launch === "before") for (const node of newNodes) operator.launch(node, [OLD, added]);
@@ -145,7 +140,7 @@ test.each([
   if (launch === "after") for (const node of newNodes) operator.launch(node, [OLD, added]);
   for (const node of newNodes) await operator.putInService(node);
   let probes = 0;
-  await until("the new pool takes objects", async () => {
+  await waitFor("the new pool to take objects", async () => {
     expect((await balancer.put(`/trial/probe-${probes++}`, Buffer.alloc(1 << 20))).status).toBe(200);
     const drive = operator.foldersOf(added)[0] as string;
     return (
@@ -156,7 +151,7 @@ test.each([
 
   const first = `pool=${encodeURIComponent(operator.argumentOf(OLD))}`;
   expect((await operator.admin("POST", "pools/decommission", first)).text).toBe("");
-  await until("the drain ends", async () =>
+  await waitFor("the end of the drain", async () =>
     (await operator.admin("GET", "pools/status", first)).text.includes('"complete":true'),
   );
   done("drained");
@@ -198,7 +193,7 @@ test.each([0, 1])("while pool %d is offline, a user reads and overwrites the key
   for (const node of [1, 2]) await operator.stop(node);
   await start(pools);
   await each(after, 4, async (path) => expect((await balancer.put(path, body)).status).toBe(200));
-  await until("the old keys are marked", () =>
+  await waitFor("the old keys to be marked", () =>
     [1, 2].some((node) => nodes.node(node).lines.join().includes('"keys marked"')),
   );
 

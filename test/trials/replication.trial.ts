@@ -5,10 +5,10 @@ import { makeVersionedBucket, replicateBucket, type Site } from "../../scripts/r
 import { PROGRAM } from "../process/program.ts";
 import { SECRET, USER } from "../process/server-process.ts";
 import { bytesOf } from "../process/traffic.ts";
+import { waitFor } from "../wait-for.ts";
 import { ALL, contentOf, each, size, Trial, tell } from "./trial.ts";
 
 const KEYS = 24;
-const CATCH_UP_MS = 300_000;
 const SHAPE = { drivesEach: size(4, 2), options: () => ({ program: PROGRAM }) };
 const LOCAL = { "x-minio-source-proxy-request": "false" };
 
@@ -81,7 +81,7 @@ class Writers {
 
   async goOn(writes = 20): Promise<void> {
     const wanted = this.acknowledged + writes;
-    await until("writes go on", () => Promise.resolve(this.acknowledged >= wanted));
+    await waitFor("more acknowledged writes", () => this.acknowledged >= wanted);
   }
 
   /** `own` has the versions that this client has written, so its site is known to have them. */
@@ -117,13 +117,6 @@ async function lagOf(site: Trial, bucket: string, node: number = pick(ALL)) {
   return { ...(queued.curr as { count: number; bytes: number }), isComplete: isBacklogComplete as boolean };
 }
 
-async function until(what: string, isDone: () => Promise<boolean>): Promise<number> {
-  const began = performance.now();
-  for (; !(await isDone()); await Bun.sleep(100))
-    if (performance.now() - began > CATCH_UP_MS) throw new Error(`not in time: ${what}`);
-  return Math.round((performance.now() - began) / 1000);
-}
-
 async function verify(a: Trial, b: Trial, bucket: string): Promise<string> {
   const places = [a, b].map((site) => `${site.nodes.urlOf(pick(ALL))}/${bucket}`);
   const env = { SHERD_ROOT_USER: USER, SHERD_ROOT_PASSWORD: SECRET };
@@ -154,10 +147,12 @@ test("two clusters converge after kills and a cut link, and their lag is 0 exact
   };
   /** The link is cut as soon as both say 0, so that nothing can arrive between that and the comparison. */
   const converges = async (name: string, bucket = "both"): Promise<void> => {
-    const seconds = await until(`${name}: a lag of 0`, async () =>
+    const began = performance.now();
+    await waitFor(`a lag of 0 (${name})`, async () =>
       (await Promise.all(sites.map((site) => lagOf(site, bucket)))).every((lag) => lag.count === 0 && lag.isComplete),
     );
     for (const link of links) link.cut();
+    const seconds = Math.round((performance.now() - began) / 1000);
     const verdict = await verify(a, b, bucket);
     expect(verdict).toEndWith("no difference.\n");
     for (const link of links) link.restore();
@@ -182,7 +177,7 @@ test("two clusters converge after kills and a cut link, and their lag is 0 exact
     await killAndStart(a, ...ALL);
     await lasting;
     for (const node of ALL)
-      await until("an exact lag", async () =>
+      await waitFor("an exact lag", async () =>
         Bun.deepEquals(await lagOf(a, "counted", node), { count: 30, bytes: 30_000, isComplete: true }),
       );
     for (const link of links) link.restore();

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { SECRET, USER } from "../process/server-process.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import { callAt, KEYS, startServer } from "../s3/server.ts";
+import { waitFor } from "../wait-for.ts";
 import { each, size, Trial, tell } from "./trial.ts";
 
 const USERS = size(10_000, 300);
@@ -27,8 +28,10 @@ test("a cluster that loses a node catches up with a site, and its changes go bac
     admin.call("PUT", "add-user", { query: `accessKey=${name}`, sealed: { secretKey: "a-secret", status: "enabled" } });
   const secondsUntilInSync = async (): Promise<string> => {
     const began = performance.now();
-    while ((await single.call("GET", "site-replication/status")).json.InSync !== true)
-      await Bun.sleep(size(3_000, 300));
+    await waitFor("the sites to be in sync", async () => {
+      await Bun.sleep(size(3_000, 300)); // a status compares all users, and would slow down what is measured
+      return (await single.call("GET", "site-replication/status")).json.InSync === true;
+    });
     return ((performance.now() - began) / 1000).toFixed(1);
   };
 

@@ -8,7 +8,8 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { NodeProcesses, type NodesShape } from "../process/node-processes.ts";
 import type { Answer, CallOptions, S3Client } from "../process/s3-client.ts";
-import { bytesOf, Traffic } from "../process/traffic.ts";
+import { bytesOf, type Pace, Traffic } from "../process/traffic.ts";
+import { waitFor } from "../wait-for.ts";
 import { CLUSTER_SECRETS, census } from "./census.ts";
 import type { Faults } from "./faulty-server.ts";
 
@@ -21,6 +22,11 @@ setDefaultTimeout(1_800_000);
 
 export function size(long: number, short: number): number {
   return IS_SHORT ? short : long;
+}
+
+/** Clients that pause for this long after each operation. */
+export function paceOf(pauseMs: number): Pace {
+  return { pause: () => Bun.sleep(pauseMs), elapsedMs: () => performance.now() };
 }
 
 /** Prints a figure of the run. */
@@ -80,10 +86,12 @@ export class Trial implements AsyncDisposable {
 
   /** Repeats a request while it is refused with 503, as clients do. */
   async insist(number: number, method: string, path: string, options: CallOptions = {}): Promise<Answer> {
-    for (const until = performance.now() + WHOLE_MS / 4; ; await Bun.sleep(100)) {
+    const until = performance.now() + WHOLE_MS / 4;
+    return await waitFor(`an answer to ${method} ${path}`, async () => {
       const answer = await this.client(number).call(method, path, options);
-      if ((answer.status !== 503 && answer.status !== 0) || performance.now() > until) return answer;
-    }
+      const isRefused = answer.status === 503 || answer.status === 0;
+      return isRefused && performance.now() < until ? null : answer;
+    });
   }
   async makeBucket(path: string): Promise<void> {
     expect((await this.insist(1, "PUT", path)).code).toBeOneOf(["", "BucketAlreadyOwnedByYou"]);
@@ -106,7 +114,7 @@ export class Trial implements AsyncDisposable {
 
   traffic(numbers: readonly number[], clients = 3, pauseMs = 200): Traffic {
     const through = numbers.map((number) => this.client(number));
-    const traffic = new Traffic({ through, below: `/trial/t${this.traffics.length}`, clients, pauseMs });
+    const traffic = new Traffic({ through, below: `/trial/t${this.traffics.length}`, clients, pace: paceOf(pauseMs) });
     this.traffics.push(traffic);
     return traffic;
   }
@@ -114,7 +122,7 @@ export class Trial implements AsyncDisposable {
   async keepsAlive(traffic: Traffic, writes = 10): Promise<void> {
     const wanted = traffic.acknowledged + writes;
     const until = performance.now() + WHOLE_MS;
-    while (traffic.acknowledged < wanted && performance.now() < until) await Bun.sleep(20);
+    await waitFor("more acknowledged writes", () => traffic.acknowledged >= wanted || performance.now() > until);
     expect(traffic.acknowledged, traffic.refused.at(-1)).toBeGreaterThanOrEqual(wanted);
   }
 
