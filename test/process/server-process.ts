@@ -40,6 +40,7 @@ export class ServerProcess implements AsyncDisposable {
   readonly lines: string[] = [];
   private readonly waiting = new Set<() => void>();
   private ended = false;
+  private errorsRead: Promise<unknown> = Promise.resolve();
 
   private constructor(
     private readonly child: Bun.Subprocess<"ignore", "pipe", "pipe">,
@@ -145,7 +146,9 @@ export class ServerProcess implements AsyncDisposable {
     await this.child.exited;
   }
 
+  /** Returns the exit code, once `errorText` is complete. */
   async exited(): Promise<number> {
+    await this.errorsRead;
     return await this.child.exited;
   }
 
@@ -175,7 +178,7 @@ export class ServerProcess implements AsyncDisposable {
         this.lines.push(...parts);
         notify();
       }
-      await this.child.exited;
+      await this.exited();
       this.ended = true;
       notify();
     };
@@ -183,6 +186,6 @@ export class ServerProcess implements AsyncDisposable {
       for await (const chunk of this.child.stderr) this.errorText.value += Buffer.from(chunk).toString();
     };
     read().catch((error: unknown) => this.lines.push(String(error)));
-    readErrors().catch((error: unknown) => this.lines.push(String(error)));
+    this.errorsRead = readErrors().catch((error: unknown) => this.lines.push(String(error)));
   }
 }
