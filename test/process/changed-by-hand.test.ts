@@ -7,6 +7,7 @@ import { createHash } from "node:crypto";
 import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { waitFor } from "../wait-for.ts";
 import { ServerProcess } from "./server-process.ts";
 
 const cwd = mkdtempSync(join(tmpdir(), "sherd-by-hand-"));
@@ -73,7 +74,8 @@ test("so does a DELETE, alone or among many", async () => {
 
 test("a heal of a path makes the listing show what is on the drives", async () => {
   const { clientToken } = await heal("healed/logs");
-  while ((await heal("healed/logs", `clientToken=${encodeURIComponent(clientToken)}`)).summary !== "finished");
+  const query = `clientToken=${encodeURIComponent(clientToken)}`;
+  await waitFor("the end of the heal", async () => (await heal("healed/logs", query)).summary === "finished");
   expect(await listed("healed")).toEqual(["logs/restored"]);
 });
 

@@ -7,6 +7,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
+import { IS_LONG } from "../long-form.ts";
 import { CRASHING_PROGRAM } from "./program.ts";
 import type { S3Client } from "./s3-client.ts";
 import { ServerProcess } from "./server-process.ts";
@@ -14,7 +15,7 @@ import { ServerProcess } from "./server-process.ts";
 const root = mkdtempSync(join(tmpdir(), "sherd-crash-"));
 const STEPS_MAX = 400;
 /** The stride between tested steps; 1 = every step is tested. */
-const STRIDE = Number(process.env["CRASH_STRIDE"] ?? "31");
+const STRIDE = Number(process.env["CRASH_STRIDE"] ?? (IS_LONG ? 31 : 47));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const SMALL = { old: Buffer.alloc(3000, "old"), next: Buffer.alloc(3500, "new") };
@@ -133,7 +134,13 @@ const CASES: Readonly<Record<string, Case>> = {
   "a completed upload": completed,
 };
 
+/** Each step costs two starts of a server. test/sim/storage cuts the power in every kind of operation. */
+const SHORT_CASE = "a large overwrite";
+const HAS_ALL_CASES = IS_LONG || process.env["CRASH_STRIDE"] !== undefined;
+
 for (const [index, [what, tried]] of Object.entries(CASES).entries()) {
+  if (!HAS_ALL_CASES && what !== SHORT_CASE) continue;
+
   test(`${what}: killed at any step, it is old or new, whole, and acknowledged ones are there`, async () => {
     const cwd = join(root, String(index));
     mkdirSync(cwd);

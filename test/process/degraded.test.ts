@@ -6,6 +6,8 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { IS_LONG } from "../long-form.ts";
+import { waitFor } from "../wait-for.ts";
 import { Load } from "./load.ts";
 import { MountedDrive, mountRefusal } from "./mounted-drive.ts";
 import { PROGRAM } from "./program.ts";
@@ -21,8 +23,6 @@ const FLAGS = ["--allow-root-drive"];
 const ENV = { MINIO_PROMETHEUS_AUTH_TYPE: "public" };
 const OFFLINE = "minio_cluster_drive_offline_total";
 const refusal = mountRefusal();
-if (refusal !== null)
-  process.stdout.write(`full and read-only drives are not tried: mounting is refused: ${refusal}\n`);
 
 interface Fault {
   /** Injects the fault into one drive. */
@@ -59,12 +59,9 @@ async function failAndComeBack(cwd: string, fault: Fault): Promise<void> {
   fault.end("d3");
   fault.end("d4");
   // An offline drive is probed again after a while, and free space is measured every few seconds.
-  for (let i = 0; (await load.observe(OPERATIONS)).refused.length > 0; i++) expect(i).toBeLessThan(500);
-  for (let i = 0; (await metric(server, OFFLINE)) > 0; i++) {
-    expect(i).toBeLessThan(5000);
-    await load.observe(1);
-  }
+  await waitFor("the end of refusals", async () => (await load.observe(OPERATIONS)).refused.length === 0);
   await load.stop();
+  await waitFor("the drives to be online", async () => (await metric(server, OFFLINE)) === 0);
   expect(await load.audit(server.client)).toEqual([]);
   expect(await server.stop()).toBe(0);
   await healed(cwd, load);
@@ -103,25 +100,27 @@ function mounted(name: string): { cwd: string; drive: Record<"d3" | "d4", Mounte
   };
 }
 
-test.skipIf(refusal !== null)("full drives under load (needs mounts)", async () => {
-  using at = mounted("full");
-  await failAndComeBack(at.cwd, {
-    begin: (drive) => at.drive[drive].fill(),
-    end: (drive) => at.drive[drive].makeRoom(),
-    refusals: ["507 XMinioStorageFull"],
-    offline: 0,
+if (IS_LONG)
+  test.skipIf(refusal !== null)("full drives under load (needs mounts)", async () => {
+    using at = mounted("full");
+    await failAndComeBack(at.cwd, {
+      begin: (drive) => at.drive[drive].fill(),
+      end: (drive) => at.drive[drive].makeRoom(),
+      refusals: ["507 XMinioStorageFull"],
+      offline: 0,
+    });
   });
-});
 
-test.skipIf(refusal !== null)("read-only drives under load (needs mounts)", async () => {
-  using at = mounted("read-only");
-  await failAndComeBack(at.cwd, {
-    begin: (drive) => at.drive[drive].makeReadOnly(),
-    end: (drive) => at.drive[drive].makeWritable(),
-    refusals: ["503 SlowDownWrite", "503 SlowDownRead"],
-    offline: 0,
+if (IS_LONG)
+  test.skipIf(refusal !== null)("read-only drives under load (needs mounts)", async () => {
+    using at = mounted("read-only");
+    await failAndComeBack(at.cwd, {
+      begin: (drive) => at.drive[drive].makeReadOnly(),
+      end: (drive) => at.drive[drive].makeWritable(),
+      refusals: ["503 SlowDownWrite", "503 SlowDownRead"],
+      offline: 0,
+    });
   });
-});
 
 test("drives whose folders vanish under load", async () => {
   const cwd = join(root, "vanished");

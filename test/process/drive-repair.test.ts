@@ -7,6 +7,7 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { IS_LONG } from "../long-form.ts";
 import { PROGRAM } from "./program.ts";
 import { ServerProcess } from "./server-process.ts";
 
@@ -76,26 +77,27 @@ test("the log names the command that repairs a damaged drive, which is then rebu
     expect([key, (await half.client.get(`/repair/${key}`)).bytes.equals(body)]).toEqual([key, true]);
 });
 
-test("a set whose drives were all repaired serves every key that survived", async () => {
-  const endpoints = ["./all{1...4}"];
-  {
+if (IS_LONG)
+  test("a set whose drives were all repaired serves every key that survived", async () => {
+    const endpoints = ["./all{1...4}"];
+    {
+      await using server = await ServerProcess.start({ cwd, endpoints });
+      await server.client.put("/repair", "");
+      for (const key of ["a", "b"]) expect((await server.client.put(`/repair/${key}`, key)).status).toBe(200);
+      await server.kill();
+    }
+    for (const n of [1, 2, 3, 4]) flipABit(join(cwd, `all${n}/.minio.sys/sherd`));
+    {
+      await using server = await ServerProcess.start({ cwd, endpoints });
+      expect((await server.client.get("/repair/never")).status).toBe(503); // the state cannot be determined
+      await server.kill();
+    }
+    expect((await sherd("drive", "repair", ...endpoints)).code).toBe(0);
     await using server = await ServerProcess.start({ cwd, endpoints });
-    await server.client.put("/repair", "");
-    for (const key of ["a", "b"]) expect((await server.client.put(`/repair/${key}`, key)).status).toBe(200);
-    await server.kill();
-  }
-  for (const n of [1, 2, 3, 4]) flipABit(join(cwd, `all${n}/.minio.sys/sherd`));
-  {
-    await using server = await ServerProcess.start({ cwd, endpoints });
-    expect((await server.client.get("/repair/never")).status).toBe(503); // the state cannot be determined
-    await server.kill();
-  }
-  expect((await sherd("drive", "repair", ...endpoints)).code).toBe(0);
-  await using server = await ServerProcess.start({ cwd, endpoints });
-  const statuses = ["a", "b", "never"].map(async (key) => (await server.client.get(`/repair/${key}`)).status);
-  expect(await Promise.all(statuses)).toEqual([200, 200, 404]);
-  expect((await server.client.put("/repair/after", "x")).status).toBe(200);
-});
+    const statuses = ["a", "b", "never"].map(async (key) => (await server.client.get(`/repair/${key}`)).status);
+    expect(await Promise.all(statuses)).toEqual([200, 200, 404]);
+    expect((await server.client.put("/repair/after", "x")).status).toBe(200);
+  });
 
 test("a repair waits for a server that is examining the drive", async () => {
   mkdirSync(join(cwd, "busy"));
@@ -103,12 +105,12 @@ test("a repair waits for a server that is examining the drive", async () => {
   await holder.stdin.write("held");
   await holder.stdin.flush();
   await holder.stdout.getReader().read();
-  const program = [...PROGRAM, "drive", "repair", "./busy"];
+  const program = [...PROGRAM, "drive", "repair", "--drive-wait", "1h", "./busy"];
   const child = Bun.spawn(program, { cwd, stdout: "pipe" });
   let out = "";
   for await (const bytes of child.stdout) {
     out += Buffer.from(bytes).toString();
-    if (out.includes("waiting up to 5 s")) await holder.stdin.end();
+    if (out.includes("waiting up to 3600 s")) await holder.stdin.end();
   }
   // The drive was read in the end.
   expect({ exited: await child.exited, out }).toEqual({

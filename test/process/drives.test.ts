@@ -6,6 +6,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, 
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { IS_LONG } from "../long-form.ts";
 import { PROGRAM } from "./program.ts";
 import type { S3Client } from "./s3-client.ts";
 import { ServerProcess } from "./server-process.ts";
@@ -14,7 +15,7 @@ const root = mkdtempSync(join(tmpdir(), "sherd-drives-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const contentOf = (i: number): Buffer => Buffer.alloc(i % 3 === 0 ? 900_000 : 2000 + i, `object ${i} `);
-const OBJECTS = 24;
+const OBJECTS = IS_LONG ? 24 : 6;
 
 async function started(name: string): Promise<{ server: ServerProcess; cwd: string }> {
   const cwd = join(root, name);

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { loadCodec } from "../../src/codec/native.ts";
 import { PasswordEnvelope } from "../../src/iam/password-envelope.ts";
 import { realRng } from "../../src/sys/rng.ts";
+import { waitFor } from "../wait-for.ts";
 import { NodeProcesses } from "./node-processes.ts";
 import { S3Client } from "./s3-client.ts";
 import { SECRET, ServerProcess } from "./server-process.ts";
@@ -49,7 +50,7 @@ async function expectReadOnly(server: ServerProcess, client: S3Client): Promise<
 }
 
 async function expectWritable(client: S3Client): Promise<void> {
-  while ((await anna(client).put("/bucket/new", "new")).status === 503) await client.get("/bucket");
+  await waitFor("a write to be accepted", async () => (await anna(client).put("/bucket/new", "new")).status !== 503);
   expect((await client.get("/bucket/new")).text).toBe("new");
 }
 

@@ -15,6 +15,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { IS_LONG } from "../long-form.ts";
 import type { S3Client } from "./s3-client.ts";
 import { ServerProcess } from "./server-process.ts";
 
@@ -35,7 +36,9 @@ async function listedBuckets(client: S3Client): Promise<string[]> {
   return [...(await client.get("/")).text.matchAll(/<Name>([^<]*)/g)].map((match) => match[1] as string);
 }
 
-test.each([1, 5])("objects of the healthy set are served while the set of drive %d is lost", async (first) => {
+const FIRST_DRIVES = IS_LONG ? [1, 5] : [1];
+
+test.each(FIRST_DRIVES)("objects of the healthy set are served while the set of drive %d is lost", async (first) => {
   const cwd = mkdtempSync(join(root, "sets-"));
   {
     await using server = await ServerProcess.start({ cwd, ...TWO_SETS });

@@ -28,6 +28,7 @@ const EAGER = {
   SHERD_SCANNER_SPEED: "fastest",
   SHERD_SCANNER_INTERVAL: "500ms",
   SHERD_SCANNER_GRACE: "2s",
+  SHERD_SCRUB_BANDWIDTH: "1GiB",
   SHERD_PROMETHEUS_AUTH_TYPE: "public",
 };
 const LONG_AGO = new Date(Date.now() - 3_600_000);

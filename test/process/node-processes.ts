@@ -1,10 +1,9 @@
 /** The nodes of one store: real processes, on loopback addresses that no other test uses. */
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { createServer } from "node:net";
+import { waitFor } from "../wait-for.ts";
 import { type Answer, S3Client } from "./s3-client.ts";
 import { type LogLine, SECRET, ServerProcess, type StartOptions, USER } from "./server-process.ts";
-
-const POLLS_MAX = 100;
 
 export interface NodesShape {
   /** Default: 4. */
@@ -85,23 +84,23 @@ export class NodeProcesses implements AsyncDisposable {
 
   /** Resolves when all of them serve. */
   async start(...numbers: readonly number[]): Promise<void> {
-    const isFirstStart = this.running.size === 0 && numbers.length === this.numbers.length;
+    const isFormatted = this.foldersOf(1).some((folder) => existsSync(`${folder}/.minio.sys/format.json`));
+    const isFirstStart = !isFormatted && this.running.size === 0 && numbers.length === this.numbers.length;
     const nodes = numbers.map((number) => this.spawn(number));
     for (const [i, node] of nodes.entries())
       if ((await node.until((line) => line.event === "listening")) === null)
         throw new Error(`node ${numbers[i]} ended: ${node.lines.join("\n")}\n${node.errorText.value}`);
-    if (isFirstStart && numbers.length >= 4) await this.mayLoseOne();
+    if (isFirstStart && numbers.length / this.shape.pools >= 4) await this.mayLoseOne();
   }
 
   /**
    * A node serves as soon as it has a quorum, and may reach the last drive a second later. Killing another node before
-   * that would leave it without a quorum. Gives up where a layout or a test's faults never allow a node to stop.
+   * that would leave it without a quorum.
    */
   private async mayLoseOne(): Promise<void> {
-    let polls = 0;
     for (const number of this.numbers) {
       const probe = (): Promise<Answer> => this.client(number).get("/minio/health/cluster", "maintenance=true");
-      while ((await probe()).status === 412 && polls++ < POLLS_MAX) await Bun.sleep(50);
+      await waitFor(`the cluster to tolerate the loss of node ${number}`, async () => (await probe()).status !== 412);
     }
   }
 

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { loadCodec } from "../../src/codec/native.ts";
 import { PasswordEnvelope } from "../../src/iam/password-envelope.ts";
 import { realRng } from "../../src/sys/rng.ts";
+import { waitFor } from "../wait-for.ts";
 import { NodeProcesses } from "./node-processes.ts";
 import { S3Client } from "./s3-client.ts";
 import { SECRET } from "./server-process.ts";
@@ -58,11 +59,15 @@ test("users, buckets and uploads created on one node are visible on all others i
   const { clientToken } = JSON.parse(await ask(2, "POST", "heal/bucket", "", "{}")) as { clientToken: string };
   expect(clientToken).toEndWith(":1");
   const polls: string[] = [];
-  do polls.push(await ask(4, "POST", "heal/bucket", `clientToken=${encodeURIComponent(clientToken)}`));
-  while (polls.at(-1)?.includes('"running"') === true);
+  await waitFor("the end of the heal", async () => {
+    polls.push(await ask(4, "POST", "heal/bucket", `clientToken=${encodeURIComponent(clientToken)}`));
+    return polls.at(-1)?.includes('"running"') === false;
+  });
   expect(polls.join()).toContain('"object":"whole"');
-  let locks = "[]";
-  while (locks === "[]") locks = await ask(3, "GET", "top/locks");
+  const locks = await waitFor("a lock", async () => {
+    const listed = await ask(3, "GET", "top/locks");
+    return listed !== "[]" && listed;
+  });
   const resource = expect.stringMatching(/^\.minio\.sys\/lease\/set-\d+$/);
   expect(JSON.parse(locks)).toMatchObject([{ resource, type: "WRITE", quorum: 3 }]);
 });

@@ -3,6 +3,8 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { IS_LONG } from "../long-form.ts";
+import { waitFor } from "../wait-for.ts";
 import { NodeProcesses } from "./node-processes.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-moved-"));
@@ -34,9 +36,15 @@ test("hosts can be renamed, and drives swapped between two nodes are reported wi
   const logged = JSON.stringify(await nodes.said(1, "drive", "in the position of another drive"));
   for (const place of [`${nodes.urlOf(1)}/proc/self/cwd/1`, `${nodes.urlOf(3)}/proc/self/cwd/2`])
     expect(logged).toContain(place);
+  for (const number of [1, 3])
+    await waitFor(
+      "a write quorum",
+      async () => (await nodes.client(number).get("/minio/health/cluster")).status === 200,
+    );
   expect(LARGE.equals((await nodes.client(3).get("/bucket/large")).bytes)).toBe(true);
   expect((await nodes.client(1).put("/bucket/meanwhile", "meanwhile")).status).toBe(200);
   await stopAll(nodes);
+  if (!IS_LONG) return;
 
   exchange(...cables);
   await nodes.start(1, 2, 3, 4);

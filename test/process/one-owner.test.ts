@@ -6,8 +6,13 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { IS_LONG } from "../long-form.ts";
 import { PROGRAM } from "./program.ts";
 import { ServerProcess } from "./server-process.ts";
+
+/** Servers are stopped and killed in turn. */
+const GENERATIONS = IS_LONG ? 4 : 2;
+const PATIENT = ["--drive-wait", "1h"];
 
 const root = mkdtempSync(join(tmpdir(), "sherd-owner-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -24,8 +29,8 @@ test("servers that replace each other under load wait for their drives and lose 
   const acknowledged = new Map<string, string>();
   let serving = await ServerProcess.start({ cwd });
   await serving.client.put("/update", "");
-  for (let generation = 0; generation < 4; generation++) {
-    const next = ServerProcess.spawn({ cwd });
+  for (let generation = 0; generation < GENERATIONS; generation++) {
+    const next = ServerProcess.spawn({ cwd, flags: PATIENT });
     const logged = await next.until((line) => line.event === "drives in use");
     expect(String(logged?.["message"])).toContain(`process ${serving.pid} on `);
     const { client } = serving;
@@ -52,7 +57,7 @@ test("servers that replace each other under load wait for their drives and lose 
     expect(await next.until((line) => line.event === "listening")).not.toBeNull();
     serving = next;
   }
-  expect(acknowledged.size).toBeGreaterThan(100);
+  expect(acknowledged.size).toBeGreaterThan(25 * GENERATIONS);
   for (const [path, body] of acknowledged)
     expect({ path, text: (await serving.client.get(path)).text }).toEqual({ path, text: body });
   expect(await serving.stop()).toBe(0);
@@ -76,7 +81,7 @@ test("while a server is running, only commands that do not change the drives wor
       true,
     ]);
   }
-  const waiting = ServerProcess.spawn({ cwd });
+  const waiting = ServerProcess.spawn({ cwd, flags: PATIENT });
   expect(await waiting.until((line) => line.event === "drives in use")).not.toBeNull();
   expect(await waiting.stop()).toBe(0); // at once, without its drives
   const twice = await sherd(cwd, "server", "./d1", "./d2", "./d3", "./d3/../d2");

@@ -5,6 +5,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fixturePath } from "../fixtures.ts";
+import { IS_LONG } from "../long-form.ts";
+import { waitFor } from "../wait-for.ts";
 import { PROGRAM } from "./program.ts";
 import type { Answer, S3Client } from "./s3-client.ts";
 import { SECRET, ServerProcess, USER } from "./server-process.ts";
@@ -108,8 +110,10 @@ test("a drain moves every kind of version and waits for an upload; then the pool
   await admin(both, "POST", "pools/bandwidth", "bytes=default"); // at one byte per second it would never end
   await both.until(({ event }) => event === "a drain waits for uploads");
   expect(await everything(both.client)).toEqual(before);
-  for (let uploads = 0; uploads === 0; )
-    uploads = (await json(admin(both, "GET", "pools/moves"))).pools[0].drain.uploads;
+  await waitFor("the drain to report the upload", async () => {
+    const { pools } = await json(admin(both, "GET", "pools/moves"));
+    return pools[0].drain.uploads !== 0;
+  });
   expect((await pool(both, "status"))[1]).toContain('waits for 1 open upload: "bucket/upload"');
   const last = await both.client.call("PUT", "/bucket/upload", { query: `partNumber=2&${upload}`, body: "2" });
   const complete = (client: S3Client) =>
@@ -127,27 +131,30 @@ test("a drain moves every kind of version and waits for an upload; then the pool
   expect((await complete(rest.client)).text).toContain("<ETag>"); // a client that repeats it finds the moved version
 });
 
-test.each([
-  ["pools", "open"],
-  ["pools-decom", "closed"],
-])("MinIO's drives %s: nothing moves by itself, and a drain changes nothing for clients", async (name, state) => {
-  const cwd = mkdtempSync(join(root, `${name}-`));
-  expect(Bun.spawnSync(["tar", "xzf", fixturePath(`takeover/${name}.tar.gz`), "-C", cwd]).exitCode).toBe(0);
-  // The uploads in the recording are stale by now, but their files may be as recent as this test.
-  for (const drive of [1, 2, 3, 4]) rmSync(join(cwd, `d${drive}/.minio.sys/multipart`), { recursive: true });
-  await using both = await ServerProcess.start({
-    cwd,
-    endpoints: [OLD, NEW],
-    env: { MINIO_ERASURE_SET_DRIVE_COUNT: "4" },
-  });
-  const before = await everything(both.client);
-  expect(before.length).toBeGreaterThan(20);
-  expect((await json(admin(both, "GET", "pools/moves"))).pools).toMatchObject([{ state }, { state: "open" }]);
-  expect((await admin(both, "POST", "pools/decommission", FIRST)).text).toBe("");
-  await both.until(({ event }) => event === "a pool is drained");
-  expect(await everything(both.client)).toEqual(before);
-  expect(await both.stop()).toBe(0);
-  const env = { ...process.env, MINIO_ERASURE_SET_DRIVE_COUNT: "4" };
-  const plan = Bun.spawnSync([...PROGRAM, "plan", OLD, NEW], { cwd, env }).stdout.toString();
-  expect(plan).toContain(`allow a return to MinIO, with ${OLD} left out`);
-});
+const RECORDINGS: [name: string, state: string][] = [["pools-decom", "closed"]];
+if (IS_LONG) RECORDINGS.push(["pools", "open"]);
+
+test.each(RECORDINGS)(
+  "MinIO's drives %s: nothing moves by itself, and a drain changes nothing for clients",
+  async (name, state) => {
+    const cwd = mkdtempSync(join(root, `${name}-`));
+    expect(Bun.spawnSync(["tar", "xzf", fixturePath(`takeover/${name}.tar.gz`), "-C", cwd]).exitCode).toBe(0);
+    // The uploads in the recording are stale by now, but their files may be as recent as this test.
+    for (const drive of [1, 2, 3, 4]) rmSync(join(cwd, `d${drive}/.minio.sys/multipart`), { recursive: true });
+    await using both = await ServerProcess.start({
+      cwd,
+      endpoints: [OLD, NEW],
+      env: { MINIO_ERASURE_SET_DRIVE_COUNT: "4" },
+    });
+    const before = await everything(both.client);
+    expect(before.length).toBeGreaterThan(20);
+    expect((await json(admin(both, "GET", "pools/moves"))).pools).toMatchObject([{ state }, { state: "open" }]);
+    expect((await admin(both, "POST", "pools/decommission", FIRST)).text).toBe("");
+    await both.until(({ event }) => event === "a pool is drained");
+    expect(await everything(both.client)).toEqual(before);
+    expect(await both.stop()).toBe(0);
+    const env = { ...process.env, MINIO_ERASURE_SET_DRIVE_COUNT: "4" };
+    const plan = Bun.spawnSync([...PROGRAM, "plan", OLD, NEW], { cwd, env }).stdout.toString();
+    expect(plan).toContain(`allow a return to MinIO, with ${OLD} left out`);
+  },
+);

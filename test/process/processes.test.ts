@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { waitFor } from "../wait-for.ts";
 import { notifySocket } from "./notify-socket.ts";
 import { ServerProcess } from "./server-process.ts";
 
@@ -51,7 +52,8 @@ test("two processes are one server, survive a crash of one, end with their super
   const info = await client.call("GET", "/minio/admin/v3/info", EMPTY_BODY);
   expect(JSON.parse(info.text).servers).toMatchObject([{ state: "online", drives: { length: 4 } }]);
   const puts = 'minio_s3_requests_total{api="putobject"';
-  while ((await metric(server, puts)) !== KEYS.length + 1); // a request is counted after its response
+  const arePutsCounted = async (): Promise<boolean> => (await metric(server, puts)) === KEYS.length + 1;
+  await waitFor("the count of PUTs", arePutsCounted); // a request is counted after its response
   expect(await metric(server, "minio_node_drive_total{")).toBe(4);
 
   const first = server.log().find((line) => line.event === "worker process serving" && line["process"] === 0);
@@ -60,15 +62,15 @@ test("two processes are one server, survive a crash of one, end with their super
     line["event"] === "worker process serving" && line["process"] === 0 && line["pid"] !== first?.["pid"];
   expect(await server.until(isRestarted)).not.toBeNull();
   // The client's idle connections to the old process fail once, and the other process may still have to reconnect.
-  for (const key of KEYS) while ((await client.get(key)).text !== key) await Bun.sleep(20);
-  while ((await metric(server, "sherd_worker_restarts_total")) !== 1);
-  while ((await metric(server, puts)) !== KEYS.length + 1);
+  for (const key of KEYS) await waitFor(`a read of ${key}`, async () => (await client.get(key)).text === key);
+  await waitFor("the count of restarts", async () => (await metric(server, "sherd_worker_restarts_total")) === 1);
+  await waitFor("the count of PUTs after the restart", arePutsCounted);
 
   const workers = server.children();
   expect(workers).toHaveLength(2);
   for (const pid of workers) process.kill(pid, "SIGSTOP"); // so that only the kernel can end them
   await server.kill();
-  while (workers.some(isRunning)) await Bun.sleep(10);
+  await waitFor("the workers to end", () => !workers.some(isRunning));
 
   const hints = `${cwd}/d1/.minio.sys/sherd/debt-10000/run`;
   expect(existsSync(hints)).toBe(true);
