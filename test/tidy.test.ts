@@ -9,6 +9,7 @@ import { checkCitations, libraryOf } from "./tidy/citations.ts";
 import { importCycles } from "./tidy/import-cycles.ts";
 import { FOLDER_FILES_MAX, LAYERS } from "./tidy/layers.ts";
 import { checkWidth, LINE_COLUMNS_MAX } from "./tidy/line-width.ts";
+import { checkRealTime } from "./tidy/real-time.ts";
 import { evaluate, formatViolation, IMPORT_TABLE } from "./tidy/rules.ts";
 import { maskSource, type SourceFile } from "./tidy/source-text.ts";
 
@@ -295,6 +296,44 @@ describe("line width", () => {
     ["src/a.c", `${"x".repeat(LINE_COLUMNS_MAX)}\n`],
   ])("in %s is accepted for a literal, an address and 120 columns: %j", (path, text) => {
     expect(widths(path, text)).toEqual([]);
+  });
+});
+
+describe("real time", () => {
+  const broken = (path: string, text: string): string[] => checkRealTime({ path, text }).map(({ rule }) => rule);
+
+  test("is used by no test", () => {
+    expect(filesOf("test/**/*.ts").flatMap(checkRealTime).map(formatViolation)).toEqual([]);
+  });
+
+  test.each([
+    ["sleep", "await Bun.sleep(10);"],
+    ["sleep", "await new Promise((resolve) => setTimeout(resolve, 5));"],
+    ["sleep", 'import { setTimeout as pause } from "node:timers/promises";'],
+    ["sleep", "await page.waitForTimeout(100);"],
+    ["sleep", "await fetch(url, { signal: AbortSignal.timeout(100) });"],
+    ["sleep", "await realClock().sleep(10);"],
+    ["elapsed time", "const began = performance.now();"],
+    ["elapsed time", "const began = realClock().elapsedMs();"],
+    ["elapsed time", "expect(Date.now() - startedMs).toBeLessThan(100);"],
+    ["elapsed time", "while (Date.now() < deadline) await probe();"],
+    ["polling", "async function eventually(probe) {}"],
+    ["polling", "const until = async (probe) => {};"],
+  ])("is refused as %s: %s", (rule, code) => {
+    expect(broken("test/s3/a.test.ts", code)).toEqual([rule]);
+  });
+
+  test.each([
+    "await clock.sleep(10);",
+    "const yesterday = new Date(Date.now() - DAY_MS);",
+    "const until = new Date(Date.now() + DAY_MS);",
+    'await waitFor("the heal", isHealed); // not Bun.sleep(10)',
+  ])("is not seen in: %s", (code) => {
+    expect(broken("test/s3/a.test.ts", code)).toEqual([]);
+  });
+
+  test("is allowed in trials, but a second waitFor is not", () => {
+    expect(broken("test/trials/a.trial.ts", "async function until() { await Bun.sleep(1); }")).toEqual(["polling"]);
   });
 });
 
