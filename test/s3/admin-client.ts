@@ -31,7 +31,7 @@ export interface AdminAnswer extends Answer {
 export interface AdminOptions extends Options {
   /** Sent sealed. */
   readonly sealed?: unknown;
-  /** How the key for `sealed` is derived. The default is PBKDF2, since Argon2 takes 0.1 s on each side. */
+  /** How the keys of request and response are derived. Default: PBKDF2, since Argon2 takes 0.1 s on each side. */
   readonly derivation?: keyof typeof ALGORITHMS;
   /** Sent as it is. */
   readonly plain?: unknown;
@@ -52,9 +52,12 @@ export class AdminClient {
     const { sealed, derivation = "pbkdf2", plain, ...rest } = options;
     let body: Uint8Array | string | undefined = plain === undefined ? rest.body : text(plain);
     if (sealed !== undefined) body = await sealedWith(this.keys.secret, sealed, derivation);
+
+    const wish = derivation === "pbkdf2" ? { "x-sherd-envelope": String(ALGORITHMS.pbkdf2) } : {};
     const answer = await this.server.call(method, `/minio/admin/v3/${path}`, {
       ...this.signed(),
       ...rest,
+      headers: { ...wish, ...(rest.headers ?? this.signed().headers) },
       ...(body === undefined ? {} : { body }),
     });
     return { ...answer, json: await this.opened(answer) };

@@ -1,10 +1,8 @@
 /**
  * One HTTP/1.1 exchange over a raw socket: the request's bytes are exactly those given, the response is read by its
- * Content-Length or its chunks. For what clients may not send and libraries normalize. Bytes; milliseconds.
+ * Content-Length or its chunks. For what clients may not send and libraries normalize.
  */
 import { connect, type Socket } from "node:net";
-
-const ANSWER_MS_MAX = 300_000;
 
 export interface RawAnswer {
   readonly status: number;
@@ -51,7 +49,7 @@ export function sendAllThenRead(socket: Socket, pieces: readonly (string | Uint8
   });
 }
 
-/** Sends the pieces in order; fails when no whole response comes in time. */
+/** Sends the pieces in order; fails when the connection ends without a response. */
 export function exchange(
   address: { readonly host: string; readonly port: number },
   pieces: readonly (string | Uint8Array)[],
@@ -59,33 +57,54 @@ export function exchange(
 ): Promise<RawAnswer> {
   return new Promise((resolve, reject) => {
     const socket = connect(address.port, address.host);
-    let received: Buffer = Buffer.alloc(0);
-    const timer = setTimeout(() => {
-      socket.destroy();
-      reject(new Error(`no answer within ${ANSWER_MS_MAX} ms; got ${received.toString("latin1").slice(0, 200)}`));
-    }, ANSWER_MS_MAX);
+    const received = new ReceivedBytes();
+    let isAnswered = false;
+
     const finish = (isEnd: boolean): void => {
-      const answer = parseAnswer(received, isHead, isEnd);
-      if (answer === null) {
-        if (!isEnd) return;
-        clearTimeout(timer);
-        reject(new Error(`the connection ended without an answer: ${received.toString("latin1").slice(0, 200)}`));
-        return;
+      if (isAnswered) return;
+
+      const answer = parseAnswer(received.bytes, isHead, isEnd);
+      if (answer !== null) {
+        isAnswered = true;
+        socket.destroy();
+        resolve(answer);
+      } else if (isEnd) {
+        reject(new Error(`the connection ended without an answer: ${received.bytes.toString("latin1", 0, 200)}`));
       }
-      clearTimeout(timer);
-      socket.destroy();
-      resolve(answer);
     };
+
     socket.on("connect", () => {
       for (const piece of pieces) socket.write(typeof piece === "string" ? Buffer.from(piece, "latin1") : piece);
     });
     socket.on("data", (chunk: Buffer) => {
-      received = Buffer.concat([received, chunk]);
+      received.append(chunk);
       finish(false);
     });
     socket.on("close", () => finish(true));
     socket.on("error", () => finish(true));
   });
+}
+
+/** A buffer that grows by doubling, so that a large response is not copied again for each chunk. */
+class ReceivedBytes {
+  private buffer = Buffer.alloc(0);
+  private length = 0;
+
+  get bytes(): Buffer {
+    return this.buffer.subarray(0, this.length);
+  }
+
+  append(chunk: Buffer): void {
+    const needed = this.length + chunk.length;
+    if (needed > this.buffer.length) {
+      const larger = Buffer.allocUnsafe(2 * needed);
+      larger.set(this.bytes);
+      this.buffer = larger;
+    }
+
+    this.buffer.set(chunk, this.length);
+    this.length = needed;
+  }
 }
 
 function parseAnswer(received: Buffer, isHead: boolean, isEnd: boolean): RawAnswer | null {
@@ -114,7 +133,7 @@ function parseAnswer(received: Buffer, isHead: boolean, isEnd: boolean): RawAnsw
     }
     const length = isHead || status === 204 || status === 304 ? 0 : Number(headers.get("content-length") ?? 0);
     if (bytes.length < length && !isEnd) return null;
-    return { status, headers, headerNames, body: Buffer.from(bytes.subarray(0, length)), isCut: bytes.length < length };
+    return { status, headers, headerNames, body: bytes.subarray(0, length), isCut: bytes.length < length };
   }
 }
 

@@ -66,6 +66,7 @@ export async function startServer(
     Bun.spawn([...program, "server", "--json", "--address", address, drives], {
       cwd: root,
       env: {
+        SHERD_PROCESSES: "1", // whatever the cores of the machine, unless the run asks for more
         ...process.env,
         ...ENGINE_OPTIONS,
         MINIO_BROWSER: "off",
@@ -183,9 +184,17 @@ export function requestOf(
   return { head: `${method} ${path}${query === "" ? "" : `?${query}`} HTTP/1.1\r\n${lines.join("")}\r\n`, body };
 }
 
+/** Decodes the body only on demand: for megabytes of binary data that costs more than the request. */
 function shown(answer: RawAnswer): Answer {
-  const text = answer.body.toString("utf8");
-  return { ...answer, text, code: /<Code>([^<]*)/.exec(text)?.[1] ?? answer.headers.get("x-minio-error-code") };
+  return {
+    ...answer,
+    get text() {
+      return answer.body.toString("utf8");
+    },
+    get code() {
+      return /<Code>([^<]*)/.exec(this.text)?.[1] ?? answer.headers.get("x-minio-error-code");
+    },
+  };
 }
 
 // ---- common helpers
