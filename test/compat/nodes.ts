@@ -7,8 +7,11 @@ import { execFileSync } from "node:child_process";
 import { cpSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { NodeProcesses } from "../process/node-processes.ts";
+import { waitFor } from "../wait-for.ts";
 
 const REQUEST_LINE = /^[A-Z]+ \S+ HTTP\/1\.1\r\n/;
+/** With KILLS=1 the last node is up, and then down, while clients send this many pieces of data. */
+const PIECES_PER_PHASE = 50;
 const flags = process.argv.slice(2);
 const certificates = flags.includes("--certs-dir") ? flags[flags.indexOf("--certs-dir") + 1] : undefined;
 const scheme = certificates === undefined ? "http" : "https";
@@ -19,7 +22,7 @@ const nodes = await NodeProcesses.create(process.cwd(), {
   scheme,
   options: () => ({ flags, env: process.env }),
 });
-const state = { turn: 0, isOver: false };
+const state = { turn: 0, pieces: 0, isOver: false };
 
 function say(line: string): void {
   process.stdout.write(`${line}\n`);
@@ -51,11 +54,17 @@ function spread(client: Socket): void {
   client.on("data", (bytes: Buffer) => {
     if (current === null || REQUEST_LINE.test(bytes.toString("latin1", 0, 8192))) current = next();
     current.write(bytes);
+    state.pieces++;
   });
   client.on("error", () => client.destroy());
   client.on("close", () => {
     for (const link of links.values()) link.destroy();
   });
+}
+
+async function moreTraffic(): Promise<void> {
+  const wanted = state.pieces + PIECES_PER_PHASE;
+  await waitFor("traffic of the clients", () => state.pieces >= wanted);
 }
 
 async function stop(): Promise<void> {
@@ -79,10 +88,10 @@ try {
   const { port } = front.address() as { port: number };
   say(JSON.stringify({ event: "listening", address: `${scheme}://127.0.0.1:${port}` }));
   while (kills && !state.isOver) {
-    await Bun.sleep(3_000);
+    await moreTraffic();
     await nodes.node(count).kill();
     say(JSON.stringify({ event: "killed" }));
-    await Bun.sleep(3_000);
+    await moreTraffic();
     if (!state.isOver) await nodes.start(count);
   }
 } catch (error) {

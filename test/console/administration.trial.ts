@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { SECRET, ServerProcess, USER } from "../process/server-process.ts";
 import { startLdapServer } from "../s3/ldap-server.ts";
 import { callAt } from "../s3/server.ts";
+import { waitFor } from "../wait-for.ts";
 import { button, clicks, consoleUrlOf, inspect, link, sees, useConsole, WITH_CONSOLE } from "./harness.ts";
 import { createUser, fill, menuItem } from "./operations.ts";
 
@@ -16,11 +17,11 @@ test("the trace shows a refused request with its reason, and the log shows the s
   const page = await web.open("/trace");
   const row = page.getByRole("row").filter({ hasText: "/reports/<b>.pdf" }).first();
   // The stream has no history, so the request is repeated until the page has subscribed.
-  while ((await row.count()) === 0) {
+  await waitFor("the trace to show a request", async () => {
     await web.s3("PUT", "/reports/2026/q3.pdf", { body: "figures" });
     await web.s3("GET", "/reports/%3Cb%3E.pdf", { anonymous: true });
-    await Bun.sleep(100);
-  }
+    return (await row.count()) > 0;
+  });
   await web.s3("PUT", "/reports/denied.pdf", { keys, body: "figures" });
   await sees(page, "/reports/denied.pdf");
   await button(page, "Pause").click();
@@ -107,7 +108,8 @@ test("a batch job is started from its definition", async () => {
   const definition =
     "expire:\n  apiVersion: v1\n  bucket: reports\n  rules:\n    - type: object\n      name: '*.tmp'\n";
   // The template must not arrive while the text is being replaced.
-  while (!(await page.getByLabel("Definition in YAML").inputValue()).includes("BUCKET")) await Bun.sleep(20);
+  const field = page.getByLabel("Definition in YAML");
+  await waitFor("the template", async () => (await field.inputValue()).includes("BUCKET"));
   await fill(page, { "Definition in YAML": definition });
   await button(page, "Start").click();
   await sees(page.getByRole("table", { name: "Batch jobs" }), "expire");

@@ -6,6 +6,7 @@ import { unzipSync } from "fflate";
 import { SECRET, ServerProcess, USER } from "../process/server-process.ts";
 import { callAt, md5Header } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";
+import { waitFor } from "../wait-for.ts";
 import { button, clicks, inspect, link, sees, useConsole } from "./harness.ts";
 import { createUser, fill, menuItem } from "./operations.ts";
 
@@ -90,7 +91,7 @@ test("task 13: a bucket is copied to another server within six clicks, and its l
     button(page, "Start replicating"),
   );
   await button(page, "Resync").waitFor();
-  while ((await callAt(at, "GET", "/invoices/1.pdf", { keys })).status !== 200) await Bun.sleep(50);
+  await waitFor("the replica", async () => (await callAt(at, "GET", "/invoices/1.pdf", { keys })).status === 200);
   await sees(page, "In sync");
 
   await other.kill();

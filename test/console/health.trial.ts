@@ -9,6 +9,7 @@ import type { StatusSummary } from "../../src/observe/status-summary.ts";
 import { evaluateStatus } from "../../src/observe/status-verdict.ts";
 import { NodeProcesses } from "../process/node-processes.ts";
 import { SECRET, USER } from "../process/server-process.ts";
+import { waitFor } from "../wait-for.ts";
 import { button, consoleUrlOf, inspect, link, sees, signIn, useConsole, WITH_CONSOLE } from "./harness.ts";
 import { createUser, fill, replaceResponse } from "./operations.ts";
 
@@ -156,7 +157,8 @@ test("of 64 sets, those in trouble come first, and the others are folded by pool
 /** Overwrites the start of an object's shard on this many drives. */
 async function corrupt(path: string, drives: number): Promise<void> {
   const shards = () => [...new Bun.Glob(`d?${path}/*/part.1`).scanSync({ cwd: web.folder, absolute: true })];
-  while (shards().length < 8) await Bun.sleep(20); // a write is acknowledged before the slowest drives have it
+  // A write is acknowledged before the slowest drives have it.
+  await waitFor("all shards", () => shards().length >= 8);
   for (const file of shards().slice(0, drives)) writeFileSync(file, randomBytes(64), { flag: "r+" });
 }
 

@@ -6,6 +6,7 @@ import type { Page } from "playwright-core";
 import { SIGNED_HOST } from "../../src/console/protocol.ts";
 import { SECRET, USER } from "../process/server-process.ts";
 import { requestOf, texts } from "../s3/server.ts";
+import { waitFor } from "../wait-for.ts";
 import { button, clicks, inspect, link, rowIsGone, sees, targetOf, useConsole } from "./harness.ts";
 
 const web = useConsole({ env: { MINIO_SITE_NAME: "atlas", MINIO_KMS_SECRET_KEY: `key:${btoa("k".repeat(32))}` } });
@@ -123,7 +124,11 @@ test("a folder is restored as it was", async () => {
   const times = async () =>
     texts((await web.s3("GET", "/ransomed", { query: "versions" })).text, "LastModified").map(Date.parse);
   const secondMs = Math.ceil(Math.max(...(await times())) / 1000) * 1000;
-  while (Date.now() <= secondMs + 1) await Bun.sleep(50); // the field has no fractions of a second
+  // The field has no fractions of a second, so the damage must be dated in a later one.
+  await waitFor("the server's date to pass that of the good versions", async () => {
+    const { headers } = await web.s3("HEAD", "/ransomed");
+    return Date.parse(headers.get("date") ?? "") > secondMs;
+  });
   await Promise.all([web.s3("PUT", "/ransomed/a", { body: "encrypted" }), web.s3("DELETE", "/ransomed/b")]);
   const page = await web.open("/buckets/ransomed/");
   await button(page, "Restore this folder as of…").click();

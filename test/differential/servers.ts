@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { callAt, KEYS, type S3Server, startServer } from "../s3/server.ts";
+import { waitFor } from "../wait-for.ts";
 
 export type Server = Pick<S3Server, "call" | "stop" | "port">;
 
@@ -56,10 +57,10 @@ export async function startMinio(program: string, environment: Readonly<Record<s
       ({ status }) => status === 200,
       () => false,
     );
-  while (!(await isReady())) {
+  await waitFor("MinIO to start", async () => {
     if (child.exitCode !== null) throw new Error(`MinIO did not start: ${await Bun.file(join(root, "log")).text()}`);
-    await Bun.sleep(200);
-  }
+    return await isReady();
+  });
   return server;
 }
 

@@ -1,10 +1,10 @@
 /**
  * Memory of a real server under the heaviest load that it guarantees: 64 uploads of (by their headers) 5 GiB each and
- * 64 downloads, all slow, at the same time; then a single PUT of 5 GiB; then 10,000 parts. Bounded in time; prints the
+ * 64 downloads, all slow, at the same time; then a single PUT of 5 GiB; then 10,000 parts. Prints the
  * peaks and the usual last line. `make memory`; needs 12 GB of disk below TMPDIR. Exit status 1 when a bound is broken.
  */
 import { createHash } from "node:crypto";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,9 +14,9 @@ import { ServerProcess } from "../process/server-process.ts";
 const MIB = 1024 * 1024;
 const BOUND_BYTES = 600 * MIB;
 const CLIENTS = 64;
-const SECONDS = 30;
-const BYTES_PER_SECOND = 1.5 * MIB;
-const TICK_MS = 50;
+/** Each slow client moves one piece in a round: 44 MiB in all. */
+const ROUNDS = 600;
+const PIECE_BYTES = 75 * 1024;
 const FIVE_GIB = 5 * 1024 * MIB;
 const PARTS = 10_000;
 const PART_CLIENTS = 128;
@@ -40,51 +40,43 @@ function open(client: S3Client, method: string, path: string, length: number): P
   return promise;
 }
 
-/** All at once for SECONDS, then every client disconnects. */
+/** The clients take turns, so each is idle while all others move a piece. Then they disconnect. */
 async function slowClients(server: ServerProcess): Promise<void> {
   const { client } = server;
   await client.put("/memory/download", Buffer.alloc(256 * MIB, "d"));
   const before = server.memory();
-  const piece = Buffer.alloc((BYTES_PER_SECOND * TICK_MS) / 1000, "u");
+  const piece = Buffer.alloc(PIECE_BYTES, "u");
   const uploads = await Promise.all(
     Array.from({ length: CLIENTS }, (_, i) => open(client, "PUT", `/memory/up-${i}`, FIVE_GIB)),
   );
   const downloads = await Promise.all(
     Array.from({ length: CLIENTS }, () => open(client, "GET", "/memory/download", 0)),
   );
-  let received = 0;
-  let sent = 0;
-  const quota = (): number => (BYTES_PER_SECOND * (performance.now() - started)) / 1000;
-  const started = performance.now();
-  const owns = downloads.map((socket) => {
-    const own = { bytes: 0 };
-    socket.on("data", (bytes) => {
-      own.bytes += bytes.length;
-      received += bytes.length;
-      if (own.bytes > quota()) socket.pause();
-    });
-    return own;
-  });
+  const readers = downloads.map((socket) => ({ chunks: socket[Symbol.asyncIterator](), bytes: 0 }));
+
   let peak = 0;
-  while (performance.now() - started < SECONDS * 1000) {
-    for (const socket of uploads)
-      if (socket.writableLength < 2 * piece.length) {
-        socket.write(piece);
-        sent += piece.length;
+  for (let round = 1; round <= ROUNDS; round++) {
+    for (const socket of uploads) await new Promise((resolve) => socket.write(piece, resolve));
+    for (const reader of readers)
+      while (reader.bytes < round * PIECE_BYTES) {
+        const { done, value } = await reader.chunks.next();
+        if (done === true) throw new Error(`a download ended after ${mib(reader.bytes)}`);
+        reader.bytes += value.length;
       }
-    for (const [i, socket] of downloads.entries()) if ((owns[i]?.bytes ?? 0) < quota()) socket.resume();
     peak = Math.max(peak, server.memory().resident);
-    await Bun.sleep(TICK_MS);
   }
-  process.stdout.write(`     ${mib(sent)} sent, ${mib(received)} received, before ${mib(before.resident)}\n`);
+
+  process.stdout.write(`     ${mib(CLIENTS * ROUNDS * PIECE_BYTES)} each way, before ${mib(before.resident)}\n`);
+  check(
+    "no upload was refused",
+    uploads.every((socket) => !socket.destroyed && socket.bytesRead === 0),
+  );
   for (const socket of [...uploads, ...downloads]) socket.destroy();
   check(
     `${CLIENTS} slow uploads of 5 GiB and ${CLIENTS} slow downloads stay under ${mib(BOUND_BYTES)}`,
     peak < BOUND_BYTES,
     `peak ${mib(peak)}`,
   );
-  // On a busy disk they are slower than they want to be; each must be well into its body.
-  check("all of them moved", Math.min(sent, received) > CLIENTS * 8 * MIB);
 }
 
 async function singlePut(server: ServerProcess): Promise<void> {
@@ -115,21 +107,26 @@ async function singlePut(server: ServerProcess): Promise<void> {
   await client.delete("/memory/five");
 }
 
-const seconds = (since: number): number => (performance.now() - since) / 1000;
+/** The CPU time of the server's process so far. Unlike elapsed time, it does not grow with the load of the machine. */
+function cpuSeconds({ pid }: ServerProcess): number {
+  const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
+  const [userTicks, systemTicks] = stat.slice(stat.lastIndexOf(")")).split(" ").slice(12);
+  return (Number(userTicks) + Number(systemTicks)) / 100;
+}
 
-/** Stores the parts 1 to PARTS; seconds that each thousand of them took. */
-async function storeParts(client: S3Client, path: string, upload: string): Promise<number[]> {
+/** Stores the parts 1 to PARTS; CPU seconds that each thousand of them took. */
+async function storeParts(server: ServerProcess, path: string, upload: string): Promise<number[]> {
   const thousands: number[] = [];
   let next = 1;
   let stored = 0;
-  let started = performance.now();
+  let started = cpuSeconds(server);
   const worker = async (): Promise<void> => {
     for (let number = next++; number <= PARTS; number = next++) {
       const query = `partNumber=${number}&uploadId=${upload}`;
-      if ((await client.call("PUT", path, { query, body: "abc" })).status === 200) stored++;
+      if ((await server.client.call("PUT", path, { query, body: "abc" })).status === 200) stored++;
       if (stored < 1000 * (thousands.length + 1)) continue;
-      thousands.push(seconds(started));
-      started = performance.now();
+      thousands.push(cpuSeconds(server) - started);
+      started = cpuSeconds(server);
     }
   };
   await Promise.all(Array.from({ length: PART_CLIENTS }, worker));
@@ -137,14 +134,14 @@ async function storeParts(client: S3Client, path: string, upload: string): Promi
   return thousands;
 }
 
-/** The ETags of all parts; seconds that each page of 1000 took. */
-async function listParts(client: S3Client, path: string, upload: string): Promise<{ tags: string[]; pages: number[] }> {
+/** The ETags of all parts; CPU seconds that each page of 1000 took. */
+async function listParts(server: ServerProcess, path: string, upload: string): Promise<{ tags: string[]; pages: number[] }> {
   const tags: string[] = [];
   const pages: number[] = [];
   for (let marker = 0; ; ) {
-    const started = performance.now();
-    const { text } = await client.get(path, `max-parts=1000&part-number-marker=${marker}&uploadId=${upload}`);
-    pages.push(seconds(started));
+    const started = cpuSeconds(server);
+    const { text } = await server.client.get(path, `max-parts=1000&part-number-marker=${marker}&uploadId=${upload}`);
+    pages.push(cpuSeconds(server) - started);
     tags.push(...[...text.matchAll(/<ETag>([^<]*)/g)].map((match) => match[1] as string));
     if (!text.includes("<IsTruncated>true")) return { tags, pages };
     marker = Number(/<NextPartNumberMarker>(\d+)/.exec(text)?.[1] ?? PARTS);
@@ -152,7 +149,7 @@ async function listParts(client: S3Client, path: string, upload: string): Promis
 }
 
 /**
- * Neither the ten-thousandth part nor the last page may cost much more than the first; the machine has other work too.
+ * Neither the ten-thousandth part nor the last page may cost much more than the first.
  */
 function checkSteady(what: string, times: readonly number[]): void {
   const words = times.map((time) => time.toFixed(2)).join(" ");
@@ -173,31 +170,30 @@ async function manyParts(server: ServerProcess): Promise<void> {
   const { client } = server;
   const path = "/memory/parts";
   const upload = /<UploadId>([^<]*)/.exec((await client.call("POST", path, { query: "uploads" })).text)?.[1] ?? "";
-  checkSteady("thousands of parts", await storeParts(client, path, upload));
-  const { tags, pages } = await listParts(client, path, upload);
+  checkSteady("thousands of parts", await storeParts(server, path, upload));
+  const { tags, pages } = await listParts(server, path, upload);
   check("ListParts pages through all of them", tags.length === PARTS, String(tags.length));
   checkSteady("pages of ListParts", pages);
   const listed = (parts: readonly number[]): string =>
     `<CompleteMultipartUpload>${parts.map((n) => `<Part><PartNumber>${n}</PartNumber><ETag>${tags[n - 1]}</ETag></Part>`).join("")}</CompleteMultipartUpload>`;
-  let started = performance.now();
+  let started = cpuSeconds(server);
   const all = await client.call("POST", path, { query: `uploadId=${upload}`, body: listed(tags.map((_, i) => i + 1)) });
-  const refused = seconds(started);
+  const refused = cpuSeconds(server) - started;
   check("Complete of all refuses them as too small", all.code === "EntityTooSmall", `${refused.toFixed(2)} s`);
-  started = performance.now();
+  started = cpuSeconds(server);
   const one = await client.call("POST", path, { query: `uploadId=${upload}`, body: listed([PARTS]) });
-  const made = seconds(started);
+  const made = cpuSeconds(server) - started;
   check(
     "Complete of part 10,000 alone makes the object",
     one.status === 200 && (await client.get(path)).bytes.toString() === "abc",
     `${made.toFixed(2)} s`,
   );
-  check("each in under 10 s", Math.max(refused, made) < 10);
+  check("each in under 10 s of CPU", Math.max(refused, made) < 10);
 }
 
 /** By the names that the command line takes. */
 const WORK = { slow: slowClients, five: singlePut, parts: manyParts };
 
-const begun = performance.now();
 const root = mkdtempSync(join(tmpdir(), "sherd-memory-"));
 try {
   await using server = await ServerProcess.start({ cwd: root });
@@ -206,11 +202,10 @@ try {
   check("idle under 100 MiB", idle < 100 * MIB, mib(idle));
   for (const [name, work] of Object.entries(WORK)) {
     if (process.argv.length > 2 && !process.argv.includes(name)) continue;
-    const started = performance.now();
+    const started = cpuSeconds(server);
     await work(server);
-    process.stdout.write(`     ${name}: ${seconds(started).toFixed(1)} s, RSS ${mib(server.memory().resident)}\n`);
+    process.stdout.write(`     ${name}: ${(cpuSeconds(server) - started).toFixed(1)} s of CPU, RSS ${mib(server.memory().resident)}\n`);
   }
-  check("in under 4 minutes", seconds(begun) < 240, `${seconds(begun).toFixed(0)} s`);
   check("stops in order", (await server.stop()) === 0);
   const staged = ["d1", "d2", "d3", "d4"].flatMap((d) =>
     readdirSync(join(root, d, ".minio.sys/tmp")).filter((n) => n !== ".trash" && n !== "sherd-index"),

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { Collector } from "./collector.ts";
 import { KEYS, md5Header, type S3Server, startServer } from "./server.ts";
@@ -84,7 +85,9 @@ test("entries in queue_dir survive kill -9", async () => {
     Promise.try(() => name.endsWith(".jsonl") && readFileSync(`${directory}/${name}`).includes("before-crash")).catch(
       () => false,
     );
-  while (!(await Promise.all(readdirSync(directory).map(hasEntry))).includes(true)) await Bun.sleep(20);
+  await waitFor("the entry in the queue directory", async () =>
+    (await Promise.all(readdirSync(directory).map(hasEntry))).includes(true),
+  );
   await s3.restart();
   collector.isUp = true;
   await collector.find(({ api }, path) => path === "/env" && api.object === "before-crash");

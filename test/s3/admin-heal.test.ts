@@ -1,6 +1,7 @@
 /** `mc admin heal` of a path, on one node: what is found, what is healed, and what is left alone. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { type S3Server, startServer } from "./server.ts";
 
@@ -25,12 +26,12 @@ async function heal(path: string, plain: object = {}): Promise<{ end: string; al
   const { clientToken } = (await root.call("POST", `heal/${path}`, { plain })).json;
   const query = `clientToken=${encodeURIComponent(clientToken)}&forceStart=true`;
   const all: Item[] = [];
-  for (;;) {
+  return await waitFor("the heal to end", async () => {
     const { Summary, Detail, Items } = (await root.call("POST", `heal/${path}`, { query })).json;
     all.push(...(Items ?? []));
-    if (Summary !== "running")
-      return { end: Detail ?? Summary, all, objects: all.filter(({ type }) => type === "object") };
-  }
+    if (Summary === "running") return null;
+    return { end: Detail ?? Summary, all, objects: all.filter(({ type }) => type === "object") };
+  });
 }
 async function states(path: string, plain: object): Promise<string[]> {
   const { objects } = await heal(path, plain);
@@ -41,12 +42,12 @@ async function states(path: string, plain: object): Promise<string[]> {
 /** Writes an object, and returns its file on each drive. */
 async function shardsOf(key: string): Promise<[string, string, string, string]> {
   await s3.call("PUT", `/damaged/${key}`, { body: Buffer.alloc(1_000_000, key) });
-  for (;;) {
+  return await waitFor("a shard on each drive", async () => {
     const files = await Array.fromAsync(
       new Bun.Glob(`d?/damaged/${key}/*/part.1`).scan({ cwd: s3.root, absolute: true }),
     );
-    if (files.length === 4) return files.sort() as [string, string, string, string];
-  }
+    return files.length === 4 && (files.sort() as [string, string, string, string]);
+  });
 }
 
 test("a missing and a corrupt shard are shown by a dry run, and healed by a real one", async () => {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { KeyReport } from "../../src/observe/key-report-shape.ts";
 import type { StatusSummary } from "../../src/observe/status-summary.ts";
 import { PROGRAM } from "../process/program.ts";
+import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { KEYS, type S3Server, startServer } from "./server.ts";
 
@@ -15,7 +16,7 @@ beforeAll(async () => {
   root = new AdminClient(s3);
   // The first scan would heal the damage that the tests look for.
   const scanner = async () => (await root.call("GET", "metrics", { query: "types=1&n=1" })).json.aggregated.scanner;
-  while ((await scanner()).cycle_complete_times.length === 0) await Bun.sleep(20);
+  await waitFor("the first scan", async () => (await scanner()).cycle_complete_times.length > 0);
   await s3.call("PUT", "/bucket");
   await s3.call("PUT", "/bucket/large", { body: new Uint8Array(1_000_000), headers: { "x-amz-meta-a": "private" } });
 });
@@ -29,10 +30,10 @@ async function sherd(...words: string[]): Promise<{ code: number; text: string }
 }
 
 async function summaryWhen(fits: (summary: StatusSummary) => boolean): Promise<StatusSummary> {
-  for (; ; await Bun.sleep(20)) {
+  return await waitFor("a summary that fits", async () => {
     const summary: StatusSummary = (await root.call("GET", "sherd/summary")).json;
-    if (fits(summary)) return summary;
-  }
+    return fits(summary) && summary;
+  });
 }
 
 async function copiesOf(query: string): Promise<string[] | undefined> {
@@ -68,7 +69,7 @@ test("events, the quarantine and the traffic by bucket need permissions, and ref
 });
 
 test("inspect finds missing and corrupt shards, and repairs nothing", async () => {
-  while ((await copiesOf("key=large"))?.some((state) => state !== "ok")) await Bun.sleep(20); // a drive may lag
+  await waitFor("the slowest drive", async () => (await copiesOf("key=large"))?.every((state) => state === "ok"));
   const intact = await sherd("inspect", "--json", "bucket/large");
   expect(intact.code).toBe(0);
   expect(intact.text).not.toContain("private");

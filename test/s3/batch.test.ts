@@ -1,6 +1,7 @@
 /** Batch jobs through the admin API that `mc batch` uses. The server is its own remote side. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { TEMPLATES } from "../../src/batch/templates.ts";
+import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { enableVersioning, KEYS, type S3Server, startServer, texts } from "./server.ts";
 
@@ -45,10 +46,10 @@ const submit = (type: string, fields: object, admin = root) =>
   admin.call("POST", "start-job", { body: Bun.YAML.stringify({ [type]: { apiVersion: "v1", ...fields } }, null, 2) });
 
 async function ended(id: string) {
-  for (; ; await Bun.sleep(20)) {
+  return await waitFor("the job to end", async () => {
     const metric = (await root.call("GET", "status-job", { query: `jobId=${id}` })).json.LastMetric;
-    if (metric.complete || metric.failed) return metric;
-  }
+    return metric.complete || metric.failed ? metric : null;
+  });
 }
 async function run(type: string, fields: object, admin = root) {
   const { json } = await submit(type, fields, admin);
@@ -132,7 +133,8 @@ test("keyrotate seals the keys of all versions again, and their content stays", 
   expect([old.text, text, headers.get(`${SSE}-context`)]).toEqual(["old", "kms", context]);
   expect(await listing("sealed")).toBe(before);
   const metrics = async () => (await s3.call("GET", "/minio/v2/metrics/cluster", { anonymous: true })).text;
-  while (!/^minio_bucket_batch_keyrotate_objects\{bucket="sealed".* 3$/m.test(await metrics())) await Bun.sleep(20);
+  const threeRotated = /^minio_bucket_batch_keyrotate_objects\{bucket="sealed".* 3$/m;
+  await waitFor("the job's metrics", async () => threeRotated.test(await metrics()));
 });
 
 test("replicate pushes all versions, pulls the latest, resumes after a restart, and can be cancelled", async () => {

@@ -15,6 +15,7 @@ import { fetchTransport } from "../../src/sys/net/transport.ts";
 import { TrustStore } from "../../src/sys/net/trust-store.ts";
 import { findMinio, type Server, startMinio, startSherd } from "../differential/servers.ts";
 import { PROGRAM } from "../process/program.ts";
+import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { type Answer, KEYS, md5, texts } from "./server.ts";
 
@@ -237,7 +238,7 @@ test("--follow copies what is written while it runs, and --since does not bring 
     if ((text += Buffer.from(block).toString()).includes("Up to date")) break;
   if (IS_MINIO) {
     await send(from, "PUT", "/live/by%20event%2B", "2");
-    while ((await to.call("HEAD", "/live/by%20event%2B")).status !== 200) await Bun.sleep(20);
+    await waitFor("the new key", async () => (await to.call("HEAD", "/live/by%20event%2B")).status === 200);
   }
   follower.kill("SIGINT");
   expect(await follower.exited).toBe(0);
@@ -264,7 +265,10 @@ test("an import reaches the second site, and --final keeps what clients wrote th
   await replicateBucket(siteOf(second), siteOf(to), "twice");
   const keysAtSecond = async (): Promise<string[]> => {
     for (const server of [second, to])
-      while (!(await send(server, "GET", "/twice?replication-metrics=2")).text.includes('"queued":{"curr":{"count":0'));
+      await waitFor("an empty replication queue", async () => {
+        const { text } = await send(server, "GET", "/twice?replication-metrics=2");
+        return text.includes('"queued":{"curr":{"count":0');
+      });
     return texts((await send(second, "GET", "/twice?versions=")).text, "Key");
   };
   await send(from, "PUT", "/twice/kept", "1");

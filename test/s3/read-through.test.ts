@@ -1,6 +1,7 @@
 /** Reads of what a site does not have are served by its replication target. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { makeVersionedBucket, replicateBucket, type Site } from "../../scripts/replicate-bucket.ts";
+import { waitFor } from "../wait-for.ts";
 import { KEYS, type S3Server, startServer } from "./server.ts";
 
 const LOCAL = { "x-minio-source-proxy-request": "false" };
@@ -59,7 +60,7 @@ test("a key that no site has costs one request, which is not passed back", async
 
 test("a version that was deleted here does not come back from a target that keeps it", async () => {
   const id = (await a.call("PUT", "/backup/k", { body: "x" })).headers.get("x-amz-version-id");
-  while ((await b.call("HEAD", "/backup/k")).status !== 200) await Bun.sleep(5);
+  await waitFor("the replica", async () => (await b.call("HEAD", "/backup/k")).status === 200);
   await a.call("DELETE", "/backup/k", { query: `versionId=${id}` });
   expect([await statusOf("/backup/k"), (await b.call("HEAD", "/backup/k")).status]).toEqual([404, 200]);
 });

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { makeVersionedBucket, replicateBucket } from "../../scripts/replicate-bucket.ts";
 import { unzipped } from "../../src/admin/zip-archive.ts";
 import { PROGRAM } from "../process/program.ts";
+import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { enableVersioning, KEYS, md5Header, type S3Server, startServer } from "./server.ts";
 
@@ -34,12 +35,11 @@ async function json(method: string, query: string) {
   return JSON.parse((await s3.call(method, "/source", { query })).text);
 }
 
-/** Each request waits for the key index, which paces the loop. */
-async function untilNothingIsPending() {
-  for (;;) {
+async function statsOfEmptyBacklog() {
+  return await waitFor("an empty backlog", async () => {
     const { currStats } = await json("GET", "replication-metrics=2");
-    if (currStats.pendingReplicationCount === 0) return currStats;
-  }
+    return currStats.pendingReplicationCount === 0 && currStats;
+  });
 }
 
 async function sherdReplicate(verb: string): Promise<[number, string]> {
@@ -91,7 +91,7 @@ test("a region that would break the status list of a version is refused", async 
 
 test("status, backlog, metrics and commands show a refused purge, and it can be sent again", async () => {
   const versionId = (await s3.call("PUT", "/source/k", { body: "12345" })).headers.get("x-amz-version-id");
-  expect((await untilNothingIsPending()).Stats[arn]).toMatchObject({
+  expect((await statsOfEmptyBacklog()).Stats[arn]).toMatchObject({
     replicationCount: 1,
     completedReplicationSize: 5,
   });
@@ -101,7 +101,7 @@ test("status, backlog, metrics and commands show a refused purge, and it can be 
   };
   await hold("ON");
   await s3.call("DELETE", "/source/k", { query: `versionId=${versionId}` });
-  expect(await untilNothingIsPending()).toMatchObject({ failedReplicationCount: 1, queued: { curr: { count: 1 } } });
+  expect(await statsOfEmptyBacklog()).toMatchObject({ failedReplicationCount: 1, queued: { curr: { count: 1 } } });
   const entry = { object: "k", versionId };
   expect((await admin.call("GET", "replication/mrf", { query: "bucket=source" })).json).toMatchObject(entry);
   const full = await admin.call("POST", "replication/diff", { query: "bucket=source" });
@@ -115,7 +115,7 @@ test("status, backlog, metrics and commands show a refused purge, and it can be 
 
   await hold("OFF");
   expect(await sherdReplicate("retry")).toEqual([0, "Failed versions queued again: 1\n"]);
-  expect(await untilNothingIsPending()).toMatchObject({ failedReplicationCount: 0 });
+  expect(await statsOfEmptyBacklog()).toMatchObject({ failedReplicationCount: 0 });
   expect((await s3.call("HEAD", "/replica/k")).status).toBe(404);
   expect((await s3.call("GET", "/minio/v2/metrics/cluster", { anonymous: true })).text).toMatch(
     /^sherd_replication_tombstones\{.*\} 2$/m,
@@ -150,7 +150,7 @@ test("a version that meets a new target bucket without versioning stays pending"
   await replicateBucket(site, remote, "late");
   await s3.call("PUT", "/late/k", { body: "1" });
   const status = async () => (await s3.call("HEAD", "/late/k")).headers.get("x-amz-replication-status");
-  while ((await status()) === "PENDING");
+  await waitFor("the delivery", async () => (await status()) !== "PENDING");
   expect([await status(), attempts]).toEqual(["COMPLETED", 2]);
 });
 
@@ -158,9 +158,10 @@ test("a resync with mc's form of older-than skips newer versions", async () => {
   await s3.call("PUT", "/source/new", { body: "1" });
   const query = `replication-reset&arn=${encodeURIComponent(arn)}&reset-id=first&older-than=24ns`;
   expect(await json("PUT", query)).toMatchObject({ target: [{ arn, resetid: "first" }] });
-  let status: { resyncStatus: string };
-  do [status] = (await json("GET", "replication-reset-status")).target;
-  while (status.resyncStatus === "Ongoing");
+  const status = await waitFor("the resync to end", async () => {
+    const [target] = (await json("GET", "replication-reset-status")).target;
+    return target.resyncStatus !== "Ongoing" && target;
+  });
   expect(status).toMatchObject({ resyncStatus: "Completed", replicationCount: 0 });
   expect((await s3.call("PUT", "/source", { query: "replication-reset&older-than=soon" })).code).toBe(
     "InvalidArgument",
@@ -178,7 +179,7 @@ test("`sherd plan` counts the tombstones that MinIO would keep", async () => {
   for (const method of ["PUT", "DELETE"]) await drives.call(method, "/replica/k", { query, headers });
   // The key indexes may still be opening.
   const metrics = async () => (await drives.call("GET", "/minio/v2/metrics/cluster", { anonymous: true })).text;
-  while (!/^sherd_replication_tombstones\{.*\} 1$/m.test(await metrics())) await Bun.sleep(20);
+  await waitFor("the tombstone", async () => /^sherd_replication_tombstones\{.*\} 1$/m.test(await metrics()));
   const env = { ...process.env, SHERD_ROOT_USER: KEYS.user, SHERD_ROOT_PASSWORD: KEYS.secret };
   let text = "";
   await drives.stop(async () => {

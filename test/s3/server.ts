@@ -13,6 +13,9 @@ import { amzDate, type ChunkedForm, chunkedBody, type Keys, sha256, sign } from 
 
 export const KEYS: Keys = { user: "wire-admin", secret: "wire-admin-secret", region: "us-east-1" };
 
+/** The environment of a test whose subject is a single process, even in a run that asks for several. */
+export const ONE_PROCESS = { SHERD_PROCESSES: "1" } as const;
+
 export interface Options {
   /** Encoded, without "?". */
   readonly query?: string;
@@ -42,8 +45,8 @@ export interface S3Server {
   readonly host: string;
   readonly port: number;
   readonly root: string;
-  /** Kills the server's process, and restarts it on the same port. */
-  restart(whileDown?: () => Promise<void>): Promise<void>;
+  /** Kills the server's process, and restarts it on the same port. `changes` add to the environment of that start. */
+  restart(whileDown?: () => Promise<void>, changes?: Readonly<Record<string, string>>): Promise<void>;
   /** Sends a request that makes the server restart itself. Call it after `restart`, or the server gets another port. */
   whenListeningAgain(ask: () => Promise<unknown>): Promise<void>;
   call(method: string, path: string, options?: Options): Promise<Answer>;
@@ -62,7 +65,7 @@ export async function startServer(
 ): Promise<S3Server> {
   // A preloaded file changes the sources while they are loaded, which it cannot do to an executable.
   const program = environment["BUN_OPTIONS"] === undefined ? PROGRAM : FROM_SOURCES;
-  const spawn = (address: string) =>
+  const spawn = (address: string, changes: Readonly<Record<string, string>> = {}) =>
     Bun.spawn([...program, "server", "--json", "--address", address, drives], {
       cwd: root,
       env: {
@@ -73,6 +76,7 @@ export async function startServer(
         SHERD_ROOT_USER: KEYS.user,
         SHERD_ROOT_PASSWORD: KEYS.secret,
         ...environment,
+        ...changes,
       },
       stdout: "pipe",
       stdin: "ignore",
@@ -88,11 +92,11 @@ export async function startServer(
     call: (method, path, options = {}) => callAt(at, method, path, options),
     raw: async (...pieces) => shown(await exchange(at, pieces)),
     logged: (wanted) => output.line(wanted),
-    async restart(whileDown) {
+    async restart(whileDown, changes) {
       server.kill("SIGKILL");
       await server.exited;
       await whileDown?.();
-      server = spawn(`127.0.0.1:${port}`);
+      server = spawn(`127.0.0.1:${port}`, changes);
       output = new Output(server.stdout);
       await output.listening();
     },

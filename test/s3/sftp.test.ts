@@ -5,6 +5,7 @@ import { mkdtempSync, readdirSync, readFileSync, readlinkSync, realpathSync, wri
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Authorities } from "../../src/sftp/certificates.ts";
+import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { type LdapServer, startLdapServer } from "./ldap-server.ts";
 import { KEYS, md5, type S3Server, startServer, texts } from "./server.ts";
@@ -173,8 +174,8 @@ describe.if(HAS_CLIENT)(`SFTP${HAS_CLIENT ? "" : " (skipped: OpenSSH's client is
       }
     };
     process.kill(Number(readdirSync("/proc").find(isOurs)), "SIGKILL");
-    while (!/^sherd_sftp_up\S* 1$[\s\S]*^sherd_sftp_restarts_total\S* [1-9]/m.test(await metrics()))
-      await Bun.sleep(20);
+    const restarted = /^sherd_sftp_up\S* 1$[\s\S]*^sherd_sftp_restarts_total\S* [1-9]/m;
+    await waitFor("a new SFTP process", async () => restarted.test(await metrics()));
     expect((await sftp(ROOT, "ls files")).code).toBe(0);
   });
 });

@@ -1,5 +1,6 @@
 /** Site replication between three servers with different root credentials, through the admin API that mc uses. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { type Answer, enableVersioning, md5Header, type Options, type S3Server, startServer, texts } from "./server.ts";
 
@@ -63,11 +64,8 @@ class Site {
   }
 }
 
-/** Polls; each request takes its time. The test's timeout ends it. */
-async function until(holds: () => Promise<boolean>): Promise<void> {
-  while (!(await holds())) await Bun.sleep(20);
-}
-const inSync = (site: Site): Promise<void> => until(async () => (await site.status()).InSync === true);
+const inSync = (site: Site): Promise<boolean> =>
+  waitFor("the sites to be in sync", async () => (await site.status()).InSync === true);
 
 const metricsOf = async ({ server }: Site): Promise<string> =>
   (await server.call("GET", "/minio/v2/metrics/cluster", { anonymous: true })).text;
@@ -164,7 +162,10 @@ test("a bucket policy that admits only one user does not lock out the other site
   await a.s3("PUT", "/new", { query: "policy", body: JSON.stringify({ ...POLICY, Statement }) });
   await inSync(a);
   await new AdminClient(a.server, "alice", "user-secret").s3("PUT", "/new/own/k", { body: "hers" });
-  await until(async () => (await a.s3("HEAD", "/new/own/k")).headers.get("x-amz-replication-status") !== "PENDING");
+  await waitFor(
+    "the delivery",
+    async () => (await a.s3("HEAD", "/new/own/k")).headers.get("x-amz-replication-status") !== "PENDING",
+  );
   await inSync(a);
   expect(await b.text("/new/own/k")).toBe("hers");
 });
@@ -235,7 +236,10 @@ test("an access key that one site gives a user while another removes the user is
   for (const site of [b, a]) await inSync(site);
   const query = "accessKey=key-of-carol";
   for (const { root } of [a, b, c])
-    await until(async () => (await root.call("GET", "info-service-account", { query })).status === 404);
+    await waitFor(
+      "the key's removal",
+      async () => (await root.call("GET", "info-service-account", { query })).status === 404,
+    );
 });
 
 test("a bucket's removal does not drop a purge that an offline site still needs", async () => {
@@ -245,21 +249,26 @@ test("a bucket's removal does not drop a purge that an offline site still needs"
   const has = async (site: Site) => (await site.s3("GET", "/emptied", { query: "versions" })).text.includes("<Key>k<");
   await c.server.restart(async () => {
     await a.s3("DELETE", "/emptied/k", { query: `versionId=${versionId}` });
-    await until(async () => !(await has(b)));
+    await waitFor("the purge on b", async () => !(await has(b)));
     expect((await b.s3("DELETE", "/emptied")).status).toBe(204);
     // The site either waits with the removal, or has dropped the purge with the bucket.
     const isWaiting = async () => /^sherd_site_metadata_failures\{.*site="b".*\} 1$/m.test(await metricsOf(a));
-    await until(async () => (await isWaiting()) || (await a.s3("HEAD", "/emptied")).status === 404);
+    await waitFor(
+      "a to learn of the bucket's removal",
+      async () => (await isWaiting()) || (await a.s3("HEAD", "/emptied")).status === 404,
+    );
   });
   for (const site of [c, a]) await inSync(site);
-  for (const site of [c, b, a]) await until(async () => !(await has(site)));
+  for (const site of [c, b, a]) await waitFor("the purge", async () => !(await has(site)));
   expect(await metricsOf(a)).toMatch(/^minio_cluster_replication_sent_count\{.*\} [1-9]/m);
 });
 
 test("a user with the name of another site's root is not applied there, and shows in status and metrics", async () => {
   await a.addUser("root-b");
   const metrics = async () => (await b.server.call("GET", "/minio/v2/metrics/node", { anonymous: true })).text;
-  await until(async () => /^sherd_site_metadata_failures\{.*site="a".*\} 1$/m.test(await metrics()));
+  await waitFor("the failure in the metrics", async () =>
+    /^sherd_site_metadata_failures\{.*site="a".*\} 1$/m.test(await metrics()),
+  );
   expect(Object.keys((await a.status()).UserStats)).toEqual(["root-b"]);
   await a.root.call("DELETE", "remove-user", { query: "accessKey=root-b" });
 });

@@ -15,6 +15,7 @@ import { LOG_DEFAULTS } from "../../src/storage/commit/drive-log.ts";
 import { realClock } from "../../src/sys/clock.ts";
 import { realRng } from "../../src/sys/rng.ts";
 import { NO_SIGNAL, putBytes, simulatedStore } from "../sim/simulated-store.ts";
+import { waitFor } from "../wait-for.ts";
 import { type S3Server, startServer, texts } from "./server.ts";
 
 const [OLD, NEW] = ["11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"];
@@ -85,7 +86,7 @@ test("the start names the stored settings that have no effect", async () => {
 
 test("a replaced drive gets the versions that have no data on the drives", async () => {
   const isThere = (key: string): boolean => existsSync(join(s3.root, "d4/bucket", key, "xl.meta"));
-  while (!WITHOUT_DATA.every(isThere)) await s3.call("GET", "/");
+  await waitFor("the rebuild", () => WITHOUT_DATA.every(isThere));
 });
 
 test("a rule with the old Prefix beside an empty Filter hides only that prefix", async () => {

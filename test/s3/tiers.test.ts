@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fixturePath } from "../fixtures.ts";
 import { PROGRAM } from "../process/program.ts";
+import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import {
   beginUpload,
@@ -53,9 +54,6 @@ async function addTier(Name: string, Bucket: string, Prefix: string, query = "")
     sealed: { Version: "v1", Type: "minio", Name, MinIO },
   });
   return json?.Code ?? status;
-}
-async function until(isDone: () => Promise<boolean>): Promise<void> {
-  while (!(await isDone())) await Bun.sleep(25);
 }
 const remoteKeys = async (bucket: string, prefix: string): Promise<string[]> =>
   texts((await tier.call("GET", `/${bucket}`, { query: `prefix=${prefix}&versions` })).text, "Key");
@@ -109,8 +107,8 @@ test("what MinIO has moved is read, and deleted in the tier after it is deleted 
   await s3.call("DELETE", "/history/three.bin", { headers: { "x-minio-force-delete": "true" } });
   await s3.call("DELETE", "/history/current.bin"); // only a marker: the data must stay
   // The free version's object, 8969e2cf, goes too.
-  await until(async () => (await remoteKeys("warm", "")).length === warm.length - 2);
-  await until(async () => (await remoteKeys("cold", "")).length === cold.length - 2);
+  await waitFor("the deletes in WARM", async () => (await remoteKeys("warm", "")).length === warm.length - 2);
+  await waitFor("the deletes in COLD", async () => (await remoteKeys("cold", "")).length === cold.length - 2);
   expect(await sherd("verify", "COLD")).toBe("COLD: 2 of 2 versions are intact\n");
 });
 
@@ -137,9 +135,10 @@ test("versions go to a tier, are restored, and are recalled", async () => {
     query: "lifecycle",
     body: `<LifecycleConfiguration>${rule}</LifecycleConfiguration>`,
   });
-  await until(async () => (await listing()) === before.replaceAll("STANDARD", "NEW"));
+  await waitFor("the transitions", async () => (await listing()) === before.replaceAll("STANDARD", "NEW"));
   const shards = new Bun.Glob("d*/own/**/part.*");
-  await until(
+  await waitFor(
+    "the removal of local shards",
     async () => (await Array.fromAsync(shards.scan(s3.root)).catch(() => ["a directory vanished"])).length === 0,
   );
   await s3.restart();
@@ -151,7 +150,9 @@ test("versions go to a tier, are restored, and are recalled", async () => {
 
   const restore = { query: "restore", body: "<RestoreRequest><Days>2</Days></RestoreRequest>" };
   expect((await s3.call("POST", "/own/small", restore)).status).toBe(202);
-  await until(async () => /expiry-date/.test((await s3.call("HEAD", "/own/small")).headers.get("x-amz-restore") ?? ""));
+  await waitFor("the restore", async () =>
+    /expiry-date/.test((await s3.call("HEAD", "/own/small")).headers.get("x-amz-restore") ?? ""),
+  );
   expect([(await s3.call("POST", "/own/small", restore)).status, (await s3.call("GET", "/own/small")).text]).toEqual([
     200,
     "small",

@@ -4,6 +4,7 @@ import { readdirSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { requestOf, type S3Server, startServer } from "../s3/server.ts";
+import { waitFor } from "../wait-for.ts";
 import { Tally } from "./tally.ts";
 
 let s3: S3Server;
@@ -34,7 +35,7 @@ test("it stores and reads an object beside 80 uploads that have begun a file on 
     await new Promise((resolve) => socket.write(CONTENT.subarray(0, 1024 * 1024), resolve));
   }
   const staged = (): number => readdirSync(join(s3.root, "d4/.minio.sys/tmp")).length;
-  while (staged() <= slow.length && answered.all === 0) await s3.call("HEAD", "/bucket");
+  await waitFor("a file of each upload", () => staged() > slow.length || answered.all > 0);
   expect(answered.all).toBe(0);
   expect((await s3.call("PUT", "/bucket/other", { body: CONTENT })).status).toBe(200);
   expect((await s3.call("GET", "/bucket/other")).body.equals(CONTENT)).toBe(true);

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { enableVersioning, type Options, requestOf, type S3Server, startServer } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";
 import { zipOf } from "../s3/zip-writer.ts";
+import { waitFor } from "../wait-for.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
@@ -97,8 +98,10 @@ test.each(CASES)("%s", async (api, measure, method, path, options) => {
   expect((await s3.call("GET", "/minio/health/live", { anonymous: true })).status).toBe(200);
   expect(isFulfilled).toBe(false);
   socket.destroy();
-  let seen = await inspect(api);
-  while (seen.ended === between.ended) seen = await inspect(api);
+  const seen = await waitFor("the request to end", async () => {
+    const now = await inspect(api);
+    return now.ended > between.ended && now;
+  });
   expect(seen.left).toBe(between.left + 1);
   expect(seen[measure] - between[measure]).toBeLessThan(0.7 * (between[measure] - before[measure]));
 });

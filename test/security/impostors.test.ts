@@ -14,6 +14,7 @@ import { RemoteNode } from "../../src/cluster/remote-node.ts";
 import { NodeProcesses } from "../process/node-processes.ts";
 import { SECRET, USER } from "../process/server-process.ts";
 import { peerOptions } from "../unit/cluster/peer-options.ts";
+import { waitFor } from "../wait-for.ts";
 import { Relay } from "./relay.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-impostors-"));
@@ -31,14 +32,15 @@ function point(name: number, node: number | null): void {
   nameOf(name).target = node === null ? null : addressOf(node);
 }
 
-async function untilWhole(): Promise<void> {
+async function allDrivesOnline(): Promise<void> {
   for (const number of nodes.numbers) {
     const metrics = (): Promise<string> =>
       fetch(`${nodes.urlOf(number)}/minio/v2/metrics/cluster`).then(
         (answer) => answer.text(),
         () => "",
       );
-    while (!/^minio_cluster_drive_online_total\S* 4$/m.test(await metrics())) await Bun.sleep(100);
+    const fourOnline = /^minio_cluster_drive_online_total\S* 4$/m;
+    await waitFor(`node ${number} to reach all drives`, async () => fourOnline.test(await metrics()));
   }
 }
 
@@ -72,7 +74,7 @@ test("T18: a starting node reveals no hosts or paths to unauthenticated peers", 
   expect(answer.status).toBe(503);
   expect(await answer.text()).not.toMatch(/127\.|cwd/);
   await nodes.start(2, 3, 4);
-  await untilWhole();
+  await allDrivesOnline();
 });
 
 test("T10: a relay between nodes reads neither names nor data", async () => {
@@ -117,7 +119,7 @@ test("T10: an attacker with the address of a stopped node cannot pass another no
   point(4, 4);
   expect(await nodes.said(4, "node connection refused", "message authentication failed")).not.toBeNull();
   nameOf(4).alter = (piece) => piece;
-  await untilWhole();
+  await allDrivesOnline();
 });
 
 test("nodes that start under each other's names find themselves when the names are right", async () => {
@@ -129,7 +131,7 @@ test("nodes that start under each other's names find themselves when the names a
   for (const number of [3, 4]) expect(await nodes.said(number, "drive", "in the position of another")).not.toBeNull();
   point(3, 3);
   point(4, 4);
-  await untilWhole();
+  await allDrivesOnline();
   expect((await nodes.client(3).put("/plainly-named/again", "")).status).toBe(200);
 });
 
@@ -140,5 +142,5 @@ test("a node that is also reached under the name of a stopped one waits until th
   expect(await nodes.said(3, "waiting for peers", "use the same directory")).not.toBeNull();
   point(4, 4);
   nodes.spawn(4);
-  await untilWhole();
+  await allDrivesOnline();
 });

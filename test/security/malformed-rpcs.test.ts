@@ -18,6 +18,7 @@ import { put, remove, terms } from "../contract/changes.ts";
 import { NodeProcesses } from "../process/node-processes.ts";
 import { EVERY_CALL } from "../unit/cluster/every-call.ts";
 import { peerOptions } from "../unit/cluster/peer-options.ts";
+import { waitFor } from "../wait-for.ts";
 import {
   type Call,
   D1,
@@ -73,15 +74,25 @@ class Attacker {
 
   /** Sends the call to the first drive of the node. Returns whether it was carried out. */
   async send(call: Call, oddity: Oddity | null = null): Promise<boolean> {
-    const lane = await this.lane();
+    await this.lane(); // a crash is blamed on the previous call
     if (oddity !== null) this.last = `${call.name}, value ${oddity.at}: ${String(oddity.value).slice(0, 60)}`;
     const { name, number, bulk = null } = call;
     const { fields } = encoded(call, oddity);
-    const answer = await lane.call({ name, number, bulk, isTimed: true, write: (to) => to.raw(fields), read: () => 0 });
-    if (answer.ok || !answer.error.message.includes("is offline")) return answer.ok;
-    // Too many errors in a row. A drive that refuses everything would pass this test without having been tried.
-    await Bun.sleep(100);
-    return await this.send(call, oddity);
+
+    // Too many errors in a row take a drive offline. It would then pass this test without having been tried.
+    const { ok } = await waitFor("the drive to be online", async () => {
+      const lane = await this.lane();
+      const answer = await lane.call({
+        name,
+        number,
+        bulk,
+        isTimed: true,
+        write: (to) => to.raw(fields),
+        read: () => 0,
+      });
+      return (answer.ok || !answer.error.message.includes("is offline")) && answer;
+    });
+    return ok;
   }
 
   async request(topic: number, request: Uint8Array): Promise<void> {
@@ -155,7 +166,7 @@ test("no call of a peer crashes a node, or touches a file outside of its drives"
   await nodes.said(1, "listening", "");
   const before = runtimeOf(top, drives);
   for (const path of ["/bucket", "/bucket/a/k%C3%A9y"])
-    while ((await nodes.client(1).put(path, "")).status === 503) await Bun.sleep(50);
+    await waitFor("a write quorum", async () => (await nodes.client(1).put(path, "")).status !== 503);
 
   const attacker = new Attacker(nodes);
   await sendOddChanges(attacker);

@@ -6,7 +6,8 @@ import { NodeProcesses } from "../process/node-processes.ts";
 import { SECRET, USER } from "../process/server-process.ts";
 import { KEYS, startServer } from "../s3/server.ts";
 import { WebhookReceiver } from "../s3/webhook-receiver.ts";
-import { eventually, freePort, isInstalled, Sandbox } from "./real-server.ts";
+import { waitFor } from "../wait-for.ts";
+import { freePort, isInstalled, Sandbox } from "./real-server.ts";
 
 const MC = process.env["SHERD_COMPAT_MC"] || "mc";
 
@@ -51,7 +52,10 @@ async function takeover(): Promise<void> {
   await old.run("event add s/bucket arn:minio:sqs::old:elasticsearch --event put");
   hook.respond = () => 503;
   await old.run("cp server.crt 's/bucket/a b/ü'");
-  await eventually(async () => indexed.length > 0 && readdirSync(queue).length > 0);
+  await waitFor(
+    "MinIO to queue an event",
+    async () => indexed.length > 0 && existsSync(queue) && readdirSync(queue).length > 0,
+  );
   await box.stopLast();
 
   hook.respond = () => 200;
@@ -61,7 +65,7 @@ async function takeover(): Promise<void> {
     indexed.splice(1);
     await s3.call("PUT", "/bucket/a%20b/%C3%BC", { body: "new" });
     await hook.until((events) => events.some(({ Records }) => Records[0].s3.object.size === 3));
-    await eventually(async () => indexed.length > 1 && readdirSync(queue).length === 0);
+    await waitFor("the delivery of MinIO's queue", async () => indexed.length > 1 && readdirSync(queue).length === 0);
     expect([hook.headers.get("authorization"), indexed[1]]).toEqual(["Bearer sesame", indexed[0]]);
   } finally {
     await s3.stop();
@@ -74,7 +78,7 @@ async function cluster(): Promise<void> {
   await using nodes = await NodeProcesses.create(box.dir);
   await nodes.start(1, 2, 3, 4);
   const [one, two] = [clientOf(box, nodes.urlOf(1), USER, SECRET), clientOf(box, nodes.urlOf(2), USER, SECRET)];
-  await eventually(() => one.run("mb --ignore-existing s/bucket"));
+  await waitFor("a write quorum", () => one.run("mb --ignore-existing s/bucket").catch(() => null));
   await one.run(`admin config set s notify_webhook:hook endpoint=${hook.url}`);
   await two.run("event add s/bucket arn:minio:sqs::hook:webhook --event put,delete --prefix in/");
   expect(await one.run("event ls s/bucket")).toContain("arn:minio:sqs::hook:webhook");
@@ -83,11 +87,11 @@ async function cluster(): Promise<void> {
   await box.start(`${two.command} mirror --watch s/bucket copy`, () => Promise.resolve(true));
   await box.start(`${one.command} --json watch s/bucket > watched`, () => Promise.resolve(true));
   // Neither command says when it is listening.
-  await eventually(async () => {
+  await waitFor("mirror and watch to listen", async () => {
     await nodes.client(3).put("/bucket/probe", "x");
-    return existsSync(join(box.dir, "copy/probe")) && box.run("cat watched").includes("/bucket/probe");
+    return existsSync(join(box.dir, "copy/probe")) && box.run("touch watched; cat watched").includes("/bucket/probe");
   });
-  await eventually(async () => {
+  await waitFor("the mirrored key", async () => {
     await nodes.client(4).put("/bucket/later", "x");
     return existsSync(join(box.dir, "copy/later"));
   });
@@ -104,6 +108,6 @@ async function cluster(): Promise<void> {
   await Promise.all([1, 2, 3, 4].map(write));
   hook.respond = () => 200;
   await hook.until((events) => new Set(acknowledged).isSubsetOf(new Set(events.map(({ Key }) => Key))));
-  await eventually(() => two.run("event rm s/bucket --force"));
+  await waitFor("a quorum without the killed node", () => two.run("event rm s/bucket --force").catch(() => null));
   expect(await one.run("event ls s/bucket")).toBe("");
 }

@@ -3,10 +3,9 @@ import { chmodSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } fro
 import { connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { waitFor } from "../wait-for.ts";
 
 export const LOGIN = { user: "sherd", password: "open-sesame" };
-/** Only a server that hangs takes this long. */
-const START_MS = 240_000;
 const POSTGRES = [...new Bun.Glob("usr/lib/postgresql/*/bin/initdb").scanSync({ cwd: "/", absolute: true })];
 /** Debian keeps servers out of an ordinary user's PATH. */
 const PATH = [
@@ -20,17 +19,6 @@ export function isInstalled(program: string): boolean {
   return Bun.which(program, { PATH }) !== null;
 }
 
-/** Polls until `probe` returns a value other than false. It may throw until then. */
-export async function eventually<T>(probe: () => Promise<T | false>, hasFailed = () => false): Promise<T> {
-  for (const untilMs = Date.now() + START_MS; ; await Bun.sleep(50)) {
-    const outcome = await Promise.try(probe).catch((error: unknown) =>
-      error instanceof Error ? error : new Error(String(error)),
-    );
-    if (outcome !== false && !(outcome instanceof Error)) return outcome;
-    if (hasFailed() || Date.now() > untilMs) throw outcome || new Error("the condition never held");
-  }
-}
-
 /** A directory with a CA and a certificate for `localhost`, and the processes that were started in it. */
 export class Sandbox implements AsyncDisposable {
   readonly dir = mkdtempSync(join(tmpdir(), "sherd-targets-"));
@@ -41,6 +29,7 @@ export class Sandbox implements AsyncDisposable {
   readonly keyFile = join(this.dir, "server.key");
   readonly ca: string;
   private readonly processes: Bun.Subprocess[] = [];
+  private readonly postmasters = new Set<Bun.Subprocess>();
 
   constructor() {
     chmodSync(this.dir, 0o777); // some servers do not run as root
@@ -71,9 +60,17 @@ export class Sandbox implements AsyncDisposable {
     const options = { cwd: this.dir, env: { ...process.env, PATH }, stdout: output, stderr: output, detached: true };
     const child = Bun.spawn(["sh", "-c", `exec ${command}`], options);
     this.processes.push(child);
-    return await eventually(ready, () => child.exitCode !== null).catch((cause: unknown) => {
-      throw new Error(`${command} did not start: ${cause}\n${readFileSync(log, "utf8").slice(-2000)}`);
+    if (/\bpostgres -/.test(command)) this.postmasters.add(child);
+
+    const { value } = await waitFor(`${command} to start; its output is in ${log}`, async () => {
+      try {
+        return { value: await ready() };
+      } catch (cause) {
+        if (child.exitCode === null && child.signalCode === null) return null;
+        throw new Error(`${command} did not start: ${cause}\n${readFileSync(log, "utf8").slice(-2000)}`);
+      }
     });
+    return value;
   }
 
   /** Stops the process that was started last, in an orderly way. */
@@ -86,8 +83,10 @@ export class Sandbox implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     for (const child of this.processes.toReversed()) {
       // PostgreSQL's backends leave the process group. They end on SIGQUIT to their parent.
-      child.kill("SIGQUIT");
-      await Promise.race([child.exited, Bun.sleep(300)]);
+      if (this.postmasters.has(child)) {
+        child.kill("SIGQUIT");
+        await child.exited;
+      }
       Bun.spawnSync(["sh", "-c", `kill -s KILL -- -${child.pid}`]);
       await child.exited;
     }

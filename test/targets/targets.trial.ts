@@ -3,7 +3,8 @@ import { expect, test } from "bun:test";
 import { AdminClient } from "../s3/admin-client.ts";
 import { md5Header, startServer } from "../s3/server.ts";
 import { notificationRule } from "../s3/webhook-receiver.ts";
-import { eventually, Link, LOGIN, Sandbox } from "./real-server.ts";
+import { waitFor } from "../wait-for.ts";
+import { Link, LOGIN, Sandbox } from "./real-server.ts";
 import { SERVERS, type TargetServer } from "./servers.ts";
 
 const WANTED = process.env["TARGETS"]?.split(" ").filter(Boolean) ?? [];
@@ -53,7 +54,7 @@ async function trial(server: TargetServer): Promise<void> {
   await makeBucket("access");
   const put = (bucket: string, key: string) => s3.call("PUT", `/${bucket}/${encodeURIComponent(key)}`, { body: "x" });
   const arrival = (keys: readonly string[]) =>
-    eventually(async () => {
+    waitFor("the events", async () => {
       const arrived = new Set((await running.records()).map(({ s3 }) => decodeURIComponent(s3.object.key)));
       return keys.every((key) => arrived.has(key));
     });
@@ -75,12 +76,12 @@ async function trial(server: TargetServer): Promise<void> {
   if (keys === undefined) return;
   await makeBucket("namespace");
   for (const key of ["kept", "kept", "gone-ü"]) await put("namespace", key);
-  await eventually(async () => (await keys()).length === 2);
+  await waitFor("both keys", async () => (await keys()).length === 2);
   await s3.call("DELETE", `/namespace/${encodeURIComponent("gone-ü")}`);
-  await eventually(async () => (await keys()).join() === "namespace/kept");
+  await waitFor("the key's removal", async () => (await keys()).join() === "namespace/kept");
 
   if (server.type !== "postgresql") return;
   const headers = { "x-amz-meta-nul": "=?UTF-8?B?AA==?=", "x-amz-meta-text": "\\u0000" };
   await s3.call("PUT", "/namespace/nul%00", { body: "x", headers });
-  await eventually(async () => (await keys()).includes("namespace/nul\ufffd"));
+  await waitFor("the key with a NUL", async () => (await keys()).includes("namespace/nul\ufffd"));
 }

@@ -4,6 +4,7 @@
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
+import { waitFor } from "../../wait-for.ts";
 import { AdminClient } from "../admin-client.ts";
 import { type LdapEntry, type LdapServer, startLdapServer } from "../ldap-server.ts";
 import { type Answer, KEYS, type S3Server, startServer, texts } from "../server.ts";
@@ -301,7 +302,8 @@ test("LDAP users get access keys, which follow the directory's groups and end wi
   members.shift();
   directory.pop();
   await s3.restart();
-  while ((await read("bert-key")) !== 403 || (await read("carl-key")) !== 403) await Bun.sleep(20);
+  for (const key of ["bert-key", "carl-key"])
+    await waitFor(`${key} to be refused`, async () => (await read(key)) === 403);
   const status = async (key: string) =>
     (await root.call("GET", "info-service-account", { query: `accessKey=${key}` })).json.accountStatus;
   expect([await status("bert-key"), await status("carl-key")]).toEqual(["on", "off"]);

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { connect } from "node:net";
+import { waitFor } from "../../wait-for.ts";
 import {
   beginUpload,
   completeDocument,
@@ -85,7 +86,7 @@ test("uploads end with their bucket, and those of other buckets stay", async () 
   expect(texts((await s3.call("GET", "/ending", { query: "uploads" })).text, "UploadId")).toEqual([]);
   const body = completeDocument([{ number: 1, etag: "5ebe2294ecd0e0f08eab7690d2a6ee69" }]);
   expect((await s3.call("POST", "/ending/k", { query: `uploadId=${ids[0]}`, body })).code).toBe("NoSuchUpload");
-  while (partFiles() === before) await s3.call("GET", "/"); // a slow sweep continues in the background
+  await waitFor("the sweep", () => partFiles() !== before); // a slow sweep continues in the background
   expect(partFiles()).toBe(before - 1);
   expect((await s3.call("POST", "/staying/k", { query: `uploadId=${ids[1]}`, body })).status).toBe(200);
 });

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PROGRAM } from "../../process/program.ts";
+import { waitFor } from "../../wait-for.ts";
 import { enableVersioning, KEYS, type S3Server, startServer, texts } from "../server.ts";
 
 const PAST = "<Expiration><Date>2001-01-01T00:00:00Z</Date></Expiration>";
@@ -20,11 +21,10 @@ async function putRules(bucket: string, ...rules: string[]): Promise<void> {
 
 /** The key of every version and delete marker, once there are no more than `count`. */
 async function whenAtMost(bucket: string, count: number): Promise<string[]> {
-  for (;;) {
+  return await waitFor(`at most ${count} versions`, async () => {
     const keys = texts((await s3.call("GET", `/${bucket}`, { query: "versions" })).text, "Key");
-    if (keys.length <= count) return keys;
-    await Bun.sleep(20);
-  }
+    return keys.length <= count && keys;
+  });
 }
 
 async function sherd(verb: string, bucket: string, ...flags: string[]): Promise<string> {

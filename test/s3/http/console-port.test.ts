@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CONSOLE_HEADER, SESSION_PROOF_TEXT, SIGNED_HOST } from "../../../src/console/protocol.ts";
 import { SECRET, ServerProcess, USER } from "../../process/server-process.ts";
+import { waitFor } from "../../wait-for.ts";
 import { AdminClient, sealedWith } from "../admin-client.ts";
 import { exchange } from "../raw-http.ts";
 import { callAt, type Options, requestOf, texts } from "../server.ts";
@@ -205,8 +206,10 @@ test("after a start, administrators are told which stored settings have no effec
   expect((await adminOf(first).call("PUT", "set-config-kv", { sealed: "compression enable=on" })).status).toBe(200);
   await first.stop();
   await using second = await ServerProcess.start(options);
-  let report: Record<string, unknown> = {};
-  while (report["isComplete"] !== true) report = (await adminOf(second).call("GET", "sherd/takeover")).json;
+  const report = await waitFor("the complete report", async () => {
+    const { json } = await adminOf(second).call("GET", "sherd/takeover");
+    return json.isComplete === true && json;
+  });
   expect(report).toEqual({ isComplete: true, isFromMinio: false, ignored: [{ settings: "compression" }] });
 });
 

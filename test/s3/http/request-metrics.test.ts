@@ -3,6 +3,8 @@
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "node:net";
+import { bareServer, talk } from "../../unit/http/bare-server.ts";
+import { waitFor } from "../../wait-for.ts";
 import { requestOf, type S3Server, startServer } from "../server.ts";
 
 let s3: S3Server;
@@ -20,44 +22,48 @@ async function figure(series: string): Promise<number> {
 }
 const requests = (name: string, api: string): Promise<number> => figure(`minio_s3_requests_${name}{api="${api}"}`);
 
-/** Polls until the condition holds. */
-async function until(isSo: () => Promise<boolean>): Promise<void> {
-  while (!(await isSo()));
-}
-
 test("a request counts as in flight until it ends, with its real bytes, and as canceled if its client leaves", async () => {
   const { head } = requestOf(s3, "PUT", "/bucket/left", { body: "x".repeat(1_000_000), payload: "UNSIGNED-PAYLOAD" });
   const before = await figure("minio_s3_traffic_received_bytes{");
   const socket = connect(s3.port, s3.host, () => socket.write(head + "x".repeat(30_000)));
-  await until(async () => (await requests("inflight_total", "putobject")) === 1);
+  await waitFor("the request to begin", async () => (await requests("inflight_total", "putobject")) === 1);
   expect(await requests("canceled_total", "putobject")).toBe(0);
   socket.destroy();
-  await until(async () => (await requests("canceled_total", "putobject")) === 1);
+  await waitFor("the cancellation", async () => (await requests("canceled_total", "putobject")) === 1);
   expect(await requests("inflight_total", "putobject")).toBe(0);
   expect(await requests("4xx_errors_total", "putobject")).toBe(0);
   expect((await figure("minio_s3_traffic_received_bytes{")) - before).toBeLessThanOrEqual(30_000);
 });
 
-test("a download counts to its first byte, however long its client takes to read the rest", async () => {
-  const size = 32 * 1024 * 1024;
-  await s3.call("PUT", "/bucket/long", { body: Buffer.alloc(size) });
+test("the time of a response's first byte stays when the rest is sent", async () => {
+  let nowMs = 0;
+  const times: number[] = [];
+  await using server = bareServer(async ({ response }) => {
+    const body = response.start(200, [], 3);
+    for (const piece of "abc") {
+      await body.write(Buffer.from(piece));
+      times.push(response.firstByteMs);
+    }
+    await response.end();
+  }, { elapsedMs: () => ++nowMs });
+
+  expect(await talk(server, "GET / HTTP/1.0\r\n\r\n")).toEndWith("abc");
+  expect(times[0]).not.toBeNaN();
+  expect(new Set(times).size).toBe(1);
+});
+
+test("a download is in flight until its client has read it, and then counts once", async () => {
+  await s3.call("PUT", "/bucket/long", { body: Buffer.alloc(32 * 1024 * 1024) });
   const { head } = requestOf(s3, "GET", "/bucket/long", {});
   const socket = connect(s3.port, s3.host, () => socket.write(head));
-  let received = 0;
-  socket.on("data", (chunk: Buffer) => {
-    received += chunk.length;
-  });
   await new Promise((resolve) => socket.once("data", resolve));
   socket.pause();
-  const pausedAt = performance.now();
-  await until(async () => (await requests("inflight_total", "getobject")) === 1 && performance.now() - pausedAt > 300);
+  expect(await requests("inflight_total", "getobject")).toBe(1);
+
   socket.resume();
-  await until(async () => (await requests("total", "getobject")) === 1);
-  const ofTime = (le: string): Promise<number> =>
-    figure(`minio_s3_requests_ttfb_seconds_distribution{api="getobject",le="${le}"}`);
-  expect([await ofTime("0.25"), await ofTime("+Inf")]).toEqual([1, 1]);
+  await waitFor("the request to end", async () => (await requests("total", "getobject")) === 1);
+  expect(await figure('minio_s3_requests_ttfb_seconds_distribution{api="getobject",le="+Inf"}')).toBe(1);
   expect(await requests("canceled_total", "getobject")).toBe(0);
-  await until(() => new Promise((resolve) => setImmediate(() => resolve(received > size))));
   socket.destroy();
 });
 

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { waitFor } from "../../wait-for.ts";
 import { type S3Server, startServer } from "../server.ts";
 
 const KIB = 1024;
@@ -40,7 +41,7 @@ async function stored(key: string): Promise<number> {
   for (const drive of ["d1", "d2", "d3", "d4"]) {
     const folder = join(server.root, drive, "box", key);
     const names = (): string[] => (existsSync(folder) ? readdirSync(folder, { recursive: true }).map(String) : []);
-    while (!names().some((name) => name.endsWith("part.1"))) await new Promise((resolve) => setImmediate(resolve));
+    await waitFor(`the shard on ${drive}`, () => names().some((name) => name.endsWith("part.1")));
     for (const name of names()) sum += statSync(join(folder, name)).size;
   }
   return sum;
