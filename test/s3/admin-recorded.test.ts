@@ -7,7 +7,8 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fixturePath } from "../fixtures.ts";
-import { AdminClient } from "./admin-client.ts";
+import { IS_LONG } from "../long-form.ts";
+import { AdminClient, type AdminOptions } from "./admin-client.ts";
 import { type S3Server, startServer } from "./server.ts";
 
 const FOLDER = fixturePath("admin");
@@ -121,9 +122,12 @@ test.each(SCENARIO)("%s is answered as MinIO did", async (name) => {
         ? {}
         : request.encrypted_base64 === undefined
           ? { plain: request.plain }
-          : { sealed: request.plain, derivation: "argon2" as const };
+          : { sealed: request.plain };
     const mapped = query.replaceAll("minioadmin", root.keys.user);
-    const options = { ...body, ...(mapped === "" ? {} : { query: mapped }) };
+    // The client's Argon2 takes 0.1 s on each side, so the short form uses it for users only.
+    const derivation: AdminOptions["derivation"] =
+      IS_LONG || /\/(add-user|list-users)$/.test(path) ? "argon2" : "pbkdf2";
+    const options = { ...body, derivation, ...(mapped === "" ? {} : { query: mapped }) };
     const answer = path.startsWith("/minio/admin/v3/")
       ? await root.call(request.method, path.slice("/minio/admin/v3/".length), options)
       : await s3.call(request.method, path, options);

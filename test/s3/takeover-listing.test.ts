@@ -17,6 +17,7 @@ import { type Clock, realClock } from "../../src/sys/clock.ts";
 import { realRng } from "../../src/sys/rng.ts";
 import { SqliteTables } from "../../src/sys/sqlite-tables.ts";
 import { fixturePath, takeoverSets } from "../fixtures.ts";
+import { IS_LONG } from "../long-form.ts";
 import { type SimulatedStore, simulatedStore } from "../sim/simulated-store.ts";
 
 const signal = new AbortController().signal;
@@ -45,31 +46,37 @@ async function takenOver(set: string, folder: string): Promise<SimulatedStore> {
   return store;
 }
 
-test.each(takeoverSets())("%s: listings from the index are those of a walk", async (set) => {
-  const folder = mkdtempSync(join(tmpdir(), "sherd-takeover-"));
-  try {
-    const { pools, close } = await takenOver(set, folder);
-    let keys = 0;
-    for (const { name } of await pools.listBuckets()) {
-      for (const delimiter of ["", "/"])
-        for (const prefix of ["", "m", "dir/"])
-          for (const allVersions of [false, true]) {
-            const asked: ListRequest = {
-              ...{ bucket: name, prefix, delimiter, after: "", inclusive: false, limit: 1000, allVersions, signal },
-            };
-            const walked = await walkPage({ ...asked, setsOf: (p) => pools.setsOf(p), allSets: pools.allSets }, asked);
-            const listed = await pools.list(asked);
-            expect({ name, prefix, delimiter, allVersions, ...listed }).toEqual({
-              ...{ name, prefix, delimiter, allVersions },
-              ...walked,
-            });
-            keys += listed.entries.length;
-          }
-      expect(await pools.usage(name)).not.toBeNull();
+test.each(IS_LONG ? takeoverSets() : ["set4", "pools-decom"])(
+  "%s: listings from the index are those of a walk",
+  async (set) => {
+    const folder = mkdtempSync(join(tmpdir(), "sherd-takeover-"));
+    try {
+      const { pools, close } = await takenOver(set, folder);
+      let keys = 0;
+      for (const { name } of await pools.listBuckets()) {
+        for (const delimiter of ["", "/"])
+          for (const prefix of ["", "m", "dir/"])
+            for (const allVersions of [false, true]) {
+              const asked: ListRequest = {
+                ...{ bucket: name, prefix, delimiter, after: "", inclusive: false, limit: 1000, allVersions, signal },
+              };
+              const walked = await walkPage(
+                { ...asked, setsOf: (p) => pools.setsOf(p), allSets: pools.allSets },
+                asked,
+              );
+              const listed = await pools.list(asked);
+              expect({ name, prefix, delimiter, allVersions, ...listed }).toEqual({
+                ...{ name, prefix, delimiter, allVersions },
+                ...walked,
+              });
+              keys += listed.entries.length;
+            }
+        expect(await pools.usage(name)).not.toBeNull();
+      }
+      expect(keys).toBeGreaterThan(0);
+      await close();
+    } finally {
+      rmSync(folder, { recursive: true, force: true });
     }
-    expect(keys).toBeGreaterThan(0);
-    await close();
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
-});
+  },
+);

@@ -5,9 +5,10 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { OPERATIONS } from "../../src/s3/operations.ts";
 import { Chance } from "../fuzz/fuzz.ts";
+import { IS_LONG } from "../long-form.ts";
 import { type S3Server, startServer } from "../s3/server.ts";
 
-const REQUESTS = 1500;
+const REQUESTS = IS_LONG ? 1500 : 400;
 const CLIENTS = 8;
 
 let s3: S3Server;

@@ -15,6 +15,7 @@ import { PEER_TOPIC } from "../../src/core/peers.ts";
 import { encodeMessage } from "../../src/core/rpc-topic.ts";
 import type { Change } from "../../src/storage/drive/drive.ts";
 import { put, remove, terms } from "../contract/changes.ts";
+import { IS_LONG } from "../long-form.ts";
 import { NodeProcesses } from "../process/node-processes.ts";
 import { EVERY_CALL } from "../unit/cluster/every-call.ts";
 import { peerOptions } from "../unit/cluster/peer-options.ts";
@@ -39,6 +40,13 @@ afterAll(() => rmSync(top, { recursive: true, force: true }));
 // So deep that no odd path leads out of `top`.
 const root = join(top, "1/2/3/4");
 const options = peerOptions([await clusterKey(SECRET)]);
+
+/** The short form tries one in so many invalid values. */
+const STRIDE = IS_LONG ? 1 : 7;
+
+function sampled<T>(values: readonly T[]): T[] {
+  return values.filter((_, i) => i % STRIDE === 0);
+}
 
 /** Everything but the drives, with what shows a change, a link or a rename. */
 function runtimeOf(folder: string, drives: readonly string[]): string[] {
@@ -122,7 +130,7 @@ async function sendOddChanges(attacker: Attacker): Promise<void> {
   ];
   let keys = 0;
   for (const change of changes)
-    for (const oddity of odditiesOf(plainCall("commit", { bucket: "bucket", path: "k" }, change, terms(1n)))) {
+    for (const oddity of sampled(odditiesOf(plainCall("commit", { bucket: "bucket", path: "k" }, change, terms(1n))))) {
       // Odd names of the key and odd terms need no trial with every kind of change.
       const { types } = encoded(plainCall("commit", { bucket: "bucket", path: "k" }, change, terms(1n)), null);
       if (change !== changes[1] && (oddity.at < 2 || oddity.at >= types.length - 2)) continue;
@@ -172,11 +180,11 @@ test("no call of a peer crashes a node, or touches a file outside of its drives"
   await sendOddChanges(attacker);
   for (const name of Object.keys(EVERY_CALL) as PlainCallName[]) {
     const call = plainCall(name, ...EVERY_CALL[name].args);
-    for (const oddity of odditiesOf(call)) await attacker.send(call, oddity);
+    for (const oddity of sampled(odditiesOf(call))) await attacker.send(call, oddity);
   }
   let writer = 0;
   for (const name of Object.keys(otherCalls(0)) as (keyof ReturnType<typeof otherCalls>)[])
-    for (const oddity of odditiesOf(otherCalls(0)[name])) {
+    for (const oddity of sampled(odditiesOf(otherCalls(0)[name]))) {
       const calls = otherCalls(++writer + 100);
       if (name !== "stage") await attacker.send(calls.stage);
       await attacker.send(calls[name], oddity);
@@ -188,7 +196,7 @@ test("no call of a peer crashes a node, or touches a file outside of its drives"
     .filter(({ event, topic }) => event === "topic" && topic !== PEER_TOPIC.service);
   expect(samples.length).toBeGreaterThan(5);
   for (const { topic, request } of samples)
-    for (const odd of oddJson(request)) await attacker.request(topic as number, encodeMessage(odd));
+    for (const odd of sampled(oddJson(request))) await attacker.request(topic as number, encodeMessage(odd));
   for (const topic of Object.values(PEER_TOPIC))
     for (const bytes of [[], [0x92, 0, 0], [0x92, 0x7f, 0x7f], [0x92, 0x92, 0, 0, 0xc4, 1, 0x7b]])
       await attacker.request(topic, new Uint8Array(bytes));

@@ -6,11 +6,13 @@
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
+import { IS_LONG } from "../long-form.ts";
 import { COMPRESSED } from "../s3/compressed-archives.ts";
 import { requestOf, type S3Server, startServer } from "../s3/server.ts";
 import { zipOf } from "../s3/zip-writer.ts";
 
 const CLIENTS = Number(process.env["SLOW_CLIENTS"] ?? 120);
+const HONEST_ROUNDS = IS_LONG ? 3 : 1;
 const MIB = 1024 * 1024;
 /** No two places of it are alike. */
 const LARGE = Buffer.from(Uint32Array.from({ length: 2 * MIB }, (_, i) => i).buffer);
@@ -60,7 +62,7 @@ const upload = (headers: Readonly<Record<string, string>>): string =>
   }).head;
 
 async function honestWork(key: string, headers: Readonly<Record<string, string>>): Promise<void> {
-  for (let i = 0; i < 3; i++) {
+  for (let i = 0; i < HONEST_ROUNDS; i++) {
     expect((await server.call("GET", `/room/${key}`)).body.equals(LARGE)).toBe(true);
     expect((await server.call("PUT", "/room/honest", { body: LARGE, headers })).status).toBe(200);
   }
@@ -88,7 +90,7 @@ test("idle connections, half a header, bodies that stop and answers that nobody 
   await attack(CLIENTS / 4, "GET /room HTTP/1.1\r\nHost: a\r\nX-Slow: ");
   await attack(CLIENTS / 4, upload(PLAIN), Buffer.from("x"));
   await attack(CLIENTS / 2, download("plain"));
-  for (let i = 0; i < 30; i++) {
+  for (let i = 0; i < 10 * HONEST_ROUNDS; i++) {
     expect((await server.call("GET", "/minio/health/live", { anonymous: true })).status).toBe(200);
     expect((await server.call("PUT", "/room/small", { body: "small" })).status).toBe(200);
     expect((await server.call("GET", "/room/small")).text).toBe("small");
@@ -104,6 +106,7 @@ test.each([
   "downloads of an object that is %s hold up no other when nobody reads them, and go on when somebody does",
   async (key, headers) => {
     await attack(CLIENTS, download(key));
+    await Promise.all(sockets.map((socket) => once(socket, "readable")));
     await honestWork(key, headers);
     expect(areHeld()).toBe(true);
     for (let i = 0; i < CLIENTS; i += CLIENTS / 10)

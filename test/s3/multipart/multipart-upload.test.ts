@@ -1,5 +1,6 @@
 /** Create, upload, list, complete and abort of multipart uploads over HTTP. Source: docs/s3.md §4.5. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { IS_LONG } from "../../long-form.ts";
 import { beginUpload, completeDocument, md5, md5Header, type S3Server, startServer, texts } from "../server.ts";
 
 let s3: S3Server;
@@ -166,7 +167,7 @@ test("an upload is gone for everybody as soon as its Complete answers", async ()
     expect([200, 404]).toContain(sent.status);
     expect((await s3.call("GET", path)).text).toBe("part");
   };
-  await Promise.all(Array.from({ length: 24 }, (_, i) => open(`/bucket/ended-${i}-`)));
+  await Promise.all(Array.from({ length: IS_LONG ? 24 : 6 }, (_, i) => open(`/bucket/ended-${i}-`)));
 });
 
 test("conditions and a stated size are checked when the upload is completed", async () => {

@@ -21,22 +21,32 @@ function crc32(bytes: Uint8Array, polynomial: number): string {
     return c;
   });
   let crc = 0xffffffff;
-  for (const byte of bytes) crc = (crc >>> 8) ^ (table[(crc ^ byte) & 255] as number);
+  for (let i = 0; i < bytes.length; i++) crc = (crc >>> 8) ^ (table[(crc ^ (bytes[i] as number)) & 255] as number);
   const out = Buffer.alloc(4);
   out.writeUInt32BE((crc ^ 0xffffffff) >>> 0);
   return out.toString("base64");
 }
 function crc64(bytes: Uint8Array): string {
-  const all = 0xffff_ffff_ffff_ffffn;
   const table = BigUint64Array.from({ length: 256 }, (_, i) => {
     let c = BigInt(i);
     for (let k = 0; k < 8; k++) c = (c & 1n) === 1n ? (c >> 1n) ^ 0x9a6c9329ac4bc9b5n : c >> 1n;
     return c;
   });
-  let crc = all;
-  for (const byte of bytes) crc = (crc >> 8n) ^ (table[Number((crc ^ BigInt(byte)) & 255n)] as bigint);
+
+  // In two halves, since a BigInt for each byte takes seconds for one part.
+  const highs = Int32Array.from(table, (entry) => Number(entry >> 32n));
+  const lows = Int32Array.from(table, (entry) => Number(entry & 0xffff_ffffn));
+  let high = ~0;
+  let low = ~0;
+  for (let i = 0; i < bytes.length; i++) {
+    const row = (low ^ (bytes[i] as number)) & 255;
+    low = ((low >>> 8) | (high << 24)) ^ (lows[row] as number);
+    high = (high >>> 8) ^ (highs[row] as number);
+  }
+
   const out = Buffer.alloc(8);
-  out.writeBigUInt64BE(crc ^ all);
+  out.writeInt32BE(~high, 0);
+  out.writeInt32BE(~low, 4);
   return out.toString("base64");
 }
 const words = (value: bigint): string => {

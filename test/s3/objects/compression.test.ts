@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { IS_LONG } from "../../long-form.ts";
 import { waitFor } from "../../wait-for.ts";
 import { type S3Server, startServer } from "../server.ts";
 
@@ -47,6 +48,9 @@ async function stored(key: string): Promise<number> {
   return sum;
 }
 
+const SIZES = IS_LONG
+  ? [0, 1, 4096, 4097, 65_536, 300_000, MIB - 1, MIB, MIB + 1, 3 * MIB + 7]
+  : [0, 4096, 4097, MIB + 1];
 const SSE = { "x-amz-server-side-encryption": "AES256" };
 describe.each([
   ["in the clear", {}],
@@ -54,30 +58,27 @@ describe.each([
 ] as const)("%s", (name, headers) => {
   const path = (key: string): string => `/box/${name.replaceAll(" ", "-")}/${key}`;
 
-  test.each([0, 1, 4096, 4097, 65_536, 300_000, MIB - 1, MIB, MIB + 1, 3 * MIB + 7])(
-    "%p bytes of text come back, whole and in ranges",
-    async (bytes) => {
-      for (const content of [lines(bytes), noise(bytes)]) {
-        const key = path(`${bytes}-${content[0] ?? 0}.txt`);
-        const put = await server.call("PUT", key, { headers, body: content });
-        expect(put.status).toBe(200);
-        expect(put.headers.get("etag")).toBe(`"${createHash("md5").update(content).digest("hex")}"`);
-        const head = await server.call("HEAD", key);
-        expect(head.headers.get("content-length")).toBe(String(bytes));
-        const got = await server.call("GET", key);
-        expect(got.body.equals(content)).toBe(true);
-        for (const first of [0, 1, 4095, 65_535, 65_536, MIB - 1, MIB, bytes - 1])
-          for (const length of [1, 70_000, MIB + 1]) {
-            if (first < 0 || first >= bytes) continue;
-            const range = await server.call("GET", key, { headers: { range: `bytes=${first}-${first + length - 1}` } });
-            expect(range.status).toBe(206);
-            expect(range.body.equals(content.subarray(first, first + length))).toBe(true);
-          }
-      }
-      const list = await server.call("GET", "/box", { query: `list-type=2&prefix=${path("").slice(5)}${bytes}-` });
-      expect(list.text).toContain(`<Size>${bytes}</Size>`);
-    },
-  );
+  test.each(SIZES)("%p bytes of text come back, whole and in ranges", async (bytes) => {
+    for (const content of [lines(bytes), noise(bytes)]) {
+      const key = path(`${bytes}-${content[0] ?? 0}.txt`);
+      const put = await server.call("PUT", key, { headers, body: content });
+      expect(put.status).toBe(200);
+      expect(put.headers.get("etag")).toBe(`"${createHash("md5").update(content).digest("hex")}"`);
+      const head = await server.call("HEAD", key);
+      expect(head.headers.get("content-length")).toBe(String(bytes));
+      const got = await server.call("GET", key);
+      expect(got.body.equals(content)).toBe(true);
+      for (const first of [0, 1, 4095, 65_535, 65_536, MIB - 1, MIB, bytes - 1])
+        for (const length of [1, 70_000, MIB + 1]) {
+          if (first < 0 || first >= bytes) continue;
+          const range = await server.call("GET", key, { headers: { range: `bytes=${first}-${first + length - 1}` } });
+          expect(range.status).toBe(206);
+          expect(range.body.equals(content.subarray(first, first + length))).toBe(true);
+        }
+    }
+    const list = await server.call("GET", "/box", { query: `list-type=2&prefix=${path("").slice(5)}${bytes}-` });
+    expect(list.text).toContain(`<Size>${bytes}</Size>`);
+  });
 
   test("a multipart upload, its ranges over part borders and its copy", async () => {
     const key = path("multipart.log");

@@ -1,9 +1,10 @@
 /** Server-side encryption over HTTPS: SSE-S3, SSE-KMS and SSE-C on every way in and out, and what is refused. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { createHash } from "node:crypto";
+import { createCipheriv, createHash } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { IS_LONG } from "../../long-form.ts";
 import type { Answer, S3Client } from "../../process/s3-client.ts";
 import { ServerProcess } from "../../process/server-process.ts";
 
@@ -41,12 +42,7 @@ afterAll(async () => {
 });
 
 function pattern(bytes: number, seed = 1): Uint8Array {
-  const out = new Uint8Array(bytes);
-  for (let i = 0, x = seed * 2654435761; i < bytes; i++) {
-    x = Math.imul(x ^ (x >>> 15), 2246822519) + i;
-    out[i] = x >>> 24;
-  }
-  return out;
+  return createCipheriv("aes-128-ctr", Buffer.alloc(16, `${seed} `), Buffer.alloc(16)).update(Buffer.alloc(bytes));
 }
 const md5 = (bytes: Uint8Array | string): string => createHash("md5").update(bytes).digest("hex");
 
@@ -92,48 +88,55 @@ function watchDrives(): (bytes: Uint8Array) => boolean {
   return (bytes) => filesOnDrives().every((file) => earlier.has(file) || !readFileSync(file).includes(bytes));
 }
 
+const SIZES = [
+  0,
+  1,
+  100,
+  PACKAGE - 1,
+  PACKAGE,
+  PACKAGE + 1,
+  2 * PACKAGE + 1,
+  600 * KIB,
+  MIB - 1,
+  MIB,
+  MIB + 1,
+  3 * MIB + 12_345,
+];
+const RANGE_LENGTHS = IS_LONG ? [1, 2, PACKAGE, PACKAGE + 1, MIB + 5] : [2, MIB + 5];
+
 describe.each(KINDS)("%s", (name, write, read) => {
   const path = (key: string): string => `/box/${name.replaceAll(" ", "-")}/${key}`;
 
-  test.each([
-    0,
-    1,
-    100,
-    PACKAGE - 1,
-    PACKAGE,
-    PACKAGE + 1,
-    2 * PACKAGE + 1,
-    600 * KIB,
-    MIB - 1,
-    MIB,
-    MIB + 1,
-    3 * MIB + 12_345,
-  ])("an object of %p bytes comes back, whole and in ranges", async (bytes) => {
-    const content = pattern(bytes, 100 + KINDS.findIndex(([kind]) => kind === name));
-    const key = path(`size-${bytes}`);
-    const isNowhere = watchDrives();
-    const put = await call("PUT", key, write, content);
-    expect(put.status).toBe(200);
-    if (name === "SSE-S3") expect(put.headers.get("etag")).toBe(`"${md5(content)}"`);
-    const head = await call("HEAD", key, read);
-    expect(head.headers.get("etag")).toBe(put.headers.get("etag") as string);
-    expect(head.headers.get("content-length")).toBe(String(bytes));
-    for (const header of Object.keys(write).filter((h) => !h.endsWith("-key")))
-      expect(head.headers.get(header)).toBe(
-        header.endsWith("-key-id") ? "arn:aws:kms:my-key" : (write[header] as string),
-      );
-    const got = await call("GET", key, read);
-    expect(got.bytes.equals(content)).toBe(true);
-    const ends = [0, 1, 100, PACKAGE - 1, PACKAGE, PACKAGE + 1, MIB - 1, MIB, bytes - 1, bytes >> 1];
-    for (const first of ends)
-      for (const length of [1, 2, PACKAGE, PACKAGE + 1, MIB + 5]) {
-        if (first < 0 || first >= bytes) continue;
-        const range = await call("GET", key, { ...read, range: `bytes=${first}-${first + length - 1}` });
-        expect(range.status).toBe(206);
-        expect(range.bytes.equals(content.subarray(first, first + length))).toBe(true);
-      }
-    if (bytes >= 100) expect(isNowhere(content.subarray(bytes - 64))).toBe(true);
-  });
+  // The kinds differ in their keys, not in how they cut a body.
+  test.each(IS_LONG || name === "SSE-S3" ? SIZES : [0, PACKAGE + 1])(
+    "an object of %p bytes comes back, whole and in ranges",
+    async (bytes) => {
+      const content = pattern(bytes, 100 + KINDS.findIndex(([kind]) => kind === name));
+      const key = path(`size-${bytes}`);
+      const isNowhere = watchDrives();
+      const put = await call("PUT", key, write, content);
+      expect(put.status).toBe(200);
+      if (name === "SSE-S3") expect(put.headers.get("etag")).toBe(`"${md5(content)}"`);
+      const head = await call("HEAD", key, read);
+      expect(head.headers.get("etag")).toBe(put.headers.get("etag") as string);
+      expect(head.headers.get("content-length")).toBe(String(bytes));
+      for (const header of Object.keys(write).filter((h) => !h.endsWith("-key")))
+        expect(head.headers.get(header)).toBe(
+          header.endsWith("-key-id") ? "arn:aws:kms:my-key" : (write[header] as string),
+        );
+      const got = await call("GET", key, read);
+      expect(got.bytes.equals(content)).toBe(true);
+      const ends = [0, 1, 100, PACKAGE - 1, PACKAGE, PACKAGE + 1, MIB - 1, MIB, bytes - 1, bytes >> 1];
+      for (const first of ends)
+        for (const length of RANGE_LENGTHS) {
+          if (first < 0 || first >= bytes) continue;
+          const range = await call("GET", key, { ...read, range: `bytes=${first}-${first + length - 1}` });
+          expect(range.status).toBe(206);
+          expect(range.bytes.equals(content.subarray(first, first + length))).toBe(true);
+        }
+      if (bytes >= 100) expect(isNowhere(content.subarray(bytes - 64))).toBe(true);
+    },
+  );
 
   test("multipart, its ranges over part borders, its parts and its copies", async () => {
     const key = path("multipart");
