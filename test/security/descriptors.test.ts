@@ -3,13 +3,16 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { requestOf, type S3Server, startServer } from "../s3/server.ts";
+import { ONE_PROCESS, requestOf, type S3Server, startServer } from "../s3/server.ts";
 import { waitFor } from "../wait-for.ts";
 import { Tally } from "./tally.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
-  s3 = await startServer({ BUN_OPTIONS: `--preload ${join(import.meta.dir, "few-descriptors.ts")}` });
+  s3 = await startServer({
+    ...ONE_PROCESS, // the limit on descriptors is that of one process
+    BUN_OPTIONS: `--preload ${join(import.meta.dir, "few-descriptors.ts")}`,
+  });
   await s3.call("PUT", "/bucket");
 });
 afterAll(() => s3.stop());

@@ -6,7 +6,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { enableVersioning, type Options, requestOf, type S3Server, startServer } from "../s3/server.ts";
+import { enableVersioning, ONE_PROCESS, type Options, requestOf, type S3Server, startServer } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";
 import { zipOf } from "../s3/zip-writer.ts";
 import { waitFor } from "../wait-for.ts";
@@ -14,6 +14,7 @@ import { waitFor } from "../wait-for.ts";
 let s3: S3Server;
 beforeAll(async () => {
   s3 = await startServer({
+    ...ONE_PROCESS, // steps are counted for one event loop
     SHERD_PROMETHEUS_AUTH_TYPE: "public",
     BOUND: "1e9",
     BUN_OPTIONS: `--preload ${join(import.meta.dir, "count-steps.ts")}`,

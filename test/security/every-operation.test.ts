@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { ADMIN_OPERATIONS, KMS_OPERATIONS } from "../../src/admin/operations.ts";
 import { OPERATIONS } from "../../src/s3/operations.ts";
 import { AdminClient } from "../s3/admin-client.ts";
-import { type Answer, KEYS, type Options, type S3Server, startServer } from "../s3/server.ts";
+import { type Answer, KEYS, ONE_PROCESS, type Options, type S3Server, startServer } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";
 import { zipOf } from "../s3/zip-writer.ts";
 
@@ -19,6 +19,7 @@ const STEPS_MAX = 500_000;
 let s3: S3Server;
 beforeAll(async () => {
   s3 = await startServer({
+    ...ONE_PROCESS, // steps are counted for one event loop
     BOUND: String(STEPS_MAX),
     BUN_OPTIONS: `--preload ${join(import.meta.dir, "count-steps.ts")}`,
   });

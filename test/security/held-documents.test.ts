@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { readText } from "../../src/core/streams/read-whole.ts";
-import { requestOf, type S3Server, startServer } from "../s3/server.ts";
+import { ONE_PROCESS, requestOf, type S3Server, startServer } from "../s3/server.ts";
 import { bareServer, nextTurn } from "../unit/http/bare-server.ts";
 import { Tally } from "./tally.ts";
 
@@ -19,7 +19,10 @@ const field = (name: string, value: string, more = ""): string =>
 let s3: S3Server;
 const sockets: Socket[] = [];
 beforeAll(async () => {
-  s3 = await startServer({ BUN_OPTIONS: `--preload ${join(import.meta.dir, "small-memory-budget.ts")}` });
+  s3 = await startServer({
+    ...ONE_PROCESS, // the test fills the budget of one process
+    BUN_OPTIONS: `--preload ${join(import.meta.dir, "small-memory-budget.ts")}`,
+  });
   await s3.call("PUT", "/bucket");
 });
 afterEach(() => {

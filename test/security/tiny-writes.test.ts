@@ -6,7 +6,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { type S3Server, startServer } from "../s3/server.ts";
+import { ONE_PROCESS, type S3Server, startServer } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";
 
 const STEPS_MAX = 500_000;
@@ -14,6 +14,7 @@ const STEPS_MAX = 500_000;
 let s3: S3Server;
 beforeAll(async () => {
   s3 = await startServer({
+    ...ONE_PROCESS, // steps are counted for one event loop
     BOUND: String(STEPS_MAX),
     BUN_OPTIONS: `--preload ${join(import.meta.dir, "count-steps.ts")}`,
   });
