@@ -6,8 +6,8 @@ import type { ServerOptions } from "../config/options.ts";
 import { VERSION } from "../config/version.ts";
 import { Emitter } from "../core/emitter.ts";
 import { SlowClients } from "../core/memory/slow-clients.ts";
-import { processLocks } from "../core/process-locks.ts";
 import type { TurnWatch } from "../core/turn-watch.ts";
+import { WorkerLocks } from "../core/worker-locks.ts";
 import { threadSender } from "../http/bulk-sender.ts";
 import { type HttpHandler, type HttpServerOptions, type RunningServer, startHttpServer } from "../http/server.ts";
 import { withCache } from "../kms/cached-kms.ts";
@@ -77,7 +77,7 @@ async function objectContext(
     time: store.time,
     rng,
     region: options.region,
-    ending: processLocks(),
+    ending: new WorkerLocks({ purpose: "end of upload", peers: store.peers, nodeLocks: store.nodeLocks, clock }),
     hasTiers: await hasTiers(store.pools),
     tiers: NO_TIERS,
     hooks: new CommitHooks(),

@@ -170,6 +170,8 @@ async function isGone(
   ctx: ObjectContext,
   { bucket, key, uploadId }: ObjectTarget & { readonly uploadId: string },
 ): Promise<boolean> {
+  // Drives refuse parts while another worker completes the upload, and it still looks open then.
+  using _ = await ctx.ending.acquire(uploadId);
   try {
     return (await ctx.store.openUpload(bucket, key, uploadId)) === null;
   } catch (error) {
