@@ -80,13 +80,13 @@ test("targets are set and corrected without a restart, and keep their backlog", 
 test("entries in queue_dir survive kill -9", async () => {
   collector.isUp = false;
   await s3.call("GET", "/bucket/before-crash");
-  const directory = `${folder}/queue/sherd-audit_webhook-env-0`;
+  const directory = `${folder}/queue`; // it has a folder for each process
   const hasEntry = (name: string): Promise<boolean> =>
     Promise.try(() => name.endsWith(".jsonl") && readFileSync(`${directory}/${name}`).includes("before-crash")).catch(
       () => false,
     );
   await waitFor("the entry in the queue directory", async () =>
-    (await Promise.all(readdirSync(directory).map(hasEntry))).includes(true),
+    (await Promise.all(readdirSync(directory, { recursive: true, encoding: "utf8" }).map(hasEntry))).includes(true),
   );
   await s3.restart();
   collector.isUp = true;

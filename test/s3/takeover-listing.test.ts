@@ -46,7 +46,7 @@ async function takenOver(set: string, folder: string): Promise<SimulatedStore> {
   return store;
 }
 
-test.each(IS_LONG ? takeoverSets() : ["set4", "pools-decom"])(
+test.each(IS_LONG ? takeoverSets() : ["pools-decom"])(
   "%s: listings from the index are those of a walk",
   async (set) => {
     const folder = mkdtempSync(join(tmpdir(), "sherd-takeover-"));

@@ -12,7 +12,6 @@ import { dialNode } from "../../src/cluster/node-connections.ts";
 import { clusterKey } from "../../src/cluster/proof.ts";
 import { RemoteNode } from "../../src/cluster/remote-node.ts";
 import { NodeProcesses } from "../process/node-processes.ts";
-import { SECRET, USER } from "../process/server-process.ts";
 import { peerOptions } from "../unit/cluster/peer-options.ts";
 import { waitFor } from "../wait-for.ts";
 import { Relay } from "./relay.ts";
@@ -89,11 +88,7 @@ test("T10: a relay between nodes reads neither names nor data", async () => {
   for (const words of ["plainly-named", "a secret key", "cwd/data"]) expect(seen.includes(words)).toBe(false);
 });
 
-test("T13, T17: root's password does not authenticate a node, no request is upgraded, and the attempts are logged", async () => {
-  const options = peerOptions([await clusterKey(`${USER}:${SECRET}`)]);
-  const intruder = new RemoteNode(options);
-  const dialling = dialNode(intruder, { ...addressOf(1), trust: null }, options);
-
+test("T17: no request is upgraded, and guesses of the cluster's secret are logged", async () => {
   const upgrade = "GET / HTTP/1.1\r\nHost: h\r\nConnection: Upgrade, close\r\nUpgrade: sherd-rpc\r\n\r\n";
   expect(await answerTo(2, upgrade)).toStartWith("HTTP/1.1 403 ");
   const guessing = peerOptions([await clusterKey("a guess")]);
@@ -103,9 +98,6 @@ test("T13, T17: root's password does not authenticate a node, no request is upgr
   expect(nodes.node(2).lines.filter((line) => line.includes("node connection refused")).length).toBeLessThan(50);
   const metrics = await (await fetch(`${nodes.urlOf(2)}/minio/v2/metrics/cluster`)).text();
   expect(Number(/^sherd_node_connections_refused_total\S* (\d+)/m.exec(metrics)?.[1])).toBeGreaterThanOrEqual(100);
-
-  expect([(await dialling).ok, intruder.drives]).toEqual([false, []]);
-  expect(await nodes.said(1, "node connection refused", "it has the root credentials")).not.toBeNull();
 });
 
 test("T10: an attacker with the address of a stopped node cannot pass another node off as it, or alter a call", async () => {

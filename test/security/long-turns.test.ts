@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { AdminClient } from "../s3/admin-client.ts";
 import { KEYS, type S3Server, startServer } from "../s3/server.ts";
+import { waitFor } from "../wait-for.ts";
 
 let s3: S3Server;
 beforeAll(async () => {
@@ -40,10 +41,8 @@ test.each([
   ],
 ])("a long turn of %s has its name in the metrics and in the log", async (operation, ask) => {
   await ask();
-  const { ms } = JSON.parse(await s3.logged(new RegExp(`"event":"event loop blocked","operation":"${operation}"`))) as {
-    ms: number;
-  };
-  expect(ms).toBeGreaterThanOrEqual(150);
+  // On a busy machine an earlier turn of the operation may be long too, and only the first one is logged.
+  await s3.logged(new RegExp(`"event":"event loop blocked".*"operation":"${operation}","ms":\\d+`));
   expect(await figure("total", operation)).toBeGreaterThanOrEqual(1);
-  expect(await figure("seconds_total", operation)).toBeGreaterThanOrEqual(0.15);
+  await waitFor("the planted turn in the metrics", async () => (await figure("seconds_total", operation)) >= 0.15);
 });

@@ -50,7 +50,9 @@ test("startup restricts the directories that hold keys, warns once about readabl
   const drives = ["d1", "d2", "d3", "d4"].map((name) => join(cwd, name));
   expect(drives.map((path) => permissions(join(path, ".minio.sys")))).toEqual([0o700, 0o700, 0o700, 0o700]);
   expect(drives.map(permissions)).toEqual([0o755, 0o755, 0o755, 0o755]);
-  const logged = second.log().filter(({ message }) => String(message).includes("other users"));
+  // Workers repeat the warning for their own drives.
+  const ofNode = second.log().filter((line) => line["process"] === undefined);
+  const logged = ofNode.filter(({ message }) => String(message).includes("other users"));
   expect(logged.map(({ message }) => message)).toEqual([
     `other users of this machine can access the buckets on ${shortPaths(drives)}: chmod o-rwx ${shortPaths(drives)}`,
   ]);

@@ -4,7 +4,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { LoginLimiter } from "../../src/iam/login-limiter.ts";
 import { type LdapServer, startLdapServer } from "../s3/ldap-server.ts";
-import { type Answer, type S3Server, startServer } from "../s3/server.ts";
+import { type Answer, ONE_PROCESS, type S3Server, startServer } from "../s3/server.ts";
 
 let ldap: LdapServer;
 let s3: S3Server;
@@ -14,6 +14,7 @@ beforeAll(async () => {
     { dn: "uid=alice,ou=people,dc=example", password: "alice-password", attributes: { uid: ["alice"] } },
   ]);
   s3 = await startServer({
+    ...ONE_PROCESS, // each worker counts failed logins by itself
     MINIO_IDENTITY_LDAP_SERVER_ADDR: ldap.address,
     MINIO_IDENTITY_LDAP_SERVER_INSECURE: "on",
     MINIO_IDENTITY_LDAP_LOOKUP_BIND_DN: "cn=lookup,dc=example",

@@ -8,6 +8,7 @@ import { createHash, createHmac } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
+import { IS_LONG } from "../../long-form.ts";
 import { type Answer, KEYS, type S3Server, startServer } from "../server.ts";
 import { tarOf } from "../tar-writer.ts";
 
@@ -104,7 +105,7 @@ describe.each([
   ["compressed and encrypted", "sealed", "txt"],
   ["neither", "plain", "bin"],
 ] as const)("%s", (_, bucket, extension) => {
-  test.each([0, 1, 5, 65_536, MIB - 1, MIB, MIB + 1, 2 * MIB, 3 * MIB, 3 * MIB + 7])(
+  test.each(IS_LONG ? [0, 1, 5, 65_536, MIB - 1, MIB, MIB + 1, 2 * MIB, 3 * MIB, 3 * MIB + 7] : [0, 5, MIB, MIB + 1])(
     "a form's file of %p bytes comes back, with or without its length known",
     async (bytes) => {
       const content = text(bytes);

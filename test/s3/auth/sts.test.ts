@@ -4,6 +4,8 @@
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
+import { type OpenIdConfig, OpenIdProviders, openIdConfig, type ProviderError } from "../../../src/iam/openid.ts";
+import { realClock } from "../../../src/sys/clock.ts";
 import { waitFor } from "../../wait-for.ts";
 import { AdminClient } from "../admin-client.ts";
 import { type LdapEntry, type LdapServer, startLdapServer } from "../ldap-server.ts";
@@ -198,18 +200,40 @@ test("a session never outlives the token", async () => {
   expect(left).toBeLessThanOrEqual(20 * 60_000);
 });
 
-test("new keys of the provider are found", async () => {
-  clientOf(await webIdentity(await token()));
-  await s3.restart(); // the last fetch of the keys was seconds ago, so this is a fresh one
-  clientOf(await webIdentity(await token()));
+test("new keys of the provider are found, but not fetched more often than every ten seconds", async () => {
+  const first = signing;
+  const config = openIdConfig(
+    "_",
+    new Map([
+      ["config_url", idp.url.origin],
+      ["client_id", CLIENT],
+    ]),
+  );
+  let elapsedMs = 0;
+  const clock = { ...realClock(), elapsedMs: () => elapsedMs };
+  const providers = new OpenIdProviders(
+    [config as OpenIdConfig],
+    async (url) => await (await fetch(url)).json(),
+    clock,
+  );
+  const outcomeOf = (jwt: string): Promise<string> =>
+    providers.verify(jwt, "", "").then(
+      () => "accepted",
+      (error: ProviderError) => error.code,
+    );
+
   const before = await token();
-  await newSigningKey("second");
-  const unknown = await webIdentity(await token());
-  // The server fetched the keys a moment ago, and does not fetch them again so soon.
-  expect({ status: unknown.status, code: unknown.code }).toEqual({ status: 400, code: "InvalidParameterValue" });
-  await s3.restart();
-  clientOf(await webIdentity(await token()));
-  expect((await webIdentity(before)).status).toBe(400);
+  expect(await outcomeOf(before)).toBe("accepted");
+  try {
+    await newSigningKey("second");
+    expect(await outcomeOf(await token())).toBe("Refused");
+
+    elapsedMs += 10_000;
+    expect(await outcomeOf(await token())).toBe("accepted");
+    expect(await outcomeOf(before)).toBe("Refused");
+  } finally {
+    signing = first; // the server has cached it
+  }
 });
 
 test("a token that is expired, foreign, unsigned or without known policies is refused", async () => {

@@ -69,9 +69,16 @@ test("a new bucket of the same name has no settings of the old one", async () =>
   expect((await s3.call("GET", "/again", { query: "versioning" })).text).not.toContain("Enabled");
 });
 
-const partFiles = (): number =>
-  readdirSync(`${s3.root}/d1/.minio.sys/multipart`, { recursive: true }).filter((name) => /part\.1$/.test(`${name}`))
-    .length;
+/** Null if a folder was removed while they were counted. */
+function partFiles(): number | null {
+  try {
+    const names = readdirSync(`${s3.root}/d1/.minio.sys/multipart`, { recursive: true, encoding: "utf8" });
+    return names.filter((name) => name.endsWith("part.1")).length;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
+    throw error;
+  }
+}
 
 test("uploads end with their bucket, and those of other buckets stay", async () => {
   const ids: string[] = [];
@@ -80,13 +87,12 @@ test("uploads end with their bucket, and those of other buckets stay", async () 
     ids.push(await beginUpload(s3, `/${bucket}/k`));
     await s3.call("PUT", `/${bucket}/k`, { query: `partNumber=1&uploadId=${ids.at(-1)}`, body: "secret" });
   }
-  const before = partFiles();
+  await waitFor("both parts on a drive that may lag", () => partFiles() === 2);
   expect((await s3.call("DELETE", "/ending")).status).toBe(204);
   await s3.call("PUT", "/ending");
   expect(texts((await s3.call("GET", "/ending", { query: "uploads" })).text, "UploadId")).toEqual([]);
   const body = completeDocument([{ number: 1, etag: "5ebe2294ecd0e0f08eab7690d2a6ee69" }]);
   expect((await s3.call("POST", "/ending/k", { query: `uploadId=${ids[0]}`, body })).code).toBe("NoSuchUpload");
-  await waitFor("the sweep", () => partFiles() !== before); // a slow sweep continues in the background
-  expect(partFiles()).toBe(before - 1);
+  await waitFor("the sweep", () => partFiles() === 1); // a slow sweep continues in the background
   expect((await s3.call("POST", "/staying/k", { query: `uploadId=${ids[1]}`, body })).status).toBe(200);
 });

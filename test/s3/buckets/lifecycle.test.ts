@@ -62,8 +62,9 @@ test("answers name the time and the rule of an object's expiration", async () =>
     rule("<Prefix>days/</Prefix>", TOMORROW),
     rule("<Tag><Key>k</Key><Value>v</Value></Tag>", TOMORROW, "by tag"),
   );
-  const due = new Date((Math.floor(Date.now() / 86_400_000) + 2) * 86_400_000).toUTCString();
   const made = await s3.call("PUT", "/bucket/days/a", { body: "x" });
+  const madeMs = Date.parse((await s3.call("HEAD", "/bucket/days/a")).headers.get("last-modified") ?? "");
+  const due = new Date((Math.floor(madeMs / 86_400_000) + 2) * 86_400_000).toUTCString();
   expect(made.headers.get("x-amz-expiration")).toBe(`expiry-date="${due}", rule-id="one"`);
   for (const method of ["GET", "HEAD"])
     expect((await s3.call(method, "/bucket/days/a")).headers.get("x-amz-expiration")).toContain('rule-id="one"');
