@@ -218,7 +218,7 @@ export async function startServer(
   const parts = { store, maintenance, peerNodes, objects, identities, metrics, observers, ...jobs, ...replication };
   const front = { ...parts, notifier, options, runtime, trust, scheme, serviceRequested: serviceRequested.resolve };
   sockets.slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
-  const notice = startTakeoverNotice({ objects, config, sets: pools.allSets, log });
+  const notice = startTakeoverNotice({ objects, config, sets: pools.allSets, log, worker: given.worker?.place.index });
   const http = openPorts({ ...front, takeover: notice.report }, endpoints, open, sockets);
   maintenance.start();
   replication.start();

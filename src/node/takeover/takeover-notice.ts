@@ -33,6 +33,8 @@ export interface NoticeDeps {
   readonly config: ConfigStore;
   readonly sets: readonly ErasureSet[];
   readonly log: Log;
+  /** The index of this worker, if the node has several. Each needs the report, but only the first logs it. */
+  readonly worker: number | undefined;
 }
 
 export function startTakeoverNotice(deps: NoticeDeps): { readonly report: TakeoverReport; stop(): Promise<void> } {
@@ -79,7 +81,7 @@ async function exists(store: Store, path: string): Promise<boolean> {
 
 /** Read errors are logged, and the rest is still checked. */
 async function logIgnoredSettings(
-  { objects, config, log }: NoticeDeps,
+  { objects, config, log, worker = 0 }: NoticeDeps,
   report: TakeoverReport,
   stop: AbortSignal,
 ): Promise<void> {
@@ -89,7 +91,7 @@ async function logIgnoredSettings(
     try {
       const settings = (await find()).join(", ");
       if (settings === "") return;
-      log.warn("stored settings have no effect", { ...place, settings });
+      if (worker === 0) log.warn("stored settings have no effect", { ...place, settings });
       report.ignored.push({ ...place, settings });
     } catch (error) {
       log.warn("stored settings not checked", { ...place, message: messageOf(error) });
