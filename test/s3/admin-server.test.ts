@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { AdminClient } from "./admin-client.ts";
-import { beginUpload, completeDocument, KEYS, type S3Server, startServer } from "./server.ts";
+import { beginUpload, completeDocument, KEYS, ONE_PROCESS, type S3Server, startServer } from "./server.ts";
 import { zipOf } from "./zip-writer.ts";
 
 let s3: S3Server;
@@ -140,6 +140,7 @@ test("a quota holds for every way of writing", async () => {
 });
 
 test("concurrent writes fill a quota exactly", async () => {
+  await s3.restart(undefined, ONE_PROCESS); // a process knows only its own writes in flight
   await s3.call("PUT", "/full");
   const query = "bucket=full";
   const body = Buffer.alloc(1000, "x");
@@ -151,6 +152,7 @@ test("concurrent writes fill a quota exactly", async () => {
   const kept = made.findIndex(({ status }) => status === 200);
   await s3.call("DELETE", `/full/${kept}`);
   expect((await put(99)).status).toBe(200);
+  await s3.restart();
 });
 
 test("bucket documents are exported, and checked at the import", async () => {

@@ -94,9 +94,18 @@ test("status names the drives that are gone, and both commands work without a qu
   remove("d2");
   remove("d3");
   await summaryWhen(({ state }) => state === "no-read");
-  expect(await sherd("status")).toEqual({ code: 4, text: expect.stringContaining("reads need 1 more drive") });
+
+  // Each worker learns of the others' drives at its own time, and any of them may respond.
+  const status = await waitFor("status to know all three", async () => {
+    const shown = await sherd("status");
+    return shown.text.includes("1 of 4 online") && shown;
+  });
+  expect(status).toEqual({ code: 4, text: expect.stringContaining("reads need 1 more drive") });
   expect(await copiesOf("key=large")).toEqual(["offline", "offline", "offline", "ok"]);
-  const info = (await root.call("GET", "info")).json;
-  expect(info).toMatchObject({ backend: { offlineDisks: 3 }, buckets: { error: expect.stringContaining("Too few") } });
+  const info = await waitFor("info to know all three", async () => {
+    const { json } = await root.call("GET", "info");
+    return json.backend.offlineDisks === 3 && json;
+  });
+  expect(info).toMatchObject({ buckets: { error: expect.stringContaining("Too few") } });
   expect(JSON.stringify((await root.call("GET", "sherd/events")).json)).toContain("d1");
 });

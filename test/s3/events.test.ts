@@ -1,11 +1,13 @@
 /** Bucket notifications over HTTP, with a webhook as the target. The other targets are in test/targets. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { fixturePath } from "../fixtures.ts";
 import { AdminClient } from "./admin-client.ts";
 import { AdminStream } from "./admin-stream.ts";
-import { md5, md5Header, type S3Server, startServer, texts } from "./server.ts";
+import { sendAllThenRead } from "./raw-http.ts";
+import { md5, md5Header, requestOf, type S3Server, startServer, texts } from "./server.ts";
 import { type Envelope, notificationRule, WebhookReceiver } from "./webhook-receiver.ts";
 
 const ALL = ["ObjectCreated:*", "ObjectRemoved:*", "ObjectAccessed:*", "ObjectTransition:*", "ObjectRestore:*"];
@@ -153,9 +155,17 @@ test("events outlast a frozen target and kill -9, and those of a key keep their 
   await makeBucket("durable");
   const thawed = Promise.withResolvers<number>();
   hook.respond = () => thawed.promise;
+  // Order holds within a process, so the writes of a key share a connection.
   const write = async (key: string): Promise<void> => {
-    const headers = { "x-amz-meta-filler": "x".repeat(1500) }; // for several segments
-    for (const size of [1, 2, 3]) await s3.call("PUT", `/durable/${key}`, { body: "x".repeat(size), headers });
+    const requests = [1, 2, 3].flatMap((size) => {
+      const { head, body } = requestOf(s3, "PUT", `/durable/${key}`, {
+        body: "x".repeat(size),
+        headers: { "x-amz-meta-filler": "x".repeat(1500) }, // for several segments
+        unsignedHeaders: { connection: size === 3 ? "close" : "keep-alive" },
+      });
+      return [head, body];
+    });
+    await sendAllThenRead(connect(s3.port, s3.host), requests);
   };
   const keys = Array.from({ length: 20 }, (_, i) => `k${i}`);
   await Promise.all(keys.map(write));

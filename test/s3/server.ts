@@ -117,24 +117,32 @@ export async function startServer(
 /** The output of a server, and the ports of each time that it begins to listen. */
 class Output {
   private text = "";
+  /** Whole lines that nobody has taken or skipped yet. */
+  private readonly lines: string[] = [];
   private readonly chunks: AsyncIterator<Uint8Array>;
   constructor(stdout: ReadableStream<Uint8Array>) {
     this.chunks = stdout[Symbol.asyncIterator]();
   }
+  /** Keeps the earlier lines: background work may log before the server listens. */
   async listening(): Promise<number> {
-    const line = await this.line(/"listening","address":"http:/);
+    const [line = ""] = this.lines.splice(await this.indexOf(/"listening","address":"http:/), 1);
     return Number(/:(\d+)"/.exec(line.slice(line.indexOf('"address"')))?.[1]);
   }
   async line(wanted: RegExp): Promise<string> {
+    const index = await this.indexOf(wanted);
+    return this.lines.splice(0, index + 1)[index] as string;
+  }
+  private async indexOf(wanted: RegExp): Promise<number> {
     for (;;) {
-      for (let end = this.text.indexOf("\n"); end >= 0; end = this.text.indexOf("\n")) {
-        const line = this.text.slice(0, end);
-        this.text = this.text.slice(end + 1);
-        if (wanted.test(line)) return line;
-      }
+      const index = this.lines.findIndex((line) => wanted.test(line));
+      if (index >= 0) return index;
+
       const { value, done } = await this.chunks.next();
-      if (done === true) throw new Error(`the server ended without a line ${wanted}: ${this.text}`);
-      this.text += Buffer.from(value).toString();
+      if (done === true) throw new Error(`the server ended without a line ${wanted}: ${this.lines.join("\n")}`);
+
+      const pieces = (this.text + Buffer.from(value).toString()).split("\n");
+      this.text = pieces.pop() ?? "";
+      this.lines.push(...pieces);
     }
   }
 }
