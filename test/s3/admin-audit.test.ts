@@ -1,10 +1,11 @@
 /** Audit and log webhooks of a real server, and the speed tests of one node. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, readFileSync } from "node:fs";
+import { mkdtempSync, readdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { Collector } from "./collector.ts";
+import { fileHolds, filesBelow } from "./drive-files.ts";
 import { KEYS, md5Header, type S3Server, startServer } from "./server.ts";
 
 const collector = new Collector();
@@ -80,14 +81,8 @@ test("targets are set and corrected without a restart, and keep their backlog", 
 test("entries in queue_dir survive kill -9", async () => {
   collector.isUp = false;
   await s3.call("GET", "/bucket/before-crash");
-  const directory = `${folder}/queue`; // it has a folder for each process
-  const hasEntry = (name: string): Promise<boolean> =>
-    Promise.try(() => name.endsWith(".jsonl") && readFileSync(`${directory}/${name}`).includes("before-crash")).catch(
-      () => false,
-    );
-  await waitFor("the entry in the queue directory", async () =>
-    (await Promise.all(readdirSync(directory, { recursive: true, encoding: "utf8" }).map(hasEntry))).includes(true),
-  );
+  const hasEntry = (path: string): boolean => path.endsWith(".jsonl") && fileHolds(path, "before-crash");
+  await waitFor("the entry in the queue directory", () => filesBelow(`${folder}/queue`).some(hasEntry));
   await s3.restart();
   collector.isUp = true;
   await collector.find(({ api }, path) => path === "/env" && api.object === "before-crash");

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
+import { shardFiles } from "./drive-files.ts";
 import { type S3Server, startServer } from "./server.ts";
 
 interface Item extends Readonly<Record<"before" | "after", { readonly drives: readonly { state: string }[] }>> {
@@ -42,12 +43,7 @@ async function states(path: string, plain: object): Promise<string[]> {
 /** Writes an object, and returns its file on each drive. */
 async function shardsOf(key: string): Promise<[string, string, string, string]> {
   await s3.call("PUT", `/damaged/${key}`, { body: Buffer.alloc(1_000_000, key) });
-  return await waitFor("a shard on each drive", async () => {
-    const files = await Array.fromAsync(
-      new Bun.Glob(`d?/damaged/${key}/*/part.1`).scan({ cwd: s3.root, absolute: true }),
-    );
-    return files.length === 4 && (files.sort() as [string, string, string, string]);
-  });
+  return (await shardFiles(s3.root, `damaged/${key}`)) as [string, string, string, string];
 }
 
 test("a missing and a corrupt shard are shown by a dry run, and healed by a real one", async () => {

@@ -3,8 +3,8 @@
  * Source: docs/admin.md §3.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { readdirSync, readFileSync } from "node:fs";
 import { AdminClient } from "./admin-client.ts";
+import { fileHolds, filesBelow } from "./drive-files.ts";
 import { beginUpload, completeDocument, KEYS, ONE_PROCESS, type S3Server, startServer } from "./server.ts";
 import { zipOf } from "./zip-writer.ts";
 
@@ -103,11 +103,9 @@ test("MinIO as a peer site is refused with the reason", async () => {
 test("with a KMS identities and configuration are encrypted on the drives", async () => {
   const sealed = { secretKey: "a-secret-that-is-nowhere" };
   await root.call("PUT", "add-user", { query: "accessKey=sealed-user", sealed });
-  const files = readdirSync(`${s3.root}/d1`, { recursive: true, withFileTypes: true }).filter((entry) =>
-    entry.isFile(),
-  );
-  const holding = files.filter((file) => readFileSync(`${file.parentPath}/${file.name}`).includes(sealed.secretKey));
-  expect([files.length > 5, holding.map((file) => file.name)]).toEqual([true, []]);
+  const files = filesBelow(`${s3.root}/d1`);
+  const holding = files.filter((file) => fileHolds(file, sealed.secretKey));
+  expect([files.length > 5, holding]).toEqual([true, []]);
   await s3.restart();
   const user = new AdminClient(s3, "sealed-user", sealed.secretKey);
   expect((await user.s3("GET", "/bucket/k")).code).toBe("AccessDenied");

@@ -1,7 +1,7 @@
 /** Remote targets of buckets by the admin API, plain and sealed by a KMS, and the replication rules that name them. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { readdirSync, readFileSync } from "node:fs";
 import { type AdminAnswer, AdminClient } from "./admin-client.ts";
+import { fileHolds, filesBelow } from "./drive-files.ts";
 import { enableVersioning, KEYS, type S3Server, startServer } from "./server.ts";
 
 let plain: S3Server;
@@ -45,8 +45,7 @@ const rule = (arn: string): string =>
 
 /** Whether the text lies anywhere on the server's drives. */
 function isOnDrives({ root }: S3Server, text: string): boolean {
-  const files = readdirSync(root, { recursive: true, withFileTypes: true });
-  return files.some((file) => file.isFile() && readFileSync(`${file.parentPath}/${file.name}`).includes(text));
+  return filesBelow(root).some((file) => fileHolds(file, text));
 }
 
 test.each(["plain", "sealed"])(

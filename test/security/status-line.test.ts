@@ -4,11 +4,11 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { readdirSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { connect } from "node:net";
-import { join } from "node:path";
 import type { HttpHandler } from "../../src/http/server.ts";
 import { OPERATIONS } from "../../src/s3/operations.ts";
+import { shardFiles } from "../s3/drive-files.ts";
 import { type S3Server, startServer } from "../s3/server.ts";
 import { bareServer, talk } from "../unit/http/bare-server.ts";
 
@@ -123,12 +123,9 @@ describe("S3", () => {
 
   test("answers 503 for an object with too few shards", async () => {
     await s3.call("PUT", "/bucket/lost", { body: randomBytes(3_000_000) });
-    await s3.restart(); // the shards of late drives are in place after it
-    for (const drive of ["d1", "d2", "d3", "d4"]) {
-      const folder = join(s3.root, drive, "bucket", "lost");
-      for (const name of readdirSync(folder, { recursive: true, encoding: "utf8" }))
-        if (name.endsWith("part.1")) rmSync(join(folder, name));
-    }
+    const files = await shardFiles(s3.root, "bucket/lost");
+    await s3.restart(); // it keeps none of them open then
+    for (const file of files) rmSync(file);
     for (const headers of [{}, { range: "bytes=2000000-" }]) {
       const { status, code, isCut } = await s3.call("GET", "/bucket/lost", { headers });
       expect([status, code, isCut]).toEqual([503, expect.stringMatching(/^(?:SlowDownRead|XSherdObjectLost)$/), false]);

@@ -9,6 +9,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { IS_LONG } from "../../long-form.ts";
+import { shardFiles } from "../drive-files.ts";
 import { type Answer, KEYS, type S3Server, startServer } from "../server.ts";
 import { tarOf } from "../tar-writer.ts";
 
@@ -126,6 +127,7 @@ describe.each([
     const content = text(3 * MIB);
     const key = `drives.${extension}`;
     expect((await post(bucket, key, content, EPILOGUE)).status).toBe(204);
+    await shardFiles(s3.root, `${bucket}/${key}`); // a drive may lag
     const stored = onDrives(bucket, key, content.subarray(100, 140));
     expect(stored.has).toBe(bucket === "plain" && extension === "bin");
     if (extension === "txt") expect(stored.bytes).toBeLessThan(2.5 * MIB);
@@ -136,7 +138,10 @@ describe.each([
   });
 
   test("members of an extracted archive are read back", async () => {
-    const members = [0, 5, 70_000, MIB, 3 * MIB + 7].map((bytes) => ({ name: `m-${bytes}.${extension}`, bytes }));
+    const members = [0, 5, 70_000, MIB, (IS_LONG ? 3 : 1) * MIB + 7].map((bytes) => ({
+      name: `m-${bytes}.${extension}`,
+      bytes,
+    }));
     const body = gzipSync(tarOf(members.map(({ name, bytes }) => ({ name, content: text(bytes) }))));
     const headers = { "x-amz-meta-snowball-auto-extract": "true" };
     expect((await s3.call("PUT", `/${bucket}/archive.tgz`, { body, headers })).status).toBe(200);

@@ -1,8 +1,8 @@
 /** DeleteBucket over HTTP. Source: docs/s3.md §1.3. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { readdirSync } from "node:fs";
 import { connect } from "node:net";
 import { waitFor } from "../../wait-for.ts";
+import { filesBelow } from "../drive-files.ts";
 import {
   beginUpload,
   completeDocument,
@@ -69,16 +69,8 @@ test("a new bucket of the same name has no settings of the old one", async () =>
   expect((await s3.call("GET", "/again", { query: "versioning" })).text).not.toContain("Enabled");
 });
 
-/** Null if a folder was removed while they were counted. */
-function partFiles(): number | null {
-  try {
-    const names = readdirSync(`${s3.root}/d1/.minio.sys/multipart`, { recursive: true, encoding: "utf8" });
-    return names.filter((name) => name.endsWith("part.1")).length;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
-    throw error;
-  }
-}
+const partFiles = (): number =>
+  filesBelow(`${s3.root}/d1/.minio.sys/multipart`).filter((path) => path.endsWith("part.1")).length;
 
 test("uploads end with their bucket, and those of other buckets stay", async () => {
   const ids: string[] = [];

@@ -3,7 +3,8 @@
  * client or server normalizes them.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { readdirSync } from "node:fs";
+import { waitFor } from "../../wait-for.ts";
+import { filesBelow } from "../drive-files.ts";
 import {
   beginUpload,
   completeDocument,
@@ -152,7 +153,12 @@ test("large objects stay whole while keys below and above them are written and d
   const body = (key: string): Uint8Array => Buffer.alloc(300_000, `${key} `);
   const keys = ["n/a", "n/a/b", "n/a//b", "n/a/", "n//a", "n/a/b/c"];
   for (const key of keys) expect((await s3.call("PUT", pathOf(key), { body: body(key) })).status).toBe(200);
-  const data = readdirSync(`${s3.root}/d1/bucket/n/a`).filter((name) => name.length === 36);
+  const data = await waitFor("the data directory on a drive that may lag", () => {
+    const names = filesBelow(`${s3.root}/d1/bucket`).flatMap(
+      (path) => /\/n\/a\/([^/]{36})\/part\.1$/.exec(path)?.[1] ?? [],
+    );
+    return names.length > 0 && names;
+  });
   expect(data.length).toBe(1);
   for (const key of [`n/a/${data[0]}`, `n/a/${data[0]}/part.1`]) {
     expect((await s3.call("PUT", pathOf(key), { body: body(key) })).status).toBe(200);

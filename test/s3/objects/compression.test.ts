@@ -1,10 +1,9 @@
 /** Compression: what matches is stored smaller and comes back the same, whole, in ranges, in parts and encrypted. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
-import { existsSync, readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { statSync } from "node:fs";
 import { IS_LONG } from "../../long-form.ts";
-import { waitFor } from "../../wait-for.ts";
+import { shardFiles } from "../drive-files.ts";
 import { type S3Server, startServer } from "../server.ts";
 
 const KIB = 1024;
@@ -36,16 +35,10 @@ function noise(bytes: number): Buffer {
   }
   return out;
 }
-/** Bytes that the drives hold below a key; one of them may have it after the response. */
+/** Bytes in the shards of a key. */
 async function stored(key: string): Promise<number> {
-  let sum = 0;
-  for (const drive of ["d1", "d2", "d3", "d4"]) {
-    const folder = join(server.root, drive, "box", key);
-    const names = (): string[] => (existsSync(folder) ? readdirSync(folder, { recursive: true }).map(String) : []);
-    await waitFor(`the shard on ${drive}`, () => names().some((name) => name.endsWith("part.1")));
-    for (const name of names()) sum += statSync(join(folder, name)).size;
-  }
-  return sum;
+  const files = await shardFiles(server.root, `box/${key}`);
+  return files.reduce((sum, file) => sum + statSync(file).size, 0);
 }
 
 const SIZES = IS_LONG

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { IS_LONG } from "../../long-form.ts";
 import type { Answer, S3Client } from "../../process/s3-client.ts";
 import { ServerProcess } from "../../process/server-process.ts";
+import { fileHolds, filesBelow } from "../drive-files.ts";
 
 const KIB = 1024;
 const PACKAGE = 64 * KIB;
@@ -75,8 +76,7 @@ const call = (method: string, path: string, headers: Headers = {}, body?: Uint8A
   s3.call(method, path, { headers, ...(body === undefined ? {} : { body }) });
 
 function filesOnDrives(): string[] {
-  const entries = readdirSync(join(root, "tls"), { recursive: true, withFileTypes: true });
-  return entries.flatMap((entry) => (entry.isFile() ? [join(entry.parentPath, entry.name)] : []));
+  return filesBelow(join(root, "tls"));
 }
 
 /**
@@ -85,7 +85,7 @@ function filesOnDrives(): string[] {
  */
 function watchDrives(): (bytes: Uint8Array) => boolean {
   const earlier = new Set(filesOnDrives().filter((file) => /\/box\/.*\/part\.\d+$/.test(file)));
-  return (bytes) => filesOnDrives().every((file) => earlier.has(file) || !readFileSync(file).includes(bytes));
+  return (bytes) => filesOnDrives().every((file) => earlier.has(file) || !fileHolds(file, bytes));
 }
 
 const SIZES = [
@@ -184,7 +184,9 @@ describe.each(KINDS)("%s", (name, write, read) => {
     expect(third.bytes.equals(parts[2] as Uint8Array)).toBe(true);
 
     const source = { "x-amz-copy-source": key, ...(name === "SSE-C" ? customer(KEY, "copy-source-") : {}) };
-    for (const [i, [, target, reading]] of KINDS.entries()) {
+    // In the short form, each kind is a source once and a target once.
+    const targets = IS_LONG ? KINDS : KINDS.filter((_, i) => KINDS.at(i - 1)?.[0] === name);
+    for (const [i, [, target, reading]] of targets.entries()) {
       const copied = await call("PUT", path(`copy-${i}`), { ...source, ...target });
       expect(copied.status).toBe(200);
       expect((await call("GET", path(`copy-${i}`), reading)).bytes.equals(content)).toBe(true);
