@@ -135,7 +135,11 @@ async function storeParts(server: ServerProcess, path: string, upload: string): 
 }
 
 /** The ETags of all parts; CPU seconds that each page of 1000 took. */
-async function listParts(server: ServerProcess, path: string, upload: string): Promise<{ tags: string[]; pages: number[] }> {
+async function listParts(
+  server: ServerProcess,
+  path: string,
+  upload: string,
+): Promise<{ tags: string[]; pages: number[] }> {
   const tags: string[] = [];
   const pages: number[] = [];
   for (let marker = 0; ; ) {
@@ -204,7 +208,9 @@ try {
     if (process.argv.length > 2 && !process.argv.includes(name)) continue;
     const started = cpuSeconds(server);
     await work(server);
-    process.stdout.write(`     ${name}: ${(cpuSeconds(server) - started).toFixed(1)} s of CPU, RSS ${mib(server.memory().resident)}\n`);
+    process.stdout.write(
+      `     ${name}: ${(cpuSeconds(server) - started).toFixed(1)} s of CPU, RSS ${mib(server.memory().resident)}\n`,
+    );
   }
   check("stops in order", (await server.stop()) === 0);
   const staged = ["d1", "d2", "d3", "d4"].flatMap((d) =>

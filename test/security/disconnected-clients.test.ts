@@ -6,6 +6,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { connect } from "node:net";
 import { join } from "node:path";
+import { IS_LONG } from "../long-form.ts";
 import { enableVersioning, ONE_PROCESS, type Options, requestOf, type S3Server, startServer } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";
 import { zipOf } from "../s3/zip-writer.ts";
@@ -53,7 +54,7 @@ async function inspect(api: string): Promise<Seen> {
 
 const select = (expression: string): string =>
   `<SelectObjectContentRequest><Expression>${expression}</Expression><ExpressionType>SQL</ExpressionType><InputSerialization><CSV/></InputSerialization><OutputSerialization><CSV/></OutputSerialization></SelectObjectContentRequest>`;
-const keys = Array.from({ length: 1000 }, (_, i) => `<Object><Key>${i}</Key></Object>`).join("");
+const keys = Array.from({ length: IS_LONG ? 1000 : 500 }, (_, i) => `<Object><Key>${i}</Key></Object>`).join("");
 const members = Array.from({ length: 300 }, (_, i) => ({ name: `tar/${i}`, content: "x" }));
 
 type Case = readonly [api: string, measure: "steps" | "tasks", method: string, path: string, options: Options];

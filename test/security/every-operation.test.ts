@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { ADMIN_OPERATIONS, KMS_OPERATIONS } from "../../src/admin/operations.ts";
 import { OPERATIONS } from "../../src/s3/operations.ts";
+import { IS_LONG } from "../long-form.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import { type Answer, KEYS, ONE_PROCESS, type Options, type S3Server, startServer } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";
@@ -120,7 +121,10 @@ const ADMIN_ROWS = [
 
 test.each(ADMIN_ROWS)("%s %s", async (path, method) => {
   const names = path.replaceAll("*", "a".repeat(2000));
-  const ask: Ask = (more) => s3.call(method, `/minio/${names}`, { keys: { ...KEYS, region: "" }, ...more });
+  const ask: Ask = (more) => {
+    const headers = { ...more.headers, "x-sherd-envelope": "2" }; // Argon2 would take 0.1 s for each response
+    return s3.call(method, `/minio/${names}`, { ...more, keys: { ...KEYS, region: "" }, headers });
+  };
   if (!takesBody(method)) {
     expect(await longTurns(HEADS.slice(0, 1), ask)).toEqual([]);
     return;
@@ -227,7 +231,7 @@ test("long operations yield to other requests", async () => {
         anonymous: true,
         body: element(
           "Delete",
-          many(1000, (i) => `<Object><Key>${"a".repeat(1000)}${i}</Key></Object>`),
+          many(IS_LONG ? 1000 : 200, (i) => `<Object><Key>${"a".repeat(1000)}${i}</Key></Object>`),
         ),
       },
       200,

@@ -15,6 +15,7 @@ import { CommitHooks } from "../../src/object/context/commit-hooks.ts";
 import type { ObjectContext } from "../../src/object/context/context.ts";
 import { VersionWrite } from "../../src/object/write-version.ts";
 import { wholeBody } from "../../src/s3/auth/signed-call.ts";
+import { IS_LONG } from "../long-form.ts";
 import { type IdentityCluster, identityCluster, ROOT } from "../sim/cluster/identity-cluster.ts";
 import type { NodeProcess } from "../sim/cluster/simulated-cluster.ts";
 import { NO_SIGNAL } from "../sim/simulated-store.ts";
@@ -144,37 +145,42 @@ function slowDown({ options: { documents, clock } }: IamStore, ms: number): void
   documents.change = (path, work) => clock.sleep(ms).then(() => change(path, work));
 }
 
-test.each<[string, (iam: IamStore) => Promise<unknown>]>([
+const LONG_WORK: [string, (iam: IamStore) => Promise<unknown>][] = [
   ["revokes many keys", (iam) => removeSessions(iam, sessionsOf(iam.state, "anna", null))],
   ["removes a user with many keys", (iam) => removeUser(iam, "anna")],
   ["reads all identities again", (iam) => iam.reload()],
   ["has a long queue of AssumeRole", (iam) => Promise.all(Array.from({ length: 8 }, () => session(iam)))],
-])("T09: a node that %s continues serving while others change identities", async (_, work) => {
-  const [at, one, two] = await withAnna();
-  await at.do(putUser(one, "berta", ANNA));
-  const like = await at.do(session(one));
-  const key = { ...like, userId: one.state.identities.user.get("anna")?.userId };
-  await at.do(
-    one.change(async (change) => {
-      for (let i = 0; i < 130; i++) await change.putIdentity("sts", { ...key, accessKey: `key-${i}` });
-    }),
-  );
-  slowDown(one, 1_000);
-  let isOver = false;
-  const long = work(one).finally(() => {
-    isOver = true;
-  });
-  await at.all.time.pass(100);
-  const made = session(two, "berta");
-  const seen = new Set<string>();
-  while (!isOver) {
-    await at.all.time.pass(250);
-    for (const statesOf of at.statesOf("berta")) seen.add(statesOf);
-  }
-  const [{ accessKey }] = await at.do(Promise.all([made, long]));
-  expect([...seen]).toEqual(["0 policies"]);
-  expect(at.statesOf(accessKey)).toEqual(onAll("0 policies"));
-});
+];
+
+test.each(IS_LONG ? LONG_WORK : LONG_WORK.slice(0, 1))(
+  "T09: a node that %s continues serving while others change identities",
+  async (_, work) => {
+    const [at, one, two] = await withAnna();
+    await at.do(putUser(one, "berta", ANNA));
+    const like = await at.do(session(one));
+    const key = { ...like, userId: one.state.identities.user.get("anna")?.userId };
+    await at.do(
+      one.change(async (change) => {
+        for (let i = 0; i < 130; i++) await change.putIdentity("sts", { ...key, accessKey: `key-${i}` });
+      }),
+    );
+    slowDown(one, 1_000);
+    let isOver = false;
+    const long = work(one).finally(() => {
+      isOver = true;
+    });
+    await at.all.time.pass(100);
+    const made = session(two, "berta");
+    const seen = new Set<string>();
+    while (!isOver) {
+      await at.all.time.pass(250);
+      for (const statesOf of at.statesOf("berta")) seen.add(statesOf);
+    }
+    const [{ accessKey }] = await at.do(Promise.all([made, long]));
+    expect([...seen]).toEqual(["0 policies"]);
+    expect(at.statesOf(accessKey)).toEqual(onAll("0 policies"));
+  },
+);
 
 test("a user that is disabled while a reload reads is not enabled again by it", async () => {
   const [at, one, two] = await withAnna();

@@ -38,14 +38,17 @@ test("a request counts as in flight until it ends, with its real bytes, and as c
 test("the time of a response's first byte stays when the rest is sent", async () => {
   let nowMs = 0;
   const times: number[] = [];
-  await using server = bareServer(async ({ response }) => {
-    const body = response.start(200, [], 3);
-    for (const piece of "abc") {
-      await body.write(Buffer.from(piece));
-      times.push(response.firstByteMs);
-    }
-    await response.end();
-  }, { elapsedMs: () => ++nowMs });
+  await using server = bareServer(
+    async ({ response }) => {
+      const body = response.start(200, [], 3);
+      for (const piece of "abc") {
+        await body.write(Buffer.from(piece));
+        times.push(response.firstByteMs);
+      }
+      await response.end();
+    },
+    { elapsedMs: () => ++nowMs },
+  );
 
   expect(await talk(server, "GET / HTTP/1.0\r\n\r\n")).toEndWith("abc");
   expect(times[0]).not.toBeNaN();
