@@ -390,8 +390,8 @@ describe("settings", () => {
     await bare.put();
     await parts.upload({}, {});
     await ended.put("x", retention("GOVERNANCE", at(50), 10));
-    const until = [bare, parts, ended].map((sent) => sent.header("x-amz-object-lock-retain-until-date"));
-    expect(await Promise.all(until)).toEqual([undefined, undefined, at(50)]);
+    const dates = [bare, parts, ended].map((sent) => sent.header("x-amz-object-lock-retain-until-date"));
+    expect(await Promise.all(dates)).toEqual([undefined, undefined, at(50)]);
   });
 });
 

@@ -264,11 +264,11 @@ test("conditions see the tags and the retention that are set, not headers withou
     body: tarOf([{ name: "untagged", content: "x" }]),
   });
   expect(archive.status).toBe(403);
-  const until = (inDays: number): string => new Date(Date.now() + inDays * 86_400_000).toISOString();
+  const dateIn = (inDays: number): string => new Date(Date.now() + inDays * 86_400_000).toISOString();
   const retain = (inDays: number): ReturnType<AdminClient["s3"]> => {
-    const body = `<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>${until(inDays)}</RetainUntilDate></Retention>`;
+    const body = `<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>${dateIn(inDays)}</RetainUntilDate></Retention>`;
     const digest = new Bun.CryptoHasher("md5").update(body).digest("base64");
-    const headers = { "content-md5": digest, "x-amz-object-lock-retain-until-date": until(1) };
+    const headers = { "content-md5": digest, "x-amz-object-lock-retain-until-date": dateIn(1) };
     return careful.s3("PUT", "/locked/k", { query: "retention", body, headers });
   };
   expect((await retain(1000)).status).toBe(403);
