@@ -5,7 +5,7 @@
 
 import { resolve } from "node:path";
 import { ClusterError } from "./cluster/cluster.ts";
-import { ISA_NAMES, loadCodec } from "./codec/native.ts";
+import { ISA_NAMES, loadCodec, setParentDeathSignal } from "./codec/native.ts";
 import { measureCodec } from "./codec/speed.ts";
 import { type Command, parseCommandLine } from "./config/command-line.ts";
 import { EndpointsError } from "./config/endpoints.ts";
@@ -41,6 +41,7 @@ import { Progress } from "./observe/progress.ts";
 import { IdentitySettingError } from "./settings/identity-environment.ts";
 import { CHILD_COMMAND } from "./sftp/messages.ts";
 import { OwnerError } from "./storage/slot/drive-owners.ts";
+import { parentFlag } from "./sys/child-process.ts";
 import { realClock } from "./sys/clock.ts";
 import { coreCount, homeFolder, machineMemoryBytes, processName } from "./sys/machine.ts";
 import { cgroupCpuLimit, cgroupMemoryLimit } from "./sys/memory-limit.ts";
@@ -119,8 +120,17 @@ async function main(): Promise<void> {
   }
 }
 
+/** The first step of every child process. One that waited for a message first could wait forever, and keep a port. */
+function endWithParent(): void {
+  setParentDeathSignal();
+
+  // The kernel sends no signal for a parent that has ended already.
+  if (!process.argv.includes(parentFlag(process.ppid))) process.exit(1);
+}
+
 /** Runs in the child process that `--sftp` starts. The server itself never loads the SSH library. */
 async function serveSftp(): Promise<void> {
+  endWithParent();
   await (await import("./sftp/child.ts")).runSftpChild(realClock());
   process.exit(0);
 }
@@ -219,7 +229,7 @@ async function serve(command: OnDrives, files: Assignment["files"]): Promise<voi
       : await WorkerGroup.start({
           ...starting,
           ...{ processes, address: options.address, isSingleNode: !endpoints.some(isUrl), calls: codecOf(options) },
-          command: { argv: process.argv.slice(2), files, supervisorPid: process.pid },
+          command: { argv: process.argv.slice(2), files },
         }).catch(restartIfMistaken);
   process.on("SIGHUP", () => server.inspectCertificates());
   supervisor?.serving(server.url);
@@ -242,12 +252,11 @@ async function serve(command: OnDrives, files: Assignment["files"]): Promise<voi
 
 /** Runs in each worker of a node with several processes. The supervisor reports errors and decides the exit code. */
 async function serveAsWorker(): Promise<void> {
+  endWithParent();
   holdProcess();
   const link = new SupervisorLink();
-  const { argv, files, supervisorPid, place } = await link.assignment;
+  const { argv, files, place } = await link.assignment;
   const command = parseCommandLine(argv, process.env, (path) => files[path] ?? readSettingFile(path)) as OnDrives;
-  codecOf(command.options).endWithParent();
-  if (process.ppid !== supervisorPid) process.exit(1); // it ended before that call
   const runtime = { ...runtimeOf(command, { process: place?.index }), stop: link.stop };
   try {
     await runWorker(command, runtime, link, place);

@@ -59,7 +59,6 @@ const SYMBOLS = {
   sherd_only_cached: { args: [u32], returns: VOID },
   sherd_cached_missed: { args: [P], returns: i32 },
   sherd_notify: { args: [P, P], returns: i32 },
-  sherd_end_with_parent: { args: [], returns: i32 },
   sherd_duplicate: { args: [i32], returns: i32 },
   sherd_limit_unsent: { args: [i32, i32], returns: i32 },
   sherd_set_backlog: { args: [i32, i32], returns: i32 },
@@ -119,7 +118,6 @@ export interface CodecSymbols {
   sherd_only_cached(isOn: number): void;
   sherd_cached_missed(out: number): number;
   sherd_notify(path: number, state: number): number;
-  sherd_end_with_parent(): number;
   sherd_duplicate(descriptor: number): number;
   sherd_limit_unsent(descriptor: number, bytes: number): number;
   sherd_set_backlog(descriptor: number, connections: number): number;
@@ -199,11 +197,6 @@ export class Codec {
   notify(socket: string, state: string): number {
     const text = new TextEncoder();
     return this.symbols.sherd_notify(this.ptr(text.encode(`${socket}\0`)), this.ptr(text.encode(`${state}\0`)));
-  }
-
-  /** Has the kernel kill this process when its parent ends, even if it is stopped or busy. */
-  endWithParent(): void {
-    this.symbols.sherd_end_with_parent();
   }
 
   /** Returns a second descriptor of the same socket, or -errno. */
@@ -320,4 +313,16 @@ function loadable(library: string): string {
   // The descriptor stays open, so that the next load in this process gets another name. The loader knows libraries by
   // name: a second node, as in tests, would get this one again, whose pool is in use.
   return `/proc/self/fd/${descriptor}`;
+}
+
+const PR_SET_PDEATHSIG = 1;
+const SIGKILL = 9;
+
+/**
+ * Has the kernel kill this process when its parent ends, even if it is stopped or busy. It needs no codec, so a child
+ * can call it before it knows its options.
+ */
+export function setParentDeathSignal(): void {
+  const libc = dlopen("libc.so.6", { prctl: { args: [FFIType.i32, FFIType.u64], returns: FFIType.i32 } });
+  libc.symbols.prctl(PR_SET_PDEATHSIG, SIGKILL);
 }

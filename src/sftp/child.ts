@@ -45,6 +45,6 @@ export async function runSftpChild(clock: Clock): Promise<void> {
   if (listener !== null) send({ kind: "listening", port: listener.port });
   await parent.disconnected;
   for (const resolve of logins.values()) resolve(null);
-  // The server may be gone, and a new one needs the port.
+  // The server is stopping, and a new one needs the port.
   await Promise.race([listener?.stop(), clock.sleep(STOP_MS)]);
 }

@@ -29,6 +29,11 @@ export function spawnWorker(
   return spawn(args, { stdio: ["ignore", "inherit", "inherit", ...descriptors] }, onMessage);
 }
 
+/** The last argument of every child, by which it notices a parent that has ended during its start. */
+export function parentFlag(pid: number): string {
+  return `--parent=${pid}`;
+}
+
 function spawn(
   args: readonly string[],
   options: Pick<Bun.Spawn.BaseOptions<"ignore", "ignore" | "inherit", "inherit">, "env" | "stdio">,
@@ -38,7 +43,8 @@ function spawn(
   // After an upgrade has replaced the file, only the link leads to this version. But it names the child "exe".
   const isReplaced = existsSync(OWN_EXECUTABLE) && readlinkSync(OWN_EXECUTABLE) !== process.execPath;
   const executable = isReplaced ? OWN_EXECUTABLE : process.execPath;
-  const child = Bun.spawn([executable, ...(isCompiled ? [] : ["--no-env-file", Bun.main]), ...args], {
+  const program = isCompiled ? [executable] : [executable, "--no-env-file", Bun.main];
+  const child = Bun.spawn([...program, ...args, parentFlag(process.pid)], {
     ...options,
     argv0: process.execPath,
     serialization: "json",

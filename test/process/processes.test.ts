@@ -1,11 +1,11 @@
 /** A node with several processes is one server. test/trials/processes.trial.ts has clusters, TLS and load. */
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { waitFor } from "../wait-for.ts";
 import { notifySocket } from "./notify-socket.ts";
-import { ServerProcess } from "./server-process.ts";
+import { isRunning, ServerProcess } from "./server-process.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-processes-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -23,14 +23,6 @@ async function metric(server: ServerProcess, name: string): Promise<number> {
       ?.split(" ")
       .at(-1),
   );
-}
-
-function isRunning(pid: number): boolean {
-  try {
-    return !/\) [ZX] /.test(readFileSync(`/proc/${pid}/stat`, "latin1"));
-  } catch {
-    return false;
-  }
 }
 
 test("two processes are one server, survive a crash of one, end with their supervisor, and become one", async () => {

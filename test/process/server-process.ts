@@ -36,6 +36,15 @@ export interface StartOptions {
   readonly through?: readonly string[];
 }
 
+/** False also for a process that has ended, and that nobody has waited for. */
+export function isRunning(pid: number): boolean {
+  try {
+    return !/\) [ZX] /.test(readFileSync(`/proc/${pid}/stat`, "latin1"));
+  } catch {
+    return false;
+  }
+}
+
 export class ServerProcess implements AsyncDisposable {
   readonly lines: string[] = [];
   private readonly waiting = new Set<() => void>();

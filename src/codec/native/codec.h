@@ -135,8 +135,6 @@ SHERD_API int32_t sherd_cached_missed(int64_t *offset_bytes);
 /* notify.c — sends a state such as "READY=1" to systemd's socket: a path, or `@` and an abstract name. Returns 0 or
    -errno. */
 SHERD_API int32_t sherd_notify(const char *path, const char *state);
-/* Has the kernel kill this process when its parent ends. Returns 0 or -errno. */
-SHERD_API int32_t sherd_end_with_parent(void);
 
 /* sockets.c — returns a second descriptor of the same file, or -errno. */
 SHERD_API int32_t sherd_duplicate(int32_t descriptor);

@@ -2,10 +2,8 @@
 #include "codec.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <stddef.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -25,5 +23,3 @@ int32_t sherd_notify(const char *path, const char *state) {
     close(fd);
     return -error;
 }
-
-int32_t sherd_end_with_parent(void) { return prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 ? 0 : -errno; }

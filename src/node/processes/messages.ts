@@ -17,7 +17,6 @@ const ASSIGNMENT = z.object({
   /** The supervisor's arguments, and the files that it read for them: a restarted worker must not see later edits. */
   argv: z.array(z.string()),
   files: z.record(z.string(), SETTING_FILE),
-  supervisorPid: z.int(),
   /** Null: the worker only opens and closes the drives of a single node. */
   place: z
     .object({

@@ -37,7 +37,7 @@ export interface WorkerGroupOptions {
   readonly address: ListenAddress;
   /** Whether all drives are on this node. */
   readonly isSingleNode: boolean;
-  readonly command: Pick<Assignment, "argv" | "files" | "supervisorPid">;
+  readonly command: Pick<Assignment, "argv" | "files">;
   readonly calls: SocketCalls;
   readonly clock: Clock;
   readonly rng: Rng;
