@@ -160,6 +160,11 @@ function memoryLimitOf({ memoryLimitBytes }: ServerOptions): number {
   return Math.min(memoryLimitBytes || Number.POSITIVE_INFINITY, cgroupMemoryLimit());
 }
 
+/** Returns the number of cores by which processes and threads are sized. Nothing else asks the machine for it. */
+function coresOf({ cores }: ServerOptions): number {
+  return cores || Math.min(coreCount(), Math.ceil(cgroupCpuLimit()));
+}
+
 function runtimeOf(
   { options, name }: Extract<Command, { options: ServerOptions }>,
   fields?: LogFields,
@@ -182,7 +187,7 @@ function runtimeOf(
     clock,
     rng: realRng(),
     log,
-    cores: coreCount(),
+    cores: coresOf(options),
     memoryLimitBytes: memoryLimitOf(options),
     absolute: (path) => resolve(path),
     homeFolder: homeFolder(),
@@ -204,7 +209,7 @@ function interruption(): AbortSignal {
 async function serve(command: OnDrives, files: Assignment["files"]): Promise<void> {
   const { options, endpoints } = command;
   const processes = processCount(options, endpoints, {
-    cores: Math.min(coreCount(), cgroupCpuLimit()),
+    cores: coresOf(options),
     memoryBytes: Math.min(memoryLimitOf(options), machineMemoryBytes()),
   });
   withEngineOptions(process, memoryShare(memoryLimitOf(options), processes)); // workers inherit them

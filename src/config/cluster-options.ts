@@ -5,6 +5,7 @@ import { row } from "./option-row.ts";
 import { integerBetween, optionalText } from "./option-values.ts";
 
 const SECRET_MIN = 8;
+const CORES_MAX = 1024;
 
 const secrets = z.string().transform((text, context): readonly [string, string?] | null => {
   if (text === "") return null;
@@ -33,6 +34,15 @@ export const CLUSTER_OPTIONS = {
     fallback: "0",
     value: "N",
     help: "processes that serve requests on this node, at most one per drive; 0 means one per four cores, up to 8",
+  }),
+  cores: row({
+    flag: null,
+    env: "CORES",
+    isOurs: true,
+    schema: integerBetween(0, CORES_MAX),
+    fallback: "0",
+    value: "N",
+    help: "cores from which the default numbers of processes and threads follow; 0 means those that are available",
   }),
   clusterSecret: row({
     flag: null,

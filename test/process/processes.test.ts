@@ -3,6 +3,8 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { machineMemoryBytes } from "../../src/sys/machine.ts";
+import { cgroupMemoryLimit } from "../../src/sys/memory-limit.ts";
 import { waitFor } from "../wait-for.ts";
 import { notifySocket } from "./notify-socket.ts";
 import { isRunning, ServerProcess } from "./server-process.ts";
@@ -78,4 +80,19 @@ test("a start that fails has the message and the exit code of a single process",
   expect(await server.exited()).toBe(2);
   await server.until(() => false);
   expect(server.errorText.value).toMatch(/^sherd: [^\n]*EC:3[^\n]*\n$/);
+});
+
+const HAS_MEMORY_FOR_FOUR = Math.min(machineMemoryBytes(), cgroupMemoryLimit()) >= 4 * 1024 ** 3;
+
+test.if(HAS_MEMORY_FOR_FOUR)("with 16 cores, a node is four processes by default (needs 4 GiB)", async () => {
+  const env = { SHERD_CORES: "16", SHERD_PROCESSES: undefined };
+  await using server = await ServerProcess.start({ cwd: mkdtempSync(join(root, "node-")), env });
+  const { client } = server;
+  expect(server.children()).toHaveLength(4);
+
+  expect((await client.put("/bucket", "")).status).toBe(200);
+  expect((await client.put("/bucket/key", "body")).status).toBe(200);
+  expect((await client.get("/bucket/key")).text).toBe("body");
+
+  expect(await server.stop()).toBe(0);
 });

@@ -159,6 +159,7 @@ describe("values", () => {
       siteName: null,
       node: null,
       processes: 0,
+      cores: 0,
       clusterSecret: null,
       certsDir: null,
       configDir: null,
