@@ -1,7 +1,9 @@
 /** The short run of the model. `make model` runs many more seeds. */
 import { expect, test } from "bun:test";
-import { CAUGHT_BY, type Plant } from "./plants.ts";
+import { canBe } from "../sim/cluster/key-history.ts";
+import { CAUGHT_BY, CAUGHT_BY_SCHEDULE, type Plant } from "./plants.ts";
 import { FIRST_SEED, runModel } from "./run.ts";
+import { runSchedule } from "./schedules.ts";
 
 const SEEDS = 500;
 
@@ -27,6 +29,14 @@ test.each(Object.entries(CAUGHT_BY))(
     expect(runModel(seed).problem).toBeNull();
   },
 );
+
+test.each([...CAUGHT_BY_SCHEDULE])("the planted bug %s is caught by its schedule, which passes without it", (plant) => {
+  expect(canBe(runSchedule(plant, plant))).toBe(false);
+
+  const history = runSchedule(plant, null);
+  expect(canBe(history)).toBe(true);
+  expect(history.at(-1)).toMatchObject({ outcome: "ok", seen: { tag: 3 } });
+});
 
 test("the same seed gives the same run", () => {
   expect(runModel(7, null, true)).toEqual(runModel(7, null, true));

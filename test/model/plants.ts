@@ -52,6 +52,10 @@ export const CAUGHT_BY = {
   "writer-undoes-unsure": 242,
 } as const;
 
+/** Each of these has a run in schedules.ts that is not linearizable with it. */
+export const CAUGHT_BY_SCHEDULE = ["help-patches-one", "patched-one-ignored"] as const;
+export type DirectedPlant = (typeof CAUGHT_BY_SCHEDULE)[number];
+
 /** No seed is known to catch these. Their rules rest on reasoning, and most have a test in test/sim/cluster. */
 const NOT_CAUGHT = [
   "absence-is-against",
@@ -60,8 +64,6 @@ const NOT_CAUGHT = [
   "heal-overtakes-removal",
   "help-by-stamps",
   "help-without-holder",
-  "help-patches-one",
-  "patched-one-ignored",
   "precommit-not-fenced",
   "question-undoes-help",
   "reader-ignores-precommit",
@@ -71,8 +73,8 @@ const NOT_CAUGHT = [
   "writer-helps-from-few",
 ] as const;
 
-export type Plant = keyof typeof CAUGHT_BY | (typeof NOT_CAUGHT)[number];
+export type Plant = keyof typeof CAUGHT_BY | DirectedPlant | (typeof NOT_CAUGHT)[number];
 
 export function isPlant(name: string): name is Plant {
-  return name in CAUGHT_BY || NOT_CAUGHT.some((known) => known === name);
+  return name in CAUGHT_BY || [...CAUGHT_BY_SCHEDULE, ...NOT_CAUGHT].some((known) => known === name);
 }
