@@ -88,3 +88,13 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
   expect(await nodes.said(3, "drive", "it belongs to another deployment")).not.toBeNull();
   expect((await nodes.client(3).get("/bucket/taken")).status).toBe(200);
 });
+
+test("a node warns if only its peer sets SHERD_STORAGE_CLASS_RRS, even to the default's value", async () => {
+  await using nodes = await NodeProcesses.create(mkdtempSync(join(root, "classes-")), { count: 2 });
+  nodes.spawn(1);
+  nodes.spawn(2, { env: { SHERD_STORAGE_CLASS_RRS: "EC:1" } });
+
+  expect(await nodes.said(1, "node configuration mismatch", "storage classes")).toMatchObject({
+    message: expect.stringMatching(/reduced EC:1 here, EC:\d, reduced EC:1 exactly there$/),
+  });
+});

@@ -3,8 +3,10 @@
  * whose other holders are on that node (ADR 0123). Four nodes with two drives each.
  */
 import { expect, spyOn, test } from "bun:test";
+import { RemovalReplay } from "../../../src/background/removal-replay.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";
+import { NO_PEERS } from "../../../src/core/peers.ts";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { StoredVersion, VersionChange } from "../../../src/erasure/store.ts";
@@ -81,6 +83,50 @@ test("without the hint, the read fails instead of guessing", async () => {
   Object.assign(hints as object, { removed: () => null });
   for (const node of [1, 2])
     await expect(all.time.finish(getBytes(all.store(node).pools, "k"))).rejects.toMatchObject({ code: "ReadQuorum" });
+});
+
+/** A replay of node 1 after a missed removal. `heals` has one call for each key that it takes on. */
+async function withReplay() {
+  const all = await missedRemoval();
+  const { pools } = all.store(1);
+  const set = pools.allSets[0] as ErasureSet;
+  const removals = new RemovalReplay(pools, NO_PEERS, set.clock);
+  const replay = (...paths: string[]) =>
+    all.time.finish(Promise.all(paths.map((path) => removals.replay({ bucket: "bucket", path }))));
+  return { set, removals, replay, heals: spyOn(pools, "setsOf") };
+}
+
+test("readers of one key share a replay, and at most 64 keys are replayed at once", async () => {
+  const { replay, heals } = await withReplay();
+
+  await replay("k", "k");
+  expect(heals).toHaveBeenCalledTimes(1);
+
+  heals.mockClear();
+  await replay(...Array.from({ length: 70 }, (_, i) => `key-${i}`));
+  expect(heals).toHaveBeenCalledTimes(64);
+});
+
+test("a replay tries three times, and after a stop neither tries again nor takes on a key", async () => {
+  const { set, removals, replay, heals } = await withReplay();
+  // The drive refuses each heal, as if a client had changed the key meanwhile.
+  const drive = set.drives[2] as Drive;
+  const commit = drive.commit.bind(drive);
+  const commits = spyOn(drive, "commit");
+  commits.mockImplementation((key, change, terms) => commit(key, change, { ...terms, prior: 1n }));
+
+  await replay("k");
+  expect(commits).toHaveBeenCalledTimes(3);
+
+  commits.mockClear();
+  const running = replay("k");
+  removals.stop();
+  await running;
+  expect(commits).toHaveBeenCalledTimes(1);
+
+  heals.mockClear();
+  await replay("k");
+  expect(heals).not.toHaveBeenCalled();
 });
 
 test("a resolver's hint names the removed write, and no later one of the same id", async () => {

@@ -3,11 +3,14 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { type MoveControl, moveKey } from "../../../src/erasure/move/move-key.ts";
 import { sealAndProve } from "../../../src/erasure/move/prove-empty.ts";
+import { rewriteVersion } from "../../../src/erasure/move/rewrite-version.ts";
+import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { NULL_VERSION_ID } from "../../../src/storage/xl-meta/uuid.ts";
+import { TRANSITION_STATUS_KEY } from "../../../src/storage/xl-meta/xl-meta-header.ts";
 import { NO_SIGNAL, putBytes } from "../simulated-store.ts";
 import { type RunPlan, runCluster } from "./cluster-run.ts";
 import { FAULT_NAMES } from "./faults.ts";
-import { DELAYED, key, PATH, REFUSED } from "./race.ts";
+import { DELAYED, key, LOST, PATH, REFUSED } from "./race.ts";
 import { ALL, TwoPools } from "./two-pools.ts";
 
 const codec = loadCodec();
@@ -120,6 +123,39 @@ test("the source stays while its copy has no spare shard", async () => {
     );
   }
   expect(await at.all.time.finish(move(at))).toContain("2 of 3 needed drives");
+  expect(await at.versionsByPool()).toEqual([1, 1]);
+});
+
+test("the source of a version on a tier stays if its copy was settled on too few drives", async () => {
+  const at = await withKey(IN_FILES);
+  const { time } = at.all;
+  await time.finish(
+    rewriteVersion(at.all.store(1).pools, {
+      bucket: "bucket",
+      key,
+      versionId: NULL_VERSION_ID,
+      data: null,
+      edit(_current, _metaUsr, metaSys) {
+        metaSys.set(TRANSITION_STATUS_KEY, Buffer.from("complete"));
+        return true;
+      },
+    }),
+  );
+  await time.pass(500);
+
+  const timeOut = at.in(1).disturb(2, "commit", [3, 4], LOST);
+  const moved = move(at);
+  await at.run(moved);
+
+  // A resolver does this if a replaced drive may have had the copy.
+  for (const drive of at.in(1).set(1).drives.slice(0, 2) as Drive[]) {
+    const state = await time.finish(drive.read(PATH));
+    if (!state.ok) throw state.error;
+    await time.finish(drive.settle(PATH, state.value.stamp));
+  }
+  await timeOut();
+
+  expect(await time.finish(moved)).toContain("the copy is on too few drives");
   expect(await at.versionsByPool()).toEqual([1, 1]);
 });
 
