@@ -96,6 +96,9 @@ test-busy: setup ## `make test` while four busy loops load the CPU
 cluster: build ## four real nodes are killed, frozen, partitioned and replaced: SHORT=1 runs a short form, TRIALS="kill outage" picks some
 	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/cluster.sh $(TRIALS)
 
+linearizability: build ## clients and faults against real nodes, with a check of every key's history; needs root, Go and nft: ARGS="-help"
+	@test/linearizability/run.sh $(ARGS)
+
 crash: setup ## kill -9 before every step of every operation, then under load for KILL_SECONDS (default 60)
 	@scripts/codec.sh && CRASH_STRIDE=1 KILL_SECONDS=$${KILL_SECONDS:-60} scripts/test-summary.sh test/process/crash.test.ts test/process/kill-loop.test.ts
 
