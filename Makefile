@@ -57,6 +57,9 @@ clean: ## removes build outputs; never data
 # The variables of `seedsToRun` in test/sim/seeded.ts, for one family of tests.
 seeds = SHERD_$(1)_SEED=$(SEED) SHERD_$(1)_SEEDS=$(or $(SEEDS),$(2)) SHERD_$(1)_FROM=$(FROM)
 
+nightly: build ## fresh seeds of the models, simulators and fuzzers, planted bugs and linearizability: MINUTES=n (60), SUITES="model fuzz" picks some
+	@MINUTES=$(MINUTES) SUITES='$(SUITES)' bun test/nightly/main.ts
+
 model: setup ## the model of the protocol: SEEDS=n sets the number of runs (50000), FROM=n sets the first seed, SEED=n traces one run, PLANT=name plants a bug
 	@SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) PLANT='$(PLANT)' bun test/model/main.ts
 

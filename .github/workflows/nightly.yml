@@ -1,0 +1,32 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    runs-on: ubuntu-latest
+    timeout-minutes: 80
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: test/linearizability/go.mod
+          cache: false
+      - run: sudo apt-get update && sudo apt-get install -y nftables
+      # Root, because the linearizability checker mounts file systems and creates network namespaces.
+      - run: sudo env "PATH=$PATH" make nightly MINUTES=60
+      - if: failure()
+        run: sudo chown -R "$USER" build
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: failures
+          path: |
+            build/nightly
+            build/fuzz-native/*-failed-*

@@ -1,0 +1,154 @@
+/** The table of what `make nightly` runs. */
+import { readFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { FIRST_SEED, SEED_CYCLE } from "../model/run.ts";
+import { PLANTS } from "../sim/planted/plants.ts";
+import { ROOT } from "./run-job.ts";
+import { BATCH_SEEDS_MAX, captures, freshSeed, type Suite, seededTask, type Task, withVariables } from "./task.ts";
+
+/** The first turns come in this order, so those whose jobs cannot be short are last. */
+export function allSuites(): Suite[] {
+  return [
+    { name: "model", share: 2, tasks: modelTasks() },
+    { name: "model-pools", share: 1, tasks: [wholeTarget("model-pools", 500)] },
+    { name: "sim", share: 2, tasks: seededFiles("SIM").map((file) => fileTask("sim", file)) },
+    { name: "sim-cluster", share: 4, tasks: clusterTasks() },
+    { name: "sim-sites", share: 1, tasks: seededFiles("SITES").map((file) => fileTask("sim-sites", file)) },
+    { name: "fuzz", share: 1, tasks: filesWith("test/fuzz", /\bfuzz\(/).map(fuzzTask) },
+    { name: "crash-points", share: 1, tasks: [wholeTarget("crash-points", 1)] },
+    { name: "linearizability", share: 3, tasks: CLUSTERS.map(linearizabilityTask) },
+    { name: "sim-planted", share: 4, tasks: [...new Set(PLANTS.map(({ by }) => by))].map(plantedTask) },
+    { name: "fuzz-native", share: 1, tasks: [NATIVE_FUZZ_TASK] },
+  ];
+}
+
+function filesWith(folder: string, pattern: RegExp): string[] {
+  const files = [...new Bun.Glob(`${folder}/**/*.test.ts`).scanSync({ cwd: ROOT })].sort();
+  return files.filter((file) => pattern.test(readFileSync(join(ROOT, file), "utf8")));
+}
+
+/** A test joins the nightly run by taking its seeds from `seedsToRun`. */
+function seededFiles(family: string): string[] {
+  return filesWith("test/sim", new RegExp(`\\bseedsToRun\\("${family}"`));
+}
+
+function nameOf(file: string): string {
+  return basename(file, ".test.ts");
+}
+
+function wholeTarget(target: string, firstCount: number): Task {
+  return seededTask("all", { target, variables: {} }, { firstCount });
+}
+
+function fileTask(target: string, file: string): Task {
+  return seededTask(nameOf(file), { target, variables: { TESTS: file } });
+}
+
+/** The model's random numbers take a seed of 32 bits. */
+const MODEL_CYCLES = Math.floor(2 ** 32 / SEED_CYCLE) - 1;
+const MODEL_RANGE = 1_000_000;
+
+function modelTasks(): Task[] {
+  return Object.entries({ plain: 1, ...FIRST_SEED }).map(([name, first]) => {
+    const firstSeed = (random: number): number => {
+      const cycle = 1 + (random % MODEL_CYCLES);
+      const offset = Math.floor(random / MODEL_CYCLES) % (MODEL_RANGE - BATCH_SEEDS_MAX);
+      return cycle * SEED_CYCLE + first + offset;
+    };
+    return seededTask(name, { target: "model", variables: {} }, { firstCount: 500, firstSeed });
+  });
+}
+
+function clusterTasks(): Task[] {
+  const target = "sim-cluster";
+  const layouts = ["1x1", "2x1", "3x1", "1x2", "2x2"].flatMap((layout) => [
+    seededTask(layout, { target, variables: { LAYOUT: layout } }),
+    seededTask(`${layout} with given times`, { target, variables: { LAYOUT: layout, TIMES: "given" } }),
+  ]);
+  const others = seededFiles("CLUSTER").filter((file) => nameOf(file) !== "cluster");
+  return [...layouts, ...others.map((file) => fileTask(target, file))];
+}
+
+/** A job has several fuzz targets, which run one after the other. */
+function secondsForEachTarget(wantedMs: number): number {
+  return Math.ceil(wantedMs / 1000 / 4);
+}
+
+/** A seed fixes the order of the inputs. A slower machine needs more time to get to the one that fails. */
+const FUZZ_REPLAY_FACTOR = 5;
+
+function fuzzTask(file: string): Task {
+  return {
+    name: nameOf(file),
+    job({ random, wantedMs }) {
+      const seconds = secondsForEachTarget(wantedMs);
+      const call = { target: "fuzz", variables: { TESTS: file, SEED: freshSeed(random), SECONDS_EACH: seconds } };
+      return { call, seeds: 1, replays: () => [withVariables(call, { SECONDS_EACH: FUZZ_REPLAY_FACTOR * seconds })] };
+    },
+  };
+}
+
+/** Its corpus grows with each run, so a failure is replayed from the saved input, not from the seed. */
+const NATIVE_FUZZ_TASK: Task = {
+  name: "all",
+  job({ random, wantedMs }) {
+    const target = "fuzz-native";
+    return {
+      call: { target, variables: { SEED: freshSeed(random), SECONDS_EACH: secondsForEachTarget(wantedMs) } },
+      seeds: 1,
+      replays: (output) =>
+        captures(output, /^its input is in .*\/([\w-]+)-failed-/gm).map((name) => ({
+          target,
+          variables: { TARGETS: name, INPUTS: `build/fuzz-native/${name}-failed-*` },
+        })),
+    };
+  },
+};
+
+/** The bugs that one test file must catch. They share its run without a bug. */
+function plantedTask(file: string): Task {
+  const target = "sim-planted";
+  return {
+    name: nameOf(file),
+    runsOnce: true,
+    job: () => ({
+      call: { target, variables: { PLANT: file } },
+      seeds: 0,
+      replays: (output) =>
+        captures(output, /^(.+?) +(?:NOT CAUGHT|PROVES NOTHING|does not apply to|no test ran)/gm).map((name) => ({
+          target,
+          variables: { PLANT: name },
+        })),
+    }),
+  };
+}
+
+/** None has the fault `hang`: a job that is killed would leave a frozen file system behind. */
+const CLUSTERS = [
+  { name: "four nodes", flags: "-layout 4x4" },
+  { name: "versions", flags: "-layout 4x2 -versioned" },
+  { name: "two pools", flags: "-layout 4x2,4x2" },
+  { name: "two processes", flags: "-layout 4x2 -processes 2 -versioned -faults worker,kill,stop,freeze,isolate,crash" },
+  { name: "power cuts", flags: "-layout 4x2 -processes 2 -loop -faults power,blackout" },
+];
+
+function linearizabilityTask({ name, flags }: (typeof CLUSTERS)[number]): Task {
+  const probe = Bun.spawnSync([join(ROOT, "test/linearizability/run.sh"), "--missing", ...flags.split(" ")]);
+  return {
+    name,
+    needs: probe.stdout.toString().trim(),
+    job({ random, wantedMs }) {
+      const seed = freshSeed(random);
+      // Longer than other jobs, because a cluster takes a while to start and to be audited.
+      const seconds = Math.ceil((3 * wantedMs) / 1000);
+      const args = `${flags} -seed ${seed} -time ${seconds}s`;
+      const target = "linearizability";
+      return {
+        call: { target, variables: { ARGS: `${args} -out build/nightly/history-${seed}` } },
+        seeds: 1,
+        // Real processes never repeat their timing, so a replay must not overwrite the history that failed.
+        replays: () => [{ target, variables: { ARGS: args } }],
+      };
+    },
+  };
+}
