@@ -108,6 +108,20 @@ test("a late copy does not bring back a purged version, and tombstones go after 
   expect([await a.entries("k"), await b.entries("k")]).toEqual([[], []]);
 });
 
+test("a late copy does not bring back a version that a retry had delivered before its purge", async () => {
+  const sites = await Sites.start();
+  const [a, b] = sites.all;
+  let id = "";
+  const late = await sites.holdBack(a, b, "request", async () => (id = await a.put("k")));
+  expect(await sites.converged("k")).toHaveLength(1);
+
+  await a.delete("k", id);
+  await sites.settle();
+  await late.release();
+
+  expect(await sites.converged("k")).toEqual([]);
+});
+
 test("a purge is forwarded by a site that delivered the version after the purger's tombstone was gone", async () => {
   const sites = await Sites.start({ aheadMs: [0, 0, 0] });
   const [a, b, c] = sites.all as [Site, Site, Site];
