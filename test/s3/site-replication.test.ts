@@ -1,6 +1,5 @@
 /** Site replication between three servers with different root credentials, through the admin API that mc uses. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { IS_LONG } from "../long-form.ts";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { type Answer, enableVersioning, md5Header, type Options, type S3Server, startServer, texts } from "./server.ts";
@@ -226,27 +225,24 @@ test("a partition is never called in sync; afterwards all converge, and a bucket
   }
 });
 
-test.if(IS_LONG)(
-  "an access key that one site gives a user while another removes the user is removed everywhere",
-  async () => {
-    await a.addUser("carol");
-    await inSync(a);
-    for (const site of [a, b, c]) site.isCut = true;
-    const sealed = { targetUser: "carol", accessKey: "key-of-carol", secretKey: "secret-of-carol" };
-    expect((await b.root.call("PUT", "add-service-account", { sealed })).status).toBe(200);
-    await a.root.call("DELETE", "remove-user", { query: "accessKey=carol" });
-    for (const site of [a, b, c]) site.isCut = false;
-    for (const site of [b, a]) await inSync(site);
-    const query = "accessKey=key-of-carol";
-    for (const { root } of [a, b, c])
-      await waitFor(
-        "the key's removal",
-        async () => (await root.call("GET", "info-service-account", { query })).status === 404,
-      );
-  },
-);
+test("an access key that one site gives a user while another removes the user is removed everywhere", async () => {
+  await a.addUser("carol");
+  await inSync(a);
+  for (const site of [a, b, c]) site.isCut = true;
+  const sealed = { targetUser: "carol", accessKey: "key-of-carol", secretKey: "secret-of-carol" };
+  expect((await b.root.call("PUT", "add-service-account", { sealed })).status).toBe(200);
+  await a.root.call("DELETE", "remove-user", { query: "accessKey=carol" });
+  for (const site of [a, b, c]) site.isCut = false;
+  for (const site of [b, a]) await inSync(site);
+  const query = "accessKey=key-of-carol";
+  for (const { root } of [a, b, c])
+    await waitFor(
+      "the key's removal",
+      async () => (await root.call("GET", "info-service-account", { query })).status === 404,
+    );
+});
 
-test.if(IS_LONG)("a bucket's removal does not drop a purge that an offline site still needs", async () => {
+test("a bucket's removal does not drop a purge that an offline site still needs", async () => {
   await a.s3("PUT", "/emptied");
   const versionId = (await a.s3("PUT", "/emptied/k", { body: "x" })).headers.get("x-amz-version-id");
   await inSync(a);

@@ -11,7 +11,6 @@ import { join } from "node:path";
 import { dialNode } from "../../src/cluster/node-connections.ts";
 import { clusterKey } from "../../src/cluster/proof.ts";
 import { RemoteNode } from "../../src/cluster/remote-node.ts";
-import { IS_LONG } from "../long-form.ts";
 import { NodeProcesses } from "../process/node-processes.ts";
 import { peerOptions } from "../unit/cluster/peer-options.ts";
 import { waitFor } from "../wait-for.ts";
@@ -128,7 +127,7 @@ test("nodes that start under each other's names find themselves when the names a
   expect((await nodes.client(3).put("/plainly-named/again", "")).status).toBe(200);
 });
 
-test.if(IS_LONG)("a node that is also reached under the name of a stopped one waits until that is over", async () => {
+test("a node that is also reached under the name of a stopped one waits until that is over", async () => {
   await Promise.all([nodes.node(3).kill(), nodes.node(4).kill()]);
   point(4, 3);
   nodes.spawn(3);

@@ -9,6 +9,7 @@ import { waitFor } from "../wait-for.ts";
 import { ALL, contentOf, each, size, Trial, tell } from "./trial.ts";
 
 const KEYS = 24;
+const CATCH_UP_SECONDS = 300;
 const SHAPE = { drivesEach: size(4, 2), options: () => ({ program: PROGRAM }) };
 const LOCAL = { "x-minio-source-proxy-request": "false" };
 
@@ -153,6 +154,7 @@ test("two clusters converge after kills and a cut link, and their lag is 0 exact
     );
     for (const link of links) link.cut();
     const seconds = Math.round((performance.now() - began) / 1000);
+    expect(seconds).toBeLessThanOrEqual(CATCH_UP_SECONDS);
     const verdict = await verify(a, b, bucket);
     expect(verdict).toEndWith("no difference.\n");
     for (const link of links) link.restore();
