@@ -345,7 +345,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "what a late drive is to commit is removed",
-    file: "src/storage/local/local-drive.ts",
+    file: "src/storage/local/drive-staging.ts",
     find: "    if (this.committing.has(op)) {\n      this.abandoned.add(op);\n      return good(undefined);\n    }\n",
     replace: "",
     by: "test/contract/data.test.ts",
