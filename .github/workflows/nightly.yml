@@ -30,3 +30,10 @@ jobs:
           path: |
             build/nightly
             build/fuzz-native/*-failed-*
+
+  long-forms:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - run: sudo env "PATH=$PATH" make test LONG=1 CRASH_STRIDE=9 PLANT_STRIDE=1 SLOW_CLIENTS=1000

@@ -1,6 +1,6 @@
 /**
  * Clients that stop reading or sending never hold resources that others need. Every attacker still holds its connection
- * when the honest client has its responses. SLOW_CLIENTS: the number of concurrent attackers; continuous integration
+ * when the honest client has its responses. SLOW_CLIENTS: the number of concurrent attackers; the nightly workflow
  * uses more.
  */
 import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
