@@ -585,7 +585,7 @@ test("data that cannot be renamed into place after their record is durable are r
   disk.fail({ prefix: `${ROOT}/bucket`, effect: Errno.ENOSPC, ops: [Op.mkdirPath, Op.rename] });
   const change = { ...put(20n, "x"), data: { kind: "staged", op: "op" } } as const;
   const outcome = await drive.commit(keyOf("a"), change as Change, terms(20n));
-  expect(outcome).toMatchObject({ error: { code: "Io", detail: { isRolledBack: true } } });
+  expect(outcome).toMatchObject({ error: { code: "NoSpace", detail: { isRolledBack: true } } });
   expect(must(await drive.read(keyOf("a")))).toMatchObject({ meta: null, prev: null, promised: 20n });
 });
 
