@@ -8,6 +8,9 @@ export BUN_JSC_thresholdForOptimizeAfterWarmUp=10000 BUN_JSC_thresholdForOptimiz
 export BUN_JSC_thresholdForOptimizeSoon=10000
 export BUN_JSC_thresholdForFTLOptimizeAfterWarmUp=1000000 BUN_JSC_thresholdForFTLOptimizeSoon=10000
 # Free pages stay with a process for five seconds, so that the kernel need not clear them again for each test.
-export MIMALLOC_PURGE_DELAY=5000
+export MIMALLOC_PURGE_DELAY=5000 MIMALLOC_PURGE_HOLES_MIN_INTERVAL=5000
+# Other tests use the other cores, so threads that help the collector only add work.
+export BUN_JSC_useConcurrentGC=0 BUN_JSC_numberOfGCMarkers=1 BUN_JSC_useWarmUpMarkedBlocks=0
+export BUN_JSC_largeHeapSize=134217728 BUN_GC_TIMER_INTERVAL=30000
 
 exec "$@"

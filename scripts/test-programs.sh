@@ -11,4 +11,5 @@ compile() { # ENTRY NAME
 folder=$1
 scripts/console.sh
 compile src/main.ts sherd
-compile test/process/crashing-server.ts sherd-crashing
+# The short form of the crash test starts too few servers to make up for compiling one.
+if [ -n "${LONG:-}${CRASH_STRIDE:-}" ]; then compile test/process/crashing-server.ts sherd-crashing; fi

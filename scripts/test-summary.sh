@@ -23,7 +23,8 @@ case $files in *test/process/* | *test/s3/* | *test/security/*)
     echo "0 passed, 1 failed, 0 skipped"
     exit 1
   fi
-  export SHERD_BIN="${SHERD_BIN:-$run/sherd}" CRASHING_BIN="$run/sherd-crashing"
+  export SHERD_BIN="${SHERD_BIN:-$run/sherd}"
+  if [ -e "$run/sherd-crashing" ]; then export CRASHING_BIN="$run/sherd-crashing"; fi
 esac
 
 # The names are made by `find` in this tree: kebab-case, no blanks.

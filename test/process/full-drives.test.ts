@@ -124,7 +124,7 @@ longTest("writes that are stuck in the log leave the space that deletes need (ne
   await deleteAll(second.client, { plain, versions }, INLINE);
 });
 
-shortTest(
+longTest(
   "inline versions are deleted one by one from drives that many clients have filled (needs mounts)",
   async () => {
     using drives = new Drives();

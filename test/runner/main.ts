@@ -62,6 +62,7 @@ const exitCode = await runBun(
   [
     `--timeout=${HANG_MS}`,
     `--parallel=${filesAtOnce()}`,
+    "--no-isolate", // loading and compiling the sources again for each file would take a quarter more time
     "--dots",
     "--reporter=junit",
     `--reporter-outfile=${junit}`,

@@ -5,8 +5,7 @@ import { bad } from "../../src/core/fan-out.ts";
 import { sourceOf } from "../../src/core/streams/byte-stream.ts";
 import type { Pools } from "../../src/erasure/pools/pools.ts";
 import { DriveError, type DriveOutcome } from "../../src/storage/drive/drive.ts";
-import { realClock } from "../../src/sys/clock.ts";
-import { seededRng } from "./seeded.ts";
+import { HastyClock, seededRng } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import {
   DRIVES,
@@ -22,7 +21,7 @@ const codec = loadCodec();
 const MADE_NS = 1_600_000_000_000_000_000n;
 
 function open(disk: SimulatedDisk, seed: number, shape: StoreShape = {}): Promise<SimulatedStore> {
-  return simulatedStore(codec, disk, { clock: realClock(), rng: seededRng(seed) }, shape);
+  return simulatedStore(codec, disk, { clock: new HastyClock(seededRng(seed)), rng: seededRng(seed) }, shape);
 }
 
 async function extract(pools: Pools, key: string, bytes: Uint8Array): Promise<void> {

@@ -127,7 +127,7 @@ if (env("SIM") === "all") {
     expect(await firstFailure([1], { ...plan, layout: { pools: 2, sets: 1 } })).toBe("");
   });
 
-  test.each(LAYOUTS.map((layout, i) => ({ ...layout, seed: i + 1 })))(
+  test.each(LAYOUTS.map((layout, i) => ({ ...layout, seed: i + 1 })).slice(IS_DEEP ? 0 : -1))(
     "with $pools pools of $sets sets: linearizable under contention, and under every fault",
     async ({ seed, ...layout }) => {
       expect(await firstFailure([seed], { ...RIVALS, layout })).toBe("");

@@ -30,10 +30,10 @@ const EVENTS = {
   "a dead node": (store) => store.cluster.nodes[3]?.kill(),
 } satisfies Record<string, (store: FillingStore) => unknown>;
 
-/** 8: deep keys took more than was reserved. 20: writes in doubt filled the logs, and waited for each other. */
-const FOUND = [8, 20];
+/** 2: a relocation without space made drives read-only. 8: deep keys took more than was reserved. */
+const FOUND = [2, 8];
 
-for (const seed of seedsToRun("SIM", IS_LONG ? 40 : 2, FOUND)) {
+for (const seed of seedsToRun("SIM", IS_LONG ? 40 : 0, FOUND)) {
   const rng = seededRng(seed);
   const draw = <T>(table: Record<string, T>): [string, T] => {
     const rows = Object.entries(table);
@@ -72,6 +72,21 @@ test.each(["one node", "folders of one file system"] as const)("%s: 64 writers n
   await store.fill({ sizes: [200_000, 3 * MIB], versionsPerKey: 1 }, WRITERS);
 
   expect(store.fileSystems.map(({ refusals }) => refusals)).toEqual([0, 0, 0, 0]);
+});
+
+test("writes in doubt that fill the logs of different drives do not wait for each other", async () => {
+  const store = await FillingStore.start(20, SHAPES["four nodes"]);
+  await store.fill(WORKLOADS["large inline objects"], store.pick([8, WRITERS]));
+
+  expect(store.cluster.time.now).toBeLessThan(5_000);
+});
+
+test("concurrent deletes whose images exceed the reserve take turns", async () => {
+  const store = await FillingStore.start(1, { nodes: 4, drivesEach: 1 });
+  await store.fill({ sizes: [200_000], versionsPerKey: 3 }, 1);
+  store.occupyAll();
+
+  await expectRecovery(store);
 });
 
 test("a key whose xl.meta is larger than the reserve keeps its space, also over a restart", async () => {

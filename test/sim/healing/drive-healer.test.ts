@@ -15,6 +15,7 @@ import { isMarkedForRebuild, markRebuild, unmarkRebuild } from "../../../src/sto
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { realClock } from "../../../src/sys/clock.ts";
 import { realRng } from "../../../src/sys/rng.ts";
+import { IS_DEEP } from "../depth.ts";
 import { seededRng } from "../seeded.ts";
 import { type SimulatedStore, simulatedStore } from "../simulated-store.ts";
 import { putOfUpload } from "../upload-steps.ts";
@@ -285,7 +286,7 @@ test("an uploaded object of many parts and a random half of everything is rebuil
   await uploaded(store, "uploaded", [bytesOf(5 << 20), bytesOf(2_000_001), bytesOf(17)]);
   await flushed();
   const before = paths.map(census);
-  for (let seed = 1; seed <= 6; seed++) {
+  for (let seed = 1; seed <= (IS_DEEP ? 6 : 2); seed++) {
     const rng = seededRng(seed);
     const victims = [0, 1, 2, 3].sort(() => rng.next() - 0.5).slice(0, 2);
     for (const victim of victims) damageRandomly(paths[victim] as string, rng.next);
