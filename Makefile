@@ -76,7 +76,7 @@ sim-cluster: setup ## several nodes that all write, under every fault: SEED=n, S
 sim-sites: setup ## two and three sites that replicate to each other, under partitions and wrong clocks: SEED=n, SEEDS=n (200), FROM=n
 	@scripts/codec.sh && LONG=1 $(call seeds,SITES,200) scripts/test-summary.sh $(or $(TESTS),test/sim/sites)
 
-sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one, PLANT=nodes those of a cluster, PLANT=sites those of replication
+sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one, PLANT=nodes those of a cluster, PLANT=sites those of replication, PLANT=space those of full drives
 	@scripts/codec.sh && PLANT="$(PLANT)" bun test/sim/planted/main.ts
 
 crash-points: setup ## a recorded run of the storage layer, with a power cut at every step, unsynced writes lost in sampled subsets: SEED=n, SEEDS=n (2), FROM=n

@@ -119,8 +119,8 @@ test("hints leave the space of delete markers, and delete markers that of remova
   }
 
   let markers = 0;
-  const addMarkers = async (): Promise<never> => {
-    for (; ; markers++) await store.addMarker(`marker-${markers}${WORKLOADS["deep keys"].suffix}`);
+  const addMarkers = async (): Promise<void> => {
+    for (; markers < 200; markers++) await store.addMarker(`marker-${markers}${WORKLOADS["deep keys"].suffix}`);
   };
   expect(await store.run(addMarkers().catch(isFull))).toBe(true);
   expect(markers).toBeGreaterThan(16);

@@ -7,6 +7,7 @@
 
 import { CLUSTER_PLANTS } from "./cluster-plants.ts";
 import { SITE_PLANTS } from "./site-plants.ts";
+import { SPACE_PLANTS } from "./space-plants.ts";
 
 export interface Plant {
   readonly name: string;
@@ -497,4 +498,5 @@ export const PLANTS: readonly Plant[] = [
   },
   ...CLUSTER_PLANTS,
   ...SITE_PLANTS,
+  ...SPACE_PLANTS,
 ];
