@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { makeVersionedBucket, replicateBucket, type Site } from "../../scripts/replicate-bucket.ts";
 import { waitFor } from "../wait-for.ts";
-import { KEYS, type S3Server, startServer } from "./server.ts";
+import { KEYS, ONE_PROCESS, type S3Server, startServer } from "./server.ts";
 
 const LOCAL = { "x-minio-source-proxy-request": "false" };
 const LARGE = "0123456789".repeat(100_000);
@@ -21,7 +21,8 @@ const proxied = async (server: S3Server, bucket: string): Promise<number> =>
     .getProxyTotal;
 
 beforeAll(async () => {
-  [a, b] = await Promise.all([startServer(), startServer()]);
+  // Each process finds out by itself that a target is down.
+  [a, b] = await Promise.all([startServer(ONE_PROCESS), startServer()]);
   await Promise.all(
     ["one-way", "backup", "both"].map(async (bucket) => {
       for (const server of [a, b]) await makeVersionedBucket(siteOf(server), bucket);
