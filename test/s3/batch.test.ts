@@ -30,8 +30,12 @@ async function forward(request: Request): Promise<Response> {
     return new Response();
   }
   const body = request.body === null ? null : await request.bytes();
-  if (method !== "PUT" || (held === null && !url.includes("/never/")))
-    return await fetch(url.replace(`:${link.port}`, `:${s3.port}`), { method, headers, body });
+  if (method !== "PUT" || (held === null && !url.includes("/never/"))) {
+    const response = fetch(url.replace(`:${link.port}`, `:${s3.port}`), { method, headers, body });
+    // A restart cuts the requests that are under way.
+    return await response.catch(() => new Response(null, { status: 502 }));
+  }
+
   const closed = new Promise((resolve) => signal.addEventListener("abort", resolve));
   held?.resolve();
   await closed;
@@ -160,8 +164,9 @@ test("replicate pushes all versions, pulls the latest, resumes after a restart, 
   const cancelled = await begin("never");
   expect((await root.call("DELETE", "cancel-job", { query: `id=${cancelled}` })).status).toBe(204);
   const id = await begin("got");
-  held = null;
-  await s3.restart();
+  await s3.restart(async () => {
+    held = null;
+  });
   expect(await ended(id)).toMatchObject({
     complete: true,
     replicate: { objects: 3, deleteMarkers: 1, bytesTransferred: 4 },

@@ -142,7 +142,11 @@ test("a version that meets a new target bucket without versioning stays pending"
       const headers = request.headers;
       if (isFirst) return new Response("<Error><Code>InvalidBucketState</Code></Error>", { status: 409 });
       const url = `http://127.0.0.1:${other.port}${request.url.replace(/^http:\/\/[^/]*/, "")}`;
-      return await fetch(url, { method: request.method, headers, body: request.body && (await request.bytes()) });
+      const body = request.body && (await request.bytes());
+      // A probe may be under way when the other server stops.
+      return await fetch(url, { method: request.method, headers, body }).catch(
+        () => new Response(null, { status: 502 }),
+      );
     },
   });
   const remote = { ...site, url: target.url.origin };
