@@ -307,7 +307,7 @@ export class Uploads {
 
   /**
    * The parts of an upload: for each number, the newest attempt on which enough drives agree. Throws QuorumError if
-   * unresponsive drives may have other parts.
+   * unresponsive drives, or those with a damaged record, may have other parts.
    */
   async listParts(ref: UploadRef, only?: PartNumbers): Promise<readonly UploadPart[]> {
     const first = await this.readParts(ref, only);
@@ -333,13 +333,15 @@ export class Uploads {
       if (outcome.ok) responses.push(outcome.value);
     };
     const slow = await pollDrives(set, (drive) => drive.readParts(path, dataDir, only), take);
-    let parts = agreedParts(place, responses);
-    if (parts === null) {
+    let agreed = agreedParts(place, responses);
+    if (!agreed.isCertain) {
       for (const { position, response } of slow) take(position, await response);
-      parts = agreedParts(place, responses);
+      agreed = agreedParts(place, responses);
     }
-    if (parts === null)
-      throw new QuorumError("ReadQuorum", `too few drives responded with the parts of ${ref.bucket}/${ref.key}`);
+
+    const { parts, isCertain } = agreed;
+    if (!isCertain)
+      throw new QuorumError("ReadQuorum", `too few drives can confirm the parts of ${ref.bucket}/${ref.key}`);
     return { parts, isPlain: responses.every(({ size }) => size <= parts.length) };
   }
 

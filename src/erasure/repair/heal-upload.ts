@@ -60,8 +60,7 @@ async function healParts(place: UploadPlace, meta: HealOutcome): Promise<HealOut
   const { set, path, dataDir } = place;
   const read = await set.each((drive) => drive.readParts(path, dataDir));
   const responses = read.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
-  const parts = agreedParts(place, responses);
-  if (parts === null) throw new QuorumError("ReadQuorum", `too few drives responded with the parts of ${path}`);
+  const { parts, isCertain } = agreedParts(place, responses);
   const wanted = new Map(parts.map((part) => [part.number, part]));
   const held = read.map((outcome) => heldOf(outcome, wanted));
   const silent = [...set.positions].filter((i) => held[i] === null || meta.silent.includes(i));
@@ -86,5 +85,6 @@ async function healParts(place: UploadPlace, meta: HealOutcome): Promise<HealOut
       }
   }
   if (failure !== null) throw failure;
+  if (!isCertain) throw new QuorumError("ReadQuorum", `too few drives can confirm the parts of ${path}`);
   return { ...meta, healed: [...healed].sort((a, b) => a - b), lacking: [...lacking], silent, bytes };
 }

@@ -32,34 +32,81 @@ export type Held = ReadonlyMap<number, { readonly meta: Uint8Array; readonly isI
 /** The parts of an upload on one drive. */
 export type DriveParts = ReadonlyMap<number, PartAttempts>;
 
-/**
- * The newest attempt of each part that enough drives have. `responses`: what each responding drive has. Null:
- * unresponsive drives may have a newer one that was acknowledged.
- */
-export function agreedParts(place: UploadPlace, responses: readonly DriveParts[]): readonly UploadPart[] | null {
-  const { set } = place;
-  const votes = new Map<string, { readonly part: UploadPart; count: number }>();
-  for (const parts of responses)
-    for (const { inPlace, aside } of parts.values())
+/** An attempt of a part, and the indexes of the responses that have it. */
+interface Vote {
+  readonly part: UploadPart;
+  readonly holders: Set<number>;
+}
+
+/** What the responses say about one part number. */
+interface Tally {
+  /** By the content of the record. */
+  readonly votes: Map<string, Vote>;
+  /** Indexes of the responses with a damaged record, which may be that of any attempt. */
+  readonly damaged: Set<number>;
+}
+
+export interface AgreedParts {
+  /** The newest attempt of each part that enough drives have, in the order of their numbers. */
+  readonly parts: readonly UploadPart[];
+  /** False: unresponsive drives, or those with a damaged record, may have an acknowledged part that is not listed. */
+  readonly isCertain: boolean;
+}
+
+/** `responses`: what each responding drive has. */
+export function agreedParts(place: UploadPlace, responses: readonly DriveParts[]): AgreedParts {
+  const unresponsive = place.set.size - responses.length;
+  if (unresponsive > place.set.size - place.k) return { parts: [], isCertain: false };
+
+  const parts: UploadPart[] = [];
+  let isCertain = true;
+  for (const tally of tallyParts(responses)) {
+    const newest = newestAttempt(place, tally, unresponsive);
+    if (newest.kind === "agreed") parts.push(newest.part);
+    if (newest.kind === "unknown") isCertain = false;
+  }
+  return { parts: parts.sort((a, b) => a.number - b.number), isCertain };
+}
+
+function tallyParts(responses: readonly DriveParts[]): Iterable<Tally> {
+  const tallies = new Map<number, Tally>();
+  for (const [response, parts] of responses.entries())
+    for (const [number, { inPlace, aside }] of parts) {
+      const tally = tallies.get(number) ?? { votes: new Map<string, Vote>(), damaged: new Set<number>() };
+      tallies.set(number, tally);
+
       for (const bytes of inPlace === null ? aside : [inPlace, ...aside]) {
         const part = readRecord(bytes);
-        if (part === null) continue;
-        const name = `${part.number} ${part.etag} ${part.modTimeNs}`;
-        const vote = votes.get(name);
-        if (vote === undefined) votes.set(name, { part, count: 1 });
-        else vote.count++;
+        if (part?.number === number) addVote(tally, part, response);
+        else tally.damaged.add(response);
       }
-  const unresponsive = set.size - responses.length;
-  if (unresponsive > set.size - place.k) return null;
-  const newest = new Map<number, UploadPart>();
-  const sorted = [...votes.values()].sort((a, b) => (a.part.modTimeNs > b.part.modTimeNs ? -1 : 1));
-  for (const { part, count } of sorted) {
-    if (newest.has(part.number)) continue;
+    }
+  return tallies.values();
+}
+
+/** Every field counts: MinIO's records have no checksum, and a wrong size or checksum would go into the object. */
+function addVote({ votes }: Tally, part: UploadPart, response: number): void {
+  const { etag, modTimeNs, sizeBytes, actualBytes, parity, checksums } = part;
+  const content = `${etag} ${modTimeNs} ${sizeBytes} ${actualBytes} ${parity} ${[...checksums].join()}`;
+
+  const vote = votes.get(content) ?? { part, holders: new Set<number>() };
+  votes.set(content, vote);
+  vote.holders.add(response);
+}
+
+type Newest = { readonly kind: "agreed"; readonly part: UploadPart } | { readonly kind: "absent" | "unknown" };
+
+function newestAttempt(place: UploadPlace, { votes, damaged }: Tally, unresponsive: number): Newest {
+  const newestFirst = [...votes.values()].sort((a, b) => (a.part.modTimeNs > b.part.modTimeNs ? -1 : 1));
+  for (const { part, holders } of newestFirst) {
     const parity = parityOf(place, part);
-    if (count >= set.size - parity) newest.set(part.number, part);
-    else if (count + unresponsive >= writeQuorum(set.size - parity, parity)) return null;
+    const k = place.set.size - parity;
+    if (holders.size >= k) return { kind: "agreed", part };
+    if (holders.union(damaged).size + unresponsive >= writeQuorum(k, parity)) return { kind: "unknown" };
   }
-  return [...newest.values()].sort((a, b) => a.number - b.number);
+
+  const mayBeAcknowledged = damaged.size + unresponsive >= writeQuorum(place.k, place.parity);
+  return { kind: mayBeAcknowledged ? "unknown" : "absent" };
 }
 
 function readRecord(bytes: Uint8Array): UploadPart | null {
@@ -85,7 +132,7 @@ export function sourcesOf(part: Pick<UploadPart, "number">, held: readonly (Held
   return [...held.keys()].filter((i) => held[i]?.get(part.number)?.isInPlace === true);
 }
 
-/** Decodes the record of a part. Null: it is damaged on this drive, and the other drives have it. */
+/** Decodes the record of a part. Null: it is damaged on this drive. */
 function readPartRecord(bytes: Uint8Array): PartRecord | null {
   try {
     return decodePartMeta(bytes);

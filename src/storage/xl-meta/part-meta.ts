@@ -29,17 +29,35 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 /** Index of the list of parts in the old array form. */
 const OLD_PARTS_ELEMENT = 17;
 const OLD_LENGTH = 28;
+/** A msgpack uint32. Its length is no power of two, so one wrong bit cannot make the last string swallow it. */
+const CHECKSUM_BYTES = 5;
+const UINT32_TAG = 0xce;
 
-/** Encodes the content of `part.N.meta`. */
+/** Encodes the content of `part.N.meta`: MinIO's map, and then a checksum of it, which MinIO ignores. */
 export function encodePartMeta(part: PartRecord): Uint8Array {
   const writer = new MsgpackWriter(192);
   writePartRecord(writer, part);
+  writer.raw(checksumOf(writer.finish()));
   return writer.finish();
 }
 
-/** Decodes the content of `part.N.meta`. Byte values are views of `bytes`. */
+function checksumOf(payload: Uint8Array): Buffer {
+  const checksum = Buffer.alloc(CHECKSUM_BYTES);
+  checksum.writeUInt8(UINT32_TAG, 0);
+  checksum.writeUInt32BE(Number(BigInt.asUintN(32, Bun.hash.xxHash64(payload))), 1);
+  return checksum;
+}
+
+/** Decodes the content of `part.N.meta`, and verifies its checksum if it has one. Byte values are views of `bytes`. */
 export function decodePartMeta(bytes: Uint8Array): PartRecord {
-  return readPartRecord(new MsgpackReader(bytes));
+  const reader = new MsgpackReader(bytes);
+  const part = readPartRecord(reader);
+  if (reader.remaining === 0) return part;
+
+  const end = bytes.length - reader.remaining;
+  if (!checksumOf(bytes.subarray(0, end)).equals(bytes.subarray(end)))
+    throw new FormatError("part record: wrong checksum");
+  return part;
 }
 
 export function writePartRecord(writer: MsgpackWriter, part: PartRecord): void {

@@ -5,6 +5,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
+import { present } from "../../../src/core/assert.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { type ByteSource, sourceOf } from "../../../src/core/streams/byte-stream.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
@@ -445,6 +446,57 @@ test("S8: parts that too few drives can confirm are not treated as never sent", 
   }
 });
 
+describe("S8: a damaged record of a part", () => {
+  const THREE: StoreShape = { pools: [mounts(3)], parity: 1, inlineBytesMax: 0 };
+  /** Offsets in the record of part 1: the header of its map, its ETag, the size that the client sent, its time. */
+  const [HEADER, ETAG, ACTUAL_SIZE, TIME] = [0, 10, 54, 70];
+
+  function recordOn({ disk }: Made, drive: string): string {
+    const folder = `${drive}/.minio.sys/multipart`;
+    return `${folder}/${disk.tree(folder).find((path) => path.endsWith("/part.1.meta"))}`;
+  }
+
+  test.each([HEADER, ETAG, ACTUAL_SIZE, TIME])("is no proof that the part was never sent: byte %p", async (offset) => {
+    for (const hasOlderAttempt of [false, true]) {
+      const store = await made(1, THREE);
+      const upload = { key: KEY, id: await beginUpload(store.pools, KEY) };
+      if (hasOlderAttempt) await sendPart(store.pools, upload, 1, Buffer.from("older"));
+      await sendMissed(store, upload, [[1]]);
+      store.disk.damage(recordOn(store, "/d2"), offset);
+      expect(await outcomeOf(completeUpload(store.pools, upload))).toBe("ReadQuorum");
+
+      await sendMissed(store, upload, []);
+      expect(await outcomeOf(completeUpload(store.pools, upload))).toBe("done");
+      expect(isSame(await getBytes(store.pools, KEY), JOINED)).toBe(true);
+    }
+  });
+
+  test("does not keep the other parts from being healed", async () => {
+    const store = await made(1, THREE);
+    const upload = { key: KEY, id: await beginUpload(store.pools, KEY) };
+    await sendMissed(store, upload, [[1, 2]]);
+    const record = recordOn(store, "/d2");
+    store.disk.damage(record, ETAG);
+
+    const path = record.split("/").slice(3, -2).join("/");
+    const healing = healKey(store.set, { bucket: ".minio.sys", path }, store.pools.locks, { deep: false });
+    expect(await outcomeOf(healing)).toBe("ReadQuorum");
+    expect(store.disk.tree("/d1/.minio.sys/multipart").filter((one) => one.endsWith("part.2.meta"))).toHaveLength(1);
+  });
+
+  test.each(DRIVES)("without a checksum, as MinIO writes it, is outvoted: %s", async (damagedDrive) => {
+    const store = await made(1, { inlineBytesMax: 0 });
+    const upload = await uploaded(store);
+    const RECORD_BYTES = 73;
+    for (const drive of DRIVES) store.disk.cut(recordOn(store, drive), RECORD_BYTES);
+    store.disk.damage(recordOn(store, damagedDrive), ACTUAL_SIZE);
+
+    const state = await store.pools.openUpload("bucket", KEY, upload.id);
+    const parts = await store.pools.listParts(present(state, "the upload").ref);
+    expect(parts.map(({ actualBytes }) => actualBytes)).toEqual(PARTS.map(({ length }) => length));
+  });
+});
+
 test("S1: of two first writes in different pools the later one counts, whatever the clock says", async () => {
   let aheadNs = 0n;
   const jumping: Clock = { ...clock, nowNs: () => clock.nowNs() + aheadNs };
@@ -452,6 +504,8 @@ test("S1: of two first writes in different pools the later one counts, whatever 
     const disk = SimulatedDisk.create(codec, seed, [...mounts(4, "a"), ...mounts(4, "b")]);
     const { pools } = await simulatedStore(codec, disk, { clock: jumping, rng: seededRng(seed) }, TWO_POOLS);
     await pools.makeBucket("bucket");
+    const unused = [...pools.allSets];
+    pools.chooser.choose = () => Promise.resolve(present(unused.shift(), "a pool"));
     const started = ["first", "later"].map((text) => ({ text, bytes: Buffer.alloc(900, text) }));
     const staged = await Promise.all(started.map(({ bytes }) => stagedBytes(pools, bytes))); // both see no key
     for (const [i, one] of staged.entries()) {

@@ -27,9 +27,22 @@ test("the array form of 2022 to 2024 is read", () => {
   expect([part.number, part.etag.length, part.sizeBytes > 0, part.modTime > 0n]).toEqual([1, 32, true, true]);
 });
 
-test("every truncation of both forms is refused", () => {
+test("no bit of a record can change unnoticed", () => {
+  const bytes = encodePartMeta({ ...PART, parity: 2, checksums: new Map([["CRC32C", "AAAAAA=="]]) });
+  for (let bit = 0; bit < 8 * bytes.length; bit++) {
+    const damaged = bytes.map((byte, at) => (at === bit >> 3 ? byte ^ (1 << (bit & 7)) : byte));
+    expect(() => decodePartMeta(damaged)).toThrow(FormatError);
+  }
+});
+
+test("every truncation of both forms is refused, unless it leaves a whole record without a checksum", () => {
   const old = takeoverFiles("old-2024-03-26", /part\.1\.meta$/)[0]?.bytes ?? new Uint8Array(0);
-  for (const bytes of [encodePartMeta(PART), old]) {
+  const own = encodePartMeta(PART);
+  const withoutChecksum = own.subarray(0, -5);
+  expect(decodePartMeta(withoutChecksum)).toEqual(PART);
+
+  for (const cut of [1, 2, 3, 4]) expect(() => decodePartMeta(own.subarray(0, -cut))).toThrow(FormatError);
+  for (const bytes of [withoutChecksum, old]) {
     for (let length = 0; length < bytes.length; length++)
       expect(() => decodePartMeta(bytes.subarray(0, length))).toThrow(FormatError);
   }

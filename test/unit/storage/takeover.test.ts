@@ -54,8 +54,8 @@ test.each(takeoverSets())(
         expect(part.number).toBe(Number(/part\.(\d+)\.meta$/.exec(path)?.[1]));
         // A sealed ETag has 96 digits.
         expect([32, 96]).toContain(part.etag.length);
-        // Releases of 2022-10 to 2024-03 wrote an array.
-        if (bytes[0] !== 0xdc) expect(equal(encodePartMeta(part), bytes)).toBe(true);
+        // Releases of 2022-10 to 2024-03 wrote an array. Ours is MinIO's map, and then five bytes of a checksum.
+        if (bytes[0] !== 0xdc) expect(equal(encodePartMeta(part).subarray(0, -5), bytes)).toBe(true);
       }
     }
     expect(count).toBeGreaterThan(10);
