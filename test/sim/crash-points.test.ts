@@ -31,17 +31,34 @@ interface Point {
   readonly images: readonly { readonly order: CrashOrder; readonly disk: SimulatedDisk }[];
 }
 
+/** Overwrites the key, or deletes it if `next` is null. */
+async function change(store: SimulatedStore, key: string, next: Buffer | null, allowed: Allowed): Promise<void> {
+  allowed.set(key, [...(allowed.get(key) ?? []), next]);
+  await (next === null ? deleteKey(store.pools, key) : putBytes(store.pools, key, next));
+  allowed.set(key, [next]);
+}
+
 async function client(store: SimulatedStore, key: string, allowed: Allowed, seed: number): Promise<void> {
   const rng = seededRng(seed);
   let known: Buffer | null = null;
   for (let i = 0; i < OPERATIONS_EACH; i++) {
     const size = rng.next() < 0.3 ? 300_000 : 50 + Math.floor(rng.next() * 4_000);
     const next: Buffer | null = known !== null && rng.next() < 0.25 ? null : Buffer.alloc(size, `${key} ${i} `);
-    allowed.set(key, [known, next]);
-    await (next === null ? deleteKey(store.pools, key) : putBytes(store.pools, key, next));
-    allowed.set(key, [next]);
+    await change(store, key, next, allowed);
     known = next;
     if (rng.next() < 0.4) await store.drives[Math.floor(rng.next() * DRIVES.length)]?.flush();
+  }
+}
+
+/**
+ * Takes a key with data files into the tree of a drive, and out of it again. The clients do so only by chance: a delete
+ * unlinks nothing unless a flush comes before it, and another one before the next put.
+ */
+async function placeAndUnlink(store: SimulatedStore, key: string, allowed: Allowed, seed: number): Promise<void> {
+  for (const next of [Buffer.alloc(300_000, `${key} last `), null]) {
+    await change(store, key, next, allowed);
+    await store.pools.background.idle();
+    await store.drives[seed % DRIVES.length]?.flush();
   }
 }
 
@@ -71,6 +88,7 @@ async function recorded(seed: number, rest: number): Promise<{ points: Point[]; 
     points.push({ step: step - 1, allowed: new Map(allowed), images });
   };
   await Promise.all(KEYS.map((key, i) => client(store, key, allowed, seed * 10 + i)));
+  await placeAndUnlink(store, KEYS[seed % KEYS.length] as string, allowed, seed);
   await store.pools.background.idle();
   disk.beforeMutation = null;
   return { points, kinds };
