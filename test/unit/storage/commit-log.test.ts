@@ -453,11 +453,10 @@ test.each([
 const PLACE_MS = 2;
 const WIDE_LOG = { segmentBytes: 1024 * 1024, totalBytes: 4 * 1024 * 1024 };
 
-/** Until something was applied because the log was half full, or cannot be; the stamp of the next write. */
-async function fillHalf(drive: Awaited<ReturnType<typeof opened>>["drive"]): Promise<bigint> {
-  let stamp = 2n;
+/** Writes until something was applied because the log was half full, or cannot be. */
+async function fillHalf(drive: Awaited<ReturnType<typeof opened>>["drive"]): Promise<void> {
   const isOver = (): boolean => drive.logStats().applied > 1_600 || drive.writeFailure !== null;
-  for (; stamp < 20_000n && !isOver(); stamp += 16n) {
+  for (let stamp = 2n; stamp < 20_000n && !isOver(); stamp += 16n) {
     await Promise.all(
       Array.from({ length: 16 }, async (_, i) => {
         const own = stamp + BigInt(i);
@@ -467,7 +466,6 @@ async function fillHalf(drive: Awaited<ReturnType<typeof opened>>["drive"]): Pro
     );
     await realClock().yieldNow();
   }
-  return stamp;
 }
 
 test("what a full log needs in the tree is synced in pieces", async () => {
@@ -498,14 +496,22 @@ test("a commit that waits for a full log to be applied does not wait for the pau
 
 /** A drive on which a sync of the tree failed in the middle of a pass, and the stamp of its next write. */
 async function brokenPass(): Promise<Awaited<ReturnType<typeof opened>> & { readonly stamp: bigint }> {
-  for (;;) {
-    const all = await opened({ clock: realClock(), log: WIDE_LOG, warn: () => undefined });
-    await write(all.drive, "first", 1n, "x"); // the first segment is made
-    // Two more segments are made. On a busy machine the failure may come before or after the pass.
-    all.disk.fail({ prefix: ROOT, effect: Errno.EIO, ops: [Op.syncfs], skip: 2, times: 1 });
-    const stamp = await fillHalf(all.drive);
-    if (all.drive.writeFailure !== null && all.drive.logStats().applied < 1_000) return { ...all, stamp };
-  }
+  const clock = new SimulatedClock();
+  const { drive, disk } = await opened({ clock, log: WIDE_LOG, warn: () => undefined });
+
+  // The pass waits at its first file, until the segments that the writes need are made and synced.
+  const resume = disk.fail({ prefix: `${ROOT}/bucket`, effect: "hang", ops: [Op.place] });
+  let stamp = 1n;
+  for (; drive.logStats().usedFraction <= 0.505; stamp++) await write(drive, `k${stamp}`, stamp, "x");
+  await clock.advance(1);
+
+  disk.fail({ prefix: ROOT, effect: Errno.EIO, ops: [Op.syncfs], times: 1 });
+  resume();
+  await clock.advance(100);
+
+  // The oldest segment has more records than this, so the sync was not that of the checkpoint.
+  expect(drive.logStats().applied).toBeWithin(1, 1_000);
+  return { drive, disk, stamp };
 }
 
 test("a sync of the tree that failed is not trusted a second time, in the middle of a pass either", async () => {
