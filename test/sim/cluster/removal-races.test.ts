@@ -15,6 +15,13 @@ async function missedByThird(): Promise<Race> {
   return at;
 }
 
+/** The key disappears from the drive of a node, as after a repair of its file system. */
+async function loseCopy(at: Race, node: number): Promise<void> {
+  await at.restart(node);
+  at.all.node(node).disk.discard(`/n${node}d1/${PATH.bucket}/${key}`);
+  await at.restart(node);
+}
+
 test.each([
   ["on a condition", (at: Race, node: number) => at.clients.removeIf({ node, key }, 1)],
   ["by its id", (at: Race, node: number) => at.clients.remove({ node, key }, "null", false)],
@@ -91,6 +98,21 @@ test("a removal that was rolled back is not finished by a resolver that saw it b
   await at.run(at.clients.removeIf({ node: 1, key }, 1));
   at.disturb(2, "all", [2], REFUSED);
   const fence = at.disturb(2, "fence", [1, 3], DELAYED);
+  await at.run(resolveDoubt(at.set(2), PATH));
+  await rollBack();
+  await fence();
+  await at.get(3);
+  at.expect("ok failed 1");
+});
+
+test("drives that lack a version do not finish its rolled-back removal, even if they are half of the set", async () => {
+  const at = await Race.start();
+  for (const number of [3, 4]) await loseCopy(at, number);
+  at.disturb(1, "commit", [2, 3, 4], REFUSED);
+  const rollBack = at.disturb(1, "rollBack", [1], DELAYED);
+  await at.run(at.clients.removeIf({ node: 1, key }, 1));
+  at.disturb(2, "all", [2], REFUSED);
+  const fence = at.disturb(2, "fence", [1, 3, 4], DELAYED);
   await at.run(resolveDoubt(at.set(2), PATH));
   await rollBack();
   await fence();

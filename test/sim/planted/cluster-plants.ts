@@ -110,7 +110,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
     replace:
       "  const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>\n    response?.ok === true && [doubt].some(",
     by: REMOVALS,
-    test: "saw it before",
+    test: "even if they are half of the set",
   },
   {
     name: "nodes: help overtakes a removal",
