@@ -26,6 +26,20 @@ test("a slow PUT to another pool does not return after a DELETE that did not see
   at.expect("ok ok ok 1 0");
 });
 
+test("a PUT to another pool does not wait for its clock to reach the stamp of a marked version", async () => {
+  const hasMarks = true;
+  const at = await TwoPools.open(4, 2, hasMarks);
+  at.aim(1, 0);
+  at.aim(2, 1);
+  await at.put(1);
+  // The key has its mark now, so this write leaves no fence in the second pool that would raise the next stamp.
+  at.all.node(1).clock.aheadMs = 60_000;
+  await at.put(1);
+  await at.put(2);
+  await at.get(3);
+  at.expect("ok ok ok 3");
+});
+
 test("a GET that races with the DELETE of a key with a shadowed copy does not serve that copy", async () => {
   const at = await TwoPools.open();
   await at.shadow();

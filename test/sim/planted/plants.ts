@@ -485,8 +485,8 @@ export const PLANTS: readonly Plant[] = [
     file: COMMIT,
     find: "plan.above ?? 0n",
     replace: "0n",
-    by: "test/sim/healing/known-losses.test.ts",
-    test: "two first writes in different pools",
+    by: "test/sim/cluster/pool-races.test.ts",
+    test: "does not wait for its clock",
   },
   {
     name: "pools: half of a set proves absence",
