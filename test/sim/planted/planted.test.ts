@@ -28,7 +28,7 @@ const QUICK =
   IS_DEEP || process.env["PLANT_STRIDE"] !== undefined
     ? PLANTS.filter(({ isQuick }) => isQuick === true).filter((_, i) => i % STRIDE === 0)
     : PLANTS.filter(({ name }) => name === "a stamp given twice");
-const GUARDS = [...new Map(QUICK.map(({ by, test: name }) => [`${by} ${name}`, { by, test: name }])).values()];
+const GUARDS = [...new Map(QUICK.map((plant) => [`${plant.by} ${plant.test}`, plant])).values()];
 
 test.each(GUARDS)("planted: $by $test passes with no bug planted", async (guard) => {
   expect(await runSound(guard, QUICK_SEEDS, HANG_MS)).toBeNull();

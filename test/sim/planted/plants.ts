@@ -18,11 +18,13 @@ export interface Plant {
   readonly by: string;
   /** Part of the test's name, as `bun test -t` takes it; "" means the whole file. */
   readonly test: string;
+  /** How many seeds the test runs, with and without the bug. For tests whose seeds are costly. */
+  readonly seeds?: number;
   /** Caught within seconds: part of `make test`. */
   readonly isQuick?: boolean;
 }
 
-const CLIENTS = { by: "test/sim/clients.test.ts", test: "the history of a key" };
+const CLIENTS = { by: "test/sim/clients.test.ts", test: "the history of a key", seeds: 100 };
 const LOG = "src/storage/commit/key-writes.ts";
 const RULES = "src/storage/commit/commit-rules.ts";
 const READS = "src/storage/commit/key-reads.ts";
@@ -196,7 +198,8 @@ export const PLANTS: readonly Plant[] = [
     find: "  let before = first;\n",
     replace:
       '  let before = first;\n  const purge = { stamp: set.resources.clock.nowNs(), prior: null, settles: [] };\n  for (const drive of set.drives) await drive?.commit(first.key, { kind: "delete-version", versionId: "null" }, purge);\n',
-    ...CLIENTS,
+    by: "test/sim/healing/known-losses.test.ts",
+    test: "readers that poll a key",
   },
   {
     name: "heal without CAS",

@@ -15,7 +15,7 @@ export interface PlantOutcome {
 
 /** Runs the test of these plants on the unmodified code. Returns null if it passes, else its output. */
 export async function runSound(
-  guard: Pick<Plant, "by" | "test">,
+  guard: Pick<Plant, "by" | "test" | "seeds">,
   seeds: number,
   timeoutMs: number,
 ): Promise<string | null> {
@@ -36,7 +36,7 @@ export async function runPlant(plant: Plant, seeds: number, timeoutMs: number): 
 
 /** `plant`: the name of the bug to plant; null = none. */
 async function runTest(
-  guard: Pick<Plant, "by" | "test">,
+  guard: Pick<Plant, "by" | "test" | "seeds">,
   plant: string | null,
   seeds: number,
   timeoutMs: number,
@@ -48,13 +48,14 @@ async function runTest(
       "test",
       ...(plant === null ? [] : ["--preload", join(import.meta.dir, "loader.ts")]),
       `./${guard.by}`,
+      "--bail", // after the first failure, the other tests may spin on the broken store
       "--timeout",
       String(timeoutMs),
       ...(guard.test === "" ? [] : ["-t", guard.test]),
     ],
     {
       cwd: ROOT,
-      env: { ...env, ...(plant === null ? {} : { PLANT: plant }), SHERD_SIM_SEEDS: String(seeds) },
+      env: { ...env, ...(plant === null ? {} : { PLANT: plant }), SHERD_SIM_SEEDS: String(guard.seeds ?? seeds) },
       stdout: "pipe",
       stderr: "pipe",
       timeout: timeoutMs + 5_000,
