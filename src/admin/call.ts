@@ -144,7 +144,8 @@ export class AdminCall {
   /** A writer for identity changes on the caller's behalf. Each change starts with `confirm`. */
   get writer(): IamWriter {
     this.changesIdentities = true;
-    return this.context.iam.writerFor({ user: this.ownUser, confirm: () => this.confirm() });
+    const { accessKey, groups } = this.principal;
+    return this.context.iam.writerFor({ user: this.ownUser, accessKey, groups, confirm: () => this.confirm() });
   }
 
   /** Runs one identity change. All checks that read identities must be inside `work`. */

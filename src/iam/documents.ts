@@ -10,7 +10,15 @@ import { messageOf } from "../core/message-of.ts";
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 
-export interface StoredIdentity {
+export interface Revocable {
+  /**
+   * Random. It is replaced when the document is created and with each revocation (revocation.ts), and other changes
+   * keep it. Undefined in documents written by MinIO.
+   */
+  readonly revocationId?: string | undefined;
+}
+
+export interface StoredIdentity extends Revocable {
   readonly accessKey: string;
   readonly secretKey: string;
   /** "" for a user. Service accounts and temporary keys have a token. */
@@ -33,18 +41,18 @@ export interface StoredIdentity {
   /** For a temporary key: replaces the signature of `sessionToken` in the token that its client has. */
   readonly clientSignature?: string | undefined;
 }
-export interface StoredGroup {
+export interface StoredGroup extends Revocable {
   readonly isEnabled: boolean;
   readonly members: readonly string[];
   readonly updatedNs: bigint;
 }
-export interface StoredPolicy {
+export interface StoredPolicy extends Revocable {
   /** The document as the client sent it. */
   readonly document: JsonObject;
   readonly createdNs: bigint;
   readonly updatedNs: bigint;
 }
-export interface StoredMapping {
+export interface StoredMapping extends Revocable {
   readonly policies: readonly string[];
   readonly updatedNs: bigint;
 }
@@ -72,6 +80,7 @@ export function decodeIdentity(bytes: Uint8Array): StoredIdentity {
     updatedNs: timeOf(file["updatedAt"]),
     userId: optionalTextOf(file["sherdUserId"]),
     clientSignature: optionalTextOf(file["sherdClientSignature"]),
+    revocationId: optionalTextOf(file["sherdRevocationId"]),
   };
 }
 
@@ -95,6 +104,7 @@ export function encodeIdentity(identity: StoredIdentity): Uint8Array {
     updatedAt: formatRfc3339(identity.updatedNs),
     sherdUserId: identity.userId,
     sherdClientSignature: identity.clientSignature,
+    sherdRevocationId: identity.revocationId,
   });
 }
 
@@ -105,6 +115,7 @@ export function decodeGroup(bytes: Uint8Array): StoredGroup {
     isEnabled: file["status"] !== "disabled",
     members: textsOf(file["members"]),
     updatedNs: timeOf(file["updatedAt"]),
+    revocationId: optionalTextOf(file["sherdRevocationId"]),
   };
 }
 
@@ -115,6 +126,7 @@ export function encodeGroup(group: StoredGroup): Uint8Array {
     status: group.isEnabled ? "enabled" : "disabled",
     members: group.members,
     updatedAt: formatRfc3339(group.updatedNs),
+    sherdRevocationId: group.revocationId,
   });
 }
 
@@ -127,6 +139,7 @@ export function decodePolicy(bytes: Uint8Array): StoredPolicy {
     document: isBare ? file : objectOf(file["Policy"], "a policy's document"),
     createdNs: isBare ? GO_ZERO_TIME : timeOf(file["CreateDate"]),
     updatedNs: isBare ? GO_ZERO_TIME : timeOf(file["UpdateDate"]),
+    revocationId: optionalTextOf(file["sherdRevocationId"]),
   };
 }
 
@@ -137,18 +150,28 @@ export function encodePolicy(policy: StoredPolicy): Uint8Array {
     Policy: policy.document,
     CreateDate: formatRfc3339(policy.createdNs),
     UpdateDate: formatRfc3339(policy.updatedNs),
+    sherdRevocationId: policy.revocationId,
   });
 }
 
 /** Decodes the list of policies attached to a user or group. Throws if it is not a JSON object. */
 export function decodeMapping(bytes: Uint8Array): StoredMapping {
   const file = objectOf(parsed(bytes), "a policy mapping");
-  return { policies: policyNames(textOf(file["policy"])), updatedNs: timeOf(file["updatedAt"]) };
+  return {
+    policies: policyNames(textOf(file["policy"])),
+    updatedNs: timeOf(file["updatedAt"]),
+    revocationId: optionalTextOf(file["sherdRevocationId"]),
+  };
 }
 
 /** Encodes the list of policies attached to a user or group, in MinIO's format. */
 export function encodeMapping(mapping: StoredMapping): Uint8Array {
-  return encoded({ version: 1, policy: mapping.policies.join(","), updatedAt: formatRfc3339(mapping.updatedNs) });
+  return encoded({
+    version: 1,
+    policy: mapping.policies.join(","),
+    updatedAt: formatRfc3339(mapping.updatedNs),
+    sherdRevocationId: mapping.revocationId,
+  });
 }
 
 /** Splits a list such as `a,b` into its names, without duplicates. */

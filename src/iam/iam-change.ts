@@ -15,6 +15,7 @@ import {
   encodeIdentity,
   encodeMapping,
   encodePolicy,
+  type Revocable,
   type StoredGroup,
   type StoredIdentity,
   type StoredMapping,
@@ -33,6 +34,7 @@ import {
   policyPath,
 } from "./iam-state.ts";
 import type { RootCredentials } from "./principals.ts";
+import { type Author, isParty, restricts } from "./revocation.ts";
 
 /** Limit for each kind of identity, which bounds the memory. */
 export const IDENTITIES_MAX = 100_000;
@@ -70,16 +72,23 @@ export class IamChange implements IamWriter {
     readonly options: IamOptions,
     readonly state: IamState,
     private readonly written: Written,
+    /** Undefined for a change that the server makes by itself. */
+    private readonly author?: Author,
   ) {}
 
   async change<T>(work: (change: IamChange) => Promise<T>): Promise<T> {
     return await work(this);
   }
 
-  async putIdentity(kind: IdentityKind, identity: StoredIdentity): Promise<void> {
-    const { accessKey, parentUser } = identity;
-    if (this.state.identities[kind].has(accessKey)) this.written.revokes = true;
-    else this.demandRoom(kind, parentUser);
+  async putIdentity(kind: IdentityKind, wanted: StoredIdentity): Promise<void> {
+    const { accessKey, parentUser } = wanted;
+    const before = this.state.identities[kind].get(accessKey);
+    if (before === undefined) this.demandRoom(kind, parentUser);
+    else this.written.revokes = true;
+
+    const name = { type: "identity", kind, name: accessKey } as const;
+    const takesAway = before !== undefined && restricts(before, wanted);
+    const identity = this.withRevocationId(name, before, wanted, takesAway);
     await this.replace(identityPath(kind, accessKey), encodeIdentity(identity));
     this.state.setIdentity(kind, identity);
   }
@@ -99,32 +108,58 @@ export class IamChange implements IamWriter {
   }
 
   /** Null removes the group. */
-  async putGroup(name: string, group: StoredGroup | null): Promise<void> {
-    const members = new Set(group?.members);
-    const keepsMembers = (this.state.groups.get(name)?.members ?? []).every((member) => members.has(member));
-    if (group?.isEnabled !== true || !keepsMembers || this.mayDeny(this.state.mapped("group", name)))
-      this.written.revokes = true;
-    await this.replace(groupPath(name), group === null ? null : encodeGroup(group));
+  async putGroup(name: string, wanted: StoredGroup | null): Promise<void> {
+    const before = this.state.groups.get(name);
+    const members = new Set(wanted?.members);
+    const keepsMembers = (before?.members ?? []).every((member) => members.has(member));
+    const takesAway = wanted?.isEnabled !== true || !keepsMembers || this.mayDeny(this.state.mapped("group", name));
+    this.written.revokes ||= takesAway;
+
+    const group = wanted && this.withRevocationId({ type: "group", name }, before, wanted, takesAway);
+    await this.replace(groupPath(name), group && encodeGroup(group));
     this.state.setGroup(name, group);
   }
 
   /** Null removes the policy. */
-  async putPolicy(name: string, policy: StoredPolicy | null): Promise<void> {
-    if (this.state.policies.has(name) || hasDeny(policy)) this.written.revokes = true;
-    await this.replace(policyPath(name), policy === null ? null : encodePolicy(policy));
+  async putPolicy(name: string, wanted: StoredPolicy | null): Promise<void> {
+    const before = this.state.policies.get(name);
+    const takesAway = before !== undefined || hasDeny(wanted);
+    this.written.revokes ||= takesAway;
+
+    const policy = wanted && this.withRevocationId({ type: "policy", name }, before, wanted, takesAway);
+    await this.replace(policyPath(name), policy && encodePolicy(policy));
     this.state.setPolicy(name, policy);
   }
 
   /** Replaces a mapping. An empty list of policies removes it. */
-  async putMapping(kind: MappingKind, name: string, mapping: StoredMapping): Promise<void> {
-    const { policies } = mapping;
-    const isGone = policies.length === 0;
-    if (isGone && !this.state.mappings[kind].has(name)) return;
-    const before = this.state.mapped(kind, name);
-    const added = policies.filter((policy) => !before.includes(policy));
-    if (before.some((policy) => !policies.includes(policy)) || this.mayDeny(added)) this.written.revokes = true;
-    await this.replace(mappingPath(kind, name), isGone ? null : encodeMapping(mapping));
-    this.state.setMapping(kind, name, isGone ? null : mapping);
+  async putMapping(kind: MappingKind, name: string, wanted: StoredMapping): Promise<void> {
+    const before = this.state.mappings[kind].get(name);
+    const isGone = wanted.policies.length === 0;
+    if (isGone && before === undefined) return;
+
+    const held = before?.policies ?? [];
+    const added = wanted.policies.filter((policy) => !held.includes(policy));
+    const takesAway = held.some((policy) => !wanted.policies.includes(policy)) || this.mayDeny(added);
+    this.written.revokes ||= takesAway;
+
+    const mapping = isGone ? null : this.withRevocationId({ type: "mapping", kind, name }, before, wanted, takesAway);
+    await this.replace(mappingPath(kind, name), mapping && encodeMapping(mapping));
+    this.state.setMapping(kind, name, mapping);
+  }
+
+  /** A new document gets a new id too: it may follow a removal that site replication has not noticed yet. */
+  private withRevocationId<T extends Revocable>(
+    name: DocumentName,
+    before: T | undefined,
+    after: T,
+    takesAway: boolean,
+  ): T {
+    const { author, state, options } = this;
+    if (author?.isOtherSite === true) return after;
+
+    const isOwnChange = author !== undefined && isParty(state, name, author, options.root.accessKey);
+    const keepsId = before !== undefined && (isOwnChange || !takesAway);
+    return { ...after, revocationId: keepsId ? before.revocationId : options.rng.uuid() };
   }
 
   private mayDeny(policies: readonly string[]): boolean {

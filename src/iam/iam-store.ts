@@ -40,6 +40,7 @@ import {
 import { KeyUse } from "./key-use.ts";
 import type { Account, FoundIdentity, Identities } from "./principal.ts";
 import { Principals } from "./principals.ts";
+import type { Author } from "./revocation.ts";
 
 const RELOAD_MS = 10 * 60_000;
 /** With more documents, reloads are proportionally rarer, so that they take the same share of CPU time. */
@@ -56,7 +57,7 @@ const QUEUE_LOCK = "queue";
 const RELOAD_LOCK = "reload";
 
 /** On whose behalf a change is made. */
-export interface Requester {
+export interface Requester extends Author {
   /** Users are served round-robin, so that a user cannot delay its own revocation by flooding the queue. */
   readonly user: string;
   /** Called inside the change, before each attempt. Throws if the requester is no longer authorized. */
@@ -329,7 +330,7 @@ export class IamStore implements Identities, IamWriter {
       for (let attempt = 1; ; attempt++) {
         try {
           by?.confirm();
-          return await work(new IamChange(this.options, this.state, written));
+          return await work(new IamChange(this.options, this.state, written, by));
         } catch (error) {
           if (!(error instanceof WriteConflict) || attempt === ATTEMPTS) throw error;
           for (const path of error.paths) this.changedDuringReload?.add(path);

@@ -35,7 +35,15 @@ import {
 import type { IamStore } from "../iam/iam-store.ts";
 import { isSignedBy, resignToken } from "../iam/session-token.ts";
 import { SiteError } from "./errors.ts";
-import { areEqual, type Content, type Hashes, hashesOf, type RecordSource, type SubjectWrite } from "./records.ts";
+import {
+  areEqual,
+  type Content,
+  type Hashes,
+  hashesOf,
+  hashOf,
+  type RecordSource,
+  type SubjectWrite,
+} from "./records.ts";
 import { isSiteKey } from "./site-keys.ts";
 
 type Stored = StoredIdentity | StoredGroup | StoredMapping | StoredPolicy;
@@ -43,7 +51,7 @@ type Stored = StoredIdentity | StoredGroup | StoredMapping | StoredPolicy;
 const FIELD = "document";
 /** Stands for root as the parent of a key. No user can have this name. */
 const ROOT = "/root";
-const NOTHING: Content = { values: new Map() };
+const NOTHING: Content = { values: new Map(), revocationId: "" };
 const DECODERS = { identity: decodeIdentity, group: decodeGroup, policy: decodePolicy, mapping: decodeMapping };
 
 export class IamRecords implements RecordSource {
@@ -67,6 +75,21 @@ export class IamRecords implements RecordSource {
     }
   }
 
+  /** Subject and hash of every document except sessions. Equal documents that were made apart have equal hashes. */
+  async fingerprints(): Promise<[subject: string, hash: string][]> {
+    const pace = new Pace(this.iam.options.clock);
+    const found: [string, string][] = [];
+    for (const [path, stored] of documentsOf(this.iam.state)) {
+      await pace.pause();
+      const name = nameOf(path);
+      if (name.type === "identity" && name.kind === "sts") continue;
+
+      const value = this.contentOf(name, { ...stored, revocationId: undefined }).values.get(FIELD);
+      if (value !== undefined) found.push([path, hashOf(value)]);
+    }
+    return found;
+  }
+
   async read(subject: string): Promise<Content> {
     const bytes = await this.iam.options.documents.read(subject);
     const name = nameOf(subject);
@@ -86,8 +109,9 @@ export class IamRecords implements RecordSource {
 
   async write(writes: readonly SubjectWrite[]): Promise<ReadonlyMap<string, unknown>> {
     const errors = new Map<string, unknown>();
+    const writer = this.iam.writerFor({ user: "", isOtherSite: true, confirm: () => undefined });
     for (let at = 0; at < writes.length; at += BATCH)
-      await this.iam.change((change) =>
+      await writer.change((change) =>
         inBatches(writes.slice(at, at + BATCH), async (write) => {
           errors.delete(write.subject);
           await this.writeOne(change, write).catch((error: unknown) => {
@@ -99,12 +123,16 @@ export class IamRecords implements RecordSource {
     return errors;
   }
 
-  private async writeOne(change: IamChange, { subject, values, expected }: SubjectWrite): Promise<void> {
+  private async writeOne(change: IamChange, { subject, values, expected, overrides }: SubjectWrite): Promise<void> {
     const name = nameOf(subject);
     const value = values.get(FIELD) ?? null;
     const current = this.contentOf(name, storedIn(change.state, name));
     if ((current.values.get(FIELD) ?? null) === value) return;
-    if (!areEqual(hashesOf(current), expected)) throw new SiteError("Changed", "it was changed here meanwhile");
+
+    const isOverridden = current.values.size > 0 && current.revocationId === overrides;
+    if (!isOverridden && !areEqual(hashesOf(current), expected))
+      throw new SiteError("Changed", "it was changed here meanwhile");
+
     const updatedNs = this.iam.options.clock.nowNs();
     const bytes = value === null ? null : Buffer.from(value);
     if (name.type === "identity") {
@@ -112,8 +140,8 @@ export class IamRecords implements RecordSource {
       else if (bytes === null) await change.dropIdentity(name.kind, name.name);
       else await change.putIdentity(name.kind, { ...this.localized(name.kind, name.name, bytes), updatedNs });
     } else if (name.type === "mapping") {
-      const policies = bytes === null ? [] : decodeMapping(bytes).policies;
-      await change.putMapping(name.kind, name.name, { policies, updatedNs });
+      const mapping = bytes === null ? { policies: [] } : decodeMapping(bytes);
+      await change.putMapping(name.kind, name.name, { ...mapping, updatedNs });
     } else if (name.type === "group") await change.putGroup(name.name, bytes && { ...decodeGroup(bytes), updatedNs });
     else {
       const createdNs = change.state.policies.get(name.name)?.createdNs ?? 0n;
@@ -129,7 +157,11 @@ export class IamRecords implements RecordSource {
   private contentOf(name: DocumentName, stored: Stored | undefined): Content {
     const bytes = stored === undefined ? null : this.portable(name, stored);
     if (stored === undefined || bytes === null) return NOTHING;
-    return { values: new Map([[FIELD, Buffer.from(bytes).toString()]]), expiresMs: endOf(name, stored) };
+    return {
+      values: new Map([[FIELD, Buffer.from(bytes).toString()]]),
+      expiresMs: endOf(name, stored),
+      revocationId: stored.revocationId ?? "",
+    };
   }
 
   /** Null for a document that has no effect, or that is local. */

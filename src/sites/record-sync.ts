@@ -23,6 +23,7 @@ import {
   newerEntries,
   observed,
   type RecordSource,
+  revokedMsOf,
   type SubjectState,
   type Subjects,
   type SubjectWrite,
@@ -176,7 +177,10 @@ export class RecordSync {
       const write = writeOf(subject, entries, hashesOf(content), values.get(subject));
       writes.delete(subject);
       if (write === null) return state;
-      if (write.values.size > 0) writes.set(subject, write);
+
+      const revokes = [...entries].some(([field, entry]) => revokedMsOf(entry) > revokedMsOf(state.fields[field]));
+      const overrides = revokes ? content.revocationId : undefined;
+      if (write.values.size > 0) writes.set(subject, { ...write, overrides });
       wanted.set(subject, entries);
       const observer = { site: this.site, nowMs: this.clock.nowMs() };
       return observed(expecting(state, entries, theirs.expiresMs), content, observer);

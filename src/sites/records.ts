@@ -1,8 +1,9 @@
 /**
  * The data model of site replication, and its merge rules (ADR 0079). Pure.
  *
- * A *subject* is a bucket or one IAM document. Each of its fields is a last-writer-wins register, called a record. The
- * ledger keeps the hash and the time of each record. The values stay where the server stores them anyway.
+ * A *subject* is a bucket or one IAM document. Each of its fields is a last-writer-wins register, called a record, in
+ * which a revocation wins over other changes. The ledger keeps the hash and the time of each record. The values stay
+ * where the server stores them anyway.
  */
 import { createHash } from "node:crypto";
 import { z } from "zod";
@@ -13,8 +14,17 @@ export const SHARDS = 64;
 const REMOVAL_KEPT_MS = 24 * 3_600_000;
 const PENDING_MAX = 4;
 
+/** The last revocation that a value contains: `id` is the value's `revocationId`. */
+const Revocation = z.object({ id: z.string().max(64), timeMs: z.int() });
+type Revocation = z.infer<typeof Revocation>;
+
 /** `hash` is null for a removal. `site` made the change, and breaks ties. */
-const Entry = z.object({ hash: z.string().max(64).nullable(), timeMs: z.int(), site: z.string().max(64) });
+const Entry = z.object({
+  hash: z.string().max(64).nullable(),
+  timeMs: z.int(),
+  site: z.string().max(64),
+  revocation: Revocation.optional(),
+});
 export type Entry = z.infer<typeof Entry>;
 
 export const SubjectState = z.object({
@@ -35,6 +45,8 @@ export const NO_STATE: SubjectState = { fields: {} };
 export interface Content {
   readonly values: ReadonlyMap<string, string>;
   readonly expiresMs?: number | undefined;
+  /** Changes with each revocation, and only then. Undefined for a kind of subject that has no revocations. */
+  readonly revocationId?: string | undefined;
 }
 /** Field -> hash of its value. */
 export type Hashes = ReadonlyMap<string, string>;
@@ -45,6 +57,12 @@ export interface SubjectWrite {
   readonly values: ReadonlyMap<string, string | null>;
   /** The subject's state when the write was decided. */
   readonly expected: Hashes;
+  /**
+   * Set if the write brings a revocation: the subject's `revocationId` when the write was decided. While that stays, the
+   * write also replaces what differs from `expected`. Otherwise a party that changes its document faster than a pull
+   * takes would keep the revocation out for ever.
+   */
+  readonly overrides?: string | undefined;
 }
 
 /** Connects one kind of subject to the place where it is stored. */
@@ -84,8 +102,14 @@ export function shardOf(subject: string): number {
 /** Whether `one` wins over `other`. It is a total order. */
 export function outranks(one: Entry, other: Entry | undefined): boolean {
   if (other === undefined) return true;
+  if (revokedMsOf(one) !== revokedMsOf(other)) return revokedMsOf(one) > revokedMsOf(other);
   if (one.timeMs !== other.timeMs) return one.timeMs > other.timeMs;
   return one.site === other.site ? (one.hash ?? "") > (other.hash ?? "") : one.site > other.site;
+}
+
+/** The time of the last revocation that an entry contains, or 0. */
+export function revokedMsOf(entry: Entry | undefined): number {
+  return entry?.revocation?.timeMs ?? 0;
 }
 
 /** The hashes of the fields that are set. */
@@ -120,13 +144,32 @@ export function observed(state: SubjectState, content: Content, { site, nowMs, d
     const arrived = coming.find((entry) => entry.hash === hash);
     if (arrived !== undefined) fields[field] = arrived;
     else if (hash !== (known?.hash ?? null) || (refused !== undefined && outranks(refused, known))) {
-      const seen = [known, refused, ...coming].map((entry) => (entry?.timeMs ?? 0) + 1);
-      fields[field] = { hash, timeMs: Math.max(nowMs, ...seen), site };
+      const seen = [known, refused, ...coming].filter((entry) => entry !== undefined);
+      const timeMs = Math.max(nowMs, ...seen.map((entry) => entry.timeMs + 1));
+      const revocation = revocationOf(content, hash, seen, timeMs);
+      fields[field] = revocation === undefined ? { hash, timeMs, site } : { hash, timeMs, site, revocation };
     }
     const left = coming.filter((entry) => outranks(entry, fields[field]));
     if (left.length > 0) pending[field] = left;
   }
   return stateOf(fields, pending, content.expiresMs ?? state.expiresMs);
+}
+
+/**
+ * The revocation in a local change of the time `timeMs`. A value that keeps the id of a seen entry was made from that
+ * one, and ranks with it: below a revocation that is pending here, or that has not even arrived. A removal is always new.
+ */
+function revocationOf(
+  { revocationId: id }: Content,
+  hash: string | null,
+  seen: readonly Entry[],
+  timeMs: number,
+): Revocation | undefined {
+  if (id === undefined) return undefined;
+
+  const origins = seen.filter((entry) => entry.hash !== null && (entry.revocation?.id ?? "") === id);
+  const isNew = hash === null || origins.length === 0;
+  return { id, timeMs: isNew ? timeMs : Math.max(...origins.map(revokedMsOf)) };
 }
 
 /** Adds entries of another site as pending. The next `observed` adopts those whose value is stored. */

@@ -34,9 +34,7 @@ interface Candidate extends SiteAddress, Description {
 export async function describeSite(sites: SiteReplication, providers: string): Promise<Description> {
   const { id, iam, replicator } = sites.deps;
   const { objects } = replicator.deps;
-  const identities: [string, string][] = [];
-  for await (const [subject, hashes] of new IamRecords(iam).scan())
-    if (!subject.includes("/sts/")) identities.push([subject, [...hashes.values()].join()]);
+  const identities = await new IamRecords(iam).fingerprints();
   return {
     site: id,
     region: objects.region,

@@ -15,7 +15,29 @@ function nullPlant(...parts: Parameters<typeof plant>): Plant {
   return { ...plant(...parts), by: "test/sim/sites/null-versions.test.ts" };
 }
 
+function revocationPlant(name: string, file: string, find: string, replace: string): Plant {
+  return { ...plant(name, file, find, replace, "revocation wins"), by: "test/sim/sites/revocation.test.ts" };
+}
+
 export const SITE_PLANTS: readonly Plant[] = [
+  revocationPlant(
+    "the last writer wins over a revocation",
+    "src/sites/records.ts",
+    "if (revokedMsOf(one) !== revokedMsOf(other)) return revokedMsOf(one) > revokedMsOf(other);",
+    "",
+  ),
+  revocationPlant(
+    "a user's own change counts as a revocation",
+    "src/iam/iam-change.ts",
+    "(isOwnChange || !takesAway)",
+    "!takesAway",
+  ),
+  revocationPlant(
+    "a concurrent change keeps a revocation out",
+    "src/sites/iam-records.ts",
+    "!isOverridden && !areEqual",
+    "!areEqual",
+  ),
   plant(
     "COMPLETED is recorded without comparing",
     "src/replication/delivery.ts",
