@@ -10,7 +10,7 @@ import { newAccessKey, newSecretKey } from "./key-text.ts";
 import { policyDocument } from "./policies.ts";
 import { isEmptyPolicy } from "./principals.ts";
 import { signToken } from "./session-token.ts";
-import { demandAccessKey, demandSecretKey, userIdForKey } from "./users.ts";
+import { demandAccessKey, demandNoSiteKey, demandSecretKey, userIdForKey } from "./users.ts";
 
 const INLINE_BYTES_MAX = 4096;
 const EXPIRES_MIN_MS = 15 * 60_000;
@@ -32,6 +32,8 @@ export interface NewServiceAccount {
   readonly description: string;
   /** Null if the account does not expire. */
   readonly expiresNs: bigint | null;
+  /** Whether the account is the one with which another site signs. */
+  readonly isForSite?: boolean;
 }
 
 /** Creates a service account and returns it with its keys. Throws IamError, for example NameInUse. */
@@ -45,6 +47,7 @@ export async function addServiceAccount(iam: IamWriter, wanted: NewServiceAccoun
   const accessKey = wanted.accessKey || newAccessKey(rng);
   const secretKey = wanted.secretKey || newSecretKey(rng);
   demandAccessKey(accessKey);
+  if (wanted.isForSite !== true) demandNoSiteKey(accessKey);
   demandSecretKey(secretKey);
   demandWords(wanted.name, wanted.description);
   demandExpiry(wanted.expiresNs, clock.nowMs());
@@ -91,6 +94,7 @@ export async function updateServiceAccount(
   wanted: ServiceAccountChange,
 ): Promise<void> {
   const { clock } = iam.options;
+  demandNoSiteKey(accessKey);
   if (wanted.secretKey !== undefined) demandSecretKey(wanted.secretKey);
   demandWords(wanted.name ?? "", wanted.description ?? "");
   if (wanted.expiresNs !== undefined) demandExpiry(wanted.expiresNs, clock.nowMs());

@@ -9,6 +9,9 @@ const SECRET_KEY_MIN = 8;
 /** Limit for a name, which becomes a part of its document's path. */
 const NAME_BYTES_MAX = 512;
 
+/** The access keys with which other sites sign begin with this. */
+export const SITE_KEY_PREFIX = "sherd-site-";
+
 export const NO_IDENTITY = {
   sessionToken: "",
   expiresNs: null,
@@ -26,6 +29,20 @@ export function demandAccessKey(accessKey: string): void {
       "InvalidAccessKey",
       `The access key must have at least ${ACCESS_KEY_MIN} characters, ` +
         'and none of "=", ",", "/" and control characters.',
+    );
+}
+
+/** Whether an access key is reserved for another site. Such a key is not replicated, so no caller may have one. */
+export function isSiteKey(accessKey: string): boolean {
+  return accessKey.startsWith(SITE_KEY_PREFIX);
+}
+
+/** Throws IamError for an access key that only site replication may make or change. */
+export function demandNoSiteKey(accessKey: string): void {
+  if (isSiteKey(accessKey))
+    throw new IamError(
+      "ActionNotAllowed",
+      `Access keys that begin with ${SITE_KEY_PREFIX} belong to site replication.`,
     );
 }
 
@@ -50,6 +67,7 @@ export interface UserChange {
 /** Creates a user, or changes the secret key of an existing one. */
 export async function putUser(iam: IamWriter, accessKey: string, wanted: UserChange): Promise<void> {
   demandAccessKey(accessKey);
+  demandNoSiteKey(accessKey);
   demandSecretKey(wanted.secretKey);
   await iam.change(async (change) => {
     const { state, options } = change;

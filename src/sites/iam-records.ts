@@ -34,6 +34,7 @@ import {
 } from "../iam/iam-state.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import { isSignedBy, resignToken } from "../iam/session-token.ts";
+import { isSiteKey } from "../iam/users.ts";
 import { SiteError } from "./errors.ts";
 import {
   areEqual,
@@ -44,7 +45,6 @@ import {
   type RecordSource,
   type SubjectWrite,
 } from "./records.ts";
-import { isSiteKey } from "./site-keys.ts";
 
 type Stored = StoredIdentity | StoredGroup | StoredMapping | StoredPolicy;
 
@@ -179,7 +179,7 @@ export class IamRecords implements RecordSource {
     const { root } = this.iam.options;
     const { sessionToken } = stored;
     const isSession = name.type === "identity" && name.kind === "sts";
-    if (stored.secretKey === "" || isSiteKey(stored) || (isSession && !isSignedBy(sessionToken, root.secretKey)))
+    if (stored.secretKey === "" || isSiteKey(name.name) || (isSession && !isSignedBy(sessionToken, root.secretKey)))
       return null;
     const cut = sessionToken.lastIndexOf(".") + 1;
     const session = {
@@ -196,6 +196,8 @@ export class IamRecords implements RecordSource {
     // The keys of another site's user would get the rights of this site's root.
     if (accessKey === root.accessKey || sent.parentUser === root.accessKey)
       throw new SiteError("Invalid", "it names a user whose name is that of root on this site");
+    if (isSiteKey(accessKey)) throw new SiteError("Invalid", "its name is reserved for the keys of sites");
+
     const identity = sent.parentUser === ROOT ? withParent(sent, root.accessKey) : sent;
     return kind === "sts" ? { ...identity, sessionToken: resignToken(sent.sessionToken, root.secretKey) } : identity;
   }

@@ -1,6 +1,6 @@
 /**
- * The list of sites that replicate to each other. Every site stores it. It is replaced as a whole, and the later
- * revision wins. It has secrets, so it is sealed like the IAM documents and never logged.
+ * The list of sites that replicate to each other. Every site stores it. The later revision wins, but a removal is never
+ * undone. Beside it a site stores its secrets, so the document is sealed like the IAM documents and never logged.
  */
 import { z } from "zod";
 import { FormatError } from "../core/format-error.ts";
@@ -8,6 +8,8 @@ import type { ConfigDocuments } from "../iam/config-documents.ts";
 
 export const MEMBERSHIP_PATH = "config/sherd-sites/sites.json";
 export const SITES_MAX = 32;
+
+const Token = z.string().regex(/^[0-9a-f]{8,32}$/);
 
 export const Site = z.object({
   /** The deployment id. */
@@ -17,13 +19,23 @@ export const Site = z.object({
   endpoint: z.url({ protocol: /^https?$/ }),
   region: z.string(),
   /** Random, and new each time that the site joins. So a version's status from an earlier membership is ignored. */
-  token: z.string().regex(/^[0-9a-f]{8,32}$/),
-  /** The secret with which this site signs its requests to the others. */
-  secretKey: z.string().min(32),
+  token: Token,
   /** The limit for each bucket that is sent to this site; 0 means none. */
   bytesPerSecond: z.number().nonnegative(),
 });
 export type Site = z.infer<typeof Site>;
+
+/** Another site, with the secret that it shares with this one. Both sign their requests to each other with it. */
+export interface Peer extends Site {
+  readonly secretKey: string;
+}
+
+/**
+ * A site's secrets, by the token of the peer. Only root hands them out, and they are not in the list: a removed site
+ * must not be able to sign as one of those that stay.
+ */
+export const PairSecrets = z.record(Token, z.string().min(32));
+export type PairSecrets = z.infer<typeof PairSecrets>;
 
 export const Membership = z.object({
   /** Names the group of sites. */
@@ -31,20 +43,59 @@ export const Membership = z.object({
   /** The time of the last change in ms since 1970, above that of the one before, and the site that made it. */
   revision: z.object({ timeMs: z.int(), site: z.string() }),
   sites: z.array(Site).max(SITES_MAX),
+  /** The tokens of all former members, sorted. */
+  removed: z.array(Token).default([]),
 });
 export type Membership = z.infer<typeof Membership>;
 
 const Stored = z.object({
   version: z.literal(1),
   membership: Membership,
+  secrets: PairSecrets.default({}),
   /** When this site last got a new peer, by its own clock. Versions from before are found by a backfill. */
   sinceMs: z.int(),
 });
 export type StoredMembership = z.infer<typeof Stored>;
 
-/** Whether `one` replaces `other` within their group. */
-export function isLater({ revision: one }: Membership, { revision: other }: Membership): boolean {
+/**
+ * Merges two lists of one group. The removals of both count: a site that is being removed could otherwise stay, by
+ * handing a later revision to a peer that has not heard of the removal yet.
+ */
+export function merged(one: Membership, other: Membership): Membership {
+  const later = isLater(other, one) ? other : one;
+  const removed = new Set([...one.removed, ...other.removed]);
+  const sites = later.sites.filter(({ token }) => !removed.has(token));
+  return { ...later, sites, removed: [...removed].sort() };
+}
+
+function isLater({ revision: one }: Membership, { revision: other }: Membership): boolean {
   return one.timeMs === other.timeMs ? one.site > other.site : one.timeMs > other.timeMs;
+}
+
+/** The listed sites with which this one shares a secret. It neither calls nor admits any other. */
+export function peersOf({ membership, secrets }: Pick<StoredMembership, "membership" | "secrets">): Peer[] {
+  return membership.sites.flatMap((site) => {
+    const secretKey = secrets[site.token];
+    return secretKey === undefined ? [] : [{ ...site, secretKey }];
+  });
+}
+
+/** What the site `ownId` stores after it was handed a list and new secrets. Null if it is no member then. */
+export function adopted(
+  stored: StoredMembership | null,
+  handed: Pick<StoredMembership, "membership" | "secrets">,
+  ownId: string,
+  nowMs: number,
+): StoredMembership | null {
+  const membership = merged(stored?.membership ?? handed.membership, handed.membership);
+  if (membership.sites.length < 2 || !membership.sites.some(({ id }) => id === ownId)) return null;
+
+  const peers = peersOf({ membership, secrets: { ...stored?.secrets, ...handed.secrets } });
+  const secrets = Object.fromEntries(peers.map(({ token, secretKey }) => [token, secretKey]));
+
+  const hasNewPeer = peers.some(({ token }) => stored?.secrets[token] === undefined);
+  const sinceMs = hasNewPeer ? Math.max(nowMs, (stored?.sinceMs ?? 0) + 1) : (stored?.sinceMs ?? nowMs);
+  return { version: 1, membership, secrets, sinceMs };
 }
 
 /** Null: this site belongs to no group. Throws QuorumError, SealError and FormatError. */

@@ -1,12 +1,12 @@
 /**
  * The calls between sites. They are POST requests below PEER_PATH of the admin API. Both bodies are JSON, encrypted
- * with the caller's secret key, because records contain secrets and sites may be connected without TLS.
+ * with the request's secret key, because records contain secrets and sites may be connected without TLS.
  */
 import { z } from "zod";
 import { type PasswordEnvelope, SealError } from "../iam/password-envelope.ts";
 import { RemoteClient, type RemoteDeps, type RemoteEndpoint } from "../remote/client.ts";
 import { RemoteError } from "../remote/errors.ts";
-import { Membership } from "./membership.ts";
+import { Membership, PairSecrets } from "./membership.ts";
 import { type RemoteRecords, SUBJECTS_AT_ONCE, type Values } from "./record-sync.ts";
 import { SHARDS, SubjectState, type Subjects } from "./records.ts";
 
@@ -26,6 +26,8 @@ export const PEER_CALLS = {
       region: z.string(),
       nowMs: z.number(),
       membership: Membership.nullable(),
+      /** A hash of the secret that it shares with each peer, by the peer's token. */
+      secretHashes: z.record(z.string(), z.string()),
       hasBuckets: z.boolean(),
       hasKms: z.boolean(),
       /** A hash of the settings of identity providers. */
@@ -34,8 +36,8 @@ export const PEER_CALLS = {
       identities: z.array(z.tuple([z.string(), z.string()])),
     }),
   },
-  /** Hands over a new list of sites. Signed by a member, or by root for a site that joins. */
-  adopt: { request: z.object({ membership: Membership }), response: z.object({}) },
+  /** Hands over a new list of sites. Signed by a member, or by root, who can also join the site and give it secrets. */
+  adopt: { request: z.object({ membership: Membership, secrets: PairSecrets.optional() }), response: z.object({}) },
   /** `hasNews`: the caller has new records, so the callee should compare too. */
   compare: { request: z.object({ hasNews: z.boolean() }), response: Summary },
   shard: {

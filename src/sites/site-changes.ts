@@ -1,12 +1,15 @@
 /** Adds, changes and removes sites. Each makes a new revision of the list of sites, and hands it to all of them. */
+import { present } from "../core/assert.ts";
 import { messageOf } from "../core/message-of.ts";
 import { newSecretKey } from "../iam/key-text.ts";
 import { RemoteClient } from "../remote/client.ts";
 import { RemoteError } from "../remote/errors.ts";
+import type { Rng } from "../sys/rng.ts";
 import { SiteError } from "./errors.ts";
 import { IamRecords } from "./iam-records.ts";
-import { type Membership, SITES_MAX, type Site } from "./membership.ts";
+import { type Membership, type PairSecrets, type Peer, SITES_MAX, type Site } from "./membership.ts";
 import { PeerClient, type ResponseOf } from "./peer-protocol.ts";
+import { hashOf } from "./records.ts";
 import type { SiteGroup } from "./site-group.ts";
 import type { SiteReplication } from "./site-replication.ts";
 import { endpointOf } from "./site-rules.ts";
@@ -28,6 +31,18 @@ interface Candidate extends SiteAddress, Description {
   readonly client: PeerClient;
 }
 
+interface Member extends Candidate {
+  readonly entry: Site;
+  /** The new ones. */
+  readonly secrets: PairSecrets;
+}
+
+interface Recipient {
+  readonly name: string;
+  readonly client: PeerClient;
+  readonly secrets?: PairSecrets;
+}
+
 /**
  * The facts that another site checks before this one joins. `providers` is a hash of the identity providers' settings.
  */
@@ -35,10 +50,12 @@ export async function describeSite(sites: SiteReplication, providers: string): P
   const { id, iam, replicator } = sites.deps;
   const { objects } = replicator.deps;
   const identities = await new IamRecords(iam).fingerprints();
+  const peers = sites.group?.links.map(({ site }) => site) ?? [];
   return {
     site: id,
     region: objects.region,
     membership: sites.group?.membership ?? null,
+    secretHashes: Object.fromEntries(peers.map(({ token, secretKey }) => [token, hashOf(secretKey)])),
     hasBuckets: (await objects.store.listBuckets()).length > 0,
     hasKms: objects.transforms.kms !== null,
     providers,
@@ -63,13 +80,32 @@ export async function addSites(sites: SiteReplication, addresses: readonly SiteA
   const entryOf = ({ site: id, name, endpoint, region, membership }: Candidate): Site => {
     const known = before?.sites.find((site) => site.id === id);
     // A listed site without the list has missed its join or has left. What it was sent before does not count.
-    const secrets = { token: rng.fill(Buffer.alloc(6)).toHex(), secretKey: newSecretKey(rng), bytesPerSecond: 0 };
-    return { ...secrets, ...(membership === null ? {} : known), id, name, endpoint, region };
+    const fresh = { token: rng.fill(Buffer.alloc(6)).toHex(), bytesPerSecond: 0 };
+    return { ...fresh, ...(membership === null ? {} : known), id, name, endpoint, region };
   };
-  const membership = revised(sites, before, candidates.map(entryOf));
-  await sites.adopt(membership, true);
-  const others = candidates.filter(({ site }) => site !== sites.deps.id);
+  const members = candidates.map((candidate): Member => ({ ...candidate, entry: entryOf(candidate), secrets: {} }));
+  dealSecrets(members, rng);
+
+  const listed = members.map(({ entry }) => entry);
+  const membership = revised(sites, before, listed);
+  const own = members.find(({ site }) => site === sites.deps.id);
+  await sites.adopt(membership, present(own, "this site among the members").secrets);
+
+  const others = members.filter((member) => member !== own);
   return await handOver(membership, others);
+}
+
+/** Gives each pair of sites a new secret, unless both have the same one already. */
+function dealSecrets(members: readonly Member[], rng: Rng): void {
+  for (const [i, one] of members.entries())
+    for (const other of members.slice(0, i)) {
+      const hash = one.secretHashes[other.entry.token];
+      if (hash !== undefined && hash === other.secretHashes[one.entry.token]) continue;
+
+      const secret = newSecretKey(rng);
+      one.secrets[other.entry.token] = secret;
+      other.secrets[one.entry.token] = secret;
+    }
 }
 
 async function describe(sites: SiteReplication, address: SiteAddress): Promise<Candidate> {
@@ -163,13 +199,19 @@ export async function updateSite(sites: SiteReplication, update: SiteUpdate): Pr
   if (known === undefined) throw invalid(`No site has the deployment id ${update.id}.`);
   const endpoint = update.endpoint === undefined ? known.endpoint : originOf(update.endpoint);
   const changed = { ...known, endpoint, bytesPerSecond: update.bytesPerSecond ?? known.bytesPerSecond };
+  const peers = group.links.map(({ site }) => (site.id === known.id ? { ...site, endpoint } : site));
+
   if (endpoint !== known.endpoint && known.id !== group.own.id) {
-    const seen = await clientFor(sites, group, changed).call("compare", { hasNews: false }).catch(messageOf);
+    const peer = peers.find(({ id }) => id === known.id);
+    if (peer === undefined) throw invalid(`${known.name} was not joined with this site. Add all sites again.`);
+
+    const seen = await clientFor(sites, group, peer).call("compare", { hasNews: false }).catch(messageOf);
     if (typeof seen === "string") throw invalid(`${known.name} cannot be reached at ${endpoint}: ${seen}`);
     if (seen.site !== known.id) throw invalid(`${endpoint} is not the site ${known.name}.`);
   }
+
   const all = group.membership.sites.map((site) => (site === known ? changed : site));
-  return await publish(sites, group, all, all);
+  return await publish(sites, group, all, peers);
 }
 
 /** Removes the named sites, or all if `names` is null. They keep their data. Returns like `addSites`. */
@@ -179,7 +221,10 @@ export async function removeSites(sites: SiteReplication, names: readonly string
   const unknown = names?.find((name) => !all.some((site) => site.name === name));
   if (unknown !== undefined) throw invalid(`No site has the name ${unknown}.`);
   if (names?.length === 0) throw invalid("Name the sites to remove.");
-  return await publish(sites, group, names === null ? [] : all.filter(({ name }) => !names.includes(name)), all);
+
+  const staying = names === null ? [] : all.filter(({ name }) => !names.includes(name));
+  const peers = group.links.map(({ site }) => site);
+  return await publish(sites, group, staying, peers);
 }
 
 /** The peers come first: once this site has adopted a list without them, it could not try again. */
@@ -187,27 +232,23 @@ async function publish(
   sites: SiteReplication,
   group: SiteGroup,
   listed: readonly Site[],
-  recipients: readonly Site[],
+  recipients: readonly Peer[],
 ): Promise<string[]> {
   const membership = revised(sites, group.membership, listed);
-  const others = recipients.filter(({ id }) => id !== group.own.id);
-  const clients = others.map((site) => ({ name: site.name, client: clientFor(sites, group, site) }));
+  const clients = recipients.map((site) => ({ name: site.name, client: clientFor(sites, group, site) }));
   const failures = await handOver(membership, clients);
   await sites.adopt(membership);
   return failures;
 }
 
-function clientFor({ deps, signal }: SiteReplication, { own }: SiteGroup, peer: Site): PeerClient {
+function clientFor({ deps, signal }: SiteReplication, { own }: SiteGroup, peer: Peer): PeerClient {
   const { transport, objects } = deps.replicator.deps;
   return new PeerClient(endpointOf(own, peer), { transport, clock: objects.clock, envelope: deps.envelope, signal });
 }
 
-async function handOver(
-  membership: Membership,
-  recipients: readonly { readonly name: string; readonly client: PeerClient }[],
-): Promise<string[]> {
-  const outcomes = recipients.map(({ name, client }) =>
-    client.call("adopt", { membership }).then(
+async function handOver(membership: Membership, recipients: readonly Recipient[]): Promise<string[]> {
+  const outcomes = recipients.map(({ name, client, secrets }) =>
+    client.call("adopt", { membership, secrets }).then(
       () => [],
       (error: unknown) => [`${name}: ${messageOf(error)}`],
     ),
@@ -218,7 +259,9 @@ async function handOver(
 function revised({ deps }: SiteReplication, before: Membership | null, sites: readonly Site[]): Membership {
   const { clock, rng } = deps.iam.options;
   const timeMs = Math.max(clock.nowMs(), (before?.revision.timeMs ?? 0) + 1);
-  return { group: before?.group ?? rng.uuid(), revision: { timeMs, site: deps.id }, sites: [...sites] };
+  const leaving = (before?.sites ?? []).filter(({ token }) => !sites.some((site) => site.token === token));
+  const removed = [...(before?.removed ?? []), ...leaving.map(({ token }) => token)].sort();
+  return { group: before?.group ?? rng.uuid(), revision: { timeMs, site: deps.id }, sites: [...sites], removed };
 }
 
 function originOf(endpoint: string): string {

@@ -18,7 +18,7 @@ import { BucketRecords } from "./bucket-records.ts";
 import { SiteError } from "./errors.ts";
 import { IamRecords } from "./iam-records.ts";
 import { ALL_SHARDS, Ledger } from "./ledger.ts";
-import type { Membership, Site, StoredMembership } from "./membership.ts";
+import { type Membership, type Peer, peersOf, type Site, type StoredMembership } from "./membership.ts";
 import { PeerClient, type ResponseOf } from "./peer-protocol.ts";
 import { RecordSync, type SyncResult } from "./record-sync.ts";
 import { ensureSiteKeys } from "./site-keys.ts";
@@ -44,7 +44,7 @@ export interface SiteDeps {
 
 /** This node's view of a peer. Times are in ms since 1970. */
 export interface PeerLink {
-  readonly site: Site;
+  readonly site: Peer;
   readonly client: PeerClient;
   readonly wakeup: Wakeup;
   /** Whether the peer has to be notified that this site has new records. */
@@ -85,7 +85,7 @@ export class SiteGroup {
     const { clock } = objects;
     const { signal } = this.stopping;
     this.membership = stored.membership;
-    const peers = this.membership.sites.filter(({ id }) => id !== own.id);
+    const peers = peersOf(stored);
     this.links = peers.map((site) => ({
       site,
       client: new PeerClient(endpointOf(own, site), { transport, clock, envelope, signal }),
@@ -124,6 +124,12 @@ export class SiteGroup {
   async stop(): Promise<void> {
     this.stopping.abort(new Error("site replication stops"));
     await this.loops;
+  }
+
+  /** The listed sites for which this one has no secret, because it has missed the `add` that joined them. */
+  get unpaired(): readonly Site[] {
+    const { sites } = this.membership;
+    return sites.filter(({ id, token }) => id !== this.own.id && this.stored.secrets[token] === undefined);
   }
 
   /** Called when a bucket or an identity may have changed. */
@@ -168,7 +174,7 @@ export class SiteGroup {
   private async maintain(): Promise<boolean> {
     const { errors } = await this.observe();
     for (const [subject, error] of errors) this.warn(this.own.name, subject, error);
-    await ensureSiteKeys(this.deps.iam, this.own.id, this.stored);
+    await ensureSiteKeys(this.deps.iam, this.stored);
     for (const [shard, { hash, hasGarbage }] of (await this.sync.ledger.digests()).entries())
       if (hasGarbage && this.links.every(({ digests }) => digests?.[shard] === hash)) await this.sync.prune(shard);
     return errors.size === 0;

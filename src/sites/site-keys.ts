@@ -5,9 +5,9 @@
 import type { StoredIdentity } from "../iam/documents.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import { addServiceAccount } from "../iam/service-accounts.ts";
-import { readMembership, type Site, type StoredMembership } from "./membership.ts";
+import { isSiteKey, SITE_KEY_PREFIX } from "../iam/users.ts";
+import { type Peer, peersOf, readMembership, type Site, type StoredMembership } from "./membership.ts";
 
-const PREFIX = "sherd-site-";
 const POLICY = {
   Version: "2012-10-17",
   Statement: [
@@ -18,28 +18,23 @@ const POLICY = {
 
 /** The access key with which a site signs. */
 export function accessKeyOf({ token }: Pick<Site, "token">): string {
-  return `${PREFIX}${token}`;
-}
-
-/** Whether a service account is a peer's. These are not replicated. */
-export function isSiteKey({ accessKey, name }: StoredIdentity): boolean {
-  return /^sherd-site-[0-9a-f]{8,32}$/.test(accessKey) && name === "site-replication";
+  return `${SITE_KEY_PREFIX}${token}`;
 }
 
 /**
- * Creates the accounts of the peers of the site `ownId`, and removes all other site accounts. `known` is the caller's
- * list of sites. Throws IamError and QuorumError.
+ * Creates the accounts of this site's peers, and removes all other site accounts. `known` is the caller's list of
+ * sites. Throws IamError and QuorumError.
  */
-export async function ensureSiteKeys(iam: IamStore, ownId: string, known: StoredMembership | null): Promise<void> {
+export async function ensureSiteKeys(iam: IamStore, known: StoredMembership | null): Promise<void> {
   const parent = iam.options.root.accessKey;
-  const fits = (key: StoredIdentity | undefined, site: Site): boolean =>
+  const fits = (key: StoredIdentity | undefined, site: Peer): boolean =>
     key?.accessKey === accessKeyOf(site) && key.secretKey === site.secretKey && key.parentUser === parent;
   const planFor = (stored: StoredMembership | null) => {
     const { service } = iam.state.identities;
-    const peers = stored?.membership.sites.filter(({ id }) => id !== ownId) ?? [];
+    const peers = stored === null ? [] : peersOf(stored);
     const missing = peers.filter((site) => !fits(service.get(accessKeyOf(site)), site));
     const unwanted = [...iam.state.keysOf("service", parent)].filter(
-      (key) => isSiteKey(key) && !peers.some((site) => fits(key, site)),
+      (key) => isSiteKey(key.accessKey) && !peers.some((site) => fits(key, site)),
     );
     return {
       missing,
@@ -63,6 +58,7 @@ export async function ensureSiteKeys(iam: IamStore, ownId: string, known: Stored
         name: "site-replication",
         description: `Used by the site ${site.name}`,
         expiresNs: null,
+        isForSite: true,
       });
   });
 }

@@ -13,10 +13,12 @@ import { Wakeup } from "../replication/wakeup.ts";
 import { SiteError } from "./errors.ts";
 import { Ledger } from "./ledger.ts";
 import {
+  adopted,
   changeMembership,
-  isLater,
   MEMBERSHIP_PATH,
   type Membership,
+  merged,
+  type PairSecrets,
   readMembership,
   type StoredMembership,
 } from "./membership.ts";
@@ -112,29 +114,30 @@ export class SiteReplication implements RuleSource {
   }
 
   /**
-   * Stores a list of sites unless this site has a later one. The site leaves its group if the list lacks it or has no
-   * other site. `mayJoin`: the list is also taken by a site without a group. Throws SiteError.
+   * Merges a list of sites with the stored one. The site leaves its group if the result lacks it or has no other site.
+   * `secrets` is null for a list from a peer. Root hands over the new ones with its list, which is then also taken by a
+   * site without a group. Throws SiteError.
    */
-  async adopt(membership: Membership, mayJoin = false): Promise<void> {
+  async adopt(membership: Membership, secrets: PairSecrets | null = null): Promise<void> {
     const { id, iam, replicator } = this.deps;
     const known = this.current?.membership;
-    if (!mayJoin && known?.group === membership.group && !isLater(membership, known)) return;
+    const isKnown = known?.group === membership.group && Bun.deepEquals(merged(known, membership), known);
+    if (isKnown && secrets === null) return;
+
     const nowMs = replicator.deps.objects.clock.nowMs();
     let leftAs: string | undefined;
     await changeMembership(iam.options.documents, (stored) => {
-      const before = stored?.membership;
-      if (before === undefined ? !mayJoin : before.group !== membership.group)
+      if (stored === null ? secrets === null : stored.membership.group !== membership.group)
         throw new SiteError("NotMember", "The sites do not belong to the same group of replicated sites.");
-      if (before !== undefined && !isLater(membership, before)) return stored;
-      const isMember = membership.sites.length > 1 && membership.sites.some((site) => site.id === id);
-      leftAs = isMember ? undefined : before?.sites.find((site) => site.id === id)?.token;
-      const hasNewPeer = membership.sites.some(({ token }) => !before?.sites.some((site) => site.token === token));
-      const sinceMs = hasNewPeer ? Math.max(nowMs, (stored?.sinceMs ?? 0) + 1) : (stored?.sinceMs ?? nowMs);
-      return isMember ? { version: 1, membership, sinceMs } : null;
+
+      const next = adopted(stored, { membership, secrets: secrets ?? {} }, id, nowMs);
+      leftAs = next === null ? stored?.membership.sites.find((site) => site.id === id)?.token : undefined;
+      return next;
     });
+
     try {
       // First, or it would queue behind the identities that the new group begins to pull.
-      await ensureSiteKeys(iam, id, await readMembership(iam.options.documents));
+      await ensureSiteKeys(iam, await readMembership(iam.options.documents));
     } finally {
       await this.reload();
       await iam.options.register.announce([MEMBERSHIP_PATH]);
@@ -163,9 +166,9 @@ export class SiteReplication implements RuleSource {
 
   /** Completes work that a crash or a lost quorum interrupted. */
   private async repair(): Promise<void> {
-    const { iam, id } = this.deps;
+    const { iam } = this.deps;
     if (this.current === null) {
-      if (iam.isLoaded) await ensureSiteKeys(iam, id, null);
+      if (iam.isLoaded) await ensureSiteKeys(iam, null);
     } else if (this.hasUnmarked) {
       // A later time starts a backfill, which finds the versions without marks.
       const { documents, register, clock } = iam.options;

@@ -5,7 +5,7 @@ import { Generations } from "../core/generations.ts";
 import type { RemoteEndpoint } from "../remote/client.ts";
 import type { RuleSet } from "../replication/rule-cache.ts";
 import type { RemoteTarget } from "../replication/targets.ts";
-import type { Site } from "./membership.ts";
+import type { Peer, Site } from "./membership.ts";
 import { accessKeyOf } from "./site-keys.ts";
 
 const ARN_PREFIX = "arn:minio:replication::site-";
@@ -22,8 +22,8 @@ export function isSiteArn(arn: string): boolean {
 }
 
 /** How `own` reaches `peer`. */
-export function endpointOf(own: Site, peer: Site): RemoteEndpoint {
-  const credentials = { accessKey: accessKeyOf(own), secretKey: own.secretKey, sessionToken: "" };
+export function endpointOf(own: Site, peer: Peer): RemoteEndpoint {
+  const credentials = { accessKey: accessKeyOf(own), secretKey: peer.secretKey, sessionToken: "" };
   return { origin: peer.endpoint, region: peer.region, credentials };
 }
 
@@ -32,7 +32,7 @@ export class SiteRules {
 
   constructor(
     private readonly own: Site,
-    private readonly peers: readonly Site[],
+    private readonly peers: readonly Peer[],
     private readonly sinceMs: number,
   ) {}
 

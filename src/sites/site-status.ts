@@ -58,7 +58,7 @@ export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
     if (scans?.some((scan) => isSiteArn(scan.arn) && isScanning(scan)) !== false) behind.add(name);
   });
   const { targets, isComplete } = await replicator.status.lag(null);
-  if (!isComplete) unreadable.push(BUCKET_PREFIX);
+  if (!isComplete || group.unpaired.length > 0) unreadable.push(BUCKET_PREFIX);
   const backlog = group.links.map(({ site }) => {
     const own = targets.filter(({ arn, bucket }) => arn === arnOf(site, bucket));
     for (const { bucket } of own) behind.add(bucket);
@@ -75,7 +75,8 @@ export async function groupStatus(sites: SiteReplication): Promise<GroupStatus> 
   const report = await reportOf(sites);
   const shards = await Promise.all(ALL_SHARDS.map((shard) => group.sync.ledger.shard(shard)));
   const own: SiteView = { site: group.own, report, error: "", latencyMs: 0, shards };
-  const views = [own, ...(await Promise.all(group.links.map((link) => viewOf(sites, group, link, own))))];
+  const peers = await Promise.all(group.links.map((link) => viewOf(sites, group, link, own)));
+  const views = [own, ...peers, ...group.unpaired.map(unpairedView)];
   const doubts = views.map(({ report: seen }) => doubtsOf(seen));
   const subjects: SubjectStatus[] = [];
   for (const shard of ALL_SHARDS) {
@@ -112,6 +113,11 @@ async function viewOf(sites: SiteReplication, group: SiteGroup, link: PeerLink, 
   } catch (error) {
     return { site, report: null, error: messageOf(error), latencyMs: 0, shards: [] };
   }
+}
+
+function unpairedView(site: Site): SiteView {
+  const error = "it was not joined with this site. Run mc admin replicate add again, with all sites";
+  return { site, report: null, error, latencyMs: 0, shards: [] };
 }
 
 function doubtsOf(report: SiteReport | null): (subject: string) => boolean {

@@ -55,6 +55,9 @@ class Site {
   async status() {
     return (await this.root.call("GET", "site-replication/status")).json;
   }
+  async describe() {
+    return (await this.root.call("POST", "site-replication/sherd/describe", { sealed: {} })).json;
+  }
   addUser(name: string, secretKey = "user-secret") {
     return this.root.call("PUT", "add-user", { query: `accessKey=${name}`, sealed: { secretKey, status: "enabled" } });
   }
@@ -273,7 +276,44 @@ test("a user with the name of another site's root is not applied there, and show
   await a.root.call("DELETE", "remove-user", { query: "accessKey=root-b" });
 });
 
+test("nobody can make or change an access key with the name of a site's", async () => {
+  const sealed = { accessKey: "sherd-site-deadbeef", secretKey: "some-secret", name: "site-replication" };
+  const query = `accessKey=${(await b.root.call("GET", "site-replication/info")).json.serviceAccountAccessKey}`;
+  const answers = [
+    await a.root.call("PUT", "add-service-account", { sealed }),
+    await a.addUser(sealed.accessKey),
+    await a.root.call("POST", "update-service-account", { query, sealed: { newName: "mine" } }),
+  ];
+  for (const { json } of answers) expect(json.Message).toContain("belong to site replication");
+});
+
+test("a secret key that root replaces stays so, while its thief keeps changing it at another site", async () => {
+  await a.addUser("thief", "secret-0");
+  await inSync(a);
+
+  let changes = 0;
+  const isLockedOut = async (): Promise<boolean> => {
+    const thief = new AdminClient(b.server, "thief", `secret-${changes}`);
+    const sealed = { secretKey: `secret-${++changes}` };
+    return (await thief.call("PUT", "add-user", { query: "accessKey=thief", sealed })).status !== 200;
+  };
+  for (const site of [a, b, c]) site.isCut = true;
+  await a.addUser("thief", "chosen-by-root");
+  expect(await isLockedOut()).toBe(false);
+  for (const site of [a, b, c]) site.isCut = false;
+  await waitFor("the thief to be locked out", isLockedOut);
+
+  await inSync(a);
+  for (const { server } of [a, b, c])
+    expect((await new AdminClient(server, "thief", "chosen-by-root").s3("GET", "/old/k")).code).toBe("AccessDenied");
+});
+
 test("a site that is removed while it is offline loses its access, and keeps its data", async () => {
+  const secretsOf = async (site: Site) => new Set(Object.values((await site.describe()).secretHashes));
+  const { membership: oldList } = await c.describe();
+  const oldSecrets = await secretsOf(c);
+  expect(JSON.stringify(oldList)).not.toContain("secret");
+
   c.isCut = true;
   expect((await a.root.call("PUT", "site-replication/remove", { plain: { sites: ["c"] } })).json.status).toBe(
     "Partial",
@@ -281,6 +321,13 @@ test("a site that is removed while it is offline loses its access, and keeps its
   c.isCut = false;
   expect((await b.root.call("GET", "site-replication/info")).json.sites.length).toBe(2);
   expect((await c.status()).Errors).toEqual({ a: expect.stringContaining("403"), b: expect.stringContaining("403") });
+
+  // What it knew opens nothing, and a later revision of its old list does not bring it back.
+  for (const site of [a, b]) expect((await secretsOf(site)).intersection(oldSecrets).size).toBe(0);
+  const membership = { ...oldList, revision: { ...oldList.revision, timeMs: Date.now() + 60_000 } };
+  expect((await b.root.call("POST", "site-replication/sherd/adopt", { sealed: { membership } })).status).toBe(200);
+  expect((await b.root.call("GET", "site-replication/info")).json.sites.length).toBe(2);
+
   await c.root.call("PUT", "site-replication/remove", { plain: { all: true } });
   expect([(await c.status()).Enabled, await c.text("/old/k")]).toEqual([false, "before"]);
   await inSync(a);

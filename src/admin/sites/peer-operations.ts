@@ -21,8 +21,8 @@ type Handlers = {
 
 const HANDLERS: Handlers = {
   describe: async (call) => await describeSite(call.context.sites, await providersOf(call)),
-  async adopt(call, { membership }) {
-    await call.context.sites.adopt(membership, isUnrestricted(call.principal));
+  async adopt(call, { membership, secrets = {} }) {
+    await call.context.sites.adopt(membership, isUnrestricted(call.principal) ? secrets : null);
     return {};
   },
   compare(call, { hasNews }) {
