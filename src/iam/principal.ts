@@ -29,6 +29,14 @@ export interface Principal {
   readonly canonicalId: string;
 }
 
+/** Where a request comes from, as far as the conditions of policies can see it. */
+export interface RequestOrigin {
+  readonly address: string;
+  readonly isTls: boolean;
+  /** "" if the client names none. */
+  readonly userAgent: string;
+}
+
 export interface FoundIdentity {
   readonly secretKey: string;
   /** The required value of x-amz-security-token. Null if the header must be absent. */

@@ -50,6 +50,20 @@ export class PolicyText {
     return (this.fixed ?? build(this.parts, this.isWild, values, text.length))?.matches(text) ?? false;
   }
 
+  /** Whether every text that begins with `start` matches. False if that is not certain. */
+  matchesAllFrom(start: string, values: ConditionValues): boolean {
+    return this.isWild && this.source.endsWith("*") && this.matches(start, values);
+  }
+
+  /** Whether some text that begins with `start` matches. True if that is not certain. */
+  matchesSomeFrom(start: string): boolean {
+    const open = this.source.search(/[*?$]/);
+    if (open < 0) return this.source.startsWith(start);
+
+    const head = this.source.slice(0, open);
+    return head.startsWith(start) || start.startsWith(head);
+  }
+
   /**
    * Returns the text with the variables' values, or null if one has none. For operators that compare without wildcards.
    */

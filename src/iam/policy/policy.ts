@@ -66,7 +66,16 @@ export interface AccessRequest {
    */
   readonly principalNames: readonly string[];
   readonly values: ConditionValues;
+  /**
+   * Makes the question stand for many requests: for those on any version of the resource, or on any version of any
+   * resource that begins with it. An Allow then applies if it covers all of them, and a Deny if it may hit one.
+   */
+  readonly reach?: Reach | undefined;
+  /** Whether an Allow applies only if it spells out the action, without a wildcard. */
+  readonly needsName?: boolean | undefined;
 }
+
+export type Reach = "any version" | "any key below";
 
 export type Verdict = "allow" | "deny" | "none";
 
@@ -97,12 +106,14 @@ export function allowsSome({ statements }: Policy, actionNames: readonly string[
 function applies(statement: Statement, action: string, question: AccessRequest): boolean {
   const { actions, principals, resources, conditions } = statement;
   if (actions.list.some((glob) => glob.matches(action)) === actions.negated) return false;
+  if (question.needsName === true && statement.effect === "Allow" && !spellsOut(statement, action)) return false;
   const isAdmin = action.startsWith("admin:");
   if (isAdmin && statement.effect === "Allow" && !administers(statement, action)) return false;
   if (principals !== null) {
     const isSelected = principals.list.some((name) => name === "*" || question.principalNames.includes(name));
     if (isSelected === principals.negated) return false;
   }
+  if (question.reach !== undefined) return appliesToMany(statement, question);
   if (resources !== null && !isAdmin && !action.startsWith("sts:")) {
     const names = (resource: string): boolean => resources.list.some((text) => text.matches(resource, question.values));
     const isListing = principals === null && !resources.negated && LISTING_ACTIONS.includes(action);
@@ -110,6 +121,33 @@ function applies(statement: Statement, action: string, question: AccessRequest):
     if (isNamed === resources.negated) return false;
   }
   return conditions.every((condition) => condition.holds(question.values));
+}
+
+function spellsOut({ actions, actionNames }: Statement, action: string): boolean {
+  return !actions.negated && actionNames.some((name) => name.toLowerCase() === action);
+}
+
+/** Checks resources and conditions for a question with a `reach`. What is not known counts against the caller. */
+function appliesToMany({ effect, resources, conditions }: Statement, question: AccessRequest): boolean {
+  const { resource, values, reach } = question;
+  const isDeny = effect === "Deny";
+
+  if (resources !== null) {
+    const needsAll = isDeny === resources.negated;
+    const names = (text: PolicyText): boolean => {
+      if (text.variables.some(isOfVersion)) return !needsAll;
+      if (reach === "any version") return text.matches(resource, values);
+      return needsAll ? text.matchesAllFrom(resource, values) : text.matchesSomeFrom(resource);
+    };
+    if (resources.list.some(names) === resources.negated) return false;
+  }
+
+  return conditions.every((condition) => (condition.needs.some(isOfVersion) ? isDeny : condition.holds(values)));
+}
+
+/** Whether the value of a condition key differs between the versions of objects. */
+function isOfVersion(key: string): boolean {
+  return key === "s3:versionid" || key.startsWith("s3:existingobjecttag/");
 }
 
 /**

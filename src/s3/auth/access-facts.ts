@@ -12,15 +12,14 @@ import { PolicyCache } from "../../iam/policy/policy-cache.ts";
 import { PolicyError } from "../../iam/policy/policy-error.ts";
 import { type Accounts, type Identities, NO_OTHER_ACCOUNTS, ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
-import { TAGGING_KEY } from "../../object/context/version-info.ts";
 import type { Log } from "../../observe/log.ts";
 
 const DENY_ALL = '{"Statement":[{"Effect":"Deny","Principal":"*","Action":"*","Resource":"*"}]}';
 
+/** What policies and ACLs see of a version. */
 export interface VersionAccess {
-  readonly acl: Acl;
-  /** Tags, URL-encoded. "" means that there are none. */
-  readonly tagging: string;
+  readonly metaUsr: ReadonlyMap<string, string>;
+  readonly metaSys: ReadonlyMap<string, Uint8Array>;
 }
 
 export interface AccessOptions {
@@ -85,17 +84,18 @@ export class AccessFacts {
     return this.of(bucket).policies;
   }
 
-  /** Returns null if there is no such version or if it is a delete marker. */
-  async version(
-    at: { readonly bucket: string; readonly key: string; readonly versionId?: string | undefined },
-    bucketOwner: string,
-  ): Promise<VersionAccess | null> {
-    const version = await this.objects.store.readVersion(at.bucket, at.key, at.versionId);
-    if (version === null || version.isDeleteMarker) return null;
-    return {
-      acl: byAccount(decodeAcl(version.metaSys.get(ACL_KEY), bucketOwner), this.accountOf),
-      tagging: version.metaUsr.get(TAGGING_KEY) ?? "",
-    };
+  /** Returns null if there is no such version or if it is a delete marker. `versionId` is as the client wrote it. */
+  async version(at: {
+    readonly bucket: string;
+    readonly key: string;
+    readonly versionId?: string | undefined;
+  }): Promise<VersionAccess | null> {
+    const version = await this.objects.store.readVersion(at.bucket, at.key, at.versionId?.toLowerCase() || undefined);
+    return version === null || version.isDeleteMarker ? null : version;
+  }
+
+  aclOf({ metaSys }: VersionAccess, bucketOwner: string): Acl {
+    return byAccount(decodeAcl(metaSys.get(ACL_KEY), bucketOwner), this.accountOf);
   }
 
   /** Compiles a policy. An invalid one may have contained denials, so it denies everything to everyone but root. */

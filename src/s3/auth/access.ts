@@ -9,16 +9,18 @@
  *   policy or an ACL.
  * - For anonymous callers, only bucket policies and ACLs count.
  */
+import type { RequestHeaders } from "../../object/context/user-rights.ts";
+import { TAGGING_KEY } from "../../object/context/version-info.ts";
 import type { AccessSettings, Ownership } from "../../bucket/access-settings.ts";
 import { type Acl, allows, type Permission } from "../../bucket/acl.ts";
 import type { Bucket } from "../../bucket/catalog.ts";
-import { type AccessRequest, allowsSome, evaluate, type Policy, type Verdict } from "../../iam/policy/policy.ts";
+import { type AccessRequest, allowsSome, evaluate, type Policy, type Reach, type Verdict } from "../../iam/policy/policy.ts";
 import { isPublicPolicy } from "../../iam/policy/public-policy.ts";
 import { type Accounts, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
 import { ObjectError } from "../../object/context/errors.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
-import type { AccessFacts } from "./access-facts.ts";
+import type { AccessFacts, VersionAccess } from "./access-facts.ts";
 import type { RequestValues } from "./request-values.ts";
 
 /** A permission that is needed: at least one of the actions is allowed, and none is denied. */
@@ -32,6 +34,9 @@ export interface Wanted {
   readonly bucket: string;
   /** "" for the bucket itself. */
   readonly key: string;
+  /** Asks for all versions of the key, or of the keys that begin with it. */
+  readonly reach?: Reach | undefined;
+  /** "" if the request names no version of this object, whatever its query says. */
   readonly versionId?: string | undefined;
   /** The bucket is to be created. Settings of an existing bucket of this name are ignored. */
   readonly isNew?: boolean;
@@ -41,7 +46,9 @@ export interface Wanted {
    */
   readonly isForOwner?: boolean;
   /** Replaces the query's `prefix` in conditions. */
-  readonly prefix?: string;
+  readonly prefix?: string | undefined;
+  /** For a part of a request: the headers of a request that does only this. They replace the real headers and query. */
+  readonly headers?: RequestHeaders;
   /** The bucket's settings, if the caller has them already. */
   readonly settings?: Bucket;
 }
@@ -94,19 +101,41 @@ export class Access {
   }
 
   async may(wanted: Wanted): Promise<boolean> {
+    return (await this.verdict(wanted)) === "allow";
+  }
+
+  /** Looks up the bucket and, if policies or ACLs need it, the version. Then it decides. */
+  async verdict(wanted: Wanted): Promise<Verdict> {
     const { principal } = this;
-    if (this.mayEverything || this.isSitePeer) return true;
+    if (this.mayEverything || this.isSitePeer) return "allow";
+
     const isThere = wanted.bucket !== "" && wanted.isNew !== true;
     const bucket = isThere ? (wanted.settings ?? (await this.bucket(wanted.bucket))) : null;
     if (isThere && bucket === null && principal.kind === "anonymous")
       throw new ObjectError("NoSuchBucket", "The specified bucket does not exist", { bucket: wanted.bucket });
-    const subject = await this.subjectOf(wanted, bucket);
+
+    const needsVersion = bucket !== null && this.dependsOnVersion(wanted, bucket);
+    this.hasReadVersion ||= needsVersion;
+    const version = needsVersion ? await this.facts.version(wanted) : null;
+    return this.decide(wanted, bucket, version);
+  }
+
+  /**
+   * The one function that decides rights on buckets and objects. It reads nothing, so it can run under a key's lock.
+   * `bucket` and `version` are null if they do not exist.
+   */
+  decide(wanted: Wanted, bucket: Bucket | null, version: VersionAccess | null): Verdict {
+    if (this.mayEverything || this.isSitePeer) return "allow";
+
+    const subject = this.subjectOf(wanted, bucket, version);
+    if (wanted.implies !== undefined && this.verdictOn(wanted.implies, wanted, subject) === "deny") return "deny";
+
     const actions =
       wanted.hasVersionAction === true && this.facts.needsVersionActions ? wanted.anyOf.slice(1) : wanted.anyOf;
     const verdicts = actions.map((action) => this.verdictOn(action, wanted, subject));
-    if (wanted.implies !== undefined && this.verdictOn(wanted.implies, wanted, subject) === "deny") return false;
-    if (verdicts.includes("deny")) return false;
-    return verdicts.includes("allow") || (wanted.isForOwner === true && !this.isOwnersWithLists(subject));
+    if (verdicts.includes("deny")) return "deny";
+    if (verdicts.includes("allow")) return "allow";
+    return wanted.isForOwner === true && !this.isOwnersWithLists(subject) ? "allow" : "none";
   }
 
   /**
@@ -146,10 +175,10 @@ export class Access {
   }
   /** Returns the version's tags, URL-encoded. "" means that there are none. */
   async taggingOf(wanted: Wanted): Promise<string> {
-    return (await this.facts.version(wanted, ""))?.tagging ?? "";
+    return (await this.facts.version(wanted))?.metaUsr.get(TAGGING_KEY) ?? "";
   }
   async exists(wanted: Wanted): Promise<boolean> {
-    return (await this.facts.version(wanted, "")) !== null;
+    return (await this.facts.version(wanted)) !== null;
   }
   /** Returns the canonical id of a bucket's owner, or null if there is no such bucket. */
   async ownerOf(name: string): Promise<string | null> {
@@ -183,27 +212,30 @@ export class Access {
     this.facts.listIgnored(bucket, canned);
   }
 
-  private async subjectOf(wanted: Wanted, bucket: Bucket | null): Promise<Subject> {
+  /** Whether the tags or the ACL of the version can change the verdict. */
+  private dependsOnVersion(wanted: Wanted, bucket: Bucket): boolean {
+    if (wanted.key === "") return false;
+    if (isOfObject(wanted) && this.hasLists(this.facts.settings(bucket))) return true;
+    return this.applicablePolicies(this.facts.policyOf(bucket)).some((policy) => policy.needs(EXISTING_TAGS));
+  }
+
+  private hasLists(settings: AccessSettings): boolean {
+    return this.ownershipOf(settings) !== "BucketOwnerEnforced";
+  }
+
+  private subjectOf(wanted: Wanted, bucket: Bucket | null, version: VersionAccess | null): Subject {
     const { facts } = this;
     const attached = bucket === null ? [] : facts.policyOf(bucket);
-    const values = this.valuesFor(wanted, attached);
+    const values = this.valuesFor(wanted, attached, version);
     if (bucket === null) return { settings: null, attached, values, acl: null, owner: "" };
+
     const settings = facts.settings(bucket);
-    const hasLists = this.ownershipOf(settings) !== "BucketOwnerEnforced";
-    const isOfObject =
-      wanted.key !== "" && wanted.isForOwner !== true && wanted.anyOf.some((action) => OBJECT_PERMISSIONS.has(action));
-    const needsTags = wanted.key !== "" && this.applicablePolicies(attached).some((p) => p.needs(EXISTING_TAGS));
-    const needsVersion = needsTags || (hasLists && isOfObject);
-    this.hasReadVersion ||= needsVersion;
-    const version = needsVersion ? await facts.version(wanted, settings.owner) : null;
-    const acl = !hasLists ? null : isOfObject ? (version?.acl ?? null) : settings.acl;
-    return {
-      settings,
-      attached,
-      values: needsTags ? values.withExistingTags(version?.tagging ?? "") : values,
-      acl,
-      owner: isOfObject ? (acl?.owner ?? settings.owner) : settings.owner,
-    };
+    const { owner } = settings;
+    if (!this.hasLists(settings)) return { settings, attached, values, acl: null, owner };
+    if (!isOfObject(wanted)) return { settings, attached, values, acl: settings.acl, owner };
+
+    const acl = version === null ? null : facts.aclOf(version, owner);
+    return { settings, attached, values, acl, owner: acl?.owner ?? owner };
   }
 
   /** Returns all policies that apply to the request. */
@@ -212,11 +244,16 @@ export class Access {
     return sessionPolicy === null ? [...policies, ...attached] : [...policies, sessionPolicy, ...attached];
   }
 
-  private valuesFor({ prefix, versionId }: Wanted, attached: readonly Policy[]): RequestValues {
-    const values = prefix === undefined ? this.values : this.values.withPrefix(prefix);
-    const isRequested =
-      versionId !== undefined && versionId !== "" && this.applicablePolicies(attached).some((p) => p.needs(VERSION));
-    return isRequested ? values.withVersion(versionId) : values;
+  private valuesFor(wanted: Wanted, attached: readonly Policy[], version: VersionAccess | null): RequestValues {
+    const { headers, prefix, versionId } = wanted;
+    let values = headers === undefined ? this.values : this.values.withHeaders(headers);
+    if (prefix !== undefined) values = values.withPrefix(prefix);
+
+    const isNeeded = (key: string): boolean => this.applicablePolicies(attached).some((policy) => policy.needs(key));
+    if (versionId !== undefined && isNeeded(VERSION)) values = values.withVersion(versionId);
+    if (version !== null && isNeeded(EXISTING_TAGS))
+      values = values.withExistingTags(version.metaUsr.get(TAGGING_KEY) ?? "");
+    return values;
   }
 
   private verdictOn(action: string, wanted: Wanted, subject: Subject): Verdict {
@@ -276,17 +313,24 @@ const OBJECT_PERMISSIONS: ReadonlyMap<string, Permission> = new Map([
   ["s3:PutObjectVersionAcl", "WRITE_ACP"],
 ]);
 
+/** Whether the ACL and the owner of the object decide, instead of the bucket's. */
+function isOfObject({ key, reach, isForOwner, anyOf }: Wanted): boolean {
+  const isBucket = key === "" && reach === undefined;
+  return !isBucket && isForOwner !== true && anyOf.some((action) => OBJECT_PERMISSIONS.has(action));
+}
+
 function questionOf(
   action: string,
   wanted: Wanted,
   by: { readonly principal: Principal; readonly values: RequestValues },
 ): AccessRequest {
-  const path = wanted.key === "" ? wanted.bucket : `${wanted.bucket}/${wanted.key}`;
+  const path = wanted.key === "" && wanted.reach === undefined ? wanted.bucket : `${wanted.bucket}/${wanted.key}`;
   return {
     action,
     resource: `arn:aws:s3:::${path}`,
     principalNames: namesOf(by.principal),
     values: by.values,
+    reach: wanted.reach,
   };
 }
 

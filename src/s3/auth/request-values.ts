@@ -3,6 +3,7 @@
  * policy asks for them. Keys: docs/s3.md §4.15.
  */
 
+import type { RequestHeaders } from "../../object/context/user-rights.ts";
 import type { HttpRequest } from "../../http/server.ts";
 import type { ConditionValues } from "../../iam/policy/policy-text.ts";
 import type { Principal } from "../../iam/principal.ts";
@@ -10,9 +11,9 @@ import { decodeTags, tagsOfHeader } from "../wire/header-text.ts";
 import type { Identity } from "./authenticate.ts";
 
 export interface RequestFacts {
-  readonly request: HttpRequest;
+  readonly request: Pick<HttpRequest, "headers" | "remoteAddress" | "isTls">;
   readonly query: ReadonlyMap<string, string>;
-  readonly identity: Identity;
+  readonly identity: Pick<Identity, "principal" | "authType" | "signatureVersion" | "signedAtMs">;
   readonly region: string;
   readonly nowMs: () => number;
   /** Returns a header's value. Presigned URLs can have it in the query. */
@@ -20,6 +21,7 @@ export interface RequestFacts {
 }
 
 type Values = readonly string[] | undefined;
+const PAYLOAD_HASH = "x-amz-content-sha256";
 const DAY_MS = 86_400_000;
 const EXISTING_TAG = "s3:existingobjecttag/";
 const REQUEST_TAG = "s3:requestobjecttag/";
@@ -36,6 +38,8 @@ export class RequestValues implements ConditionValues {
   private lock: ReadonlyMap<string, string> | null = null;
   /** The version in question, if the query does not name it. */
   private versionId: string | undefined = undefined;
+  /** The headers of an equal request, which replace those of the real one. */
+  private headers: RequestHeaders | null = null;
 
   constructor(private readonly facts: RequestFacts) {}
 
@@ -46,7 +50,7 @@ export class RequestValues implements ConditionValues {
     return values;
   }
 
-  /** Returns values for the same request and this version, for example that of a copy's source. */
+  /** Returns values for the same request and this version, for example that of a copy's source. "" names none. */
   withVersion(versionId: string): RequestValues {
     const values = this.again(this.facts);
     values.versionId = versionId;
@@ -56,6 +60,20 @@ export class RequestValues implements ConditionValues {
   /** Returns values for the same request as if it listed this prefix. */
   withPrefix(prefix: string): RequestValues {
     return this.again({ ...this.facts, query: new Map([["prefix", prefix]]) });
+  }
+
+  /**
+   * Returns values for another request of the same client, which has these headers and no query. What a client adds to
+   * a request on many objects has no effect on each of them, so it must not satisfy a condition either.
+   */
+  withHeaders(headers: RequestHeaders): RequestValues {
+    const parameter = (name: string): string | undefined =>
+      name === PAYLOAD_HASH ? this.facts.parameter(name) : headers[name];
+
+    const values = new RequestValues({ ...this.facts, query: new Map(), parameter });
+    values.headers = headers;
+    values.copySource = headers["x-amz-copy-source"];
+    return values;
   }
 
   /** Returns values for the same request, whose caller's groups or claims may have changed. */
@@ -70,6 +88,7 @@ export class RequestValues implements ConditionValues {
     values.copySource = this.copySource;
     values.lock = this.lock;
     values.versionId = this.versionId;
+    values.headers = this.headers;
     return values;
   }
 
@@ -147,14 +166,14 @@ export class RequestValues implements ConditionValues {
   }
 
   private ofS3(name: string): Values {
-    const { request, query, identity, region, nowMs, parameter } = this.facts;
+    const { query, identity, region, nowMs, parameter } = this.facts;
     switch (name) {
       case "prefix":
       case "delimiter":
       case "max-keys":
         return one(query.get(name));
       case "versionid":
-        return one(this.versionId ?? query.get("versionId"));
+        return one((this.versionId ?? query.get("versionId"))?.toLowerCase() || undefined);
       case "signatureversion":
         return one(identity.signatureVersion === "" ? undefined : identity.signatureVersion);
       case "signatureage":
@@ -166,21 +185,28 @@ export class RequestValues implements ConditionValues {
         return keys.length === 0 ? undefined : keys;
       }
       case "object-lock-mode":
-      case "object-lock-retain-until-date":
       case "object-lock-legal-hold":
+        return one(this.lockValue(`x-amz-${name}`)?.toUpperCase()); // as it is stored
+      case "object-lock-retain-until-date":
         return one(this.lockValue(`x-amz-${name}`));
       case "object-lock-remaining-retention-days":
         return daysUntil(this.lockValue("x-amz-object-lock-retain-until-date"), nowMs());
       case "locationconstraint":
         return one(region === "" ? undefined : region); // buckets are made in no other
       case "if-match":
+        return one(this.header(name));
       case "if-none-match":
-        return one(request.headers.get(name));
+        // With an ETag that no object has, the header would pass a write-once policy and still let the write replace.
+        return this.header(name) === "*" ? ["*"] : undefined;
       case "x-amz-copy-source":
         return one(this.copySource);
       default:
         return name.startsWith("x-amz-") ? one(parameter(name)) : undefined;
     }
+  }
+
+  private header(name: string): string | undefined {
+    return this.headers === null ? this.facts.request.headers.get(name) : this.headers[name];
   }
 
   private lockValue(header: string): string | undefined {

@@ -3,6 +3,7 @@
  * are stored but cannot be changed. Source: docs/s3.md §1.2 to §1.4, §4.10, §4.12.
  */
 
+import { denied } from "../auth/access.ts";
 import { parseVersioning } from "../../bucket/versioning.ts";
 import {
   bucketDocument,
@@ -23,7 +24,7 @@ import { getTagging, putTagging } from "../../object/tagging.ts";
 import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
 import { checkTags, encodeTags, isoDate, versionIdFrom } from "../call/headers.ts";
 import { readDocument, readXmlRequest, xmlOf } from "../call/request-body.ts";
-import { demandTagging, visibleBuckets } from "../rights/authorize.ts";
+import { demandTagging, onObject, visibleBuckets } from "../rights/authorize.ts";
 import { ownerNode } from "../rights/owners.ts";
 import { S3_ERRORS, type S3Code } from "../wire/errors.ts";
 import { decodeTags } from "../wire/header-text.ts";
@@ -169,7 +170,13 @@ async function empty(call: Call): Promise<void> {
       "MethodNotAllowed",
       "A bucket with object lock or replication is not deleted with its contents.",
     );
-  await deletePrefix(call.objects, { bucket: call.bucket, key: "", by: call, demand: () => Promise.resolve() });
+
+  // `s3:*` includes the action, so it must not get its holder past a Deny that protects the objects.
+  const demand = async (key: string, versionId: string): Promise<void> => {
+    const deletion = { ...onObject("s3:DeleteObject", call.bucket, key, versionId), headers: {} };
+    if ((await call.access.verdict(deletion)) === "deny") throw denied();
+  };
+  await deletePrefix(call.objects, { bucket: call.bucket, key: "", by: call, demand });
 }
 
 export async function getBucketLocation(call: Call): Promise<Reply> {

@@ -12,7 +12,7 @@ import { listObjects } from "../../object/list-objects.ts";
 import { denied } from "../auth/access.ts";
 import { type Call, pausesOf } from "../call/call.ts";
 import { readDocument } from "../call/request-body.ts";
-import { onObject } from "../rights/authorize.ts";
+import { mayList, onObject } from "../rights/authorize.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { ZipWriter } from "../wire/zip-writer.ts";
 
@@ -84,11 +84,12 @@ class Archive implements Disposable {
   }
 
   async addFolder(prefix: string): Promise<void> {
-    const { access, objects, bucket, signal, permit } = this.call;
-    await this.pause();
-    await permit?.renew();
-    if (!(await access.may({ anyOf: ["s3:ListBucket"], bucket, key: "", prefix }))) return this.deny(prefix);
+    const { objects, bucket, signal, permit } = this.call;
     for (let after = ""; !this.isFull; ) {
+      await this.pause();
+      await permit?.renew();
+      if (!(await mayList(this.call, prefix))) return this.deny(prefix);
+
       const page = await listObjects(objects, { bucket, prefix, delimiter: "", after, maxKeys: PAGE_KEYS, signal });
       for (const { key } of page.objects) await this.addObject(key);
       if (!page.isTruncated) return;
@@ -98,7 +99,7 @@ class Archive implements Disposable {
 
   /** Leaves out an object that is denied, gone or locked by a customer key. Any other error aborts the response. */
   async addObject(key: string): Promise<void> {
-    const { access, objects, bucket, signal, permit } = this.call;
+    const { objects, bucket, signal, permit } = this.call;
     await this.pause();
     if (this.isFull) return;
     if (this.zip.heldBytes >= this.reservedBytes && !this.reserve()) {
@@ -107,10 +108,13 @@ class Archive implements Disposable {
       return;
     }
     await permit?.renew(); // a download can outlast the key that began it
-    if (!(await access.may(onObject("s3:GetObject", bucket, key)))) return this.deny(key);
-    await using opened = await openObject(objects, { bucket, key, conditions: {} }).catch((error: unknown) => {
+    if (!(await this.call.access.may({ ...onObject("s3:GetObject", bucket, key), headers: {} }))) return this.deny(key);
+
+    await using opened = await openObject(objects, { bucket, key, conditions: {} }).catch(async (error: unknown) => {
       if (!(error instanceof ObjectError)) throw error;
-      this.note(key, error.message);
+      // As in a GET, only a caller who may list learns that a key does not exist.
+      if (error.code === "NoSuchKey" && !(await mayList(this.call, key))) this.deny(key);
+      else this.note(key, error.message);
       return null;
     });
     if (opened === null) return;

@@ -13,7 +13,7 @@ import type { Encryption, ObjectBody } from "../../object/context/types.ts";
 import { putObject as put } from "../../object/put-object.ts";
 import { type Call, pausesOf, type Reply, reply } from "../call/call.ts";
 import { encryptionFrom } from "../call/encryption-headers.ts";
-import { memberMetadata, quoted, refuseUnsupported, storageClassFrom, withoutLeadingSlashes } from "../call/headers.ts";
+import { conditionsFrom, memberMetadata, quoted, refuseUnsupported, storageClassFrom, withoutLeadingSlashes } from "../call/headers.ts";
 import { requestBody } from "../call/request-body.ts";
 import { onObject } from "../rights/authorize.ts";
 import { type TarMember, TarReader } from "../wire/tar.ts";
@@ -88,7 +88,7 @@ async function extractAll(call: Call, archive: TarReader, options: Options): Pro
 async function store(call: Call, member: TarMember, options: Options): Promise<void> {
   const key = keyOf(member, options.prefix);
   checkKey(key);
-  const by = await call.callerFor(() => call.access.demand(onObject("s3:PutObject", call.bucket, key)));
+  const by = await call.callerFor(() => call.access.demand(onObject("s3:PutObject", call.bucket, key, "")));
   const fields = new Map(
     [...member.records]
       .filter(([name]) => name.startsWith(METADATA_RECORD))
@@ -99,7 +99,7 @@ async function store(call: Call, member: TarMember, options: Options): Promise<v
     key,
     by,
     body: bodyOf(member),
-    conditions: {},
+    conditions: conditionsFrom(call), // policies see them for each member
     metadata: memberMetadata(fields),
     tagging: "",
     storageClass: options.storageClass,

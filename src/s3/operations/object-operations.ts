@@ -492,7 +492,7 @@ async function authorizedDeletion(call: Call, entry: DeleteEntry): Promise<Delet
   };
   const key = call.keyOf(entry.key);
   checkKey(key);
-  const by = await call.callerFor(() => demandDeletion(call, key, versionId));
+  const by = await call.callerFor(() => demandDeletion(call, key, versionId, entry.etag));
   const version = versionId === undefined ? {} : { versionId };
   return { bucket: call.bucket, key, by, conditions, bypassGovernance: isBypassRequested(call), ...version };
 }

@@ -126,8 +126,9 @@ async function isMissing(wanted: Wanted, call: Call): Promise<boolean> {
   return wanted.bucket === call.bucket && wanted.key === call.key && !(await call.access.exists(wanted));
 }
 
-async function mayList(call: Call): Promise<boolean> {
-  return await call.access.may({ anyOf: ["s3:ListBucket"], bucket: call.bucket, key: "", prefix: call.key });
+/** Whether the caller may list the keys that begin with `prefix`, by default the request's key. */
+export async function mayList(call: Call, prefix = call.key): Promise<boolean> {
+  return await call.access.may({ anyOf: ["s3:ListBucket"], bucket: call.bucket, key: "", prefix });
 }
 
 /**
@@ -142,13 +143,20 @@ export function onObject(action: string, bucket: string, key: string, versionId?
 
 /** Returns the permission to bypass governance retention if the request asks for that. */
 export function onBypass(call: Call, key: string): Wanted[] {
-  return isBypassRequested(call) ? [onObject("s3:BypassGovernanceRetention", call.bucket, key)] : [];
+  if (!isBypassRequested(call)) return [];
+  return [onObject("s3:BypassGovernanceRetention", call.bucket, key, call.query.get("versionId"))];
 }
 
-/** Throws unless the caller may delete this key, as one of several in a request. */
-export async function demandDeletion(call: Call, key: string, versionId: string | undefined): Promise<void> {
+/** Throws unless the caller may delete this key, as one of several in a request. `etag` is the deletion's condition. */
+export async function demandDeletion(
+  call: Call,
+  key: string,
+  versionId: string | undefined,
+  etag?: string,
+): Promise<void> {
+  const headers = { "if-match": etag };
   for (const wanted of [onObject("s3:DeleteObject", call.bucket, key, versionId), ...onBypass(call, key)])
-    await call.access.demand(wanted);
+    await call.access.demand({ ...wanted, versionId, headers });
 }
 
 /** Authorizes PutObjectTagging after the body is read, because policies can have conditions on its tags. */

@@ -83,7 +83,7 @@ function onKey(call: Call, operation: Operation, key: string): Wanted[] {
   const wanted = [onObject(operation.action, call.bucket, key, call.query.get("versionId"))];
   if (operation.hasSource) {
     const source = copySourceOf(call);
-    wanted.push(onObject("s3:GetObject", source.bucket, source.key, source.versionId));
+    wanted.push(onObject("s3:GetObject", source.bucket, source.key, source.versionId ?? ""));
   }
   if (operation.makesVersion) wanted.push(...onHeaders(call));
   return wanted;

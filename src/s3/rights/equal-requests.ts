@@ -1,0 +1,56 @@
+/** Gives the paths outside of the S3 API the verdicts of `Access` on their equal requests (ADR 0131). */
+import type { Principal, RequestOrigin } from "../../iam/principal.ts";
+import type { EqualRequest, UserRights } from "../../object/context/user-rights.ts";
+import { Access, type Wanted } from "../auth/access.ts";
+import type { AccessFacts } from "../auth/access-facts.ts";
+import type { AuthOptions } from "../auth/authenticate.ts";
+import { RequestValues } from "../auth/request-values.ts";
+import { onObject } from "./authorize.ts";
+
+/** Stands for the id of every version. Conditions on the id do not see it. */
+const ANY_ID = "*";
+
+/** Returns the rights of the caller for whom `access` decides. Query and headers of its request do not count. */
+export function rightsOf(access: Access): UserRights {
+  return {
+    mayEverything: access.mayEverything,
+    verdictOn(request) {
+      const { bucket, object } = request;
+      const version = object?.kind === "version" ? object.version : null;
+      return access.decide(wantedBy(request), typeof bucket === "string" ? null : bucket, version);
+    },
+  };
+}
+
+/** Returns the rights that a principal would have in a signed request from `origin`, sent now. */
+export function rightsFrom(
+  facts: AccessFacts,
+  { region, nowMs }: Pick<AuthOptions, "region" | "nowMs">,
+  principal: Principal,
+  origin: RequestOrigin,
+): UserRights {
+  const headers = new Map(origin.userAgent === "" ? [] : [["user-agent", origin.userAgent]]);
+  const values = new RequestValues({
+    request: { remoteAddress: origin.address, isTls: origin.isTls, headers },
+    query: new Map(),
+    identity: { principal, authType: "REST-HEADER", signatureVersion: "AWS4-HMAC-SHA256", signedAtMs: nowMs() },
+    region,
+    nowMs,
+    parameter: () => undefined,
+  });
+  return rightsOf(new Access(facts, principal, values));
+}
+
+function wantedBy({ action, orElse, bucket, object, prefix, headers = {} }: EqualRequest): Wanted {
+  const name = typeof bucket === "string" ? bucket : bucket.name;
+  const versionId = object?.kind === "version" ? object.version.versionId : object && ANY_ID;
+  const wanted = onObject(action, name, object?.key ?? "", versionId);
+
+  return {
+    ...wanted,
+    anyOf: orElse === undefined ? wanted.anyOf : [...wanted.anyOf, orElse],
+    reach: object?.kind === "version" ? undefined : object?.kind,
+    prefix,
+    headers,
+  };
+}
