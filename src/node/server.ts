@@ -59,7 +59,7 @@ async function objectContext(
   options: ServerOptions,
   store: OpenedStore,
   kms: Kms | null,
-  { rng, log, work, ...runtime }: Runtime & { readonly work: TurnWatch },
+  { rng, log, work, ...runtime }: Runtime & { readonly work: TurnWatch; readonly audit: ObjectContext["audit"] },
 ): Promise<ObjectContext> {
   const clock = namedWaits(withSharedTurns(runtime.clock), work);
   const { codec, native, resources } = store;
@@ -82,6 +82,7 @@ async function objectContext(
     tiers: NO_TIERS,
     hooks: new CommitHooks(),
     spans: runtime.spans,
+    audit: runtime.audit,
     quotas: new QuotaLedger(),
     defaultChecksum: options.defaultChecksum ? "CRC64NVME" : null,
     transforms: newTransforms(deps, options, [resources.readBlocks], budget.transforms),
@@ -103,7 +104,7 @@ function instrument(given: Runtime) {
   const observers = new Observers(given.clock);
   const log = observers.logTo(given.log);
   const turns = new LongTurns(given.clock, log, threadCpuMs);
-  return { observers, turns, runtime: { ...given, log, work: turns.watch, spans: observers } };
+  return { observers, turns, runtime: { ...given, log, work: turns.watch, spans: observers, audit: observers } };
 }
 
 /** Opens what depends only on the settings, so that they are checked before a drive is touched. */

@@ -34,7 +34,10 @@ export async function openSource(ctx: ObjectContext, source: CopySource): Promis
     const opened = await openObject(ctx, { ...source, conditions: {} });
     const { info } = opened;
     const failed = evaluateReadConditions(source.conditions, { etag: info.etag, modTimeMs: modTimeMs(info) });
-    if (failed === null) return opened;
+    if (failed === null) {
+      source.onOpened?.(info);
+      return opened;
+    }
     await opened[Symbol.asyncDispose]();
     throw preconditionFailed(`x-amz-copy-source-${failed}`);
   } catch (error) {

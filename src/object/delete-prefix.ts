@@ -3,6 +3,7 @@
  * page by page; if it fails, the pages before are deleted. Callers must refuse it for buckets with object lock. Source:
  * docs/s3.md §4.7, §4.11.
  */
+import { auditObject } from "./context/audit.ts";
 import { mapLimit } from "../core/map-limit.ts";
 import { Pace } from "../core/pace.ts";
 import type { ListedKey } from "../erasure/store.ts";
@@ -76,6 +77,10 @@ async function removeAll(ctx: ObjectContext, request: DeletePrefixRequest, keys:
       conditions: {},
       bypassGovernance: false,
     }));
-    for (const outcome of (await deleteVersions(ctx, all)).values()) if (outcome instanceof Error) throw outcome;
+    const outcomes = await deleteVersions(ctx, all);
+
+    for (const [deletion, outcome] of outcomes)
+      if (!(outcome instanceof Error)) auditObject(ctx, by, "DeleteObject", deletion);
+    for (const outcome of outcomes.values()) if (outcome instanceof Error) throw outcome;
   });
 }

@@ -162,8 +162,8 @@ class S3Surface implements Surface {
     }
     this.handled = call;
     const reply = await operation.run(call);
+    served.objects = call.namedObjects;
     if (reply === null) return 200; // the handler has sent the response
-    served.objects = reply.objects;
     if (call.earlyResponse?.stop() === true) await call.earlyResponse.finish(String(reply.body));
     else await response.send(reply.status, reply.headers.concat(commonHeaders), reply.body);
     return reply.status;
@@ -171,6 +171,7 @@ class S3Surface implements Surface {
 
   async refusal(cause: unknown): Promise<Refusal> {
     const { options, served, operation, handled, place } = this;
+    served.objects = handled?.namedObjects;
     const early = handled?.earlyResponse?.stop() === true ? handled.earlyResponse : null;
     const error = handled === null || operation === null ? cause : await errorSeenBy(handled, operation, cause);
     if (handled === null) countRejection(options, error);

@@ -3,6 +3,7 @@
  * arrives. Memory does not depend on the object's size. Throws ObjectError or SelectError.
  */
 
+import type { VersionInfo } from "../object/context/types.ts";
 import type { Cancellation } from "../core/cancellation.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { Packing } from "../object/archive/unpack-stream.ts";
@@ -41,6 +42,8 @@ export interface SelectProgress {
 }
 
 export interface SelectReceiver {
+  /** Called before the object's content is read. */
+  opened?(info: VersionInfo): void;
   /** Takes a block of the output. */
   records(text: string): Promise<void>;
   /** Called after each piece of the input. */
@@ -61,6 +64,7 @@ export async function selectObject(
     customerKey: request.customerKey,
     conditions: {},
   });
+  receiver.opened?.(object.info);
   const opened = pressureAware(object, ctx.transforms, signal);
   const yieldNow = async (): Promise<void> => {
     await ctx.clock.yieldNow();

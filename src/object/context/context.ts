@@ -2,6 +2,7 @@
  * ObjectContext has what all operations of the object layer need. The server has one, built in node/server.ts.
  */
 
+import type { ObjectAudit } from "../../observe/targets/audit-entry.ts";
 import type { Bucket, Buckets, SettingsTarget } from "../../bucket/catalog.ts";
 import type { Codec } from "../../codec/native.ts";
 import type { Locks } from "../../core/locks.ts";
@@ -42,6 +43,8 @@ export interface ObjectContext {
   readonly confirm?: SettingsTarget["confirm"];
   /** Receives traces of this work. Default: none are made. */
   readonly spans?: SpanSink | undefined;
+  /** Default: no entries are made. */
+  readonly audit?: ObjectAudit | undefined;
 }
 
 /** Returns a bucket as the target of a change that is made for the request of this context. */

@@ -144,13 +144,15 @@ export interface Caller {
   readonly source?: RequestSource | undefined;
 }
 
-/** What events report about a request. */
+/** What events and the audit log report about a request or a batch job. */
 export interface RequestSource {
-  /** The name of the S3 operation. */
+  /** The name of the S3 operation, or `batch:` and the type of the job. */
   readonly operation: string;
   readonly id: string;
   readonly address: string;
   readonly userAgent: string;
+  /** The user who owns the caller's service account or session. Otherwise "". */
+  readonly parentUser: string;
 }
 
 /** The server or program that sends a replicated write. */
@@ -263,6 +265,8 @@ export interface CopySource {
   readonly conditions: Conditions;
   /** The client's key for a source with SSE-C. */
   readonly customerKey?: Uint8Array | undefined;
+  /** Called before the source's content is read. */
+  readonly onOpened?: (info: VersionInfo) => void;
 }
 export interface CopyObjectRequest extends ObjectTarget, LongWrite {
   readonly source: CopySource;

@@ -4,7 +4,7 @@ import type { Clock } from "../../sys/clock.ts";
 import type { Log, LogFields } from "../log.ts";
 import type { ObserverFacts } from "../observer-families.ts";
 import type { FinishedRequest, RequestObserver } from "../served-request.ts";
-import { auditOfExpiry, auditOfRequest } from "../targets/audit-entry.ts";
+import { auditOfExpiry, auditOfObject, auditOfRequest, type ObjectAccess, type ObjectAudit } from "../targets/audit-entry.ts";
 import type { LogTargets } from "../targets/log-targets.ts";
 import { type Feed, Feeds } from "./feed.ts";
 import { type LogEntry, logRecordOf, type NodeIdentity, ServerLog } from "./server-log.ts";
@@ -20,7 +20,7 @@ import {
 
 const REQUEST_TYPES = TRACE_TYPES.s3 | TRACE_TYPES.internal;
 
-export class Observers implements RequestObserver, SpanSink, NodeIdentity {
+export class Observers implements RequestObserver, ObjectAudit, SpanSink, NodeIdentity {
   node = "";
   deploymentId = "";
   readonly feeds: Feeds;
@@ -75,8 +75,14 @@ export class Observers implements RequestObserver, SpanSink, NodeIdentity {
     if (this.targets?.wants.logger === true) this.targets.offer("logger", logRecordOf(entry, this));
   }
 
-  private get isAudited(): boolean {
+  // ---- ObjectAudit
+
+  get isAudited(): boolean {
     return this.targets?.wants.audit === true;
+  }
+
+  accessed(access: ObjectAccess): void {
+    this.targets?.offer("audit", auditOfObject(access, this, this.clock.nowMs()));
   }
 
   // ---- RequestObserver

@@ -52,6 +52,42 @@ export function auditOfRequest(finished: FinishedRequest, { node, deploymentId }
   };
 }
 
+/** One of the objects that a request or a batch job has read, written or removed. */
+export interface ObjectAccess {
+  readonly operation: "GetObject" | "PutObject" | "CopyObject" | "DeleteObject";
+  readonly bucket: string;
+  readonly key: string;
+  readonly versionId: string | null;
+  /** Null for anonymous callers. */
+  readonly accessKey: string | null;
+  /** The request or the job. */
+  readonly source: Readonly<Record<"operation" | "id" | "address" | "userAgent" | "parentUser", string>>;
+}
+
+export interface ObjectAudit {
+  readonly isAudited: boolean;
+  accessed(access: ObjectAccess): void;
+}
+
+/** The entry has no `requestID`: collectors drop repeated entries by it, and a request has many of these. */
+export function auditOfObject(access: ObjectAccess, identity: NodeIdentity, nowMs: number): object {
+  const { operation, bucket, key, versionId, accessKey, source } = access;
+  return {
+    version: "1",
+    deploymentid: identity.deploymentId,
+    time: new Date(nowMs).toISOString(),
+    event: operation,
+    trigger: source.operation,
+    api: { name: operation, bucket, object: key, rx: 0, tx: 0 },
+    remotehost: source.address,
+    userAgent: source.userAgent || undefined,
+    requestNode: identity.node,
+    accessKey: accessKey ?? undefined,
+    parentUser: source.parentUser || undefined,
+    tags: { partOf: source.id, versionId: versionId ?? undefined },
+  };
+}
+
 /** Returns the entry for a version that a lifecycle rule has expired. */
 export function auditOfExpiry({ name, object, details }: Span, identity: NodeIdentity, nowMs: number): object {
   return {

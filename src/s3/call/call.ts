@@ -25,6 +25,8 @@ export interface Call extends Caller {
   readonly identity: Identity;
   /** Set before the handler of a replicated write runs. */
   sender: Sender | undefined;
+  /** For the audit log: the keys in the request's body. Set before the first is changed, as the request may fail. */
+  namedObjects: NamedObjects | undefined;
   /** Decides what the caller may do. */
   readonly access: Access;
   /**
@@ -65,8 +67,6 @@ export interface Reply {
   readonly status: number;
   readonly headers: HeaderList;
   readonly body: string | Uint8Array;
-  /** For the audit log. */
-  readonly objects?: NamedObjects;
 }
 
 /** Headers by name. Those without a value are left out. */

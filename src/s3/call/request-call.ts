@@ -3,6 +3,7 @@
  * them.
  */
 
+import type { NamedObjects } from "../../observe/served-request.ts";
 import type { Bucket, Buckets } from "../../bucket/catalog.ts";
 import { Digest } from "../../codec/checksum.ts";
 import type { Codec } from "../../codec/native.ts";
@@ -66,6 +67,7 @@ export class RequestCall implements Call, PermitDeps {
   private knownAccess: Access | null = null;
   permit: RequestPermit | undefined = undefined;
   sender: Sender | undefined = undefined;
+  namedObjects: NamedObjects | undefined = undefined;
   /** The name of the operation. */
   operation = "";
 
@@ -98,7 +100,8 @@ export class RequestCall implements Call, PermitDeps {
   get source(): RequestSource {
     const { remoteAddress: address, headers } = this.request;
     const userAgent = headers.get("user-agent")?.slice(0, USER_AGENT_MAX) ?? "";
-    return { operation: this.operation, id: this.requestId, address, userAgent };
+    const { parentUser } = this.identity.principal;
+    return { operation: this.operation, id: this.requestId, address, userAgent, parentUser };
   }
 
   get accessKey(): string | null {

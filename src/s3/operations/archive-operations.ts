@@ -1,6 +1,7 @@
 /**
  * GetObject, HeadObject and ListObjectsV2 for members of a zip archive. Source: docs/s3.md §4.21.
  */
+import { publishAccess, recordRead } from "./event-operations.ts";
 import { escapeXml } from "../../core/formats/xml.ts";
 import type { Header } from "../../http/response.ts";
 import { findMember, type ListedMember, listMembers, openMember } from "../../object/archive/zip-archive.ts";
@@ -40,6 +41,8 @@ export async function serveMember(
   const stored = pressureAware(opened, call.objects.transforms, call.signal);
   const member = await findMember(stored, inner, pausesOf(call), call.objects.transforms.members);
   if (member === null) throw new ObjectError("NoSuchKey", "The specified key does not exist.");
+  publishAccess(call, deps.withBody ? "Get" : "Head", opened.info);
+
   const headers: Header[] = [
     ["Last-Modified", httpDate(opened.info.modTimeNs)],
     ["Content-Type", contentTypeOf(inner)],
@@ -81,6 +84,8 @@ export async function memberPage(
   await bucketOf(call.objects, call.bucket);
   await using opened = await openForListing(call, archive);
   if (opened === null) return { xml: "", count: 0, isTruncated: false, nextAfter: "" };
+  recordRead(call, opened.info);
+
   const below = `${archive}/`;
   const request = {
     prefix: inner,

@@ -2,6 +2,7 @@
  * DownloadArchive, sherd's own operation: streams objects and folders as one zip archive. The request is a form, so
  * that a browser saves the response as it arrives. Each object needs its own permission. Source: docs/s3.md §4.25.
  */
+import { recordRead } from "./event-operations.ts";
 import { z } from "zod";
 import { pressureAware } from "../../object/coding/pressure-aware-content.ts";
 import { bucketOf } from "../../object/context/context.ts";
@@ -119,6 +120,8 @@ class Archive implements Disposable {
     });
     if (opened === null) return;
     const { inline, info } = opened;
+    recordRead(this.call, info);
+
     // Unpackers would take an object with such a key for a folder, and drop its content.
     const suffix = key.endsWith("/") && info.sizeBytes > 0 ? "_" : "";
     const content = pressureAware(opened, objects.transforms, signal);

@@ -1,4 +1,5 @@
 /** Operations on bucket notifications: the rules of a bucket, and listening (`mc watch`). Source: docs/s3.md §4.16. */
+import { auditObject } from "../../object/context/audit.ts";
 import { checkedFilter, storedNotification } from "../../bucket/notification.ts";
 import { setBucketDocument } from "../../object/buckets.ts";
 import type { VersionInfo } from "../../object/context/types.ts";
@@ -61,16 +62,25 @@ export async function listenForEvents(call: Call): Promise<null> {
 /** Publishes the event of a read. `kind` is the last part of its name, such as "Get". */
 export function publishAccess(call: Call, kind: string, info: VersionInfo): void {
   const { buckets, hooks } = call.objects;
-  const bucket = buckets.known(call.bucket);
+  const bucket = buckets.known(info.bucket);
   if (bucket !== null && !hooks.events.isWanted(bucket)) return;
   const { key, versionId, modTimeNs: sequencer } = info;
   const event = { name: `s3:ObjectAccessed:${kind}`, key, by: call, versionId, sequencer, content: info };
   if (bucket !== null) hooks.events.publishLater({ ...event, bucket });
   else
     buckets
-      .get(call.bucket)
+      .get(info.bucket)
       .then((read) => read !== null && hooks.events.publishLater({ ...event, bucket: read }))
       .catch(() => "the rules cannot be read, and a read must not fail for that");
+}
+
+/**
+ * Audits the read of an object that the request's path does not name, and publishes its event. Call it before the
+ * content is sent, or a client could avoid both by disconnecting before the last byte.
+ */
+export function recordRead(call: Call, info: VersionInfo): void {
+  auditObject(call.objects, call, "GetObject", info);
+  publishAccess(call, "Get", info);
 }
 
 /** Notifies listeners that the call has created or removed its bucket. */

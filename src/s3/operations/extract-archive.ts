@@ -2,6 +2,7 @@
  * PutObject of a tar archive that is extracted on arrival ("snowball"): each member becomes an object. If a member
  * fails, the request fails, but the objects before it remain. Source: docs/s3.md §4.22.
  */
+import { auditObject } from "../../object/context/audit.ts";
 import { NO_LOCK } from "../../bucket/object-lock.ts";
 import { DIGEST, Digest } from "../../codec/checksum.ts";
 import { OperatingError } from "../../core/errors.ts";
@@ -94,7 +95,7 @@ async function store(call: Call, member: TarMember, options: Options): Promise<v
       .filter(([name]) => name.startsWith(METADATA_RECORD))
       .map(([name, value]) => [name.slice(METADATA_RECORD.length).toLowerCase(), value] as const),
   );
-  await put(call.objects, {
+  const { versionId } = await put(call.objects, {
     bucket: call.bucket,
     key,
     by,
@@ -108,6 +109,7 @@ async function store(call: Call, member: TarMember, options: Options): Promise<v
     internal: await aclOfNewVersion(call),
     ...modTimeOf(member, call.objects),
   });
+  auditObject(call.objects, by, "PutObject", { bucket: call.bucket, key, versionId });
 }
 
 /**

@@ -65,7 +65,7 @@ import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { child, childrenOf, childText, type XmlNode, xmlDocument } from "../wire/xml.ts";
 import { aclOfNewVersion } from "./acl-operations.ts";
 import { serveMember } from "./archive-operations.ts";
-import { publishAccess } from "./event-operations.ts";
+import { publishAccess, recordRead } from "./event-operations.ts";
 import { expirationHeader } from "./lifecycle-operations.ts";
 import { readThrough } from "./read-through.ts";
 
@@ -303,6 +303,7 @@ export function sourceOf(call: Call): CopySource {
     ...copySourceOf(call),
     conditions: conditionsFrom(call, "x-amz-copy-source-"),
     customerKey: customerKeyFrom(call, "copy-source"),
+    onOpened: (info) => recordRead(call, info),
   };
 }
 
@@ -433,12 +434,13 @@ export async function deleteObjects(call: Call): Promise<Reply> {
   const quiet = childText(root, "Quiet") === "true";
   const pause = pausesOf(call);
   const entries = requested.map(deleteEntryOf);
+  call.namedObjects = entries;
   const outcomes = new Map<DeleteEntry, DeletionOutcome>();
   // Entries that name versions of one key share a commit.
   const groups = Map.groupBy(entries, (entry) => (entry.versionText === "" ? entry : entry.key)).values();
   await forEachLimit(groups, DELETES_AT_ONCE, (group) => deleteGroup(call, group, { outcomes, pause }));
   const results = entries.map((entry) => deleteResultXml(entry, outcomes.get(entry) as DeletionOutcome, quiet));
-  return { ...xmlReply(200, xmlDocument("DeleteResult", results)), objects: entries };
+  return xmlReply(200, xmlDocument("DeleteResult", results));
 }
 
 interface DeleteEntry {

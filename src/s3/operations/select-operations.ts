@@ -4,6 +4,8 @@
  * docs/s3.md §4.20.
  */
 
+import type { VersionInfo } from "../../object/context/types.ts";
+import { publishAccess } from "./event-operations.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import { HttpError } from "../../http/error.ts";
 import { type SelectProgress, selectObject } from "../../select/select-object.ts";
@@ -64,6 +66,10 @@ class SelectStream {
     private readonly withProgress: boolean,
   ) {
     this.lastFrameMs = this.lastProgressMs = call.objects.clock.elapsedMs();
+  }
+
+  opened(info: VersionInfo): void {
+    publishAccess(this.call, "Get", info);
   }
 
   async records(text: string): Promise<void> {
