@@ -4,7 +4,7 @@ import type { JobRecord } from "../batch/job-store.ts";
 import { summaryOf } from "../batch/running-job.ts";
 import { TEMPLATES } from "../batch/templates.ts";
 import { RemoteError } from "../remote/errors.ts";
-import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
+import { type AdminCall, type AdminReply, emptyReply, HIDDEN_KEY, jsonReply } from "./call.ts";
 import { type AdminCode, AdminError } from "./errors.ts";
 
 /** The bit of `types` by which `mc batch status` asks for metrics. */
@@ -37,7 +37,8 @@ export function listJobTypes(): Promise<AdminReply> {
 export async function startJob(call: AdminCall): Promise<AdminReply> {
   const yaml = Buffer.from(await call.body(DEFINITION_BYTES_MAX)).toString("utf8");
   const { kind, accessKey } = call.principal;
-  const owner = { user: call.ownUser, accessKey: kind === "root" ? null : accessKey };
+  const { origin, signer } = call.request;
+  const owner = { user: call.ownUser, accessKey: kind === "root" ? null : accessKey, secretKey: signer.secretKey, origin };
   try {
     return jsonReply(resultOf(await call.context.batch.start({ yaml, ...owner, confirm: () => call.confirm() })));
   } catch (error) {
@@ -60,12 +61,12 @@ export async function listJobs(call: AdminCall): Promise<AdminReply> {
 }
 
 export async function jobStatus(call: AdminCall): Promise<AdminReply> {
-  return jsonReply({ LastMetric: metricOf(await jobOf(call, "jobId")) }, TEXT);
+  return jsonReply({ LastMetric: metricOf(await shownTo(call, await jobOf(call, "jobId"))) }, TEXT);
 }
 
 /** Returns the definition without its secrets. The last failure is a comment, because `mc` shows it nowhere else. */
 export async function describeJob(call: AdminCall): Promise<AdminReply> {
-  const { document, failure } = await jobOf(call, "jobId");
+  const { document, failure } = await shownTo(call, await jobOf(call, "jobId"));
   const comment = failure === "" ? "" : `# last failure: ${JSON.stringify(failure)}\n`;
   return { status: 200, headers: [["Content-Type", TEXT]], body: describe(document) + comment };
 }
@@ -84,7 +85,8 @@ export async function batchMetrics(call: AdminCall): Promise<AdminReply> {
   async function* lines(): AsyncGenerator<string> {
     for (let count = 1; ; count++) {
       const final = count >= limit || batch.isStopped || (id !== "" && records[0]?.state !== "running");
-      const Jobs = Object.fromEntries(records.map((record) => [record.id, metricOf(record)]));
+      const shown = await Promise.all(records.map((record) => shownTo(call, record)));
+      const Jobs = Object.fromEntries(shown.map((record) => [record.id, metricOf(record)]));
       const batchJobs = { collected: new Date(clock.nowMs()).toISOString(), Jobs };
       yield `${JSON.stringify({ hosts: [server.endpoint], aggregated: { batchJobs }, final })}\n`;
       if (final) return;
@@ -103,6 +105,12 @@ async function jobOf(call: AdminCall, parameter: string): Promise<JobRecord> {
   const record = await call.context.batch.store.read(call.parameter(parameter));
   if (record === null) throw new AdminError("XMinioAdminNoSuchJob", "The specified job does not exist.");
   return record;
+}
+
+/** The progress and the last failure name keys. Besides the job's own key, only who may list the bucket sees them. */
+async function shownTo(call: AdminCall, record: JobRecord): Promise<JobRecord> {
+  if (record.accessKey === call.principal.accessKey || (await call.mayList(record.bucket, ""))) return record;
+  return { ...record, lastKey: record.lastKey && HIDDEN_KEY, failure: record.failure && HIDDEN_KEY };
 }
 
 function resultOf({ id, type, user, startedMs }: JobRecord) {

@@ -4,6 +4,10 @@
  * client can delay its body and a change can wait for other changes. Source: docs/admin.md §1, §2.
  */
 
+import type { Bucket } from "../bucket/catalog.ts";
+import { OperatingError } from "../core/errors.ts";
+import { isBucketName } from "../object/context/names.ts";
+import { mayListVersions, type UserRights } from "../object/context/user-rights.ts";
 import type { Cancellation } from "../core/cancellation.ts";
 import type { HeaderList } from "../http/response.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
@@ -11,7 +15,7 @@ import type { IamChange, IamWriter } from "../iam/iam-change.ts";
 import { SealError } from "../iam/password-envelope.ts";
 import { evaluate } from "../iam/policy/policy.ts";
 import type { ConditionValues } from "../iam/policy/policy-text.ts";
-import { type FoundIdentity, findAgain, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../iam/principal.ts";
+import { type FoundIdentity, findAgain, isUnrestricted, type Principal, type RequestOrigin, ROOT_ACCOUNT_ID } from "../iam/principal.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { AdminContext } from "./context.ts";
 import { AdminError } from "./errors.ts";
@@ -20,11 +24,18 @@ import { AdminError } from "./errors.ts";
 const SEALED_BYTES_MAX = 262_272;
 export const PLAIN_BYTES_MAX = 1024 * 1024;
 
+/** Actions on buckets and objects are not among them: `AdminCall.rights` decides those, with the bucket's policy. */
+export type AdminAction = `admin:${string}` | `kms:${string}`;
+
+/** Is shown in place of a key that the caller may not list. */
+export const HIDDEN_KEY = "(hidden)";
+
 export interface AdminRequest {
   /** The key that signed the request, as of the time the headers arrived. */
   readonly signer: FoundIdentity;
   /** Address of the client. */
   readonly address: string;
+  readonly origin: RequestOrigin;
   /** Whether the client asks for responses that are encrypted with PBKDF2, since browsers have no Argon2. */
   readonly wantsPbkdf2?: boolean;
   readonly query: readonly (readonly [string, string])[];
@@ -108,7 +119,7 @@ export class AdminCall {
   }
 
   mayDo(
-    what: { readonly action: string; readonly resource: string },
+    what: { readonly action: AdminAction; readonly resource: string },
     unlessDenied = false,
     values: ConditionValues = this.values,
   ): boolean {
@@ -139,6 +150,36 @@ export class AdminCall {
     for (const action of this.required) this.demand(action);
   }
 
+  // ---- permission on buckets and objects
+
+  /** What the caller may do through S3, as of now. */
+  get rights(): UserRights {
+    return this.context.rightsOf(this.principal, this.request.origin);
+  }
+
+  /** Throws unless the caller may list the keys with this prefix. For operations that name them. */
+  demandListing(bucket: Bucket, prefix: string): void {
+    if (!mayListVersions(this.rights, bucket, prefix))
+      throw new AdminError("AccessDenied", `Access Denied: this needs s3:ListBucket on ${bucket.name}.`);
+  }
+
+  /** False also if the bucket's settings cannot be read, because its policy may deny it. */
+  async mayList(name: string, prefix: string): Promise<boolean> {
+    if (this.rights.mayEverything) return true;
+    try {
+      const bucket = isBucketName(name) ? await this.context.buckets.get(name) : null;
+      return mayListVersions(this.rights, bucket ?? name, prefix);
+    } catch (error) {
+      if (error instanceof OperatingError) return false;
+      throw error;
+    }
+  }
+
+  /** Returns the key, or HIDDEN_KEY. For reports about the whole store, which an operator needs without the names. */
+  async shownKey(bucket: string, key: string): Promise<string> {
+    return key === "" || (await this.mayList(bucket, key)) ? key : HIDDEN_KEY;
+  }
+
   // ---- changes
 
   /** A writer for identity changes on the caller's behalf. Each change starts with `confirm`. */
@@ -154,10 +195,10 @@ export class AdminCall {
   }
 
   /** Returns a context in which changes of buckets begin with `confirm`, and with `demand` if it is given. */
-  objects(demand?: () => void): ObjectContext {
-    const confirm = (): void => {
+  objects(demand?: (current: Bucket) => void): ObjectContext {
+    const confirm = (current: Bucket): void => {
       this.confirm();
-      demand?.();
+      demand?.(current);
     };
     return { ...this.context.objects, confirm };
   }
@@ -203,7 +244,7 @@ export class AdminCall {
 /** Evaluates the policies of the caller and its session. Bucket policies do not apply to the admin API. */
 export function mayDo(
   principal: Principal,
-  what: { readonly action: string; readonly resource: string; readonly values: ConditionValues },
+  what: { readonly action: AdminAction; readonly resource: string; readonly values: ConditionValues },
   unlessDenied = false,
 ): boolean {
   if (isUnrestricted(principal)) return true;

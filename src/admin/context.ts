@@ -1,4 +1,6 @@
 /** AdminContext holds what the operations of the admin API work with. `node/server.ts` builds it once. */
+import type { Principal, RequestOrigin } from "../iam/principal.ts";
+import type { UserRights } from "../object/context/user-rights.ts";
 import type { HealReports } from "../background/heal/heal-report.ts";
 import type { HealSequences } from "../background/heal/heal-sequences.ts";
 import type { PoolMoves } from "../background/move/pool-moves.ts";
@@ -32,6 +34,7 @@ import type { SpeedTests } from "./speed/speed-tests.ts";
 
 export interface AdminContext {
   readonly iam: IamStore;
+  readonly rightsOf: (principal: Principal, origin: RequestOrigin) => UserRights;
   readonly envelope: PasswordEnvelope;
   readonly config: ConfigStore;
   readonly buckets: Buckets;

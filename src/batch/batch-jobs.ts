@@ -2,6 +2,7 @@
  * BatchJobs starts and cancels batch jobs, and runs them on the node that holds the lease of the first erasure set
  * (ADR 0107). Every node answers for a job from its document.
  */
+import { secretDigestOf } from "./owner.ts";
 import { mapLimit } from "../core/map-limit.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
@@ -42,7 +43,9 @@ export interface BatchDeps extends Omit<RunningJobDeps, "store"> {
   readonly jobs: { add(kind: JobKind, jobOf: (of: { readonly set: ErasureSet }) => Job): Runner };
 }
 
-export interface StartRequest extends Pick<JobRecord, "user" | "accessKey"> {
+export interface StartRequest extends Pick<JobRecord, "user" | "accessKey" | "origin"> {
+  /** The secret of `accessKey`. */
+  readonly secretKey: string;
   readonly yaml: string;
   /** Throws if the caller may no longer start jobs. */
   readonly confirm: () => void;
@@ -75,7 +78,7 @@ export class BatchJobs {
   }
 
   /** Checks a definition against the buckets and servers that it names, and stores the job. Throws BatchError. */
-  async start({ yaml, confirm, ...owner }: StartRequest): Promise<JobRecord> {
+  async start({ yaml, confirm, secretKey, ...owner }: StartRequest): Promise<JobRecord> {
     const { objects, register } = this.deps;
     const document = readYaml(yaml);
     const definition = definitionOf(document);
@@ -90,11 +93,21 @@ export class BatchJobs {
     }
     const letters = Array.from(objects.rng.fill(new Uint8Array(22)), (byte) => ID_LETTERS[byte % ID_LETTERS.length]);
     const startedMs = objects.clock.nowMs();
+    const id = `${type}-${letters.join("")}:0`;
     const record = newRecord({
-      ...{ id: `${type}-${letters.join("")}:0`, type, document, bucket: name, bucketCreated: `${bucket.createdNs}` },
-      ...{ ...owner, startedMs, updatedMs: startedMs, agesFromMs: objects.time.nowMs() },
+      ...owner,
+      id,
+      type,
+      document,
+      bucket: name,
+      bucketCreated: `${bucket.createdNs}`,
+      secretDigest: owner.accessKey === null ? null : secretDigestOf(id, secretKey),
+      startedMs,
+      updatedMs: startedMs,
+      agesFromMs: objects.time.nowMs(),
     });
-    await openTask(contextOf(this.deps, record, new AbortController().signal), definition, this.deps);
+
+    await openTask(await contextOf(this.deps, record, new AbortController().signal), definition, this.deps);
     if (definition.type === "keyrotate")
       await newObjectKey(objects.transforms, { bucket: name, key: "" }, encryptionOf(definition));
     if ((await this.list()).filter(({ state }) => state === "running").length >= UNFINISHED_MAX)

@@ -4,11 +4,10 @@
  */
 import { isProtected } from "../bucket/object-lock.ts";
 import type { StoredVersion } from "../erasure/store.ts";
-import { bucketOf } from "../object/context/context.ts";
-import { actualSize, modTimeMs, TAGGING_KEY } from "../object/context/version-info.ts";
-import { VersionWrite } from "../object/write-version.ts";
+import { actualSize, modTimeMs } from "../object/context/version-info.ts";
 import type { ExpireDefinition, ExpireRule } from "./definition.ts";
-import { hasLabels, isInTime, localKeys, type Outcome, type Task, type TaskContext } from "./task.ts";
+import { isInTime } from "./selection.ts";
+import type { Outcome, Task, TaskContext } from "./task.ts";
 
 /** Bounds the record in the commit log, which names the data directory of each version. */
 const VERSIONS_A_COMMIT_MAX = 1000;
@@ -21,8 +20,9 @@ interface Latest {
 
 /** Returns the task of an expire job. */
 export function expireTask(context: TaskContext, { prefix, rules }: ExpireDefinition): Task {
+  context.owner.demandListing(prefix);
   return async function* (cursor) {
-    for await (const { key, versions } of localKeys(context, prefix, cursor)) {
+    for await (const { key, versions } of context.owner.keys(prefix, cursor)) {
       const mayMatch = (rule: ExpireRule): boolean =>
         versions.length > rule.purge.retainVersions && matchesListed(context, rule, key, versions[0] as Latest);
       yield { key, visit: rules.some(mayMatch) ? (outcome) => expire(context, rules, key, outcome) : null };
@@ -44,8 +44,9 @@ function dueVersions(context: TaskContext, rules: readonly ExpireRule[], key: st
   const [latest] = versions;
   if (latest === undefined) return [];
   const listed = { isDeleteMarker: latest.isDeleteMarker, modTimeMs: modTimeMs(latest), sizeBytes: actualSize(latest) };
-  const labels = { tagging: latest.metaUsr.get(TAGGING_KEY) ?? "", metadata: latest.metaUsr };
-  const rule = rules.find((one) => matchesListed(context, one, key, listed) && hasLabels(one, "every", labels));
+  const rule = rules.find(
+    (one) => matchesListed(context, one, key, listed) && context.owner.hasLabels(one, "every", key, latest),
+  );
   return rule === undefined ? [] : versions.slice(rule.purge.retainVersions).reverse();
 }
 
@@ -56,26 +57,26 @@ async function expire(
   key: string,
   outcome: Outcome,
 ): Promise<void> {
-  const { objects, record } = context;
+  const isLocked = ({ metaUsr }: StoredVersion): boolean => isProtected(metaUsr, context.objects.time.nowMs(), false);
+
   for (;;) {
-    const target = { bucket: record.bucket, key, by: context.callerFor("s3:DeleteObjectVersion", key) };
-    const write = new VersionWrite(objects, await bucketOf(objects, record.bucket), target);
     let due: readonly StoredVersion[] = [];
-    const change = await write.commit("latest", (_, versionOf) => {
-      due = dueVersions(context, rules, key, versionOf.all());
-      const free = due.filter(({ metaUsr }) => !isProtected(metaUsr, objects.time.nowMs(), false));
-      const older = free.filter(({ isLatest }) => !isLatest).map(({ versionId }) => versionId);
-      if (older.length > 0) return { kind: "delete-versions", versionIds: older.slice(0, VERSIONS_A_COMMIT_MAX) };
-      return due.length === 1 && free[0] !== undefined
-        ? { kind: "delete-version", versionId: free[0].versionId }
-        : null;
+    const removedIds = await context.owner.remove(key, (all, mayDelete) => {
+      due = dueVersions(context, rules, key, all);
+      const candidates = due.length === 1 ? due : due.filter(({ isLatest }) => !isLatest);
+      const free = candidates.values().filter((version) => !isLocked(version) && mayDelete(version));
+      return free.take(VERSIONS_A_COMMIT_MAX).toArray();
     });
-    if (change === null) {
-      for (const { versionId, isDeleteMarker } of due)
-        outcome.failed(versionId, { isDeleteMarker }, "a version is under retention or legal hold");
+
+    if (removedIds.length === 0) {
+      const reason = due.some(isLocked)
+        ? "a version is under retention or legal hold"
+        : "the job's owner is not allowed to delete a version";
+      for (const { versionId, isDeleteMarker } of due) outcome.failed(versionId, { isDeleteMarker }, reason);
       return;
     }
-    const removed = new Set(change.after.removed ?? [change.after.versionId]);
+
+    const removed = new Set(removedIds);
     for (const { versionId, isDeleteMarker } of due)
       if (removed.has(versionId)) outcome.done(versionId, { isDeleteMarker });
     if (removed.size === due.length) return;

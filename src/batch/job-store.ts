@@ -28,6 +28,12 @@ const RECORD = z.object({
   user: z.string(),
   /** The key whose permissions the job has. Null stands for root, whose key may change. */
   accessKey: z.string().nullable(),
+  /** Of the key's secret, by `secretDigestOf`. Null for root. */
+  secretDigest: z.string().nullable().default(null),
+  /** Of the request that started the job. One of an earlier release has none, which satisfies no condition. */
+  origin: z
+    .object({ address: z.string(), isTls: z.boolean(), userAgent: z.string() })
+    .default({ address: "", isTls: false, userAgent: "" }),
   /** Later versions are left alone. In ms since 1970, like the other times. */
   startedMs: z.number(),
   /** The start by the cautious clock. Ages count back from it. */

@@ -4,21 +4,23 @@
  */
 import { QuorumError } from "../core/quorum-error.ts";
 import type { StoredVersion } from "../erasure/store.ts";
-import { bucketOf } from "../object/context/context.ts";
 import { encryptionKind, hasSameSeal, KMS_KEY_ID, resealObjectKey } from "../object/context/object-key.ts";
 import { textOf } from "../object/context/replication-meta.ts";
 import type { Encryption } from "../object/context/types.ts";
-import { modTimeMs, TAGGING_KEY } from "../object/context/version-info.ts";
-import { VersionWrite } from "../object/write-version.ts";
+import { modTimeMs } from "../object/context/version-info.ts";
+import type { RequestHeaders } from "../object/context/user-rights.ts";
 import type { KeyrotateDefinition } from "./definition.ts";
-import { hasLabels, isInTime, localKeys, type Outcome, type Task, type TaskContext } from "./task.ts";
+import { isInTime } from "./selection.ts";
+import type { Outcome, Task, TaskContext } from "./task.ts";
 
+const SSE = "x-amz-server-side-encryption";
 const OBJECT = { isDeleteMarker: false };
 
 /** Returns the task of a keyrotate job. */
 export function keyrotateTask(context: TaskContext, definition: KeyrotateDefinition): Task {
+  context.owner.demandListing(definition.prefix);
   return async function* (cursor) {
-    for await (const { key, versions } of localKeys(context, definition.prefix, cursor)) {
+    for await (const { key, versions } of context.owner.keys(definition.prefix, cursor)) {
       const mayMatch = versions.some(
         (one) => !one.isDeleteMarker && isInTime(definition.flags.filter, context.record, one.modTimeMs),
       );
@@ -32,6 +34,14 @@ export function encryptionOf({ encryption: { type, key, context } }: KeyrotateDe
   return type === "sse-s3" ? { kind: "SSE-S3" } : { kind: "SSE-KMS", keyId: bareKeyId(key) || null, context };
 }
 
+/** The headers by which a client asks for this encryption. */
+function headersOf(encryption: Encryption, definition: KeyrotateDefinition): RequestHeaders {
+  if (encryption.kind !== "SSE-KMS") return { [SSE]: "AES256" };
+
+  const { key, context } = definition.encryption;
+  return { [SSE]: "aws:kms", [`${SSE}-aws-kms-key-id`]: key || undefined, [`${SSE}-context`]: context || undefined };
+}
+
 function bareKeyId(id: string): string {
   return id.replace(/^arn:aws:kms:/, "");
 }
@@ -42,30 +52,29 @@ function isSelected({ record }: TaskContext, { encryption, flags }: KeyrotateDef
   if (version.isPurged || (kind !== "SSE-S3" && (kind !== "SSE-KMS" || encryption.type === "sse-s3"))) return false;
   const keyId = bareKeyId(filter.kmskey || filter.kmskeyid);
   if (keyId !== "" && keyId !== bareKeyId(textOf(version.metaSys, KMS_KEY_ID))) return false;
-  const labels = { tagging: version.metaUsr.get(TAGGING_KEY) ?? "", metadata: version.metaUsr };
-  return isInTime(filter, record, modTimeMs(version)) && hasLabels(filter, "some", labels);
+  return isInTime(filter, record, modTimeMs(version));
 }
 
 async function rotateKey(context: TaskContext, definition: KeyrotateDefinition, key: string, outcome: Outcome) {
-  const { objects, record } = context;
+  const { objects, owner, record } = context;
   const place = { bucket: record.bucket, key };
-  for (const version of await objects.store.readAllVersions(record.bucket, key)) {
+  for (const version of await owner.versionsOf(key)) {
     if (!isSelected(context, definition, version)) continue;
+    if (!owner.hasLabels(definition.flags.filter, "some", key, version)) continue;
+
     const { versionId, modTimeNs } = version;
     await outcome.attempt(versionId, OBJECT, async () => {
       // A version keeps its kind of encryption, because the ETag that clients see depends on it.
       const encryption: Encryption =
         encryptionKind(version.metaSys) === "SSE-S3" ? { kind: "SSE-S3" } : encryptionOf(definition);
       const metaSys = await resealObjectKey(objects.transforms, place, version.metaSys, encryption);
-      const target = { ...place, by: context.callerFor("s3:PutObject", key), origin: "server" } as const;
-      const write = new VersionWrite(objects, await bucketOf(objects, record.bucket), target);
+
       // A null version that was overwritten meanwhile has another object key. This patch would destroy it.
-      const change = await write.commit({ versionId }, (current) => {
-        if (current?.modTimeNs !== modTimeNs) return null;
-        if (hasSameSeal(current.metaSys, version.metaSys)) return { kind: "patch", versionId, metaSys };
+      return await owner.copyInPlace({ key, versionId }, headersOf(encryption, definition), (current) => {
+        if (current.modTimeNs !== modTimeNs) return null;
+        if (hasSameSeal(current.metaSys, version.metaSys)) return metaSys;
         throw new QuorumError("WriteQuorum", "the version's key was changed meanwhile");
       });
-      return change !== null;
     });
   }
 }

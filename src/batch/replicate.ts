@@ -1,6 +1,7 @@
 /**
  * The batch job `replicate` copies versions to or from another server, with the copier of `sherd import`. It reaches
- * the local bucket as an S3 client with its owner's keys, so policies and quotas apply as to any client (ADR 0107).
+ * the local bucket as an S3 client with its owner's keys and address, so policies and quotas apply as to any client
+ * (ADR 0107).
  */
 
 import { trimEndOf } from "../core/formats/trim.ts";
@@ -14,7 +15,9 @@ import { isRefusal } from "../remote/errors.ts";
 import { bareEtag } from "../remote/replica.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import { BatchError, type Filter, type ReplicateDefinition, type Side } from "./definition.ts";
-import { hasLabels, isInTime, type Outcome, rangesOf, type Task, type TaskContext } from "./task.ts";
+import { hasLabels, isInTime, rangesOf } from "./selection.ts";
+import type { Outcome, Task, TaskContext } from "./task.ts";
+import type { RequestOrigin } from "../iam/principal.ts";
 
 const NS_PER_MS = 1_000_000n;
 const NO_EVENTS = { sent: () => undefined, etagIsNoDigest: () => undefined };
@@ -22,7 +25,12 @@ const NO_EVENTS = { sent: () => undefined, etagIsNoDigest: () => undefined };
 export interface Network {
   readonly transport: Transport;
   /** This node's own S3 port. */
-  readonly own: { readonly transport: Transport; origin(): string };
+  readonly own: {
+    readonly transport: Transport;
+    origin(): string;
+    /** The headers with which a request counts as one from this client. */
+    headersFor(client: RequestOrigin): Readonly<Record<string, string>>;
+  };
 }
 
 /** Connects to both sides and returns the job's task. Throws BatchError if they cannot be used. */
@@ -55,15 +63,16 @@ function scopeOf({ kind }: Place): "current" | "versions" {
 }
 
 async function placeOf(
-  { objects, signal, credentials: ownKeys }: TaskContext,
+  context: TaskContext,
   { endpoint, credentials, bucket, type }: Side,
   ifAbsent: "NoSuchSourceBucket" | "NoSuchTargetBucket",
   { transport, own }: Network,
 ): Promise<Place> {
-  const { clock, region } = objects;
+  const { signal } = context;
+  const { clock } = context.objects;
   const client =
     endpoint === undefined
-      ? new RemoteClient({ origin: own.origin(), region, credentials: ownKeys() }, { ...own, clock })
+      ? ownClientOf(context, own)
       : new RemoteClient({ origin: endpoint, region: "", credentials }, { transport, clock });
   const name = endpoint === undefined ? "this server" : client.host;
   const credentialsFrom = endpoint === undefined ? "the permissions of the job's owner" : "the job's credentials";
@@ -75,6 +84,14 @@ async function placeOf(
   const place = { ...server, bucket, prefix: "", ...(type === "s3" && endpoint !== undefined ? { kind: type } : {}) };
   if (!(await hasBucket(place))) throw new BatchError(ifAbsent, `The bucket ${bucket} does not exist on ${name}.`);
   return place;
+}
+
+function ownClientOf({ objects, owner, record }: TaskContext, own: Network["own"]): RemoteClient {
+  const { clock, region } = objects;
+  const { userAgent } = record.origin;
+  const endpoint = { origin: own.origin(), region, credentials: owner.credentials() };
+  const headers = { ...own.headersFor(record.origin), "user-agent": userAgent || "sherd" };
+  return new RemoteClient(endpoint, { transport: own.transport, clock }, headers);
 }
 
 async function isVersioned(place: Place): Promise<boolean> {

@@ -1,11 +1,10 @@
-/** RunningJob is one batch job on the node that runs it: its owner's permissions, its saved progress and its end. */
+/** RunningJob is one batch job on the node that runs it: its saved progress and its end. */
 import { messageOf } from "../core/message-of.ts";
-import type { FoundIdentity, Principal } from "../iam/principal.ts";
 import type { Pass } from "../jobs/job.ts";
-import type { ObjectContext } from "../object/context/context.ts";
+import { Owner, type OwnerDeps } from "./owner.ts";
 import type { Log } from "../observe/log.ts";
 import { Wakeup } from "../replication/wakeup.ts";
-import { BatchError, type Definition, definitionOf } from "./definition.ts";
+import { type Definition, definitionOf } from "./definition.ts";
 import { Execution, isOutage } from "./execution.ts";
 import { expireTask } from "./expire.ts";
 import type { JobRecord, JobStore } from "./job-store.ts";
@@ -17,41 +16,14 @@ const SAVE_MS = 1_000;
 const NOTIFY_WAITS_MS = [0, 1_000, 10_000];
 const NOTIFY_TIMEOUT_MS = 10_000;
 
-export interface RunningJobDeps extends Network {
-  readonly objects: ObjectContext;
+export interface RunningJobDeps extends Network, OwnerDeps {
   readonly store: JobStore;
   readonly log: Log;
-  /** Looks up an access key; null stands for root. Throws IamError while that is not possible. */
-  findOwner(accessKey: string | null): FoundIdentity | null;
-  /** Whether the principal's policies allow an S3 action. */
-  isAllowed(principal: Principal, action: string, resource: string): boolean;
 }
 
-/** The context in which a job acts with its owner's current permissions. */
-export function contextOf(deps: RunningJobDeps, record: JobRecord, signal: AbortSignal): TaskContext {
-  const owner = (): FoundIdentity => {
-    const found = deps.findOwner(record.accessKey);
-    if (found !== null) return found;
-    throw new BatchError("AccessDenied", "The access key that started the job has expired or was revoked.");
-  };
-  return {
-    ...{ objects: deps.objects, record, signal },
-    credentials() {
-      const { principal, secretKey, sessionToken } = owner();
-      return { accessKey: principal.accessKey, secretKey, sessionToken: sessionToken ?? "" };
-    },
-    callerFor(action, key) {
-      const isCurrent = (): boolean => {
-        signal.throwIfAborted();
-        // The bucket may have been deleted and created again since the page was listed.
-        const created = deps.objects.buckets.known(record.bucket)?.createdNs ?? record.bucketCreated;
-        const resource = `arn:aws:s3:::${record.bucket}/${key}`;
-        if (`${created}` === record.bucketCreated && deps.isAllowed(owner().principal, action, resource)) return true;
-        throw new BatchError("AccessDenied", `the job's owner is not allowed ${action}`);
-      };
-      return { accessKey: owner().principal.accessKey, signal, permit: { isCurrent, renew: () => Promise.resolve() } };
-    },
-  };
+/** The context in which a job acts with its owner's current permissions. Throws BatchError if its bucket is gone. */
+export async function contextOf(deps: RunningJobDeps, record: JobRecord, signal: AbortSignal): Promise<TaskContext> {
+  return { objects: deps.objects, owner: await Owner.of(deps, record, signal), record, signal };
 }
 
 /** Throws BatchError or RemoteError if a server or bucket of the job cannot be used. */
@@ -114,15 +86,9 @@ export class RunningJob {
     await deps.store.update({ ...record, isNotified: true });
   }
 
-  private execute(definition: Definition): Promise<void> {
+  private async execute(definition: Definition): Promise<void> {
     const { deps, record, signal } = this;
-    const context = contextOf(deps, record, signal);
-    const check = async (): Promise<void> => {
-      context.credentials();
-      const bucket = await deps.objects.buckets.get(record.bucket);
-      if (`${bucket?.createdNs}` !== record.bucketCreated)
-        throw new BatchError("NoSuchSourceBucket", `The bucket ${record.bucket} was deleted.`);
-    };
+    const context = await contextOf(deps, record, signal);
     const pace = async (operations: number): Promise<void> => {
       await this.pass.pace(operations);
       signal.throwIfAborted();
@@ -132,9 +98,9 @@ export class RunningJob {
       retry: definition.retry,
       signal,
       pace,
-      check,
+      check: () => context.owner.confirm(),
     });
-    return execution.run(() => openTask(context, definition, deps));
+    await execution.run(() => openTask(context, definition, deps));
   }
 
   /** A job whose document cannot be written stops, because it might have been cancelled. */

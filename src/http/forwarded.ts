@@ -15,10 +15,16 @@ export interface Proxies {
   readonly proxyHeader: ProxyHeader;
 }
 
-/** A gateway is a process of this server, such as that of SFTP. It proves itself by a token, not by its address. */
-export function gatewayHeaders(token: string, client: string): Record<string, string> {
-  return { "x-sherd-gateway-token": token, "x-sherd-gateway-client": client };
+/**
+ * A gateway is a part of this server that sends requests for a client: SFTP, or a batch job. It proves itself by a
+ * token, not by its address. `isEncrypted` is about the client's own connection.
+ */
+export function gatewayHeaders(token: string, client: string, isEncrypted = true): Record<string, string> {
+  const headers = { "x-sherd-gateway-token": token, "x-sherd-gateway-client": client };
+  return isEncrypted ? headers : { ...headers, [GATEWAY_PLAINTEXT]: "true" };
 }
+
+export const GATEWAY_PLAINTEXT = "x-sherd-gateway-plaintext";
 
 /** The address of a gateway's client. Null if the request is not from a gateway. */
 export function gatewayClient(headers: Headers, token: string | undefined): string | null {

@@ -19,7 +19,7 @@ import { type BulkSender, NO_BULK_SENDER } from "./bulk-sender.ts";
 import { type ConnectionOwner, type ConnectionRules, HttpConnection } from "./connection.ts";
 import { ConnectionShares } from "./connection-shares.ts";
 import { HttpError } from "./error.ts";
-import { clientAddress, clientSpokeTls, gatewayClient, isTrustedProxy, type ProxyHeader } from "./forwarded.ts";
+import { clientAddress, clientSpokeTls, GATEWAY_PLAINTEXT, gatewayClient, isTrustedProxy, type ProxyHeader } from "./forwarded.ts";
 import type { RequestHead } from "./head.ts";
 import { COST } from "./intake.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";
@@ -360,7 +360,7 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   }
 
   get isTls(): boolean {
-    if (gatewayClient(this.headers, this.options.gatewayToken) !== null) return true; // its client uses SSH
+    if (gatewayClient(this.headers, this.options.gatewayToken) !== null) return !this.headers.has(GATEWAY_PLAINTEXT);
     const reported = this.connection.isOfProxy ? clientSpokeTls(this.peer, this.headers, this.options) : null;
     return reported ?? this.options.tls !== null;
   }

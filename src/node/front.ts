@@ -1,4 +1,5 @@
 /** Builds the HTTP handler of a server: S3, STS, the admin API, metrics and health checks. */
+import type { OpenedAccess } from "./open-access.ts";
 import { type AdminOptions, isAdminPath, serveAdmin } from "../admin/serve.ts";
 import { handleServiceRequests } from "../admin/service-operations.ts";
 import type { BatchJobs } from "../batch/batch-jobs.ts";
@@ -19,7 +20,6 @@ import { requestIds } from "../observe/request-ids.ts";
 import type { ServingDeps } from "../observe/served-request.ts";
 import { BucketReplicationApi } from "../replication/bucket-api.ts";
 import type { Replicator } from "../replication/replicator.ts";
-import { AccessFacts } from "../s3/auth/access-facts.ts";
 import type { AuthOptions } from "../s3/auth/authenticate.ts";
 import { signedCall } from "../s3/auth/signed-call.ts";
 import { SigningKeys } from "../s3/auth/sigv4.ts";
@@ -52,6 +52,7 @@ export interface FrontOptions {
   readonly batch: BatchJobs;
   readonly notifier: Notifier;
   readonly identities: OpenedIdentities;
+  readonly access: OpenedAccess;
   readonly metrics: Metrics;
   readonly history: MetricHistory;
   readonly takeover: TakeoverReport;
@@ -121,7 +122,6 @@ function endpointOf({ options, peerNodes }: Shared, port: number): string {
 
 function s3Handler(shared: Shared, port: number): HttpHandler {
   const { options, store, objects, auth, hostId, serving, metrics } = shared;
-  const { log } = shared.runtime;
   return createS3Handler({
     ...serving,
     counts: metrics.requests,
@@ -130,7 +130,7 @@ function s3Handler(shared: Shared, port: number): HttpHandler {
     replication: new BucketReplicationApi(shared.replicator, endpointOf(shared, port)),
     codec: objects.codec,
     auth,
-    access: new AccessFacts(objects, auth.identities, options, log, (key) => shared.sites.isPeerKey(key)),
+    access: shared.access.facts,
     dropsLeadingSlashes: options.leadingSlashes === "drop",
     usableSpace: () => usableSpaceOf(store.pools.allSets),
     domains: options.domains,
@@ -150,6 +150,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
     counts: metrics.adminRequests,
     context: {
       ...identities,
+      rightsOf: shared.access.rightsOf,
       buckets: objects.buckets,
       tiers: shared.tiers,
       batch: shared.batch,

@@ -1,9 +1,9 @@
 /** Builds the background jobs that change objects: tiers, lifecycle and batch jobs. */
-import { mayDo } from "../admin/call.ts";
+import { gatewayHeaders } from "../http/forwarded.ts";
 import { Lifecycle } from "../background/lifecycle/lifecycle.ts";
 import { BatchJobs } from "../batch/batch-jobs.ts";
 import type { IamStore } from "../iam/iam-store.ts";
-import type { Principal } from "../iam/principal.ts";
+import type { OpenedAccess } from "./open-access.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
@@ -17,6 +17,8 @@ export interface ObjectJobsOptions {
   readonly objects: ObjectContext;
   readonly maintenance: Maintenance;
   readonly identities: { readonly iam: IamStore };
+  readonly access: OpenedAccess;
+  readonly gatewayToken: string;
   readonly log: Log;
   readonly trust: TrustStore;
   /** The URL of this node, once it listens. */
@@ -24,7 +26,8 @@ export interface ObjectJobsOptions {
 }
 
 /** The jobs start with the maintenance. */
-export function openObjectJobs({ store, objects, maintenance, identities, log, trust, origin }: ObjectJobsOptions) {
+export function openObjectJobs(parts: ObjectJobsOptions) {
+  const { store, objects, maintenance, identities, log, trust, origin } = parts;
   const { iam } = identities;
   const { pools, register } = store;
   const shared = { objects, pools, register, jobs: maintenance.jobs, log, transport: fetchTransport(trust) };
@@ -33,17 +36,13 @@ export function openObjectJobs({ store, objects, maintenance, identities, log, t
   const batch = new BatchJobs({
     ...shared,
     documents: iam.options.documents,
-    own: { origin, transport: fetchTransport("own port") },
+    own: {
+      origin,
+      transport: fetchTransport("own port"),
+      headersFor: ({ address, isTls }) => gatewayHeaders(parts.gatewayToken, address, isTls),
+    },
     findOwner: (accessKey) => iam.find(accessKey ?? iam.options.root.accessKey),
-    isAllowed: (principal, action, resource) =>
-      mayDo(principal, { action, resource, values: { get: (key) => valuesOf(principal, key) } }),
+    rightsOf: parts.access.rightsOf,
   });
   return { tiers, lifecycle, batch };
-}
-
-/** A job has no request, so only the condition keys of its owner have values. */
-function valuesOf({ userName, parentUser, groups, claims }: Principal, key: string): readonly string[] | undefined {
-  if (key === "aws:username" || key === "aws:userid") return [parentUser || userName];
-  const claim = key === "aws:groups" ? groups : claims.get(key);
-  return typeof claim === "string" ? [claim] : claim;
 }

@@ -10,7 +10,8 @@ import { groupSecret } from "./processes/supervisor-link.ts";
 /** Throws SftpStartError if a key or the address cannot be used. */
 export async function openSftp(
   { sftp, region }: ServerOptions,
-  { clock, log, rng, worker }: Runtime,
+  { clock, log }: Runtime,
+  gatewayToken: string,
 ): Promise<SftpService | null> {
   if (sftp === null) return null;
   const { address, algorithms, hostKeyFile, authorityFile, allowsPasswords } = sftp;
@@ -25,7 +26,7 @@ export async function openSftp(
     listen: { address, hostKey, methods, algorithms },
     authorities,
     region,
-    gatewayToken: sharedGatewayToken(worker) ?? rng.fill(new Uint8Array(32)).toHex(),
+    gatewayToken,
     clock,
     log,
   });
@@ -33,9 +34,9 @@ export async function openSftp(
   return service;
 }
 
-/** The first worker of a node runs SFTP, but any of them may get its requests. */
-export function sharedGatewayToken(worker: Runtime["worker"]): string | undefined {
-  return worker && groupSecret(worker.place, "gateway").toHex();
+/** The workers of a node share the token: one of them runs SFTP or a batch job, but any may get its requests. */
+export function gatewayTokenOf({ worker, rng }: Runtime): string {
+  return (worker === undefined ? rng.fill(new Uint8Array(32)) : groupSecret(worker.place, "gateway")).toHex();
 }
 
 function readKey<T>(name: string, path: string, parse: (text: string) => T): T {

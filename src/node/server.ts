@@ -1,4 +1,5 @@
 /** Starts a server: opens its components, serves requests, and stops them in reverse order. */
+import { openAccess } from "./open-access.ts";
 import { CertificateWatch, certificatesOf, trustStoreOf } from "../background/certificate-watch.ts";
 import { BucketCatalog } from "../bucket/catalog.ts";
 import { reachableHost } from "../config/option-values.ts";
@@ -44,7 +45,7 @@ import { openIdentities } from "./open-identities.ts";
 import { openLogTargets } from "./open-log-targets.ts";
 import { openObjectJobs } from "./open-object-jobs.ts";
 import { openReplication } from "./open-replication.ts";
-import { openSftp, sharedGatewayToken } from "./open-sftp.ts";
+import { gatewayTokenOf, openSftp } from "./open-sftp.ts";
 import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-store.ts";
 import { adoptRetiredHints } from "./processes/retired-hints.ts";
 import { type ServerListener, serverListenerOf } from "./server-listener.ts";
@@ -115,7 +116,9 @@ async function prepare(options: ServerOptions, runtime: Runtime) {
   const trust = trustStoreOf(options, runtime);
   const { codec, native } = startCodec(options, runtime);
   const { kms, counted } = await masterKeysOf(options, { codec, rng, trust }, clock);
-  return { certificates, trust, codec, native, kms, counted, sftp: await openSftp(options, runtime) };
+  const gatewayToken = gatewayTokenOf(runtime);
+  const sftp = await openSftp(options, runtime, gatewayToken);
+  return { certificates, trust, codec, native, kms, counted, gatewayToken, sftp };
 }
 
 /** Connects to the peers, if there are any, and opens the store. */
@@ -123,12 +126,12 @@ async function joinStore(
   options: ServerOptions,
   endpoints: readonly string[],
   runtime: Runtime,
-  { certificates, trust, codec, native, sftp }: Awaited<ReturnType<typeof prepare>>,
+  { certificates, trust, codec, native, gatewayToken, sftp }: Awaited<ReturnType<typeof prepare>>,
 ) {
   const slowClients = new SlowClients([]);
   const sendBulk = threadSender(codec, native);
   const reconnects = new Emitter();
-  const sockets = { ...runtime, sftp, tls: certificates, calls: codec, sendBulk, slowClients };
+  const sockets = { ...runtime, sftp, gatewayToken, tls: certificates, calls: codec, sendBulk, slowClients };
   const { peerNodes, open } = await serverListenerOf(options, endpoints, {
     ...runtime,
     ...{ certificates, trust, codec, reconnects },
@@ -204,7 +207,8 @@ export async function startServer(
   addLdapReview(maintenance.jobs, pools, identities, log);
   const replication = await openReplication(store, objects, identities, { log, trust });
   const origin = (): string => `${scheme}://${reachableHost(options.address)}:${http.port}`;
-  const jobs = openObjectJobs({ store, objects, maintenance, identities, log, trust, origin });
+  const access = openAccess(objects, identities.iam, replication.sites, { options, log });
+  const jobs = openObjectJobs({ ...prepared, store, objects, maintenance, identities, access, log, origin });
   const measured = { ...metricSources(store, maintenance, peerNodes, counted, replication), ...jobs, notifier, sftp };
   const sources = { ...measured, observers, store: () => storeFacts(store, identities.iam, peerNodes) };
   const server = `${reachableHost(options.address)}:${options.address.port}`;
@@ -216,7 +220,7 @@ export async function startServer(
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const serviceRequested = Promise.withResolvers<"restart" | "stop">();
-  const parts = { store, maintenance, peerNodes, objects, identities, metrics, observers, ...jobs, ...replication };
+  const parts = { store, maintenance, peerNodes, objects, identities, access, metrics, observers, ...jobs, ...replication };
   const front = { ...parts, notifier, options, runtime, trust, scheme, serviceRequested: serviceRequested.resolve };
   sockets.slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
   const notice = startTakeoverNotice({ objects, config, sets: pools.allSets, log, worker: given.worker?.place.index });
@@ -258,7 +262,7 @@ async function driveTaken({ owners }: OpenedStore, log: Log): Promise<"drive loc
 }
 
 /** What the listeners of the S3 port and of the console share. */
-type Sockets = Pick<HttpServerOptions, "tls" | "calls" | "sendBulk" | "work" | "slowClients"> &
+type Sockets = Pick<HttpServerOptions, "tls" | "calls" | "sendBulk" | "work" | "slowClients" | "gatewayToken"> &
   Pick<Runtime, "clock" | "log" | "memoryLimitBytes" | "worker"> & { readonly sftp: SftpService | null };
 
 /** Starts serving the S3 port, the console and SFTP. Returns them as one server. */
@@ -327,7 +331,7 @@ function listen(
     elapsedMs: () => by.clock.elapsedMs(),
     trustedProxies: options.trustedProxies,
     proxyHeader: options.proxyHeader,
-    gatewayToken: by.sftp?.options.gatewayToken ?? sharedGatewayToken(by.worker),
+    gatewayToken: by.gatewayToken,
     slowClients: by.slowClients,
     cutOff: ({ user, address }, message) => by.log.warn("slow client disconnected", { user, address, message }),
     handlerAt: by.handlerAt,

@@ -118,7 +118,8 @@ export class RemoteClient {
 
   /** Returns a client for the same server that adds these headers to every request. */
   withHeaders(headers: Readonly<Record<string, string>>): RemoteClient {
-    return new RemoteClient(this.#endpoint, { transport: this.transport, clock: this.clock }, headers);
+    const deps = { transport: this.transport, clock: this.clock };
+    return new RemoteClient(this.#endpoint, deps, { ...this.commonHeaders, ...headers });
   }
 
   /**

@@ -8,7 +8,7 @@ import type { ByteSource } from "../../core/streams/byte-stream.ts";
 import { readText } from "../../core/streams/read-whole.ts";
 import type { HttpRequest } from "../../http/server.ts";
 import type { ConditionValues } from "../../iam/policy/policy-text.ts";
-import type { FoundIdentity, Principal } from "../../iam/principal.ts";
+import type { FoundIdentity, Principal, RequestOrigin } from "../../iam/principal.ts";
 import { demandShortHeaders } from "../wire/header-bound.ts";
 import { parseQuery } from "../wire/query.ts";
 import { WireError } from "../wire/wire-error.ts";
@@ -24,6 +24,7 @@ export interface SignedCall {
   readonly signer: FoundIdentity;
   /** Address of the client. */
   readonly address: string;
+  readonly origin: RequestOrigin;
   /** Whether the client asks for responses that are encrypted with PBKDF2, since browsers have no Argon2. */
   readonly wantsPbkdf2: boolean;
   /** Decoded, in the order of the URL. */
@@ -53,6 +54,11 @@ export function signedCall(request: HttpRequest, options: AuthOptions): SignedCa
   return {
     signer: found,
     address: request.remoteAddress,
+    origin: {
+      address: request.remoteAddress,
+      isTls: request.isTls,
+      userAgent: request.headers.get("user-agent") ?? "",
+    },
     wantsPbkdf2: request.headers.get("x-sherd-envelope") === "2",
     signal: request.signal,
     query,
