@@ -2,6 +2,12 @@
  * Admin API: imports the documents of buckets from a zip archive. Each is checked like the corresponding S3 operation
  * does. Invalid ones are reported by name, and the others are applied. Source: docs/admin.md §3.4.
  */
+import { accessSettings } from "../bucket/access-settings.ts";
+import type { Bucket } from "../bucket/catalog.ts";
+import { isPublicPolicy } from "../iam/policy/public-policy.ts";
+import { ROOT_ACCOUNT_ID } from "../iam/principal.ts";
+import { isBucketName } from "../object/context/names.ts";
+import type { EqualRequest } from "../object/context/user-rights.ts";
 import { parseCors, storedCors } from "../bucket/cors.ts";
 import { DocumentError } from "../bucket/document-error.ts";
 import { storedEncryption } from "../bucket/encryption.ts";
@@ -26,9 +32,9 @@ import {
   setBucketTagging,
   setOwnDocument,
 } from "../object/buckets.ts";
-import type { ObjectContext } from "../object/context/context.ts";
+import { bucketOf, type ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
-import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
+import { type AdminAction, type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
 import { importTargets } from "./remote-targets.ts";
 import { ARCHIVE_BYTES_MAX, unzipped } from "./zip-archive.ts";
@@ -36,11 +42,13 @@ import { ARCHIVE_BYTES_MAX, unzipped } from "./zip-archive.ts";
 /** `objects` rechecks the caller's permission for the setting inside the change. */
 type Setter = (by: { call: AdminCall; objects: ObjectContext }, bucket: string, content: Uint8Array) => Promise<void>;
 
+type Action = AdminAction | EqualRequest["action"];
+
 /**
  * In the order in which they are applied: object lock and replication need versioning, and replication needs its
  * targets.
  */
-const IMPORTS: readonly (readonly [file: string, result: string, set: Setter, action: string])[] = [
+const IMPORTS: readonly (readonly [file: string, result: string, set: Setter, action: Action])[] = [
   [
     "versioning.xml",
     "versioning",
@@ -125,7 +133,10 @@ const IMPORTS: readonly (readonly [file: string, result: string, set: Setter, ac
     "policy.json",
     "policy",
     async ({ objects }, bucket, content) => {
-      parsePolicy(content, "resource");
+      const isPublic = isPublicPolicy(parsePolicy(content, "resource"));
+      const { block } = accessSettings((await bucketOf(objects, bucket)).metadata, ROOT_ACCOUNT_ID);
+      if (isPublic && block?.BlockPublicPolicy === true)
+        throw new AdminError("AccessDenied", "Access Denied: the bucket blocks public policies.");
       await setBucketDocument(objects, bucket, "policy", content);
     },
     "s3:PutBucketPolicy",
@@ -153,7 +164,9 @@ export async function importBucketMetadata(call: AdminCall): Promise<AdminReply>
     if (only !== "" && name !== only) continue;
     const results: Record<string, Status | string> = {};
     buckets[name] = results;
-    for (const [file, , , action] of IMPORTS) if (files.has(file)) demandOnBucket(call, name, action);
+    const existing = isBucketName(name) ? await call.context.buckets.get(name) : null;
+    for (const [file, , , action] of IMPORTS) if (files.has(file)) demandOnBucket(call, existing ?? name, action);
+
     const refused = await failureOf(() => demandBucket(call, name, files.has("object-lock.xml")));
     if (refused !== null) {
       results["error"] = refused;
@@ -162,8 +175,7 @@ export async function importBucketMetadata(call: AdminCall): Promise<AdminReply>
     for (const [file, result, set, action] of IMPORTS) {
       const content = files.get(file);
       if (content === undefined) continue;
-      const demand = (): void => demandOnBucket(call, name, action);
-      demand();
+      const demand = (current: Bucket): void => demandOnBucket(call, current, action);
       const error = await failureOf(() => set({ call, objects: call.objects(demand) }, name, content));
       results[result] = error === null ? { isSet: true } : { isSet: false, error };
     }
@@ -184,9 +196,14 @@ function filesByBucket(archive: ReadonlyMap<string, Uint8Array>): ReadonlyMap<st
 }
 
 /** Throws unless the caller may also make this setting through S3. */
-function demandOnBucket(call: AdminCall, bucket: string, action: string): void {
-  if (!call.mayDo({ action, resource: `arn:aws:s3:::${bucket}` }))
-    throw new AdminError("AccessDenied", `Access Denied: this needs ${action} on ${bucket}.`);
+function demandOnBucket(call: AdminCall, bucket: Bucket | string, action: Action): void {
+  if (isS3Action(action)) call.demandRequest({ action, bucket });
+  else if (!call.mayDo({ action, resource: "" }))
+    throw new AdminError("AccessDenied", `Access Denied: this needs ${action}.`);
+}
+
+function isS3Action(action: Action): action is EqualRequest["action"] {
+  return action.startsWith("s3:");
 }
 
 /** Creates the bucket if it does not exist. Object lock can only be turned on at that time. */

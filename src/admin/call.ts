@@ -7,7 +7,7 @@
 import type { Bucket } from "../bucket/catalog.ts";
 import { OperatingError } from "../core/errors.ts";
 import { isBucketName } from "../object/context/names.ts";
-import { mayListVersions, type UserRights } from "../object/context/user-rights.ts";
+import { type EqualRequest, isAllowed, mayListVersions, type UserRights } from "../object/context/user-rights.ts";
 import type { Cancellation } from "../core/cancellation.ts";
 import type { HeaderList } from "../http/response.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
@@ -157,6 +157,15 @@ export class AdminCall {
     return this.context.rightsOf(this.principal, this.request.origin);
   }
 
+  /** Throws unless the caller may send this request to the S3 API. */
+  demandRequest(request: EqualRequest): void {
+    if (isAllowed(this.rights, request)) return;
+
+    const { action, bucket } = request;
+    const name = typeof bucket === "string" ? bucket : bucket.name;
+    throw new AdminError("AccessDenied", `Access Denied: this needs ${action} on ${name}.`);
+  }
+
   /** Throws unless the caller may list the keys with this prefix. For operations that name them. */
   demandListing(bucket: Bucket, prefix: string): void {
     if (!mayListVersions(this.rights, bucket, prefix))
@@ -180,6 +189,15 @@ export class AdminCall {
     return key === "" || (await this.mayList(bucket, key)) ? key : HIDDEN_KEY;
   }
 
+  /** Applies `shownKey` to each row. */
+  async withShownKeys<Row extends { readonly bucket: string; readonly key: string }>(
+    rows: readonly Row[],
+  ): Promise<Row[]> {
+    const shown: Row[] = [];
+    for (const row of rows) shown.push({ ...row, key: await this.shownKey(row.bucket, row.key) });
+    return shown;
+  }
+
   // ---- changes
 
   /** A writer for identity changes on the caller's behalf. Each change starts with `confirm`. */
@@ -200,7 +218,7 @@ export class AdminCall {
       this.confirm();
       demand?.(current);
     };
-    return { ...this.context.objects, confirm };
+    return { ...this.context.objects, confirm, rights: () => this.rights };
   }
 
   // ---- request and response bodies

@@ -3,6 +3,7 @@
  * §3.1.
  */
 
+import { type EqualRequest, isAllowed } from "../object/context/user-rights.ts";
 import { healStatus } from "../background/heal/heal-status.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { quotaOf } from "../bucket/quota.ts";
@@ -292,6 +293,8 @@ export async function dataUsageInfo(call: AdminCall): Promise<AdminReply> {
 
 // ---- filtered by the caller's permissions
 
+const NEW_OBJECT = { kind: "any version", key: "" } as const;
+
 export async function accountInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
   const buckets: JsonObject[] = [];
@@ -299,9 +302,13 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
   // Counting costs time for each bucket. With `bucket=NAME` the console asks for one, and with `bucket=` for none.
   const [only] = call.all("bucket");
   for await (const bucket of only === "" ? [] : context.buckets.list((name) => name === (only ?? name))) {
-    const mayBucket = (action: string): boolean => call.mayDo({ action, resource: `arn:aws:s3:::${bucket.name}` });
+    const { rights } = call;
+    if (bucket.settings === null && !rights.mayEverything) continue; // its policy is unknown
+
+    const settings = bucket.settings ?? bucket.name;
+    const mayBucket = (action: EqualRequest["action"]): boolean => isAllowed(rights, { action, bucket: settings });
     const read = mayBucket("s3:ListBucket") || mayBucket("s3:GetBucketLocation");
-    const write = call.mayDo({ action: "s3:PutObject", resource: `arn:aws:s3:::${bucket.name}/` });
+    const write = isAllowed(rights, { action: "s3:PutObject", bucket: settings, object: NEW_OBJECT });
     if (!read && !write) continue;
     const usage = await context.pools.usage(bucket.name);
     buckets.push({
@@ -328,7 +335,7 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
 }
 
 /** What the console's list of buckets shows, and MinIO does not report. */
-function extrasOf({ lifecycle, metadata }: Bucket, may: (action: string) => boolean): JsonObject {
+function extrasOf({ lifecycle, metadata }: Bucket, may: (action: EqualRequest["action"]) => boolean): JsonObject {
   const tagging = taggingOf(metadata);
   return {
     lifecycle: lifecycle.length > 0,

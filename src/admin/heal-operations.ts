@@ -27,7 +27,7 @@ export async function heal(call: AdminCall): Promise<AdminReply> {
   const path = bucket === "" ? "" : `${bucket}/${prefix}`;
   if (Buffer.byteLength(path) > PATH_BYTES_MAX) throw new AdminError("InvalidRequest", "The path is too long.");
   const token = call.optional("clientToken");
-  if (token !== "") return await poll(call.context, path, token); // mc repeats forceStart in its polls
+  if (token !== "") return await poll(call, path, token); // mc repeats forceStart in its polls
   const isForced = call.all("forceStart").length > 0;
   if (call.all("forceStop").length === 0) return started(await start(call, { bucket, prefix, path }, isForced));
   const [stopped] = await heals.stopPath(path);
@@ -91,7 +91,8 @@ function started({ token, client, startedMs }: Pick<SequenceFacts, "token" | "cl
   return jsonReply({ clientToken: token, clientAddress: client, startTime: new Date(startedMs) });
 }
 
-async function poll(context: AdminContext, path: string, token: string): Promise<AdminReply> {
+async function poll(call: AdminCall, path: string, token: string): Promise<AdminReply> {
+  const { context } = call;
   const status = await context.heals.poll(token);
   if (status === "silent") throw new AdminError("ServiceUnavailable", "The node that runs this heal is unreachable.");
   if (typeof status === "string") {
@@ -106,7 +107,8 @@ async function poll(context: AdminContext, path: string, token: string): Promise
       Items: null,
     });
   }
-  const { summary, detail, startedMs, settings, items, delivered } = status;
+  const { summary, detail, startedMs, settings, delivered } = status;
+  const items = await call.withShownKeys(status.items);
   return jsonReply({
     Summary: summary,
     ...(detail === "" ? {} : { Detail: detail }),

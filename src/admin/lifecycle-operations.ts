@@ -1,4 +1,5 @@
 /** Admin API: dry runs of lifecycle rules, the state of the passes, and starting found rules. */
+import { mergedPrefixes } from "../bucket/lifecycle-plan.ts";
 import { previewLifecycle } from "../background/lifecycle/preview.ts";
 import { statusOf } from "../background/lifecycle/status.ts";
 import type { Bucket } from "../bucket/catalog.ts";
@@ -20,14 +21,18 @@ export async function previewRules(call: AdminCall): Promise<AdminReply> {
   const { objects } = call.context;
   const name = call.parameter("bucket");
   const body = await call.body(RULES_BYTES_MAX);
-  demandOn(call, "s3:ListBucketVersions", name); // the result names keys
   const stored = await bucketOf(objects, name);
+  call.demandListing(stored, ""); // the result names keys
   const bucket = body.length === 0 ? stored : await withRules(call, stored, body);
+  demandToSeeTags(call, bucket);
+
   const atMs = call.optional("at") === "" ? objects.time.nowMs() : Date.parse(call.optional("at"));
   if (Number.isNaN(atMs)) throw new AdminError("InvalidArgument", "at is not a date.");
   async function* lines(): AsyncGenerator<string> {
-    for await (const line of previewLifecycle(objects, { bucket, atMs, signal: call.request.signal }))
+    for await (const line of previewLifecycle(objects, { bucket, atMs, signal: call.request.signal })) {
+      call.demandListing(await bucketOf(objects, name), "");
       yield `${JSON.stringify(line)}\n`;
+    }
   }
   return { status: 200, headers: [["Content-Type", "application/x-ndjson"]], body: lines() };
 }
@@ -41,18 +46,17 @@ export async function lifecycleStatus(call: AdminCall): Promise<AdminReply> {
 /** Ends the waiting period of the named bucket's rules, or of all. Returns the buckets' names. */
 export async function startRules(call: AdminCall): Promise<AdminReply> {
   const buckets = await bucketsOf(call);
-  for (const { name } of buckets) demandOn(call, "s3:PutLifecycleConfiguration", name);
-  for (const bucket of buckets)
-    await startLifecycle(
-      call.objects(() => demandOn(call, "s3:PutLifecycleConfiguration", bucket.name)),
-      bucket,
-    );
+  const demand = (bucket: Bucket): void => call.demandRequest({ action: "s3:PutLifecycleConfiguration", bucket });
+  for (const bucket of buckets) demand(bucket);
+  for (const bucket of buckets) await startLifecycle(call.objects(demand), bucket);
   return jsonReply(buckets.map(({ name }) => name));
 }
 
-function demandOn(call: AdminCall, action: string, bucket: string): void {
-  if (!call.mayDo({ action, resource: `arn:aws:s3:::${bucket}` }))
-    throw new AdminError("AccessDenied", "Access Denied.");
+/** The keys that a rule with tags selects tell which tags they have. */
+function demandToSeeTags(call: AdminCall, bucket: Bucket): void {
+  const prefixes = bucket.lifecycle.flatMap(({ filter }) => (filter.tags.length > 0 ? [filter.prefix] : []));
+  for (const key of mergedPrefixes(prefixes))
+    call.demandRequest({ action: "s3:GetObjectTagging", bucket, object: { kind: "any key below", key } });
 }
 
 async function bucketsOf(call: AdminCall): Promise<Bucket[]> {

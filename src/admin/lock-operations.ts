@@ -1,4 +1,5 @@
 /** Admin API: the locks between nodes, as `mc support top locks` shows them. Source: docs/admin.md §3.7. */
+import { isBucketName } from "../object/context/names.ts";
 import { formatRfc3339 } from "../core/formats/go-time.ts";
 import { peerAt } from "../core/peers.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
@@ -13,13 +14,15 @@ export async function topLocks(call: AdminCall): Promise<AdminReply> {
   const withStale = call.optional("stale") === "true";
   const locks = (await nodeLocks.list()).filter(({ grantedBy, quorum }) => withStale || grantedBy.length >= quorum);
   const nameOf = (node: number): string => peerAt(peers, node)?.name ?? server.endpoint;
+  const listed = locks.slice(0, Number(count));
+  const resources = await Promise.all(listed.map(({ name }) => shownName(call, name)));
   return jsonReply(
-    locks.slice(0, Number(count)).map(({ name, purpose, id, node, ageMs, quorum, grantedBy }) => {
+    listed.map(({ purpose, id, node, ageMs, quorum, grantedBy }, i) => {
       const elapsed = Math.round(ageMs * 1e6);
       return {
         time: formatRfc3339(clock.nowNs() - BigInt(elapsed)),
         elapsed,
-        resource: name,
+        resource: resources[i],
         type: "WRITE",
         source: purpose,
         serverlist: grantedBy.map(nameOf),
@@ -29,4 +32,11 @@ export async function topLocks(call: AdminCall): Promise<AdminReply> {
       };
     }),
   );
+}
+
+/** The lock of a key is named `bucket/key`. */
+async function shownName(call: AdminCall, name: string): Promise<string> {
+  const [bucket = "", ...segments] = name.split("/");
+  if (segments.length === 0 || !isBucketName(bucket)) return name;
+  return `${bucket}/${await call.shownKey(bucket, segments.join("/"))}`;
 }

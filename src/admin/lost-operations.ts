@@ -28,16 +28,17 @@ export async function listLostVersions(call: AdminCall): Promise<AdminReply> {
     set: set.setIndex,
     readable: setHealth(set).readable,
     overflowed: isFull,
-    versions: (await mapLimit(page, READS_AT_ONCE, (name) => describe(set, name))).filter((row) => row !== null),
+    versions: (await mapLimit(page, READS_AT_ONCE, (name) => describe(call, set, name))).filter((row) => row !== null),
     nextMarker: rest.length > page.length ? `${number}/${page.at(-1)}` : nextSet,
   });
 }
 
 /** Null: the version has been deleted or overwritten since it was recorded. */
-async function describe(set: ErasureSet, name: string): Promise<Record<string, string> | null> {
+async function describe(call: AdminCall, set: ErasureSet, name: string): Promise<Record<string, string> | null> {
   const record = await readRecord(set, name);
   if (record === null || (await versionOf(set, record)) === "gone") return null;
-  const { bucket, key, versionId, modTimeNs, foundMs, reason } = record;
+  const { bucket, versionId, modTimeNs, foundMs, reason } = record;
+  const key = await call.shownKey(bucket, record.key);
   const modTime = versionId === "" ? "" : formatRfc3339(BigInt(modTimeNs));
   return { bucket, key, versionId, modTime, found: new Date(foundMs).toISOString(), reason };
 }

@@ -62,9 +62,14 @@ async function lines(
   lineOf: (entry: BacklogEntry, bucket: string) => object,
 ): Promise<AdminReply> {
   const filter = { ...(await filterOf(call)), onlyFailed };
+  const { bucket, prefix } = filter;
+  call.demandListing(bucket, prefix);
+
   async function* body(): AsyncGenerator<string> {
-    for await (const entry of listBacklog(call.context.replicator, filter))
-      yield `${JSON.stringify(lineOf(entry, filter.bucket.name))}\n`;
+    for await (const entry of listBacklog(call.context.replicator, filter)) {
+      call.demandListing(call.context.buckets.known(bucket.name) ?? bucket, prefix);
+      yield `${JSON.stringify(lineOf(entry, bucket.name))}\n`;
+    }
   }
   return { status: 200, headers: [["Content-Type", "application/json"]], body: body() };
 }

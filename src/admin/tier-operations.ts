@@ -110,6 +110,7 @@ export function surveyTier(verb: "verify" | "recall"): (call: AdminCall) => Prom
       tier: call.names[0] ?? "",
       bucket: call.optional("bucket"),
       signal: call.request.signal,
+      shownKey: (bucket: string, key: string) => call.shownKey(bucket, key),
     };
     namedIn(call, await tiers.registry.all());
     if (survey.bucket !== "") await bucketOf(objects, survey.bucket);

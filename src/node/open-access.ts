@@ -5,7 +5,7 @@ import type { ObjectContext } from "../object/context/context.ts";
 import type { UserRights } from "../object/context/user-rights.ts";
 import type { Log } from "../observe/log.ts";
 import { AccessFacts } from "../s3/auth/access-facts.ts";
-import { rightsFrom } from "../s3/rights/equal-requests.ts";
+import { rightsFrom } from "../s3/auth/equal-requests.ts";
 import type { SiteReplication } from "../sites/site-replication.ts";
 
 export interface OpenedAccess {

@@ -28,6 +28,8 @@ export interface Survey {
   /** "" for all buckets. */
   readonly bucket: string;
   readonly signal: Cancellation;
+  /** Returns a key as the caller may see it in a problem. Default: as it is. */
+  readonly shownKey?: (bucket: string, key: string) => Promise<string>;
 }
 
 type Listed = KeyName & { readonly version: ListedVersion; readonly isLatest: boolean };
@@ -86,14 +88,14 @@ async function* visit(
   check: (place: KeyName, version: StoredVersion, remote: RemoteData) => Promise<string | null>,
 ): AsyncGenerator<Line, number> {
   const one = async ({ bucket, key, version: { versionId } }: Listed): Promise<string[]> => {
-    const named = (problem: string | null): string[] =>
-      problem === null ? [] : [`${bucket}/${key} (${versionId}): ${problem}`];
+    const named = async (problem: string | null): Promise<string[]> =>
+      problem === null ? [] : [`${bucket}/${(await survey.shownKey?.(bucket, key)) ?? key} (${versionId}): ${problem}`];
     try {
       const version = await survey.objects.store.readVersion(bucket, key, versionId);
       const remote = version === null ? null : remoteDataOf(version);
-      return version === null || remote === null ? [] : named(await check({ bucket, key }, version, remote));
+      return version === null || remote === null ? [] : await named(await check({ bucket, key }, version, remote));
     } catch (error) {
-      if (error instanceof OperatingError) return named(error.message);
+      if (error instanceof OperatingError) return await named(error.message);
       throw error;
     }
   };

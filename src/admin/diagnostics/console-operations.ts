@@ -7,9 +7,10 @@ import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
 export async function bucketSizes(call: AdminCall): Promise<AdminReply> {
   const { pools, clock } = call.context;
   const all = await readBucketSizes(pools, clock.nowMs());
-  const mayList = (bucket: string): boolean =>
-    call.mayDo({ action: "s3:ListBucket", resource: `arn:aws:s3:::${bucket}` });
-  return jsonReply(Object.fromEntries([...all].filter(([bucket]) => mayList(bucket))));
+
+  const shown = [];
+  for (const [bucket, sizes] of all) if (await call.mayList(bucket, "")) shown.push([bucket, sizes] as const);
+  return jsonReply(Object.fromEntries(shown));
 }
 
 /** The last uses of the service accounts of the parameter `user`, by default of the caller's own. */

@@ -4,10 +4,16 @@ import { checkBucketName, checkKey } from "../../object/context/names.ts";
 import type { AdminCall, AdminReply } from "../call.ts";
 import { withKeepAlive } from "../live-operations.ts";
 
-export function inspectKey(call: AdminCall): Promise<AdminReply> {
+export async function inspectKey(call: AdminCall): Promise<AdminReply> {
   const [bucket, key] = [call.parameter("bucket"), call.parameter("key")];
   checkBucketName(bucket);
   checkKey(key);
+  // The report has the metadata of every version, like a HEAD of each.
+  if (!call.rights.mayEverything) {
+    const settings = (await call.context.buckets.get(bucket)) ?? bucket;
+    call.demandRequest({ action: "s3:GetObject", bucket: settings, object: { kind: "any version", key } });
+  }
+
   const pace = (): Promise<void> => Promise.resolve(call.request.signal.throwIfAborted());
   const how = { deep: call.optional("deep") === "true", pace };
   const report = reportKey(call.context.pools, { bucket, key, versionId: call.optional("versionId") }, how);
@@ -15,5 +21,5 @@ export function inspectKey(call: AdminCall): Promise<AdminReply> {
     call,
     report.then((value) => [value]),
   );
-  return Promise.resolve({ status: 200, headers: [["Content-Type", "application/json"]], body });
+  return { status: 200, headers: [["Content-Type", "application/json"]], body };
 }

@@ -15,5 +15,7 @@ export async function listQuarantine(call: AdminCall): Promise<AdminReply> {
   for (const [i, set] of sets.entries())
     if (call.optional("list") === "true" && counts[i] !== 0 && versions.length < LISTED_MAX)
       versions.push(...(await quarantinedIn(set)).slice(0, LISTED_MAX));
-  return jsonReply({ count: counts.reduce((sum, count) => sum + count, 0), versions: versions.slice(0, LISTED_MAX) });
+
+  const count = counts.reduce((sum, ofSet) => sum + ofSet, 0);
+  return jsonReply({ count, versions: await call.withShownKeys(versions.slice(0, LISTED_MAX)) });
 }

@@ -2,6 +2,7 @@
  * ObjectContext has what all operations of the object layer need. The server has one, built in node/server.ts.
  */
 
+import type { UserRights } from "./user-rights.ts";
 import type { ObjectAudit } from "../../observe/targets/audit-entry.ts";
 import type { Bucket, Buckets, SettingsTarget } from "../../bucket/catalog.ts";
 import type { Codec } from "../../codec/native.ts";
@@ -41,6 +42,8 @@ export interface ObjectContext {
   readonly defaultChecksum: ChecksumName | null;
   /** Only in the context of one request: checks its permissions inside a change of a bucket's settings. */
   readonly confirm?: SettingsTarget["confirm"];
+  /** Only in the context of one request: what its caller may do now. */
+  readonly rights?: () => UserRights;
   /** Receives traces of this work. Default: none are made. */
   readonly spans?: SpanSink | undefined;
   /** Default: no entries are made. */

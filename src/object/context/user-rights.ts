@@ -1,7 +1,7 @@
 /**
  * UserRights decides for the paths that reach objects without an S3 request for each: batch jobs, listeners, rules that
  * send data, and the admin API. They name the S3 request that would do the same, and get its verdict (ADR 0131).
- * `s3/rights/equal-requests.ts` is the only implementation.
+ * `s3/auth/equal-requests.ts` is the only implementation.
  */
 import type { Bucket } from "../../bucket/catalog.ts";
 import type { StoredVersion } from "../../erasure/store.ts";

@@ -53,6 +53,27 @@ export interface Wanted {
   readonly settings?: Bucket;
 }
 
+/**
+ * Actions with their counterparts for requests that name a version. AWS requires the counterpart and MinIO the plain
+ * action. By default either can allow, and either can deny. SHERD_VERSION_ACTIONS=aws selects AWS's rule.
+ */
+const VERSION_ACTIONS: ReadonlyMap<string, string> = new Map([
+  ["s3:GetObject", "s3:GetObjectVersion"],
+  ["s3:GetObjectAcl", "s3:GetObjectVersionAcl"],
+  ["s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"],
+  ["s3:GetObjectTagging", "s3:GetObjectVersionTagging"],
+  ["s3:PutObjectAcl", "s3:PutObjectVersionAcl"],
+  ["s3:PutObjectTagging", "s3:PutObjectVersionTagging"],
+  ["s3:DeleteObject", "s3:DeleteObjectVersion"],
+  ["s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging"],
+]);
+
+/** Returns the actions that decide a request with this version id. */
+export function actionsOn(action: string, versionId: string | undefined): Pick<Wanted, "anyOf" | "hasVersionAction"> {
+  const versioned = versionId === undefined || versionId === "" ? undefined : VERSION_ACTIONS.get(action);
+  return versioned === undefined ? { anyOf: [action] } : { anyOf: [action, versioned], hasVersionAction: true };
+}
+
 /** Everything needed to authorize any of the actions on one resource. */
 interface Subject {
   readonly settings: AccessSettings | null;

@@ -6,26 +6,11 @@
  */
 import type { ListedBucket } from "../../bucket/catalog.ts";
 import { isUnrestricted } from "../../iam/principal.ts";
-import { denied, type Wanted } from "../auth/access.ts";
+import { actionsOn, denied, type Wanted } from "../auth/access.ts";
 import type { Call } from "../call/call.ts";
 import { copySourceOf } from "../call/headers.ts";
 import type { Operation } from "../call/operation.ts";
 import { decodeTags } from "../wire/header-text.ts";
-
-/**
- * Actions with their counterparts for requests that name a version. AWS requires the counterpart and MinIO the plain
- * action. By default either can allow, and either can deny. SHERD_VERSION_ACTIONS=aws selects AWS's rule.
- */
-const VERSION_ACTIONS: ReadonlyMap<string, string> = new Map([
-  ["s3:GetObject", "s3:GetObjectVersion"],
-  ["s3:GetObjectAcl", "s3:GetObjectVersionAcl"],
-  ["s3:GetObjectAttributes", "s3:GetObjectVersionAttributes"],
-  ["s3:GetObjectTagging", "s3:GetObjectVersionTagging"],
-  ["s3:PutObjectAcl", "s3:PutObjectVersionAcl"],
-  ["s3:PutObjectTagging", "s3:PutObjectVersionTagging"],
-  ["s3:DeleteObject", "s3:DeleteObjectVersion"],
-  ["s3:DeleteObjectTagging", "s3:DeleteObjectVersionTagging"],
-]);
 
 /** Throws AccessDenied unless the caller may use the operation. */
 export async function authorize(operation: Operation, call: Call): Promise<void> {
@@ -136,9 +121,7 @@ export async function mayList(call: Call, prefix = call.key): Promise<boolean> {
  * too.
  */
 export function onObject(action: string, bucket: string, key: string, versionId?: string): Wanted {
-  const versioned = versionId === undefined || versionId === "" ? undefined : VERSION_ACTIONS.get(action);
-  if (versioned === undefined) return { anyOf: [action], bucket, key, versionId };
-  return { anyOf: [action, versioned], hasVersionAction: true, bucket, key, versionId };
+  return { ...actionsOn(action, versionId), bucket, key, versionId };
 }
 
 /** Returns the permission to bypass governance retention if the request asks for that. */

@@ -88,6 +88,7 @@ class Scene {
     const request = { query: Object.entries(query), address: "client", body };
     const call = new AdminCall(context as unknown as AdminContext, request as unknown as AdminRequest, [path]);
     call.confirm = () => undefined; // the caller's rights are not what is tested here
+    call.mayList = () => Promise.resolve(true);
     return all.time.finish(heal(call)).then(
       (reply) => JSON.parse(reply.body as string),
       ({ code }: AdminError) => ({ code }),

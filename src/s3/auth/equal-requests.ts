@@ -1,11 +1,10 @@
 /** Gives the paths outside of the S3 API the verdicts of `Access` on their equal requests (ADR 0131). */
 import type { Principal, RequestOrigin } from "../../iam/principal.ts";
 import type { EqualRequest, UserRights } from "../../object/context/user-rights.ts";
-import { Access, type Wanted } from "../auth/access.ts";
-import type { AccessFacts } from "../auth/access-facts.ts";
-import type { AuthOptions } from "../auth/authenticate.ts";
-import { RequestValues } from "../auth/request-values.ts";
-import { onObject } from "./authorize.ts";
+import { Access, actionsOn, type Wanted } from "./access.ts";
+import type { AccessFacts } from "./access-facts.ts";
+import type { AuthOptions } from "./authenticate.ts";
+import { RequestValues } from "./request-values.ts";
 
 /** Stands for the id of every version. Conditions on the id do not see it. */
 const ANY_ID = "*";
@@ -44,11 +43,14 @@ export function rightsFrom(
 function wantedBy({ action, orElse, bucket, object, prefix, headers = {} }: EqualRequest): Wanted {
   const name = typeof bucket === "string" ? bucket : bucket.name;
   const versionId = object?.kind === "version" ? object.version.versionId : object && ANY_ID;
-  const wanted = onObject(action, name, object?.key ?? "", versionId);
+  const actions = actionsOn(action, versionId);
 
   return {
-    ...wanted,
-    anyOf: orElse === undefined ? wanted.anyOf : [...wanted.anyOf, orElse],
+    ...actions,
+    anyOf: orElse === undefined ? actions.anyOf : [...actions.anyOf, orElse],
+    bucket: name,
+    key: object?.key ?? "",
+    versionId,
     reach: object?.kind === "version" ? undefined : object?.kind,
     prefix,
     headers,
