@@ -26,6 +26,7 @@ import {
   createBucket,
   putLifecycle,
   putLockConfiguration,
+  putNotification,
   putReplication,
   putVersioning,
   setBucketDocument,
@@ -96,7 +97,7 @@ const IMPORTS: readonly (readonly [file: string, result: string, set: Setter, ac
     async ({ objects, call }, bucket, content) => {
       const root = parseXmlDocument(content, "NotificationConfiguration");
       const document = storedNotification(root, await call.context.notifier.arnChecker());
-      await setBucketDocument(objects, bucket, "notification", document);
+      await putNotification(objects, bucket, document);
     },
     "s3:PutBucketNotification",
   ],

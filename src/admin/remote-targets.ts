@@ -3,6 +3,7 @@
  * Source: docs/admin.md §3.4.
  */
 
+import { demandToSend } from "../object/context/sent-objects.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
 import { openTargets, sealTargets } from "../object/coding/sealed-targets.ts";
@@ -51,10 +52,29 @@ async function changeTargets(
 ): Promise<void> {
   await call.context.buckets.changeDocuments(bucket, async (current) => {
     call.confirm(); // a remote server can delay its response to the probe
-    const targets = change(await targetsOf(call, current), current);
+    const before = await targetsOf(call, current);
+    const targets = change(before, current);
+    for (const target of targets) await demandDestination(call, current, before, target);
+
     const json = new TextEncoder().encode(targets.length === 0 ? "" : JSON.stringify({ targets }));
     return await sealTargets(call.context.objects.transforms, bucket.name, json);
   });
+}
+
+/** A new destination, or one with other credentials, gets the bucket's objects. So the caller must be able to read them. */
+async function demandDestination(
+  call: AdminCall,
+  bucket: Bucket,
+  known: readonly Target[],
+  target: Target,
+): Promise<void> {
+  const { arn, endpoint, bucket: remoteBucket } = targetFrom(target);
+  const isKnown = known
+    .map(targetFrom)
+    .some((one) => one.arn === arn && one.bucket === remoteBucket && Bun.deepEquals(one.endpoint, endpoint));
+  if (isKnown) return;
+
+  await demandToSend(call.objects(), bucket, [""]);
 }
 
 function notFound(): AdminError {
@@ -113,6 +133,7 @@ export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
   const same = (await targetsOf(call, bucket)).find((known) => isSame(known, target));
   if (same !== undefined && isInUse(bucket, same)) return jsonReply(same["arn"]);
   demandOther(call, bucket, target);
+  await demandDestination(call, bucket, [], target);
   const kind = await probe(call, bucket, target);
   const id = call.context.rng.uuid();
   const fresh = `arn:minio:${TYPE}:${target["region"] ?? ""}:${id}:${textField(target, "targetbucket")}`;
@@ -143,6 +164,7 @@ async function updateTarget(call: AdminCall, bucket: Bucket, requested: JsonObje
   if (known === undefined) throw notFound();
   const changed = merged(known);
   demandOther(call, bucket, changed);
+  await demandDestination(call, bucket, [known], changed);
   if (call.optional("sync") === "true") refuseSynchronous(requested);
   const kind = await probe(call, bucket, changed);
   await changeTargets(call, bucket, (targets) => {

@@ -1,4 +1,5 @@
 /** Admin API: remote tiers, for `mc ilm tier` and `sherd tier`. Source: docs/tiers.md. */
+import { demandToSend, tieredPrefixes } from "../object/context/sent-objects.ts";
 import { z } from "zod";
 import type { Bucket } from "../bucket/catalog.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
@@ -30,6 +31,7 @@ export async function addTier(call: AdminCall): Promise<AdminReply> {
   const blocks = { S3: Type === "s3" ? backend : null, Azure: null, GCS: null, MinIO: Type === "s3" ? null : backend };
   await change(call, async (tiers) => {
     if (tiers.has(Name)) throw new AdminError("XMinioAdminTierAlreadyExists", "Specified remote tier already exists");
+    await demandToFill(call, Name);
     await probe(call, backend);
     if (call.optional("force") !== "true" && !(await isEmpty(call, backend)))
       throw new AdminError("XMinioAdminTierBackendInUse", "There are objects below the tier's prefix already.");
@@ -136,6 +138,13 @@ function namedIn(call: AdminCall, tiers: ReadonlyMap<string, TierConfig>): Backe
   if (backend === null)
     throw new AdminError("XMinioAdminTierTypeUnsupported", "Only tiers of the types s3 and minio are supported.");
   return backend;
+}
+
+/** Rules can name a tier before it exists, for example after a takeover. The new tier would get their objects. */
+async function demandToFill(call: AdminCall, name: string): Promise<void> {
+  if (call.rights.mayEverything) return;
+  for await (const { settings } of call.context.buckets.list())
+    if (settings !== null) await demandToSend(call.objects(), settings, tieredPrefixes(settings.lifecycle, name));
 }
 
 async function demandUnused(call: AdminCall, name: string, only: string): Promise<void> {

@@ -1,7 +1,11 @@
 /**
  * Creates, lists and deletes buckets, and reads and sets their documents. Throws ObjectError.
  */
-import type { Bucket } from "../bucket/catalog.ts";
+import { readStoredLifecycle } from "../bucket/lifecycle-document.ts";
+import { readStoredNotification } from "../bucket/notification.ts";
+import { readStoredReplication } from "../bucket/replication-rules.ts";
+import { addedRules, demandToSend, tieredPrefixes } from "./context/sent-objects.ts";
+import type { Bucket, SettingsTarget } from "../bucket/catalog.ts";
 import { hasStarted, startEntry } from "../bucket/lifecycle-start.ts";
 import type { BucketDocument, OwnDocument, OwnDocuments } from "../bucket/metadata-format.ts";
 import { type LockConfiguration, storedLockConfiguration } from "../bucket/object-lock.ts";
@@ -167,7 +171,34 @@ export async function putLifecycle(
     ["transitionMinimum", new TextEncoder().encode(transitionMinimum)],
     startEntry(document),
   ]);
-  await ctx.buckets.setDocument(settingsTarget(ctx, bucket), "lifecycle", document, own);
+
+  const target = sendingTarget(ctx, bucket, async (current) => {
+    const rules = await readStoredLifecycle(document, () => ctx.clock.yieldNow());
+    return tieredPrefixes(addedRules(current.lifecycle, rules));
+  });
+  await ctx.buckets.setDocument(target, "lifecycle", document, own);
+}
+
+/** Stores notification rules. Throws AccessDenied if the caller may not read what a new one reports. */
+export async function putNotification(ctx: ObjectContext, name: string, document: Uint8Array): Promise<void> {
+  const target = sendingTarget(ctx, await bucketOf(ctx, name), async (current) => {
+    const rules = await readStoredNotification(document, () => ctx.clock.yieldNow());
+    return addedRules(current.notification, rules).map(({ prefix }) => prefix);
+  });
+  await ctx.buckets.setDocument(target, "notification", document);
+}
+
+/** Like `settingsTarget`, for a change after which the keys with the prefixes of `sentOf` go to another server. */
+function sendingTarget(
+  ctx: ObjectContext,
+  { name }: Bucket,
+  sentOf: (current: Bucket) => Promise<readonly string[]>,
+): SettingsTarget {
+  const confirm = async (current: Bucket): Promise<void> => {
+    await ctx.confirm?.(current);
+    if (ctx.rights?.().mayEverything === false) await demandToSend(ctx, current, await sentOf(current));
+  };
+  return { name, confirm };
 }
 
 /** Lets the rules of `bucket` remove data. Throws InvalidRequest if they have been replaced meanwhile. */
@@ -202,9 +233,14 @@ export async function putReplication(
     evaluate(await openTargets(ctx.transforms, name, bucket.metadata.documents)); // no requests for an invalid document
     await checkTargets(bucket);
   }
-  await ctx.buckets.changeDocuments(settingsTarget(ctx, bucket), async ({ metadata }) => ({
-    replication: evaluate(await openTargets(ctx.transforms, name, metadata.documents)),
-  }));
+
+  await ctx.buckets.changeDocuments(settingsTarget(ctx, bucket), async (current) => {
+    const replication = evaluate(await openTargets(ctx.transforms, name, current.metadata.documents));
+    const rules = await readStoredReplication(replication, () => ctx.clock.yieldNow());
+    const sent = addedRules(current.replication, rules).flatMap(({ isEnabled, prefix }) => (isEnabled ? [prefix] : []));
+    await demandToSend(ctx, current, sent);
+    return { replication };
+  });
 }
 
 /** Removes the rules together with the remote targets, as in MinIO. */

@@ -4,6 +4,7 @@
 import { OperatingError } from "../../core/errors.ts";
 
 export type ObjectErrorCode =
+  | "AccessDenied"
   | "NoSuchBucket"
   | "NoSuchKey"
   | "NoSuchVersion"

@@ -3,6 +3,7 @@
  * them.
  */
 
+import { rightsOf } from "../auth/equal-requests.ts";
 import type { NamedObjects } from "../../observe/served-request.ts";
 import type { Bucket, Buckets } from "../../bucket/catalog.ts";
 import { Digest } from "../../codec/checksum.ts";
@@ -85,7 +86,9 @@ export class RequestCall implements Call, PermitDeps {
     this.requestId = facts.requestId;
     this.commonHeaders = facts.commonHeaders;
     this.objects =
-      this.key === "" ? { ...deps.objects, confirm: (stored) => this.permit?.renew(stored) } : deps.objects;
+      this.key === ""
+        ? { ...deps.objects, confirm: (stored) => this.permit?.renew(stored), rights: () => rightsOf(this.access) }
+        : deps.objects;
     this.hoisted = facts.identity.isPresigned ? withLowerNames(facts.query) : null;
   }
 

@@ -1,7 +1,7 @@
 /** Operations on bucket notifications: the rules of a bucket, and listening (`mc watch`). Source: docs/s3.md §4.16. */
 import { auditObject } from "../../object/context/audit.ts";
 import { checkedFilter, storedNotification } from "../../bucket/notification.ts";
-import { setBucketDocument } from "../../object/buckets.ts";
+import { putNotification } from "../../object/buckets.ts";
 import type { VersionInfo } from "../../object/context/types.ts";
 import { FeedLimitError } from "../../observe/live/feed.ts";
 import { type Call, type Reply, reply } from "../call/call.ts";
@@ -15,7 +15,7 @@ const NO_RULES = [] as const;
 export async function putBucketNotification(call: Call): Promise<Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "NotificationConfiguration");
   const document = storedNotification(root, await call.notifier.arnChecker());
-  await setBucketDocument(call.objects, call.bucket, "notification", document);
+  await putNotification(call.objects, call.bucket, document);
   return reply(200);
 }
 

@@ -220,6 +220,7 @@ export const OBJECT_ERRORS = {
   BadDigest: "BadDigest",
   ChecksumMismatch: "BadDigest",
   ObjectExistsAsDirectory: "XMinioObjectExistsAsDirectory",
+  AccessDenied: "AccessDenied",
   ObjectLocked: "AccessDenied",
   NoSuchLock: "NoSuchObjectLockConfiguration",
   QuotaExceeded: "XMinioAdminBucketQuotaExceeded",
