@@ -170,6 +170,15 @@ export class Access {
     return found !== null && this.facts.policyOf(found).some((policy) => allowsSome(policy, anyOf));
   }
 
+  /** Whether a policy allows one of the actions on anything, under any conditions. `bucket` may be "". */
+  async isAllowedSomewhere(anyOf: Wanted["anyOf"], bucket: string): Promise<boolean> {
+    if (await this.may({ anyOf, bucket, key: "" })) return true;
+
+    const found = bucket === "" ? null : await this.bucket(bucket);
+    const policies = this.applicablePolicies(found === null ? [] : this.facts.policyOf(found));
+    return policies.some((policy) => allowsSome(policy, anyOf));
+  }
+
   /** Whether the bucket has ACLs and the caller belongs to the owner's account. */
   private isOwnersWithLists({ acl, owner }: Subject): boolean {
     return acl !== null && owner === this.account;

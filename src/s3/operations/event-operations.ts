@@ -1,4 +1,5 @@
 /** Operations on bucket notifications: the rules of a bucket, and listening (`mc watch`). Source: docs/s3.md §4.16. */
+import { demandSomeEvents, visibleEvents } from "../rights/visible-events.ts";
 import { auditObject } from "../../object/context/audit.ts";
 import { checkedFilter, storedNotification } from "../../bucket/notification.ts";
 import { putNotification } from "../../object/buckets.ts";
@@ -29,6 +30,9 @@ export async function listenForEvents(call: Call): Promise<null> {
     throw invalidArgument("ping must be a number of seconds, at least 1.", "ping", ping);
   const keepAlive =
     ping === undefined ? { text: " ", everyMs: 500 } : { text: '{"Records":null}\n', everyMs: Number(ping) * 1000 };
+  await demandSomeEvents(call);
+
+  const { clock } = call.objects;
   const { listeners } = call.notifier;
   const stream = listeners.stream(
     { ...filter, bucket: call.bucket },
@@ -45,9 +49,17 @@ export async function listenForEvents(call: Call): Promise<null> {
   }).headers;
   const sink = call.response.start(200, [...headers, ...call.commonHeaders], null);
   try {
-    for await (const text of stream) {
+    let writtenMs = clock.elapsedMs();
+    for await (const piece of stream) {
       // A listener that has lost its permission gets no further event.
       if (call.permit?.isCurrent() === false) await call.permit.renew();
+
+      // The feed sends no keep-alive while it has events, even if this listener sees none of them.
+      const visible = piece === keepAlive.text ? piece : await visibleEvents(call, piece);
+      if (visible === "" && clock.elapsedMs() - writtenMs < keepAlive.everyMs) continue;
+
+      const text = visible || keepAlive.text;
+      writtenMs = clock.elapsedMs();
       await listeners.feeds.awaitWrite(sink.write(Buffer.from(text)), () => call.response.destroy());
     }
   } catch (error) {
