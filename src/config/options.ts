@@ -152,6 +152,15 @@ const OPTIONS = {
     value: "RULE",
     help: "aws: a version id requires s3:GetObjectVersion and similar; either: the plain action is also enough",
   }),
+  replicationWildcard: row({
+    flag: null,
+    env: "REPLICATION_WILDCARD",
+    isOurs: true,
+    schema: oneOf(["off", "unlocked", "on"]),
+    fallback: "unlocked",
+    value: "off|unlocked|on",
+    help: "whether s3:* lets a user send replicas; unlocked: only to buckets without object lock",
+  }),
   leadingSlashes: row({
     flag: null,
     env: "LEADING_SLASHES",

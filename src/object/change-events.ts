@@ -24,10 +24,13 @@ export interface ChangeDetails {
   readonly shown: Pick<EventContent, "sizeBytes" | "etag"> | null;
 }
 
-/** Replicas have no events, as in MinIO. Lifecycle publishes its own, because it must do so before the commit. */
+/**
+ * Replicas have no events, as in MinIO, unless any user could have sent them to avoid one. Lifecycle publishes its own,
+ * because it must do so before the commit.
+ */
 export function eventsOf(committed: CommittedChange, { versionOf, shown }: ChangeDetails): ObjectEvent[] {
   const { bucket, key, by, origin, cause, kind, change, after } = committed;
-  if (origin === "replica" || cause !== undefined) return [];
+  if ((origin === "replica" && by.sender?.isNamed !== false) || cause !== undefined) return [];
   const common = { bucket, key, by, versionId: after.versionId, sequencer: after.stamp || undefined };
   const name = NAMES[by.source?.operation ?? ""];
   if (kind === "delete-marker") return [{ ...common, name: "s3:ObjectRemoved:DeleteMarkerCreated" }];

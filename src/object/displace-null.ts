@@ -3,6 +3,7 @@
  * copy and the replacement are two commits, and the second checks the first under the key's lock. A crash between them
  * leaves the version under both ids until the sender retries.
  */
+import { demandDisplaceable } from "./context/replica-sender.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { Staged, StoredVersion, VersionChange, VersionLookup } from "../erasure/store.ts";
@@ -37,7 +38,7 @@ export function demandVacant(
   const held = versionId === NULL_VERSION && keepsNullVersions(bucket, key) ? versionOf(versionId, true) : null;
   if (held === null) return;
   // Now, or a sender that is refused later would leave a copy behind.
-  if (!held.isPurged) by.sender?.demandNotDenied("s3:DeleteObjectVersion");
+  if (!held.isPurged && by.sender !== undefined) demandDisplaceable({ sender: by.sender, bucket, key, held });
   if (missingChange(ctx, held, versionOf) !== null) throw new NotDisplaced();
 }
 

@@ -182,9 +182,11 @@ export class VersionWrite implements Disposable {
   }
 
   private forSender(change: VersionChange, versionOf: VersionLookup): VersionChange {
-    const { sender } = this.target.by;
-    if (sender === undefined) return change;
-    return changeBy(sender, change, { bucket: this.currentBucket(), versionOf, nowMs: this.ctx.time.nowMs() });
+    const { key, by } = this.target;
+    if (by.sender === undefined) return change;
+
+    const bucket = this.ctx.buckets.known(this.bucket.name) ?? this.bucket;
+    return changeBy(by.sender, change, { bucket, key, versionOf, nowMs: this.ctx.time.nowMs() });
   }
 
   private beforeCommit(decided: VersionChange, versionOf: VersionLookup): VersionChange {

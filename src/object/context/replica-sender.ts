@@ -1,31 +1,48 @@
-/** The rules for a replicated change that depend on who sends it (ADR 0078). */
+/**
+ * The rules for a replicated change that depend on who sends it. The request's headers do not say what it will do to
+ * the stored version, so it is authorized by its effect, under the key's lock (ADR 0078, ADR 0131).
+ */
 import type { Bucket } from "../../bucket/catalog.ts";
-import { LOCK_MODE_KEY, mayChangeRetention, retentionOf } from "../../bucket/object-lock.ts";
+import {
+  LOCK_HOLD_KEY,
+  LOCK_MODE_KEY,
+  LOCK_UNTIL_KEY,
+  mayChangeRetention,
+  retentionOf,
+} from "../../bucket/object-lock.ts";
 import type { StoredVersion, VersionChange, VersionLookup } from "../../erasure/store.ts";
 import { ObjectError } from "./errors.ts";
 import { isTombstone } from "./replication-meta.ts";
 import type { Sender } from "./types.ts";
+import type { EqualRequest } from "./user-rights.ts";
+import { TAGGING_KEY } from "./version-info.ts";
 
 /** MetaSys entry, without a value, of a version or delete marker that `sherd import` has stored here. */
 const IMPORTED_KEY = "x-minio-internal-sherd-imported";
 
+/** A stored version that a sender is about to change or remove. */
+interface Affected {
+  readonly sender: Sender;
+  readonly bucket: Bucket;
+  readonly key: string;
+  readonly held: StoredVersion;
+}
+
+type OnVersion = Pick<EqualRequest, "action" | "orElse" | "headers">;
+
 /**
- * Returns the change to commit. Throws AccessDenied if a policy denies the sender what the change does to the stored
- * version, and PreconditionFailed if an import would remove a version that no import has stored.
+ * Returns the change to commit. Throws AccessDenied if the sender could not do the same to the stored version by
+ * ordinary requests, and PreconditionFailed if an import would remove a version that no import has stored.
  */
 export function changeBy(
   sender: Sender,
   change: VersionChange,
-  at: { readonly bucket: Bucket; readonly versionOf: VersionLookup; readonly nowMs: number },
+  at: { readonly bucket: Bucket; readonly key: string; readonly versionOf: VersionLookup; readonly nowMs: number },
 ): VersionChange {
   if (change.kind === "delete-versions" || change.kind === "patch-versions") return change;
   const held = at.versionOf(change.versionId);
-  if (held !== null) {
-    if (weakensGovernance(held, change, at.nowMs)) sender.demandNotDenied("s3:BypassGovernanceRetention");
-    // Without versioning, any client's write replaces the null version.
-    const isKeptFromClients = held.versionId !== "null" || at.bucket.versioning.status === "Enabled";
-    if (change.kind !== "patch" && isKeptFromClients) sender.demandNotDenied("s3:DeleteObjectVersion");
-  }
+  if (held !== null) demandEffect({ sender, bucket: at.bucket, key: at.key, held }, change, at.nowMs);
+
   if (sender.kind !== "import" || change.kind === "patch") return change;
   if (change.kind !== "delete-version" && !isTombstone(change))
     return { ...change, metaSys: new Map(change.metaSys).set(IMPORTED_KEY, new Uint8Array(0)) };
@@ -35,11 +52,78 @@ export function changeBy(
   return change;
 }
 
-function weakensGovernance(held: StoredVersion, change: VersionChange, nowMs: number): boolean {
-  const current = retentionOf(held.metaUsr);
-  if (current?.mode !== "GOVERNANCE") return false;
-  if (change.kind !== "patch") return !mayChangeRetention(current, null, nowMs, false);
-  if (change.metaUsr?.has(LOCK_MODE_KEY) !== true) return false;
-  const entries = [...change.metaUsr].flatMap(([name, value]) => (value === null ? [] : [[name, value] as const]));
-  return !mayChangeRetention(current, retentionOf(new Map(entries)), nowMs, false);
+/**
+ * Throws AccessDenied if a policy protects the null version from deletion, and a replica would take its id. No client
+ * can do that while versioning is enabled. It needs no Allow, because the version is kept under another id.
+ */
+export function demandDisplaceable(affected: Affected): void {
+  demandNotDenied(affected, { action: "s3:DeleteObject" });
+}
+
+function demandEffect(affected: Affected, change: VersionChange, nowMs: number): void {
+  if (change.kind === "patch") demandSettings(affected, change.metaUsr ?? new Map(), nowMs);
+  else if (change.kind === "delete-version" || isTombstone(change)) demandRemoval(affected, nowMs);
+  // Otherwise a null version is replaced. Without versioning, any client's write does that.
+  else if (affected.bucket.versioning.status === "Enabled") demandDisplaceable(affected);
+}
+
+function demandRemoval(affected: Affected, nowMs: number): void {
+  const { metaUsr } = affected.held;
+  demandAllowed(affected, { action: "s3:DeleteObject" });
+  if (metaUsr.get(LOCK_HOLD_KEY) === "ON") demandHold(affected, "OFF");
+  demandBypass(affected, new Map(), nowMs);
+}
+
+/** Only what differs counts: a sender repeats all settings with each change, and clears those that it leaves out. */
+function demandSettings(affected: Affected, patch: ReadonlyMap<string, string | null>, nowMs: number): void {
+  const before = affected.held.metaUsr;
+  const after = new Map(before);
+  for (const [name, value] of patch)
+    if (value === null) after.delete(name);
+    else after.set(name, value);
+  const differs = (name: string): boolean => (before.get(name) ?? "") !== (after.get(name) ?? "");
+
+  if (differs(TAGGING_KEY)) {
+    const headers = { "x-amz-tagging": after.get(TAGGING_KEY) };
+    demandAllowed(affected, { action: "s3:PutObjectTagging", orElse: "s3:ReplicateTags", headers });
+    if (!after.has(TAGGING_KEY)) demandNotDenied(affected, { action: "s3:DeleteObjectTagging" });
+  }
+
+  if (differs(LOCK_MODE_KEY) || differs(LOCK_UNTIL_KEY)) {
+    const headers = {
+      "x-amz-object-lock-mode": after.get(LOCK_MODE_KEY),
+      "x-amz-object-lock-retain-until-date": after.get(LOCK_UNTIL_KEY),
+    };
+    demandAllowed(affected, { action: "s3:PutObjectRetention", headers });
+    demandBypass(affected, after, nowMs);
+  }
+
+  if (differs(LOCK_HOLD_KEY)) demandHold(affected, after.get(LOCK_HOLD_KEY) ?? "OFF");
+}
+
+function demandHold(affected: Affected, status: string): void {
+  demandAllowed(affected, { action: "s3:PutObjectLegalHold", headers: { "x-amz-object-lock-legal-hold": status } });
+}
+
+/** The source has checked the right to bypass GOVERNANCE, and MinIO's policy for replication does not grant it. */
+function demandBypass(affected: Affected, after: ReadonlyMap<string, string>, nowMs: number): void {
+  const current = retentionOf(affected.held.metaUsr);
+  if (current?.mode === "GOVERNANCE" && !mayChangeRetention(current, retentionOf(after), nowMs, false))
+    demandNotDenied(affected, { action: "s3:BypassGovernanceRetention" });
+}
+
+function demandAllowed(affected: Affected, request: OnVersion): void {
+  if (verdictOn(affected, request) !== "allow") throw refusal(request);
+}
+
+function demandNotDenied(affected: Affected, request: OnVersion): void {
+  if (verdictOn(affected, request) === "deny") throw refusal(request);
+}
+
+function verdictOn({ sender, bucket, key, held }: Affected, request: OnVersion): "allow" | "deny" | "none" {
+  return sender.rights().verdictOn({ ...request, bucket, object: { kind: "version", key, version: held } });
+}
+
+function refusal({ action }: OnVersion): ObjectError {
+  return new ObjectError("AccessDenied", `The sender is not allowed ${action} on this version.`);
 }

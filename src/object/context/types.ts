@@ -4,6 +4,7 @@
  * suffix Ns are nanoseconds since 1970. Keys are as the client wrote them.
  */
 
+import type { UserRights } from "./user-rights.ts";
 import type { Due } from "../../bucket/lifecycle.ts";
 import type { RequestedLock } from "../../bucket/object-lock.ts";
 import type { ChecksumName as Algorithm, DigestResult, ChecksumType as Extent } from "../../codec/checksum.ts";
@@ -159,8 +160,10 @@ export interface RequestSource {
 export interface Sender {
   /** "site": a peer in site replication. "import": `sherd import`. "rule": a bucket's rule on any other server. */
   readonly kind: "site" | "import" | "rule";
-  /** Throws AccessDenied if a policy denies the action. A sender needs no Allow for it: its source has checked that. */
-  demandNotDenied(action: "s3:BypassGovernanceRetention" | "s3:DeleteObjectVersion"): void;
+  /** False if only a wildcard such as `s3:*` lets it replicate. It may then be any user, and its changes have events. */
+  readonly isNamed: boolean;
+  /** What it may do by ordinary requests, as of now. */
+  rights(): UserRights;
 }
 
 /** The permissions under which a request was admitted. They are checked again when its change is committed. */

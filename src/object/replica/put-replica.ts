@@ -2,6 +2,8 @@
  * Stores a version that another site sends, in one piece or as an upload. It keeps its id, time, ETag and checksum.
  * The bucket's default retention and the default checksum do not apply: the copy must equal its source (ADR 0078).
  */
+import { etagForConditions } from "../context/known-etag.ts";
+import { hasWriteConditions } from "../context/precondition.ts";
 import type { Bucket } from "../../bucket/catalog.ts";
 import { type ChecksumName, type ChecksumType, DIGEST } from "../../codec/checksum.ts";
 import type { StoredVersion, VersionChange } from "../../erasure/store.ts";
@@ -21,11 +23,11 @@ import {
   replicaExistsError,
 } from "../context/replica-rules.ts";
 import { replicaEntries, SETTING_NAMES, SETTINGS, timeEntry } from "../context/replication-meta.ts";
-import type { CreateUploadResult, Encryption, EncryptionInfo, ObjectBody } from "../context/types.ts";
+import type { Conditions, CreateUploadResult, Encryption, EncryptionInfo, ObjectBody } from "../context/types.ts";
 import { userMetadata } from "../context/version-info.ts";
 import { demandVacant, displacingNull } from "../displace-null.ts";
 import { beginUpload } from "../multipart.ts";
-import { fullChecksum, NULL_VERSION, OBJECT_BYTES_MAX } from "../put-object.ts";
+import { demandConditions, fullChecksum, NULL_VERSION, OBJECT_BYTES_MAX } from "../put-object.ts";
 import { beginWrite, VersionWrite } from "../write-version.ts";
 import { demandLockableSettings, type ReplicaTarget, type SentSettings, timedSettings } from "./replica-changes.ts";
 
@@ -47,6 +49,8 @@ export interface PutReplicaRequest extends NewReplica, ReplicaId {
   /** The ETag at the source; "" = the MD5 of the body. */
   readonly etag: string;
   readonly body: ObjectBody;
+  /** On the key's latest version. Servers send none, but a policy may have admitted the request because of them. */
+  readonly conditions?: Conditions;
 }
 
 /**
@@ -57,7 +61,7 @@ export async function putReplica(
   ctx: ObjectContext,
   request: PutReplicaRequest,
 ): Promise<{ readonly etag: string; readonly encryption: EncryptionInfo | null }> {
-  const { body, versionId, seal } = request;
+  const { body, versionId, seal, conditions = {} } = request;
   const bucket = await admit(ctx, request);
   if (body.sizeBytes > OBJECT_BYTES_MAX)
     throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
@@ -87,8 +91,11 @@ export async function putReplica(
   const record = checksum === null ? null : fullChecksum(checksum);
   const { metaUsr, internal } = metadataOf(ctx, request, etag.stored);
   const metaSys = coding.versionMeta(ctx, { internal, sizeBytes, record });
+  const etagOf = await etagForConditions(ctx, request, conditions);
+  write.shown = { etag: etag.shown, sizeBytes };
   const change = await displacingNull(ctx, bucket, request, () =>
-    write.commit({ versionId }, (_, versionOf) => {
+    write.commit(hasWriteConditions(conditions) ? "latest" : { versionId }, (latest, versionOf) => {
+      if (hasWriteConditions(conditions)) demandConditions(conditions, latest, etagOf);
       const id = localId(bucket, request, versionOf);
       const held = versionOf(id.versionId, true);
       if (held !== null && !isNew(id, held)) return mergeInto(ctx, held, id, request.settings);

@@ -22,9 +22,14 @@ export interface VersionAccess {
   readonly metaSys: ReadonlyMap<string, Uint8Array>;
 }
 
+/** Where a wildcard grants the actions of replication: nowhere, in buckets without object lock, or everywhere. */
+type ReplicationWildcard = "off" | "unlocked" | "on";
+
 export interface AccessOptions {
   readonly objectOwnership: Ownership;
   readonly versionActions: "either" | "aws";
+  /** Default: "unlocked". */
+  readonly replicationWildcard?: ReplicationWildcard;
 }
 
 export class AccessFacts {
@@ -41,18 +46,20 @@ export class AccessFacts {
   readonly defaultOwnership: Ownership;
   /** Whether a request that names a version needs the action for versions, as on AWS. */
   readonly needsVersionActions: boolean;
+  readonly replicationWildcard: ReplicationWildcard;
   private hasWarned = false;
 
   constructor(
     private readonly objects: ObjectContext,
     identities: Identities,
-    { objectOwnership: defaultOwnership, versionActions }: AccessOptions,
+    { objectOwnership: defaultOwnership, versionActions, replicationWildcard = "unlocked" }: AccessOptions,
     private readonly log: Log,
     /** Whether a peer in site replication signs with this access key. */
     readonly isSiteKey: (accessKey: string) => boolean = () => false,
   ) {
     this.defaultOwnership = defaultOwnership;
     this.needsVersionActions = versionActions === "aws";
+    this.replicationWildcard = replicationWildcard;
     this.hasAccounts = defaultOwnership === "ObjectWriter";
     this.accounts = this.hasAccounts ? identities : NO_OTHER_ACCOUNTS;
   }

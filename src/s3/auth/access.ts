@@ -9,6 +9,7 @@
  *   policy or an ACL.
  * - For anonymous callers, only bucket policies and ACLs count.
  */
+import { hasObjectLock } from "../../object/object-lock.ts";
 import type { RequestHeaders } from "../../object/context/user-rights.ts";
 import { TAGGING_KEY } from "../../object/context/version-info.ts";
 import type { AccessSettings, Ownership } from "../../bucket/access-settings.ts";
@@ -30,6 +31,8 @@ export interface Wanted {
   readonly hasVersionAction?: boolean;
   /** An action that the operation implies. It needs no Allow, but a Deny of it counts. */
   readonly implies?: string;
+  /** Whether a policy of the caller itself must spell out the action. `s3:*` could write such a bucket policy. */
+  readonly needsName?: boolean;
   /** "" for the service. */
   readonly bucket: string;
   /** "" for the bucket itself. */
@@ -184,6 +187,15 @@ export class Access {
     return acl !== null && owner === this.account;
   }
 
+  /** Whether a wildcard such as `s3:*` does not grant the actions of replication on this bucket. */
+  async needsNamedSender(name: string): Promise<boolean> {
+    const rule = this.facts.replicationWildcard;
+    if (rule !== "unlocked") return rule === "off";
+
+    const bucket = await this.bucket(name);
+    return bucket !== null && hasObjectLock(bucket);
+  }
+
   /** The caller's account, or "" if anonymous. */
   get account(): string {
     const { canonicalId } = this.principal;
@@ -294,6 +306,7 @@ export class Access {
     if (byPolicy === "deny" || byIdentity === "deny") return "deny";
     const bySession = principal.sessionPolicy === null ? "allow" : evaluate([principal.sessionPolicy], question);
     if (bySession !== "allow") return bySession;
+    if (wanted.needsName === true && byIdentity !== "allow") return "none";
     const byResource = (byPolicy === "allow" && this.policyCounts(subject)) || this.listAllows(action, subject);
     const isOwn = !this.hasAccounts || subject.settings === null || subject.owner === principal.canonicalId;
     if (principal.kind === "anonymous") return byResource ? "allow" : "none";
@@ -361,6 +374,7 @@ function questionOf(
     principalNames: namesOf(by.principal),
     values: by.values,
     reach: wanted.reach,
+    needsName: wanted.needsName,
   };
 }
 

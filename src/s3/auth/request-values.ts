@@ -210,7 +210,8 @@ export class RequestValues implements ConditionValues {
   }
 
   private lockValue(header: string): string | undefined {
-    return this.lock === null ? this.facts.parameter(header) : this.lock.get(header);
+    // A replica clears a lock by empty headers.
+    return (this.lock === null ? this.facts.parameter(header) : this.lock.get(header)) || undefined;
   }
 
   private tagsOfRequest(): ReadonlyMap<string, string> {

@@ -23,6 +23,7 @@ const REPLICATION_HEADERS = ["x-minio-source-replication-request", REPLICATION_C
 const SEAL_PARTS = ["Iv", "Seal-Algorithm", "Sealed-Key"] as const;
 const SEAL_TEXT = /^[\w+/=-]{1,256}$/;
 const AHEAD_NS_MAX = 5_000_000_000n;
+const TAGS_AHEAD_NS_MAX = 15n * 60n * 1_000_000_000n;
 
 /** Whether another server replicates this write. */
 export function isReplicated(headers: ReadonlyMap<string, string>): boolean {
@@ -38,7 +39,7 @@ export function refuseChosenVersion(call: Call): void {
 }
 
 /** Returns a header's time in ns since 1970; null if it is absent or Go's zero time. Throws InvalidArgument. */
-export function timeFrom(call: Call, name: string): bigint | null {
+function timeFrom(call: Call, name: string): bigint | null {
   const text = call.request.headers.get(name) ?? "";
   const timeNs = text === "" ? 0n : parseRfc3339(text);
   if (timeNs === null) throw invalidArgument("A time is not in the format of RFC 3339.", name, text.slice(0, 64));
@@ -57,6 +58,25 @@ export function pastTimeFrom(call: Call, name: string): bigint | null {
   throw new ObjectError("ClockAhead", `${name} is ${seconds} s ahead of this server: check the clocks of both sites.`);
 }
 
+/**
+ * Returns when the tags were changed. That time raises no stamps, so it may be as far ahead as the sender's signature.
+ * One beyond that gets ClockAhead (503): it would outrank all changes that the real source makes until then.
+ */
+export function tagsTimeFrom(call: Call): bigint | null {
+  const timeNs = timeFrom(call, SETTING_TIMES.tags);
+  const isPlausible = (timeNs ?? 0n) - call.objects.clock.nowNs() <= TAGS_AHEAD_NS_MAX;
+  return isPlausible ? timeNs : pastTimeFrom(call, SETTING_TIMES.tags);
+}
+
+/** Whether the body is the ciphertext of a version with SSE-C. */
+export function hasSeal({ request }: Call): boolean {
+  return SEAL_PARTS.some((part) => request.headers.has(sealHeaderOf(part)));
+}
+
+function sealHeaderOf(part: string): string {
+  return `x-minio-replication-server-side-encryption-${part.toLowerCase()}`;
+}
+
 /** Returns the ETag that the version has at its source; "" if the sender names none. */
 export function sourceEtagFrom(call: Call): string {
   const etag = (call.request.headers.get("x-minio-source-etag") ?? "").replaceAll('"', "");
@@ -67,12 +87,11 @@ export function sourceEtagFrom(call: Call): string {
 /** Returns the MetaSys entries of a version with SSE-C, which travels as ciphertext; null for any other version. */
 export function sealFrom(call: Call, isUpload: boolean): Map<string, Uint8Array> | null {
   const { headers } = call.request;
-  const headerOf = (part: string): string => `x-minio-replication-server-side-encryption-${part.toLowerCase()}`;
-  if (!SEAL_PARTS.some((part) => headers.has(headerOf(part)))) return null;
+  if (!hasSeal(call)) return null;
   const seal = new Map<string, Uint8Array>();
   for (const part of SEAL_PARTS) {
-    const value = headers.get(headerOf(part)) ?? "";
-    if (!SEAL_TEXT.test(value)) throw invalidArgument("The sealed key is incomplete or not valid.", headerOf(part));
+    const value = headers.get(sealHeaderOf(part)) ?? "";
+    if (!SEAL_TEXT.test(value)) throw invalidArgument("The sealed key is incomplete or not valid.", sealHeaderOf(part));
     seal.set(`X-Minio-Internal-Server-Side-Encryption-${part}`, Buffer.from(value));
   }
   // It says that each part has a key of its own, which holds for every upload.

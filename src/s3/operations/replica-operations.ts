@@ -2,6 +2,8 @@
  * Handlers for the writes that sherd or MinIO replicates to this server. They are S3's requests with `?versionId` and
  * the headers of call/replica.ts. Source: docs/s3.md §4.18.
  */
+import { hasWriteConditions } from "../../object/context/precondition.ts";
+import { hasAcl } from "../rights/operation-rights.ts";
 import { CHECKSUM_ALGORITHMS, checksumAlgorithmOf } from "../../codec/checksum.ts";
 import { bucketOf, type ObjectContext } from "../../object/context/context.ts";
 import { opaqueEtag } from "../../object/context/object-key.ts";
@@ -19,6 +21,7 @@ import { encryptionFrom, encryptionHeaders } from "../call/encryption-headers.ts
 import {
   checksumNameFrom,
   checksumTypeFrom,
+  conditionsFrom,
   copySourceOf,
   isoDate,
   metadataFrom,
@@ -39,7 +42,7 @@ import {
   sealedChecksumFrom,
   sealFrom,
   sourceEtagFrom,
-  timeFrom,
+  tagsTimeFrom,
 } from "../call/replica.ts";
 import { requestBody } from "../call/request-body.ts";
 import { demandSignedReplication, senderOf } from "../rights/replica-rights.ts";
@@ -58,6 +61,7 @@ export function replicated(handler: (call: Call) => Promise<Reply>): Operation["
   return async (call) => {
     demandSignedReplication(call);
     refuseUnsupported(call);
+    if (hasAcl(call)) throw unobeyed("an access control list");
     call.sender = await senderOf(call);
     if (!call.request.headers.has(REPLICATION_CHECK)) return await handler(call);
     await bucketOf(call.objects, call.bucket);
@@ -72,6 +76,7 @@ export async function replicateObject(call: Call): Promise<Reply> {
     modTimeNs: sourceTime(call),
     etag: sourceEtagFrom(call),
     body: requestBody(call),
+    conditions: conditionsFrom(call),
   });
   return reply(200, { ETag: quoted(etag), "x-amz-version-id": replica.versionId, ...encryptionHeaders(encryption) });
 }
@@ -100,6 +105,7 @@ export function completeReplica(call: Call): Promise<Reply> {
 
 /** A copy onto itself, which carries the version's tags, retention and hold. */
 export async function replicateSettings(call: Call): Promise<Reply> {
+  refuseConditions(call);
   const target = targetOf(call);
   const source = copySourceOf(call);
   if (source.bucket !== call.bucket || source.key !== call.key || (source.versionId ?? "null") !== target.versionId)
@@ -114,6 +120,7 @@ export async function replicateSettings(call: Call): Promise<Reply> {
 }
 
 export async function replicateDelete(call: Call): Promise<Reply> {
+  refuseConditions(call);
   const target = targetOf(call);
   let isMarker = call.request.headers.get(SOURCE_MARKER) === "true";
   if (isMarker) await receiveMarker(call.objects, { ...target, modTimeNs: sourceTime(call) });
@@ -126,6 +133,15 @@ export async function replicateDelete(call: Call): Promise<Reply> {
     isMarker = await receivePurge(call.objects, { ...target, modTimeNs, hasExactTime, holdEndNs });
   }
   return reply(204, { "x-amz-version-id": target.versionId, "x-amz-delete-marker": isMarker ? "true" : null });
+}
+
+/** A header that policies can see is obeyed or refused. Ignored, it would get a request past their conditions. */
+function unobeyed(what: string): WireError {
+  return new WireError("InvalidRequest", `This replicated request cannot have ${what}.`);
+}
+
+function refuseConditions(call: Call): void {
+  if (hasWriteConditions(conditionsFrom(call))) throw unobeyed("If-Match or If-None-Match");
 }
 
 function targetOf(call: Call): ReplicaTarget {
@@ -148,13 +164,16 @@ function withoutDefaults(call: Call): ObjectContext {
 
 function newReplica(call: Call, isUpload: boolean): NewReplica {
   const encryption = encryptionFrom(call);
+  const seal = sealFrom(call, isUpload);
+  if (seal !== null && encryption !== undefined) throw unobeyed("both a sealed key and headers of encryption");
+
   return {
     ...targetOf(call),
     metadata: metadataFrom(call),
     settings: settingsFrom(call),
     storageClass: storageClassFrom(call) ?? "STANDARD",
     encryption,
-    seal: sealFrom(call, isUpload),
+    seal,
   };
 }
 
@@ -162,11 +181,12 @@ function newReplica(call: Call, isUpload: boolean): NewReplica {
 function settingsFrom(call: Call): SentSettings {
   const lock = (name: string): string => call.parameter(`x-amz-object-lock-${name}`) ?? "";
   const [mode, hold] = [lock("mode").toUpperCase(), lock("legal-hold").toUpperCase()];
+  if (mode === "" && lock("retain-until-date") !== "") throw unobeyed("a date to retain until without a mode");
   const retention = mode === "" ? null : retentionFrom(mode, lock("retain-until-date"), "InvalidArgument");
   if (!["", "ON", "OFF"].includes(hold))
     throw invalidArgument("The legal hold must be ON or OFF.", "x-amz-object-lock-legal-hold");
   return {
-    tags: { values: [taggingFrom(call.parameter("x-amz-tagging"))], timeNs: timeFrom(call, SETTING_TIMES.tags) },
+    tags: { values: [taggingFrom(call.parameter("x-amz-tagging"))], timeNs: tagsTimeFrom(call) },
     retention: {
       values: [retention?.mode ?? "", retention?.until ?? ""],
       timeNs: pastTimeFrom(call, SETTING_TIMES.retention),

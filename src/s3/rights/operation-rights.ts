@@ -110,7 +110,8 @@ function onHeaders(call: Call): Wanted[] {
 }
 
 const HARMLESS_ACLS: readonly string[] = ["", "private", "bucket-owner-full-control"];
-function hasAcl(call: Call): boolean {
+/** Whether headers ask for an ACL that gives something to others than the owners. */
+export function hasAcl(call: Call): boolean {
   return (
     !HARMLESS_ACLS.includes(call.parameter("x-amz-acl") ?? "") ||
     GRANT_HEADERS.some(([header]) => call.parameter(header) !== undefined)

@@ -2,26 +2,30 @@
  * The permissions that a replicated write needs: those of the same write by a client, and `s3:ReplicateObject` or
  * `s3:ReplicateDelete`. Source: docs/s3.md §4.18.
  */
+import { rightsOf } from "../auth/equal-requests.ts";
+import { WireError } from "../wire/wire-error.ts";
 import type { Sender } from "../../object/context/types.ts";
-import { denied } from "../auth/access.ts";
+import { denied, type Wanted } from "../auth/access.ts";
 import type { Call } from "../call/call.ts";
 import type { Rights } from "../call/operation.ts";
-import { SETTING_TIMES, SOURCE_MARKER } from "../call/replica.ts";
+import { hasSeal, SETTING_TIMES, SOURCE_MARKER } from "../call/replica.ts";
 import { onObject } from "./authorize.ts";
 
 const MUST_BE_SIGNED = /^x-(?:minio-source-|minio-replication-|sherd-)/;
 
-/** Permissions for every row of the table of replicated operations. */
-export const toReplicate: Rights = (call) => {
+/**
+ * Permissions for every row of the table of replicated operations, as far as the headers tell them. What the request
+ * does to a stored version is authorized later (`object/context/replica-sender.ts`).
+ */
+export const toReplicate: Rights = async (call) => {
   const { bucket, key, request } = call;
-  const has = (...names: string[]): boolean => names.some((name) => request.headers.has(name));
-  const wanted = (request.method === "DELETE" ? ["s3:ReplicateDelete"] : ["s3:ReplicateObject", "s3:PutObject"]).map(
-    (action) => onObject(action, bucket, key),
-  );
-  if (request.method === "DELETE") {
-    const isMarker = request.headers.get(SOURCE_MARKER) === "true";
-    wanted.push(onObject("s3:DeleteObject", bucket, key, isMarker ? undefined : call.query.get("versionId")));
+  if ((await call.access.needsNamedSender(bucket)) && !(await isNamed(call))) {
+    const advice = `a policy of the user must name ${actionOf(call)}. A wildcard does not grant it for this bucket`;
+    throw new WireError("AccessDenied", `Access Denied: ${advice}.`);
   }
+
+  const has = (...names: string[]): boolean => names.some((name) => request.headers.has(name));
+  const wanted = [onObject(actionOf(call), bucket, key), request.method === "DELETE" ? toDelete(call) : toWrite(call)];
   if (has("x-amz-tagging", "x-amz-copy-source", SETTING_TIMES.tags))
     wanted.push({ anyOf: ["s3:ReplicateTags", "s3:PutObjectTagging"], bucket, key });
   if (has("x-amz-object-lock-mode", "x-amz-object-lock-retain-until-date", SETTING_TIMES.retention))
@@ -30,6 +34,27 @@ export const toReplicate: Rights = (call) => {
     wanted.push(onObject("s3:PutObjectLegalHold", bucket, key));
   return wanted;
 };
+
+function actionOf({ request }: Call): string {
+  return request.method === "DELETE" ? "s3:ReplicateDelete" : "s3:ReplicateObject";
+}
+
+function isNamed(call: Call): Promise<boolean> {
+  return call.access.may({ ...onObject(actionOf(call), call.bucket, call.key), needsName: true });
+}
+
+/** A client's request for a delete marker names no version. */
+function toDelete({ bucket, key, request, query }: Call): Wanted {
+  const versionId = request.headers.get(SOURCE_MARKER) === "true" ? undefined : query.get("versionId");
+  return { ...onObject("s3:DeleteObject", bucket, key, versionId), headers: {} };
+}
+
+/** A client's write names no version, and cannot store SSE-C without a header that policies see. */
+function toWrite(call: Call): Wanted {
+  const headers = Object.fromEntries(call.request.headers);
+  if (hasSeal(call)) headers["x-amz-server-side-encryption-customer-algorithm"] = "AES256";
+  return { ...onObject("s3:PutObject", call.bucket, call.key), headers };
+}
 
 /**
  * Throws AccessDenied unless the signature covers the headers of replication. Otherwise the holder of a presigned URL
@@ -41,20 +66,12 @@ export function demandSignedReplication({ identity, request }: Call): void {
   for (const name of request.headers.keys()) if (MUST_BE_SIGNED.test(name) && !signed.includes(name)) throw denied();
 }
 
-/**
- * Describes the sender of a replicated write. `s3:*` includes the rights to replicate, so without `demandNotDenied`
- * the headers of replication would get any such user past a Deny that protects versions or their retention.
- */
-export async function senderOf({ access, request, bucket, key, query }: Call): Promise<Sender> {
-  const action = request.method === "DELETE" ? "s3:ReplicateDelete" : "s3:ReplicateObject";
-  const wanted = onObject(action, bucket, key, query.get("versionId"));
-  const deniedActions = new Set<string>();
-  for (const implies of ["s3:BypassGovernanceRetention", "s3:DeleteObjectVersion"])
-    if (!(await access.may({ ...wanted, implies }))) deniedActions.add(implies);
+/** Describes the sender of a replicated write. */
+export async function senderOf(call: Call): Promise<Sender> {
+  const { access, request } = call;
   return {
     kind: access.isSitePeer ? "site" : request.headers.has("x-sherd-import") ? "import" : "rule",
-    demandNotDenied(implied) {
-      if (deniedActions.has(implied)) throw denied();
-    },
+    isNamed: await isNamed(call),
+    rights: () => rightsOf(call.access), // it is replaced when the caller or the bucket changes
   };
 }
