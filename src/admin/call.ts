@@ -4,6 +4,7 @@
  * client can delay its body and a change can wait for other changes. Source: docs/admin.md §1, §2.
  */
 
+import { notAllowed } from "../core/formats/destinations.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { OperatingError } from "../core/errors.ts";
 import { isBucketName } from "../object/context/names.ts";
@@ -148,6 +149,11 @@ export class AdminCall {
   confirm(): void {
     if (isUnrestricted(this.principal)) return;
     for (const action of this.required) this.demand(action);
+  }
+
+  /** Throws unless the operator lets callers name this server. */
+  demandDestination(url: string): void {
+    if (!this.context.destinations.allows(url)) throw new AdminError("AccessDenied", notAllowed(url));
   }
 
   // ---- permission on buckets and objects

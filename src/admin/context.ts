@@ -1,4 +1,5 @@
 /** AdminContext holds what the operations of the admin API work with. `node/server.ts` builds it once. */
+import type { Destinations } from "../core/formats/destinations.ts";
 import type { Principal, RequestOrigin } from "../iam/principal.ts";
 import type { UserRights } from "../object/context/user-rights.ts";
 import type { HealReports } from "../background/heal/heal-report.ts";
@@ -63,6 +64,8 @@ export interface AdminContext {
   readonly heals: HealSequences;
   readonly moves: PoolMoves;
   readonly healReports: HealReports;
+  /** Which other deployments a caller may name. */
+  readonly destinations: Destinations;
   /** Sends requests to other deployments. */
   readonly transport: Transport;
   readonly providers: StsProviders;

@@ -74,6 +74,7 @@ async function demandDestination(
     .some((one) => one.arn === arn && one.bucket === remoteBucket && Bun.deepEquals(one.endpoint, endpoint));
   if (isKnown) return;
 
+  call.demandDestination(endpoint.origin);
   await demandToSend(call.objects(), bucket, [""]);
 }
 

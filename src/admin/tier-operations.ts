@@ -6,7 +6,7 @@ import type { ByteSink } from "../core/streams/byte-stream.ts";
 import { bucketOf } from "../object/context/context.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { listVersions, recallTier, verifyTier } from "../tiers/survey.ts";
-import { BACKEND, type Backend, backendOf, TIER_TYPES, type TierConfig } from "../tiers/tier-config.ts";
+import { BACKEND, type Backend, backendOf, originOf, TIER_TYPES, type TierConfig } from "../tiers/tier-config.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField } from "./call.ts";
 import { AdminError } from "./errors.ts";
 
@@ -28,6 +28,8 @@ export async function addTier(call: AdminCall): Promise<AdminReply> {
       "XMinioAdminTierTypeUnsupported",
       "Tiers must have the type s3 or minio, and an access key. Azure, Google Cloud and AWS roles are not supported.",
     );
+  call.demandDestination(originOf(backend));
+
   const blocks = { S3: Type === "s3" ? backend : null, Azure: null, GCS: null, MinIO: Type === "s3" ? null : backend };
   await change(call, async (tiers) => {
     if (tiers.has(Name)) throw new AdminError("XMinioAdminTierAlreadyExists", "Specified remote tier already exists");

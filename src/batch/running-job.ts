@@ -1,10 +1,11 @@
 /** RunningJob is one batch job on the node that runs it: its saved progress and its end. */
+import { type Destinations, notAllowed } from "../core/formats/destinations.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { Pass } from "../jobs/job.ts";
 import { Owner, type OwnerDeps } from "./owner.ts";
 import type { Log } from "../observe/log.ts";
 import { Wakeup } from "../replication/wakeup.ts";
-import { type Definition, definitionOf } from "./definition.ts";
+import { BatchError, type Definition, definitionOf } from "./definition.ts";
 import { Execution, isOutage } from "./execution.ts";
 import { expireTask } from "./expire.ts";
 import type { JobRecord, JobStore } from "./job-store.ts";
@@ -17,6 +18,7 @@ const NOTIFY_WAITS_MS = [0, 1_000, 10_000];
 const NOTIFY_TIMEOUT_MS = 10_000;
 
 export interface RunningJobDeps extends Network, OwnerDeps {
+  readonly destinations: Destinations;
   readonly store: JobStore;
   readonly log: Log;
 }
@@ -27,8 +29,13 @@ export async function contextOf(deps: RunningJobDeps, record: JobRecord, signal:
 }
 
 /** Throws BatchError or RemoteError if a server or bucket of the job cannot be used. */
-export async function openTask(context: TaskContext, definition: Definition, network: Network): Promise<Task> {
-  if (definition.type === "replicate") return await replicateTask(context, definition, network);
+export async function openTask(context: TaskContext, definition: Definition, deps: RunningJobDeps): Promise<Task> {
+  const sides = definition.type === "replicate" ? [definition.source, definition.target] : [];
+  for (const { endpoint } of [definition.notify, ...sides])
+    if (endpoint !== undefined && !deps.destinations.allows(endpoint))
+      throw new BatchError("AccessDenied", notAllowed(endpoint));
+
+  if (definition.type === "replicate") return await replicateTask(context, definition, deps);
   return definition.type === "expire" ? expireTask(context, definition) : keyrotateTask(context, definition);
 }
 
@@ -82,7 +89,8 @@ export class RunningJob {
       else deps.log.warn("batch job failed", { ...fields, message: record.failure });
     }
     if (record.isNotified) return;
-    await this.notify(definition.notify);
+    // The list may have changed since the job was started.
+    if (deps.destinations.allows(definition.notify.endpoint ?? "")) await this.notify(definition.notify);
     await deps.store.update({ ...record, isNotified: true });
   }
 

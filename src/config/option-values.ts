@@ -3,6 +3,7 @@
  * what is expected. Durations are in milliseconds, sizes in bytes.
  */
 
+import { type Destinations, parseDestinations } from "../core/formats/destinations.ts";
 import { z } from "zod";
 import { type IpRange, parseIpRange } from "../core/formats/ip-range.ts";
 import { sizeOf } from "../core/formats/sizes.ts";
@@ -183,6 +184,14 @@ export const addressList = parsedAs<readonly IpRange[]>(
       .filter((one) => one !== "")
       .map(parseIpRange);
     return value.includes(null) ? null : { value: value as IpRange[] };
+  },
+);
+
+export const destinationList = parsedAs<Destinations>(
+  "none, or hosts and networks separated by commas, such as *.example.org:443,10.1.0.0/16",
+  (text) => {
+    const value = parseDestinations(text);
+    return value === null ? null : { value };
   },
 );
 

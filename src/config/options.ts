@@ -22,6 +22,7 @@ import { LIFECYCLE_OPTIONS } from "./operands/lifecycle-command.ts";
 import { type OptionRow, row } from "./option-row.ts";
 import {
   addressList,
+  destinationList,
   anyText,
   credentialOfLength,
   domainList,
@@ -160,6 +161,15 @@ const OPTIONS = {
     fallback: "unlocked",
     value: "off|unlocked|on",
     help: "whether s3:* lets a user send replicas; unlocked: only to buckets without object lock",
+  }),
+  allowedDestinations: row({
+    flag: null,
+    env: "ALLOWED_DESTINATIONS",
+    isOurs: true,
+    schema: destinationList,
+    fallback: "",
+    value: "HOST[:PORT],…",
+    help: "the only servers that batch jobs, new replication targets and new tiers may name; default: any",
   }),
   leadingSlashes: row({
     flag: null,

@@ -151,6 +151,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
     context: {
       ...identities,
       rightsOf: shared.access.rightsOf,
+      destinations: shared.access.destinations,
       buckets: objects.buckets,
       tiers: shared.tiers,
       batch: shared.batch,

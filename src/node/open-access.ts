@@ -1,4 +1,5 @@
 /** Builds what decides rights on buckets and objects, for the S3 API and for all other paths (ADR 0131). */
+import type { Destinations } from "../core/formats/destinations.ts";
 import type { ServerOptions } from "../config/options.ts";
 import type { Identities, Principal, RequestOrigin } from "../iam/principal.ts";
 import type { ObjectContext } from "../object/context/context.ts";
@@ -11,6 +12,8 @@ import type { SiteReplication } from "../sites/site-replication.ts";
 export interface OpenedAccess {
   readonly facts: AccessFacts;
   readonly rightsOf: (principal: Principal, origin: RequestOrigin) => UserRights;
+  /** The servers to which users may send requests through this one. */
+  readonly destinations: Destinations;
 }
 
 export function openAccess(
@@ -21,5 +24,5 @@ export function openAccess(
 ): OpenedAccess {
   const facts = new AccessFacts(objects, identities, options, log, (key) => sites.isPeerKey(key));
   const server = { region: options.region, nowMs: () => objects.clock.nowMs() };
-  return { facts, rightsOf: (principal, origin) => rightsFrom(facts, server, principal, origin) };
+  return { facts, destinations: options.allowedDestinations, rightsOf: (principal, origin) => rightsFrom(facts, server, principal, origin) };
 }

@@ -43,6 +43,7 @@ export function openObjectJobs(parts: ObjectJobsOptions) {
     },
     findOwner: (accessKey) => iam.find(accessKey ?? iam.options.root.accessKey),
     rightsOf: parts.access.rightsOf,
+    destinations: parts.access.destinations,
   });
   return { tiers, lifecycle, batch };
 }

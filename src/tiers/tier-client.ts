@@ -5,7 +5,7 @@ import type { VersionReader } from "../erasure/store.ts";
 import type { RemoteData } from "../object/context/remote-data.ts";
 import { RemoteClient, type RemoteDeps } from "../remote/client.ts";
 import { isMissing, RemoteError } from "../remote/errors.ts";
-import type { Backend } from "./tier-config.ts";
+import { type Backend, originOf } from "./tier-config.ts";
 
 /** Larger objects are uploaded in parts. */
 export const PART_BYTES = 256 * 1024 * 1024;
@@ -27,7 +27,7 @@ export class TierClient {
     private readonly signal: AbortSignal,
   ) {
     const credentials = { accessKey: backend.AccessKey, secretKey: backend.SecretKey, sessionToken: "" };
-    const origin = backend.Endpoint || "https://s3.amazonaws.com";
+    const origin = originOf(backend);
     this.client = new RemoteClient({ origin, region: backend.Region, credentials }, deps);
     this.bucket = backend.Bucket;
     this.prefix = backend.Prefix === "" ? "" : `${backend.Prefix.replace(/\/$/, "")}/`;

@@ -103,3 +103,8 @@ export async function writeTiers(
     },
   });
 }
+
+/** The URL of a tier's server. */
+export function originOf({ Endpoint }: Backend): string {
+  return Endpoint || "https://s3.amazonaws.com";
+}
