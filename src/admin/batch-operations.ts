@@ -38,7 +38,12 @@ export async function startJob(call: AdminCall): Promise<AdminReply> {
   const yaml = Buffer.from(await call.body(DEFINITION_BYTES_MAX)).toString("utf8");
   const { kind, accessKey } = call.principal;
   const { origin, signer } = call.request;
-  const owner = { user: call.ownUser, accessKey: kind === "root" ? null : accessKey, secretKey: signer.secretKey, origin };
+  const owner = {
+    user: call.ownUser,
+    accessKey: kind === "root" ? null : accessKey,
+    secretKey: signer.secretKey,
+    origin,
+  };
   try {
     return jsonReply(resultOf(await call.context.batch.start({ yaml, ...owner, confirm: () => call.confirm() })));
   } catch (error) {

@@ -4,10 +4,6 @@
  */
 import { accessSettings } from "../bucket/access-settings.ts";
 import type { Bucket } from "../bucket/catalog.ts";
-import { isPublicPolicy } from "../iam/policy/public-policy.ts";
-import { ROOT_ACCOUNT_ID } from "../iam/principal.ts";
-import { isBucketName } from "../object/context/names.ts";
-import type { EqualRequest } from "../object/context/user-rights.ts";
 import { parseCors, storedCors } from "../bucket/cors.ts";
 import { DocumentError } from "../bucket/document-error.ts";
 import { storedEncryption } from "../bucket/encryption.ts";
@@ -22,6 +18,8 @@ import { FormatError } from "../core/format-error.ts";
 import { parseXmlDocument } from "../core/formats/xml.ts";
 import { parsePolicy } from "../iam/policy/policy.ts";
 import { PolicyError } from "../iam/policy/policy-error.ts";
+import { isPublicPolicy } from "../iam/policy/public-policy.ts";
+import { ROOT_ACCOUNT_ID } from "../iam/principal.ts";
 import {
   createBucket,
   putLifecycle,
@@ -35,6 +33,8 @@ import {
 } from "../object/buckets.ts";
 import { bucketOf, type ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
+import { isBucketName } from "../object/context/names.ts";
+import type { EqualRequest } from "../object/context/user-rights.ts";
 import { type AdminAction, type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
 import { importTargets } from "./remote-targets.ts";

@@ -4,20 +4,27 @@
  * client can delay its body and a change can wait for other changes. Source: docs/admin.md §1, §2.
  */
 
-import { notAllowed } from "../core/formats/destinations.ts";
 import type { Bucket } from "../bucket/catalog.ts";
-import { OperatingError } from "../core/errors.ts";
-import { isBucketName } from "../object/context/names.ts";
-import { type EqualRequest, isAllowed, mayListVersions, type UserRights } from "../object/context/user-rights.ts";
 import type { Cancellation } from "../core/cancellation.ts";
+import { OperatingError } from "../core/errors.ts";
+import { notAllowed } from "../core/formats/destinations.ts";
 import type { HeaderList } from "../http/response.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
 import type { IamChange, IamWriter } from "../iam/iam-change.ts";
 import { SealError } from "../iam/password-envelope.ts";
 import { evaluate } from "../iam/policy/policy.ts";
 import type { ConditionValues } from "../iam/policy/policy-text.ts";
-import { type FoundIdentity, findAgain, isUnrestricted, type Principal, type RequestOrigin, ROOT_ACCOUNT_ID } from "../iam/principal.ts";
+import {
+  type FoundIdentity,
+  findAgain,
+  isUnrestricted,
+  type Principal,
+  type RequestOrigin,
+  ROOT_ACCOUNT_ID,
+} from "../iam/principal.ts";
 import type { ObjectContext } from "../object/context/context.ts";
+import { isBucketName } from "../object/context/names.ts";
+import { type EqualRequest, isAllowed, mayListVersions, type UserRights } from "../object/context/user-rights.ts";
 import type { AdminContext } from "./context.ts";
 import { AdminError } from "./errors.ts";
 

@@ -3,7 +3,6 @@
  * §3.1.
  */
 
-import { type EqualRequest, isAllowed } from "../object/context/user-rights.ts";
 import { healStatus } from "../background/heal/heal-status.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { quotaOf } from "../bucket/quota.ts";
@@ -21,6 +20,7 @@ import { parsePolicy } from "../iam/policy/policy.ts";
 import { PolicyError } from "../iam/policy/policy-error.ts";
 import { isPublicPolicy } from "../iam/policy/public-policy.ts";
 import { ROOT_ACCOUNT_ID } from "../iam/principal.ts";
+import { type EqualRequest, isAllowed } from "../object/context/user-rights.ts";
 import { type LogTargetFacts, targetName } from "../observe/observer-families.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import type { AdminContext } from "./context.ts";

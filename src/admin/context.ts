@@ -1,12 +1,11 @@
 /** AdminContext holds what the operations of the admin API work with. `node/server.ts` builds it once. */
-import type { Destinations } from "../core/formats/destinations.ts";
-import type { Principal, RequestOrigin } from "../iam/principal.ts";
-import type { UserRights } from "../object/context/user-rights.ts";
+
 import type { HealReports } from "../background/heal/heal-report.ts";
 import type { HealSequences } from "../background/heal/heal-sequences.ts";
 import type { PoolMoves } from "../background/move/pool-moves.ts";
 import type { BatchJobs } from "../batch/batch-jobs.ts";
 import type { Buckets } from "../bucket/catalog.ts";
+import type { Destinations } from "../core/formats/destinations.ts";
 import type { NodeLocks } from "../core/locks.ts";
 import type { Peers } from "../core/peers.ts";
 import type { SharedResult } from "../core/shared-result.ts";
@@ -14,9 +13,11 @@ import type { Pools } from "../erasure/pools/pools.ts";
 import type { Notifier } from "../events/notifier.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import type { PasswordEnvelope } from "../iam/password-envelope.ts";
+import type { Principal, RequestOrigin } from "../iam/principal.ts";
 import type { TestProvider } from "../iam/provider-test.ts";
 import type { StsProviders } from "../iam/sts.ts";
 import type { ObjectContext } from "../object/context/context.ts";
+import type { UserRights } from "../object/context/user-rights.ts";
 import type { Activity } from "../observe/history/activity.ts";
 import type { MetricHistory } from "../observe/history/metric-history.ts";
 import type { Observers } from "../observe/live/observers.ts";

@@ -1,9 +1,10 @@
 /** Admin API: dry runs of lifecycle rules, the state of the passes, and starting found rules. */
-import { mergedPrefixes } from "../bucket/lifecycle-plan.ts";
+
 import { previewLifecycle } from "../background/lifecycle/preview.ts";
 import { statusOf } from "../background/lifecycle/status.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { readStoredLifecycle, storedLifecycle } from "../bucket/lifecycle-document.ts";
+import { mergedPrefixes } from "../bucket/lifecycle-plan.ts";
 import { FormatError } from "../core/format-error.ts";
 import { parseLongXmlDocument } from "../core/formats/xml.ts";
 import { mapLimit } from "../core/map-limit.ts";

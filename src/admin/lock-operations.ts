@@ -1,7 +1,8 @@
 /** Admin API: the locks between nodes, as `mc support top locks` shows them. Source: docs/admin.md §3.7. */
-import { isBucketName } from "../object/context/names.ts";
+
 import { formatRfc3339 } from "../core/formats/go-time.ts";
 import { peerAt } from "../core/peers.ts";
+import { isBucketName } from "../object/context/names.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
 

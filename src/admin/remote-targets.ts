@@ -3,11 +3,11 @@
  * Source: docs/admin.md §3.4.
  */
 
-import { demandToSend } from "../object/context/sent-objects.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
 import { openTargets, sealTargets } from "../object/coding/sealed-targets.ts";
 import { isBucketName } from "../object/context/names.ts";
+import { demandToSend } from "../object/sent-objects.ts";
 import type { TargetKind } from "../remote/replica.ts";
 import { ReplicationError } from "../replication/errors.ts";
 import { lagOf } from "../replication/status.ts";
@@ -61,7 +61,7 @@ async function changeTargets(
   });
 }
 
-/** A new destination, or one with other credentials, gets the bucket's objects. So the caller must be able to read them. */
+/** A new destination, or one with other credentials, gets the bucket's objects. That needs the right to read them. */
 async function demandDestination(
   call: AdminCall,
   bucket: Bucket,

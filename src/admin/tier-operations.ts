@@ -1,9 +1,10 @@
 /** Admin API: remote tiers, for `mc ilm tier` and `sherd tier`. Source: docs/tiers.md. */
-import { demandToSend, tieredPrefixes } from "../object/context/sent-objects.ts";
+
 import { z } from "zod";
 import type { Bucket } from "../bucket/catalog.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import { bucketOf } from "../object/context/context.ts";
+import { demandToSend, tieredPrefixes } from "../object/sent-objects.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { listVersions, recallTier, verifyTier } from "../tiers/survey.ts";
 import { BACKEND, type Backend, backendOf, originOf, TIER_TYPES, type TierConfig } from "../tiers/tier-config.ts";

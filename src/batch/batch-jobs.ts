@@ -2,7 +2,7 @@
  * BatchJobs starts and cancels batch jobs, and runs them on the node that holds the lease of the first erasure set
  * (ADR 0107). Every node answers for a job from its document.
  */
-import { secretDigestOf } from "./owner.ts";
+
 import { mapLimit } from "../core/map-limit.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
@@ -16,6 +16,7 @@ import { Wakeup } from "../replication/wakeup.ts";
 import { BatchError, definitionOf, readYaml } from "./definition.ts";
 import { JOB_FOLDER, type JobRecord, JobStore, newRecord, pathOf } from "./job-store.ts";
 import { encryptionOf } from "./keyrotate.ts";
+import { secretDigestOf } from "./owner.ts";
 import { contextOf, openTask, RunningJob, type RunningJobDeps } from "./running-job.ts";
 
 const JOBS_AT_ONCE = 4;

@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import type { Bucket } from "../bucket/catalog.ts";
 import type { CommitRequest, ListedKey, StoredVersion } from "../erasure/store.ts";
 import type { FoundIdentity, Principal, RequestOrigin } from "../iam/principal.ts";
-import { auditObject } from "../object/context/audit.ts";
+import { auditObject } from "../object/audit.ts";
 import type { CommittedChange } from "../object/context/commit-hooks.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Caller, Origin } from "../object/context/types.ts";
@@ -208,7 +208,7 @@ export class Owner {
     return this.deps.rightsOf(this.identity().principal, this.record.origin);
   }
 
-  /** A new secret ends the job, like a request: it is how a stolen key is revoked, and a name can be given out again. */
+  /** A new secret ends the job, like a request: that revokes a stolen key, and a name can be given out again. */
   private identity(): FoundIdentity {
     const { id, accessKey, secretDigest } = this.record;
     const found = this.deps.findOwner(accessKey);

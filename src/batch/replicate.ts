@@ -6,6 +6,7 @@
 
 import { trimEndOf } from "../core/formats/trim.ts";
 import { textOf } from "../core/formats/xml.ts";
+import type { RequestOrigin } from "../iam/principal.ts";
 import { type ListedVersion, listKeys } from "../migration/listing.ts";
 import { connect, hasBucket, MigrationError, type Place, withRetries } from "../migration/server.ts";
 import { uploadSlots, VersionCopy } from "../migration/version-copy.ts";
@@ -17,7 +18,6 @@ import type { Transport } from "../sys/net/transport.ts";
 import { BatchError, type Filter, type ReplicateDefinition, type Side } from "./definition.ts";
 import { hasLabels, isInTime, rangesOf } from "./selection.ts";
 import type { Outcome, Task, TaskContext } from "./task.ts";
-import type { RequestOrigin } from "../iam/principal.ts";
 
 const NS_PER_MS = 1_000_000n;
 const NO_EVENTS = { sent: () => undefined, etagIsNoDigest: () => undefined };

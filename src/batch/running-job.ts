@@ -2,7 +2,6 @@
 import { type Destinations, notAllowed } from "../core/formats/destinations.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { Pass } from "../jobs/job.ts";
-import { Owner, type OwnerDeps } from "./owner.ts";
 import type { Log } from "../observe/log.ts";
 import { Wakeup } from "../replication/wakeup.ts";
 import { BatchError, type Definition, definitionOf } from "./definition.ts";
@@ -10,6 +9,7 @@ import { Execution, isOutage } from "./execution.ts";
 import { expireTask } from "./expire.ts";
 import type { JobRecord, JobStore } from "./job-store.ts";
 import { keyrotateTask } from "./keyrotate.ts";
+import { Owner, type OwnerDeps } from "./owner.ts";
 import { type Network, replicateTask } from "./replicate.ts";
 import type { Task, TaskContext } from "./task.ts";
 

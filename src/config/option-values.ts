@@ -3,8 +3,8 @@
  * what is expected. Durations are in milliseconds, sizes in bytes.
  */
 
-import { type Destinations, parseDestinations } from "../core/formats/destinations.ts";
 import { z } from "zod";
+import { type Destinations, parseDestinations } from "../core/formats/destinations.ts";
 import { type IpRange, parseIpRange } from "../core/formats/ip-range.ts";
 import { sizeOf } from "../core/formats/sizes.ts";
 

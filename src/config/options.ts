@@ -22,9 +22,9 @@ import { LIFECYCLE_OPTIONS } from "./operands/lifecycle-command.ts";
 import { type OptionRow, row } from "./option-row.ts";
 import {
   addressList,
-  destinationList,
   anyText,
   credentialOfLength,
+  destinationList,
   domainList,
   durationMs,
   integerBetween,

@@ -19,7 +19,14 @@ import { type BulkSender, NO_BULK_SENDER } from "./bulk-sender.ts";
 import { type ConnectionOwner, type ConnectionRules, HttpConnection } from "./connection.ts";
 import { ConnectionShares } from "./connection-shares.ts";
 import { HttpError } from "./error.ts";
-import { clientAddress, clientSpokeTls, GATEWAY_PLAINTEXT, gatewayClient, isTrustedProxy, type ProxyHeader } from "./forwarded.ts";
+import {
+  clientAddress,
+  clientSpokeTls,
+  GATEWAY_PLAINTEXT,
+  gatewayClient,
+  isTrustedProxy,
+  type ProxyHeader,
+} from "./forwarded.ts";
 import type { RequestHead } from "./head.ts";
 import { COST } from "./intake.ts";
 import { Listener, type ListenerOptions } from "./listener.ts";

@@ -1,5 +1,5 @@
 /** Builds the HTTP handler of a server: S3, STS, the admin API, metrics and health checks. */
-import type { OpenedAccess } from "./open-access.ts";
+
 import { type AdminOptions, isAdminPath, serveAdmin } from "../admin/serve.ts";
 import { handleServiceRequests } from "../admin/service-operations.ts";
 import type { BatchJobs } from "../batch/batch-jobs.ts";
@@ -34,6 +34,7 @@ import type { TrustStore } from "../sys/net/trust-store.ts";
 import type { Tiers } from "../tiers/tiers.ts";
 import { diagnosticsOf } from "./diagnostics.ts";
 import type { Maintenance } from "./maintenance.ts";
+import type { OpenedAccess } from "./open-access.ts";
 import { hostIdOf } from "./open-events.ts";
 import type { OpenedIdentities } from "./open-identities.ts";
 import type { OpenedStore, Runtime } from "./open-store.ts";

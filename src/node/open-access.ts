@@ -1,6 +1,7 @@
 /** Builds what decides rights on buckets and objects, for the S3 API and for all other paths (ADR 0131). */
-import type { Destinations } from "../core/formats/destinations.ts";
+
 import type { ServerOptions } from "../config/options.ts";
+import type { Destinations } from "../core/formats/destinations.ts";
 import type { Identities, Principal, RequestOrigin } from "../iam/principal.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { UserRights } from "../object/context/user-rights.ts";
@@ -24,5 +25,9 @@ export function openAccess(
 ): OpenedAccess {
   const facts = new AccessFacts(objects, identities, options, log, (key) => sites.isPeerKey(key));
   const server = { region: options.region, nowMs: () => objects.clock.nowMs() };
-  return { facts, destinations: options.allowedDestinations, rightsOf: (principal, origin) => rightsFrom(facts, server, principal, origin) };
+  return {
+    facts,
+    destinations: options.allowedDestinations,
+    rightsOf: (principal, origin) => rightsFrom(facts, server, principal, origin),
+  };
 }

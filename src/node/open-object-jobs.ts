@@ -1,15 +1,16 @@
 /** Builds the background jobs that change objects: tiers, lifecycle and batch jobs. */
-import { gatewayHeaders } from "../http/forwarded.ts";
+
 import { Lifecycle } from "../background/lifecycle/lifecycle.ts";
 import { BatchJobs } from "../batch/batch-jobs.ts";
+import { gatewayHeaders } from "../http/forwarded.ts";
 import type { IamStore } from "../iam/iam-store.ts";
-import type { OpenedAccess } from "./open-access.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import { Tiers } from "../tiers/tiers.ts";
 import type { Maintenance } from "./maintenance.ts";
+import type { OpenedAccess } from "./open-access.ts";
 import type { OpenedStore } from "./open-store.ts";
 
 export interface ObjectJobsOptions {

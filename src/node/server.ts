@@ -1,5 +1,5 @@
 /** Starts a server: opens its components, serves requests, and stops them in reverse order. */
-import { openAccess } from "./open-access.ts";
+
 import { CertificateWatch, certificatesOf, trustStoreOf } from "../background/certificate-watch.ts";
 import { BucketCatalog } from "../bucket/catalog.ts";
 import { reachableHost } from "../config/option-values.ts";
@@ -38,6 +38,7 @@ import { addLdapReview } from "./ldap-review-job.ts";
 import { Maintenance } from "./maintenance.ts";
 import { memoryBudget } from "./memory-budget.ts";
 import { metricSources, storeFacts } from "./metric-sources.ts";
+import { openAccess } from "./open-access.ts";
 import { openActivity } from "./open-activity.ts";
 import { openEvents } from "./open-events.ts";
 import { openHistory } from "./open-history.ts";
@@ -220,7 +221,8 @@ export async function startServer(
 
   const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const serviceRequested = Promise.withResolvers<"restart" | "stop">();
-  const parts = { store, maintenance, peerNodes, objects, identities, access, metrics, observers, ...jobs, ...replication };
+  const features = { ...jobs, ...replication, access };
+  const parts = { store, maintenance, peerNodes, objects, identities, metrics, observers, ...features };
   const front = { ...parts, notifier, options, runtime, trust, scheme, serviceRequested: serviceRequested.resolve };
   sockets.slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
   const notice = startTakeoverNotice({ objects, config, sets: pools.allSets, log, worker: given.worker?.place.index });
@@ -231,12 +233,7 @@ export async function startServer(
   return {
     url: origin(),
     consoleUrl: http.consoleUrl,
-    serviceRequested: Promise.race([
-      serviceRequested.promise,
-      identities.wantsRestart,
-      driveTaken(store, log),
-      peerNodes?.identityMismatched ?? serviceRequested.promise,
-    ]),
+    serviceRequested: firstReasonToStop(serviceRequested.promise, front),
     inspectCertificates: http.inspectCertificates,
     async stop() {
       observers.feeds.stop();
@@ -254,6 +251,14 @@ export async function startServer(
       return finished;
     },
   };
+}
+
+function firstReasonToStop(
+  requested: Promise<"restart" | "stop">,
+  { identities, store, peerNodes, runtime }: Pick<FrontOptions, "identities" | "store" | "peerNodes" | "runtime">,
+): RunningSherd["serviceRequested"] {
+  const mismatched = peerNodes?.identityMismatched ?? requested;
+  return Promise.race([requested, identities.wantsRestart, driveTaken(store, runtime.log), mismatched]);
 }
 
 async function driveTaken({ owners }: OpenedStore, log: Log): Promise<"drive lock lost"> {

@@ -1,14 +1,14 @@
 /**
  * Creates, lists and deletes buckets, and reads and sets their documents. Throws ObjectError.
  */
-import { readStoredLifecycle } from "../bucket/lifecycle-document.ts";
-import { readStoredNotification } from "../bucket/notification.ts";
-import { readStoredReplication } from "../bucket/replication-rules.ts";
-import { addedRules, demandToSend, tieredPrefixes } from "./context/sent-objects.ts";
+
 import type { Bucket, SettingsTarget } from "../bucket/catalog.ts";
+import { readStoredLifecycle } from "../bucket/lifecycle-document.ts";
 import { hasStarted, startEntry } from "../bucket/lifecycle-start.ts";
 import type { BucketDocument, OwnDocument, OwnDocuments } from "../bucket/metadata-format.ts";
+import { readStoredNotification } from "../bucket/notification.ts";
 import { type LockConfiguration, storedLockConfiguration } from "../bucket/object-lock.ts";
+import { readStoredReplication } from "../bucket/replication-rules.ts";
 import { placedTagging, taggingOf } from "../bucket/tagging.ts";
 import { NEVER_VERSIONED, storedVersioning, type Versioning } from "../bucket/versioning.ts";
 import { openTargets } from "./coding/sealed-targets.ts";
@@ -17,6 +17,7 @@ import { ObjectError } from "./context/errors.ts";
 import { checkBucketName } from "./context/names.ts";
 import type { BucketInfo } from "./context/types.ts";
 import { belongsTo } from "./context/upload-owner.ts";
+import { addedRules, demandToSend, tieredPrefixes } from "./sent-objects.ts";
 
 /** Creates a bucket. `options.own` has the initial documents that MinIO does not know (bucket/access-settings.ts). */
 export async function createBucket(

@@ -3,10 +3,11 @@
  * page by page; if it fails, the pages before are deleted. Callers must refuse it for buckets with object lock. Source:
  * docs/s3.md §4.7, §4.11.
  */
-import { auditObject } from "./context/audit.ts";
+
 import { mapLimit } from "../core/map-limit.ts";
 import { Pace } from "../core/pace.ts";
 import type { ListedKey } from "../erasure/store.ts";
+import { auditObject } from "./audit.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { checkKey } from "./context/names.ts";
 import type { ObjectTarget } from "./context/types.ts";

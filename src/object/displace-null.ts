@@ -3,7 +3,7 @@
  * copy and the replacement are two commits, and the second checks the first under the key's lock. A crash between them
  * leaves the version under both ids until the sender retries.
  */
-import { demandDisplaceable } from "./context/replica-sender.ts";
+
 import type { Bucket } from "../bucket/catalog.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { Staged, StoredVersion, VersionChange, VersionLookup } from "../erasure/store.ts";
@@ -11,6 +11,7 @@ import type { ObjectContext } from "./context/context.ts";
 import { displacedId, keepsNullVersions } from "./context/null-versions.ts";
 import { REMOTE_KEYS, RESTORE_DAYS_KEY, RESTORE_KEY, throughTier } from "./context/remote-data.ts";
 import { mergedSettings } from "./context/replica-rules.ts";
+import { demandDisplaceable } from "./context/replica-sender.ts";
 import { STATUS_KEY, settingsOf, statusEntry, statusesOf, UPLOAD_KEY } from "./context/replication-meta.ts";
 import type { ObjectTarget } from "./context/types.ts";
 import { demandReplaceable } from "./object-lock.ts";

@@ -3,12 +3,12 @@
  * arrives. Memory does not depend on the object's size. Throws ObjectError or SelectError.
  */
 
-import type { VersionInfo } from "../object/context/types.ts";
 import type { Cancellation } from "../core/cancellation.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { Packing } from "../object/archive/unpack-stream.ts";
 import { type PressureAwareContent, pressureAware } from "../object/coding/pressure-aware-content.ts";
 import type { ObjectContext } from "../object/context/context.ts";
+import type { VersionInfo } from "../object/context/types.ts";
 import { openObject } from "../object/get-object.ts";
 import { gunzip, unpack } from "./formats/decompress.ts";
 import type { OutputFormat } from "./formats/output-format.ts";

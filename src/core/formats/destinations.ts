@@ -1,5 +1,5 @@
 /**
- * A list of the servers that users may make this one call. An entry is a host name, `*.domain`, an address or a network,
+ * The servers that users may make this one call. An entry is a host name, `*.domain`, an address or a network,
  * with or without a port. Names are compared as they are written and never resolved: whoever owns a name could let it
  * resolve to an allowed address for the check, and to another for the request.
  */

@@ -2,13 +2,12 @@
  * ObjectContext has what all operations of the object layer need. The server has one, built in node/server.ts.
  */
 
-import type { UserRights } from "./user-rights.ts";
-import type { ObjectAudit } from "../../observe/targets/audit-entry.ts";
 import type { Bucket, Buckets, SettingsTarget } from "../../bucket/catalog.ts";
 import type { Codec } from "../../codec/native.ts";
 import type { Locks } from "../../core/locks.ts";
 import type { Store } from "../../erasure/store.ts";
 import type { SpanSink } from "../../observe/live/trace.ts";
+import type { ObjectAudit } from "../../observe/targets/audit-entry.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Rng } from "../../sys/rng.ts";
 import type { CommitHooks } from "./commit-hooks.ts";
@@ -18,6 +17,7 @@ import type { QuotaLedger } from "./quota.ts";
 import type { TierAccess } from "./remote-data.ts";
 import type { Transforms } from "./transforms.ts";
 import type { ChecksumName } from "./types.ts";
+import type { UserRights } from "./user-rights.ts";
 
 export interface ObjectContext {
   readonly store: Store;

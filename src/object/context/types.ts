@@ -4,13 +4,13 @@
  * suffix Ns are nanoseconds since 1970. Keys are as the client wrote them.
  */
 
-import type { UserRights } from "./user-rights.ts";
 import type { Due } from "../../bucket/lifecycle.ts";
 import type { RequestedLock } from "../../bucket/object-lock.ts";
 import type { ChecksumName as Algorithm, DigestResult, ChecksumType as Extent } from "../../codec/checksum.ts";
 import type { Cancellation } from "../../core/cancellation.ts";
 import type { ByteSink, ByteSource } from "../../core/streams/byte-stream.ts";
 import type { ListedVersion, StoredVersion } from "../../erasure/store.ts";
+import type { UserRights } from "./user-rights.ts";
 
 /** Digests to compute, as flags of codec.h. */
 export type DigestFlags = number;
@@ -160,7 +160,7 @@ export interface RequestSource {
 export interface Sender {
   /** "site": a peer in site replication. "import": `sherd import`. "rule": a bucket's rule on any other server. */
   readonly kind: "site" | "import" | "rule";
-  /** False if only a wildcard such as `s3:*` lets it replicate. It may then be any user, and its changes have events. */
+  /** False if only a wildcard such as `s3:*` lets it replicate. It may be any user, so its changes have events. */
   readonly isNamed: boolean;
   /** What it may do by ordinary requests, as of now. */
   rights(): UserRights;

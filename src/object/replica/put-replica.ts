@@ -2,8 +2,7 @@
  * Stores a version that another site sends, in one piece or as an upload. It keeps its id, time, ETag and checksum.
  * The bucket's default retention and the default checksum do not apply: the copy must equal its source (ADR 0078).
  */
-import { etagForConditions } from "../context/known-etag.ts";
-import { hasWriteConditions } from "../context/precondition.ts";
+
 import type { Bucket } from "../../bucket/catalog.ts";
 import { type ChecksumName, type ChecksumType, DIGEST } from "../../codec/checksum.ts";
 import type { StoredVersion, VersionChange } from "../../erasure/store.ts";
@@ -11,9 +10,11 @@ import { Coding, newCoding, stageContent } from "../coding/new-coding.ts";
 import { sealedPlainSize } from "../coding/upload-coding.ts";
 import { bucketOf, type ObjectContext } from "../context/context.ts";
 import { ObjectError } from "../context/errors.ts";
+import { etagForConditions } from "../context/known-etag.ts";
 import { checkKey } from "../context/names.ts";
 import { localId } from "../context/null-versions.ts";
 import { opaqueEtag } from "../context/object-key.ts";
+import { hasWriteConditions } from "../context/precondition.ts";
 import {
   demandVersioned,
   isNew,

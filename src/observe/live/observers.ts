@@ -4,7 +4,13 @@ import type { Clock } from "../../sys/clock.ts";
 import type { Log, LogFields } from "../log.ts";
 import type { ObserverFacts } from "../observer-families.ts";
 import type { FinishedRequest, RequestObserver } from "../served-request.ts";
-import { auditOfExpiry, auditOfObject, auditOfRequest, type ObjectAccess, type ObjectAudit } from "../targets/audit-entry.ts";
+import {
+  auditOfExpiry,
+  auditOfObject,
+  auditOfRequest,
+  type ObjectAccess,
+  type ObjectAudit,
+} from "../targets/audit-entry.ts";
 import type { LogTargets } from "../targets/log-targets.ts";
 import { type Feed, Feeds } from "./feed.ts";
 import { type LogEntry, logRecordOf, type NodeIdentity, ServerLog } from "./server-log.ts";

@@ -9,16 +9,24 @@
  *   policy or an ACL.
  * - For anonymous callers, only bucket policies and ACLs count.
  */
-import { hasObjectLock } from "../../object/object-lock.ts";
-import type { RequestHeaders } from "../../object/context/user-rights.ts";
-import { TAGGING_KEY } from "../../object/context/version-info.ts";
+
 import type { AccessSettings, Ownership } from "../../bucket/access-settings.ts";
 import { type Acl, allows, type Permission } from "../../bucket/acl.ts";
 import type { Bucket } from "../../bucket/catalog.ts";
-import { type AccessRequest, allowsSome, evaluate, type Policy, type Reach, type Verdict } from "../../iam/policy/policy.ts";
+import {
+  type AccessRequest,
+  allowsSome,
+  evaluate,
+  type Policy,
+  type Reach,
+  type Verdict,
+} from "../../iam/policy/policy.ts";
 import { isPublicPolicy } from "../../iam/policy/public-policy.ts";
 import { type Accounts, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
 import { ObjectError } from "../../object/context/errors.ts";
+import type { RequestHeaders } from "../../object/context/user-rights.ts";
+import { TAGGING_KEY } from "../../object/context/version-info.ts";
+import { hasObjectLock } from "../../object/object-lock.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
 import type { AccessFacts, VersionAccess } from "./access-facts.ts";

@@ -3,10 +3,10 @@
  * policy asks for them. Keys: docs/s3.md §4.15.
  */
 
-import type { RequestHeaders } from "../../object/context/user-rights.ts";
 import type { HttpRequest } from "../../http/server.ts";
 import type { ConditionValues } from "../../iam/policy/policy-text.ts";
 import type { Principal } from "../../iam/principal.ts";
+import type { RequestHeaders } from "../../object/context/user-rights.ts";
 import { decodeTags, tagsOfHeader } from "../wire/header-text.ts";
 import type { Identity } from "./authenticate.ts";
 

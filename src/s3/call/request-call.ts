@@ -3,8 +3,6 @@
  * them.
  */
 
-import { rightsOf } from "../auth/equal-requests.ts";
-import type { NamedObjects } from "../../observe/served-request.ts";
 import type { Bucket, Buckets } from "../../bucket/catalog.ts";
 import { Digest } from "../../codec/checksum.ts";
 import type { Codec } from "../../codec/native.ts";
@@ -14,10 +12,12 @@ import type { HttpRequest } from "../../http/server.ts";
 import { findAgain, type Principal } from "../../iam/principal.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
 import type { Caller, Digests, RequestSource, Sender } from "../../object/context/types.ts";
+import type { NamedObjects } from "../../observe/served-request.ts";
 import type { BucketReplicationApi } from "../../replication/bucket-api.ts";
 import { Access, denied } from "../auth/access.ts";
 import type { AccessFacts } from "../auth/access-facts.ts";
 import type { AuthOptions, Identity } from "../auth/authenticate.ts";
+import { rightsOf } from "../auth/equal-requests.ts";
 import { type Check, type PermitDeps, RequestPermit } from "../auth/request-permit.ts";
 import { RequestValues } from "../auth/request-values.ts";
 import { type Call, type HeaderValues, type PostedForm, reply } from "./call.ts";

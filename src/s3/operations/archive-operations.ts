@@ -1,7 +1,7 @@
 /**
  * GetObject, HeadObject and ListObjectsV2 for members of a zip archive. Source: docs/s3.md §4.21.
  */
-import { publishAccess, recordRead } from "./event-operations.ts";
+
 import { escapeXml } from "../../core/formats/xml.ts";
 import type { Header } from "../../http/response.ts";
 import { findMember, type ListedMember, listMembers, openMember } from "../../object/archive/zip-archive.ts";
@@ -16,6 +16,7 @@ import { readingKeyFrom } from "../call/encryption-headers.ts";
 import { conditionsFrom, httpDate, isoDate, refuseUnsupported, versionIdFrom } from "../call/headers.ts";
 import { contentTypeOf } from "../wire/content-types.ts";
 import { WireError } from "../wire/wire-error.ts";
+import { publishAccess, recordRead } from "./event-operations.ts";
 
 /**
  * Serves GET or HEAD of a member. Modification time, version and conditions are those of the archive. Members have no

@@ -3,7 +3,6 @@
  * are stored but cannot be changed. Source: docs/s3.md §1.2 to §1.4, §4.10, §4.12.
  */
 
-import { denied } from "../auth/access.ts";
 import { parseVersioning } from "../../bucket/versioning.ts";
 import {
   bucketDocument,
@@ -21,6 +20,7 @@ import { deletePrefix } from "../../object/delete-prefix.ts";
 import { hasObjectLock } from "../../object/object-lock.ts";
 import { requestRestore } from "../../object/restore-object.ts";
 import { getTagging, putTagging } from "../../object/tagging.ts";
+import { denied } from "../auth/access.ts";
 import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
 import { checkTags, encodeTags, isoDate, versionIdFrom } from "../call/headers.ts";
 import { readDocument, readXmlRequest, xmlOf } from "../call/request-body.ts";

@@ -2,7 +2,7 @@
  * DownloadArchive, sherd's own operation: streams objects and folders as one zip archive. The request is a form, so
  * that a browser saves the response as it arrives. Each object needs its own permission. Source: docs/s3.md §4.25.
  */
-import { recordRead } from "./event-operations.ts";
+
 import { z } from "zod";
 import { pressureAware } from "../../object/coding/pressure-aware-content.ts";
 import { bucketOf } from "../../object/context/context.ts";
@@ -16,6 +16,7 @@ import { readDocument } from "../call/request-body.ts";
 import { mayList, onObject } from "../rights/authorize.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { ZipWriter } from "../wire/zip-writer.ts";
+import { recordRead } from "./event-operations.ts";
 
 const FORM_BYTES_MAX = 1024 * 1024;
 const PAGE_KEYS = 250;

@@ -1,12 +1,13 @@
 /** Operations on bucket notifications: the rules of a bucket, and listening (`mc watch`). Source: docs/s3.md §4.16. */
-import { demandSomeEvents, visibleEvents } from "../rights/visible-events.ts";
-import { auditObject } from "../../object/context/audit.ts";
+
 import { checkedFilter, storedNotification } from "../../bucket/notification.ts";
+import { auditObject } from "../../object/audit.ts";
 import { putNotification } from "../../object/buckets.ts";
 import type { VersionInfo } from "../../object/context/types.ts";
 import { FeedLimitError } from "../../observe/live/feed.ts";
 import { type Call, type Reply, reply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";
+import { demandSomeEvents, visibleEvents } from "../rights/visible-events.ts";
 import { parseQuery } from "../wire/query.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
 

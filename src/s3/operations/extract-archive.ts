@@ -2,19 +2,27 @@
  * PutObject of a tar archive that is extracted on arrival ("snowball"): each member becomes an object. If a member
  * fails, the request fails, but the objects before it remain. Source: docs/s3.md §4.22.
  */
-import { auditObject } from "../../object/context/audit.ts";
+
 import { NO_LOCK } from "../../bucket/object-lock.ts";
 import { DIGEST, Digest } from "../../codec/checksum.ts";
 import { OperatingError } from "../../core/errors.ts";
 import { trimEndOf } from "../../core/formats/trim.ts";
 import { unpackStream } from "../../object/archive/unpack-stream.ts";
+import { auditObject } from "../../object/audit.ts";
 import { headBucket } from "../../object/buckets.ts";
 import { checkKey } from "../../object/context/names.ts";
 import type { Encryption, ObjectBody } from "../../object/context/types.ts";
 import { putObject as put } from "../../object/put-object.ts";
 import { type Call, pausesOf, type Reply, reply } from "../call/call.ts";
 import { encryptionFrom } from "../call/encryption-headers.ts";
-import { conditionsFrom, memberMetadata, quoted, refuseUnsupported, storageClassFrom, withoutLeadingSlashes } from "../call/headers.ts";
+import {
+  conditionsFrom,
+  memberMetadata,
+  quoted,
+  refuseUnsupported,
+  storageClassFrom,
+  withoutLeadingSlashes,
+} from "../call/headers.ts";
 import { requestBody } from "../call/request-body.ts";
 import { onObject } from "../rights/authorize.ts";
 import { type TarMember, TarReader } from "../wire/tar.ts";

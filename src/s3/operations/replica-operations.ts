@@ -2,11 +2,11 @@
  * Handlers for the writes that sherd or MinIO replicates to this server. They are S3's requests with `?versionId` and
  * the headers of call/replica.ts. Source: docs/s3.md §4.18.
  */
-import { hasWriteConditions } from "../../object/context/precondition.ts";
-import { hasAcl } from "../rights/operation-rights.ts";
+
 import { CHECKSUM_ALGORITHMS, checksumAlgorithmOf } from "../../codec/checksum.ts";
 import { bucketOf, type ObjectContext } from "../../object/context/context.ts";
 import { opaqueEtag } from "../../object/context/object-key.ts";
+import { hasWriteConditions } from "../../object/context/precondition.ts";
 import type { ChecksumName, ChecksumType } from "../../object/context/types.ts";
 import { createReplicaUpload, type NewReplica, putReplica } from "../../object/replica/put-replica.ts";
 import {
@@ -45,6 +45,7 @@ import {
   tagsTimeFrom,
 } from "../call/replica.ts";
 import { requestBody } from "../call/request-body.ts";
+import { hasAcl } from "../rights/operation-rights.ts";
 import { demandSignedReplication, senderOf } from "../rights/replica-rights.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { xmlDocument } from "../wire/xml.ts";

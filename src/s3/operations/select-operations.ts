@@ -4,10 +4,9 @@
  * docs/s3.md §4.20.
  */
 
-import type { VersionInfo } from "../../object/context/types.ts";
-import { publishAccess } from "./event-operations.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import { HttpError } from "../../http/error.ts";
+import type { VersionInfo } from "../../object/context/types.ts";
 import { type SelectProgress, selectObject } from "../../select/select-object.ts";
 import type { Call, Reply } from "../call/call.ts";
 import { readingKeyFrom } from "../call/encryption-headers.ts";
@@ -16,6 +15,7 @@ import { readSelectRequest } from "../call/select-request.ts";
 import { errorCodeOf, errorMessageOf, errorStatusOf } from "../wire/error-reply.ts";
 import { continuationFrame, countsFrame, endFrame, errorFrame, recordsFrame } from "../wire/event-stream.ts";
 import { WireError } from "../wire/wire-error.ts";
+import { publishAccess } from "./event-operations.ts";
 
 /** Longest payload of a frame. */
 const FRAME_PAYLOAD_BYTES_MAX = 128 * 1024;

@@ -2,13 +2,14 @@
  * The permissions that a replicated write needs: those of the same write by a client, and `s3:ReplicateObject` or
  * `s3:ReplicateDelete`. Source: docs/s3.md §4.18.
  */
-import { rightsOf } from "../auth/equal-requests.ts";
-import { WireError } from "../wire/wire-error.ts";
+
 import type { Sender } from "../../object/context/types.ts";
 import { denied, type Wanted } from "../auth/access.ts";
+import { rightsOf } from "../auth/equal-requests.ts";
 import type { Call } from "../call/call.ts";
 import type { Rights } from "../call/operation.ts";
 import { hasSeal, SETTING_TIMES, SOURCE_MARKER } from "../call/replica.ts";
+import { WireError } from "../wire/wire-error.ts";
 import { onObject } from "./authorize.ts";
 
 const MUST_BE_SIGNED = /^x-(?:minio-source-|minio-replication-|sherd-)/;

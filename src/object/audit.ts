@@ -1,7 +1,7 @@
 /** Names objects in the audit log that a user reaches although the path of its request names another, or none. */
-import type { ObjectAccess } from "../../observe/targets/audit-entry.ts";
-import type { ObjectContext } from "./context.ts";
-import type { Caller } from "./types.ts";
+import type { ObjectAccess } from "../observe/targets/audit-entry.ts";
+import type { ObjectContext } from "./context/context.ts";
+import type { Caller } from "./context/types.ts";
 
 /** `operation` is the S3 operation with the same effect. What the server does on its own has no entry. */
 export function auditObject(

@@ -2,13 +2,13 @@
  * Replication, transitions and notifications send objects, or their names and metadata, to other servers. Whoever sets
  * that up must be able to read all that will be sent. Once stored, a rule belongs to its bucket (ADR 0131).
  */
-import type { Bucket } from "../../bucket/catalog.ts";
-import type { LifecycleRule } from "../../bucket/lifecycle.ts";
-import { mergedPrefixes } from "../../bucket/lifecycle-plan.ts";
-import { Pace } from "../../core/pace.ts";
-import type { ObjectContext } from "./context.ts";
-import { ObjectError } from "./errors.ts";
-import { mayReadBelow } from "./user-rights.ts";
+import type { Bucket } from "../bucket/catalog.ts";
+import type { LifecycleRule } from "../bucket/lifecycle.ts";
+import { mergedPrefixes } from "../bucket/lifecycle-plan.ts";
+import { Pace } from "../core/pace.ts";
+import type { ObjectContext } from "./context/context.ts";
+import { ObjectError } from "./context/errors.ts";
+import { mayReadBelow } from "./context/user-rights.ts";
 
 /**
  * Throws AccessDenied unless the caller of the context's request may list and read everything below these prefixes.
