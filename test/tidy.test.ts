@@ -31,6 +31,13 @@ test("the source tree keeps every house rule", () => {
   expect(files.flatMap(evaluate).map(formatViolation)).toEqual([]);
 });
 
+test("jobs and the admin API reach objects only with a verdict", () => {
+  for (const code of ["new VersionWrite(ctx, bucket, target);", "await openObject(ctx, r);", "ctx.store.list(r);"]) {
+    expect(planted("src/batch/a.ts", code)).toEqual(["object without a verdict@2"]);
+    expect(planted("src/batch/owner.ts", code)).toEqual([]);
+  }
+});
+
 test("no imports form a cycle, not even imports of types", () => {
   expect(importCycles(filesOf("src/**/*.ts"))).toEqual([]);
   const planted = [
@@ -175,6 +182,7 @@ describe("calls", () => {
     ["process", "process.exit(1);"],
     ["version change", "await ctx.store.commit(request);"],
     ["version change", "await store.completeUpload(request);"],
+    ["own verdict", "evaluate(policies, { action, resource, principalNames: [], values });"],
     ["mutable module state", "let counter = 0;"],
     ["mutable module state", "export let counter = 0;"],
     ["default export", "export default function f(): void {}"],

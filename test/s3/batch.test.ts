@@ -108,7 +108,7 @@ test("expire removes by the first matching rule, keeps what is locked, and repor
 test("a job has only the permissions of its owner", async () => {
   const Statement = [
     { Effect: "Allow", Action: ["admin:StartBatchJob"] },
-    { Effect: "Allow", Action: ["s3:*"], Resource: ["arn:aws:s3:::any/own/*"] },
+    { Effect: "Allow", Action: ["s3:*"], Resource: ["arn:aws:s3:::any", "arn:aws:s3:::any/own/*"] },
   ];
   const sealed = { accessKey: "limited", secretKey: "limited-secret", policy: { Version: "2012-10-17", Statement } };
   await root.call("PUT", "add-service-account", { sealed });
@@ -116,6 +116,31 @@ test("a job has only the permissions of its owner", async () => {
   const limited = new AdminClient(s3, sealed.accessKey, sealed.secretKey);
   expect((await run("expire", { bucket: "any", rules: [{ type: "object" }] }, limited)).failed).toBe(true);
   expect(await keysOf("any")).toEqual(["other"]);
+});
+
+test("a job ends when its owner's secret is replaced, also across a restart", async () => {
+  const Statement = [
+    { Effect: "Allow", Action: ["admin:StartBatchJob"] },
+    { Effect: "Allow", Action: ["s3:*"], Resource: ["arn:aws:s3:::*"] },
+  ];
+  const sealed = { accessKey: "stolen", secretKey: "stolen-secret", policy: { Version: "2012-10-17", Statement } };
+  await root.call("PUT", "add-service-account", { sealed });
+  for (const path of ["/loot", "/loot/a", "/hideout"]) await s3.call("PUT", path);
+
+  held = Promise.withResolvers();
+  const thief = new AdminClient(s3, sealed.accessKey, sealed.secretKey);
+  const { id } = (await submit("replicate", { source: { bucket: "loot" }, target: remote("hideout") }, thief)).json;
+  await held.promise;
+  await root.call("POST", "update-service-account", {
+    query: "accessKey=stolen",
+    sealed: { newSecretKey: "another-secret" },
+  });
+  held = null;
+  await s3.restart();
+
+  expect(await ended(id)).toMatchObject({ failed: true, failure: expect.stringContaining("revoked") });
+  expect(await keysOf("hideout")).toEqual([]);
+  await root.call("DELETE", "cancel-job", { query: `id=${id}` });
 });
 
 test("keyrotate seals the keys of all versions again, and their content stays", async () => {

@@ -210,7 +210,9 @@ test("a listener gets the events that it asks for, with plain keys, from a bucke
 test("a listener that loses its permission gets no further event", async () => {
   await s3.call("PUT", "/private");
   const policy = {
-    Statement: [{ Effect: "Allow", Action: "s3:ListenBucketNotification", Resource: "arn:aws:s3:::private" }],
+    Statement: [
+      { Effect: "Allow", Action: ["s3:ListenBucketNotification", "s3:ListBucket"], Resource: "arn:aws:s3:::private" },
+    ],
   };
   const keys = { user: "listener", secret: "listener-secret", region: "" };
   await root.call("PUT", "add-user", { query: "accessKey=listener", sealed: { secretKey: keys.secret } });

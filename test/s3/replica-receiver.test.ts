@@ -108,12 +108,54 @@ class Sent {
 const time = (seconds: number): Headers => ({ "x-minio-source-mtime": at(seconds) });
 const bodyOf = ({ body, base64 }: Exchange): Buffer => Buffer.from(base64 ?? body ?? "", base64 ? "base64" : "utf8");
 
+/** The actions that MinIO's manual gives to the user of a replication target. */
+const MINIO_SENDER = `GetReplicationConfiguration ListBucket ListBucketMultipartUploads GetBucketLocation
+  GetBucketVersioning GetBucketObjectLockConfiguration GetEncryptionConfiguration AbortMultipartUpload
+  GetObject GetObjectVersion GetObjectVersionTagging PutObject PutObjectRetention DeleteObject
+  PutBucketObjectLockConfiguration PutObjectLegalHold ReplicateObject ReplicateDelete ReplicateTags`.split(/\s+/);
+
+/** An action that begins with "!" is denied. An object is a whole statement. */
+async function user(...actions: (string | object)[]): Promise<Options> {
+  const [admin, name] = [new AdminClient(s3), `u${randomUUID().slice(0, 8)}`];
+  const Statement = actions.map((one) =>
+    typeof one !== "string"
+      ? one
+      : {
+          Effect: one.startsWith("!") ? "Deny" : "Allow",
+          Action: `s3:${one.replace("!", "")}`,
+          Resource: "arn:aws:s3:::*",
+        },
+  );
+  await admin.call("PUT", "add-canned-policy", {
+    query: `name=${name}`,
+    plain: { Version: "2012-10-17", Statement },
+  });
+  await admin.call("PUT", "add-user", {
+    query: `accessKey=${name}`,
+    sealed: { secretKey: "a-secret", status: "enabled" },
+  });
+  await admin.call("PUT", "set-user-or-group-policy", {
+    query: `policyName=${name}&userOrGroup=${name}&isGroup=false`,
+  });
+  return { keys: { user: name, secret: "a-secret", region: "us-east-1" } };
+}
+
 describe("requests that MinIO has sent", () => {
+  let by: Options;
+  beforeAll(async () => {
+    by = await user(...MINIO_SENDER);
+  });
+
   test.each(Object.keys(recorded).filter((name) => !name.includes("ssec")))("%s", async (name) => {
     let uploadId = "";
     for (const exchange of recorded[name] ?? []) {
       const [path = "", query = ""] = exchange.target.replace(/uploadId=.*/, `uploadId=${uploadId}`).split("?");
-      const answer = await s3.call(exchange.method, path, { query, headers: exchange.headers, body: bodyOf(exchange) });
+      const answer = await s3.call(exchange.method, path, {
+        ...by,
+        query,
+        headers: exchange.headers,
+        body: bodyOf(exchange),
+      });
       uploadId = texts(answer.text, "UploadId")[0] ?? uploadId;
       const isCopy = "x-amz-copy-source" in exchange.headers;
       const expected = Object.entries(exchange.response).filter(([header]) => !isCopy || header !== "etag");
@@ -363,7 +405,9 @@ describe("settings", () => {
 
   test("a client's change wins over the one it replaced, even if that came from the future", async () => {
     const sent = new Sent();
-    const future = { "x-amz-tagging": "z=1", "x-minio-source-replication-tagging-timestamp": FAR };
+    const tagsAt = (time: string) => ({ "x-amz-tagging": "z=1", "x-minio-source-replication-tagging-timestamp": time });
+    expect(await sent.put("x", tagsAt(FAR))).toBe(503);
+    const future = tagsAt(new Date(Date.now() + 600_000).toISOString());
     await sent.put("x", future);
     const body = "<Tagging><TagSet><Tag><Key>a</Key><Value>1</Value></Tag></TagSet></Tagging>";
     await s3.call("PUT", sent.path, { query: "tagging", body, headers: md5Header(body) });
@@ -396,28 +440,6 @@ describe("settings", () => {
 });
 
 describe("rights", () => {
-  /** An action that begins with "!" is denied. */
-  async function user(...actions: string[]): Promise<Options> {
-    const [admin, name] = [new AdminClient(s3), `u${randomUUID().slice(0, 8)}`];
-    const Statement = actions.map((one) => ({
-      Effect: one.startsWith("!") ? "Deny" : "Allow",
-      Action: `s3:${one.replace("!", "")}`,
-      Resource: "arn:aws:s3:::*",
-    }));
-    await admin.call("PUT", "add-canned-policy", {
-      query: `name=${name}`,
-      plain: { Version: "2012-10-17", Statement },
-    });
-    await admin.call("PUT", "add-user", {
-      query: `accessKey=${name}`,
-      sealed: { secretKey: "a-secret", status: "enabled" },
-    });
-    await admin.call("PUT", "set-user-or-group-policy", {
-      query: `policyName=${name}&userOrGroup=${name}&isGroup=false`,
-    });
-    return { keys: { user: name, secret: "a-secret", region: "us-east-1" } };
-  }
-
   test("each kind of change needs its own right, also in the permission check", async () => {
     const client = await user("PutObject", "DeleteObject", "GetObject");
     const sender = await user("PutObject", "ReplicateObject", "DeleteObject", "ReplicateDelete", "GetObject");
@@ -447,7 +469,7 @@ describe("rights", () => {
   });
 
   test("the headers of replication do not pass a Deny of s3:BypassGovernanceRetention", async () => {
-    const by = await user("*", "!BypassGovernanceRetention");
+    const by = await user("*", "ReplicateObject", "ReplicateDelete", "!BypassGovernanceRetention");
     const [sent, free] = [new Sent("ldst"), new Sent("ldst")];
     await sent.put("x", retention("GOVERNANCE", FAR, 10));
     await free.put();
@@ -475,6 +497,60 @@ describe("rights", () => {
     ];
     expect(answers.map(({ status }) => status)).toEqual([200, 412, 403, 403, 204, 403]);
     expect((await old.get()).text).toBe("kept");
+  });
+
+  test("a wildcard lets a user replicate only to buckets without object lock, whatever their policies say", async () => {
+    const by = await user("*");
+    const Statement = [
+      { Effect: "Allow", Principal: "*", Action: "s3:ReplicateObject", Resource: "arn:aws:s3:::ldst/*" },
+    ];
+    await s3.call("PUT", "/ldst", { ...by, query: "policy", body: JSON.stringify({ Statement }) });
+    const refused = await new Sent("ldst").send("PUT", {}, by);
+    await s3.call("DELETE", "/ldst", { query: "policy" });
+
+    expect([refused.status, texts(refused.text, "Message")[0]]).toEqual([403, expect.stringContaining("must name")]);
+    expect((await new Sent("ldst").send("DELETE", {}, by)).status).toBe(403);
+    expect((await new Sent("dst").send("PUT", {}, by)).status).toBe(200);
+  });
+
+  test("settings that a request leaves out or repeats are authorized by what they change", async () => {
+    const untagging = await user("PutObject", "ReplicateObject");
+    const tagged = new Sent();
+    await tagged.put("x", { "x-amz-tagging": "keep=1" });
+    expect((await tagged.send("PUT", {}, untagging)).status).toBe(403);
+    expect(await tagged.header("x-amz-tagging")).toBe("keep=1");
+
+    const neverOff = { Effect: "Deny", Action: "s3:PutObjectLegalHold", Resource: "arn:aws:s3:::*" };
+    const Condition = { StringEquals: { "s3:object-lock-legal-hold": "OFF" } };
+    const holder = await user(...MINIO_SENDER, { ...neverOff, Condition });
+    const held = new Sent("ldst");
+    await held.put("x", hold("ON", 10));
+    const source = { "x-amz-copy-source": `${held.path}?versionId=${held.id}` };
+    expect((await held.send("PUT", { ...source, ...holdTime(11) }, holder)).status).toBe(403);
+    expect((await held.send("DELETE", hold("ON", 11), holder)).status).toBe(403);
+    expect(await held.header("x-amz-object-lock-legal-hold")).toBe("ON");
+  });
+
+  test("a header that policies see is obeyed or refused, and ciphertext counts as SSE-C", async () => {
+    const sealHeaders = Object.fromEntries(
+      ["iv", "seal-algorithm", "sealed-key"].map((part) => [
+        `x-minio-replication-server-side-encryption-${part}`,
+        "AA",
+      ]),
+    );
+    const sent = new Sent("ldst");
+    const statuses = [
+      await sent.put("x", { "x-amz-acl": "public-read" }),
+      await sent.put("x", { "x-amz-object-lock-retain-until-date": FAR }),
+      await sent.put("", { ...sealHeaders, "x-amz-server-side-encryption": "AES256" }),
+      await sent.delete({ "if-match": '"other"' }),
+      await sent.change({ "if-none-match": "*" }),
+    ];
+    expect(statuses).toEqual([400, 400, 400, 400, 400]);
+
+    const Condition = { Null: { "s3:x-amz-server-side-encryption-customer-algorithm": "false" } };
+    const by = await user("*", { Effect: "Deny", Action: "s3:PutObject", Resource: "arn:aws:s3:::*", Condition });
+    expect((await new Sent().send("PUT", sealHeaders, by)).status).toBe(403);
   });
 
   test("a client cannot continue the upload of a replica", async () => {

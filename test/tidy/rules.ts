@@ -81,6 +81,8 @@ interface Ban {
   readonly pattern: RegExp;
   /** Path prefixes where it is allowed. */
   readonly allowed: readonly string[];
+  /** Path prefixes to which the ban is limited. Default: all. */
+  readonly within?: readonly string[];
   readonly instead: string;
 }
 
@@ -124,6 +126,22 @@ const BANNED_CALLS: readonly Ban[] = [
     // The tier configuration is a system document, which Store.changeDocument cannot encrypt as MinIO does.
     allowed: ["src/object/write-version.ts", "src/tiers/tier-config.ts"],
     instead: "a version comes, changes and goes through src/object/write-version.ts only",
+  },
+  {
+    rule: "own verdict",
+    pattern: /\bprincipalNames\s*:/g,
+    // The admin API and STS evaluate only their own actions. The console's verdicts merely grey out buttons.
+    allowed: ["src/iam/", "src/s3/auth/access.ts", "src/admin/call.ts", WEB],
+    instead: "ask Access (src/s3/auth/access.ts), or UserRights outside of the S3 API",
+  },
+  {
+    rule: "object without a verdict",
+    pattern:
+      /\bnew VersionWrite\b|(?<![.\w])(?:openObject|listObjects|putObject|copyObject|deleteObject|deleteVersions|deletePrefix)\s*\(|\b(?:store|pools)\.(?:list|readVersion|readAllVersions|openVersion)\s*\(/g,
+    within: ["src/admin/", "src/batch/", "src/console/", "src/sftp/"],
+    // A speed test uses objects of its own.
+    allowed: ["src/batch/owner.ts", "src/admin/speed/", WEB],
+    instead: "reach a user's objects through the S3 port, or like src/batch/owner.ts, which gets a verdict for each",
   },
   {
     rule: "mutable module state",
@@ -270,7 +288,7 @@ function checkLayer(
 function checkCalls(file: SourceFile, masked: string): Violation[] {
   const found: Violation[] = [];
   for (const ban of BANNED_CALLS) {
-    if (listed(ban.allowed, file.path)) continue;
+    if (listed(ban.allowed, file.path) || !listed(ban.within ?? [""], file.path)) continue;
     for (const match of masked.matchAll(ban.pattern)) {
       const skipped = match[0].length - match[0].trimStart().length;
       const line = lineAt(file.text, match.index + skipped);

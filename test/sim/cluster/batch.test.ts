@@ -16,6 +16,8 @@ const DAY_MS = 86_400_000;
 const SCAN = { scanSpeed: "slowest", scanIntervalMs: DAY_MS, scanGraceMs: DAY_MS, staleUploadMs: DAY_MS } as const;
 const SETTINGS = { ...SCAN, scrubDays: 0, scrubBytesPerSecond: null, moveBytesPerSecond: 0 };
 const UNSEALED = { open: (_: string, bytes: Uint8Array) => bytes, seal: (_: string, bytes: Uint8Array) => bytes };
+const ROOT_ACCESS = { rightsOf: () => ({ mayEverything: true, verdictOn: () => "allow" }) };
+const OWNER = { user: "root", accessKey: null, secretKey: "", origin: { address: "::1", isTls: false, userAgent: "" } };
 const { signal } = new AbortController();
 
 test("a job whose node dies in its first commit is finished by another", async () => {
@@ -31,7 +33,8 @@ test("a job whose node dies in its first commit is finished by another", async (
     const options = { documents: new ConfigDocuments(store.pools, UNSEALED as never), root: { accessKey: "root" } };
     const identities = { iam: { options, find: () => ({ principal: rootPrincipal("root") }) } };
     const maintenance = new Maintenance({ store, clock, clockOf: () => clock, log, settings: SETTINGS });
-    const { batch } = openObjectJobs({ store, objects, maintenance, identities, log } as unknown as ObjectJobsOptions);
+    const parts = { store, objects, maintenance, identities, access: ROOT_ACCESS, log };
+    const { batch } = openObjectJobs(parts as unknown as ObjectJobsOptions);
     maintenance.start();
     return { batch, clock, pools: store.pools };
   });
@@ -39,7 +42,7 @@ test("a job whose node dies in its first commit is finished by another", async (
   for (let i = 0; i < 24; i++) await run(putBytes(on(1).pools, `k${i}`, Buffer.alloc(10)));
   const yaml = "expire: {apiVersion: v1, bucket: bucket, rules: [{type: object}]}";
   await run(on(1).clock.sleep(1_000));
-  const starting = on(1).batch.start({ yaml, user: "root", accessKey: null, confirm: () => undefined });
+  const starting = on(1).batch.start({ yaml, ...OWNER, confirm: () => undefined });
   const dead = await run(Promise.race([first.promise, starting.then(() => first.promise)]));
   cluster.node(dead).kill();
   const { batch, clock, pools } = on((dead % 4) + 1);

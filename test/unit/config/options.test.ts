@@ -193,6 +193,8 @@ describe("values", () => {
       defaultChecksum: true,
       objectOwnership: "BucketOwnerEnforced",
       versionActions: "either",
+      replicationWildcard: "unlocked",
+      allowedDestinations: { allows: expect.any(Function) },
       signatureV2: true,
       corsOrigins: ["*"],
       standardClass: "",

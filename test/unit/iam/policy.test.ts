@@ -3,7 +3,7 @@
  * variables, limits.
  */
 import { describe, expect, test } from "bun:test";
-import { evaluate, parsePolicy, type Verdict } from "../../../src/iam/policy/policy.ts";
+import { evaluate, type Policy, parsePolicy, type Verdict } from "../../../src/iam/policy/policy.ts";
 import { conditionKey } from "../../../src/iam/policy/policy-text.ts";
 
 type Facts = Readonly<Record<string, string | readonly string[]>>;
@@ -191,6 +191,48 @@ describe("variables", () => {
     const policy = when("StringLike", "s3:prefix", "home/${aws:username}/*");
     expect(asked(policy, { facts: { "s3:prefix": "home/alice/x", "aws:username": "alice" } })).toBe("allow");
     expect(asked(policy, { facts: { "s3:prefix": "home/bob/x", "aws:username": "alice" } })).toBe("none");
+  });
+});
+
+describe("a question about every key below a prefix", () => {
+  const patterns = ["*", "a*", "a/*", "a/b", "a/?", "*/b", "a/*b", "${aws:username}/*", "${s3:ExistingObjectTag/t}/*"];
+  const prefixes = ["", "a", "a/", "a/b", "c/"];
+  const endings = ["", "b", "/b", "a/b", "a/c", "x"];
+  const tagged = { StringEquals: { "s3:ExistingObjectTag/t": "a" } };
+  const statements = ["Allow", "Deny"].flatMap((Effect) =>
+    ["Resource", "NotResource"].flatMap((field) =>
+      patterns.flatMap((pattern) =>
+        [undefined, tagged].map((Condition) => ({
+          Effect,
+          Action: "s3:*",
+          [field]: `arn:aws:s3:::b/${pattern}`,
+          Condition,
+        })),
+      ),
+    ),
+  );
+
+  function isAllowed(policy: Policy, key: string, tag: string | null, reach?: "any key below"): boolean {
+    const values = new Map([["aws:username", ["a"]]]);
+    if (tag !== null) values.set("s3:existingobjecttag/t", [tag]);
+    const question = { action: "s3:GetObject", resource: `arn:aws:s3:::b/${key}`, principalNames: [], values, reach };
+    return evaluate([policy], question) === "allow";
+  }
+
+  test("is allowed only if the request for each such key is, whatever its tags", () => {
+    let allowed = 0;
+    for (const one of statements) {
+      const base = one.Effect === "Deny" ? [{ Effect: "Allow", Action: "s3:*", Resource: "*" }] : [];
+      const policy = parsePolicy(JSON.stringify({ Statement: [...base, one] }));
+
+      for (const prefix of prefixes.filter((start) => isAllowed(policy, start, null, "any key below"))) {
+        const keys = endings.map((ending) => prefix + ending);
+        const refused = keys.filter((key) => ![null, "a", "c"].every((tag) => isAllowed(policy, key, tag)));
+        expect({ one, refused }).toEqual({ one, refused: [] });
+        allowed++;
+      }
+    }
+    expect(allowed).toBeGreaterThan(50);
   });
 });
 
