@@ -121,7 +121,8 @@ export function surveyTier(verb: "verify" | "recall"): (call: AdminCall) => Prom
     if (survey.bucket !== "") await bucketOf(objects, survey.bucket);
     if (verb === "recall") await demandUnused(call, survey.tier, survey.bucket);
     async function* lines(): AsyncGenerator<string> {
-      for await (const line of (verb === "verify" ? verifyTier : recallTier)(survey)) {
+      const readsContent = call.optional("content") === "true";
+      for await (const line of verb === "verify" ? verifyTier(survey, readsContent) : recallTier(survey)) {
         call.confirm();
         yield `${JSON.stringify(line)}\n`;
       }

@@ -156,9 +156,9 @@ export const COMMANDS = {
   "tier verify": {
     purpose: "check that a remote tier has the data of every version that was moved there, and list its orphans",
     operands: "SERVER[/BUCKET] TIER",
-    flags: ["certs-dir"],
-    examples: ["sherd tier verify prod WARM"],
-    failure: "data are missing in the tier, or the server could not be queried",
+    flags: ["content", "certs-dir"],
+    examples: ["sherd tier verify prod WARM", "sherd tier verify --content prod/logs WARM"],
+    failure: "data are missing or damaged in the tier, or the server could not be queried",
   },
   "tier recall": {
     purpose: "bring the versions in a remote tier back to the drives, and delete them in the tier",

@@ -18,8 +18,10 @@ export interface MemoryBudget {
   /** Blocks of shards that are being written and read. */
   readonly writeBytes: number;
   readonly readBytes: number;
-  /** Blocks for encryption, compression and archives. */
-  readonly transforms: { readonly readBytes: number; readonly writeBytes: number; readonly unpackBytes: number };
+  /** Blocks for encryption, compression, archives and reads from tiers. */
+  readonly transforms: Readonly<
+    Record<"readBytes" | "writeBytes" | "unpackBytes" | "tierReadBytes" | "tierWorkBytes", number>
+  >;
   /** Bodies of slow clients. */
   readonly gatheringBytes: number;
   readonly spareBytes: number;
@@ -39,7 +41,13 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
   return {
     writeBytes: share(16, 192),
     readBytes: share(16, 96),
-    transforms: { readBytes: share(32, 64), writeBytes: share(16, 128), unpackBytes: share(16, 72) },
+    transforms: {
+      readBytes: share(32, 64),
+      writeBytes: share(16, 128),
+      unpackBytes: share(16, 72),
+      tierReadBytes: share(16, 192),
+      tierWorkBytes: share(32, 48),
+    },
     gatheringBytes: share(32, 128),
     spareBytes: share(32, 32),
     heldBytes: { signed: share(4, 2048), unsigned: share(8, 256), unread: share(8, 256) },

@@ -224,7 +224,11 @@ export async function startServer(
   const features = { ...jobs, ...replication, access };
   const parts = { store, maintenance, peerNodes, objects, identities, metrics, observers, ...features };
   const front = { ...parts, notifier, options, runtime, trust, scheme, serviceRequested: serviceRequested.resolve };
-  sockets.slowClients.share([store.resources.readBlocks, objects.transforms.readBlocks]);
+  sockets.slowClients.share([
+    store.resources.readBlocks,
+    objects.transforms.readBlocks,
+    objects.transforms.tierReadBlocks,
+  ]);
   const notice = startTakeoverNotice({ objects, config, sets: pools.allSets, log, worker: given.worker?.place.index });
   const http = openPorts({ ...front, takeover: notice.report }, endpoints, open, sockets);
   maintenance.start();

@@ -5,10 +5,12 @@
  * and encryption are kept; if the key does not exist, those of the request are used. Source: S3's PutObject with
  * x-amz-write-offset-bytes.
  */
+
 import { ACL_KEY } from "../bucket/acl.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { withoutArn } from "../bucket/encryption.ts";
 import { type ChecksumName, checksumAlgorithmOf, checksumToBase64, DIGEST, Digest } from "../codec/checksum.ts";
+import type { Client } from "../core/client-queue.ts";
 import { type PipedContent, pipeContent } from "../core/streams/pipe-content.ts";
 import type { StoredVersion } from "../erasure/store.ts";
 import { step } from "../sys/disk.ts";
@@ -40,7 +42,7 @@ export async function appendObject(ctx: ObjectContext, request: AppendObjectRequ
   const bucket = await bucketOf(ctx, request.bucket);
   await using base = await openBase(ctx, bucket, request);
   if (request.offset !== base.sizeBytes) throw wrongOffset(base.sizeBytes);
-  await using body = new AppendedBody(ctx, base, request.body);
+  await using body = new AppendedBody(ctx, base, request.body, request.by.signal.client);
   const { content } = base;
   const result: PutObjectResult = await putObject(ctx, {
     ...request,
@@ -177,6 +179,7 @@ class AppendedBody implements ObjectBody, AsyncDisposable {
     private readonly ctx: ObjectContext,
     private readonly base: Base,
     private readonly body: ObjectBody,
+    client: Client | undefined,
   ) {
     const { content } = base;
     this.sizeBytes = base.sizeBytes + body.sizeBytes;
@@ -184,7 +187,7 @@ class AppendedBody implements ObjectBody, AsyncDisposable {
     this.declares = this.algorithm ?? body.declares;
     this.digests = body.digests | (this.algorithm === null ? 0 : checksumAlgorithmOf(this.algorithm).flag);
     this.digest = new Digest(ctx.codec, body.digests | DIGEST.md5);
-    this.stored = content === null ? null : pipeContent(content, 0, base.sizeBytes);
+    this.stored = content === null ? null : pipeContent(content, 0, base.sizeBytes, client);
     this.isStoredRead = this.stored === null;
     this.left = body.sizeBytes;
   }

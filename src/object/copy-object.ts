@@ -67,7 +67,7 @@ export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest)
   const metadata = new Map(request.replaceMetadata ?? copiedMetadata(info));
   if (request.redirectLocation !== null) metadata.set(REDIRECT_LOCATION_KEY, request.redirectLocation);
   const algorithm = request.checksumAlgorithm ?? info.checksum?.algorithm ?? "CRC64NVME";
-  await using body = new CopiedBody(source, 0, info.sizeBytes, algorithm);
+  await using body = new CopiedBody(source, 0, info.sizeBytes, algorithm, request.by.signal.client);
   const { by, conditions, encryption, internal, key, lock } = request;
   const nullId = modeOf(bucket.versioning, key) === "suspended" ? NULL_VERSION : null; // a copy's response shows it
   const sourceVersionId = info.versionId === NULL_VERSION ? null : info.versionId;

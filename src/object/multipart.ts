@@ -310,7 +310,13 @@ async function copyPart(ctx: ObjectContext, request: UploadPartCopyRequest): Pro
   const range = request.range ?? { first: 0, last: sizeBytes - 1 };
   if (request.range !== null) demandWithin(request.range, sizeBytes);
   const algorithm = uploadChecksum(state)?.algorithm ?? null;
-  await using body = new CopiedBody(source, range.first, range.last - range.first + 1, algorithm);
+  await using body = new CopiedBody(
+    source,
+    range.first,
+    range.last - range.first + 1,
+    algorithm,
+    request.by.signal.client,
+  );
   const sourceVersionId = source.info.versionId === NULL_VERSION ? null : source.info.versionId;
   const part = await storePart(ctx, state, {
     ...request,

@@ -51,6 +51,9 @@ export function reexec(program: Program): never {
  * A thread that touches new pages ahead of the JavaScript thread costs more than it saves that thread.
  *
  * Bun keeps resolved names for 30 seconds. A node that has moved is found sooner (ADR 0069).
+ *
+ * `fetch` has one queue for all requests beyond 256, in which the KMS or the audit log would wait for clients of a tier.
+ * Each of its users has a limit of its own instead (ADR 0132).
  */
 export const ENGINE_OPTIONS = {
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
@@ -58,6 +61,7 @@ export const ENGINE_OPTIONS = {
   BUN_JSC_heapGrowthMaxIncrease: "0.75",
   BUN_GC_TIMER_INTERVAL: "30000",
   BUN_CONFIG_DNS_TIME_TO_LIVE_SECONDS: "5",
+  BUN_CONFIG_MAX_HTTP_REQUESTS: "65535",
   BUN_JSC_useWarmUpMarkedBlocks: "0",
   MIMALLOC_PURGE_DELAY: "1000",
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "2000",

@@ -54,16 +54,29 @@ export async function* listVersions({
     }
 }
 
-/** Reports versions whose remote object is missing or has another size, and remote objects that no version names. */
-export async function* verifyTier(survey: Survey): AsyncGenerator<Line> {
+/**
+ * Reports versions whose remote object is missing or has another size, and remote objects that no version names. With
+ * `readsContent` it also downloads and verifies each object.
+ */
+export async function* verifyTier(survey: Survey, readsContent: boolean): AsyncGenerator<Line> {
   const client = await survey.tiers.registry.clientOf(survey.tier);
   const names = new Set<string>();
-  const versions = yield* visit(survey, async (_, { sizeBytes }, remote) => {
+  const sink = { client: survey.signal.client, write: () => Promise.resolve(survey.signal.throwIfAborted()) };
+  let unverified = 0;
+
+  const versions = yield* visit(survey, async (place, version, remote) => {
+    const { sizeBytes } = version;
     if (names.size < NAMES_MAX) names.add(remote.name);
     const found = await client.head(remote);
     if (found === null) return `${remote.name} is missing in the tier`;
-    return found.sizeBytes === sizeBytes ? null : `${remote.name} has ${found.sizeBytes} bytes instead of ${sizeBytes}`;
+    if (found.sizeBytes !== sizeBytes) return `${remote.name} has ${found.sizeBytes} bytes instead of ${sizeBytes}`;
+
+    if (readsContent && !(await survey.tiers.reader.verify(place, version, remote, sink))) unverified++;
+    return null;
   });
+  if (unverified > 0)
+    yield { versions, notes: [`${unverified} versions have no hash and no usable ETag: only their size was checked`] };
+
   if (survey.bucket !== "" || names.size === NAMES_MAX) yield { versions, notes: ["orphans were not searched for"] };
   else {
     let listed = 0;

@@ -4,13 +4,14 @@
  */
 import { dueAfter } from "../bucket/lifecycle.ts";
 import { hasStarted } from "../bucket/lifecycle-start.ts";
-import type { ByteSink } from "../core/streams/byte-stream.ts";
 import { type Rewrite, rewriteVersion } from "../erasure/move/rewrite-version.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import type { CommitRequest, StoredVersion } from "../erasure/store.ts";
 import type { ObjectContext } from "../object/context/context.ts";
+import { ObjectError } from "../object/context/errors.ts";
 import type { ObjectEvent } from "../object/context/events.ts";
 import {
+  HASHES_KEY,
   type KeyName,
   REMOTE_KEYS,
   RESTORE_DAYS_KEY,
@@ -27,8 +28,10 @@ import { versionInfo } from "../object/context/version-info.ts";
 import { dueTransitions } from "../object/expire-key.ts";
 import { VersionWrite } from "../object/write-version.ts";
 import { RemoteError } from "../remote/errors.ts";
+import { HashingSource, removeHashes } from "./block-hashes.ts";
 import { type JournalRecord, readRecord, removeRecord, writeRecord } from "./journal.ts";
 import { PART_BYTES, type TierClient } from "./tier-client.ts";
+import { isTampered, TierReader } from "./tier-reader.ts";
 import type { TierRegistry } from "./tier-registry.ts";
 
 /** In a version that is being uploaded: the name of the only remote object that its transition may commit. */
@@ -45,12 +48,19 @@ export class TierWork {
   readonly totals = { transitions: 0, transitionedBytes: 0, restores: 0, deletes: 0, failures: 0 };
   /** Tier → the elapsed time of its last timeout. */
   private readonly timedOutMs = new Map<string, number>();
+  private readonly reader: TierReader;
 
   constructor(
     private readonly objects: ObjectContext,
     private readonly pools: Pools,
     private readonly registry: TierRegistry,
-  ) {}
+  ) {
+    this.reader = new TierReader(
+      objects,
+      () => objects.transforms.tierWorkBlocks,
+      (tier, send) => this.request(tier, send),
+    );
+  }
 
   /** Moves the versions of a key that the bucket's rules make due. */
   async transitionKey(place: KeyName): Promise<void> {
@@ -89,10 +99,13 @@ export class TierWork {
     const path = await writeRecord(store, name, record);
     const finish = (): Promise<void> => this.settleUpload(record).then(() => removeRecord(store, path, record));
     try {
-      const remote = { tier, name, versionId: await client.write(name, reader, sizeBytes) };
+      const source = new HashingSource(store, name, reader, sizeBytes);
+      const remote = { tier, name, versionId: await client.write(name, source, sizeBytes) };
+      const hashes = await source.finish();
       const isMoved = await this.withEvent(place, reader.version, "transitioned", () =>
         this.rewrite(place, versionId, null, (current, _, metaSys) => {
           for (const [entry, value] of remoteEntries(remote)) metaSys.set(entry, value);
+          metaSys.set(HASHES_KEY, hashes);
           return textOf(current.metaSys, CLAIM_KEY) === name && metaSys.delete(CLAIM_KEY);
         }),
       );
@@ -143,6 +156,7 @@ export class TierWork {
     const unnamed = remotes.filter(({ name }) => name !== "" && !named.has(name));
     for (const remote of unnamed) {
       await this.request(remote.tier, (client) => client.remove(remote));
+      await removeHashes(this.objects.store, remote.name);
       this.totals.deletes++;
     }
     return unnamed.length === remotes.length;
@@ -157,27 +171,54 @@ export class TierWork {
     const state = version.metaUsr.get(RESTORE_KEY);
     const isSame = (current: StoredVersion): boolean =>
       remoteDataOf(current)?.name === remote.name && current.metaUsr.get(RESTORE_KEY) === state;
+    const setState = (metaUsr: ReadonlyMap<string, string | null>): Promise<void> =>
+      this.patch(place, { versionId }, (current) =>
+        current !== null && isSame(current) ? { kind: "patch", versionId, metaUsr } : null,
+      );
+
     if (state === RESTORING) {
       const until = restoredUntil(dueAfter(time.nowMs(), Number(version.metaUsr.get(RESTORE_DAYS_KEY)) || 1));
-      const source = this.sourceOf(version, remote);
-      const isRestored = await this.withEvent(place, version, "restored", () =>
-        this.rewrite(place, versionId, source, (current, metaUsr) => {
+      const isRestored = await this.withEvent(place, version, "restored", async () =>
+        this.rewrite(place, versionId, await this.reader.sourceOf(place, version, remote), (current, metaUsr) => {
           metaUsr.set(RESTORE_KEY, until);
           return isSame(current);
         }),
-      );
+      ).catch(async (error: unknown) => {
+        // Withdraw the request, or every sweep would download the object again.
+        if (isTampered(error)) await setState(new Map(RESTORE_KEYS.map((name) => [name, null])));
+        throw error;
+      });
       this.totals.restores += Number(isRestored);
       return true;
     }
+
     const untilMs = restoredUntilMs(version);
     if (untilMs === null || untilMs > time.nowMs()) return untilMs !== null;
-    // The copy may be the last one.
-    if ((await this.request(remote.tier, (client) => client.head(remote)))?.sizeBytes !== version.sizeBytes)
-      return true;
+
+    // The copy may be the last good one. Then it stays, and is served.
+    try {
+      await this.requireIntact(place, version, remote);
+    } catch (error) {
+      if (isTampered(error)) await setState(new Map([[RESTORE_KEY, restoredUntil(dueAfter(time.nowMs(), 1))]]));
+      throw error;
+    }
+
     return !(await this.rewrite(place, versionId, null, (current, metaUsr) => {
       for (const name of RESTORE_KEYS) metaUsr.delete(name);
       return isSame(current);
     }));
+  }
+
+  /** Throws ObjectTampered if the remote object is missing or has changed. */
+  private async requireIntact(place: KeyName, version: StoredVersion, remote: RemoteData): Promise<void> {
+    const found = await this.request(remote.tier, (client) => client.head(remote));
+    if (found?.sizeBytes !== version.sizeBytes)
+      throw new ObjectError(
+        "ObjectTampered",
+        `${remote.name} is missing in the tier ${remote.tier}, or has another size.`,
+      );
+
+    await this.reader.verify(place, version, remote);
   }
 
   /** Brings a version back to the drives permanently, and deletes its remote object. */
@@ -185,7 +226,13 @@ export class TierWork {
     const { store, time } = this.objects;
     const record = { kind: "release", ...place, createdMs: time.nowMs(), remotes: [remote] } as const;
     const path = await writeRecord(store, this.objects.rng.uuid(), record);
-    const source = this.sourceOf(version, remote);
+
+    // A restored copy saves the download, and is the way back from a tier that has damaged its own.
+    const isRestored = (restoredUntilMs(version) ?? 0) > time.nowMs();
+    await using copy = isRestored ? await store.openVersion(place.bucket, place.key, version.versionId) : null;
+    const isUsable = copy !== null && copy.version.writeStamp === version.writeStamp;
+    const source = isUsable ? copy : await this.reader.sourceOf(place, version, remote);
+
     const isBack = await this.rewrite(place, version.versionId, source, (current, metaUsr, metaSys) => {
       for (const name of RESTORE_KEYS) metaUsr.delete(name);
       for (const name of REMOTE_KEYS) metaSys.delete(name);
@@ -231,12 +278,6 @@ export class TierWork {
       cause: "lifecycle",
     } as const;
     await new VersionWrite(this.objects, bucket, target).commit(reads, decide);
-  }
-
-  private sourceOf({ sizeBytes }: StoredVersion, remote: RemoteData): Rewrite["data"] {
-    const stream = (sink: ByteSink, offset: number, length: number): Promise<void> =>
-      this.request(remote.tier, (client) => client.read(remote, sizeBytes, sink, [offset, length]));
-    return { stream };
   }
 
   /** All tiers share the queues. Without the backoff, a frozen tier would occupy them for one timeout per key. */

@@ -4,6 +4,7 @@ import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import type { StoredVersion } from "../erasure/store.ts";
 import type { Job } from "../jobs/job.ts";
 import { LogLimiter } from "../jobs/log-limiter.ts";
 import type { JobKind } from "../jobs/runner.ts";
@@ -15,7 +16,9 @@ import type { Log } from "../observe/log.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import { writeRecord } from "./journal.ts";
+import type { TierClient } from "./tier-client.ts";
 import { SweepJob, TIER_SWEEP, TIER_WALK, WalkJob } from "./tier-jobs.ts";
+import { isTampered, TierReader } from "./tier-reader.ts";
 import { TierRegistry } from "./tier-registry.ts";
 import { TierWork } from "./tier-work.ts";
 import { WorkQueue } from "./work-queue.ts";
@@ -36,7 +39,11 @@ export interface TiersDeps {
 export class Tiers implements TierAccess {
   readonly registry: TierRegistry;
   readonly work: TierWork;
+  /** Reads for clients. */
+  readonly reader: TierReader;
   private readonly objects: ObjectContext;
+  /** The tiers that have not responded since a read timed out. */
+  private readonly frozen = new Set<string>();
   /** Separate, so that a backlog of uploads delays no restore or delete. */
   private readonly transitions: WorkQueue;
   private readonly records: WorkQueue;
@@ -49,6 +56,11 @@ export class Tiers implements TierAccess {
     this.registry = new TierRegistry(objects, register, transport, stopping.signal);
     const work = new TierWork(objects, pools, this.registry);
     this.work = work;
+    this.reader = new TierReader(
+      objects,
+      () => objects.transforms.tierReadBlocks,
+      (tier, send) => this.request(tier, send),
+    );
     const failed = (error: unknown): void => {
       work.totals.failures++;
       if (limiter.shouldLog("")) log.warn("tier operation failed", { message: messageOf(error) });
@@ -74,10 +86,16 @@ export class Tiers implements TierAccess {
     return new Set(this.objects.hasTiers ? (await this.registry.all()).keys() : []);
   }
 
-  async stream(remote: RemoteData, sizeBytes: number, sink: ByteSink, range: readonly [number, number]): Promise<void> {
+  async stream(
+    remote: RemoteData,
+    version: StoredVersion,
+    sink: ByteSink,
+    range: readonly [number, number],
+  ): Promise<void> {
     try {
-      await (await this.registry.clientOf(remote.tier)).read(remote, sizeBytes, sink, range);
+      await this.reader.read(remote, version, sink, range);
     } catch (cause) {
+      if (isTampered(cause)) this.work.totals.failures++;
       if (!(cause instanceof RemoteError)) throw cause;
       this.work.totals.failures++;
       // Never a 404: a client would take the object for deleted.
@@ -110,7 +128,35 @@ export class Tiers implements TierAccess {
     return { ...this.work.totals, queued: this.transitions.length };
   }
 
+  /** All tiers share the memory for reads. Reads of a frozen one fail at once, or their timeouts would hold it all. */
+  private async request<T>(tier: string, send: (client: TierClient) => Promise<T>): Promise<T> {
+    const client = await this.registry.clientOf(tier);
+    if (this.frozen.has(tier)) throw new RemoteError("Timeout", "it has not responded recently");
+
+    try {
+      return await send(client);
+    } catch (error) {
+      if (isTimeout(error) && !this.frozen.has(tier)) {
+        this.frozen.add(tier);
+        this.awaitThaw(tier, client);
+      }
+      throw error;
+    }
+  }
+
+  /** Probes until the tier does anything but time out. A refusal or a lost connection holds no memory. */
+  private awaitThaw(tier: string, client: TierClient): void {
+    client.head({ name: "probe", versionId: "" }).then(
+      () => this.frozen.delete(tier),
+      (error: unknown) => (isTimeout(error) ? this.awaitThaw(tier, client) : this.frozen.delete(tier)),
+    );
+  }
+
   private settler(path: string): () => void {
     return () => this.records.add(path, () => this.work.settle(path));
   }
+}
+
+function isTimeout(error: unknown): boolean {
+  return error instanceof RemoteError && error.code === "Timeout";
 }

@@ -1,9 +1,11 @@
 /** Tiers, with a second server as the tier: what MinIO has moved there, and the way there and back. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync } from "node:fs";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fixturePath } from "../fixtures.ts";
+import { IS_LONG } from "../long-form.ts";
 import { PROGRAM } from "../process/program.ts";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
@@ -13,6 +15,7 @@ import {
   enableVersioning,
   KEYS,
   md5,
+  requestOf,
   type S3Server,
   startServer,
   texts,
@@ -59,9 +62,9 @@ const remoteKeys = async (bucket: string, prefix: string): Promise<string[]> =>
   texts((await tier.call("GET", `/${bucket}`, { query: `prefix=${prefix}&versions` })).text, "Key");
 const digestOf = async (path: string, headers = {}): Promise<string> =>
   md5((await s3.call("GET", path, { headers })).body).toString("hex");
-async function sherd(verb: string, name: string): Promise<string> {
+async function sherd(verb: string, ...operands: string[]): Promise<string> {
   const env = { ...process.env, SHERD_ROOT_USER: KEYS.user, SHERD_ROOT_PASSWORD: KEYS.secret };
-  const words = [...PROGRAM, "tier", verb, `http://${s3.host}:${s3.port}`, name];
+  const words = [...PROGRAM, "tier", verb, `http://${s3.host}:${s3.port}`, ...operands];
   return await new Response(Bun.spawn(words, { env, stderr: "inherit" }).stdout).text();
 }
 
@@ -98,6 +101,7 @@ test("what MinIO has moved is read, and deleted in the tier after it is deleted 
     "history/current.bin",
   ])
     expect(`"${await digestOf(`/${path}`)}"`).toBe((await s3.call("HEAD", `/${path}`)).headers.get("etag") ?? "");
+  expect(await sherd("verify", "WARM", "--content")).toMatch(/^WARM: (\d+) of \1 versions are intact$/m);
   const [warm, cold] = [
     (await remoteKeys("warm", "")).filter((key) => !key.includes("8969e2cf")),
     await remoteKeys("cold", ""),
@@ -109,7 +113,7 @@ test("what MinIO has moved is read, and deleted in the tier after it is deleted 
   // The free version's object, 8969e2cf, goes too.
   await waitFor("the deletes in WARM", async () => (await remoteKeys("warm", "")).length === warm.length - 2);
   await waitFor("the deletes in COLD", async () => (await remoteKeys("cold", "")).length === cold.length - 2);
-  expect(await sherd("verify", "COLD")).toBe("COLD: 2 of 2 versions are intact\n");
+  expect(await sherd("verify", "COLD", "--content")).toBe("COLD: 2 of 2 versions are intact\n");
 });
 
 test("versions go to a tier, are restored, and are recalled", async () => {
@@ -164,3 +168,58 @@ test("versions go to a tier, are restored, and are recalled", async () => {
   expect([await digestOf("/own/parts"), (await s3.call("GET", "/own/small")).text]).toEqual([whole, "small"]);
   expect((await admin.call("DELETE", "tier/NEW")).status).toBe(204);
 });
+
+/** Puts an object into a new bucket, and moves it to a new tier. Returns the path of its data there. */
+async function movedObject(name: string, body: Uint8Array): Promise<string> {
+  const tierName = name.toUpperCase();
+  await Promise.all([tier.call("PUT", `/${name}`), s3.call("PUT", `/${name}`)]);
+  expect(await addTier(tierName, name, "")).toBe(204);
+
+  await s3.call("PUT", `/${name}/key`, { body });
+  const rule = `<Status>Enabled</Status><Transition><Days>0</Days><StorageClass>${tierName}</StorageClass></Transition>`;
+  const document = `<LifecycleConfiguration><Rule>${rule}</Rule></LifecycleConfiguration>`;
+  await s3.call("PUT", `/${name}`, { query: "lifecycle", body: document });
+  const storageClass = async () => (await s3.call("HEAD", `/${name}/key`)).headers.get("x-amz-storage-class");
+  await waitFor("the transition", async () => (await storageClass()) === tierName);
+
+  await s3.call("DELETE", `/${name}`, { query: "lifecycle" });
+  return `/${name}/${(await remoteKeys(name, ""))[0]}`;
+}
+
+test("bytes that the tier has changed are not served, restored or recalled", async () => {
+  const remote = await movedObject("changed", Buffer.from("the original"));
+  await tier.call("PUT", remote, { body: "the ORIGINAL" });
+  const survey = async (verb: string, query = "") => (await admin.call("POST", `tier/CHANGED/${verb}`, { query })).text;
+  const restoreState = async () => (await s3.call("HEAD", "/changed/key")).headers.get("x-amz-restore") ?? "";
+  const restore = { query: "restore", body: "<RestoreRequest><Days>2</Days></RestoreRequest>" };
+
+  for (const headers of [{}, { range: "bytes=0-2" }])
+    expect(texts((await s3.call("GET", "/changed/key", { headers })).text, "Code")).toEqual(["XMinioObjectTampered"]);
+  expect(await survey("verify", "content=true")).toContain("does not match its hashes");
+  expect(await survey("recall")).toContain("does not match its hashes");
+  expect((await s3.call("POST", "/changed/key", restore)).status).toBe(202);
+  await waitFor("the withdrawal of the restore", async () => (await restoreState()) === "");
+
+  // A restored copy is the way back.
+  await tier.call("PUT", remote, { body: "the original" });
+  await s3.call("POST", "/changed/key", restore);
+  await waitFor("the restore", async () => (await restoreState()).includes("expiry-date"));
+  await tier.call("PUT", remote, { body: "the ORIGINAL" });
+  expect(await survey("recall")).not.toContain("does not match");
+  expect([(await s3.call("GET", "/changed/key")).text, await remoteKeys("changed", "")]).toEqual(["the original", []]);
+});
+
+if (IS_LONG)
+  test("270 downloads from a tier that are not read stop no other", async () => {
+    const data = Buffer.from(Uint32Array.from({ length: 9 * 1024 * 1024 }, (_, at) => at).buffer);
+    await movedObject("hoarded", data);
+    const { head } = requestOf(s3, "GET", "/hoarded/key", {});
+    const sockets = Array.from({ length: 270 }, () => connect(s3.port, s3.host).pause());
+    try {
+      await Promise.all(sockets.map((socket) => new Promise((resolve) => socket.write(head, resolve))));
+      expect((await s3.call("GET", "/hoarded/key")).body.equals(data)).toBe(true);
+      expect((await admin.call("GET", "tier/HOARDED")).status).toBe(204);
+    } finally {
+      for (const socket of sockets) socket.destroy();
+    }
+  });

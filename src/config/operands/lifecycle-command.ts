@@ -2,7 +2,7 @@
 import { z } from "zod";
 import type { Environment, ReadSettingFile } from "../environment-files.ts";
 import { row } from "../option-row.ts";
-import { anyText } from "../option-values.ts";
+import { anyText, onOff } from "../option-values.ts";
 import { UsageError } from "../usage-error.ts";
 import { type RemoteOperand, remoteOperandOf } from "./remote-operand.ts";
 
@@ -24,6 +24,15 @@ export const LIFECYCLE_OPTIONS = {
     fallback: "",
     value: "FILE",
     help: "for `sherd lifecycle preview`: try these rules, in S3's XML or the JSON of `mc` or the AWS CLI",
+  }),
+  tierContent: row({
+    flag: "content",
+    env: "TIER_CONTENT",
+    isOurs: true,
+    schema: onOff,
+    fallback: "off",
+    value: null,
+    help: "for `sherd tier verify`: also download every object, and check it against its hashes",
   }),
   previewAt: row({
     flag: "at",

@@ -3,6 +3,7 @@
  * lets the reader continue, so that blocks do not accumulate. Disposing it also ends the reader, so that a failed copy
  * does not hold the reader's memory.
  */
+import type { Client } from "../client-queue.ts";
 import type { ByteSink, ByteSource } from "./byte-stream.ts";
 
 export interface PipedContent extends ByteSource, AsyncDisposable {}
@@ -13,8 +14,11 @@ interface Streamed {
 
 class Ended extends Error {}
 
-/** Returns a source for `length` bytes of `reader` from `offset`. The caller must dispose it. */
-export function pipeContent(reader: Streamed, offset: number, length: number): PipedContent {
+/**
+ * Returns a source for `length` bytes of `reader` from `offset`. The caller must dispose it. The reader's memory counts
+ * against the share of `client`.
+ */
+export function pipeContent(reader: Streamed, offset: number, length: number, client?: Client): PipedContent {
   let ready: Uint8Array | null = null;
   let taken: PromiseWithResolvers<void> | null = null;
   let waiting: (() => void) | null = null;
@@ -41,7 +45,7 @@ export function pipeContent(reader: Streamed, offset: number, length: number): P
     wake();
   };
   const start = (): Promise<void> =>
-    reader.stream({ write }, offset, length).then(
+    reader.stream({ write, client }, offset, length).then(
       () => end(null),
       (error: unknown) => end(error),
     );

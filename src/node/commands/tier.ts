@@ -6,7 +6,7 @@ import type { CommandRuntime } from "./command.ts";
 import { clientOf } from "./endpoint.ts";
 import { jsonLines } from "./json-lines.ts";
 
-/** The server reports nothing while it recalls one large version. */
+/** The server reports nothing while it reads one large version. */
 const TIMEOUT_MS = 24 * 3_600_000;
 
 /** Returns the exit code: 1 if a version has a problem. */
@@ -16,7 +16,9 @@ export async function tier(
   print: (text: string) => void,
 ): Promise<number> {
   const { progress } = runtime;
-  const request = { path: `/minio/admin/v3/tier/${tierName}/${verb}`, query: { bucket: server.bucket || undefined } };
+  const query = { bucket: server.bucket || undefined, content: options.tierContent ? "true" : undefined };
+  const request = { path: `/minio/admin/v3/tier/${tierName}/${verb}`, query };
+  const verified = options.tierContent ? "are intact" : "are there, with the right size";
   using response = await clientOf(server, options, runtime).send({ ...request, method: "POST", timeoutMs: TIMEOUT_MS });
   let failed = 0;
   for await (const { versions, problems, notes, isDone } of jsonLines(response.body, SURVEY_LINE)) {
@@ -25,9 +27,7 @@ export async function tier(
     progress.show({ done: versions, total: null, unit: "versions" });
     if (!isDone) continue;
     progress.end();
-    print(
-      `${tierName}: ${versions - failed} of ${versions} versions ${verb === "verify" ? "are intact" : "recalled"}\n`,
-    );
+    print(`${tierName}: ${versions - failed} of ${versions} versions ${verb === "verify" ? verified : "recalled"}\n`);
     return failed === 0 ? 0 : 1;
   }
   throw new RemoteError("BadResponse", `${server.name} stopped early: see its log, and run the command again`);

@@ -2,6 +2,7 @@
  * CopiedBody makes the content of a version the body of another write, which computes the digests again.
  */
 import { checksumAlgorithmOf, checksumToBase64 } from "../../codec/checksum.ts";
+import type { Client } from "../../core/client-queue.ts";
 import { type PipedContent, pipeContent } from "../../core/streams/pipe-content.ts";
 import type { ChecksumName, Digests, ObjectBody } from "../context/types.ts";
 import type { Content } from "./content.ts";
@@ -17,9 +18,10 @@ export class CopiedBody implements ObjectBody, AsyncDisposable {
     offset: number,
     readonly sizeBytes: number,
     readonly declares: ChecksumName | null,
+    client: Client | undefined,
   ) {
     this.digests = declares === null ? 0 : checksumAlgorithmOf(declares).flag;
-    this.content = pipeContent(source, offset, sizeBytes);
+    this.content = pipeContent(source, offset, sizeBytes, client);
   }
 
   next(): Promise<Uint8Array | null> {

@@ -11,7 +11,9 @@ const STATUS_KEY = "x-minio-internal-transition-status";
 const TIER_KEY = "x-minio-internal-transition-tier";
 const NAME_KEY = "x-minio-internal-transitioned-object";
 const REMOTE_VERSION_KEY = "x-minio-internal-transitioned-versionID";
-export const REMOTE_KEYS: readonly string[] = [STATUS_KEY, TIER_KEY, NAME_KEY, REMOTE_VERSION_KEY];
+/** What the remote object is verified by. Versions that MinIO has moved lack it. */
+export const HASHES_KEY = "x-minio-internal-sherd-tier-hashes";
+export const REMOTE_KEYS: readonly string[] = [STATUS_KEY, TIER_KEY, NAME_KEY, REMOTE_VERSION_KEY, HASHES_KEY];
 
 export const RESTORE_KEY = "x-amz-restore";
 export const RESTORE_DAYS_KEY = "X-Amz-Restore-Expiry-Days";
@@ -36,10 +38,10 @@ export interface KeyName {
 export interface TierAccess {
   /** The names that lifecycle rules may use. */
   names(): Promise<ReadonlySet<string>>;
-  /** Writes a range of the remote object, which must have `sizeBytes`. Throws TierUnavailable. */
+  /** Writes a range of the version's remote object. Throws TierUnavailable, and ObjectTampered if it has changed. */
   stream(
     remote: RemoteData,
-    sizeBytes: number,
+    version: StoredVersion,
     sink: ByteSink,
     range: readonly [offset: number, length: number],
   ): Promise<void>;
@@ -92,7 +94,7 @@ export function throughTier(
   return {
     version,
     inline: null,
-    stream: (sink, offset, length) => ctx.tiers.stream(remote, version.sizeBytes, sink, [offset, length]),
+    stream: (sink, offset, length) => ctx.tiers.stream(remote, version, sink, [offset, length]),
     [Symbol.asyncDispose]: () => Promise.resolve(),
   };
 }

@@ -16,7 +16,13 @@ import type { Rng } from "../../sys/rng.ts";
 import { KnownMembers } from "./zip-members.ts";
 
 /** Pool sizes in bytes. One user leaves an eighth of `unpackBytes` free, which is enough for a stream of any format. */
-const POOL_SIZES = { readBytes: 64 * 1024 * 1024, writeBytes: 128 * 1024 * 1024, unpackBytes: 72 * 1024 * 1024 };
+const POOL_SIZES = {
+  readBytes: 64 * 1024 * 1024,
+  writeBytes: 128 * 1024 * 1024,
+  unpackBytes: 72 * 1024 * 1024,
+  tierReadBytes: 192 * 1024 * 1024,
+  tierWorkBytes: 48 * 1024 * 1024,
+};
 
 export interface CompressionRules {
   /** Extensions with their dot, in any case. If `types` is empty, too, all objects are compressed. */
@@ -33,7 +39,11 @@ export interface Transforms {
   readonly rng: Rng;
   readonly lanes: DigestLanes;
   readonly readBlocks: BlockPool;
-  /** Reports whether `readBlocks` or the store's read memory is under pressure. */
+  /** Memory to read from tiers for clients. */
+  readonly tierReadBlocks: BlockPool;
+  /** The same for restores and recalls, which must not wait for a client. */
+  readonly tierWorkBlocks: BlockPool;
+  /** Reports whether `readBlocks`, `tierReadBlocks` or the store's read memory is under pressure. */
   readonly reads: MemoryPressure;
   readonly writeBlocks: BlockPool;
   /** Bounds what slow clients hold of `writeBlocks`. */
@@ -78,13 +88,16 @@ export function newTransforms(
   };
   const readBlocks = new BlockPool(sizes.readBytes);
   const writeBlocks = new BlockPool(sizes.writeBytes);
+  const tierReadBlocks = new BlockPool(sizes.tierReadBytes);
   return {
     ...deps,
     etags: new KnownEtags(),
     members: new KnownMembers(),
     zipMemory: new Semaphore(sizes.readBytes),
     readBlocks,
-    reads: new MemoryPressure([readBlocks, ...shardBlocks]),
+    tierReadBlocks,
+    tierWorkBlocks: new BlockPool(sizes.tierWorkBytes),
+    reads: new MemoryPressure([readBlocks, tierReadBlocks, ...shardBlocks]),
     writeBlocks,
     senders: deps.senders.forPools([writeBlocks]),
     unpackBlocks: new BlockPool(sizes.unpackBytes),

@@ -6,11 +6,13 @@
 import { access, constants, readFile } from "node:fs/promises";
 import { OperatingError } from "../../core/errors.ts";
 import { messageOf } from "../../core/message-of.ts";
+import { Semaphore } from "../../core/semaphore.ts";
 import { openedPrivateKey } from "./private-key.ts";
 import type { TrustStore } from "./trust-store.ts";
 
 const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
 const TIMEOUT_MS = 10_000;
+const CALLS_AT_ONCE = 256;
 
 export class HttpClientError extends OperatingError<"Unreachable" | "AnswerTooLarge"> {}
 
@@ -70,11 +72,25 @@ export async function openHttpClient(
 }
 
 function callWith(trust: TrustStore, tls: object): HttpCall {
-  return async (method, url, options = {}) =>
-    await request(method, url, options, { ...tls, ca: (await trust.current()).pem });
+  const slots = new Semaphore(CALLS_AT_ONCE);
+  return async (method, url, options = {}) => {
+    // The wait for a slot counts, so that a server that hangs cannot build up a backlog.
+    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    await slots.acquire(1);
+    try {
+      return await request(method, url, { ...options, signal }, { ...tls, ca: (await trust.current()).pem });
+    } finally {
+      slots.release(1);
+    }
+  };
 }
 
-async function request(method: string, url: string, options: HttpRequestOptions, tls: object): Promise<HttpResult> {
+async function request(
+  method: string,
+  url: string,
+  options: HttpRequestOptions & { readonly signal: AbortSignal },
+  tls: object,
+): Promise<HttpResult> {
   let response: Response;
   let body: string | null;
   try {
@@ -83,7 +99,7 @@ async function request(method: string, url: string, options: HttpRequestOptions,
       headers: { ...options.headers },
       ...(options.body === undefined ? {} : { body: options.body }),
       redirect: "manual",
-      signal: AbortSignal.timeout(TIMEOUT_MS),
+      signal: options.signal,
       tls,
     });
     body = await boundedText(response, RESPONSE_BYTES_MAX);

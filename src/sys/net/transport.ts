@@ -7,6 +7,9 @@
 import type { ByteSink, ByteSource } from "../../core/streams/byte-stream.ts";
 import type { TrustStore } from "./trust-store.ts";
 
+/** What `fetch` holds in memory of a response that is not being read. Measured. */
+export const RESPONSE_BUFFER_BYTES = 2 * 1024 * 1024;
+
 export interface StreamedBody {
   /** The exact number of bytes that `writeTo` writes. */
   readonly length: number;

@@ -174,6 +174,7 @@ describe("values", () => {
       final: false,
       sinceMs: null,
       rulesFile: "",
+      tierContent: false,
       previewAt: "",
       deep: false,
       watch: false,
