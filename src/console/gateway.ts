@@ -27,7 +27,7 @@ export async function serveGateway(exchange: HttpExchange, api: HttpHandler, lim
     throw new ConsoleError("AccessDenied", "The console passes on signed requests only.");
 
   const signingIn = isSts ? /Credential=([^/]{1,256})/.exec(authorization)?.[1] : undefined;
-  const attempt = signingIn === undefined ? undefined : limiter.begin(signingIn, request.remoteAddress);
+  const attempt = signingIn === undefined ? undefined : limiter.beginWithKey(signingIn, request.remoteAddress);
   if (attempt === null) throw new ConsoleError("Throttling", "Too many failed attempts. Try again in a minute.");
   const response = new InertResponder(exchange.response);
   await api({

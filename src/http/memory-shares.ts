@@ -40,6 +40,11 @@ export class MemoryShares {
     this.bytes += bytes;
   }
 
+  /** What all holders of a client hold. */
+  bytesOf(client: string): number {
+    return this.byClient.get(client)?.bytes ?? 0;
+  }
+
   remove(client: string, holder: Holder): void {
     const share = this.byClient.get(client);
     const bytes = share?.holders.get(holder);

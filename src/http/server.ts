@@ -7,6 +7,7 @@
 
 import type { Cancellation } from "../core/cancellation.ts";
 import type { Client } from "../core/client-queue.ts";
+import { ConnectionShares } from "../core/connection-shares.ts";
 import { DeadlineWatch } from "../core/deadline-watch.ts";
 import type { IpRange } from "../core/formats/ip-range.ts";
 import { networkOf } from "../core/formats/network-of.ts";
@@ -17,7 +18,6 @@ import { threadCpuMs } from "../sys/machine.ts";
 import type { RequestBody } from "./body.ts";
 import { type BulkSender, NO_BULK_SENDER } from "./bulk-sender.ts";
 import { type ConnectionOwner, type ConnectionRules, HttpConnection } from "./connection.ts";
-import { ConnectionShares } from "./connection-shares.ts";
 import { HttpError } from "./error.ts";
 import {
   clientAddress,

@@ -10,8 +10,8 @@ import {
   type SecureContextOptions,
   type Server,
 } from "node:tls";
+import { ConnectionShares, type SharedConnection } from "../core/connection-shares.ts";
 import { networkOf } from "../core/formats/network-of.ts";
-import { ConnectionShares, type SharedConnection } from "./connection-shares.ts";
 import type { Acceptor, AcceptorEvents } from "./socket.ts";
 import { StreamSocket } from "./stream-socket.ts";
 import type { CertificateFolder, CertificatePair } from "./tls.ts";

@@ -65,15 +65,25 @@ export class LoginLimiter {
 
   /** Starts an attempt. Returns null if there were too many. */
   begin(name: string, address: string): Try | null {
+    return this.ofAddress.isOver(networkOf(address), this.nowMs()) ? null : this.beginWithKey(name, address);
+  }
+
+  /**
+   * Like `begin`, for an access key, which is checked without asking another server. An address that is over its limit
+   * keeps one attempt for each name, so that strangers behind a shared address cannot lock out names they do not try.
+   */
+  beginWithKey(name: string, address: string): Try | null {
     const nowMs = this.nowMs();
     const network = networkOf(address);
     const there = `${network} ${name.toLowerCase()}`;
-    if (this.ofAddress.isOver(network, nowMs) || this.ofNameThere.isOver(there, nowMs)) return null;
-    const isUnderAttack = this.ofName.isOver(name.toLowerCase(), nowMs);
+    if (this.ofNameThere.isOver(there, nowMs)) return null;
+
+    const isOverAddress = this.ofAddress.isOver(network, nowMs);
+    const isUnderAttack = isOverAddress || this.ofName.isOver(name.toLowerCase(), nowMs);
     if (isUnderAttack && this.ofNameThere.count(there, nowMs) > 0) return null;
     const spend = (tries: number): void => {
       const atMs = this.nowMs();
-      this.ofAddress.add(network, tries, atMs);
+      if (!isOverAddress) this.ofAddress.add(network, tries, atMs);
       this.ofNameThere.add(there, tries, atMs);
       this.ofName.add(name.toLowerCase(), tries, atMs);
     };

@@ -28,6 +28,11 @@ const DENY_ALL = parsePolicy(
   JSON.stringify({ Version: "2012-10-17", Statement: [{ Effect: "Deny", Action: ["*"], Resource: ["*"] }] }),
 );
 
+/** Whether the key exists but can do nothing, as when its user or one of its groups is disabled. */
+export function isSuspended({ sessionPolicy }: Principal): boolean {
+  return sessionPolicy === DENY_ALL;
+}
+
 export interface RootCredentials {
   readonly accessKey: string;
   readonly secretKey: string;

@@ -1,5 +1,6 @@
 /** The SFTP process. The server decides each login, and the session is then an S3 client with the user's keys. */
 import { messageOf } from "../core/message-of.ts";
+import { MemoryShares } from "../http/memory-shares.ts";
 import { RemoteClient } from "../remote/client.ts";
 import { connectToParent } from "../sys/child-process.ts";
 import type { Clock } from "../sys/clock.ts";
@@ -7,7 +8,7 @@ import { type ListenerOptions, listenSftp } from "../sys/net/sftp-listener.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
 import { FROM_CHILD, type FromChild, type Grant, type ToChild } from "./messages.ts";
 import { Session } from "./session.ts";
-import { UploadBudget } from "./upload.ts";
+import { SessionMemory, SFTP_MEMORY_BYTES } from "./session-memory.ts";
 
 /** How long open uploads may take to be aborted. */
 const STOP_MS = 2_000;
@@ -16,15 +17,20 @@ const STOP_MS = 2_000;
 export async function runSftpChild(clock: Clock): Promise<void> {
   const settings = Promise.withResolvers<Extract<ToChild, { kind: "listen" }> | null>();
   const logins = new Map<number, (grant: Grant | null) => void>();
+  /** Login id → the function that ends its connection. */
+  const sessions = new Map<number, () => void>();
   const parent = connectToParent((received) => {
     const message = received as ToChild;
     if (message.kind === "listen") settings.resolve(message);
+    else if (message.kind === "revoke") sessions.get(message.id)?.();
     else logins.get(message.id)?.(message.grant);
   });
   const send = (message: FromChild): void => parent.send(message);
-  const [transport, budget] = [fetchTransport("own port"), new UploadBudget()];
+
+  const transport = fetchTransport("own port");
+  const shares = new MemoryShares(SFTP_MEMORY_BYTES);
   let lastId = 0;
-  const login: ListenerOptions["login"] = async (user, proof, address) => {
+  const login: ListenerOptions["login"] = async (user, proof, address, disconnect) => {
     const request = { kind: "login", id: ++lastId, user, proof, address } as const;
     if (!FROM_CHILD.safeParse(request).success) return null;
     const grant = await new Promise<Grant | null>((resolve) => {
@@ -32,13 +38,21 @@ export async function runSftpChild(clock: Clock): Promise<void> {
       send(request);
     });
     logins.delete(request.id);
-    return grant && new Session(new RemoteClient(grant.endpoint, { transport, clock }, grant.headers), budget);
+    if (grant === null) return null;
+
+    sessions.set(request.id, disconnect);
+    const client = new RemoteClient(grant.endpoint, { transport, clock }, grant.headers);
+    return new Session(client, new SessionMemory(shares, grant.user, disconnect), () => {
+      sessions.delete(request.id);
+      send({ kind: "logout", id: request.id });
+    });
   };
+
   send({ kind: "ready" });
   const given = await Promise.race([settings.promise, parent.disconnected]);
   if (given == null) return;
   const onConnections = (count: number): void => send({ kind: "connections", count });
-  const listener = await listenSftp({ ...given, login, onConnections }).catch((error: unknown) => {
+  const listener = await listenSftp({ ...given, clock, login, onConnections }).catch((error: unknown) => {
     send({ kind: "failed", message: messageOf(error) });
     return null;
   });

@@ -26,7 +26,7 @@ export async function logIn(
     const session = await assumeRoleWithLdapIdentity(deps, request, LDAP_SESSION);
     return { accessKey: session.accessKey, secretKey: session.secretKey, sessionToken: clientTokenOf(session) };
   }
-  const attempt = loginLimiter.begin(name, address);
+  const attempt = loginLimiter.beginWithKey(name, address);
   if (attempt === null) return null;
   // An authority that signs logins to machines often certifies the name "root" or "admin". That must not reach ours.
   const isProven =

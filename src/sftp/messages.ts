@@ -26,11 +26,15 @@ export const FROM_CHILD = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("failed"), message: z.string() }),
   z.object({ kind: z.literal("connections"), count: z.number() }),
   LOGIN,
+  /** The connection of this login has ended. */
+  z.object({ kind: z.literal("logout"), id: z.number() }),
 ]);
 export type FromChild = z.infer<typeof FROM_CHILD>;
 
 /** How a user who has logged in reaches the S3 API. */
 export interface Grant {
+  /** The user to whom the keys belong. */
+  readonly user: string;
   readonly endpoint: RemoteEndpoint;
   /** Sent with every request, so that the server sees the address of the SFTP client. */
   readonly headers: Readonly<Record<string, string>>;
@@ -38,4 +42,6 @@ export interface Grant {
 
 export type ToChild =
   | ({ readonly kind: "listen" } & Pick<ListenerOptions, "address" | "hostKey" | "methods" | "algorithms">)
-  | { readonly kind: "login"; readonly id: number; readonly grant: Grant | null };
+  | { readonly kind: "login"; readonly id: number; readonly grant: Grant | null }
+  /** The keys of this login no longer work. */
+  | { readonly kind: "revoke"; readonly id: number };

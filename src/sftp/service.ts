@@ -3,6 +3,8 @@ import { OperatingError } from "../core/errors.ts";
 import { messageOf } from "../core/message-of.ts";
 import { gatewayHeaders } from "../http/forwarded.ts";
 import { LoginLimiter } from "../iam/login-limiter.ts";
+import { type FoundIdentity, findAgain } from "../iam/principal.ts";
+import { isSuspended } from "../iam/principals.ts";
 import type { StsDeps } from "../iam/sts.ts";
 import { LogLimiter } from "../jobs/log-limiter.ts";
 import type { Log } from "../observe/log.ts";
@@ -14,6 +16,8 @@ import { logIn } from "./logins.ts";
 import { CHILD_COMMAND, FROM_CHILD, type Grant, type Login, type ToChild } from "./messages.ts";
 
 const RESTART_MS = 1_000;
+/** How often the keys of open connections are looked up again. Each request is authorized by itself anyway. */
+const REVIEW_MS = 1_000;
 
 export class SftpStartError extends OperatingError<"CannotStart"> {}
 
@@ -37,6 +41,9 @@ export class SftpService {
   private readonly stopping = new AbortController();
   private readonly loginLimiter: LoginLimiter;
   private readonly refusals: LogLimiter;
+  /** Login id → the key of a connection of the current process. */
+  private sessions = new Map<number, FoundIdentity>();
+  private cancelReview: (() => void) | null = null;
   private address: SftpOptions["listen"]["address"];
   private backend: SftpBackend | null = null;
   private child: ChildProcess | null = null;
@@ -62,6 +69,7 @@ export class SftpService {
   /** Ends the sessions. Files that were not closed are not stored. */
   async stop(): Promise<void> {
     this.stopping.abort();
+    this.cancelReview?.();
     await this.child?.stop();
     await this.supervising;
   }
@@ -86,14 +94,18 @@ export class SftpService {
 
   private async spawn(): Promise<void> {
     const started = Promise.withResolvers<string | null>();
+    const sessions = new Map<number, FoundIdentity>();
+    this.sessions = sessions;
+
     const child = spawnSelf(CHILD_COMMAND, (received) => {
       const message = FROM_CHILD.safeParse(received).data;
       const send = (response: ToChild): void => child.send(response);
       if (message?.kind === "ready") send({ kind: "listen", ...this.options.listen, address: this.address });
       else if (message?.kind === "failed") started.resolve(message.message);
       else if (message?.kind === "connections") this.totals.connections = message.count;
+      else if (message?.kind === "logout") sessions.delete(message.id);
       else if (message?.kind === "login")
-        this.grant(message).then((grant) => send({ kind: "login", id: message.id, grant }), started.resolve);
+        this.grant(message, sessions).then((grant) => send({ kind: "login", id: message.id, grant }), started.resolve);
       else if (message?.kind === "listening") {
         this.address = { ...this.address, port: message.port };
         started.resolve(null);
@@ -107,8 +119,23 @@ export class SftpService {
     throw new SftpStartError("CannotStart", `--sftp: ${failure}`);
   }
 
-  /** Does not throw. */
-  private async grant(login: Login): Promise<Grant | null> {
+  /** Ends the connections whose keys were revoked, so that they hold no share. Runs while there are connections. */
+  private reviewLater({ iam }: SftpBackend): void {
+    if (this.cancelReview !== null || this.sessions.size === 0 || this.stopping.signal.aborted) return;
+
+    this.cancelReview = this.options.clock.after(REVIEW_MS, () => {
+      this.cancelReview = null;
+      for (const [id, identity] of this.sessions) {
+        const current = findAgain(iam.known, identity);
+        if (current === null || isSuspended(current.principal))
+          this.child?.send({ kind: "revoke", id } satisfies ToChild);
+      }
+      if (this.backend !== null) this.reviewLater(this.backend);
+    });
+  }
+
+  /** Adds a granted login to `sessions`. Does not throw. */
+  private async grant(login: Login, sessions: Map<number, FoundIdentity>): Promise<Grant | null> {
     const { backend, loginLimiter, totals } = this;
     const { authorities, log } = this.options;
     let message = backend === null ? "the server is starting" : "wrong credentials, or too many attempts";
@@ -118,14 +145,25 @@ export class SftpService {
         message = messageOf(error);
         return null;
       }));
-    if (backend === null || credentials === null) {
+    const identity = credentials && backend?.iam.known.find(credentials.accessKey);
+    if (backend === null || credentials === null || identity == null || isSuspended(identity.principal)) {
       totals.refusedLogins++;
       // Without the name, which is sometimes a mistyped password.
       if (this.refusals.shouldLog("")) log.warn("SFTP login refused", { address: login.address, message });
       return null;
     }
+
     totals.logins++;
+    // With the secret that the session has got, which may have been replaced since.
+    sessions.set(login.id, { ...identity, secretKey: credentials.secretKey });
+    this.reviewLater(backend);
+
+    const { parentUser, userName } = identity.principal;
     const endpoint = { origin: backend.origin, region: this.options.region, credentials };
-    return { endpoint, headers: gatewayHeaders(this.options.gatewayToken, login.address) };
+    return {
+      user: parentUser || userName,
+      endpoint,
+      headers: gatewayHeaders(this.options.gatewayToken, login.address),
+    };
   }
 }

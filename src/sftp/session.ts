@@ -5,7 +5,8 @@ import { isRefusal } from "../remote/errors.ts";
 import { type Attributes, type Name, type SftpHandler, type SftpResponse, STATUS } from "../sys/net/sftp-listener.ts";
 import { SftpError } from "./errors.ts";
 import { type Entry, type File, ObjectTree, type Path, pathOf } from "./object-tree.ts";
-import { notSequential, Upload, type UploadBudget } from "./upload.ts";
+import type { SessionMemory } from "./session-memory.ts";
+import { notSequential, Upload } from "./upload.ts";
 
 /** The flags of OPEN. */
 const OPEN = { write: 2, append: 4, create: 8, truncate: 16, exclusive: 32 } as const;
@@ -16,6 +17,10 @@ const BLOCKS_MAX = 4;
 const READ_BYTES_MAX = 128 * 1024;
 /** With names of up to 1 KiB, each twice, a response stays below the 256 KiB that OpenSSH accepts. */
 const NAMES_A_RESPONSE = 100;
+/** What an entry of a directory costs besides its name. */
+const ENTRY_BYTES = 128;
+/** A download leaves this much unread in passing. It is not counted, because the count is not renewed while idle. */
+const UNREAD_BYTES_FREE = 4 * 1024 * 1024;
 const OK = { status: STATUS.ok };
 const EOF = { status: STATUS.eof };
 
@@ -33,9 +38,18 @@ export class Session implements SftpHandler {
 
   constructor(
     private readonly client: RemoteClient,
-    private readonly budget: UploadBudget,
+    private readonly memory: SessionMemory,
+    private readonly onClose: () => void,
   ) {
     this.tree = new ObjectTree(client);
+  }
+
+  get user(): string {
+    return this.memory.user;
+  }
+
+  setUnread(bytes: number): void {
+    this.memory.set(this, Math.max(0, bytes - UNREAD_BYTES_FREE));
   }
 
   async handle(request: string, fields: readonly unknown[]): Promise<SftpResponse> {
@@ -58,6 +72,8 @@ export class Session implements SftpHandler {
       [...this.handles.values()].flatMap((opened) => ("upload" in opened ? opened.upload.abort() : [])),
     );
     this.handles.clear();
+    this.memory.clear();
+    this.onClose();
   }
 
   private async onPath(request: string, [text, second]: readonly unknown[]): Promise<SftpResponse> {
@@ -104,6 +120,7 @@ export class Session implements SftpHandler {
     if (opened === undefined) throw new SftpError("failure", "The handle is not open.");
     if (request === "CLOSE") {
       this.handles.delete(name);
+      this.memory.set(opened, 0);
       if ("upload" in opened) await opened.upload.finish();
     } else if (request === "FSETSTAT") {
       const { size } = second as Partial<Attributes>;
@@ -112,7 +129,7 @@ export class Session implements SftpHandler {
     } else if (request === "WRITE" && "upload" in opened) await opened.upload.write(second as number, third as Buffer);
     else if (request === "READ" && "file" in opened)
       return await this.read(name, opened, second as number, third as number);
-    else if (request === "READDIR" && "pages" in opened) return await readDirectory(opened);
+    else if (request === "READDIR" && "pages" in opened) return await readDirectory(opened, this.memory);
     else if (request === "FSTAT" && !("pages" in opened))
       return { attrs: attributesOf("file" in opened ? opened.file : this.entryOf(opened.upload)) };
     else return { status: STATUS.unsupported };
@@ -138,7 +155,7 @@ export class Session implements SftpHandler {
     if (existing !== null && has("exclusive")) throw new SftpError("failure", "The file exists.");
     const keptBytes = has("truncate") ? null : (existing?.sizeBytes ?? null);
     if (has("append") && (keptBytes ?? 0) > 0) throw notSequential();
-    return new Upload(this.client, { ...path, isExclusive: has("exclusive"), keptBytes }, this.budget);
+    return new Upload(this.client, { ...path, isExclusive: has("exclusive"), keptBytes }, this.memory);
   }
 
   /** Some clients check a file before they close it. */
@@ -170,11 +187,18 @@ export class Session implements SftpHandler {
   }
 }
 
-async function readDirectory(directory: Extract<Opened, { pages: unknown }>): Promise<SftpResponse> {
+async function readDirectory(
+  directory: Extract<Opened, { pages: unknown }>,
+  memory: SessionMemory,
+): Promise<SftpResponse> {
   while (directory.entries.length === 0) {
     const { done, value } = await directory.pages.next();
     if (done) return EOF;
     directory.entries = value;
+    memory.set(
+      directory,
+      value.reduce((sum, { name }) => sum + ENTRY_BYTES + 2 * name.length, 0),
+    );
   }
   return { names: directory.entries.splice(0, NAMES_A_RESPONSE).map(nameOf) };
 }

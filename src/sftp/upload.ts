@@ -6,21 +6,18 @@ import { textOf } from "../core/formats/xml.ts";
 import type { RemoteClient } from "../remote/client.ts";
 import { mediaTypeOf } from "../sys/media-type.ts";
 import { SftpError } from "./errors.ts";
+import type { SessionMemory } from "./session-memory.ts";
 
 const MIB = 1024 * 1024;
 /** The size is not known in advance, so parts double after every 2,000. 10,000 of them hold 484 GiB. */
 const PART_BYTES = 8 * MIB;
 const PARTS_A_SIZE = 2_000;
 const AHEAD_BYTES_MAX = 32 * MIB;
-const BUFFERED_BYTES_MAX = 512 * MIB;
+/** A user who holds more must show the right to write first. Below it, a small file costs a single request. */
+const UNCHECKED_BYTES_MAX = 64 * MIB;
 /** What a write costs besides its data. */
 const WRITE_BYTES = 256;
 const BLOCK_BYTES = 256 * 1024;
-
-/** The bytes that all uploads of the process hold in memory. */
-export class UploadBudget {
-  bytes = 0;
-}
 
 export interface UploadTarget {
   readonly bucket: string;
@@ -42,7 +39,6 @@ export class Upload {
   /** Writes beyond `sizeBytes`, by offset. */
   private readonly ahead = new Map<number, Buffer>();
   private aheadBytes = 0;
-  private charged = 0;
   private uploadId: string | undefined;
   private readonly etags: string[] = [];
   private failure: unknown = null;
@@ -50,7 +46,7 @@ export class Upload {
   constructor(
     private readonly client: RemoteClient,
     readonly target: UploadTarget,
-    private readonly budget: UploadBudget,
+    private readonly memory: SessionMemory,
   ) {
     this.keptBytes = target.keptBytes;
   }
@@ -59,6 +55,7 @@ export class Upload {
   async write(offset: number, data: Buffer): Promise<void> {
     if (this.failure !== null) throw this.failure;
     try {
+      if (this.memory.bytesOfUser > UNCHECKED_BYTES_MAX) await this.begin();
       this.accept(offset, data);
       if (this.bufferedBytes >= PART_BYTES * 2 ** Math.floor(this.etags.length / PARTS_A_SIZE)) await this.sendPart();
     } catch (error) {
@@ -88,7 +85,7 @@ export class Upload {
         await client.call({ method: "PUT", bucket, key, headers: { ...headers, ...typeOf(key) }, body: this.take() });
         return;
       }
-      if (this.bufferedBytes > 0) await this.sendPart();
+      if (this.bufferedBytes > 0 || this.etags.length === 0) await this.sendPart();
       const parts = this.etags.map(
         (etag, at) => `<Part><PartNumber>${at + 1}</PartNumber><ETag>${Bun.escapeHTML(etag)}</ETag></Part>`,
       );
@@ -131,7 +128,6 @@ export class Upload {
     }
     this.charge();
     if (this.aheadBytes > 2 * AHEAD_BYTES_MAX) throw notSequential();
-    if (this.budget.bytes > BUFFERED_BYTES_MAX) throw new SftpError("failure", "Too many uploads are running.");
   }
 
   private append(data: Buffer): void {
@@ -146,9 +142,7 @@ export class Upload {
   }
 
   private charge(): void {
-    const bytes = this.blocks.length * BLOCK_BYTES + this.aheadBytes;
-    this.budget.bytes += bytes - this.charged;
-    this.charged = bytes;
+    this.memory.set(this, this.blocks.length * BLOCK_BYTES + this.aheadBytes);
   }
 
   private take(): Buffer {
@@ -157,12 +151,19 @@ export class Upload {
     return body;
   }
 
+  /** Creates the multipart upload, unless it exists. */
+  private async begin(): Promise<void> {
+    if (this.uploadId !== undefined) return;
+
+    const { bucket, key } = this.target;
+    const request = { method: "POST", bucket, key, query: { uploads: "" }, headers: typeOf(key) } as const;
+    this.uploadId = textOf((await this.client.callXml(request, "InitiateMultipartUploadResult")).xml, "UploadId");
+  }
+
   private async sendPart(): Promise<void> {
     const { bucket, key } = this.target;
-    if (this.uploadId === undefined) {
-      const begin = { method: "POST", bucket, key, query: { uploads: "" }, headers: typeOf(key) } as const;
-      this.uploadId = textOf((await this.client.callXml(begin, "InitiateMultipartUploadResult")).xml, "UploadId");
-    }
+    await this.begin();
+
     const query = { uploadId: this.uploadId, partNumber: String(this.etags.length + 1) };
     const { headers } = await this.client.call({ method: "PUT", bucket, key, query, body: this.take() });
     this.etags.push(headers.get("etag") ?? "");

@@ -126,6 +126,32 @@ describe.if(HAS_CLIENT)(`SFTP${HAS_CLIENT ? "" : " (skipped: OpenSSH's client is
     expect((await sftp({ ...login, password: "wrong" }, "pwd")).code).toBe(255);
   });
 
+  test("costly key exchanges are not offered", async () => {
+    const client = spawn("sftp", ROOT, "-o", "KexAlgorithms=diffie-hellman-group16-sha512", "127.0.0.1");
+    const error = await client.stderr.text();
+    expect([await client.exited, /offer: .*diffie/.test(error)]).toEqual([255, false]);
+  });
+
+  test("the idle connections of a user who is disabled are closed, also those of its access keys", async () => {
+    const query = "accessKey=leaver";
+    await root.call("PUT", "add-user", { query, sealed: { secretKey: "leaver-secret", status: "enabled" } });
+    const sealed = { targetUser: "leaver", accessKey: "leavers-key", secretKey: "leaver-secret" };
+    await root.call("PUT", "add-service-account", { sealed });
+    const clients = ["leaver", "leavers-key"].map((user) =>
+      spawn("sftp", { user, password: "leaver-secret" }, "-b", "-", "127.0.0.1"),
+    );
+    for (const { stdin, stdout } of clients) {
+      await stdin.write("pwd\n");
+      await stdin.flush();
+      expect((await stdout.getReader().read()).done).toBe(false);
+    }
+
+    await root.call("PUT", "set-user-status", { query: `${query}&status=disabled` });
+    await waitFor("the end of both connections", async () => /^sherd_sftp_connections\S* 0$/m.test(await metrics()));
+    for (const { stdin } of clients) await stdin.end();
+    await Promise.all(clients.map(({ exited }) => exited));
+  });
+
   test("LDAP passwords and certificates of the trusted authority log in", async () => {
     await root.call("POST", "idp/ldap/policy/attach", { sealed: { user: "alice", policies: ["readwrite"] } });
     expect((await sftp({ user: "alice", password: "alice-password" }, "ls files")).code).toBe(0);

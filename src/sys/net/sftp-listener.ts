@@ -7,10 +7,17 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { Server } from "ssh2";
 import * as known from "ssh2/lib/protocol/constants.js";
 import { networkOf } from "../../core/formats/network-of.ts";
+import type { Clock } from "../clock.ts";
+import { type Applicant, SftpAdmission } from "./sftp-admission.ts";
 
-const CONNECTIONS_MAX = 256;
-/** Connections of one network that have not logged in yet. */
-const PENDING_MAX = 32;
+/** Elliptic curves. Each takes a few milliseconds. */
+const DEFAULT_KEX = known.DEFAULT_KEX.filter((name) => !name.startsWith("diffie-hellman-"));
+/** For old clients, on request. Group 14 stops all sessions for half a second, and the larger groups for many. */
+const SUPPORTED_KEX = known.SUPPORTED_KEX.filter(
+  (name) => DEFAULT_KEX.includes(name) || /^diffie-hellman-group14?-/.test(name),
+);
+/** What a client may send before it has logged in. */
+const LOGIN_BYTES_MAX = 256 * 1024;
 const LOGIN_MS = 60_000;
 const LOGIN_ATTEMPTS_MAX = 12;
 const CHANNELS_MAX = 8;
@@ -39,6 +46,10 @@ export type SftpResponse =
   | { readonly names: readonly Name[] };
 
 export interface SftpHandler {
+  /** Whose share the connection counts against. */
+  readonly user: string;
+  /** Reports the bytes of responses that the client has not read. */
+  setUnread(bytes: number): void;
   /** `fields` are those of the request's packet after its id. Must not throw. */
   handle(request: string, fields: readonly unknown[]): Promise<SftpResponse>;
   /** Called once, after the last request. Must not throw. */
@@ -56,8 +67,9 @@ export interface ListenerOptions {
   readonly methods: readonly ("password" | "publickey")[];
   /** An empty list stands for the defaults. */
   readonly algorithms: Readonly<Record<"key" | "kex" | "cipher" | "mac", readonly string[]>>;
-  /** Returns null if the login is refused. */
-  login(user: string, proof: Proof, address: string): Promise<SftpHandler | null>;
+  readonly clock: Clock;
+  /** Returns null if the login is refused. `disconnect` ends the connection. */
+  login(user: string, proof: Proof, address: string, disconnect: () => void): Promise<SftpHandler | null>;
   onConnections(count: number): void;
 }
 
@@ -87,10 +99,11 @@ interface Channel extends EventEmitter {
 export async function listenSftp(options: ListenerOptions): Promise<{ port: number; stop(): Promise<void> }> {
   const { algorithms, address } = options;
   const connections = new Map<string, Connection>();
+  const admission = new SftpAdmission(options.clock);
   const config = {
     ...{ hostKeys: [options.hostKey], ident: "sherd", keepaliveInterval: 60_000, keepaliveCountMax: 10 },
     algorithms: {
-      kex: chosen(algorithms.kex, known.SUPPORTED_KEX, known.DEFAULT_KEX),
+      kex: chosen(algorithms.kex, SUPPORTED_KEX, DEFAULT_KEX),
       cipher: chosen(algorithms.cipher, known.SUPPORTED_CIPHER, known.DEFAULT_CIPHER),
       hmac: chosen(algorithms.mac, known.SUPPORTED_MAC, known.DEFAULT_MAC),
       compress: ["none"], // a small packet could inflate to any size
@@ -103,20 +116,14 @@ export async function listenSftp(options: ListenerOptions): Promise<{ port: numb
   });
   const server = createServer({ noDelay: true }, (socket) => {
     const name = `${socket.remoteAddress} ${socket.remotePort}`;
-    const connection = new Connection(socket, options);
-    const pending = [...connections.values()].filter(({ isLoggedIn }) => !isLoggedIn);
-    // The oldest one that has not logged in makes room, so that idle strangers cannot keep users out.
-    const own = pending.filter(({ network }) => network === connection.network);
-    const evicted =
-      own.length >= PENDING_MAX ? own[0] : connections.size >= CONNECTIONS_MAX ? (pending[0] ?? connection) : undefined;
-    evicted?.socket.destroy();
-    if (evicted === connection) return;
+    const connection = new Connection(socket, ssh, admission, options);
     options.onConnections(connections.set(name, connection).size);
     socket.on("close", () => {
       connections.delete(name);
+      admission.remove(connection);
       options.onConnections(connections.size);
     });
-    ssh.injectSocket(socket);
+    admission.add(connection);
   });
   await new Promise<void>((resolve, reject) => {
     server
@@ -140,18 +147,21 @@ function chosen(wanted: readonly string[], supported: readonly string[], default
   return usable;
 }
 
-class Connection {
+class Connection implements Applicant {
   readonly network: string;
   private readonly address: string;
   private handler: SftpHandler | null = null;
   private attempts = 0;
   private channels = 0;
+  private readonly attached = new Set<Channel>();
   private queuedBytes = 0;
   private queue: Promise<void> = Promise.resolve();
   private readonly loginTimer: ReturnType<typeof setTimeout>;
 
   constructor(
     readonly socket: Socket,
+    private readonly ssh: Server,
+    private readonly admission: SftpAdmission,
     private readonly options: ListenerOptions,
   ) {
     this.address = (socket.remoteAddress ?? "").replace(/^::ffff:/, "");
@@ -160,11 +170,28 @@ class Connection {
     socket.on("error", () => socket.destroy()).on("close", () => this.enqueue(() => this.release()));
   }
 
-  get isLoggedIn(): boolean {
-    return this.handler !== null;
+  start(): void {
+    const { socket } = this;
+    if (socket.destroyed) return;
+    this.ssh.injectSocket(socket);
+
+    // The package answers some packets by itself, and buffers those answers without a limit.
+    let receivedBytes = 0;
+    socket.on("data", ({ length }: Buffer) => {
+      receivedBytes += length;
+      if (this.handler === null ? receivedBytes > LOGIN_BYTES_MAX : socket.writableLength > UNREAD_BYTES_MAX)
+        socket.destroy();
+      else this.handler?.setUnread(this.unreadBytes);
+    });
+  }
+
+  disconnect(): void {
+    this.socket.destroy();
   }
 
   serve(client: EventEmitter): void {
+    // A stranger gets one key exchange for each turn in the admission's queue.
+    client.on("rekey", () => this.handler === null && this.socket.destroy());
     client.on("authentication", (attempt: LoginAttempt) => this.enqueue(() => this.authenticate(attempt)));
     client.on("session", (accept: () => EventEmitter, reject: () => void) => {
       if (this.channels >= CHANNELS_MAX) return reject();
@@ -178,6 +205,12 @@ class Connection {
     this.socket.destroy();
     this.enqueue(() => this.release());
     return this.queue;
+  }
+
+  private get unreadBytes(): number {
+    let bytes = this.socket.writableLength;
+    for (const channel of this.attached) for (const { length } of channel._buffer) bytes += length;
+    return bytes;
   }
 
   private async release(): Promise<void> {
@@ -208,22 +241,28 @@ class Connection {
       proof = { certificate: key.data.toBase64(), signed: blob.toBase64(), signature: signature.toBase64() };
     }
     if (proof !== null && methods.includes(attempt.method))
-      this.handler = await this.options.login(username, proof, this.address);
+      this.handler = await this.options.login(username, proof, this.address, () => this.disconnect());
     if (this.handler === null) return attempt.reject(methods);
+    if (!this.admission.logIn(this, this.handler.user)) throw new Error("too many connections");
+
     clearTimeout(this.loginTimer);
     attempt.accept();
   }
 
   private attach(channel: Channel | undefined): void {
-    channel?.on("error", () => this.socket.destroy());
-    channel?.on("end", () => this.enqueue(() => Promise.resolve(endChannel(channel))));
+    if (channel === undefined) return;
+    this.attached.add(channel.on("close", () => this.attached.delete(channel)));
+
+    channel.on("error", () => this.socket.destroy());
+    channel.on("end", () => this.enqueue(() => Promise.resolve(endChannel(channel))));
     for (const request of REQUESTS.split(" "))
-      channel?.on(request, (id: number, ...fields: unknown[]) => {
+      channel.on(request, (id: number, ...fields: unknown[]) => {
         const bytes = fields.reduce<number>((sum, field) => sum + ((field as { length?: number })?.length ?? 0), 1024);
         this.queuedBytes += bytes;
         if (this.queuedBytes > QUEUED_BYTES_MAX) this.socket.pause();
         this.enqueue(async () => {
-          const unread = channel._buffer.reduce((sum, { length }) => sum + length, this.socket.writableLength);
+          const unread = this.unreadBytes;
+          this.handler?.setUnread(unread);
           if (unread > UNREAD_BYTES_MAX || this.socket.destroyed) throw new Error("the client does not read");
           respond(channel, id, await (this.handler as SftpHandler).handle(request, fields));
           this.queuedBytes -= bytes;

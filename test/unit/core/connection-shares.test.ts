@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { ConnectionShares } from "../../../src/http/connection-shares.ts";
+import { ConnectionShares } from "../../../src/core/connection-shares.ts";
 
 test("a few addresses whose requests never end do not keep another one out, and do not displace each other", () => {
   const shares = new ConnectionShares(30);
