@@ -18,6 +18,8 @@ import type { Expiration, LifecycleFilter, LifecycleRule, Transition } from "./l
 import { storedDocument } from "./stored-document.ts";
 
 const RULES_MAX = 1000;
+/** Of all rules together. Each is evaluated for every version. */
+const TRANSITIONS_MAX = 2 * RULES_MAX;
 const ID_MAX = 255;
 const DAYS_MAX = 2_147_483_647;
 const NEWER_MAX = 100_000;
@@ -34,12 +36,15 @@ export function storedLifecycle(
   const rules = allChildren(root, "Rule");
   if (rules.length === 0 || rules.length > RULES_MAX) throw malformed(`Between 1 and ${RULES_MAX} rules are needed.`);
   const ids = new Set<string>();
+  let transitions = 0;
   const nodes = rules.map((element): XmlContent => {
     const id = textOf(element, "ID") || newId();
     if (id.length > ID_MAX) throw invalidElement(`ID length should not exceed allowed limit of ${ID_MAX}`, "ID", id);
     if (ids.has(id)) throw invalidElement("Rule ID must be unique. Found same ID for more than one rule", "ID", id);
     ids.add(id);
     const rule = checked(element, id, tiers);
+    transitions += rule.transitions.length;
+    if (transitions > TRANSITIONS_MAX) throw malformed(`There are more than ${TRANSITIONS_MAX} transitions.`);
     if (hasObjectLock && (rule.expiration?.allVersions === true || rule.markerDays !== null))
       throw new DocumentError("LifecycleWithObjectLock", "Object lock forbids rules that remove all versions.");
     return ["Rule", [["ID", id], ...element.children.filter((c) => c.name !== "ID").map(contentOf)]];

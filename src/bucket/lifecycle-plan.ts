@@ -3,7 +3,8 @@
  * the decision under the key's lock and the dry run, so that the three cannot disagree (ADR 0095).
  */
 import { compareKeys } from "../core/key-order.ts";
-import { applies, dueAfter, type LifecycleFilter, type LifecycleRule, type Transition } from "./lifecycle.ts";
+import { coversSize, dueAfter, type LifecycleFilter, type LifecycleRule, type Transition } from "./lifecycle.ts";
+import { TagIndex } from "./tag-index.ts";
 
 export interface PlannedVersion {
   readonly versionId: string;
@@ -53,7 +54,7 @@ export function planKey(
   const [latest] = versions;
   const rules = allRules.filter(({ isEnabled, filter }) => isEnabled && key.startsWith(filter.prefix));
   if (latest === undefined || rules.length === 0) return NOTHING;
-  const planner = new Planner(rules, key, nowMs);
+  const planner = new Planner(rules, TagIndex.of(allRules), nowMs);
   const wipe = planner.find(latest, (rule) => planner.endsKey(rule, latest));
   if (wipe !== undefined) {
     const all = versions.map((version): Step => ({ action: "remove-all", version, ruleId: wipe.id })).reverse();
@@ -90,7 +91,7 @@ export function planMoves(
     (rule) => rule.isEnabled && rule.transitions.length > 0 && key.startsWith(rule.filter.prefix),
   );
   if (rules.length === 0) return [];
-  const planner = new Planner(rules, key, nowMs);
+  const planner = new Planner(rules, TagIndex.of(allRules), nowMs);
   const removed = new Set(planKey(allRules, key, versions, nowMs).steps.map(({ version }) => version));
   return versions.flatMap((version, at) => {
     const isLocal = /^(?:STANDARD|REDUCED_REDUNDANCY)$/.test(version.storageClass ?? "STANDARD");
@@ -125,10 +126,13 @@ export function mergedPrefixes(prefixes: readonly string[]): string[] {
 class Planner {
   readonly steps: Step[] = [];
   readonly held: Step[] = [];
+  /** Of the version that was looked at last. */
+  private tagged: { readonly tagging: string; readonly met: ReadonlySet<LifecycleFilter> } | null = null;
 
+  /** `rules`: those whose prefix the key has. */
   constructor(
     private readonly rules: readonly LifecycleRule[],
-    private readonly key: string,
+    private readonly tagIndex: TagIndex,
     private readonly nowMs: number,
   ) {}
 
@@ -166,9 +170,12 @@ class Planner {
   }
 
   /** A delete marker matches no tag and every size. */
-  private matches(filter: LifecycleFilter, { isDeleteMarker, sizeBytes, modTimeMs, tagging }: PlannedVersion): boolean {
+  private matches(filter: LifecycleFilter, { isDeleteMarker, sizeBytes, tagging }: PlannedVersion): boolean {
     if (isDeleteMarker) return filter.tags.length === 0;
-    const tags = filter.tags.length === 0 || tagging === "" ? null : new Map(new URLSearchParams(tagging));
-    return applies(filter, { key: this.key, sizeBytes, modTimeMs, tags });
+    if (!coversSize(filter, sizeBytes)) return false;
+    if (filter.tags.length === 0) return true;
+
+    if (this.tagged?.tagging !== tagging) this.tagged = { tagging, met: this.tagIndex.metBy(tagging) };
+    return this.tagged.met.has(filter);
   }
 }

@@ -88,10 +88,12 @@ export function abortOf(rules: readonly LifecycleRule[], key: string, initiatedM
 }
 
 export function applies(filter: LifecycleFilter, subject: LifecycleSubject): boolean {
-  if (!subject.key.startsWith(filter.prefix)) return false;
-  if (filter.largerThan !== null && subject.sizeBytes <= filter.largerThan) return false;
-  if (filter.smallerThan !== null && subject.sizeBytes >= filter.smallerThan) return false;
+  if (!subject.key.startsWith(filter.prefix) || !coversSize(filter, subject.sizeBytes)) return false;
   return filter.tags.every(([key, value]) => subject.tags?.get(key) === value);
+}
+
+export function coversSize({ largerThan, smallerThan }: LifecycleFilter, sizeBytes: number): boolean {
+  return (largerThan === null || sizeBytes > largerThan) && (smallerThan === null || sizeBytes < smallerThan);
 }
 
 /** Whether a rule makes current versions expire. */

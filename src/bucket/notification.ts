@@ -48,6 +48,9 @@ export interface NotificationRule extends EventFilter {
   readonly target: string;
 }
 
+/** The rules of a bucket by the name of an event. Else each event would be compared with up to 30,000 patterns. */
+const RULES_BY_EVENT = new WeakMap<readonly NotificationRule[], Map<string, readonly NotificationRule[]>>();
+
 interface Queue extends EventFilter {
   readonly id: string;
   readonly arn: string;
@@ -60,9 +63,16 @@ export function matchesEvent({ events, prefix, suffix }: EventFilter, name: stri
 
 /** Returns the targets of an event, each once: unlike AWS, MinIO allows rules that overlap. */
 export function targetsOf(rules: readonly NotificationRule[], name: string, key: string): string[] {
+  if (rules.length === 0) return [];
+
+  const byName = RULES_BY_EVENT.getOrInsertComputed(rules, () => new Map());
+  const covering = byName.getOrInsertComputed(name, () =>
+    rules.filter(({ events }) => events.some((pattern) => covers(pattern, name))),
+  );
+
   const targets: string[] = [];
-  for (const rule of rules)
-    if (!targets.includes(rule.target) && matchesEvent(rule, name, key)) targets.push(rule.target);
+  for (const { target, prefix, suffix } of covering)
+    if (!targets.includes(target) && key.startsWith(prefix) && key.endsWith(suffix)) targets.push(target);
   return targets;
 }
 

@@ -80,14 +80,16 @@ function parseRule(rule: XmlElement, role: string): ReplicationRule {
  */
 export function matchRules(rules: readonly ReplicationRule[], key: string, tagging: string | null): ReplicationRule[] {
   const matches: ReplicationRule[] = [];
-  let tags: URLSearchParams | undefined;
+  let arns: Set<string> | undefined;
+  let tags: ReadonlyMap<string, string> | undefined;
   for (const rule of rules) {
-    if (!rule.isEnabled || !key.startsWith(rule.prefix) || matches.some(({ arn }) => arn === rule.arn)) continue;
+    if (!rule.isEnabled || !key.startsWith(rule.prefix) || arns?.has(rule.arn) === true) continue;
     if (tagging !== null && rule.tags.length > 0) {
-      tags ??= new URLSearchParams(tagging);
+      tags ??= new Map(new URLSearchParams(tagging));
       if (!rule.tags.every(([name, value]) => tags?.get(name) === value)) continue;
     }
     matches.push(rule);
+    arns = (arns ?? new Set<string>()).add(rule.arn);
   }
   return matches;
 }

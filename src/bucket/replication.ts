@@ -11,6 +11,8 @@ import { storedDocument } from "./stored-document.ts";
 
 const RULES_MAX = 1000;
 const ID_MAX = 255;
+/** No object has more. */
+const TAGS_MAX = 10;
 
 /** Checks a client's document and returns it as it is stored. `known` are the ARNs of the bucket's remote targets. */
 export function storedReplication(root: XmlElement, known: ReadonlySet<string>): Uint8Array {
@@ -38,7 +40,10 @@ export function storedReplication(root: XmlElement, known: ReadonlySet<string>):
     const arn = role === "" ? bucket : role;
     if (!known.has(arn)) throw new DocumentError("NoSuchRemoteTarget", "The remote target does not exist.", { arn });
   }
-  if (replicationRules(root).some((rule) => rule.tags.length > 0 && rule.deleteMarkers))
+
+  const parsed = replicationRules(root);
+  if (parsed.some(({ tags }) => tags.length > TAGS_MAX)) throw malformed(`A filter has at most ${TAGS_MAX} tags.`);
+  if (parsed.some((rule) => rule.tags.length > 0 && rule.deleteMarkers))
     throw new DocumentError("InvalidRequest", "Delete marker replication is not supported with a tag filter.");
   return storedDocument("ReplicationConfiguration", root.children.map(contentOf));
 }

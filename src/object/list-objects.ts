@@ -4,6 +4,7 @@
 import type { Bucket } from "../bucket/catalog.ts";
 import { expiryOf, hasExpiration } from "../bucket/lifecycle.ts";
 import { compareKeys } from "../core/key-order.ts";
+import { Pace } from "../core/pace.ts";
 import type { ListedKey, ListPage, ListRequest } from "../erasure/store.ts";
 import { withShownEtags } from "./coding/listed-etags.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
@@ -16,6 +17,9 @@ import type {
   ListVersionsResult,
 } from "./context/types.ts";
 import { hasObjectLock } from "./object-lock.ts";
+
+/** Keys times lifecycle rules that a listing evaluates without a pause. */
+const RULE_CHECKS_A_SLICE = 4000;
 
 /**
  * Returns the name after which a page starts. If the marker is inside a common prefix, the previous page has already
@@ -45,7 +49,7 @@ export async function listObjects(ctx: ObjectContext, request: ListObjectsReques
   const bucket = await bucketOf(ctx, request.bucket);
   if (!isPrefix(request.prefix)) return { objects: [], commonPrefixes: [], isTruncated: false, nextAfter: "" };
   const page = await pageOf(ctx, { ...request, inclusive: false, limit: request.maxKeys, allVersions: false });
-  const objects = alive(ctx, bucket, page.entries).flatMap(({ key, versions }) =>
+  const objects = (await alive(ctx, bucket, page.entries)).flatMap(({ key, versions }) =>
     versions.map((version) => ({ key, isLatest: true, version })),
   );
   return {
@@ -61,17 +65,26 @@ export async function listObjects(ctx: ObjectContext, request: ListObjectsReques
  * until their objects are removed. So are objects in buckets with object lock, and replicated keys, because listings
  * do not know which versions are held.
  */
-function alive(ctx: ObjectContext, bucket: Bucket, entries: readonly ListedKey[]): readonly ListedKey[] {
+async function alive(ctx: ObjectContext, bucket: Bucket, entries: readonly ListedKey[]): Promise<readonly ListedKey[]> {
   if (!hasExpiration(bucket.lifecycle) || hasObjectLock(bucket)) return entries;
   const now = ctx.time.nowMs();
-  return entries.filter(({ key, versions }) => {
+  const isAlive = ({ key, versions }: ListedKey): boolean => {
     const latest = versions[0];
     if (latest === undefined) return true;
     const tags = latest.tagging === "" ? null : new Map(new URLSearchParams(latest.tagging));
     const subject = { key, sizeBytes: latest.sizeBytes, tags, modTimeMs: latest.modTimeMs };
     const due = expiryOf(bucket.lifecycle, subject);
     return due === null || due.atMs > now || ctx.hooks.rewritesRemovals(bucket, key);
-  });
+  };
+
+  const pace = new Pace(ctx.clock);
+  const keysASlice = Math.ceil(RULE_CHECKS_A_SLICE / bucket.lifecycle.length);
+  const kept: ListedKey[] = [];
+  for (let at = 0; at < entries.length; at += keysASlice) {
+    if (at > 0) await pace.pause();
+    kept.push(...entries.slice(at, at + keysASlice).filter(isAlive));
+  }
+  return kept;
 }
 
 /**

@@ -14,6 +14,7 @@ import { isPrefix } from "../../object/context/names.ts";
 import { belongsTo } from "../../object/context/upload-owner.ts";
 
 const PAGE_KEYS = 1000;
+const VERSIONS_A_PAUSE = 32;
 
 export interface Search {
   readonly bucket: Bucket;
@@ -52,8 +53,13 @@ export async function* searchKeys(ctx: ObjectContext, search: Search, cursor: st
       const page = await ctx.store.list({ ...request, prefix, after: after.startsWith(prefix) ? after : "" });
       const due: string[] = [];
       let versions = 0;
-      for (const [at, entry] of page.entries.entries()) {
-        if (at % 64 === 0) await pace.pause(); // a thousand rules may apply to each key
+      let pausedAt = 0;
+      for (const entry of page.entries) {
+        // A thousand rules may apply to each version.
+        if (versions - pausedAt >= VERSIONS_A_PAUSE) {
+          pausedAt = versions;
+          await pace.pause();
+        }
         versions += entry.versions.length;
         const args = [below, entry.key, entry.versions, atMs] as const;
         if (planKey(...args).steps.length > 0 || planMoves(...args).length > 0) due.push(entry.key);
