@@ -5,6 +5,7 @@
 
 import { mapLimit } from "../core/map-limit.ts";
 import { messageOf } from "../core/message-of.ts";
+import { Semaphore } from "../core/semaphore.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
@@ -14,13 +15,12 @@ import { newObjectKey } from "../object/context/object-key.ts";
 import type { BatchFacts } from "../observe/batch-families.ts";
 import { Wakeup } from "../replication/wakeup.ts";
 import { BatchError, definitionOf, readYaml } from "./definition.ts";
+import { nextJob, RUNNING_MAX, requireRoom } from "./job-shares.ts";
 import { JOB_FOLDER, type JobRecord, JobStore, newRecord, pathOf } from "./job-store.ts";
 import { encryptionOf } from "./keyrotate.ts";
 import { secretDigestOf } from "./owner.ts";
 import { contextOf, openTask, RunningJob, type RunningJobDeps } from "./running-job.ts";
 
-const JOBS_AT_ONCE = 4;
-const UNFINISHED_MAX = 100;
 /** The documents of older finished jobs are removed. */
 const FINISHED_MAX = 200;
 const READS_AT_ONCE = 8;
@@ -61,6 +61,7 @@ export class BatchJobs {
   private readonly running = new Map<string, RunningJob | null>();
   /** Finished jobs never change, so the holder of the lease reads each of them once. */
   private readonly finished = new Map<string, JobRecord>();
+  private readonly creating = new Semaphore(1);
   private wakeup: Wakeup | null = null;
 
   constructor(deps: BatchDeps) {
@@ -68,7 +69,7 @@ export class BatchJobs {
     this.deps = { ...deps, store: this.store };
     this.runner = deps.jobs.add(BATCH, ({ set }) => ({
       set,
-      concurrency: JOBS_AT_ONCE,
+      concurrency: RUNNING_MAX.total,
       due: async () => (deps.pools.allSets[0] === set && (await this.unfinished()).length > 0 ? "jobs" : null),
       entries: (pass) => this.entries(pass),
       visit: ({ key }, pass) => this.visit(key.path, pass),
@@ -111,10 +112,7 @@ export class BatchJobs {
     await openTask(await contextOf(this.deps, record, new AbortController().signal), definition, this.deps);
     if (definition.type === "keyrotate")
       await newObjectKey(objects.transforms, { bucket: name, key: "" }, encryptionOf(definition));
-    if ((await this.list()).filter(({ state }) => state === "running").length >= UNFINISHED_MAX)
-      throw new BatchError("TooMany", `${UNFINISHED_MAX} jobs are unfinished: wait for one, or cancel one.`);
-    confirm();
-    await this.store.create(record);
+    await this.create(record, confirm);
     this.changed();
     await register.announce([pathOf(record.id)]);
     return record;
@@ -148,6 +146,19 @@ export class BatchJobs {
     return this.runner.stop();
   }
 
+  /** One at a time, or a burst of requests would all find room. */
+  private async create(record: JobRecord, confirm: () => void): Promise<void> {
+    const client = { user: record.user, address: "" };
+    await this.creating.acquire(1, client);
+    try {
+      requireRoom(await this.list(), record.user);
+      confirm();
+      await this.store.create(record);
+    } finally {
+      this.creating.release(1, client);
+    }
+  }
+
   private changed(): void {
     for (const job of this.running.values()) job?.saveSoon();
     this.wakeup?.wake();
@@ -166,10 +177,10 @@ export class BatchJobs {
   private async *entries({ signal }: Pass): AsyncGenerator<Entry> {
     const wakeup = (this.wakeup = new Wakeup(this.deps.objects.clock, signal));
     while (!signal.aborted) {
-      const waiting = (await this.unfinished()).filter(({ id }) => !this.running.has(id));
-      if (waiting.length === 0 && this.running.size === 0) return;
-      for (const { id } of waiting) yield { key: { bucket: "", path: id }, isObject: false };
-      await wakeup.wait(0, BATCH.pollMs);
+      const next = nextJob(await this.unfinished(), (id) => this.running.has(id));
+      if (next !== null) yield { key: { bucket: "", path: next.id }, isObject: false };
+      else if (this.running.size === 0) return;
+      else await wakeup.wait(0, BATCH.pollMs);
     }
   }
 

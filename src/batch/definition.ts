@@ -18,6 +18,13 @@ export type JobType = (typeof JOB_TYPES)[number];
 const LIST_MAX = 100;
 const DEPTH_MAX = 8;
 const VALUES_MAX = 20_000;
+/** Of all names and values together, with aliases expanded. */
+const CHARACTERS_MAX = 128 * 1024;
+/** The most that the aliases of a text could expand to. The parser expands some of them itself. */
+const EXPANSION_MAX = 16 * 1024 * 1024;
+/** Tags and metadata of all rules together. Each is compared with every object. */
+const PATTERNS_MAX = 200;
+const PATTERN_LENGTH_MAX = 1024;
 const SECRETS = ["secretKey", "sessionToken", "token"];
 const UNIT_MS = { ms: 1, s: 1e3, m: 6e4, h: 3.6e6, d: 8.64e7, w: 6.048e8 } as const;
 
@@ -59,7 +66,12 @@ const url = parsed("an http or https URL without a user name", originOf).optiona
 const bucket = scalar.pipe(z.string().min(1));
 const apiVersion = z.literal("v1");
 const pairs = z
-  .array(z.strictObject({ key: scalar.pipe(z.string().min(1)), value: text.transform(Glob.of) }))
+  .array(
+    z.strictObject({
+      key: scalar.pipe(z.string().min(1)),
+      value: text.pipe(z.string().max(PATTERN_LENGTH_MAX)).transform(Glob.of),
+    }),
+  )
   .max(LIST_MAX)
   .default([]);
 
@@ -88,7 +100,14 @@ export type ExpireRule = z.infer<typeof RULE>;
 
 const EXPIRE = z.strictObject({
   ...{ apiVersion, bucket, prefix: prefixes, notify: NOTIFY, retry: RETRY },
-  rules: z.array(RULE).min(1).max(LIST_MAX),
+  rules: z
+    .array(RULE)
+    .min(1)
+    .max(LIST_MAX)
+    .refine(
+      (rules) => rules.reduce((sum, { tags, metadata }) => sum + tags.length + metadata.length, 0) <= PATTERNS_MAX,
+      `at most ${PATTERNS_MAX} tags and metadata in all rules together`,
+    ),
 });
 
 const KEYROTATE = z.strictObject({
@@ -141,6 +160,9 @@ export type Definition = ExpireDefinition | KeyrotateDefinition | ReplicateDefin
 
 /** Parses YAML into a plain value without empty fields. Throws BatchError. */
 export function readYaml(yaml: string): unknown {
+  if (yaml.length * repetitionsMax(yaml) > EXPANSION_MAX)
+    throw new BatchError("Invalid", "The job has too many aliases.");
+
   let value: unknown;
   try {
     value = Bun.YAML.parse(yaml);
@@ -148,6 +170,22 @@ export function readYaml(yaml: string): unknown {
     throw new BatchError("Invalid", "The job is not valid YAML."); // the parser's message could quote a secret
   }
   return mapValues(value, (_, field) => field ?? undefined);
+}
+
+/** How often aliases can repeat a piece of the text, if every anchor is nested in the next. */
+function repetitionsMax(yaml: string): number {
+  const latest = new Map<string, { uses: number }>();
+  const anchors: { uses: number }[] = [];
+
+  for (const [, sign, name = ""] of yaml.matchAll(/([&*])(?=([^\s,[\]{}]{1,64}))/g)) {
+    const anchor = sign === "&" ? { uses: 0 } : latest.get(name);
+    if (anchor === undefined) continue;
+    if (anchor.uses++ > 0) continue;
+
+    latest.set(name, anchor);
+    anchors.push(anchor);
+  }
+  return anchors.reduce((product, { uses }) => product * uses, 1);
 }
 
 /** Validates what `readYaml` returned. Throws BatchError, which names the field. */
@@ -180,10 +218,16 @@ export function describe(document: unknown): string {
 /** Copies a tree and edits its fields; undefined drops one. Bounded, because YAML aliases can repeat or loop. */
 function mapValues(root: unknown, edit: (name: string, value: unknown) => unknown): unknown {
   let count = 0;
+  let characters = 0;
   const copy = (value: unknown, depth: number): unknown => {
-    if (depth > DEPTH_MAX || ++count > VALUES_MAX) throw new BatchError("Invalid", "The job is too large.");
+    if (typeof value === "string") characters += value.length;
+    if (depth > DEPTH_MAX || ++count > VALUES_MAX || characters > CHARACTERS_MAX)
+      throw new BatchError("Invalid", "The job is too large.");
+
     if (typeof value !== "object" || value === null) return value;
     if (Array.isArray(value)) return value.map((item) => copy(item, depth + 1));
+
+    for (const name of Object.keys(value)) characters += name.length;
     const fields = Object.entries(value).map(([name, field]) => [name, copy(edit(name, field), depth + 1)] as const);
     return Object.fromEntries(fields.filter(([, field]) => field !== undefined));
   };

@@ -6,6 +6,7 @@ import { OperatingError } from "../core/errors.ts";
 import { FormatError } from "../core/format-error.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import { messageOf } from "../core/message-of.ts";
+import { Pace } from "../core/pace.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { Pass } from "../jobs/job.ts";
 import { RemoteError } from "../remote/errors.ts";
@@ -19,6 +20,7 @@ const KEYS_AT_ONCE = 16;
 /** For the throttle: passing over this many keys costs about as much as visiting one. */
 const SKIPS_AN_OPERATION = 32;
 const RETRY = { attempts: 3, delayMs: 500, delayMsMax: 60_000 } as const;
+const CHECK_MS = 5_000;
 const FAILURE_MAX = 1500;
 
 export interface ExecutionDeps extends Pick<Pass, "pace" | "signal"> {
@@ -68,8 +70,10 @@ export class Execution {
   }
 
   private async visitAll(task: Task): Promise<void> {
+    const pace = new Pace(this.deps.clock);
     let page: Item[] = [];
     for await (const item of task(this.record.cursor)) {
+      await pace.pause(); // the task may have matched a hundred patterns for this key
       if (page.push(item) < PAGE_KEYS) continue;
       await this.visitPage(page);
       page = [];
@@ -107,11 +111,18 @@ export class Execution {
     }
   }
 
-  private backOff(attempt: number): Promise<void> {
+  /** The owner chooses the delay. A job whose key is revoked meanwhile must not keep its slot for that long. */
+  private async backOff(attempt: number): Promise<void> {
     const { clock, retry, signal } = this.deps;
     const firstMs = retry.delay || RETRY.delayMs;
     this.record.retries++;
-    return clock.sleep(Math.max(firstMs, Math.min(RETRY.delayMsMax, firstMs * 2 ** (attempt - 1))), signal);
+
+    let leftMs = Math.max(firstMs, Math.min(RETRY.delayMsMax, firstMs * 2 ** (attempt - 1)));
+    for (; leftMs > CHECK_MS; leftMs -= CHECK_MS) {
+      await clock.sleep(CHECK_MS, signal);
+      await this.deps.check();
+    }
+    await clock.sleep(leftMs, signal);
   }
 }
 
