@@ -7,8 +7,9 @@
 import { assert } from "../core/assert.ts";
 import { FormatError } from "../core/format-error.ts";
 import { textOf, type XmlElement } from "../core/formats/xml.ts";
-import { readXml } from "../core/formats/xml-reader.ts";
+import { readXml, readXmlInPieces } from "../core/formats/xml-reader.ts";
 import { messageOf } from "../core/message-of.ts";
+import { Pace } from "../core/pace.ts";
 import {
   canonicalQuery,
   canonicalRequestAt,
@@ -30,7 +31,12 @@ import { RemoteError } from "./errors.ts";
 const TIMEOUT_MS = 60_000;
 /** A streamed body up to this size is collected first: a stream costs more than the copy. */
 const COLLECTED_BYTES_MAX = 256 * 1024;
+/** For listings and the admin API. */
 const RESPONSE_BYTES_MAX = 16 * 1024 * 1024;
+/** For all other responses, of which a sender awaits dozens at once. It fits 1,000 parts with their checksums. */
+const SHORT_RESPONSE_BYTES_MAX = 1024 * 1024;
+/** Version ids, upload ids and ETags are kept in memory for each part, and stored in xl.meta. */
+const ID_LENGTH_MAX = 1024;
 const ERROR_BYTES_MAX = 64 * 1024;
 const ERROR_MESSAGE_MAX = 300;
 const DOT_SEGMENT = /(?:^|\/)\.\.?(?:\/|$)/;
@@ -144,13 +150,16 @@ export class RemoteClient {
     const { signal } = attempt;
     const head = await attempt.wait(() => this.transport({ method, origin, target, headers, body: watched, signal }));
     const response = attempt.watchResponse(head);
-    if (response.status >= 200 && response.status < 300) return response;
+    const hasLongId = ["etag", "x-amz-version-id"].some((name) => isLongId(response.headers.get(name)));
+    if (response.status >= 200 && response.status < 300 && !hasLongId) return response;
+
     using refusal = response;
+    if (hasLongId) throw this.longId();
     throw this.refused(refusal, (await readWhole(refusal.body, ERROR_BYTES_MAX)) ?? Buffer.alloc(0));
   }
 
   /** Like `send`, and reads the whole body. One of more than `bytesMax` is a BadResponse. */
-  async call(request: RemoteRequest, bytesMax = RESPONSE_BYTES_MAX): Promise<WholeResponse> {
+  async call(request: RemoteRequest, bytesMax = responseBytesMax(request)): Promise<WholeResponse> {
     using response = await this.send(request);
     const body = await readWhole(response.body, bytesMax);
     if (body === null) throw new RemoteError("BadResponse", `${this.host} sent more than ${bytesMax} bytes`);
@@ -160,8 +169,12 @@ export class RemoteClient {
   /** Like `call`, for a response that is an XML document with this root. */
   async callXml(request: RemoteRequest, root: string | RegExp): Promise<WholeResponse & { readonly xml: XmlElement }> {
     const response = await this.call(request);
-    const xml = documentIn(response.body, root);
-    if (xml !== null) return { ...response, xml };
+    const xml = await longDocumentIn(response.body, new Pace(this.clock));
+    if (xml !== null && (typeof root === "string" ? xml.name === root : root.test(xml.name))) {
+      if (isLongId(textOf(xml, "UploadId"))) throw this.longId();
+      return { ...response, xml };
+    }
+
     // CopyObject and CompleteMultipartUpload report a late failure in the body of a 200.
     const code = errorIn(response.body).code;
     if (code === "") throw new RemoteError("BadResponse", `${this.host} did not send a ${root} document`);
@@ -170,6 +183,10 @@ export class RemoteClient {
       { status: code === "PreconditionFailed" ? 412 : status, headers: response.headers },
       response.body,
     );
+  }
+
+  private longId(): RemoteError {
+    return new RemoteError("BadResponse", `${this.host} sent an id of more than ${ID_LENGTH_MAX} characters`);
   }
 
   private refused({ status, headers }: Omit<TransportResponse, "body">, body: Buffer): RemoteError {
@@ -354,11 +371,34 @@ function pathOf(resource: Resource): { readonly signed: string; readonly sent: s
   return { signed, sent: key.includes("/") ? `${base}/${encodeS3(key, false)}` : `${base}%2F${key}` };
 }
 
-function documentIn(body: Buffer, root: string | RegExp): XmlElement | null {
+function responseBytesMax(request: RemoteRequest): number {
+  if ("path" in request) return RESPONSE_BYTES_MAX;
+  const isShort = request.query?.["versioning"] !== undefined || request.query?.["uploadId"] !== undefined;
+  return request.method === "GET" && !isShort ? RESPONSE_BYTES_MAX : SHORT_RESPONSE_BYTES_MAX;
+}
+
+function isLongId(id: string | undefined): boolean {
+  return id !== undefined && id.length > ID_LENGTH_MAX;
+}
+
+/** Servers keep a slow response alive with white space, also before the XML declaration. */
+function xmlTextOf(body: Buffer): string {
+  return body.toString("utf8", Math.max(0, body.indexOf("<")));
+}
+
+async function longDocumentIn(body: Buffer, pace: Pace): Promise<XmlElement | null> {
   try {
-    // Servers keep a slow response alive with white space, also before the XML declaration.
-    const xml = readXml(body.toString("utf8", Math.max(0, body.indexOf("<"))));
-    return (typeof root === "string" ? xml.name === root : root.test(xml.name)) ? xml : null;
+    return await readXmlInPieces(xmlTextOf(body), () => pace.pause());
+  } catch (error) {
+    if (error instanceof FormatError) return null;
+    throw error;
+  }
+}
+
+function errorDocumentIn(body: Buffer): XmlElement | null {
+  try {
+    const xml = readXml(xmlTextOf(body));
+    return xml.name === "Error" ? xml : null;
   } catch (error) {
     if (error instanceof FormatError) return null;
     throw error;
@@ -366,8 +406,9 @@ function documentIn(body: Buffer, root: string | RegExp): XmlElement | null {
 }
 
 /** Reads an error of S3 (XML) or of the admin API (JSON). The fields are empty if the body is neither. */
-function errorIn(body: Buffer): { readonly code: string; readonly message: string } {
-  const xml = documentIn(body, "Error");
+function errorIn(whole: Buffer): { readonly code: string; readonly message: string } {
+  const body = whole.subarray(-ERROR_BYTES_MAX);
+  const xml = errorDocumentIn(body);
   if (xml !== null) return { code: textOf(xml, "Code") ?? "", message: textOf(xml, "Message") ?? "" };
   try {
     const { Code, Message } = JSON.parse(body.toString()) as Record<string, unknown>;

@@ -19,6 +19,8 @@ import {
 } from "./replica.ts";
 
 const PARTS_AT_ONCE = 4;
+/** Ten pages hold all parts. Those that a server lists later are sent again. */
+const LISTED_PAGES_MAX = 20;
 const PARTS_MAX = 10_000;
 const ABORT_TIMEOUT_MS = 5_000;
 
@@ -93,7 +95,7 @@ export class ReplicaUpload {
     const { uploadId } = this.options;
     if (uploadId === undefined) return null;
     try {
-      for (let marker = 0; marker < PARTS_MAX; ) {
+      for (let marker = 0, pages = 0; marker < PARTS_MAX && pages < LISTED_PAGES_MAX; pages++) {
         const query = { uploadId, "part-number-marker": String(marker) };
         const { xml } = await this.target.client.callXml({ ...this.place, method: "GET", query }, "ListPartsResult");
         for (const part of allChildren(xml, "Part"))

@@ -10,6 +10,8 @@ import { type Backend, originOf } from "./tier-config.ts";
 /** Larger objects are uploaded in parts. */
 export const PART_BYTES = 256 * 1024 * 1024;
 const PARTS_MAX = 10_000;
+/** In a row. A server may send some while it skips delete markers. */
+const EMPTY_PAGES_MAX = 1000;
 const TIMEOUT_MS = 30_000;
 
 type Remote = Pick<RemoteData, "name" | "versionId">;
@@ -120,10 +122,16 @@ export class TierClient {
   async *list(): AsyncGenerator<string> {
     const { bucket, prefix, signal } = this;
     let token: string | undefined;
+    let emptyPages = 0;
     do {
       const query = { "list-type": "2", prefix, "continuation-token": token };
       const { xml } = await this.client.callXml({ bucket, signal, method: "GET", query }, "ListBucketResult");
-      for (const entry of allChildren(xml, "Contents")) yield (textOf(entry, "Key") ?? "").slice(prefix.length);
+      const entries = allChildren(xml, "Contents");
+      emptyPages = entries.length === 0 ? emptyPages + 1 : 0;
+      if (emptyPages > EMPTY_PAGES_MAX)
+        throw new RemoteError("BadResponse", `${this.client.host} lists without an end`);
+
+      for (const entry of entries) yield (textOf(entry, "Key") ?? "").slice(prefix.length);
       token = textOf(xml, "NextContinuationToken") || undefined;
     } while (token !== undefined);
   }
