@@ -4,11 +4,13 @@
  */
 import type { Bucket } from "../bucket/catalog.ts";
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
+import type { Cancellation } from "../core/cancellation.ts";
+import { Semaphore } from "../core/semaphore.ts";
 import { type ByteSource, sourceOf } from "../core/streams/byte-stream.ts";
 import { knownBucket, type ObjectContext } from "../object/context/context.ts";
 import { RemoteClient } from "../remote/client.ts";
 import { isRefusal, RemoteError } from "../remote/errors.ts";
-import type { Transport } from "../sys/net/transport.ts";
+import { RESPONSE_BUFFER_BYTES, type Transport } from "../sys/net/transport.ts";
 import { addProxiedReads, type ProxiedReads } from "./link-stats.ts";
 import type { RuleCache } from "./rule-cache.ts";
 import type { RemoteTarget } from "./targets.ts";
@@ -16,8 +18,8 @@ import type { RemoteTarget } from "./targets.ts";
 const LOOKUP_TIMEOUT_MS = 2_000;
 /** After a failure a server is skipped for this long. Then a single read tries it. */
 const PAUSE_MS = 5_000;
-/** Further reads are served from local data. The sender needs the other connections that `fetch` allows. */
-const READS_AT_ONCE = 64;
+/** Further reads are served from local data. */
+const LOOKUPS_AT_ONCE = 64;
 const PROXY_REQUEST = { "x-minio-source-proxy-request": "true" };
 
 export interface ProxiedRead {
@@ -42,7 +44,7 @@ export class ReadThrough {
   /** By origin; only servers whose last request failed. */
   private readonly pausedUntilMs = new Map<string, number>();
   private readonly clients = new WeakMap<RemoteTarget, RemoteClient>();
-  private active = 0;
+  private readonly lookups = new Semaphore(LOOKUPS_AT_ONCE);
 
   constructor(
     private readonly objects: ObjectContext,
@@ -59,22 +61,19 @@ export class ReadThrough {
   }
 
   /** Returns null if no target has the version or responds in time. */
-  async read(wanted: ProxiedRead): Promise<ProxiedResponse | null> {
+  async read(wanted: ProxiedRead, by: Cancellation): Promise<ProxiedResponse | null> {
     const bucket = knownBucket(this.objects, wanted.bucket);
-    if (bucket === null || this.active >= READS_AT_ONCE) return null;
-    this.active++;
-    let found: ProxiedResponse | null = null;
+    if (bucket === null || !this.lookups.tryAcquire(1, by.client)) return null;
+
     try {
-      found = await this.queryTargets(bucket, wanted);
+      const found = await this.queryTargets(bucket, wanted);
+      // A client that reads slowly holds no lookup, only memory. That counts against its share.
+      const bodyBytes = Number(found?.headers.get("content-length")) || RESPONSE_BUFFER_BYTES;
+      if (found !== null && wanted.kind !== "HEAD") by.holds?.(Math.min(bodyBytes, RESPONSE_BUFFER_BYTES));
+      return found;
     } finally {
-      if (found === null) this.active--;
+      this.lookups.release(1, by.client);
     }
-    const response = found;
-    const dispose = (): void => {
-      this.active--;
-      response?.[Symbol.dispose]();
-    };
-    return response && { ...response, [Symbol.dispose]: dispose };
   }
 
   private async queryTargets(bucket: Bucket, wanted: ProxiedRead): Promise<ProxiedResponse | null> {

@@ -32,7 +32,7 @@ export async function readThrough(
 
   const headers = Object.fromEntries([...request.headers].filter(([name]) => FORWARDED.test(name)));
   const wanted = { bucket, key, kind, versionId: query.get("versionId"), partNumber: query.get("partNumber"), headers };
-  using found = await call.replication.readThrough.read(wanted);
+  using found = await call.replication.readThrough.read(wanted, call.signal);
   if (found === null) throw error;
   if (found.status >= 400) {
     if (!Object.hasOwn(S3_ERRORS, found.errorCode)) throw error;

@@ -1,0 +1,44 @@
+/** One client of read-through leaves room for others. */
+import { expect, test } from "bun:test";
+import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
+import { ReadThrough } from "../../../src/replication/read-through.ts";
+import { realClock } from "../../../src/sys/clock.ts";
+
+const WANTED = {
+  bucket: "bucket",
+  key: "k",
+  kind: "GET",
+  versionId: undefined,
+  partNumber: undefined,
+  headers: {},
+} as const;
+
+test("lookups have a share for each user, and an unread response holds only memory", async () => {
+  const credentials = { accessKey: "a", secretKey: "s", sessionToken: "" };
+  const endpoint = { origin: "http://target", region: "", credentials };
+  const rules = {
+    targets: () => Promise.resolve([{ arn: "arn", bucket: "bucket", allowsReadThrough: true, endpoint }]),
+    match: () => [{ arn: "arn", tags: [] }],
+  };
+  const bucket = { name: "bucket", metadata: { documents: { lifecycle: [] } } };
+  const objects = {
+    clock: realClock(),
+    buckets: { known: () => bucket },
+    store: { readAllVersions: () => Promise.resolve([]) },
+  };
+  const transport = () =>
+    Promise.resolve({ status: 200, headers: new Map([["content-length", "9"]]), body: sourceOf(new Uint8Array(9)) });
+  const readThrough = new ReadThrough(objects as never, rules as never, transport, new Map());
+
+  let heldBytes = 0;
+  const read = (user: string) =>
+    readThrough.read(WANTED, {
+      client: { user, address: "" },
+      throwIfAborted: () => undefined,
+      holds: (bytes) => (heldBytes += bytes),
+    });
+
+  const found = await Promise.all([...Array.from({ length: 100 }, () => read("greedy")), read("honest")]);
+  expect([found.filter((one) => one !== null).length, found.at(-1)?.status, heldBytes]).toEqual([57, 200, 57 * 9]);
+  expect((await read("greedy"))?.status).toBe(200);
+});
