@@ -31,6 +31,8 @@ export interface MemoryBudget {
   /** For all drives together: the page cache of their key indexes, and the keys that only their commit logs have. */
   readonly indexCacheBytes: number;
   readonly loggedKeys: number;
+  /** Caches for keys with many versions: their xl.meta on all drives together, and their rows of the key index. */
+  readonly largeMeta: { readonly fileBytes: number; readonly rowBytes: number };
   /** Key derivations for the admin API that run at once. Each takes 64 MiB. */
   readonly derivations: number;
 }
@@ -54,6 +56,7 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
     bucketCacheBytes: share(8, 128),
     indexCacheBytes: limit / 64,
     loggedKeys: limit / 8 / KEY_BYTES,
+    largeMeta: { fileBytes: limit / 64, rowBytes: share(32, 20) },
     derivations: limit < 1024 * MIB ? 1 : 2,
   };
 }
@@ -61,6 +64,11 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
 /** The keys that the commit log of one drive may hold in memory. */
 export function loggedKeysOfDrive({ loggedKeys }: MemoryBudget, drives: number): number {
   return Math.max(KEYS_MIN, Math.floor(loggedKeys / drives));
+}
+
+/** The bytes of large xl.meta that one drive may keep in memory. */
+export function cachedMetaOfDrive({ largeMeta }: MemoryBudget, drives: number): number {
+  return Math.min(2 * MIB, Math.floor(largeMeta.fileBytes / drives));
 }
 
 /** Warns if the limit is below the minimum for a node with this many local drives. */

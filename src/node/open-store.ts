@@ -23,7 +23,7 @@ import type { Rng } from "../sys/rng.ts";
 import { SqliteTables } from "../sys/sqlite-tables.ts";
 import { type AssembledStore, assembleStore } from "./assemble-store.ts";
 import { keptFilesMaxOf } from "./descriptors.ts";
-import { checkMemoryLimit, loggedKeysOfDrive, memoryBudget } from "./memory-budget.ts";
+import { cachedMetaOfDrive, checkMemoryLimit, loggedKeysOfDrive, memoryBudget } from "./memory-budget.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
 import type { WorkerRole } from "./processes/supervisor-link.ts";
 import type { StoreDeps } from "./store-deps.ts";
@@ -170,8 +170,14 @@ async function openOwned(
     allowRootDrive: options.allowRootDrive,
     refusesNew,
     acceptLoss: options.acceptLoss,
-    commitLog: { ...LOG_DEFAULTS, totalBytes: options.logSizeBytes, applyAfterMs: options.applyAfterMs, keysMax },
-    index: { tables, clock, rowCache: new RowCache(), warn },
+    commitLog: {
+      ...LOG_DEFAULTS,
+      totalBytes: options.logSizeBytes,
+      applyAfterMs: options.applyAfterMs,
+      keysMax,
+      cachedMetaBytes: cachedMetaOfDrive(budget, drives),
+    },
+    index: { tables, clock, rowCache: new RowCache(budget.largeMeta.rowBytes), warn },
   };
   peerNodes?.registerHandlers(native, deps);
   peerNodes?.readSiblingsWith(native);

@@ -39,6 +39,8 @@ export interface LogOptions extends LogSize {
   readonly applyAfterMs?: number;
   /** The log counts as full at this many keys, each of which uses memory. Default: only its bytes count. */
   readonly keysMax?: number;
+  /** Bytes of large xl.meta that stay in memory after their commit. */
+  readonly cachedMetaBytes?: number;
   /** Reserves space for startup and deletes, and scales the log to a small drive (ADR 0062). Default: no. */
   readonly reservesSpace?: boolean;
 }
@@ -332,7 +334,14 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
   if (typeof segments === "number") return bad(files.error("open the commit log", segments));
   const overlay = new Overlay();
   const inRecordBytesMax = Math.min(IMAGE_BYTES_MAX, size.segmentBytes / 8);
-  const images = new LogImages({ disk, rng, drive: files, directory, inRecordBytesMax });
+  const images = new LogImages({
+    disk,
+    rng,
+    drive: files,
+    directory,
+    inRecordBytesMax,
+    keptBytesMax: options.size.cachedMetaBytes,
+  });
   const fresh: CheckpointNote = {
     sequence: 0,
     floor: 0n,

@@ -7,8 +7,9 @@ import type { SecondaryRow, TableChange } from "../../sys/ordered-table.ts";
 import type { VersionSummary } from "../xl-meta/version-summary.ts";
 import type { HeaderIdentity } from "../xl-meta/xl-meta-header.ts";
 
-/** Of all cached keys together. A version takes about 1 KB. */
-const VERSIONS_MAX = 16_384;
+const BYTES_MAX = 20 * 1024 * 1024;
+/** What a version takes besides its text. */
+const VERSION_BYTES = 900;
 const KEYS_MAX = 256;
 
 /** What one version contributes to the row of its key. It refers to no buffer of an xl.meta. */
@@ -30,26 +31,31 @@ export interface CachedRow {
 
 export class RowCache {
   /** By `bucket/path`, the least recently changed first. */
-  private readonly rows = new Map<string, CachedRow>();
-  private versions = 0;
+  private readonly rows = new Map<string, { readonly cached: CachedRow; readonly bytes: number }>();
+  private bytes = 0;
+
+  constructor(private readonly bytesMax = BYTES_MAX) {}
 
   get(name: string): CachedRow | undefined {
-    return this.rows.get(name);
+    return this.rows.get(name)?.cached;
   }
 
   /** The newest row is kept, however many versions it has. */
   set(name: string, cached: CachedRow): void {
     this.delete(name);
-    this.versions += cached.versions.length;
+
+    // The text, which has the tags, is also in the summary and in the row.
+    const bytes = cached.versions.reduce((sum, { text }) => sum + VERSION_BYTES + 3 * (text?.length ?? 0), 0);
+    this.bytes += bytes;
     for (const oldest of this.rows.keys()) {
-      if (this.versions <= VERSIONS_MAX && this.rows.size < KEYS_MAX) break;
+      if (this.bytes <= this.bytesMax && this.rows.size < KEYS_MAX) break;
       this.delete(oldest);
     }
-    this.rows.set(name, cached);
+    this.rows.set(name, { cached, bytes });
   }
 
   private delete(name: string): void {
-    this.versions -= this.rows.get(name)?.versions.length ?? 0;
+    this.bytes -= this.rows.get(name)?.bytes ?? 0;
     this.rows.delete(name);
   }
 }

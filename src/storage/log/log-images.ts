@@ -39,6 +39,8 @@ export class LogImages {
       readonly directory: string;
       /** Larger images become files. */
       readonly inRecordBytesMax: number;
+      /** For the cache of large images. Default: KEPT_BYTES_MAX. */
+      readonly keptBytesMax?: number | undefined;
     },
   ) {}
 
@@ -132,10 +134,13 @@ export class LogImages {
    */
   keep(image: Image, meta: Uint8Array, replaced: Image | null): void {
     if (replaced !== null) this.forget(replaced);
-    if (meta.length < KEPT_IMAGE_BYTES_MIN || meta.length > KEPT_BYTES_MAX) return;
+
+    const { keptBytesMax = KEPT_BYTES_MAX } = this.parts;
+    if (meta.length < KEPT_IMAGE_BYTES_MIN || meta.length > keptBytesMax) return;
+
     this.keptBytes += meta.length;
     for (const oldest of this.kept.keys()) {
-      if (this.keptBytes <= KEPT_BYTES_MAX) break;
+      if (this.keptBytes <= keptBytesMax) break;
       this.forget(oldest);
     }
     this.kept.set(image, meta);

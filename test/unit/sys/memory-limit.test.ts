@@ -1,7 +1,13 @@
 /** The limit of the cgroup, and the budgets that follow from a limit. */
 import { expect, test } from "bun:test";
-import { checkMemoryLimit, loggedKeysOfDrive, memoryBudget } from "../../../src/node/memory-budget.ts";
+import {
+  cachedMetaOfDrive,
+  checkMemoryLimit,
+  loggedKeysOfDrive,
+  memoryBudget,
+} from "../../../src/node/memory-budget.ts";
 import type { Log } from "../../../src/observe/log.ts";
+import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { cgroupMemoryLimit } from "../../../src/sys/memory-limit.ts";
 
 const MIB = 1024 * 1024;
@@ -28,6 +34,18 @@ test("budgets are shares of the limit, up to their size without one", () => {
   ]);
   expect(loggedKeysOfDrive(memoryBudget(256 * MIB), 4)).toBe(4096);
   expect(loggedKeysOfDrive(memoryBudget(), 4)).toBe(Number.POSITIVE_INFINITY);
+});
+
+test("reads from tiers and the caches of large xl.meta shrink with the limit", () => {
+  const budget = memoryBudget(256 * MIB);
+  const { tierReadBytes, tierWorkBytes } = budget.transforms;
+  expect([tierReadBytes, tierWorkBytes, budget.largeMeta.rowBytes]).toEqual([16 * MIB, 8 * MIB, 8 * MIB]);
+  expect([cachedMetaOfDrive(budget, 4), cachedMetaOfDrive(memoryBudget(), 64)]).toEqual([MIB, 2 * MIB]);
+
+  const cache = new RowCache(MIB);
+  const tagged = { versions: Array.from({ length: 50 }, () => ({ text: "t".repeat(4000) })) } as never;
+  for (const name of ["old", "new"]) cache.set(name, tagged);
+  expect([cache.get("old"), cache.get("new")]).toEqual([undefined, tagged]);
 });
 
 test("a limit below the least size is named with that size", () => {
