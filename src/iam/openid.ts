@@ -6,6 +6,7 @@
 import { createHash } from "node:crypto";
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTPayload, jwtVerify } from "jose";
 import { OperatingError } from "../core/errors.ts";
+import { SharedResult } from "../core/shared-result.ts";
 import type { Clock } from "../sys/clock.ts";
 import { FetchError, type FetchJson } from "../sys/net/fetch-json.ts";
 import { isObject, type JsonObject, policyNames } from "./documents.ts";
@@ -131,6 +132,9 @@ class Provider {
   private discovered: Discovered | null = null;
   private keys: ReturnType<typeof createLocalJWKSet> | null = null;
   private keysAtMs = Number.NEGATIVE_INFINITY;
+  /** Anyone can make the server need these documents. All who do share one request. */
+  private readonly discovery = new SharedResult<JsonObject>(() => this.clock.elapsedMs());
+  private readonly keyDocument = new SharedResult<JsonObject>(() => this.clock.elapsedMs());
 
   constructor(
     readonly config: OpenIdConfig,
@@ -200,7 +204,7 @@ class Provider {
 
   async discover(): Promise<Discovered> {
     if (this.discovered !== null && this.discovered.untilMs > this.clock.elapsedMs()) return this.discovered;
-    const document = await this.fetched(this.config.configUrl);
+    const document = await this.discovery.get(0, () => this.fetched(this.config.configUrl));
     const text = (name: string): string => (typeof document[name] === "string" ? document[name] : "");
     if (text("issuer") === "" || text("jwks_uri") === "")
       throw new ProviderError("Unreachable", "The provider's discovery document names no issuer or keys.");
@@ -219,7 +223,7 @@ class Provider {
 
   private async keySet({ jwksUri }: Discovered): Promise<ReturnType<typeof createLocalJWKSet>> {
     if (this.keys !== null && this.clock.elapsedMs() - this.keysAtMs < KEPT_MS) return this.keys;
-    const document = await this.fetched(jwksUri);
+    const document = await this.keyDocument.get(0, () => this.fetched(jwksUri));
     if (!Array.isArray(document["keys"])) throw new ProviderError("Unreachable", "The provider's keys cannot be read.");
     this.keys = createLocalJWKSet(document as unknown as JSONWebKeySet);
     this.keysAtMs = this.clock.elapsedMs();
