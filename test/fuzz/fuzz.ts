@@ -1,18 +1,29 @@
 /**
  * The fuzzer. A target is a parser, samples of its input, and the errors that it may throw. The mutations of the
  * samples depend only on the target's name and SHERD_FUZZ_SEED. Each target runs for SHERD_FUZZ_SECONDS (1 if it is
- * empty), or for a few rounds if that is not defined. A target fails if it throws another error, computes for long or
- * takes more and more memory. The failure prints seed, round and input.
+ * empty), or for a few rounds if that is not defined. A target fails if it throws another error, takes more and more
+ * memory, or needs more CPU time or memory than the size of its input allows. The failure prints seed, round and input.
  */
 import { test } from "bun:test";
+import { threadCpuMs } from "../../src/sys/machine.ts";
 
 const IS_TIMED = process.env["SHERD_FUZZ_SECONDS"] !== undefined;
 /** `make test` tries the same inputs on every machine. */
 const SHORT_ROUNDS = 100;
 const SECONDS = Number(process.env["SHERD_FUZZ_SECONDS"] || "1");
 const SEED = Number(process.env["SHERD_FUZZ_SEED"] || "1");
-/** CPU time, far above what any input here needs. A longer time counts as a hang. */
-const MILLISECONDS_MAX = 3000;
+/** What any input may cost, and what each of its bytes adds. It includes the target's own checks. */
+const BUDGET = {
+  base: { cpuMs: 100, bytes: 32 * 1024 * 1024 },
+  perByte: { cpuMs: 0.005, bytes: 512 },
+} as const;
+/**
+ * An input fails only if this many runs in a row exceed the budget. Load does not add to a thread's CPU time, and what
+ * does, such as compiling or a garbage collection, does not repeat.
+ */
+const MEASUREMENTS = 5;
+const ROUNDS_BETWEEN_STRETCHES = 50;
+const STRETCHED_BYTES = 32 * 1024;
 const GROWTH_BYTES_MAX = 512 * 1024 * 1024;
 const ROUNDS_BETWEEN_LOOKS = 64;
 const INPUT_BYTES_MAX = 128 * 1024;
@@ -20,7 +31,15 @@ const SHOWN_BYTES_MAX = 4096;
 
 export type ErrorClass = abstract new (...args: never[]) => Error;
 
+export interface Cost {
+  readonly cpuMs: number;
+  /** The growth of the process. Pages that the allocator had at hand are missed, so this is a lower bound. */
+  readonly bytes: number;
+}
+
 export interface Target {
+  /** Replaces what any input may cost, for a format that expands by design, up to a limit. */
+  readonly baseCost?: Cost;
   readonly samples: readonly Uint8Array[];
   /** Errors that say "this input is not well-formed". */
   readonly errors: readonly ErrorClass[];
@@ -45,6 +64,13 @@ export class Chance {
     x ^= x << 5;
     this.#state = x >>> 0;
     return Math.floor((this.#state / 2 ** 32) * limit);
+  }
+
+  /** Continues with the same numbers as this one. */
+  copy(): Chance {
+    const copy = new Chance(0);
+    copy.#state = this.#state;
+    return copy;
   }
 
   pick<T>(from: readonly T[]): T {
@@ -79,6 +105,10 @@ export async function attempt(
     for (const sample of target.samples) await once(target, sample, chance, "sample");
     for (let round = 0; round < rounds && keepsAlive(); round++) {
       await once(target, mutated(target, chance), chance, `round ${round}`);
+      if (round % ROUNDS_BETWEEN_STRETCHES === 0) {
+        const aside = chance.copy();
+        await once(target, stretched(target, aside), aside, `stretched round ${round}`);
+      }
       if (round % ROUNDS_BETWEEN_LOOKS !== 0) continue;
       let grown = process.memoryUsage().rss - before;
       if (grown > GROWTH_BYTES_MAX) {
@@ -96,15 +126,41 @@ export async function attempt(
 }
 
 async function once(target: Target, input: Uint8Array, chance: Chance, where: string): Promise<void> {
-  const started = process.cpuUsage();
   const kept = input.slice();
-  try {
-    await target.run(input, chance);
-  } catch (cause) {
-    if (!target.errors.some((allowed) => cause instanceof allowed)) throw failure("wrong answer", kept, where, cause);
+  const keptChance = chance.copy();
+  const run = async (bytes: Uint8Array, numbers: Chance): Promise<void> => {
+    try {
+      await target.run(bytes, numbers);
+    } catch (cause) {
+      if (!target.errors.some((allowed) => cause instanceof allowed)) throw failure("wrong answer", kept, where, cause);
+    }
+  };
+
+  const base = target.baseCost ?? BUDGET.base;
+  const isAffordable = ({ cpuMs, bytes }: Cost): boolean =>
+    cpuMs <= base.cpuMs + kept.length * BUDGET.perByte.cpuMs &&
+    bytes <= base.bytes + kept.length * BUDGET.perByte.bytes;
+
+  let cost = await costOf(() => run(input, chance));
+  for (let runs = 1; !isAffordable(cost); runs++) {
+    if (runs === MEASUREMENTS)
+      throw failure(
+        "too costly",
+        kept,
+        where,
+        `${cost.cpuMs.toFixed(0)} ms and ${cost.bytes} bytes for ${kept.length}`,
+      );
+
+    Bun.gc(true);
+    cost = await costOf(() => run(kept.slice(), keptChance.copy()));
   }
-  const spent = process.cpuUsage(started).user / 1000;
-  if (spent > MILLISECONDS_MAX) throw failure(`took ${spent.toFixed(0)} ms`, kept, where, undefined);
+}
+
+async function costOf(run: () => Promise<void>): Promise<Cost> {
+  const bytesBefore = process.memoryUsage.rss();
+  const startedMs = threadCpuMs();
+  await run();
+  return { cpuMs: threadCpuMs() - startedMs, bytes: process.memoryUsage.rss() - bytesBefore };
 }
 
 function failure(what: string, input: Uint8Array, where: string, cause: unknown): Error {
@@ -125,6 +181,17 @@ function mutated(target: Target, chance: Chance): Uint8Array {
   let input: Uint8Array = chance.pick(target.samples).slice();
   for (let left = 1 + chance.below(4); left > 0; left--) input = mutation(input, target, chance);
   return input.length > INPUT_BYTES_MAX ? input.slice(0, INPUT_BYTES_MAX) : input;
+}
+
+/** A piece of a sample many times over, which shows work that grows faster than the input. */
+function stretched(target: Target, chance: Chance): Uint8Array {
+  const sample = chance.pick(target.samples).subarray(0, INPUT_BYTES_MAX);
+  const at = chance.below(sample.length);
+  const piece = sample.subarray(at, at + 1 + chance.below(256));
+  if (piece.length === 0) return sample.slice();
+
+  const repeated = Buffer.alloc(STRETCHED_BYTES - (STRETCHED_BYTES % piece.length), piece);
+  return joined(sample.subarray(0, at), repeated, sample.subarray(at));
 }
 
 function mutation(input: Uint8Array, target: Target, chance: Chance): Uint8Array {
