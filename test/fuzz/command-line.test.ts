@@ -9,6 +9,8 @@ import { parseStorageClass, StorageClassError } from "../../src/config/storage-c
 import { fuzz, latin1, samplesOf } from "./fuzz.ts";
 
 fuzz("endpoints with ellipses", {
+  // Ellipses expand by design, and only the operator writes them.
+  baseCost: { cpuMs: 3000, bytes: 512 * 1024 * 1024 },
   samples: samplesOf(
     "/mnt/drive{1...4}",
     "d{01...16}/e{a...f}",

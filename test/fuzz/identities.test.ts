@@ -100,6 +100,8 @@ const envelope = new PasswordEnvelope(codec, realRng());
 const SECRET = '{"secretKey":"a secret"}';
 const head = new Uint8Array(41).fill(2); // PBKDF2: the others take 64 MiB each
 fuzz("sealed payloads", {
+  // A header may ask for Argon2, which takes 64 MiB by design.
+  baseCost: { cpuMs: 1000, bytes: 256 * 1024 * 1024 },
   samples: [await envelope.sealWith(head, "password", Buffer.from(SECRET))],
   errors: [SealError],
   async run(bytes) {
@@ -111,6 +113,8 @@ fuzz("sealed payloads", {
 const kms = BuiltinKms.parse(`key:${Buffer.alloc(32, 1).toString("base64")}`, { codec, rng: realRng() });
 const seal = new ConfigSeal({ codec, rng: realRng(), kms, envelope, rootUser: "root", rootPassword: "password" });
 fuzz("sealed documents", {
+  // A header may ask for Argon2, which takes 64 MiB by design.
+  baseCost: { cpuMs: 1000, bytes: 256 * 1024 * 1024 },
   samples: [await seal.seal("config/config.json", Buffer.from(SECRET)), ...samplesOf(SECRET)],
   errors: [SealError, KmsError],
   async run(bytes) {
