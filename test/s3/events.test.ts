@@ -225,6 +225,13 @@ test("a listener that loses its permission gets no further event", async () => {
   await setPolicy({ Statement: [{ ...policy.Statement[0], Effect: "Deny" }] });
   await s3.call("PUT", "/private/secret", { body: "x" });
   expect(await stream.next(({ Records }) => Records !== null)).toBeNull();
+
+  // Without an event or a ping, too, a removed user keeps no place among the listeners.
+  await setPolicy(policy);
+  await using idle = await AdminStream.open(s3, "/private?events=s3%3AObjectCreated%3A%2A&ping=999999", keys);
+  expect(idle.status).toBe(200);
+  await root.call("DELETE", "remove-user", { query: "accessKey=listener" });
+  expect(await idle.next(({ Records }) => Records !== null)).toBeNull();
 });
 
 test("lifecycle, transition, restore and replication have events", async () => {

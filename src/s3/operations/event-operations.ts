@@ -40,7 +40,11 @@ export async function listenForEvents(call: Call): Promise<null> {
     {
       user: call.identity.principal.parentUser || call.identity.principal.userName,
       keepAlive,
-      check: () => call.signal.throwIfAborted(),
+      check() {
+        call.signal.throwIfAborted();
+        // This throws for a revoked key, which would otherwise keep its place until the next event or ping.
+        call.permit?.isCurrent();
+      },
     },
   );
   const headers = reply(200, {
