@@ -1,5 +1,5 @@
 /**
- * TagIndex finds the lifecycle filters whose tags a version has. It parses and looks up each of the version's tags once.
+ * TagIndex finds the lifecycle filters whose tags a version has. It parses and looks up each of its tags once.
  * Comparing them with the tags of each rule would take a millisecond for each version under 1,000 rules.
  */
 import type { LifecycleFilter, LifecycleRule } from "./lifecycle.ts";

@@ -6,6 +6,7 @@ import { reachableHost } from "../config/option-values.ts";
 import type { ServerOptions } from "../config/options.ts";
 import { VERSION } from "../config/version.ts";
 import { Emitter } from "../core/emitter.ts";
+import type { BlockPool } from "../core/memory/block-pool.ts";
 import { SlowClients } from "../core/memory/slow-clients.ts";
 import type { TurnWatch } from "../core/turn-watch.ts";
 import { WorkerLocks } from "../core/worker-locks.ts";
@@ -224,11 +225,7 @@ export async function startServer(
   const features = { ...jobs, ...replication, access };
   const parts = { store, maintenance, peerNodes, objects, identities, metrics, observers, ...features };
   const front = { ...parts, notifier, options, runtime, trust, scheme, serviceRequested: serviceRequested.resolve };
-  sockets.slowClients.share([
-    store.resources.readBlocks,
-    objects.transforms.readBlocks,
-    objects.transforms.tierReadBlocks,
-  ]);
+  sockets.slowClients.share(responsePools(store, objects));
   const notice = startTakeoverNotice({ objects, config, sets: pools.allSets, log, worker: given.worker?.place.index });
   const http = openPorts({ ...front, takeover: notice.report }, endpoints, open, sockets);
   maintenance.start();
@@ -263,6 +260,11 @@ function firstReasonToStop(
 ): RunningSherd["serviceRequested"] {
   const mismatched = peerNodes?.identityMismatched ?? requested;
   return Promise.race([requested, identities.wantsRestart, driveTaken(store, runtime.log), mismatched]);
+}
+
+/** The pools whose blocks a response can hold while it waits for its client. */
+function responsePools({ resources }: OpenedStore, { transforms }: ObjectContext): BlockPool[] {
+  return [resources.readBlocks, transforms.readBlocks, transforms.tierReadBlocks];
 }
 
 async function driveTaken({ owners }: OpenedStore, log: Log): Promise<"drive lock lost"> {

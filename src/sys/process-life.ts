@@ -52,7 +52,7 @@ export function reexec(program: Program): never {
  *
  * Bun keeps resolved names for 30 seconds. A node that has moved is found sooner (ADR 0069).
  *
- * `fetch` has one queue for all requests beyond 256, in which the KMS or the audit log would wait for clients of a tier.
+ * `fetch` has one queue for all requests beyond 256, in which the KMS or the audit log would wait for a tier's readers.
  * Each of its users has a limit of its own instead (ADR 0132).
  */
 export const ENGINE_OPTIONS = {

@@ -1,4 +1,4 @@
-/** Verifies the data of a version that MinIO has moved to a tier. It has no block hashes, but may have a usable ETag. */
+/** Verifies a version that MinIO has moved to a tier. It has no block hashes, but may have a usable ETag. */
 import { assert } from "../core/assert.ts";
 import type { StoredVersion } from "../erasure/store.ts";
 import { encryptionKind } from "../object/context/object-key.ts";

@@ -1,5 +1,5 @@
 /**
- * SftpAdmission shares the SFTP process among its clients: by network before the login, and by user after it (ADR 0040).
+ * SftpAdmission shares the SFTP process among its clients: by network before the login, by user after it (ADR 0040).
  * Strangers never displace a connection that has logged in.
  */
 import { ClientQueue } from "../../core/client-queue.ts";
