@@ -67,6 +67,9 @@ export interface AdminReply {
   readonly isLive?: boolean;
 }
 
+/** With "own account", the caller has none of the permissions of an administrator, whatever its policies say. */
+export type AdminScope = "all" | "own account";
+
 export class AdminCall {
   /** The actions of `demand` that are checked again by `confirm`. */
   private readonly required: string[] = [];
@@ -80,6 +83,7 @@ export class AdminCall {
     readonly names: readonly string[],
     /** Whether the request came through the KMS API, where `kms:…` actions are checked. */
     readonly isKmsApi = false,
+    private readonly scope: AdminScope = "all",
   ) {}
 
   /** The caller's current identity. Throws AccessDenied if its key has been revoked or its secret has changed. */
@@ -123,6 +127,7 @@ export class AdminCall {
    * denies it: that is for actions on the caller's own account.
    */
   may(action: string, unlessDenied = false, values: ConditionValues = this.values): boolean {
+    if (this.scope === "own account" && !unlessDenied) return false;
     return this.mayDo({ action: `admin:${action}`, resource: "" }, unlessDenied, values);
   }
 

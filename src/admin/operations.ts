@@ -123,11 +123,23 @@ export interface AdminOperation {
   /** The required action, without "admin:". Null if the handler checks the permission. */
   readonly action: string | null;
   readonly run: (call: AdminCall) => Promise<AdminReply>;
+  /** Decides which front ends reach the operation (`node/router.ts`). */
+  readonly api: "admin" | "account" | "sites";
 }
 
 const own = null;
 function op(method: string, path: string, action: string | null, run: AdminOperation["run"]): AdminOperation {
-  return { method, path: path.split("/"), action, run };
+  return { method, path: path.split("/"), action, run, api: "admin" };
+}
+
+/** An operation that a console without administration needs. There it acts only on the caller's own account. */
+function ofAccount(method: string, path: string, run: AdminOperation["run"]): AdminOperation {
+  return { ...op(method, path, own, run), api: "account" };
+}
+
+/** An operation that only other sites call. */
+function ofSites(method: string, path: string, action: string, run: AdminOperation["run"]): AdminOperation {
+  return { ...op(method, path, action, run), api: "sites" };
 }
 
 function notImplemented(): Promise<AdminReply> {
@@ -160,7 +172,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "info", "ServerInfo", serverInfo),
   op("GET", "storageinfo", "StorageInfo", storageInfo),
   op("GET", "datausageinfo", "DataUsageInfo", dataUsageInfo),
-  op("GET", "accountinfo", own, accountInfo),
+  ofAccount("GET", "accountinfo", accountInfo),
   op("POST", "service", own, service),
   op("POST", "heal/**", "Heal", heal),
   op("POST", "background-heal/status", "Heal", backgroundHealStatus),
@@ -168,10 +180,10 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "top/locks", "TopLocksInfo", topLocks),
   op("GET", "trace", "ServerTrace", trace),
   op("GET", "log", "ConsoleLog", followLog),
-  op("GET", "sherd/summary", own, statusSummary),
+  ofAccount("GET", "sherd/summary", statusSummary),
   op("GET", "sherd/history", own, metricHistory),
-  op("GET", "sherd/bucket-sizes", own, bucketSizes),
-  op("GET", "sherd/key-uses", own, keyUses),
+  ofAccount("GET", "sherd/bucket-sizes", bucketSizes),
+  ofAccount("GET", "sherd/key-uses", keyUses),
   op("GET", "sherd/policy-history", "GetPolicy", policyHistory),
   op("GET", "sherd/takeover", "ServerInfo", takeoverReport),
   op("GET", "sherd/inspect", "InspectData", inspectKey),
@@ -186,10 +198,10 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("PUT", "site-replication/remove", "SiteReplicationRemove", removeSiteReplication),
   op("PUT", "site-replication/resync/op", "SiteReplicationResync", resyncSite),
   op("GET", "metrics", "ServerInfo", liveMetrics),
-  op("POST", "site-replication/sherd/*", "SiteReplicationOperation", servePeer),
+  ofSites("POST", "site-replication/sherd/*", "SiteReplicationOperation", servePeer),
   ...["GET", "PUT"].flatMap((method) =>
     ["site-replication/*", "site-replication/peer/*"].map((path) =>
-      op(method, path, "SiteReplicationInfo", refuseMinioPeer),
+      ofSites(method, path, "SiteReplicationInfo", refuseMinioPeer),
     ),
   ),
 
@@ -219,7 +231,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("POST", "idp-config/*/*/test", "ConfigUpdate", testIdpConfig),
   op("DELETE", "idp-config/*/*", "ConfigUpdate", deleteIdpConfig),
 
-  op("PUT", "add-user", own, addUser),
+  ofAccount("PUT", "add-user", addUser),
   op("DELETE", "remove-user", "DeleteUser", deleteUser),
   op("GET", "list-users", "ListUsers", listUsers),
   op("GET", "user-info", own, getUserInfo),
@@ -240,11 +252,11 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("POST", "idp/ldap/policy/detach", own, changePolicies("detach", "ldap")),
   op("GET", "idp/ldap/policy-entities", own, policyEntities),
 
-  op("PUT", "add-service-account", own, createServiceAccount),
+  ofAccount("PUT", "add-service-account", createServiceAccount),
   op("POST", "update-service-account", own, changeServiceAccount),
-  op("GET", "info-service-account", own, infoServiceAccount),
-  op("GET", "list-service-accounts", own, listServiceAccounts),
-  op("DELETE", "delete-service-account", own, deleteServiceAccount),
+  ofAccount("GET", "info-service-account", infoServiceAccount),
+  ofAccount("GET", "list-service-accounts", listServiceAccounts),
+  ofAccount("DELETE", "delete-service-account", deleteServiceAccount),
   op("GET", "info-access-key", own, infoAccessKey),
   op("GET", "temporary-account-info", "ListTemporaryAccounts", infoTemporaryAccount),
   op("GET", "list-access-keys-bulk", own, listAccessKeys),
@@ -252,7 +264,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "idp/ldap/list-access-keys", own, listLdapAccessKeys),
   op("GET", "idp/ldap/list-access-keys-bulk", own, listLdapAccessKeysBulk),
   op("GET", "idp/openid/list-access-keys-bulk", own, listOpenIdAccessKeys),
-  op("POST", "revoke-tokens/*", own, revokeProviderTokens),
+  ofAccount("POST", "revoke-tokens/*", revokeProviderTokens),
   op("GET", "export-iam", "ExportIAM", exportIam),
   op("PUT", "import-iam", "ImportIAM", importIam),
   op("PUT", "import-iam-v2", "ImportIAM", importIamV2),

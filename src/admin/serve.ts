@@ -9,15 +9,16 @@ import { IamError } from "../iam/iam-error.ts";
 import { type Refusal, ServedRequest, type ServingDeps, type Surface } from "../observe/served-request.ts";
 import { SettingsError } from "../settings/errors.ts";
 import { SiteError } from "../sites/errors.ts";
-import { AdminCall, type AdminReply, type AdminRequest } from "./call.ts";
+import { AdminCall, type AdminReply, type AdminRequest, type AdminScope } from "./call.ts";
 import type { AdminContext } from "./context.ts";
 import { ADMIN_ERRORS, AdminError, IAM_ERRORS } from "./errors.ts";
-import { findAdminOperation } from "./operations.ts";
+import { type AdminOperation, findAdminOperation } from "./operations.ts";
 
 const PREFIX = "/minio/admin/";
 const VERSION = "v3";
 const KMS_PREFIX = "/minio/kms/";
 const KMS_VERSION = "v1";
+const PARENT_SEGMENT = /\/\.\.(?:\/|$)/;
 
 export interface AdminOptions extends ServingDeps {
   readonly context: AdminContext;
@@ -38,10 +39,20 @@ export function isAdminPath(rawPath: string): boolean {
   return rawPath.startsWith(PREFIX) || rawPath.startsWith(KMS_PREFIX);
 }
 
+/** Returns the part of the admin API that a request is for. A path without an operation counts as "admin". */
+export function adminApiOf(request: HttpRequest): AdminOperation["api"] {
+  try {
+    return operationOf(request).operation.api;
+  } catch (error) {
+    if (error instanceof AdminError) return "admin";
+    throw error;
+  }
+}
+
 /** Serves one admin or KMS request. Errors are sent to the client as JSON (docs/admin.md §1). */
-export function serveAdmin(exchange: HttpExchange, options: AdminOptions): Promise<void> {
+export function serveAdmin(exchange: HttpExchange, options: AdminOptions, scope: AdminScope): Promise<void> {
   const served = new ServedRequest(exchange, options);
-  return served.serve(new AdminSurface(options, served));
+  return served.serve(new AdminSurface(options, served, scope));
 }
 
 class AdminSurface implements Surface {
@@ -51,6 +62,7 @@ class AdminSurface implements Surface {
   constructor(
     private readonly options: AdminOptions,
     private readonly served: ServedRequest,
+    private readonly scope: AdminScope,
   ) {
     this.headers = [
       ["Server", "sherd"],
@@ -61,7 +73,7 @@ class AdminSurface implements Surface {
 
   async handle(): Promise<number> {
     const { response } = this.served.exchange;
-    const { status, headers, body, isLive } = await run(this.served, this.options);
+    const { status, headers, body, isLive } = await run(this.served, this.options, this.scope);
     const allHeaders = [...headers, ...this.headers];
     if (typeof body === "string" || body instanceof Uint8Array) await response.send(status, allHeaders, body);
     else {
@@ -92,8 +104,8 @@ class AdminSurface implements Surface {
   }
 }
 
-async function run(served: ServedRequest, options: AdminOptions): Promise<AdminReply> {
-  const { request } = served.exchange;
+/** Finds the operation of a request, and the names in its path. Throws AdminError. */
+function operationOf(request: HttpRequest) {
   const api = request.rawPath.startsWith(KMS_PREFIX) ? "kms" : "admin";
   const path = request.rawPath.slice((api === "kms" ? KMS_PREFIX : PREFIX).length);
   const slash = path.indexOf("/");
@@ -104,11 +116,20 @@ async function run(served: ServedRequest, options: AdminOptions): Promise<AdminR
       `This server has version ${api === "kms" ? KMS_VERSION : VERSION} of the ${api} API, not ` +
         `${version.slice(0, 20)}.`,
     );
+
+  // A proxy that blocks this API by its path resolves ".." first, and would take the request for one to a bucket.
+  if (PARENT_SEGMENT.test(decoded(path))) throw new AdminError("InvalidRequest", 'The path must not contain "..".');
+
   const found = findAdminOperation(request.method, decoded(path.slice(slash + 1)), api);
   if (found === null) throw new AdminError("NoSuchAdminOperation", "There is no such admin operation.");
-  const { operation, names } = found;
+  return { ...found, api };
+}
+
+async function run(served: ServedRequest, options: AdminOptions, scope: AdminScope): Promise<AdminReply> {
+  const { request } = served.exchange;
+  const { operation, names, api } = operationOf(request);
   served.named(`${api}.${operation.path[0]}`);
-  const call = new AdminCall(options.context, options.authenticate(request), names, api === "kms");
+  const call = new AdminCall(options.context, options.authenticate(request), names, api === "kms", scope);
   served.exchange.signedBy(call.ownUser);
   served.caller = call.request.signer.principal;
   if (operation.action !== null) call.require(operation.action);

@@ -16,6 +16,14 @@ export const CONSOLE_OPTIONS = {
     value: "HOST:PORT",
     help: "listen address of the web console; without it, port 9001 if S3 is on port 9000, otherwise a free port",
   }),
+  consoleAdmin: row({
+    flag: null,
+    env: "CONSOLE_ADMIN",
+    schema: onOff,
+    fallback: "on",
+    value: null,
+    help: "offer administration in the web console; off leaves buckets, files, and each person's own keys and links",
+  }),
   browser: row({
     flag: null,
     env: "BROWSER",

@@ -70,6 +70,7 @@ function innerRequest(outer: HttpRequest): HttpRequest {
     remoteAddress: outer.remoteAddress,
     isTls: outer.isTls,
     clientCertificate: null,
+    frontEnd: "console",
     needsSignedForm: true,
     body: outer.body,
     signal: outer.signal,

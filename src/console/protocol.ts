@@ -25,6 +25,8 @@ export interface Hello {
   readonly s3Address: string | null;
   readonly s3Port: number;
   readonly s3Scheme: "http" | "https";
+  /** False if the gateway refuses the admin API, except for a person's own account. */
+  readonly hasAdministration: boolean;
   readonly providers: readonly { readonly id: string; readonly name: string; readonly kind: "openid" | "ldap" }[];
 }
 

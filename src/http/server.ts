@@ -84,6 +84,11 @@ export interface HttpRequest {
   readonly isTls: boolean;
   /** The client's TLS certificate, or null if it has none or was not asked for one. */
   readonly clientCertificate: ClientCertificate | null;
+  /**
+   * What has passed the request on: the console's port, or a part of this server that calls the S3 port for a user, as
+   * SFTP does. Undefined for a client of the S3 port.
+   */
+  readonly frontEnd?: "console" | "loopback" | undefined;
   /** Set for a form that must be refused unless it is signed, which only its body can tell. */
   readonly needsSignedForm?: boolean;
   /** Empty if the request has neither a Content-Length nor chunked encoding. */
@@ -364,6 +369,10 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
     const behindGateway = gatewayClient(this.headers, this.options.gatewayToken);
     if (behindGateway !== null) return behindGateway;
     return this.connection.isOfProxy ? clientAddress(this.peer, this.headers, this.options) : this.peer;
+  }
+
+  get frontEnd(): "loopback" | undefined {
+    return gatewayClient(this.headers, this.options.gatewayToken) === null ? undefined : "loopback";
   }
 
   get isTls(): boolean {

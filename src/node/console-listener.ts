@@ -11,7 +11,6 @@ import type { HttpHandler, HttpRequest, RunningServer } from "../http/server.ts"
 import { DEFAULT_TARGET } from "../settings/config-table.ts";
 import type { OpenedIdentities } from "./open-identities.ts";
 import type { Runtime } from "./open-store.ts";
-import { routerOf } from "./router.ts";
 
 const S3_PORT = 9000;
 const CONSOLE_PORT = 9001;
@@ -71,11 +70,11 @@ export class ConsoleListener {
   redirecting(handler: HttpHandler): HttpHandler {
     const { browser, browserRedirect, browserRedirectUrl } = this.deps.options;
     if (!browser || !browserRedirect) return handler;
-    const handle: HttpHandler = ({ request, response }) => {
+    const redirect: HttpHandler = ({ request, response }) => {
       const location = browserRedirectUrl ?? `${this.deps.scheme}://${hostNameOf(request)}:${this.port}/`;
       return response.send(307, [["Location", location]], "");
     };
-    return routerOf([{ matches: (request) => this.isBrowserAtRoot(request), handle }], handler);
+    return (exchange) => (this.isBrowserAtRoot(exchange.request) ? redirect(exchange) : handler(exchange));
   }
 
   certificatesRenewed(): void {
@@ -105,7 +104,7 @@ export class ConsoleListener {
     const { options, identities, deploymentId, scheme, clock } = this.deps;
     const { consoleHandler } = await import("../console/handler.ts");
     const { readConsoleArchive } = await import("../sys/console-archive.ts");
-    const { siteName, region, serverUrl } = options;
+    const { siteName, region, serverUrl, consoleAdmin } = options;
     return consoleHandler({
       api: s3.handle,
       archive: await readConsoleArchive(),
@@ -113,7 +112,14 @@ export class ConsoleListener {
       identities: identities.iam,
       providers: identities.providers,
       deploymentId,
-      site: { name: siteName ?? "", region, s3Address: serverUrl, s3Port: s3.port, s3Scheme: scheme },
+      site: {
+        name: siteName ?? "",
+        region,
+        s3Address: serverUrl,
+        s3Port: s3.port,
+        s3Scheme: scheme,
+        hasAdministration: consoleAdmin,
+      },
       clock,
     });
   }

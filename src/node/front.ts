@@ -1,6 +1,5 @@
 /** Builds the HTTP handler of a server: S3, STS, the admin API, metrics and health checks. */
-
-import { type AdminOptions, isAdminPath, serveAdmin } from "../admin/serve.ts";
+import { type AdminOptions, adminApiOf, isAdminPath, serveAdmin } from "../admin/serve.ts";
 import { handleServiceRequests } from "../admin/service-operations.ts";
 import type { BatchJobs } from "../batch/batch-jobs.ts";
 import { reachableHost } from "../config/option-values.ts";
@@ -9,7 +8,7 @@ import { VERSION } from "../config/version.ts";
 import { usableSpaceOf } from "../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Notifier } from "../events/notifier.ts";
-import type { HttpHandler } from "../http/server.ts";
+import type { HttpHandler, HttpRequest } from "../http/server.ts";
 import { LoginLimiter } from "../iam/login-limiter.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Activity } from "../observe/history/activity.ts";
@@ -26,6 +25,7 @@ import { SigningKeys } from "../s3/auth/sigv4.ts";
 import { globalCors } from "../s3/operations/cors.ts";
 import { createS3Handler } from "../s3/pipeline.ts";
 import { isStsRequest, serveSts } from "../s3/sts.ts";
+import { siteOf } from "../s3/website.ts";
 import { errorCodeOf, errorMessageOf, errorStatusOf } from "../s3/wire/error-reply.ts";
 import type { TakeoverReport } from "../settings/takeover-report.ts";
 import type { SiteReplication } from "../sites/site-replication.ts";
@@ -85,7 +85,10 @@ export function frontOf(parts: FrontOptions, port: number): HttpHandler {
   parts.observers.node = endpointOf(shared, port);
   parts.notifier.origin = `${parts.scheme}://${endpointOf(shared, port)}`;
   handleServiceRequests(store.peers, clock, parts.serviceRequested);
-  return routerOf(routesOf(shared, port), s3Handler(shared, port));
+
+  const { consoleAdmin, websiteDomains } = options;
+  const isWebsite = ({ headers }: HttpRequest): boolean => siteOf(headers.get("host") ?? "", websiteDomains) !== "";
+  return routerOf(routesOf(shared, port), s3Handler(shared, port), { consoleAdmin, isWebsite });
 }
 
 interface Shared extends FrontOptions {
@@ -112,8 +115,12 @@ function routesOf(shared: Shared, port: number): Route[] {
       secretOf: identities.metricsSecretOf,
       nowMs: () => clock.nowMs(),
     }),
-    { matches: ({ rawPath }) => isAdminPath(rawPath), handle: (exchange) => serveAdmin(exchange, admin) },
-    { matches: isStsRequest, handle: (exchange) => serveSts(exchange, sts) },
+    {
+      matches: ({ rawPath }) => isAdminPath(rawPath),
+      apiOf: adminApiOf,
+      handle: (exchange, reached) => serveAdmin(exchange, admin, reached.includes("admin") ? "all" : "own account"),
+    },
+    { matches: isStsRequest, apiOf: () => "sts", handle: (exchange) => serveSts(exchange, sts) },
   ];
 }
 

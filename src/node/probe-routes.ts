@@ -36,6 +36,7 @@ export function healthRoute(deps: HealthDeps): Route {
       rawPath.startsWith(HEALTH_PREFIX) &&
       (method === "GET" || method === "HEAD") &&
       HEALTH_PATHS.has(rawPath.slice(HEALTH_PREFIX.length)),
+    apiOf: () => "health",
     async handle({ request, response }) {
       const isLeaving = request.rawQuery.split("&").includes("maintenance=true");
       const { status, headers } = await health(request.rawPath.slice(HEALTH_PREFIX.length), isLeaving, deps);
@@ -49,6 +50,7 @@ export function metricsRoute(deps: MetricsDeps): Route {
   return {
     matches: ({ rawPath }) =>
       rawPath.startsWith("/minio/") && (metricsKindOf(rawPath) !== null || `${rawPath}/`.startsWith(`${V3_PATH}/`)),
+    apiOf: () => "metrics",
     async handle({ request, response }) {
       const { status, type, body } = await metricsResponse(request, deps);
       await response.send(status, [["Content-Type", type]], body);

@@ -103,6 +103,14 @@ describe.if(HAS_CLIENT)(`SFTP${HAS_CLIENT ? "" : " (skipped: OpenSSH's client is
     expect([text, headers.get("content-type")]).toEqual(["t", "text/plain"]);
   });
 
+  test("no path leads to another API than S3", async () => {
+    const paths = ["/minio/admin/v3/export-iam", "/files/../minio/admin/v3/info", "/minio/v2/metrics/node"];
+    const commands = [...paths, "/minio/health/live"].map((path) => `-get ${path} leaked`);
+    const { error } = await sftp(ROOT, [...commands, "-put small.txt /minio/admin/v3/config"].join("\n"));
+    expect(error.match(/Permission denied/g)).toHaveLength(5);
+    expect(readdirSync(cwd)).not.toContain("leaked");
+  });
+
   test("a user has its S3 permissions, judged by the address of the SFTP client", async () => {
     const Condition = { IpAddress: { "aws:SourceIp": "127.0.0.9/32" } };
     const Statement = [
@@ -150,6 +158,14 @@ describe.if(HAS_CLIENT)(`SFTP${HAS_CLIENT ? "" : " (skipped: OpenSSH's client is
     await waitFor("the end of both connections", async () => /^sherd_sftp_connections\S* 0$/m.test(await metrics()));
     for (const { stdin } of clients) await stdin.end();
     await Promise.all(clients.map(({ exited }) => exited));
+  });
+
+  test("a client of the S3 port cannot name its address as the SFTP process does", async () => {
+    const keys = { ...KEYS, user: "dropper", secret: "dropper-secret" };
+    for (const token of ["", "0".repeat(64)]) {
+      const headers = { "x-sherd-gateway-token": token, "x-sherd-gateway-client": "127.0.0.9" };
+      expect((await s3.call("PUT", "/files/drop/forged", { keys, headers })).code).toBe("AccessDenied");
+    }
   });
 
   test("LDAP passwords and certificates of the trusted authority log in", async () => {

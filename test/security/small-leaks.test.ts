@@ -76,3 +76,21 @@ test("without credentials nobody learns of metrics or the administration", async
   ];
   for (const path of paths) expect((await s3.call("GET", path, { anonymous: true })).status).toBe(403);
 });
+
+test("a website's host name leads to no other API", async () => {
+  const host = "any.site.test";
+  const form = { "content-type": "application/x-www-form-urlencoded" };
+  const answers = [
+    await s3.call("GET", "/minio/admin/v3/info", { host }),
+    await s3.call("GET", "/minio/v2/metrics/cluster", { host }),
+    await s3.call("POST", "/", { host, headers: form, body: "Action=AssumeRole&Version=2011-06-15" }),
+  ];
+  expect(answers.map(({ status }) => status)).toEqual([404, 404, 405]);
+});
+
+test("a path that a proxy would resolve to a bucket does not reach the admin API", async () => {
+  for (const up of ["../", "%2e%2e%2f"]) {
+    const { status, text } = await s3.call("POST", `/minio/admin/v3/heal/any/${up.repeat(5)}bucket`, { body: "{}" });
+    expect([status, text]).toEqual([400, expect.stringContaining("must not contain")]);
+  }
+});

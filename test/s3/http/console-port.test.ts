@@ -19,8 +19,9 @@ let server: ServerProcess;
 let url: string;
 
 beforeAll(async () => {
-  server = await ServerProcess.start({ cwd: folder, env: { MINIO_BROWSER: "on", MINIO_DOMAIN: "s3.test" } });
-  url = String(server.log().find(({ event }) => event === "listening")?.["console"]);
+  const env = { MINIO_BROWSER: "on", MINIO_DOMAIN: "s3.test", SHERD_PROMETHEUS_AUTH_TYPE: "public" };
+  server = await ServerProcess.start({ cwd: folder, env });
+  url = consoleUrlOf(server);
   await server.client.put("/bucket", "");
   const Statement = [{ Effect: "Allow", Principal: "*", Action: "s3:GetObject", Resource: "arn:aws:s3:::bucket/*" }];
   await gateway("PUT", "/bucket", { query: "policy", body: JSON.stringify({ Version: "2012-10-17", Statement }) });
@@ -30,9 +31,13 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
+function consoleUrlOf(one: ServerProcess): string {
+  return String(one.log().find(({ event }) => event === "listening")?.["console"]);
+}
+
 /** Sends a request as the browser does, under a host name that would otherwise name a bucket. */
-async function gateway(method: string, path: string, options: Options = {}) {
-  const at = { host: "127.0.0.1", port: Number(new URL(url).port) };
+async function gateway(method: string, path: string, options: Options = {}, consoleUrl = url) {
+  const at = { host: "127.0.0.1", port: Number(new URL(consoleUrl).port) };
   const { head, body } = requestOf(at, method, path, { keys: ROOT, host: SIGNED_HOST, ...options });
   const wrapped = head
     .replace(/ (\S+) /, (_, target) => ` /-/s3?t=${Buffer.from(target).toString("base64url")} `)
@@ -79,6 +84,17 @@ test("the gateway passes on nothing anonymous, not even for a public object", as
   for (const query of ["", "X-Amz-Signature=", "a=X-Amz-Signature=1"])
     expect((await gateway("GET", "/bucket/public", { anonymous: true, query })).status).toBeOneOf([400, 403]);
   expect((await fetch(`${url}/-/s3?t=${btoa("/a\r\nb: c")}`)).status).toBe(400);
+});
+
+test("the gateway reaches neither metrics, health checks nor the API of sites", async () => {
+  expect((await fetch(`${server.url}/minio/v2/metrics/node`)).status).toBe(200);
+  for (const [method, path] of [
+    ["GET", "/minio/v2/metrics/node"],
+    ["GET", "/minio/metrics/v3/api"],
+    ["GET", "/minio/health/cluster"],
+    ["POST", "/minio/admin/v3/site-replication/sherd/describe"],
+  ] as const)
+    expect([path, (await gateway(method, path)).text]).toEqual([path, expect.stringContaining("is not served at")]);
 });
 
 test("a cookie yields its session's keys until they are revoked, and only with the console's header", async () => {
@@ -192,16 +208,46 @@ test("a policy keeps its last 20 documents until it is removed", async () => {
   expect(await history()).toEqual([]);
 });
 
+/** Returns root's client for the S3 port. */
+function adminOf({ url }: ServerProcess): AdminClient {
+  const at = { host: "127.0.0.1", port: Number(new URL(url).port) };
+  return new AdminClient(
+    { call: (method, path, more) => callAt(at, method, path, { keys: ROOT, ...more }) },
+    USER,
+    SECRET,
+  );
+}
+
+test("a console without administration lets even root manage only its own account", async () => {
+  const env = { MINIO_BROWSER: "on", SHERD_CONSOLE_ADMIN: "off" };
+  await using other = await ServerProcess.start({ cwd: folder, endpoints: ["./no-admin"], env });
+  const call = async (method: string, path: string, options?: Options) => ({
+    ...(await gateway(method, path, options, consoleUrlOf(other))),
+    code: "",
+  });
+  const root = new AdminClient({ call }, USER, SECRET);
+  const sealed = { secretKey: "secret-of-anna" };
+  expect((await adminOf(other).call("PUT", "add-user", { query: "accessKey=anna", sealed })).status).toBe(200);
+
+  const refused = [
+    await root.call("GET", "list-users"),
+    await root.call("GET", "export-iam"),
+    await call("GET", "/minio/kms/v1/status"),
+    await root.call("PUT", "add-user", { query: "accessKey=anna", sealed }),
+    await root.call("PUT", "add-service-account", { sealed: { targetUser: "anna" } }),
+    await root.call("GET", "list-service-accounts", { query: "user=anna" }),
+    await root.call("POST", "revoke-tokens/builtin", { query: "user=anna&fullRevoke=true" }),
+  ];
+  expect(refused.map(({ status }) => status)).toEqual(refused.map(() => 403));
+
+  expect(Object.keys((await root.call("GET", "sherd/summary")).json)).toEqual(["state"]);
+  expect((await root.call("PUT", "add-service-account", { sealed: {} })).status).toBe(200);
+  expect((await call("POST", "/", { headers: FORM, body: ASSUME_ROLE })).status).toBe(200);
+  expect((await call("PUT", "/bucket")).status).toBe(200);
+});
+
 test("after a start, administrators are told which stored settings have no effect", async () => {
   const options = { cwd: folder, endpoints: ["./restarted"] };
-  const adminOf = ({ url }: ServerProcess) => {
-    const at = { host: "127.0.0.1", port: Number(new URL(url).port) };
-    return new AdminClient(
-      { call: (method, path, more) => callAt(at, method, path, { keys: ROOT, ...more }) },
-      USER,
-      SECRET,
-    );
-  };
   await using first = await ServerProcess.start(options);
   expect((await adminOf(first).call("PUT", "set-config-kv", { sealed: "compression enable=on" })).status).toBe(200);
   await first.stop();

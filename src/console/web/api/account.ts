@@ -11,6 +11,7 @@ import {
 } from "../../../iam/policy/policy.ts";
 import { visibleName } from "../ui/format.ts";
 import { admin } from "./admin.ts";
+import { hello } from "./server.ts";
 
 export interface BucketInfo {
   readonly name: string;
@@ -66,6 +67,13 @@ function useAccountWith(bucket: string | undefined) {
 /** Condition keys whose values the browser knows. */
 const KNOWN_KEYS = ["aws:username", "aws:userid", "s3:prefix", "s3:delimiter"];
 
+export const NO_ADMINISTRATION = "This console does not offer administration.";
+
+/** Whether the operator has turned an action off for everyone who uses this console. */
+export function isTurnedOff(action: string): boolean {
+  return !hello.get().hasAdministration && /^(?:admin|kms):/.test(action);
+}
+
 /**
  * Predicts what the server will allow, to disable controls. It errs towards allowing: a control that fails with a
  * reason is better than one that is wrongly disabled.
@@ -81,6 +89,7 @@ export class Rights {
 
   /** `action` is like "admin:ListUsers" or "s3:PutObject"; `resource` is "bucket" or "bucket/key". */
   may(action: string, resource = "", prefix = ""): boolean {
+    if (isTurnedOff(action)) return false;
     return this.policies === null || evaluate(this.policies, this.question(action, resource, prefix)) === "allow";
   }
 
@@ -97,6 +106,7 @@ export class Rights {
 
   /** Says why the server has refused an action. For a listing, `path` is the bucket and the prefix. */
   explain(action: string, path: string): string {
+    if (isTurnedOff(action)) return NO_ADMINISTRATION;
     if (this.policies === null) return "";
     const [, bucket = path, prefix = ""] = (action.startsWith("s3:ListBucket") && /^([^/]*)\/(.*)$/s.exec(path)) || [];
     const question = this.question(action, bucket, prefix);
@@ -117,6 +127,7 @@ export class Rights {
   /** Returns why an action is not allowed, for the `denied` property of buttons and menu items, or undefined. */
   denied(action: string, resource = ""): string | undefined {
     if (this.may(action, resource)) return undefined;
+    if (isTurnedOff(action)) return NO_ADMINISTRATION;
     return `You need the permission ${action}${resource === "" ? "" : ` on ${visibleName(resource)}`}. ${this.explain(action, resource)}`;
   }
 }

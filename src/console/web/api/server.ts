@@ -10,6 +10,7 @@ export const hello = new Store<Hello>({
   s3Address: null,
   s3Port: 0,
   s3Scheme: "http",
+  hasAdministration: true,
   providers: [],
 });
 /** False from a request without a response until the next response. */

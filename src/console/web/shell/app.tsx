@@ -3,7 +3,7 @@ import { QueryClientProvider } from "@tanstack/react-query";
 import { Compass, Lock } from "lucide-react";
 import { Component, type ReactNode, Suspense } from "react";
 import { createRoot } from "react-dom/client";
-import { useIdentity, useRights } from "../api/account.ts";
+import { isTurnedOff, NO_ADMINISTRATION, useIdentity, useRights } from "../api/account.ts";
 import { messageOf } from "../api/errors.ts";
 import { Tray } from "../tasks/tray.tsx";
 import { PageHead } from "../ui/page.tsx";
@@ -61,7 +61,9 @@ function CurrentPage({ id }: { id: string }) {
         <Empty
           icon={Lock}
           title="You cannot open this page"
-          text={`You need the permission ${page.needs.join(" or ")}.`}
+          text={
+            page.needs.every(isTurnedOff) ? NO_ADMINISTRATION : `You need the permission ${page.needs.join(" or ")}.`
+          }
         />
       )}
     </>

@@ -2,7 +2,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { CalendarClock, Plus } from "lucide-react";
 import { useEffect, useState } from "react";
-import { useRights } from "../../api/account.ts";
+import { isTurnedOff, useRights } from "../../api/account.ts";
 import { admin, adminLines } from "../../api/admin.ts";
 import { background } from "../../api/background.ts";
 import { childrenOf, element, parseXml, textOf } from "../../api/xml.ts";
@@ -253,7 +253,7 @@ function EditRule({ bucket, rule, onClose }: { bucket: string; rule: Element; on
       {problems.every((problem) => problem === null) && (
         <>
           <p className="soft">{describe(parseXml(to))}</p>
-          <Preview key={to} bucket={bucket} rule={to} />
+          {!isTurnedOff("admin:DataUsageInfo") && <Preview key={to} bucket={bucket} rule={to} />}
         </>
       )}
     </FormDialog>
