@@ -28,6 +28,7 @@ const KEY_LENGTH_MAX = 1024;
 const NAMES = z.array(z.string().min(1).max(KEY_LENGTH_MAX)).min(1);
 
 export async function downloadArchive(call: Call): Promise<null> {
+  demandSignedForm(call);
   const form = new URLSearchParams(Buffer.from(await readDocument(call, FORM_BYTES_MAX)).toString());
   const prefix = form.get("prefix") ?? "";
   if (prefix.length > KEY_LENGTH_MAX) throw new WireError("InvalidArgument", "The prefix is longer than any key.");
@@ -39,6 +40,12 @@ export async function downloadArchive(call: Call): Promise<null> {
   await archive.finish();
   await call.response.end();
   return null;
+}
+
+/** The form selects the objects. Whoever sees a presigned URL could otherwise post it again for any others. */
+function demandSignedForm({ identity: { payload } }: Call): void {
+  if (payload.kind !== "plain" || payload.sha256 === null)
+    throw new WireError("AccessDenied", "The signature must cover the SHA-256 of the form.");
 }
 
 function namesOf(json: string): ReadonlySet<string> {

@@ -5,6 +5,7 @@ import { unzipSync } from "fflate";
 import { ZipWriter } from "../../../src/s3/wire/zip-writer.ts";
 import { AdminClient } from "../admin-client.ts";
 import { type Options, type S3Server, startServer } from "../server.ts";
+import { sha256 } from "../signer.ts";
 
 const LARGE = randomBytes(2_500_000);
 let s3: S3Server;
@@ -49,6 +50,16 @@ test("what the caller may not list or read is left out, and named", async () => 
     expect(note).toContain(line);
   expect(note).not.toContain("secret");
   expect((await download(["b/", "single"], { keys })).status).toBe(403);
+});
+
+test("a presigned URL gives only the objects that it was made for", async () => {
+  expect((await download(["single"], { presignSeconds: 60 })).code).toBe("AccessDenied");
+
+  const body = "prefix=top%2F&names=%5B%22single%22%5D";
+  const payload = sha256(body);
+  const signed = { presignSeconds: 60, payload, query: `x-sherd-archive=&X-Amz-Content-Sha256=${payload}` };
+  expect(Object.keys(unzipSync((await download(null, { ...signed, body })).body))).toEqual(["single"]);
+  expect((await download(["b/secret"], signed)).code).toBe("XAmzContentSHA256Mismatch");
 });
 
 test("anonymous and malformed requests are refused, and finished archives give their memory back", async () => {

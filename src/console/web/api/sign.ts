@@ -39,6 +39,13 @@ export function base64Url(bytes: Uint8Array): string {
   return urlSafe(btoa(String.fromCharCode(...bytes)));
 }
 
+/** Returns the SHA-256 of a text in hexadecimal. */
+export function sha256Hex(text: string): string {
+  const hash = new Sha256();
+  hash.update(text);
+  return Array.from(hash.digestSync(), (byte) => byte.toString(16).padStart(2, "0")).join("");
+}
+
 function urlSafe(base64: string): string {
   return base64.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 }
@@ -100,6 +107,7 @@ export function signatureOf(keys: Keys, policy: string, timeMs: number): Promise
 /**
  * Returns a presigned URL that is valid for `seconds`. It leads to the S3 API at `origin`, or without that through the
  * gateway, relative to the page. The signer's own `presign` refuses more than a week, which shared links may have.
+ * The URL takes any body, unless its query has `X-Amz-Content-Sha256`.
  */
 export async function presignedUrl(keys: Keys, request: ApiRequest, seconds: number, origin?: string): Promise<string> {
   const [host, nowMs] = [origin === undefined ? SIGNED_HOST : new URL(origin).host, serverNowMs()];
@@ -115,10 +123,9 @@ export async function presignedUrl(keys: Keys, request: ApiRequest, seconds: num
   };
   const unsignableHeaders = new Set(["x-amz-date", "x-amz-security-token", "x-amz-content-sha256"]);
   const options = { signingDate: new Date(nowMs), unsignableHeaders };
-  const { headers } = await signerOf(keys, "s3").sign(
-    signable({ ...request, query, headers: UNSIGNED }, host),
-    options,
-  );
+  const hash = request.query?.["X-Amz-Content-Sha256"];
+  const payload = typeof hash === "string" ? { "x-amz-content-sha256": hash } : UNSIGNED;
+  const { headers } = await signerOf(keys, "s3").sign(signable({ ...request, query, headers: payload }, host), options);
   const signed = { ...query, "X-Amz-Signature": headers["authorization"]?.split("Signature=")[1] };
   return origin === undefined ? gatewayUrl(request.path, signed) : origin + targetOf(request.path, signed);
 }

@@ -2,7 +2,7 @@
 import { splitKey } from "../../api/objects.ts";
 import { objectUrl, pathOf } from "../../api/s3.ts";
 import { currentKeys } from "../../api/session.ts";
-import { presignedUrl, uriEncode } from "../../api/sign.ts";
+import { presignedUrl, sha256Hex, uriEncode } from "../../api/sign.ts";
 import { downloadUrl } from "../../ui/browser.ts";
 
 /** Returns the parameter that makes the server send an object as an attachment with its own name. */
@@ -20,8 +20,12 @@ export async function downloadMany(bucket: string, prefix: string, keys: readonl
   const names = keys.map((key) => key.slice(prefix.length));
   const folder = names.length === 1 ? `${names[0]}` : prefix;
   const fields = { prefix, names: JSON.stringify(names), filename: folder.split("/").findLast(Boolean) ?? bucket };
-  const request = { method: "POST", path: pathOf(bucket), query: { "x-sherd-archive": "" } };
-  const action = await presignedUrl(await currentKeys(), request, 60);
+
+  // A browser sends each line break of a form as CR LF.
+  const sent = Object.entries(fields).map(([name, value]) => [name, value.replace(/\r\n?|\n/g, "\r\n")]);
+  const query = { "x-sherd-archive": "", "X-Amz-Content-Sha256": sha256Hex(String(new URLSearchParams(sent))) };
+  const action = await presignedUrl(await currentKeys(), { method: "POST", path: pathOf(bucket), query }, 60);
+
   // A form, because a selection is too long for a URL. Its own tab, so that an error does not replace this page.
   const form = Object.assign(document.createElement("form"), {
     method: "post",
