@@ -6,7 +6,10 @@
  */
 export const SIGNED_HOST = "sherd-console";
 
-/** Required on requests that use cookies. Other origins cannot send it, because no preflight request succeeds. */
+/**
+ * Required on requests that use cookies. Other origins cannot send it, because no preflight request succeeds. Its value
+ * is a random id of the browser, on which the names of the cookies depend.
+ */
 export const CONSOLE_HEADER = "x-sherd-console";
 
 /** The gateway replaces some headers of an object, and repeats the original ones with this prefix. */

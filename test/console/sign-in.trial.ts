@@ -75,7 +75,8 @@ const web = useConsole({
 });
 afterAll(() => Promise.all([idp.stop(true), ldap.stop()]));
 
-const SESSION_KEYS = `fetch("-/session", { headers: { "x-sherd-console": "1" } }).then((response) => response.json())`;
+const SESSION_KEYS = `fetch("-/session", { headers: { "x-sherd-console": localStorage["sherd-browser"] } })
+  .then((response) => response.json())`;
 const keysOf = (page: Page) =>
   page.evaluate<{ accessKeyId: string; secretAccessKey: string; sessionToken: string }>(SESSION_KEYS);
 
@@ -103,9 +104,9 @@ test("a session survives a reload, serves other tabs, and is revoked by signing 
   await other.close();
   await page.reload();
   const keys = await keysOf(page);
-  expect(await page.evaluate<string>("JSON.stringify([localStorage, sessionStorage, document.cookie])")).toBe(
-    '[{},{},""]',
-  );
+  expect(
+    await page.evaluate<string>("JSON.stringify([Object.keys(localStorage), sessionStorage, document.cookie])"),
+  ).toBe('[["sherd-browser"],{},""]');
   await button(page, "Account and appearance").click();
   await page.getByRole("menuitem", { name: "Sign out", exact: true }).click();
   await button(page, "Sign in").waitFor();

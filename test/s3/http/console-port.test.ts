@@ -113,6 +113,17 @@ test("a cookie yields its session's keys until they are revoked, and only with t
   expect(await (await sessionCall("GET", cookie)).json()).toBeNull();
 });
 
+test("a cookie that another port of the host has set signs nobody in", async () => {
+  const { text } = await gateway("POST", "/", { headers: FORM, body: ASSUME_ROLE });
+  const ticket = ticketOf(texts(text, "AccessKeyId")[0] ?? "", texts(text, "SecretAccessKey")[0] ?? "");
+  const [cookie = ""] = (await sessionCall("POST", "", { ticket })).headers.get("set-cookie")?.split(";") ?? [];
+  expect(await (await sessionCall("GET", cookie)).json()).not.toBeNull();
+
+  const headers = { [CONSOLE_HEADER]: "id of the visitor's browser", cookie };
+  expect(await (await fetch(`${url}/-/session`, { headers })).json()).toBeNull();
+  expect(await (await sessionCall("GET", `${cookie}; ${cookie}0`)).json()).toBeNull();
+});
+
 test("a permanent secret never becomes a session", async () => {
   const body = await sealedWith(SECRET, { secretKey: "permanent-secret", status: "enabled" });
   expect((await gateway("PUT", "/minio/admin/v3/add-user", { query: "accessKey=anna", body })).status).toBe(200);

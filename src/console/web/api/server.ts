@@ -16,6 +16,8 @@ export const hello = new Store<Hello>({
 /** False from a request without a response until the next response. */
 export const isReachable = new Store(true);
 
+const BROWSER_ID_KEY = "sherd-browser";
+
 /** The server's clock minus the browser's, in milliseconds. */
 let clockOffsetMs = 0;
 
@@ -40,10 +42,17 @@ export async function reach(url: string, init: RequestInit): Promise<Response> {
   }
 }
 
+/** Unlike a cookie, local storage is not shared with the other ports of the host. */
+function browserId(): string {
+  const id = localStorage.getItem(BROWSER_ID_KEY) ?? crypto.getRandomValues(new Uint32Array(4)).join("-");
+  localStorage.setItem(BROWSER_ID_KEY, id);
+  return id;
+}
+
 /** Calls one of the console's own endpoints, such as "hello", with JSON. Throws ApiError. */
 export async function consoleCall<T>(method: string, endpoint: string, json?: unknown): Promise<T> {
   const body = json === undefined ? undefined : JSON.stringify(json);
-  const response = await reach(`-/${endpoint}`, { method, body, headers: { [CONSOLE_HEADER]: "1" } });
+  const response = await reach(`-/${endpoint}`, { method, body, headers: { [CONSOLE_HEADER]: browserId() } });
   if (!response.ok) throw await errorOf(response);
   return (await response.json()) as T;
 }
