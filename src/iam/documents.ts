@@ -40,6 +40,8 @@ export interface StoredIdentity extends Revocable {
   readonly userId?: string | undefined;
   /** For a temporary key: replaces the signature of `sessionToken` in the token that its client has. */
   readonly clientSignature?: string | undefined;
+  /** For a session or a shared link of a user: identifies the user's secret key at the time (`secret-binding.ts`). */
+  readonly secretTag?: string | undefined;
 }
 export interface StoredGroup extends Revocable {
   readonly isEnabled: boolean;
@@ -81,6 +83,7 @@ export function decodeIdentity(bytes: Uint8Array): StoredIdentity {
     userId: optionalTextOf(file["sherdUserId"]),
     clientSignature: optionalTextOf(file["sherdClientSignature"]),
     revocationId: optionalTextOf(file["sherdRevocationId"]),
+    secretTag: optionalTextOf(file["sherdSecretTag"]),
   };
 }
 
@@ -105,6 +108,7 @@ export function encodeIdentity(identity: StoredIdentity): Uint8Array {
     sherdUserId: identity.userId,
     sherdClientSignature: identity.clientSignature,
     sherdRevocationId: identity.revocationId,
+    sherdSecretTag: identity.secretTag,
   });
 }
 

@@ -15,12 +15,12 @@ import {
   canonicalIdOf,
   type FoundIdentity,
   type Identities,
-  LINK_NAME,
   type Principal,
   ROOT_ACCOUNT_ID,
   ROOT_DISPLAY_NAME,
   rootPrincipal,
 } from "./principal.ts";
+import { isLinkKey, isOfOldSecret } from "./secret-binding.ts";
 import { clientTokenOf, isSignedBy } from "./session-token.ts";
 
 const KEPT_MAX = 10_000;
@@ -153,11 +153,12 @@ export class Principals implements Identities {
     const expiresMs = identity.expiresNs === null ? null : Number(identity.expiresNs / 1_000_000n);
     if (expiresMs !== null && expiresMs <= this.clock.nowMs()) return null;
     if (kind === "sts" && !isSignedBy(identity.sessionToken, this.root.secretKey)) return null;
+    if (isOfOldSecret(this.state, identity)) return null;
     const principal = kind === "user" ? this.user(accessKey) : this.child(kind, identity);
     if (principal === null) return null;
     const sessionToken = kind === "sts" ? clientTokenOf(identity) : null;
     const found = { secretKey: identity.secretKey, sessionToken, principal };
-    const isLink = kind === "service" && expiresMs !== null && LINK_NAME.test(identity.name);
+    const isLink = kind === "service" && isLinkKey(identity);
     return { found: isLink ? { ...found, isLink } : found, expiresMs };
   }
 

@@ -9,6 +9,7 @@ import type { IamState } from "./iam-state.ts";
 import { newAccessKey, newSecretKey } from "./key-text.ts";
 import { policyDocument } from "./policies.ts";
 import { isEmptyPolicy } from "./principals.ts";
+import { isLinkKey, secretTagOf } from "./secret-binding.ts";
 import { signToken } from "./session-token.ts";
 import { demandAccessKey, demandNoSiteKey, demandSecretKey, userIdForKey } from "./users.ts";
 
@@ -72,7 +73,8 @@ export async function addServiceAccount(iam: IamWriter, wanted: NewServiceAccoun
     if (state.find(accessKey) !== null) throw new IamError("NameInUse", "The access key is in use already.");
     const isBuiltin = state.identities.user.has(wanted.parent) || state.isOfBuiltinUser(identity);
     const userId = isBuiltin ? userIdForKey(change, wanted.parent) : undefined;
-    await change.putIdentity("service", { ...identity, userId });
+    const secretTag = isLinkKey(identity) ? secretTagOf(state, identity) : undefined;
+    await change.putIdentity("service", { ...identity, userId, secretTag });
   });
   return identity;
 }
@@ -109,7 +111,7 @@ export async function updateServiceAccount(
     const kept = sessionPolicy === undefined ? {} : { sessionPolicy };
     const policy = wanted.inlinePolicy === undefined ? kept : policyClaims(wanted.inlinePolicy);
     const claims = { ...rest, ...policy };
-    await change.putIdentity("service", {
+    const updated: StoredIdentity = {
       ...known,
       secretKey,
       claims,
@@ -119,7 +121,10 @@ export async function updateServiceAccount(
       description: wanted.description ?? known.description,
       expiresNs: wanted.expiresNs === undefined ? known.expiresNs : wanted.expiresNs,
       updatedNs: clock.nowNs(),
-    });
+    };
+    // A key that becomes a link is bound from now on. One that is bound stays so, or renaming would revive it.
+    const secretTag = known.secretTag ?? (isLinkKey(updated) ? secretTagOf(state, updated) : undefined);
+    await change.putIdentity("service", { ...updated, secretTag });
   });
 }
 

@@ -10,6 +10,7 @@ import type { IamState } from "./iam-state.ts";
 import type { IamStore } from "./iam-store.ts";
 import { newAccessKey, newSecretKey } from "./key-text.ts";
 import { policyDocument } from "./policies.ts";
+import { secretTagOf } from "./secret-binding.ts";
 import { newClientSignature, signToken } from "./session-token.ts";
 import { userIdForKey } from "./users.ts";
 
@@ -78,7 +79,7 @@ export async function addSession(iam: IamStore, wanted: NewSession): Promise<Sto
     if (userId !== undefined && state.identities.user.get(parent)?.isEnabled !== true)
       throw new IamError("NoSuchUser", "The user is disabled.");
     if (attach !== null) await change.putMapping("sts", parent, { policies: attach, updatedNs: clock.nowNs() });
-    await change.putIdentity("sts", { ...identity, userId });
+    await change.putIdentity("sts", { ...identity, userId, secretTag: secretTagOf(state, identity) });
     await evictIfFull(iam, change, parent);
   });
   return identity;

@@ -3,6 +3,7 @@ import type { StoredIdentity } from "./documents.ts";
 import { BATCH, type IamChange, type IamWriter, inBatches } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import type { IamState } from "./iam-state.ts";
+import { isLinkKey, isOfOldSecret } from "./secret-binding.ts";
 
 const ACCESS_KEY_MIN = 3;
 const SECRET_KEY_MIN = 8;
@@ -64,7 +65,7 @@ export interface UserChange {
   readonly isEnabled?: boolean | undefined;
 }
 
-/** Creates a user, or changes the secret key of an existing one. */
+/** Creates a user, or changes the secret key of an existing one, which ends its sessions and shared links. */
 export async function putUser(iam: IamWriter, accessKey: string, wanted: UserChange): Promise<void> {
   demandAccessKey(accessKey);
   demandNoSiteKey(accessKey);
@@ -77,6 +78,7 @@ export async function putUser(iam: IamWriter, accessKey: string, wanted: UserCha
     const known = state.identities.user.get(accessKey);
     // Other nodes may have added something to an earlier user of this name while it was removed.
     if (known === undefined) await inBatches(cleanupOf(change, accessKey), (step) => step());
+    else if (known.secretKey !== wanted.secretKey) await dropUntaggedKeys(change, accessKey);
     await change.putIdentity("user", {
       ...NO_IDENTITY,
       accessKey,
@@ -86,6 +88,42 @@ export async function putUser(iam: IamWriter, accessKey: string, wanted: UserCha
       userId: known === undefined ? options.rng.uuid() : known.userId,
     });
   });
+}
+
+/** Removes a user's sessions and links that have no tag, such as MinIO's. Call it before the secret is replaced. */
+async function dropUntaggedKeys(change: IamChange, user: string): Promise<void> {
+  const untagged = boundKeysOf(change.state, user).filter(({ key }) => key.secretTag === undefined);
+  await inBatches(untagged, ({ kind, key }) => change.dropIdentity(kind, key.accessKey));
+}
+
+/**
+ * Removes the keys of a user's earlier secrets, in as many changes as that takes. They are refused already, but would
+ * be listed, and would work again if the user went back to that secret.
+ */
+export async function removeKeysOfOldSecrets(iam: IamWriter, user: string): Promise<void> {
+  const removeSome = async (change: IamChange): Promise<number> => {
+    const { state } = change;
+    const old = boundKeysOf(state, user)
+      .values()
+      .filter(({ key }) => isOfOldSecret(state, key))
+      .take(BATCH)
+      .toArray();
+    await inBatches(old, ({ kind, key }) => change.dropIdentity(kind, key.accessKey));
+    return old.length;
+  };
+
+  for (let removed = BATCH; removed === BATCH; ) removed = await iam.change(removeSome);
+}
+
+interface BoundKey {
+  readonly kind: "service" | "sts";
+  readonly key: StoredIdentity;
+}
+
+function boundKeysOf(state: IamState, user: string): BoundKey[] {
+  const sessions = [...state.keysOf("sts", user)].map((key): BoundKey => ({ kind: "sts", key }));
+  const links = [...state.keysOf("service", user)].filter((key) => key.secretTag !== undefined || isLinkKey(key));
+  return [...sessions, ...links.map((key): BoundKey => ({ kind: "service", key }))];
 }
 
 /**

@@ -205,6 +205,28 @@ test("a session works on every site, and ends everywhere with its user", async (
   expect([await read(a), await read(b)]).toEqual([403, 403]);
 });
 
+test("a session that one site issues while another replaces the user's secret ends everywhere", async () => {
+  const setSecret = (secretKey: string) =>
+    a.root.call("PUT", "add-user", { query: "accessKey=rosa", sealed: { secretKey } });
+  await setSecret("stolen-secret");
+  await inSync(a);
+
+  b.isCut = true;
+  const { text } = await b.server.call("POST", "/", {
+    keys: { user: "rosa", secret: "stolen-secret", region: "us-east-1", service: "sts" },
+    headers: { "content-type": "application/x-www-form-urlencoded" },
+    body: "Action=AssumeRole&Version=2011-06-15",
+  });
+  const keys = ["AccessKeyId", "SecretAccessKey", "SessionToken"].map((name) => texts(text, name)[0]);
+  const codeAt = async ({ server }: Site) => (await new AdminClient(server, ...keys).s3("GET", "/old/k")).code;
+  expect(await codeAt(b)).toBe("AccessDenied");
+
+  await setSecret("another-secret");
+  b.isCut = false;
+  for (const site of [a, b]) await inSync(site);
+  for (const site of [a, b, c]) expect(await codeAt(site)).toBe("InvalidAccessKeyId");
+});
+
 test("a partition is never called in sync; afterwards all converge, and a bucket in use comes back", async () => {
   await a.s3("PUT", "/contested");
   await a.s3("PUT", "/unused");

@@ -7,10 +7,11 @@ import { IamError } from "../../src/iam/iam-error.ts";
 import { identityPath } from "../../src/iam/iam-state.ts";
 import type { IamStore } from "../../src/iam/iam-store.ts";
 import { putPolicy, setAttached } from "../../src/iam/policies.ts";
+import { addServiceAccount } from "../../src/iam/service-accounts.ts";
 import { clientTokenOf, isSignedBy, signToken } from "../../src/iam/session-token.ts";
 import { addSession, removeSessions, sessionsOf } from "../../src/iam/sessions.ts";
 import { assumeRole, type StsDeps } from "../../src/iam/sts.ts";
-import { putUser, removeUser, setUserStatus } from "../../src/iam/users.ts";
+import { putUser, removeKeysOfOldSecrets, removeUser, setUserStatus } from "../../src/iam/users.ts";
 import { CommitHooks } from "../../src/object/context/commit-hooks.ts";
 import type { ObjectContext } from "../../src/object/context/context.ts";
 import { VersionWrite } from "../../src/object/write-version.ts";
@@ -65,6 +66,32 @@ test("AssumeRole that waits behind the change of its caller's secret makes no ke
     { duration: "", policy: "", tokenRevokeType: "" },
   );
   expect(await at.do(made.catch((error: Error) => error.message))).toBe("Access Denied");
+});
+
+function accessKeyOf(iam: IamStore, name: string, parent = "anna"): ReturnType<typeof addServiceAccount> {
+  const expiresNs = iam.options.clock.nowNs() + 3_600_000_000_000n;
+  const wanted = { groups: [], claims: {}, accessKey: "", secretKey: "", inlinePolicy: null, description: "" };
+  return addServiceAccount(iam, { ...wanted, parent, name, expiresNs });
+}
+
+test("sessions and links end with the secret that they came from, and access keys do not", async () => {
+  const [at, one, two] = await withAnna();
+  await storeMinioKey(at, "of-minio", { parent: "anna" });
+  const [link, ofApplication] = await at.do(Promise.all([accessKeyOf(one, "link-abcd1234"), accessKeyOf(one, "app")]));
+  await at.do(putUser(one, "anna", ANNA));
+  expect(at.statesOf(link.accessKey)).toEqual(onAll("0 policies"));
+
+  // The second node has not heard of the new secret when it makes the session.
+  const [raced] = await at.do(Promise.all([session(two), putUser(one, "anna", { secretKey: "another-secret" })]));
+  const later = await at.do(session(two));
+  const ended = [raced.accessKey, link.accessKey, "of-minio"];
+  for (const key of ended) expect(at.statesOf(key)).toEqual(onAll("unknown"));
+
+  await at.do(removeKeysOfOldSecrets(one, "anna"));
+  for (const { accessKey } of [later, ofApplication]) expect(at.statesOf(accessKey)).toEqual(onAll("0 policies"));
+
+  await at.do(putUser(one, "anna", ANNA));
+  for (const key of ended) expect(at.statesOf(key)).toEqual(onAll("unknown"));
 });
 
 test("T06: keys that another node makes while their user is removed count for nobody", async () => {

@@ -10,8 +10,9 @@ import { IamError } from "../../iam/iam-error.ts";
 import type { MappingKind } from "../../iam/iam-state.ts";
 import { demandPolicies, policyDocument } from "../../iam/policies.ts";
 import { inlineDocument } from "../../iam/principals.ts";
+import { isOfOldSecret } from "../../iam/secret-binding.ts";
 import { addServiceAccount, inlinePolicy, updateServiceAccount } from "../../iam/service-accounts.ts";
-import { addMembers, putUser, setGroupStatus } from "../../iam/users.ts";
+import { addMembers, putUser, removeKeysOfOldSecrets, setGroupStatus } from "../../iam/users.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonObjectOf } from "../long-json.ts";
@@ -56,8 +57,10 @@ export async function exportIam(call: AdminCall): Promise<AdminReply> {
     members: group.members,
     updatedAt: formatRfc3339(group.updatedNs),
   }));
-  // Root's own service accounts belong to this deployment's root and are left out.
-  const accounts = [...state.identities.service].filter(([, { parentUser }]) => parentUser !== options.root.accessKey);
+  // Root's own service accounts belong to this deployment's root and are left out. An import would revive ended links.
+  const accounts = [...state.identities.service].filter(
+    ([, key]) => key.parentUser !== options.root.accessKey && !isOfOldSecret(state, key),
+  );
   put("svcaccts.json", accounts, (account) => {
     const claims = { ...tokenClaims(account.sessionToken), ...account.claims };
     return {
@@ -127,9 +130,11 @@ async function imported(call: AdminCall): Promise<Outcome> {
   await each("policies.json", "policies", (name, value) =>
     storePolicy(call, name, policyDocument(JSON.stringify(value))),
   );
-  await each("users.json", "users", (name, value) =>
-    call.change((change) => importUser({ call, change, granted }, name, value)),
-  );
+  await each("users.json", "users", async (name, value) => {
+    const isKnown = call.context.iam.state.identities.user.has(name);
+    await call.change((change) => importUser({ call, change, granted }, name, value));
+    if (isKnown) await removeKeysOfOldSecrets(call.writer, name);
+  });
   await each("groups.json", "groups", (name, value) =>
     call.change((change) => importGroup({ call, change, granted }, name, value)),
   );

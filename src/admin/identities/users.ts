@@ -8,6 +8,7 @@ import {
   demandGroup,
   demandUser,
   putUser,
+  removeKeysOfOldSecrets,
   removeMembers,
   removeUser,
   setGroupStatus,
@@ -51,6 +52,9 @@ export async function addUser(call: AdminCall): Promise<AdminReply> {
     await putUser(change, accessKey, { secretKey: textField(body, "secretKey"), isEnabled });
     if (policies.length > 0) await setAttached(change, { kind: "user", name: accessKey }, policies);
   });
+
+  // Not with the caller's writer: it may just have replaced the secret that it signed with.
+  await removeKeysOfOldSecrets(call.context.iam.writerFor({ user: call.ownUser, confirm: () => undefined }), accessKey);
   return emptyReply();
 }
 

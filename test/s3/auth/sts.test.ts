@@ -116,6 +116,20 @@ test("a session has its user's rights, only with its token, and also after a res
   expect((await session.s3("GET", "/bucket/k")).code).toBe("AccessDenied");
 });
 
+test("a user who replaces its secret ends its sessions, also if it goes back to the old one", async () => {
+  const keys = await user("rosa", "readwrite");
+  const session = clientOf(await sts({ Action: "AssumeRole" }, keys));
+
+  for (const [old, secretKey] of [
+    [keys.secret, "another-secret"],
+    ["another-secret", keys.secret],
+  ]) {
+    const rosa = new AdminClient(s3, keys.user, old);
+    expect((await rosa.call("PUT", "add-user", { query: "accessKey=rosa", sealed: { secretKey } })).status).toBe(200);
+    expect((await session.s3("GET", "/bucket/k")).code).toBe("InvalidAccessKeyId");
+  }
+});
+
 test("a session policy restricts rights and gives none", async () => {
   const Policy = JSON.stringify(READ);
   const ofRoot = clientOf(await sts({ Action: "AssumeRole", Policy }, KEYS));

@@ -151,9 +151,9 @@ export function keysRefused(keys: Keys): Promise<void> {
   if (before === null || before.keys !== keys || before.hasEnded) return Promise.resolve();
   recovery ??= (async () => {
     try {
-      const isResumed = before.kind !== "access key" && (await resumeSession());
-      if (!isResumed || session.get()?.keys.accessKeyId === keys.accessKeyId)
-        session.set({ ...before, hasEnded: true });
+      if (before.kind !== "access key") await resumeSession();
+      // This tab may also have signed in meanwhile, as it does after a change of the secret.
+      if (session.get()?.keys.accessKeyId === keys.accessKeyId) session.set({ ...before, hasEnded: true });
     } finally {
       recovery = null;
     }

@@ -1,6 +1,7 @@
 /** Lets a user replace their own secret key. A session may not do that, so the request is signed with the old key. */
 import { useState } from "react";
 import { adminWith } from "../api/admin.ts";
+import { signInWithKey } from "../api/session.ts";
 import { signInProblem } from "../sign-in/form.ts";
 import { FormDialog } from "../ui/dialog.tsx";
 import { Field } from "../ui/fields.tsx";
@@ -19,10 +20,12 @@ export function ChangeSecretDialog({ name, onClose }: { name: string; onClose: (
     } catch (cause) {
       throw new Error(signInProblem(cause), { cause });
     }
+    await signInWithKey(name, secretKey); // the session has ended with the old secret
     notify("Your secret key is changed.");
   };
   return (
     <FormDialog title="Change your secret key" action="Change" onSubmit={change} onClose={onClose}>
+      <p className="soft">Your other sessions and your shared links end. Your access keys go on working.</p>
       <Field
         label="Current secret key"
         type="password"

@@ -92,7 +92,10 @@ export function NewSecretDialog({ name, onClose }: { name: string; onClose: () =
         <NewCredentials keys={{ accessKeyId: name, secretAccessKey: secretKey }} onClose={onClose} />
       ) : (
         <Form action="Replace the secret key" isDanger onSubmit={replace} onCancel={onClose}>
-          <p className="soft">The old secret key stops working at once. The user's access keys keep working.</p>
+          <p className="soft">
+            The old secret key, the user's sessions and their shared links stop working at once. Their access keys keep
+            working.
+          </p>
         </Form>
       )}
     </Dialog>
