@@ -2,7 +2,9 @@
  * The KMS API (`/minio/kms/v1/…`) and the older KMS paths of the admin API: reports the state of the KMS, lists, checks
  * and creates master keys. Policies allow it by `kms:…` actions on a key. Source: docs/admin.md §3.5.
  */
+
 import { GlobBuilder } from "../core/formats/glob.ts";
+import { redactUrls } from "../core/formats/url-secrets.ts";
 import { type Kms, KmsError } from "../kms/kms.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
@@ -48,7 +50,9 @@ export async function kmsStatus(call: AdminCall): Promise<AdminReply> {
   return jsonReply({
     name: NAMES[kms.kind],
     "default-key-id": kms.defaultKeyId,
-    endpoints: Object.fromEntries(endpoints.map(({ endpoint, online }) => [endpoint, online ? "online" : "offline"])),
+    endpoints: Object.fromEntries(
+      endpoints.map(({ endpoint, online }) => [redactUrls(endpoint), online ? "online" : "offline"]),
+    ),
     state: { KeyStoreReachable: endpoints.some(({ online }) => online) },
   });
 }

@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import type { Bucket } from "../bucket/catalog.ts";
+import { redactUrls } from "../core/formats/url-secrets.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import { bucketOf } from "../object/context/context.ts";
 import { demandToSend, tieredPrefixes } from "../object/sent-objects.ts";
@@ -47,7 +48,8 @@ export async function addTier(call: AdminCall): Promise<AdminReply> {
 export async function listTiers(call: AdminCall): Promise<AdminReply> {
   const shown = (block: unknown): object => {
     const { Endpoint, AccessKey, Bucket, Prefix, Region, StorageClass } = BACKEND.parse(block ?? {});
-    return block == null ? {} : { Endpoint, AccessKey, SecretKey: "REDACTED", Bucket, Prefix, Region, StorageClass };
+    if (block == null) return {};
+    return { Endpoint: redactUrls(Endpoint), AccessKey, SecretKey: "REDACTED", Bucket, Prefix, Region, StorageClass };
   };
   return jsonReply(
     [...(await call.context.tiers.registry.all()).values()].map((tier) => ({

@@ -7,6 +7,7 @@ import { OperatingError } from "../core/errors.ts";
 import { Glob } from "../core/formats/glob.ts";
 import { parseRfc3339 } from "../core/formats/go-time.ts";
 import { sizeOf } from "../core/formats/sizes.ts";
+import { redactWebhook } from "../core/formats/url-secrets.ts";
 
 export class BatchError extends OperatingError<
   "Invalid" | "NoSuchSourceBucket" | "NoSuchTargetBucket" | "AccessDenied" | "TooMany" | "Offline"
@@ -209,9 +210,10 @@ export function definitionOf(document: unknown): Definition {
 
 /** The document as YAML, without its secrets. */
 export function describe(document: unknown): string {
-  const masked = mapValues(document, (name, value) =>
-    SECRETS.includes(name) && value !== "" ? "**REDACTED**" : value,
-  );
+  const masked = mapValues(document, (name, value) => {
+    if (name === "endpoint" && typeof value === "string") return redactWebhook(URL.parse(value)?.href ?? value);
+    return SECRETS.includes(name) && value !== "" ? "**REDACTED**" : value;
+  });
   return `${Bun.YAML.stringify(masked, null, 2)}\n`;
 }
 

@@ -1,7 +1,9 @@
 /**
  * Opens the KMS that the options name: the built-in one, KES or Vault. At most one may be configured. Throws KmsError.
  */
+
 import { trimEndOf } from "../core/formats/trim.ts";
+import { redactUrls } from "../core/formats/url-secrets.ts";
 import { openHttpClient } from "../sys/net/http-client.ts";
 import { PrivateKeyError } from "../sys/net/private-key.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
@@ -97,7 +99,8 @@ async function clientOf(...given: Parameters<typeof openHttpClient>): ReturnType
 }
 
 function checkedUrl(text: string): string {
-  if (!URL.canParse(text) || !/^https?:\/\//.test(text)) throw refused(`the KMS endpoint ${text} is not a URL`);
+  if (!URL.canParse(text) || !/^https?:\/\//.test(text))
+    throw refused(`the KMS endpoint ${redactUrls(text)} is not a URL`);
   return trimEndOf(text, "/");
 }
 

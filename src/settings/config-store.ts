@@ -16,6 +16,7 @@ import {
   parseTarget,
   subSystemNamed,
   variableOf,
+  withoutSecrets,
 } from "./config-text.ts";
 import { asSwitch, checkedValue, demandComplete } from "./config-values.ts";
 import { SettingsError } from "./errors.ts";
@@ -233,7 +234,7 @@ export class ConfigStore {
 
   // ---- history
 
-  /** Returns the newest `count` entries, oldest first. */
+  /** Returns the newest `count` entries, oldest first and without their secrets. `restore` still has those. */
   async history(count: number): Promise<readonly { restoreId: string; writtenNs: bigint; data: string }[]> {
     const found: { restoreId: string; path: string; writtenNs: bigint }[] = [];
     for (const path of await this.options.documents.list(HISTORY)) {
@@ -246,7 +247,8 @@ export class ConfigStore {
     const entries: { restoreId: string; writtenNs: bigint; data: string }[] = [];
     for (const { restoreId, path, writtenNs } of found.slice(-count)) {
       const bytes = await this.options.documents.read(path);
-      if (bytes !== null) entries.push({ restoreId, writtenNs, data: Buffer.from(bytes).toString("utf8") });
+      if (bytes !== null)
+        entries.push({ restoreId, writtenNs, data: withoutSecrets(Buffer.from(bytes).toString("utf8")) });
     }
     return entries;
   }

@@ -3,6 +3,8 @@
  * refused. `identity_*` takes effect after a restart, event targets at once. Those that have no effect state that in
  * their description; they are kept because MinIO reads the same document. Source: docs/admin.md §4.
  */
+import { redactWebhook } from "../core/formats/url-secrets.ts";
+
 export interface SubSystem {
   readonly description: string;
   /** Key → default. */
@@ -180,10 +182,11 @@ export const COMMENT_KEY = "comment";
 export const DEFAULT_TARGET = "_";
 
 const SECRET_KEY = /(?:^|_)(?:token|password|secret)$|^(?:api_key|license)$/;
-const ADDRESS_KEY = /^(?:url|endpoints?|broker|proxy|connection_string|dsn_string)$/;
+const ADDRESS_KEY = /(?:^|_)url$|^(?:endpoints?|broker|proxy|connection_string|dsn_string)$/;
 
-/** Whether a value is a secret, or an address that contains a password. */
+/** Whether a value is a secret, or an address that may contain one. */
 export function isSecret(key: string, value: string): boolean {
   if (SECRET_KEY.test(key)) return value !== "";
-  return ADDRESS_KEY.test(key) && (value.includes("@") || /password\s*=/.test(value));
+  if (!ADDRESS_KEY.test(key)) return false;
+  return /[@?#]|password\s*=/i.test(value) || (key === "endpoint" && redactWebhook(value) !== value);
 }

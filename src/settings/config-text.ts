@@ -3,7 +3,7 @@
  * with blanks"`. Lines with `#` are comments. Throws SettingsError. Source: docs/admin.md §4.
  */
 
-import { COMMENT_KEY, DEFAULT_TARGET, SUB_SYSTEMS, type SubSystem } from "./config-table.ts";
+import { COMMENT_KEY, DEFAULT_TARGET, isSecret, SUB_SYSTEMS, type SubSystem } from "./config-table.ts";
 import { SettingsError } from "./errors.ts";
 
 const TARGET = /^[A-Za-z0-9_.-]{1,64}$/;
@@ -36,11 +36,15 @@ export function parseTarget(text: string): { readonly subSystem: string; readonl
   return { subSystem, target };
 }
 
-export function parseConfigText(text: string): ConfigLine[] {
-  const lines = text
+function linesOf(text: string): string[] {
+  return text
     .split(/\r?\n/)
     .map((line) => line.trim())
     .filter((line) => line !== "" && !line.startsWith("#"));
+}
+
+export function parseConfigText(text: string): ConfigLine[] {
+  const lines = linesOf(text);
   if (lines.length === 0) throw new SettingsError("XMinioConfigError", "the configuration is empty");
   return lines.map(parseLine);
 }
@@ -104,4 +108,22 @@ export function formatLine(subSystem: string, target: string, values: ReadonlyMa
   const name = target === DEFAULT_TARGET ? subSystem : `${subSystem}:${target}`;
   const pairs = [...values].map(([key, value]) => `${key}=${/[\s"]/.test(value) ? JSON.stringify(value) : value} `);
   return `${name} ${pairs.join("")}\n`;
+}
+
+/** Returns lines of configuration with REDACTED in place of each secret. Lines that cannot be read lose all values. */
+export function withoutSecrets(text: string): string {
+  const redactLine = (line: string): string => {
+    try {
+      const { subSystem, target, values } = parseLine(line);
+      if (![...values].some(([key, value]) => isSecret(key, value))) return line;
+
+      const shown = [...values].map(([key, value]) => [key, isSecret(key, value) ? "REDACTED" : value] as const);
+      return formatLine(subSystem, target, new Map(shown)).trimEnd();
+    } catch (error) {
+      if (!(error instanceof SettingsError)) throw error;
+      return `${/^[\w:.-]*/.exec(line)?.[0]} REDACTED`; // MinIO knows more keys
+    }
+  };
+
+  return linesOf(text).map(redactLine).join("\n");
 }

@@ -1,5 +1,6 @@
 /** Admin API: identity providers, which are sub-systems of the configuration. Source: docs/admin.md §3.5. */
 
+import { redactUrls } from "../../core/formats/url-secrets.ts";
 import { DEFAULT_TARGET } from "../../settings/config-table.ts";
 import { variableOf } from "../../settings/config-text.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "../call.ts";
@@ -42,7 +43,7 @@ export async function getIdpConfig(call: AdminCall): Promise<AdminReply> {
     .filter(([, value]) => value !== "")
     .map(([key, value]) => {
       const isEnv = call.context.config.isFixed(variableOf(subSystem, key, name));
-      return { key, value: SECRET.test(key) ? "REDACTED" : value, isCfg: !isEnv, isEnv };
+      return { key, value: SECRET.test(key) ? "REDACTED" : redactUrls(value), isCfg: !isEnv, isEnv };
     });
   return await call.sealed({ type, ...(name === DEFAULT_TARGET ? {} : { name }), info });
 }

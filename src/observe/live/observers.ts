@@ -1,4 +1,5 @@
 /** Observers holds what lets an operator watch a running node. `node/server.ts` builds it before anything else. */
+import { redactUrls } from "../../core/formats/url-secrets.ts";
 import type { Peers } from "../../core/peers.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Log, LogFields } from "../log.ts";
@@ -65,12 +66,13 @@ export class Observers implements RequestObserver, ObjectAudit, SpanSink, NodeId
   logTo(output: Log): Log {
     const both =
       (level: LogEntry["level"]) =>
-      (event: string, fields: LogFields = {}): void => {
+      (event: string, given: LogFields = {}): void => {
+        const fields = withoutUrlSecrets(given);
         output[level](event, fields);
         this.toLoggers(this.serverLog.add({ timeMs: this.clock.nowMs(), level, event, fields }));
       };
     return {
-      debug: (event, fields) => output.debug(event, fields),
+      debug: (event, fields = {}) => output.debug(event, withoutUrlSecrets(fields)),
       info: both("info"),
       warn: both("warn"),
       error: both("error"),
@@ -115,4 +117,10 @@ export class Observers implements RequestObserver, ObjectAudit, SpanSink, NodeId
       this.targets?.offer("audit", auditOfExpiry(span, this, this.clock.nowMs()));
     this.trace.publish(span);
   }
+}
+
+/** The errors of libraries quote the addresses that they were given. */
+function withoutUrlSecrets(fields: LogFields): LogFields {
+  const { message } = fields;
+  return typeof message === "string" && message.includes("://") ? { ...fields, message: redactUrls(message) } : fields;
 }

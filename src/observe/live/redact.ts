@@ -5,8 +5,12 @@
 
 export const REDACTED = "*REDACTED*";
 
-/** Matches by kind, not by a list of names, so that headers added by proxies are covered too. */
-const SECRET_NAME = /signature|token|secret|passw|cookie|authorization|customer-key$|api-?key|assertion|jwt|^code$/i;
+/**
+ * Matches by kind, not by a list of names, so that headers added by proxies are covered too. In the console's URLs, `t`
+ * holds a whole presigned request.
+ */
+const SECRET_NAME =
+  /signature|token|secret|passw|cookie|authorization|customer-key$|api-?key|assertion|jwt|^(?:code|t)$/i;
 /** Pagination cursors. */
 const HARMLESS_NAME = /^(?:continuation-token|clientToken)$/;
 const SIGV4 = /^(AWS4-[\w-]+ Credential=[^,\s]*,\s*SignedHeaders=[^,\s]*,\s*Signature=)/;

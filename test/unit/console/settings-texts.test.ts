@@ -1,12 +1,7 @@
 /** The texts that the console's settings read and write: lines of the configuration, and public folders of a policy. */
 import { expect, test } from "bun:test";
 import { publicAccessOf, withPublic } from "../../../src/console/web/pages/bucket/public-folders.ts";
-import {
-  addressOf,
-  lineOf,
-  parseEntries,
-  withoutSecrets,
-} from "../../../src/console/web/pages/settings/config-lines.ts";
+import { addressOf, lineOf, parseEntries } from "../../../src/console/web/pages/settings/config-lines.ts";
 import { formatLine, parseConfigText } from "../../../src/settings/config-text.ts";
 
 test("values with blanks, quotes and equals signs pass unchanged between the console and the server", () => {
@@ -14,14 +9,13 @@ test("values with blanks, quotes and equals signs pass unchanged between the con
   const [sent] = parseConfigText(lineOf("notify_redis:one", values));
   expect(Object.fromEntries(sent?.values ?? [])).toEqual(values);
   expect(parseEntries(formatLine("notify_redis", "one", new Map(Object.entries(values))))[0]?.values).toEqual(values);
-  expect(withoutSecrets(lineOf("notify_redis", values))).toBe('notify_redis password=••• address="" key="x=y"');
 });
 
 test("a variable overrides the key of the next line only, and an address is shown without its password", () => {
   const text = "# MINIO_NOTIFY_AMQP_URL_a=amqp://u:p@host\nnotify_amqp:a url= \nnotify_amqp:b url= \n";
   const entries = parseEntries(text);
   expect(entries.map(({ variables }) => variables)).toEqual([{ url: "MINIO_NOTIFY_AMQP_URL_a" }, {}]);
-  expect(entries.map(addressOf)).toEqual(["amqp://host", ""]);
+  expect(entries.map(addressOf)).toEqual(["amqp://REDACTED@host", ""]);
 });
 
 test("making a folder private leaves all other statements and resources alone", () => {

@@ -6,8 +6,13 @@ import type { Rng } from "../../../src/sys/rng.ts";
 
 function configWith(environment: Readonly<Record<string, string>> = {}) {
   let stored: Uint8Array | null = null;
-  const documents: Pick<ConfigDocuments, "read" | "change"> = {
-    read: () => Promise.resolve(stored),
+  const history = new Map<string, Uint8Array>();
+  const documents: Partial<ConfigDocuments> = {
+    read: (path) => Promise.resolve(history.get(path) ?? stored),
+    write: async (path, bytes) => void history.set(path, bytes),
+    remove: async (path) => void history.delete(path),
+    list: () => Promise.resolve([...history.keys()]),
+    writtenNs: () => Promise.resolve(1n),
     async change(_, change) {
       stored = await change(stored);
     },
@@ -23,6 +28,11 @@ function configWith(environment: Readonly<Record<string, string>> = {}) {
 
 test.each([
   "notify_webhook:a endpoint=http://host/ auth_token=Bearer sesame",
+  "audit_webhook:a endpoint=http://host/hook?token=sesame",
+  "logger_webhook:a endpoint=https://host/services/T01/B02/sesame0123456789abcdefgh",
+  "notify_mqtt:a broker=wss://host/mqtt?key=sesame topic=events",
+  "notify_postgres:a connection_string=postgres://db/events?%70assword=sesame table=events",
+  "identity_openid:a config_url=https://user:sesame@host/ client_id=sherd",
   "notify_redis:a address=host:6379 key=events password=sesame",
   "notify_amqp:a url=amqp://user:sesame@host",
   "notify_postgres:a connection_string=host=db password=sesame table=events",
@@ -30,10 +40,16 @@ test.each([
   "identity_ldap server_addr=host:389 lookup_bind_password=sesame",
 ])("only the export shows the secret, and setting what get shows keeps it: %s", async (line) => {
   const { config, set } = configWith();
-  await set(`${line} enable=off`);
+  await config.set(`${line} enable=off`, () => undefined);
   const shown = await config.text(line.slice(0, line.indexOf(" ")));
   expect(shown).not.toContain("sesame");
   await set(shown);
+  expect(await config.exported()).toContain("sesame");
+
+  const [{ restoreId, data } = { restoreId: "", data: "" }] = await config.history(1);
+  expect([data.includes("sesame"), data.includes("=REDACTED ")]).toEqual([false, true]);
+  await config.reset(line.slice(0, line.indexOf(" ")), () => undefined);
+  await config.restore(restoreId, () => undefined);
   expect(await config.exported()).toContain("sesame");
 });
 

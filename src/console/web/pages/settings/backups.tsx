@@ -11,7 +11,6 @@ import { Button, Name, Snippet, Time } from "../../ui/controls.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { notify } from "../../ui/toasts.tsx";
-import { withoutSecrets } from "./config-lines.ts";
 import { needsRestart } from "./restart.ts";
 
 interface Backup {
@@ -134,7 +133,7 @@ function History() {
     const ask = () =>
       open((close) => (
         <FormDialog large title="Set these values again?" action="Apply" onSubmit={apply} onClose={close}>
-          <Snippet label="the change" text={withoutSecrets(data)} />
+          <Snippet label="the change" text={data} />
         </FormDialog>
       ));
     const [time, button] = [
@@ -143,7 +142,7 @@ function History() {
         Apply again
       </Button>,
     ];
-    return [restoreId, time, <Name key="what">{withoutSecrets(data).slice(0, 100)}</Name>, button] as const;
+    return [restoreId, time, <Name key="what">{data.slice(0, 100)}</Name>, button] as const;
   };
   return (
     <Card title="Changes of the configuration">

@@ -1,4 +1,5 @@
 /** Reads and writes the lines of the server's configuration: `name[:target] key=value …`. Pure. */
+import { redactWebhook } from "../../../../core/formats/url-secrets.ts";
 
 export interface ConfigEntry {
   /** Such as "notify_kafka" or "notify_kafka:orders". */
@@ -44,13 +45,8 @@ export function isSecret(key: string): boolean {
   return /secret|password|token|_string$|^url$/.test(key);
 }
 
-/** Returns a line of the history with its secrets replaced by dots. */
-export function withoutSecrets(line: string): string {
-  return line.replace(/\b(\w+)=("(?:[^"\\]|\\.)*"|\S*)/g, (pair, key: string) => (isSecret(key) ? `${key}=•••` : pair));
-}
-
 /** The value of the key that says where a target or provider is, or "" if it has none. */
 export function addressOf({ values }: ConfigEntry): string {
   const keys = "endpoint brokers broker address url config_url server_addr srv_record_name table".split(" ");
-  return (keys.map((key) => values[key]).find(Boolean) ?? "").replace(/\/\/[^/@]*@/, "//");
+  return redactWebhook(keys.map((key) => values[key]).find(Boolean) ?? "");
 }
