@@ -10,6 +10,8 @@ export interface LdapEntry {
   readonly dn: string;
   /** null = cannot log in. */
   readonly password: string | null;
+  /** The result code of every bind, as for a locked account. */
+  readonly refusal?: number;
   readonly attributes: Readonly<Record<string, readonly string[]>>;
 }
 export interface LdapServer {
@@ -56,7 +58,9 @@ function matches(filter: Element, entry: LdapEntry): boolean {
   if (filter.tag === 0x87) return true; // is there such an attribute
   if (filter.tag !== 0xa3) return false;
   const [name, value] = children(filter.body).map(({ body }) => body.toString());
-  return (entry.attributes[name as string] ?? []).includes(value as string);
+  // As in real schemas, `uid` ignores case, blanks and variants of letters, and `memberUid` does not.
+  const compared = (text = ""): string => (name === "uid" ? text.normalize("NFKC").trim().toLowerCase() : text);
+  return (entry.attributes[name as string] ?? []).some((stored) => compared(stored) === compared(value));
 }
 
 export async function startLdapServer(entries: readonly LdapEntry[]): Promise<LdapServer> {
@@ -69,12 +73,18 @@ export async function startLdapServer(entries: readonly LdapEntry[]): Promise<Ld
       const isRight = entries.some(
         (entry) => entry.dn === dn && entry.password !== null && entry.password === password,
       );
-      return [result(0x61, isRight ? 0 : 49)];
+      return [result(0x61, entries.find((entry) => entry.dn === dn)?.refusal ?? (isRight ? 0 : 49))];
     }
     if (tag !== 0x63) return [];
     const base = parts[0]?.body.toString() as string;
     const found = entries.filter((entry) => entry.dn.endsWith(base) && matches(parts[6] as Element, entry));
-    return [...found.map(({ dn }) => encode(0x64, encode(4, dn), encode(0x30))), result(0x65, 0)];
+    const wanted = children((parts[7] as Element).body).map(({ body }) => body.toString());
+    const attributesOf = ({ attributes }: LdapEntry): Buffer[] =>
+      Object.entries(attributes)
+        .filter(([name]) => wanted.includes(name))
+        .map(([name, values]) => encode(0x30, encode(4, name), encode(0x31, ...values.map((one) => encode(4, one)))));
+    const answers = found.map((entry) => encode(0x64, encode(4, entry.dn), encode(0x30, ...attributesOf(entry))));
+    return [...answers, result(0x65, 0)];
   };
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {

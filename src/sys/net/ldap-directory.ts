@@ -4,7 +4,7 @@
  */
 import { isIP } from "node:net";
 import type { ConnectionOptions } from "node:tls";
-import { Client, InvalidCredentialsError, NoSuchObjectError, type SearchResult } from "ldapts";
+import { Client, ResultCodeError, type SearchResult } from "ldapts";
 import { OperatingError } from "../../core/errors.ts";
 import type { TrustStore } from "./trust-store.ts";
 
@@ -12,6 +12,14 @@ export class LdapError extends OperatingError<"Unreachable" | "Ambiguous"> {}
 
 const TIMEOUT_MS = 10_000;
 const ENTRIES_MAX = 1000;
+/**
+ * The result codes of a bind that concern the account (RFC 4511): constraint violation, no such object, inappropriate
+ * authentication, invalid credentials, insufficient access, unwilling to perform. Servers use them for locked accounts
+ * too. Treated as an outage, they would reveal who exists, and would not count as failed attempts.
+ */
+const REFUSALS: readonly number[] = [19, 32, 48, 49, 50, 53];
+/** The attributes that a filter compares with the user's name, such as `uid` in `(uid=%s)`. */
+const NAME_ATTRIBUTE = /\(([\w.-]+)=%s\)/g;
 
 export interface LdapOptions {
   /** host[:port] */
@@ -37,7 +45,7 @@ export interface LdapUser {
 export interface LdapDirectory {
   /** Returns null if there is no such user. */
   find(name: string): Promise<LdapUser | null>;
-  /** Returns null if there is no such user or the password is wrong. */
+  /** Returns null if there is not exactly one such user, the password is wrong, or the account is locked. */
   login(name: string, password: string): Promise<LdapUser | null>;
 }
 
@@ -47,15 +55,28 @@ export function ldapDirectory(options: LdapOptions, trust: TrustStore): LdapDire
     find: (name) => withConnection(options, trust, async (client) => await findUser(client, options, name)),
     login: (name, password) =>
       withConnection(options, trust, async (client) => {
-        if (password === "") return null; // LDAP takes an empty password for an anonymous bind, which succeeds
-        const dn = await findDn(client, options, name);
+        // LDAP takes an empty password for an anonymous bind, which succeeds. For some servers a NUL ends a password.
+        if (password === "" || password.includes("\0") || !isPlainSpelling(name)) return null;
+
+        const [user, namesake] = await entriesNamed(client, options, name);
+        const found = namesake === undefined ? user : undefined;
         // A password is checked for unknown names, too. Otherwise the response time would reveal which users exist.
-        if (!(await isPasswordOf(client, dn ?? `cn=nobody,${options.userBases[0] ?? ""}`, password))) return null;
-        if (dn === null) return null;
+        if (!(await isPasswordOf(client, found?.dn ?? `cn=nobody,${options.userBases[0] ?? ""}`, password)))
+          return null;
+        if (found === undefined) return null;
+
         await client.bind(options.lookupDn, options.lookupPassword);
-        return { dn, groups: await groupsOf(client, options, name, dn) };
+        return { dn: found.dn, groups: await groupsOf(client, options, found) };
       }),
   };
+}
+
+/**
+ * Directories ignore extra blanks, invisible characters and variants of letters (RFC 4518). Each such spelling of a
+ * name would get failed attempts of its own, and would escape a policy's condition on the name.
+ */
+function isPlainSpelling(name: string): boolean {
+  return name === name.normalize("NFKC").trim() && !/ {2}|[^\S ]|[\p{C}\p{Default_Ignorable_Code_Point}]/u.test(name);
 }
 
 /** After StartTLS the library does not pass the host name on, so it is set here. */
@@ -100,43 +121,62 @@ async function isPasswordOf(client: Client, dn: string, password: string): Promi
     await client.bind(dn, password);
     return true;
   } catch (error) {
-    if (error instanceof InvalidCredentialsError || error instanceof NoSuchObjectError) return false;
+    if (error instanceof ResultCodeError && REFUSALS.includes(error.code)) return false;
     throw error;
   }
 }
 
 async function findUser(client: Client, options: LdapOptions, name: string): Promise<LdapUser | null> {
-  const dn = await findDn(client, options, name);
-  return dn === null ? null : { dn, groups: await groupsOf(client, options, name, dn) };
+  const [user, namesake] = await entriesNamed(client, options, name);
+  if (namesake !== undefined)
+    throw new LdapError("Ambiguous", `Several users of the LDAP server have the name ${name}.`);
+  return user === undefined ? null : { dn: user.dn, groups: await groupsOf(client, options, user) };
 }
 
-/** Returns null if there is no such user. */
-async function findDn(client: Client, options: LdapOptions, name: string): Promise<string | null> {
+interface UserEntry {
+  readonly dn: string;
+  /** The name as it was given, and as the directory spells it. */
+  readonly names: ReadonlySet<string>;
+}
+
+async function entriesNamed(client: Client, options: LdapOptions, name: string): Promise<UserEntry[]> {
   const filter = filterOf(options.userFilter, name);
-  const found: string[] = [];
-  for (const base of options.userBases) found.push(...(await dnsOf(client, base, filter)));
-  const dns = [...new Set(found)];
-  if (dns.length > 1) throw new LdapError("Ambiguous", `Several users of the LDAP server have the name ${name}.`);
-  return dns[0] ?? null;
+  const attributes = [...options.userFilter.matchAll(NAME_ATTRIBUTE)].map(([, attribute = ""]) => attribute);
+
+  const found = new Map<string, UserEntry>();
+  for (const base of options.userBases)
+    for (const { dn, ...values } of await search(client, base, filter, attributes)) {
+      const stored = Object.values(values).flat().map(String);
+      found.set(dn, {
+        dn,
+        names: new Set([name, ...stored.filter((one) => one.toLowerCase() === name.toLowerCase())]),
+      });
+    }
+  return [...found.values()];
 }
 
-async function groupsOf(client: Client, options: LdapOptions, name: string, dn: string): Promise<readonly string[]> {
-  const groups: string[] = [];
-  if (options.groupFilter !== "") {
-    const groupFilter = filterOf(options.groupFilter, name, dn);
-    for (const base of options.groupBases) groups.push(...(await dnsOf(client, base, groupFilter)));
-  }
-  return [...new Set(groups)];
+/**
+ * Searches under each spelling of the name. `uid` ignores case, but `memberUid` does not: by signing in as "ALICE",
+ * alice could otherwise leave a group whose policy denies something.
+ */
+async function groupsOf(client: Client, options: LdapOptions, { dn, names }: UserEntry): Promise<readonly string[]> {
+  if (options.groupFilter === "") return [];
+  const filters = new Set([...names].map((name) => filterOf(options.groupFilter, name, dn)));
+
+  const groups = new Set<string>();
+  for (const filter of filters)
+    for (const base of options.groupBases) for (const group of await search(client, base, filter)) groups.add(group.dn);
+  return [...groups];
 }
 
-async function dnsOf(client: Client, base: string, filter: string): Promise<string[]> {
+async function search(client: Client, base: string, filter: string, attributes: readonly string[] = []) {
   const result: SearchResult = await client.search(base, {
     scope: "sub",
     filter,
-    attributes: ["dn"],
+    attributes: ["dn", ...attributes],
     sizeLimit: ENTRIES_MAX,
   });
-  return result.searchEntries.map((entry) => entry.dn);
+  return result.searchEntries;
 }
 
 /** Fills in `%s` and `%d` in one pass, so that nothing in a name or a DN is taken for a part of the filter. */
