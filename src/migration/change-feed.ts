@@ -7,16 +7,16 @@ import { RemoteError } from "../remote/errors.ts";
 import type { Place } from "./server.ts";
 
 const QUEUED_KEYS_MAX = 100_000;
+const NAME_LENGTH_MAX = 1024;
 const LINE_BYTES_MAX = 4 * 1024 * 1024;
 const RECONNECT_MS = 5_000;
 /** A request carries one value for each parameter, so each kind of event has a stream of its own. */
 const EVENTS = ["s3:ObjectCreated:*", "s3:ObjectRemoved:*"];
 
+const NAME = z.string().max(NAME_LENGTH_MAX);
 const LINE = z.object({
   Records: z
-    .array(
-      z.object({ s3: z.object({ bucket: z.object({ name: z.string() }), object: z.object({ key: z.string() }) }) }),
-    )
+    .array(z.object({ s3: z.object({ bucket: z.object({ name: NAME }), object: z.object({ key: NAME }) }) }))
     .nullable(),
 });
 

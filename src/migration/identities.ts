@@ -95,7 +95,7 @@ function membersOf(entry: Entry | undefined): string[] {
 async function exportOf(server: Server): Promise<(file: string) => Entries> {
   const archive = await fetchBody(server, { method: "GET", path: "/minio/admin/v3/export-iam" }, ARCHIVE_BYTES_MAX);
   try {
-    const unpacked = unzipSync(archive, { filter: ({ originalSize }) => originalSize <= ARCHIVE_BYTES_MAX });
+    const unpacked = unpack(archive);
     const files = new Map<string, Entries>();
     for (const { file } of FILES) {
       const text = Buffer.from(unpacked[FOLDER + file] ?? []).toString() || "null";
@@ -106,6 +106,19 @@ async function exportOf(server: Server): Promise<(file: string) => Entries> {
     // Without its cause: a parser's message could quote a secret key.
     throw new RemoteError("BadResponse", `the identities that ${server.name} exports cannot be read`);
   }
+}
+
+/** Unpacks only the files that are needed. Throws if they are too large together: an archive can repeat a member. */
+function unpack(archive: Uint8Array): Record<string, Uint8Array> {
+  let bytes = 0;
+  return unzipSync(archive, {
+    filter({ name, size, originalSize }) {
+      if (!FILES.some(({ file }) => FOLDER + file === name)) return false;
+      bytes += Math.max(size, originalSize);
+      if (bytes > ARCHIVE_BYTES_MAX) throw new RangeError("the archive is too large");
+      return true;
+    },
+  });
 }
 
 async function importEntries(

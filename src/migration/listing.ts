@@ -35,6 +35,11 @@ export interface KeyPair {
 /** "current" lists what a GET would return, each object as the version "null". All S3 servers can do that. */
 export type Scope = "versions" | "current";
 
+/** 10,000 parts of 5 GiB. */
+const OBJECT_BYTES_MAX = 10_000 * 5 * 1024 ** 3;
+/** The versions of a key are held together, and their texts keep their pages in memory. */
+const KEY_PAGES_BYTES_MAX = 256 * 1024 * 1024;
+
 type Query = Record<string, string | undefined>;
 
 /** Yields the keys of a place in order, beginning after the key `after`. */
@@ -71,21 +76,28 @@ export async function* mergeKeys(a: AsyncIterator<ListedKey>, b: AsyncIterator<L
 }
 
 async function* keysOf(place: Place, scope: Scope, filter: Query): AsyncGenerator<ListedKey> {
-  let current = null as { key: string; versions: ListedVersion[] } | null;
+  let current = null as { key: string; versions: ListedVersion[]; pageBytes: number } | null;
+  const visited = new Set<number | bigint>();
   for (let position: Query | null = {}; position !== null; ) {
-    const { page, hasSettings } = await readPage(place, scope, { ...filter, ...position });
+    const { page, hasSettings, bytes } = await readPage(place, scope, { ...filter, ...position });
+    if (current !== null) current.pageBytes += bytes;
+    if (current !== null && current.pageBytes > KEY_PAGES_BYTES_MAX)
+      throw badListing(place, `has too many versions of ${JSON.stringify(current.key)}`);
+
     const decode = textOf(page, "EncodingType") === "url" ? decodeKey : (text: string) => text;
     for (const entry of page.children.filter(isEntry)) {
       const key = decode(firstChild(entry, "Key")?.text ?? "");
+      // The other side would be changed outside of the prefix that the operator has named.
+      if (!key.startsWith(place.prefix)) throw badListing(place, "has a key outside of its prefix");
       if (current?.key !== key) {
         if (current !== null) yield current;
-        current = { key, versions: [] };
+        current = { key, versions: [], pageBytes: 0 };
       }
       current.versions.push(versionOf(entry, hasSettings));
     }
     // With a delimiter a page may hold nothing but folders, which come after the one key that is looked for.
     if (filter["delimiter"] !== undefined && !page.children.some(isEntry) && firstChild(page, "CommonPrefixes")) break;
-    position = nextPosition(place, page, position, decode);
+    position = nextPosition(place, page, visited, decode);
   }
   if (current !== null) yield current;
 }
@@ -94,7 +106,7 @@ async function readPage(
   place: Place,
   scope: Scope,
   position: Query,
-): Promise<{ page: XmlElement; hasSettings: boolean }> {
+): Promise<{ page: XmlElement; hasSettings: boolean; bytes: number }> {
   const { client, bucket, signal } = place;
   const read = async (hasSettings: boolean) => {
     const query = {
@@ -104,10 +116,10 @@ async function readPage(
       metadata: hasSettings ? "true" : undefined,
     };
     const root = scope === "versions" ? "ListVersionsResult" : "ListBucketResult";
-    const { xml } = await withRetries(place, () =>
+    const { xml, body } = await withRetries(place, () =>
       client.callXml({ method: "GET", bucket, query, signal, timeoutMs: 600_000 }, root),
     );
-    return { page: xml, hasSettings };
+    return { page: xml, hasSettings, bytes: body.length };
   };
   if (place.kind === "s3") return await read(false);
   // MinIO makes element names of metadata names, so one odd name spoils the XML of its page.
@@ -116,7 +128,13 @@ async function readPage(
   );
 }
 
-function nextPosition(place: Place, page: XmlElement, last: Query, decode: (text: string) => string): Query | null {
+/** `visited` has the hashes of the earlier positions, and gets that of the next one. */
+function nextPosition(
+  place: Place,
+  page: XmlElement,
+  visited: Set<number | bigint>,
+  decode: (text: string) => string,
+): Query | null {
   if (textOf(page, "IsTruncated") !== "true") return null;
   const next: Query =
     page.name === "ListBucketResult"
@@ -125,9 +143,15 @@ function nextPosition(place: Place, page: XmlElement, last: Query, decode: (text
           "key-marker": decode(firstChild(page, "NextKeyMarker")?.text ?? "") || undefined,
           "version-id-marker": textOf(page, "NextVersionIdMarker") || undefined,
         };
-  if (Object.values(next)[0] === undefined || JSON.stringify(next) === JSON.stringify(last))
-    throw new RemoteError("BadResponse", `the listing of ${place.name}/${place.bucket} does not advance`);
+
+  const hash = Bun.hash(JSON.stringify(next));
+  if (Object.values(next)[0] === undefined || visited.has(hash)) throw badListing(place, "does not advance");
+  visited.add(hash);
   return next;
+}
+
+function badListing({ name, bucket }: Place, fault: string): RemoteError {
+  return new RemoteError("BadResponse", `the listing of ${name}/${bucket} ${fault}`);
 }
 
 function isEntry({ name }: XmlElement): boolean {
@@ -151,12 +175,17 @@ function versionOf(entry: XmlElement, hasSettings: boolean): ListedVersion {
   fields.set("x-amz-tagging", textOf(entry, "UserTags") ?? "");
   const modTimeMs = Date.parse(textOf(entry, "LastModified") ?? "");
   if (Number.isNaN(modTimeMs)) throw new RemoteError("BadResponse", "a listing has a version without a time");
+
+  const size = isMarker ? 0 : Number(textOf(entry, "Size"));
+  if (!Number.isInteger(size) || size < 0 || size > OBJECT_BYTES_MAX)
+    throw new RemoteError("BadResponse", "a listing has a version with an impossible size");
+
   return {
     versionId: textOf(entry, "VersionId") || "null",
     isMarker,
     modTimeMs,
     etag: isMarker ? "" : bareEtag(textOf(entry, "ETag")),
-    size: isMarker ? 0 : Number(textOf(entry, "Size")),
+    size,
     settings: isMarker ? "" : hasSettings && metadata !== undefined ? settingsText(fields) : null,
   };
 }

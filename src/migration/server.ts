@@ -7,6 +7,8 @@ import type { TargetKind } from "../remote/replica.ts";
 
 /** With these waits a request outlasts a restart of its server. */
 const BACKOFF_MS = [250, 1_000, 2_000, 5_000, 10_000, 20_000];
+/** All pages of a list of buckets together. A bucket takes some 150 bytes. */
+const BUCKET_LIST_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Ends a command. Failures of single keys are reported instead, and the command continues. */
 export class MigrationError extends OperatingError<"CannotConnect" | "NoSuchBucket" | "WrongTarget" | "Offline"> {}
@@ -92,7 +94,9 @@ function kindOf(headers: ReadonlyMap<string, string>): TargetKind {
 /** Returns the names of all buckets. */
 export async function listBuckets(server: Server): Promise<string[]> {
   const names: string[] = [];
+  const tokens = new Set<string | undefined>();
   let token: string | undefined;
+  let bytes = 0;
   do {
     const request = {
       method: "GET",
@@ -100,7 +104,12 @@ export async function listBuckets(server: Server): Promise<string[]> {
       query: { "continuation-token": token },
       signal: server.signal,
     } as const;
-    const { xml } = await withRetries(server, () => server.client.callXml(request, "ListAllMyBucketsResult"));
+    const { xml, body } = await withRetries(server, () => server.client.callXml(request, "ListAllMyBucketsResult"));
+    bytes += body.length;
+    if (tokens.has(token) || bytes > BUCKET_LIST_BYTES_MAX)
+      throw new RemoteError("BadResponse", `the list of buckets of ${server.name} does not end`);
+    tokens.add(token);
+
     for (const bucket of allChildren(firstChild(xml, "Buckets") ?? xml, "Bucket"))
       names.push(textOf(bucket, "Name") ?? "");
     token = textOf(xml, "ContinuationToken");

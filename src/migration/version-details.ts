@@ -123,7 +123,9 @@ export async function partsOf(
   const request = readRequest(place, "HEAD", key, versionId);
   const algorithm = checksumOf(headers)?.algorithm ?? "";
   const isWhole = (parts: readonly ReplicaPart[]): boolean =>
-    parts.length === count && parts.reduce((sum, { size }) => sum + size, 0) === Number(headers.get("content-length"));
+    parts.length === count &&
+    parts.every(({ size }) => Number.isInteger(size) && size >= 0) &&
+    parts.reduce((sum, { size }) => sum + size, 0) === Number(headers.get("content-length"));
   try {
     const listed = await listParts(
       place,

@@ -70,7 +70,7 @@ function printable(text: string): string {
 }
 
 /** Escapes characters that end a line or control a terminal. Otherwise a client could forge log lines. */
-function onOneLine(text: string): string {
+export function onOneLine(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the expression finds control characters
   return text.replace(/[\u0000-\u001f\u007f-\u009f\u2028\u2029]/g, (c) =>
     c === "\n" ? "\\n" : `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`,

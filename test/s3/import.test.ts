@@ -289,3 +289,29 @@ test("an empty source removes nothing, and wrong credentials are named without t
   expect(denied).toEqual({ code: 1, text: expect.stringContaining("check MC_HOST_wrong") });
   expect(denied.text).not.toContain("wrong-secret");
 });
+
+test("a hostile source reaches neither the target's admin API nor the terminal", async () => {
+  const listing = (key: string, id: string): string =>
+    `<ListVersionsResult><DeleteMarker><Key>${key}</Key><VersionId>${id}</VersionId>` +
+    "<LastModified>2024-01-01T00:00:00Z</LastModified></DeleteMarker></ListVersionsResult>";
+  const buckets = ["minio", "..", "lying"].map((name) => `<Bucket><Name>${name}</Name></Bucket>`).join("");
+  const bodies = new Map([
+    ["/", `<ListAllMyBucketsResult><Buckets>${buckets}</Buckets></ListAllMyBucketsResult>`],
+    ["/minio", listing("admin/v3/remove-user", "null")],
+    ["/lying", listing("key", "\u009b2J")],
+  ]);
+  using hostile = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch({ url }) {
+      const body = bodies.get(new URL(url).pathname);
+      return new Response(body ?? "", { status: body === undefined ? 404 : 200, headers: { server: "MinIO" } });
+    },
+  });
+
+  const { code, text } = await sherd("import", hostile.url.origin, "new");
+  expect(code).toBe(1);
+  for (const line of ['not moved: "bucket minio"', 'not moved: "bucket .."', "version \\u009b2J"])
+    expect(text).toContain(line);
+  expect(text).not.toMatch(/[^\P{Cc}\n]/u);
+});

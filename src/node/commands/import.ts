@@ -7,6 +7,7 @@ import { Import } from "../../migration/import-run.ts";
 import { type Counts, type Finding, Tally, type TallyListener } from "../../migration/report.ts";
 import { connect, MigrationError, type Place, serverTimeMs } from "../../migration/server.ts";
 import { verify } from "../../migration/verify.ts";
+import { onOneLine } from "../../observe/log.ts";
 import { RemoteError } from "../../remote/errors.ts";
 import type { CommandRuntime } from "./command.ts";
 import { clientOf } from "./endpoint.ts";
@@ -187,8 +188,8 @@ class Output implements TallyListener {
     const { level, subject, versionId, reason } = finding;
     const label = level === "note" ? "note" : this.command.name === "import" ? "not moved" : "differs";
     const version = versionId === undefined || versionId === "null" ? "" : ` version ${versionId}`;
-    // Quoted, because a key may have control characters.
-    const text = `${label}: ${JSON.stringify(subject)}${version}: ${reason}`;
+    // Keys, version ids and reasons come from the other server, and must not control the terminal.
+    const text = onOneLine(`${label}: ${JSON.stringify(subject)}${version}: ${reason}`);
     if (this.shown.get(text) !== undefined) return;
     this.shown.set(text, true);
     const line = this.command.options.json ? JSON.stringify({ event: level, subject, versionId, reason }) : text;
@@ -197,6 +198,6 @@ class Output implements TallyListener {
 
   line(event: string, message: string, fields: object = {}): void {
     this.runtime.progress.end();
-    this.print(`${this.command.options.json ? JSON.stringify({ event, message, ...fields }) : message}\n`);
+    this.print(`${this.command.options.json ? JSON.stringify({ event, message, ...fields }) : onOneLine(message)}\n`);
   }
 }
