@@ -29,6 +29,9 @@ format: setup ## rewrite the sources in the project's format
 reference: setup ## docs/reference from the tables in the sources
 	@bun test/unit/pages/reference.ts
 
+audit: ## the dependencies against the registry's advisories; needs the network, so `make ci` leaves it out
+	@scripts/setup.sh && bun audit
+
 ci: ## check, test, native, build, compat, differential, cluster and packages, with one sum at the end
 	@scripts/ci.sh
 

@@ -37,3 +37,10 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: sudo env "PATH=$PATH" make test LONG=1 CRASH_STRIDE=9 PLANT_STRIDE=1 SLOW_CLIENTS=1000
+
+  advisories:
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v4
+      - run: make audit
