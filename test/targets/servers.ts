@@ -21,6 +21,8 @@ export interface Running {
   records(): Promise<Envelope[]>;
   /** The keys that the format `namespace` holds. */
   keys?(): Promise<string[]>;
+  /** Runs an SQL statement. */
+  run?(statement: string): Promise<unknown>;
   close(): unknown;
 }
 
@@ -94,6 +96,7 @@ async function openSql(
     port: options.port,
     records: async () => (await column("SELECT event_data FROM t_access")).map(recordIn),
     keys: () => column(`SELECT ${keyColumn} FROM t_namespace`),
+    run: async (statement) => await sql.unsafe(statement),
     close: () => sql.close(),
   };
 }

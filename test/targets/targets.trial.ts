@@ -8,6 +8,20 @@ import { Link, LOGIN, Sandbox } from "./real-server.ts";
 import { SERVERS, type TargetServer } from "./servers.ts";
 
 const WANTED = process.env["TARGETS"]?.split(" ").filter(Boolean) ?? [];
+/** Quotes and placeholders of SQL and of `String.replace`, separators of protocols, and the longest keys. */
+const HOSTILE_KEYS = [
+  "'); DROP TABLE t_access; --",
+  "\\'; DELETE FROM t_namespace; #",
+  "$1 ? $& $` %s TABLE",
+  '"},{"Key":"forged',
+  "line\r\nPUB forged 1\r\n",
+  "\u2028\uffff\u{10ffff}",
+  "Case",
+  "case",
+  "case ",
+  Array.from({ length: 4 }, () => "\u0001".repeat(250)).join("/"),
+  Array.from({ length: 4 }, () => "😀".repeat(63)).join("/"),
+];
 const EVENTS = ["ObjectCreated:*", "ObjectRemoved:*"];
 
 for (const name of WANTED.length === 0 ? Object.keys(SERVERS) : WANTED) {
@@ -17,6 +31,10 @@ for (const name of WANTED.length === 0 ? Object.keys(SERVERS) : WANTED) {
   else
     test(`${name} checks password and certificate, and gets every event across a broken connection`, () =>
       trial(server));
+}
+
+function decodeKey(key: string): string {
+  return decodeURIComponent(key.replaceAll("+", " "));
 }
 
 async function trial(server: TargetServer): Promise<void> {
@@ -55,10 +73,10 @@ async function trial(server: TargetServer): Promise<void> {
   const put = (bucket: string, key: string) => s3.call("PUT", `/${bucket}/${encodeURIComponent(key)}`, { body: "x" });
   const arrival = (keys: readonly string[]) =>
     waitFor("the events", async () => {
-      const arrived = new Set((await running.records()).map(({ s3 }) => decodeURIComponent(s3.object.key)));
+      const arrived = new Set((await running.records()).map(({ s3 }) => decodeKey(s3.object.key)));
       return keys.every((key) => arrived.has(key));
     });
-  const first = ['quote"and\\ü😀', ...Array.from({ length: 30 }, (_, i) => `first-${i}`)];
+  const first = ['quote"and\\ü😀', ...HOSTILE_KEYS, ...Array.from({ length: 30 }, (_, i) => `first-${i}`)];
   await Promise.all(first.map((key) => put("access", key)));
   await arrival(first);
 
@@ -79,6 +97,21 @@ async function trial(server: TargetServer): Promise<void> {
   await waitFor("both keys", async () => (await keys()).length === 2);
   await s3.call("DELETE", `/namespace/${encodeURIComponent("gone-ü")}`);
   await waitFor("the key's removal", async () => (await keys()).join() === "namespace/kept");
+
+  // Each key has an entry of its own, and its removal takes no other.
+  for (const key of HOSTILE_KEYS) await put("namespace", key);
+  await waitFor("the hostile keys", async () => (await keys()).length === HOSTILE_KEYS.length + 1);
+  for (const key of HOSTILE_KEYS) await s3.call("DELETE", `/namespace/${encodeURIComponent(key)}`);
+  await waitFor("their removal", async () => (await keys()).join() === "namespace/kept");
+
+  if (server.type === "mysql") {
+    // MinIO's table has the database's character set, which may lack a key's characters. Later events must get through.
+    await running.run?.("ALTER TABLE t_namespace MODIFY key_name VARCHAR(3072) CHARACTER SET latin1 NOT NULL");
+    await put("namespace", "😀");
+    await s3.call("DELETE", `/namespace/${encodeURIComponent("😀")}`);
+    await put("namespace", "later");
+    await waitFor("the later key", async () => (await keys()).includes("namespace/later"));
+  }
 
   if (server.type !== "postgresql") return;
   const headers = { "x-amz-meta-nul": "=?UTF-8?B?AA==?=", "x-amz-meta-text": "\\u0000" };

@@ -2,6 +2,12 @@
 import { type Connect, splitAddress, tlsOptions } from "./connection.ts";
 import { connectTable, type Dialect } from "./sql-table.ts";
 
+/**
+ * A character that the column's character set lacks: "incorrect string value" and "conversion impossible". MySQL gives
+ * them the general SQLSTATE. Taken for an outage, one key with an emoji would hold up all later events.
+ */
+const CHARACTER_ERRORS: readonly number[] = [1366, 3988];
+
 const DIALECT: Dialect = {
   columns: {
     // A key is too long for an index. MariaDB allows no primary key on a generated column.
@@ -15,7 +21,7 @@ const DIALECT: Dialect = {
   append: "INSERT INTO TABLE (event_time, event_data) VALUES (?, ?)",
   time: (text) => text.slice(0, 19).replace("T", " "),
   // SQLSTATE class 22 (data exception).
-  isDataError: ({ sqlState }) => /^22...$/.test(String(sqlState)),
+  isDataError: ({ errno, sqlState }) => /^22...$/.test(String(sqlState)) || CHARACTER_ERRORS.includes(Number(errno)),
 };
 const DSN = /^(?:([^:]*)(?::(.*))?@)?(?:(tcp|unix)(?:\(([^)]*)\))?)?\/([^/?]*)(?:\?([^/]*))?$/;
 
