@@ -5,9 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { machineMemoryBytes } from "../../src/sys/machine.ts";
 import { cgroupMemoryLimit } from "../../src/sys/memory-limit.ts";
+import { AdminClient } from "../s3/admin-client.ts";
+import { callAt } from "../s3/server.ts";
 import { waitFor } from "../wait-for.ts";
 import { notifySocket } from "./notify-socket.ts";
-import { isRunning, ServerProcess } from "./server-process.ts";
+import { isRunning, SECRET, ServerProcess, USER } from "./server-process.ts";
 
 const root = mkdtempSync(join(tmpdir(), "sherd-processes-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -25,6 +27,20 @@ async function metric(server: ServerProcess, name: string): Promise<number> {
       ?.split(" ")
       .at(-1),
   );
+}
+
+/** Each request has a connection of its own, so they reach both processes. */
+async function expectRevocationEverywhere({ url }: ServerProcess): Promise<void> {
+  const at = { host: "127.0.0.1", port: Number(new URL(url).port) };
+  const admin = new AdminClient({ call: (method, path, more = {}) => callAt(at, method, path, more) }, USER, SECRET);
+  const keys = { user: "revoked", secret: "revoked-secret", region: "us-east-1" };
+  const statuses = async (): Promise<Set<number>> =>
+    new Set(await Promise.all(KEYS.map(async () => (await callAt(at, "HEAD", "/bucket", { keys })).status)));
+
+  await admin.call("PUT", "add-service-account", { sealed: { accessKey: keys.user, secretKey: keys.secret } });
+  expect(await statuses()).toEqual(new Set([200]));
+  await admin.call("DELETE", "delete-service-account", { query: `accessKey=${keys.user}` });
+  expect(await statuses()).toEqual(new Set([403]));
 }
 
 test("two processes are one server, survive a crash of one, end with their supervisor, and become one", async () => {
@@ -49,6 +65,7 @@ test("two processes are one server, survive a crash of one, end with their super
   const arePutsCounted = async (): Promise<boolean> => (await metric(server, puts)) === KEYS.length + 1;
   await waitFor("the count of PUTs", arePutsCounted); // a request is counted after its response
   expect(await metric(server, "minio_node_drive_total{")).toBe(4);
+  await expectRevocationEverywhere(server);
 
   const first = server.log().find((line) => line.event === "worker process serving" && line["process"] === 0);
   process.kill(Number(first?.["pid"]), "SIGKILL");

@@ -345,6 +345,18 @@ describe("versions", () => {
     expect((await s3.call("GET", sent.path)).text).toBe("later");
   });
 
+  test("a replica counts against the bucket's quota, whole or in parts", async () => {
+    await s3.call("PUT", "/limited");
+    await enableVersioning(s3, "limited");
+    const plain = { quota: 10, size: 10, quotatype: "hard" };
+    await new AdminClient(s3).call("PUT", "set-bucket-quota", { query: "bucket=limited", plain });
+
+    const whole = await new Sent("limited").send("PUT", {}, { body: "more than ten bytes" });
+    expect(whole.code).toBe("XMinioAdminBucketQuotaExceeded");
+    expect((await new Sent("limited").upload({}, {})).status).toBe(400);
+    expect(texts((await s3.call("GET", "/limited", { query: "versions" })).text, "Key")).toEqual([]);
+  });
+
   test("what the bucket cannot keep is refused", async () => {
     expect([await new Sent("plain").put(), await new Sent("plain", "null").delete(MARKER)]).toEqual([409, 409]);
     expect([await new Sent().put("x", hold("ON", 11)), await new Sent("missing").put()]).toEqual([400, 404]);

@@ -103,6 +103,17 @@ describe.if(HAS_CLIENT)(`SFTP${HAS_CLIENT ? "" : " (skipped: OpenSSH's client is
     expect([text, headers.get("content-type")]).toEqual(["t", "text/plain"]);
   });
 
+  test("dot segments and encodings in a path lead to no key that S3 would refuse", async () => {
+    const Statement = [{ Effect: "Allow", Action: ["s3:GetObject"], Resource: ["arn:aws:s3:::files/a dir/*"] }];
+    const sealed = { accessKey: "reader", secretKey: "reader-secret", policy: { Version: "2012-10-17", Statement } };
+    await root.call("PUT", "add-service-account", { sealed });
+
+    const ups = ["../", "%2e%2e/", "..%2f", "/../", "../../../files/"];
+    const commands = ups.map((up) => `-get "/files/a dir/${up}small.txt" leaked`);
+    expect((await sftp({ user: "reader", password: sealed.secretKey }, commands.join("\n"))).code).toBe(0);
+    expect(readdirSync(cwd)).not.toContain("leaked");
+  });
+
   test("no path leads to another API than S3", async () => {
     const paths = ["/minio/admin/v3/export-iam", "/files/../minio/admin/v3/info", "/minio/v2/metrics/node"];
     const commands = [...paths, "/minio/health/live"].map((path) => `-get ${path} leaked`);

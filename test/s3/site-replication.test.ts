@@ -1,5 +1,7 @@
 /** Site replication between three servers with different root credentials, through the admin API that mc uses. */
+
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { PEER_CALLS } from "../../src/sites/peer-protocol.ts";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { type Answer, enableVersioning, md5Header, type Options, type S3Server, startServer, texts } from "./server.ts";
@@ -178,6 +180,16 @@ test("only root can change the address to which the other sites send", async () 
   const sealed = { deploymentID: sites[0].deploymentID, endpoint: "http://127.0.0.1:9" };
   const alice = new AdminClient(a.server, "alice", "user-secret");
   expect((await alice.call("PUT", "site-replication/edit", { sealed })).status).toBe(403);
+});
+
+test("an administrator with every permission cannot call the API of sites", async () => {
+  const sealed = { secretKey: "admin-secret", status: "enabled", policy: "consoleAdmin" };
+  await a.root.call("PUT", "add-user", { query: "accessKey=almost-root", sealed });
+  const admin = new AdminClient(a.server, "almost-root", sealed.secretKey);
+  expect((await admin.call("GET", "site-replication/info")).status).toBe(200);
+
+  for (const name of Object.keys(PEER_CALLS))
+    expect([name, (await admin.call("POST", `site-replication/sherd/${name}`)).status]).toEqual([name, 403]);
 });
 
 test("a session works on every site, and ends everywhere with its user", async () => {

@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PROGRAM } from "../../process/program.ts";
 import { waitFor } from "../../wait-for.ts";
-import { enableVersioning, KEYS, type S3Server, startServer, texts } from "../server.ts";
+import { enableVersioning, KEYS, md5Header, type S3Server, startServer, texts } from "../server.ts";
 
 const PAST = "<Expiration><Date>2001-01-01T00:00:00Z</Date></Expiration>";
 let s3: S3Server;
@@ -90,4 +90,21 @@ test("with versioning suspended, the null version is replaced by a marker and ol
     true,
     true,
   ]);
+});
+
+test("no rule removes a version under COMPLIANCE", async () => {
+  await s3.call("PUT", "/locked", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
+  const lock = {
+    "x-amz-object-lock-mode": "COMPLIANCE",
+    "x-amz-object-lock-retain-until-date": "2099-01-01T00:00:00Z",
+  };
+  for (const headers of [lock, {}, {}, {}])
+    await s3.call("PUT", "/locked/k", { body: "x", headers: { ...headers, ...md5Header("x") } });
+  const idsOf = async () => texts((await s3.call("GET", "/locked", { query: "versions" })).text, "VersionId");
+  const [current, newer, , locked] = await idsOf();
+
+  const keepOne = "<NewerNoncurrentVersions>1</NewerNoncurrentVersions>";
+  await putRules("locked", `<Filter></Filter><NoncurrentVersionExpiration>${keepOne}</NoncurrentVersionExpiration>`);
+  await whenAtMost("locked", 3);
+  expect<unknown>(await idsOf()).toEqual([current, newer, locked]);
 });

@@ -78,6 +78,43 @@ test("an uploaded page or script cannot run at the console's origin", async () =
   expect(script.headers.get("x-sherd-original-content-type")).toBe("text/javascript");
 });
 
+test.each([
+  ["image/svg+xml", "image/svg+xml"],
+  ["application/pdf", "application/pdf"],
+  ["application/xhtml+xml", "application/xhtml+xml"],
+  ["text/css", "text/plain"],
+  ["application/ECMAScript", "text/plain"],
+])("an object of the type %s is sandboxed, and served as %s", async (type, served) => {
+  await gateway("PUT", "/bucket/typed", { body: "content", headers: { "content-type": type } });
+  const { headers } = await gateway("GET", "/bucket/typed", { presignSeconds: 60 });
+  expect(headers.get("content-type")).toBe(served);
+  expect(headers.get("content-security-policy")).toBe("sandbox; default-src 'none'");
+});
+
+test("other origins can neither frame the console nor pass a preflight", async () => {
+  for (const path of ["/", "/-/hello", "/-/s3", "/oauth_callback"])
+    expect((await fetch(url + path, { redirect: "manual" })).headers.get("x-frame-options")).toBe("DENY");
+
+  const headers = { origin: "http://other.test", "access-control-request-method": "GET" };
+  for (const path of ["/-/session", `/-/s3?t=${btoa("/bucket?X-Amz-Signature=0")}`]) {
+    const response = await fetch(url + path, { method: "OPTIONS", headers });
+    expect([path, response.headers.get("access-control-allow-origin")]).toEqual([path, null]);
+  }
+});
+
+test("paths that a proxy passes on from below a sub-path lead to nothing but the console", async () => {
+  const at = { host: "127.0.0.1", port: Number(new URL(url).port) };
+  const get = (path: string, headers = {}) => callAt(at, "GET", path, { keys: ROOT, unsignedHeaders: headers });
+  const paths = ["/storage/", "//-/hello", "/-/s3/../hello", "/../package.json", "/%2e%2e/", "/minio/admin/v3/info"];
+  for (const path of [...paths, "/bucket/public", "//other.test/oauth_callback"])
+    expect([path, (await get(path)).status]).toEqual([path, 404]);
+
+  const forged = { "x-forwarded-prefix": "//other.test", "x-forwarded-host": "other.test" };
+  expect((await get("/", forged)).text).not.toContain("other.test");
+  const back = await get("/oauth_callback?//other.test", forged);
+  expect(back.headers.get("location")).toBe("./#/oauth_callback?//other.test");
+});
+
 test("the gateway passes on nothing anonymous, not even for a public object", async () => {
   await server.client.put("/bucket/public", "content");
   expect((await fetch(`${server.url}/bucket/public`)).status).toBe(200);
