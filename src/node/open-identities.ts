@@ -15,6 +15,7 @@ import { ldapOptions } from "../iam/ldap.ts";
 import { OpenIdProviders, openIdConfig } from "../iam/openid.ts";
 import { PasswordEnvelope } from "../iam/password-envelope.ts";
 import { providerTest, type TestProvider } from "../iam/provider-test.ts";
+import { followRootName } from "../iam/root-keys.ts";
 import type { StsProviders } from "../iam/sts.ts";
 import type { Kms } from "../kms/kms.ts";
 import type { Log } from "../observe/log.ts";
@@ -79,6 +80,7 @@ export async function openIdentities(parts: IdentitiesOptions): Promise<OpenedId
   const providers = await openProviders(config, parts);
   const iam = new IamStore({ documents, register, root, clock, rng, log, roles: providers.openId.roles });
   await iam.start();
+  await followRootName(iam);
   const wantsRestart = new Promise<"restart">((resolve, reject) => {
     const check = async (): Promise<void> => {
       if (hasNone(await openProviders(config, parts))) return;

@@ -7,6 +7,8 @@ import { IamError } from "../../src/iam/iam-error.ts";
 import { identityPath } from "../../src/iam/iam-state.ts";
 import type { IamStore } from "../../src/iam/iam-store.ts";
 import { putPolicy, setAttached } from "../../src/iam/policies.ts";
+import { ROOT_ACCOUNT_ID } from "../../src/iam/principal.ts";
+import { followRootName } from "../../src/iam/root-keys.ts";
 import { addServiceAccount } from "../../src/iam/service-accounts.ts";
 import { clientTokenOf, isSignedBy, signToken } from "../../src/iam/session-token.ts";
 import { addSession, removeSessions, sessionsOf } from "../../src/iam/sessions.ts";
@@ -16,8 +18,9 @@ import { CommitHooks } from "../../src/object/context/commit-hooks.ts";
 import type { ObjectContext } from "../../src/object/context/context.ts";
 import { VersionWrite } from "../../src/object/write-version.ts";
 import { wholeBody } from "../../src/s3/auth/signed-call.ts";
+import { IamRecords } from "../../src/sites/iam-records.ts";
 import { IS_LONG } from "../long-form.ts";
-import { type IdentityCluster, identityCluster, ROOT } from "../sim/cluster/identity-cluster.ts";
+import { type IdentityCluster, iamOf, identityCluster, ROOT } from "../sim/cluster/identity-cluster.ts";
 import type { NodeProcess } from "../sim/cluster/simulated-cluster.ts";
 import { NO_SIGNAL } from "../sim/simulated-store.ts";
 
@@ -92,6 +95,30 @@ test("sessions and links end with the secret that they came from, and access key
 
   await at.do(putUser(one, "anna", ANNA));
   for (const key of ended) expect(at.statesOf(key)).toEqual(onAll("unknown"));
+});
+
+test("root's keys stay root's under a new name, and a user of the old name neither gets nor gives any", async () => {
+  const at = await identityCluster();
+  const startAs = async (accessKey: string): Promise<IamStore> => {
+    const iam = iamOf(at.all, 1, accessKey);
+    await at.do(iam.start().then(() => followRootName(iam)));
+    return iam;
+  };
+  const { accessKey } = await at.do(accessKeyOf(at.iam[0] as IamStore, "link-abcd1234", ROOT.accessKey));
+  const forOtherSites = (iam: IamStore) => at.do(new IamRecords(iam).read(identityPath("service", accessKey)));
+  const before = await forOtherSites(await startAs(ROOT.accessKey));
+
+  const renamed = await startAs("keeper");
+  await at.do(putUser(renamed, ROOT.accessKey, ANNA));
+  expect(renamed.find(accessKey)?.principal).toMatchObject({ parentUser: "keeper", canonicalId: ROOT_ACCOUNT_ID });
+  expect(await forOtherSites(renamed)).toEqual(before);
+
+  // MinIO runs on the drives under a third name, and gets a user "keeper" with a key.
+  const minio = iamOf(at.all, 1, "third");
+  await at.do(minio.start().then(() => putUser(minio, "keeper", ANNA)));
+  const ofUser = await at.do(accessKeyOf(minio, "app", "keeper"));
+  await at.do(minio.change((change) => change.putIdentity("service", ofUser)));
+  expect((await startAs("third")).find(ofUser.accessKey)?.principal.parentUser).toBe("keeper");
 });
 
 test("T06: keys that another node makes while their user is removed count for nobody", async () => {

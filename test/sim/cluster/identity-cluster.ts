@@ -43,7 +43,7 @@ export async function identityCluster(): Promise<IdentityCluster> {
 }
 
 /** A new IamStore of a node, not yet started. */
-export function iamOf(all: SimulatedCluster, number: number): IamStore {
+export function iamOf(all: SimulatedCluster, number: number, rootName = ROOT.accessKey): IamStore {
   const { clock } = all.node(number);
   const rng = seededRng(number);
   const envelope = new PasswordEnvelope(codec, rng);
@@ -51,5 +51,13 @@ export function iamOf(all: SimulatedCluster, number: number): IamStore {
   const { pools, register } = all.store(number);
   const log = createLog({ json: true, quiet: true, clock, write: () => undefined });
   const documents = new ConfigDocuments(pools, seal);
-  return new IamStore({ documents, register, root: ROOT, clock, rng, log, roles: new Map() });
+  return new IamStore({
+    documents,
+    register,
+    root: { ...ROOT, accessKey: rootName },
+    clock,
+    rng,
+    log,
+    roles: new Map(),
+  });
 }

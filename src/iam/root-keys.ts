@@ -1,0 +1,66 @@
+/**
+ * Root's access keys and shared links stay root's when `SHERD_ROOT_USER` changes. A key names its parent, as MinIO
+ * needs it, so root's name is recorded on the drives, and a start under another name moves the keys (ADR 0133).
+ */
+import { messageOf } from "../core/message-of.ts";
+import type { StoredIdentity } from "./documents.ts";
+import { BATCH, type IamChange, inBatches } from "./iam-change.ts";
+import type { IamStore } from "./iam-store.ts";
+
+const NAME_PATH = "config/sherd-root-name";
+
+/**
+ * Moves the keys and records the name: now, or as soon as the identities are read and there is an access key. After a
+ * failure, the next change of identities tries again. Does not throw.
+ */
+export async function followRootName(iam: IamStore): Promise<void> {
+  let isDue = true;
+  const attempt = async (): Promise<void> => {
+    if (!isDue || !iam.isLoaded || iam.state.identities.service.size === 0) return;
+    isDue = false;
+    try {
+      await moveKeysToRoot(iam);
+    } catch (error) {
+      isDue = true;
+      iam.options.log.warn("cannot record the name of root", { message: messageOf(error) });
+    }
+  };
+
+  iam.changes.listen(attempt);
+  iam.firstRead?.then(attempt, attempt);
+  await attempt();
+}
+
+async function moveKeysToRoot(iam: IamStore): Promise<void> {
+  const { documents, root, log } = iam.options;
+  const stored = await documents.read(NAME_PATH);
+  const oldName = stored === null ? null : Buffer.from(stored).toString();
+  if (oldName === root.accessKey) return;
+
+  if (oldName !== null) {
+    let keys = 0;
+    for (let moved = BATCH; moved === BATCH; keys += moved)
+      moved = await iam.change((change) => moveSome(change, oldName));
+    log.info("root was renamed", { from: oldName, keys });
+  }
+
+  // Last, so that an interrupted move is continued.
+  await documents.write(NAME_PATH, Buffer.from(root.accessKey));
+}
+
+async function moveSome(change: IamChange, oldName: string): Promise<number> {
+  const { state, options } = change;
+  // If a user has the old name by now, as after a time on MinIO, its keys must not become root's.
+  if (state.identities.user.has(oldName)) return 0;
+
+  const isRoots = (key: StoredIdentity): boolean => key.userId === undefined && state.isOfBuiltinUser(key);
+  const keys = Iterator.from(state.keysOf("service", oldName)).filter(isRoots).take(BATCH).toArray();
+
+  // The token stays as it is. Other sites then see no change, which could undo their removal of the key.
+  const parent = options.root.accessKey;
+  const updatedNs = options.clock.nowNs();
+  await inBatches(keys, (key) =>
+    change.putIdentity("service", { ...key, parentUser: parent, claims: { ...key.claims, parent }, updatedNs }),
+  );
+  return keys.length;
+}
