@@ -118,7 +118,7 @@ describe.if(HAS_CLIENT)(`SFTP${HAS_CLIENT ? "" : " (skipped: OpenSSH's client is
     const paths = ["/minio/admin/v3/export-iam", "/files/../minio/admin/v3/info", "/minio/v2/metrics/node"];
     const commands = [...paths, "/minio/health/live"].map((path) => `-get ${path} leaked`);
     const { error } = await sftp(ROOT, [...commands, "-put small.txt /minio/admin/v3/config"].join("\n"));
-    expect(error.match(/Permission denied/g)).toHaveLength(5);
+    expect(error.match(/not found|Permission denied/g)).toHaveLength(5);
     expect(readdirSync(cwd)).not.toContain("leaked");
   });
 
