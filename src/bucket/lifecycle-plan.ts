@@ -14,8 +14,10 @@ export interface PlannedVersion {
   readonly sizeBytes: number;
   /** URL-encoded, as in `x-amz-tagging`. */
   readonly tagging: string;
-  /** Under retention or legal hold, or not replicated yet. The key index does not know it. */
+  /** It must not be removed: it is under retention or legal hold, or unsent. The key index does not know it. */
   readonly isHeld?: boolean;
+  /** A replication target still lacks it, so its data stay on the drives. A lock does not keep them there. */
+  readonly isUnsent?: boolean;
   /** The name of the tier, if the data are in one. */
   readonly storageClass?: string;
 }
@@ -95,7 +97,7 @@ export function planMoves(
   const removed = new Set(planKey(allRules, key, versions, nowMs).steps.map(({ version }) => version));
   return versions.flatMap((version, at) => {
     const isLocal = /^(?:STANDARD|REDUCED_REDUNDANCY)$/.test(version.storageClass ?? "STANDARD");
-    if (!isLocal || version.isDeleteMarker || version.isHeld || removed.has(version)) return [];
+    if (!isLocal || version.isDeleteMarker || version.isUnsent || removed.has(version)) return [];
     const sinceMs = (versions[at - 1] ?? version).modTimeMs;
     const isDue = ({ isNoncurrent, newerKept, days, dateMs }: Transition): boolean =>
       (isNoncurrent ? at > newerKept : at === 0) && (dateMs ?? (days === 0 ? 0 : dueAfter(sinceMs, days))) <= nowMs;

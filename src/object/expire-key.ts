@@ -177,6 +177,7 @@ function planned(
   version: StoredVersion,
   nowMs: number,
 ): PlannedVersion {
+  const isUnsent = awaitsReplication(ctx, bucket, key, version);
   return {
     versionId: version.versionId,
     modTimeMs: modTimeMs(version),
@@ -184,7 +185,8 @@ function planned(
     sizeBytes: actualSize(version),
     storageClass: remoteDataOf(version)?.tier ?? "STANDARD",
     tagging: version.metaUsr.get(TAGGING_KEY) ?? "",
-    isHeld: awaitsReplication(ctx, bucket, key, version) || isProtected(version.metaUsr, nowMs, false),
+    isHeld: isUnsent || isProtected(version.metaUsr, nowMs, false),
+    isUnsent,
   };
 }
 

@@ -15,6 +15,7 @@ import {
   enableVersioning,
   KEYS,
   md5,
+  md5Header,
   requestOf,
   type S3Server,
   startServer,
@@ -223,3 +224,47 @@ if (IS_LONG)
       for (const socket of sockets) socket.destroy();
     }
   });
+
+test("a locked version goes to a tier, and stays locked there, when it is restored, and when it is recalled", async () => {
+  const put = async (path: string, query: string, body: string): Promise<number> =>
+    (await s3.call("PUT", path, { query, body, headers: md5Header(body) })).status;
+  const hold = (status: string) => put("/locked/k", "legal-hold", `<LegalHold><Status>${status}</Status></LegalHold>`);
+  const retain = (until: string) =>
+    put(
+      "/locked/k",
+      "retention",
+      `<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>${until}</RetainUntilDate></Retention>`,
+    );
+  const header = async (name: string) => (await s3.call("HEAD", "/locked/k")).headers.get(name);
+  expect(await addTier("VAULT", "cold", "vault")).toBe(204);
+  await s3.call("PUT", "/locked", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
+  const versionId = (await s3.call("PUT", "/locked/k", { body: "kept" })).headers.get("x-amz-version-id");
+  await retain("2098-01-01T00:00:00.000Z");
+
+  const rule =
+    "<Rule><Status>Enabled</Status><Transition><Days>0</Days><StorageClass>VAULT</StorageClass></Transition>" +
+    "<Expiration><Date>2020-01-01T00:00:00Z</Date></Expiration></Rule>";
+  expect(await put("/locked", "lifecycle", `<LifecycleConfiguration>${rule}</LifecycleConfiguration>`)).toBe(200);
+  await waitFor("the transition", async () => (await header("x-amz-storage-class")) === "VAULT");
+
+  const far = "2099-01-01T00:00:00.000Z";
+  expect([await retain(far), await retain("2097-01-01T00:00:00.000Z"), await hold("ON")]).toEqual([200, 403, 200]);
+  const expectLocked = async (remoteObjects: number): Promise<void> => {
+    const headers = { "x-amz-bypass-governance-retention": "true" };
+    expect((await s3.call("DELETE", "/locked/k", { query: `versionId=${versionId}`, headers })).status).toBe(403);
+    await s3.call("DELETE", "/locked/k", { headers: { "x-minio-force-delete": "true" } });
+    expect(await header("x-amz-object-lock-retain-until-date")).toBe(far);
+    expect(await header("x-amz-object-lock-legal-hold")).toBe("ON");
+    expect((await s3.call("GET", "/locked/k")).text).toBe("kept");
+    expect(await remoteKeys("cold", "vault")).toHaveLength(remoteObjects);
+  };
+  await expectLocked(1);
+
+  await s3.call("POST", "/locked/k", { query: "restore", body: "<RestoreRequest><Days>2</Days></RestoreRequest>" });
+  await waitFor("the restore", async () => /expiry-date/.test((await header("x-amz-restore")) ?? ""));
+  await expectLocked(1);
+
+  await s3.call("DELETE", "/locked", { query: "lifecycle" });
+  expect(await sherd("recall", "VAULT")).toBe("VAULT: 1 of 1 versions recalled\n");
+  await expectLocked(0);
+});
