@@ -105,6 +105,7 @@ export class Replicator {
         book.rules(proposed.bucket).length === 0 ? proposed.change : markChange(book, proposed, clock.nowNs()),
       afterCommit: (change) => this.committed(change),
       holds: (bucket, key, version) => this.backfill.willQueue(bucket, key, version),
+      replicates: (bucket, key) => book.rules(bucket).some(({ prefix }) => key.startsWith(prefix)),
       beforeBucketRemoval: (bucket) => removeTombstonesOf(bucket, { ...deps, book }),
     });
     objects.buckets.changes.listen((bucket) => this.rulesChanged(bucket));

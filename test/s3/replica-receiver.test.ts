@@ -438,7 +438,7 @@ describe("settings", () => {
     expect(await Promise.all(lock)).toEqual(["COMPLIANCE", FAR, "ON"]);
   });
 
-  test("a replica gets no default retention, and keeps one that has ended", async () => {
+  test("a replica gets the default retention, unless it is imported or has one that has ended", async () => {
     await s3.call("PUT", "/defaults", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
     const body = `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>`;
     await s3.call("PUT", "/defaults", { query: "object-lock", body, headers: md5Header(body) });
@@ -446,8 +446,10 @@ describe("settings", () => {
     await bare.put();
     await parts.upload({}, {});
     await ended.put("x", retention("GOVERNANCE", at(50), 10));
-    const dates = [bare, parts, ended].map((sent) => sent.header("x-amz-object-lock-retain-until-date"));
-    expect(await Promise.all(dates)).toEqual([undefined, undefined, at(50)]);
+    const imported = new Sent("defaults");
+    await imported.put("x", { "x-sherd-import": "true" });
+    const modes = [bare, parts, ended, imported].map((sent) => sent.header("x-amz-object-lock-mode"));
+    expect(await Promise.all(modes)).toEqual(["COMPLIANCE", "COMPLIANCE", "GOVERNANCE", undefined]);
   });
 });
 

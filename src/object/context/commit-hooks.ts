@@ -58,6 +58,8 @@ export interface CommitHook {
   afterCommit?(change: CommittedChange): Promise<void> | void;
   /** True if the version is still to be sent somewhere, although no mark says so. It does not expire yet. */
   holds?(bucket: Bucket, key: string, version: StoredVersion): boolean;
+  /** True if a replication rule, even a paused one, or a group of sites covers the key. */
+  replicates?(bucket: Bucket, key: string): boolean;
   /** Runs before a bucket is deleted, to remove entries that clients cannot see. If it throws, the bucket stays. */
   beforeBucketRemoval?(bucket: Bucket): Promise<void>;
   /** True if new buckets must have versioning, and no bucket may suspend it. */
@@ -84,6 +86,10 @@ export class CommitHooks {
 
   holds(bucket: Bucket, key: string, version: StoredVersion): boolean {
     return this.hooks.some((hook) => hook.holds?.(bucket, key, version) === true);
+  }
+
+  replicates(bucket: Bucket, key: string): boolean {
+    return this.hooks.some((hook) => hook.replicates?.(bucket, key) === true);
   }
 
   requiresVersioning(): boolean {

@@ -6,7 +6,17 @@ import type { Bucket } from "../../bucket/catalog.ts";
 import { isProtected, LOCK_HOLD_KEY, retentionOf } from "../../bucket/object-lock.ts";
 import type { StoredVersion, VersionChange } from "../../erasure/store.ts";
 import { ObjectError } from "./errors.ts";
-import { outranks, SETTING_NAMES, SETTINGS, type Settings, settingOf, timeEntry } from "./replication-meta.ts";
+import {
+  KEPT_UNTIL_KEY,
+  outranks,
+  SETTING_NAMES,
+  SETTINGS,
+  type Setting,
+  type Settings,
+  settingOf,
+  timeEntry,
+  timeOf,
+} from "./replication-meta.ts";
 
 /** Identifies a version on all sites. The time is needed for the null version, which writes replace. */
 export interface ReplicaId {
@@ -50,11 +60,30 @@ export function mergedSettings(
   for (const name of SETTING_NAMES) {
     const setting = sent[name];
     if (!outranks(name, setting, settingOf(held, name))) continue;
+    if (name === "retention" && shortensDefault(held, setting, nowMs)) continue;
     if (name === "retention" && setting.values[0] !== "COMPLIANCE") demandComplianceOver(held, nowMs);
     for (const [i, entry] of SETTINGS[name].names.entries()) metaUsr.set(entry, setting.values[i] || null);
     metaSys.set(SETTINGS[name].timeKey, timeEntry(setting.timeNs));
   }
   return metaSys.size === 0 ? null : { kind: "patch", versionId: held.versionId, metaUsr, metaSys };
+}
+
+/**
+ * When the default retention that a replica got on arrival ends, in ms since 1970. Null if it got none, or if that has
+ * ended or was lifted here. Until then its source can neither delete it nor shorten the retention, in either mode.
+ */
+export function keptUntilMs({ metaSys, metaUsr }: StoredVersion, nowMs: number): number | null {
+  const defaultNs = timeOf(metaSys, KEPT_UNTIL_KEY);
+  const retention = retentionOf(metaUsr);
+  if (defaultNs === null || retention === null) return null;
+
+  const untilMs = Math.min(Number(defaultNs / 1_000_000n), Date.parse(retention.until));
+  return untilMs > nowMs ? untilMs : null;
+}
+
+function shortensDefault(held: StoredVersion, { values: [, until = ""] }: Setting, nowMs: number): boolean {
+  const keptMs = keptUntilMs(held, nowMs);
+  return keptMs !== null && (until === "" || Date.parse(until) < keptMs);
 }
 
 /** A sender whose clock is ahead sees a COMPLIANCE retention end before this site does. It has to retry. */

@@ -1,9 +1,16 @@
 /**
  * Stores a version that another site sends, in one piece or as an upload. It keeps its id, time, ETag and checksum.
- * The bucket's default retention and the default checksum do not apply: the copy must equal its source (ADR 0078).
+ * The default checksum does not apply, and the bucket's default retention only where it cannot travel back (ADR 0078).
  */
 
 import type { Bucket } from "../../bucket/catalog.ts";
+import {
+  defaultRetention,
+  LOCK_MODE_KEY,
+  LOCK_UNTIL_KEY,
+  type Retention,
+  retentionOf,
+} from "../../bucket/object-lock.ts";
 import { type ChecksumName, type ChecksumType, DIGEST } from "../../codec/checksum.ts";
 import type { StoredVersion, VersionChange } from "../../erasure/store.ts";
 import { Coding, newCoding, stageContent } from "../coding/new-coding.ts";
@@ -23,8 +30,8 @@ import {
   type ReplicaId,
   replicaExistsError,
 } from "../context/replica-rules.ts";
-import { replicaEntries, SETTING_NAMES, SETTINGS, timeEntry } from "../context/replication-meta.ts";
 import type { Conditions, CreateUploadResult, Encryption, EncryptionInfo, ObjectBody } from "../context/types.ts";
+import { KEPT_UNTIL_KEY, replicaEntries, SETTING_NAMES, SETTINGS, timeEntry } from "../context/replication-meta.ts";
 import { userMetadata } from "../context/version-info.ts";
 import { demandVacant, displacingNull } from "../displace-null.ts";
 import { beginUpload } from "../multipart.ts";
@@ -90,7 +97,7 @@ export async function putReplica(
   const etag = keptEtag(request, coding.etag(ctx, content.digests.md5));
   const checksum = seal === null ? body.checksum() : null;
   const record = checksum === null ? null : fullChecksum(checksum);
-  const { metaUsr, internal } = metadataOf(ctx, request, etag.stored);
+  const { metaUsr, internal } = metadataOf(ctx, bucket, request, etag.stored);
   const metaSys = coding.versionMeta(ctx, { internal, sizeBytes, record });
   const etagOf = await etagForConditions(ctx, request, conditions);
   write.shown = { etag: etag.shown, sizeBytes };
@@ -125,7 +132,7 @@ export async function createReplicaUpload(
   if (request.versionId !== NULL_VERSION) await refuseKnown(ctx, bucket, request);
   using coding = await codingOf(ctx, bucket, request, null);
   const checksum = request.seal === null ? {} : { checksumAlgorithm: null, checksumType: null };
-  return await beginUpload(ctx, bucket, { ...request, ...checksum, ...metadataOf(ctx, request, "") }, coding);
+  return await beginUpload(ctx, bucket, { ...request, ...checksum, ...metadataOf(ctx, bucket, request, "") }, coding);
 }
 
 async function admit(ctx: ObjectContext, request: NewReplica): Promise<Bucket> {
@@ -185,9 +192,11 @@ function keptEtag(
 
 function metadataOf(
   ctx: ObjectContext,
-  { metadata, settings, storageClass }: NewReplica,
+  bucket: Bucket,
+  request: NewReplica,
   etag: string,
 ): { readonly metaUsr: Map<string, string>; readonly internal: Map<string, Uint8Array> } {
+  const { metadata, settings, storageClass } = request;
   const metaUsr = userMetadata(metadata, { etag, tagging: "", storageClass });
   metaUsr.set("X-Amz-Replication-Status", "REPLICA"); // as MinIO stores it
   const internal = replicaEntries(ctx.clock.nowNs());
@@ -196,5 +205,22 @@ function metadataOf(
     for (const [i, entry] of SETTINGS[name].names.entries()) if (values[i]) metaUsr.set(entry, values[i]);
     if (timeNs !== null) internal.set(SETTINGS[name].timeKey, timeEntry(timeNs));
   }
+
+  const retention = retentionOnArrival(ctx, bucket, request);
+  if (retention !== null) {
+    metaUsr.set(LOCK_MODE_KEY, retention.mode);
+    metaUsr.set(LOCK_UNTIL_KEY, retention.until);
+    internal.set(KEPT_UNTIL_KEY, Buffer.from(retention.until));
+  }
   return { metaUsr, internal };
+}
+
+/**
+ * The bucket's default retention, for a replica that a one-way rule sends without one. A bucket that replicates would
+ * send it on with the next change of a tag, and lock the source's version. Sites and imports make equal copies.
+ */
+function retentionOnArrival(ctx: ObjectContext, bucket: Bucket, { key, by, settings }: NewReplica): Retention | null {
+  const bringsRetention = settings.retention.values.some((value) => value !== "");
+  if (bringsRetention || by.sender?.kind !== "rule" || ctx.hooks.replicates(bucket, key)) return null;
+  return retentionOf(defaultRetention(bucket.metadata.documents.objectLock, ctx.clock.nowMs()));
 }

@@ -8,7 +8,14 @@ import { bucketOf, type ObjectContext } from "../context/context.ts";
 import { notFound, ObjectError } from "../context/errors.ts";
 import { checkKey } from "../context/names.ts";
 import { keepsNullVersions, localId } from "../context/null-versions.ts";
-import { isNew, isSameObject, mergedSettings, type ReplicaId, resistsPurge } from "../context/replica-rules.ts";
+import {
+  isNew,
+  isSameObject,
+  keptUntilMs,
+  mergedSettings,
+  type ReplicaId,
+  resistsPurge,
+} from "../context/replica-rules.ts";
 import {
   PURGE_STATUS_KEY,
   PURGE_TIME_KEY,
@@ -131,6 +138,9 @@ export async function receivePurge(ctx: ObjectContext, request: PurgeRequest): P
       demandVacant(ctx, bucket, request, versionId, versionOf);
       return tombstoneFor(ctx, { ...id, holdEndNs }, null);
     }
+    // A refusal would have the source repeat every delete for the whole retention, and MinIO keep the data meanwhile.
+    if (held !== null && request.by.sender?.kind === "rule" && keptUntilMs(held, ctx.time.nowMs()) !== null)
+      return null;
     if (held?.isPurged === false && resistsPurge(held, holdEndNs, ctx.time.nowMs())) throw locked(held);
     isMarker = held?.isDeleteMarker === true && !held.isPurged;
     // Such a bucket has no replication rules. Its only sender is an import, whose requests do not overtake each other.
