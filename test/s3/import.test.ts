@@ -189,6 +189,7 @@ test("verify names each later change, and --final applies them without touching 
   ])
     expect(found.text).toContain(line);
   const final = await sherd("import", "--final", "old", "new");
+  expect(final.text).toContain("Done: new has everything that old lists");
   expect(final).toEqual(succeeded("1 with new tags or locks, 1 skipped, 3 removed, 1 only at new"));
   expect((await send(to, "GET", "/plain/all")).text).toBe("overwritten");
   expect((await send(to, "GET", "/plain/both")).text).toBe("newer");
@@ -206,6 +207,19 @@ test("--final withdraws a bucket policy and a user's policies that the source ha
   const keys = { user: "alice", secret: "alice-secret", region: "us-east-1" };
   expect((await to.call("GET", "/plain/all", { keys })).status).toBe(403);
 });
+
+if (IS_MINIO)
+  test("import and verify say that they cannot see the objects that MinIO does not list", async () => {
+    await send(from, "PUT", "/hidden");
+    await send(from, "PUT", "/hidden/table/part-1", "rows");
+    await send(from, "PUT", "/hidden/table");
+
+    const unlisted = "objects that old serves but does not list";
+    expect(await sherd("import", "--final", "old/hidden", "new")).toEqual(succeeded(`Not copied: ${unlisted}`));
+    expect(await sherd("replicate", "verify", "old/hidden", "new/hidden")).toEqual(
+      succeeded(`Not compared: ${unlisted}`),
+    );
+  });
 
 test("a later pass with --since does not bring back what an earlier one copied and a client deleted", async () => {
   const clock = realClock();

@@ -61,6 +61,7 @@ async function runVerify(a: Place, b: Place, { options }: TwoServers, output: Ou
   const { buckets, versions, equal, problems, bytes } = tally.counts;
   const unit = a.kind === "s3" || b.kind === "s3" ? "current object" : "version";
   const read = options.deep ? `, with ${bytesText(bytes)} of content` : "";
+  for (const place of [a, b]) adviseOnUnlisted(place, "compared", output);
   const verdict = problems === 0 ? "no difference" : `${count(problems, "difference")}; ${count(equal, unit)} equal`;
   output.line(
     "summary",
@@ -90,6 +91,7 @@ async function runPasses(run: Import, from: Place, { options, to }: TwoServers, 
   }
   if (from.bucket === "" && from.kind !== "s3")
     output.line("advice", "Never copied: server configuration, KMS keys, temporary credentials, incomplete uploads.");
+  adviseOnUnlisted(from, "copied", output);
   if (problems > 0) {
     output.line(
       "verdict",
@@ -99,10 +101,21 @@ async function runPasses(run: Import, from: Place, { options, to }: TwoServers, 
   }
   const except = skipped > 0 ? `, except for the ${count(skipped, "version")} skipped` : "";
   const verdict = options.final
-    ? `Done: ${to.name} has everything that ${from.name} has${except}${skipped + onlyAtTarget === 0 ? ", and no other version" : ""}.`
+    ? `Done: ${to.name} has everything that ${from.name} lists${except}${skipped + onlyAtTarget === 0 ? ", and no other version" : ""}.`
     : `Copied everything that was listed${except}. Run --final to also apply deletes, lifecycle rules and quotas.`;
   output.line("verdict", verdict);
   return 0;
+}
+
+/** Listings are the only source of keys, for the copy and for its check. */
+function adviseOnUnlisted({ kind, name }: Place, verb: "copied" | "compared", output: Output): void {
+  if (kind === "s3") output.line("advice", `Not ${verb}: older versions and delete markers of ${name}.`);
+  if (kind !== "minio") return;
+  output.line(
+    "advice",
+    `Not ${verb}: objects that ${name} serves but does not list. MinIO hides "a/b" if "a" is an object too. ` +
+      'Look for them before you erase its drives: see "Objects that MinIO does not list" in docs/import.md.',
+  );
 }
 
 /** Runs passes and copies events until the source's signal aborts. */
@@ -120,7 +133,7 @@ async function follow(run: Import, from: Place, output: Output): Promise<number>
         output.line("summary", summaryOf(tally.counts, output.command.to.name), tally.counts);
         if (tally.counts.problems === 0) since = time;
         if (tally.counts.problems === 0)
-          output.line("verdict", `Up to date: everything written before ${time} is copied.`, { since });
+          output.line("verdict", `Up to date: everything listed and written before ${time} is copied.`, { since });
       } catch (error) {
         if (!(error instanceof RemoteError || error instanceof MigrationError)) throw error;
         output.line("failure", `The pass failed and will be repeated: ${error.message}`);
