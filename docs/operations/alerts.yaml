@@ -50,3 +50,10 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "a target has refused {{ $value }} versions of {{ $labels.bucket }}: see sherd replicate failed"
+
+      - alert: SherdReplicationDiffers
+        expr: sherd_replication_differences > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "a target differs in {{ $value }} versions of {{ $labels.bucket }}: see sherd replicate status"

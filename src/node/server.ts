@@ -26,6 +26,7 @@ import type { Log } from "../observe/log.ts";
 import { LongTurns, namedWaits } from "../observe/long-turns.ts";
 import { RECORDED_FAMILIES } from "../observe/metric-totals.ts";
 import { Metrics, type MetricsOptions } from "../observe/metrics.ts";
+import { addComparisons } from "../replication/comparison/comparison-job.ts";
 import { validateIdentityEnvironment } from "../settings/identity-environment.ts";
 import type { SftpService } from "../sftp/service.ts";
 import type { Clock } from "../sys/clock.ts";
@@ -208,6 +209,7 @@ export async function startServer(
   const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log, threadCpuMs });
   addLdapReview(maintenance.jobs, pools, identities, log);
   const replication = await openReplication(store, objects, identities, { log, trust });
+  addComparisons(replication.replicator, maintenance.jobs);
   const origin = (): string => `${scheme}://${reachableHost(options.address)}:${http.port}`;
   const access = openAccess(objects, identities.iam, replication.sites, { options, log });
   const jobs = openObjectJobs({ ...prepared, store, objects, maintenance, identities, access, log, origin });

@@ -247,8 +247,10 @@ export class Metrics {
       if (kind === "cluster") {
         poolFamilies(families, await this.options.sources.pools());
         const { sources } = this.options;
-        replicationLagFamilies(families, replication);
-        if ((sources.sites?.() ?? []).length > 0) siteReplicationFamilies(families, await sources.replication(true));
+        const hasSites = (sources.sites?.() ?? []).length > 0;
+        const ofAllNodes = hasSites || replication.targets.length > 0 ? await sources.replication(true) : replication;
+        replicationLagFamilies(families, ofAllNodes);
+        if (hasSites) siteReplicationFamilies(families, ofAllNodes);
         const { buckets = null, usage: used = null } = (await sources.contents()) ?? {};
         clusterFamilies(families, drives, { health: sources.health(), buckets });
         toleranceFamilies(families, sources.health().sets);

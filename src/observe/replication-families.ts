@@ -33,6 +33,12 @@ export interface TargetFacts {
   /** Of the oldest pending change. */
   readonly ageMs: number;
   readonly isScanning: boolean;
+  /** The last comparison with the target. `endedMs` is in ms since 1970, and null if none has ended. */
+  readonly comparison: {
+    readonly state: "equal" | "differs" | "unknown";
+    readonly endedMs: number | null;
+    readonly differences: number;
+  };
   readonly sent: Amount;
   readonly errors: Readonly<Record<"lastMinute" | "lastHour" | "totals", Amount>>;
   readonly bytesPerSecond: number;
@@ -67,6 +73,12 @@ const LAG: readonly Column[] = [
   ["pending_bytes", "Size of the versions waiting for the target", (t) => t.pending.bytes],
   ["failed_versions", "Versions, changes and deletions that the target has refused", (t) => t.failed.count],
   ["scanning", "1 while existing versions of the bucket are still being queued", (t) => Number(t.isScanning)],
+  ["differences", "Versions that a comparison found missing or changed at the target", (t) => t.comparison.differences],
+  [
+    "compared_timestamp_seconds",
+    "When the last comparison with the target ended; 0 if none has",
+    (t) => Math.floor((t.comparison.endedMs ?? 0) / 1000),
+  ],
 ];
 const TOTALS: readonly Column[] = [
   ["sent_bytes", "Bytes of versions that the target has stored", (t) => t.sent.bytes],

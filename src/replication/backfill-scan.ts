@@ -46,7 +46,7 @@ export async function scanPage(context: ScanContext, scan: Scan): Promise<Scan> 
 }
 
 /** The rule prefix that covers all rules of the target, or "". */
-function commonPrefix({ book, bucket }: ScanContext, arn: string): string {
+export function commonPrefix({ book, bucket }: ScanContext, arn: string): string {
   const prefixes = book.rules(bucket).flatMap((rule) => (rule.arn === arn && rule.isEnabled ? [rule.prefix] : []));
   return prefixes.find((prefix) => prefixes.every((other) => other.startsWith(prefix))) ?? "";
 }

@@ -4,6 +4,7 @@
  * target. All nodes watch the open scans, and the holder of the bucket's lane advances them, a page at a time.
  */
 import type { Bucket } from "../bucket/catalog.ts";
+import { Emitter } from "../core/emitter.ts";
 import { messageOf } from "../core/message-of.ts";
 import { listQueues } from "../erasure/list/outbox-queues.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
@@ -45,6 +46,8 @@ export function isScanning({ endedMs, skippedKeys }: Scan): boolean {
 }
 
 export class Backfill {
+  /** Emits the name of a bucket when this node has found all its scans finished. */
+  readonly finished = new Emitter<string>();
   /** Buckets that have changed or have an open scan, with the elapsed time at which to visit them. */
   private readonly watched = new Map<string, number>();
   /** Buckets that are known to have had rules, and so may have a document. */
@@ -72,6 +75,11 @@ export class Backfill {
   /** As of this node's last visit to the bucket. */
   isScanning(bucket: string): boolean {
     return this.replicated.get(bucket)?.scans.some(isScanning) === true;
+  }
+
+  /** As of this node's last visit to the bucket. */
+  knownScans(bucket: string): readonly Scan[] {
+    return this.replicated.get(bucket)?.scans ?? [];
   }
 
   /** Whether a scan may still queue the version. A scan that this node has not seen finished counts as open. */
@@ -136,6 +144,7 @@ export class Backfill {
     const scans = await this.scans(bucket);
     this.replicated.set(name, { scans });
     await links.of(bucket); // so that the metrics know its targets
+    if (!scans.some(isScanning)) this.finished.emit(name);
     const waitMs = (scan: Scan): number =>
       scan.endedMs === null ? 0 : Math.max(0, (scan.restartMs ?? Number.POSITIVE_INFINITY) - objects.clock.nowMs());
     const soonestMs = Math.min(...scans.map(waitMs));

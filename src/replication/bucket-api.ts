@@ -1,6 +1,10 @@
 /** Replication support for the S3 API: checks of rules, and MinIO's JSON documents for status and resync. */
 import type { Bucket } from "../bucket/catalog.ts";
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
+import type { Cancellation } from "../core/cancellation.ts";
+import { isScanning } from "./backfill.ts";
+import { comparisonWith, readComparisons, verdictOf } from "./comparison/comparison-state.ts";
+import { describeRange, type RangeRequest, type RangeResponse } from "./comparison/key-range.ts";
 import { ReplicationError } from "./errors.ts";
 import { type Amount, addAmounts, addProxiedReads, addTraffic, type Traffic } from "./link-stats.ts";
 import { ReadThrough } from "./read-through.ts";
@@ -46,18 +50,26 @@ export class BucketReplicationApi {
 
   /** The document of `?replication-metrics=2`. Its `currStats` is that of the first version. */
   async metrics(bucket: Bucket): Promise<{ readonly currStats: object }> {
-    const { status, links } = this.replicator;
-    const [lag, nodes, targets] = await Promise.all([
+    const { status, links, backfill, deps } = this.replicator;
+    // Scans first: one that ends between the two reads has filled the queue by then.
+    const scans = await backfill.scans(bucket);
+    const [lag, nodes, targets, comparisons] = await Promise.all([
       status.lag(bucket.name),
       status.traffic(bucket.name),
       links.of(bucket),
+      readComparisons(deps.objects.store, bucket),
     ]);
     const all = nodes.flatMap((node) => node.links);
     const stats = [...targets].map(([arn, { target }]) => {
       const traffic = addTraffic(all.filter((link) => link.arn === arn).map((link) => link.traffic));
       const own = lagOf(lag, bucket.name, arn);
       const rates = { limitInBits: target.bytesPerSecond, currentBandwidth: traffic.bytesPerSecond };
-      return [arn, { ...counters(traffic, [own]), ...rates, oldestPendingSeconds: status.ageMs(own) / 1000 }] as const;
+      const evidence = {
+        oldestPendingSeconds: status.ageMs(own) / 1000,
+        isBacklogComplete: lag.isComplete && !scans.some((scan) => scan.arn === arn && isScanning(scan)),
+        comparison: verdictOf(comparisonWith(target, comparisons), deps.objects.clock.nowMs()),
+      };
+      return [arn, { ...counters(traffic, [own]), ...rates, ...evidence }] as const;
     });
     const received = addAmounts(nodes.flatMap((node) => node.received.map(({ amount }) => amount)));
     const queued = addAmounts(lag.targets.flatMap(({ pending, failed }) => [pending, failed]));
@@ -74,6 +86,12 @@ export class BucketReplicationApi {
     const reports = nodes.map((node, i) => this.nodeReport(node, i === 0 ? queued : { count: 0, bytes: 0 }));
     const document = { uptime, currStats, queueStats: { nodes: reports, uptime }, proxyStats: this.proxyStats(nodes) };
     return document;
+  }
+
+  /** Answers a source that compares its bucket with this one. Throws QuorumError. */
+  describeRange(bucket: Bucket, request: RangeRequest & { readonly signal: Cancellation }): Promise<RangeResponse> {
+    const { deps, status } = this.replicator;
+    return describeRange(deps.objects, bucket, { ...request, uptimeMs: status.uptimeMs });
   }
 
   /** Throws ReplicationError. */

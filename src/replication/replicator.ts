@@ -115,6 +115,11 @@ export class Replicator {
     });
   }
 
+  /** Aborts when the server stops. */
+  get stopSignal(): AbortSignal {
+    return this.stopping.signal;
+  }
+
   /** Adds rules and targets for any bucket. Call `rulesChanged` on every node whenever they change. */
   addRuleSource(source: RuleSource): void {
     this.book.add(source);

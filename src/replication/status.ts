@@ -10,6 +10,7 @@ import type { ReplicationFacts } from "../observe/replication-families.ts";
 import { parseQueueName, parseQueuePosition } from "../storage/xl-meta/outbox-queue.ts";
 import type { Clock } from "../sys/clock.ts";
 import { type Backfill, isScanning } from "./backfill.ts";
+import { TARGET_VERDICT, type TargetVerdict, verdictOf } from "./comparison/comparison-state.ts";
 import { Amount, addAmounts, addProxiedReads, addTraffic, GaugeHistory, ProxiedReads, Traffic } from "./link-stats.ts";
 import type { Links } from "./links.ts";
 import type { LinkHealth } from "./target-link.ts";
@@ -24,6 +25,7 @@ const NodeTraffic = z.object({
   links: z.array(z.object({ bucket: z.string(), arn: z.string(), traffic: Traffic })),
   received: z.array(z.object({ bucket: z.string(), amount: Amount })),
   proxied: z.array(z.object({ bucket: z.string(), reads: ProxiedReads })).default([]),
+  verdicts: z.array(TARGET_VERDICT).default([]),
 });
 export type NodeTraffic = z.infer<typeof NodeTraffic>;
 
@@ -77,6 +79,8 @@ export interface StatusDeps {
 }
 
 export class ReplicationStatus {
+  /** The results of the comparisons that this process runs. Set once, by their job. */
+  verdicts: () => readonly TargetVerdict[] = () => [];
   private readonly startedMs: number;
   /** As of the last sample. */
   private hasQueues = false;
@@ -85,6 +89,10 @@ export class ReplicationStatus {
   constructor(private readonly deps: StatusDeps) {
     this.startedMs = deps.clock.elapsedMs();
     TRAFFIC.handle(deps.peers, ({ bucket }) => this.ownTraffic(bucket));
+  }
+
+  get uptimeMs(): number {
+    return this.deps.clock.elapsedMs() - this.startedMs;
   }
 
   /** The backlog of one bucket, or of all. It is exact when the drives agree, and too high otherwise. */
@@ -157,6 +165,7 @@ export class ReplicationStatus {
       links: processes.flatMap(({ links }) => links).sort((a, b) => a.traffic.sent.count - b.traffic.sent.count),
       received: processes.flatMap(({ received }) => received),
       proxied: processes.flatMap(({ proxied }) => proxied),
+      verdicts: processes.flatMap(({ verdicts }) => verdicts),
     }));
   }
 
@@ -176,11 +185,14 @@ export class ReplicationStatus {
       nodes.flatMap((node) => node.received),
       ({ bucket }) => bucket,
     );
+    const verdicts = new Map(nodes.flatMap((node) => node.verdicts).map((one) => [`${one.bucket}/${one.arn}`, one]));
     const targets = known.map(({ bucket, target: { arn, endpoint }, health }) => {
       const own = lags.get(`${bucket}/${arn}`) ?? noLag(bucket, arn);
       const traffic = addTraffic((sent.get(`${bucket}/${arn}`) ?? []).map((one) => one.traffic));
       const host = endpoint.origin.replace(/^https?:\/\//, "");
-      return { ...own, ...traffic, ...health, host, ageMs: this.ageMs(own), isScanning: backfill.isScanning(bucket) };
+      const comparison = verdicts.get(`${bucket}/${arn}`) ?? verdictOf(undefined, 0);
+      const isScanning = backfill.isScanning(bucket);
+      return { ...own, ...traffic, ...health, host, ageMs: this.ageMs(own), isScanning, comparison };
     });
     const proxied = Map.groupBy(
       nodes.flatMap((node) => node.proxied),
@@ -191,7 +203,7 @@ export class ReplicationStatus {
       targets,
       isComplete: lag.isComplete,
       tombstones: lag.tombstones,
-      uptimeMs: this.deps.clock.elapsedMs() - this.startedMs,
+      uptimeMs: this.uptimeMs,
       history: {
         active: this.history.active.with(this.activeKeys()),
         count: this.history.count.with(pending.count),
@@ -206,11 +218,11 @@ export class ReplicationStatus {
   }
 
   private ownTraffic(bucket: string | null): NodeTraffic {
-    const { links, received, proxied, clock } = this.deps;
+    const { links, received, proxied } = this.deps;
     const wanted = <T>(all: ReadonlyMap<string, T>): [string, T][] =>
       [...all].filter(([name]) => bucket === null || name === bucket).slice(0, REPORTED_MAX);
     return {
-      uptimeMs: clock.elapsedMs() - this.startedMs,
+      uptimeMs: this.uptimeMs,
       links: links
         .known(bucket)
         .map((link) => ({
@@ -222,6 +234,11 @@ export class ReplicationStatus {
         .slice(0, REPORTED_MAX),
       received: wanted(received).map(([name, amount]) => ({ bucket: name, amount })),
       proxied: wanted(proxied).map(([name, reads]) => ({ bucket: name, reads })),
+      // Differences first, so that the limit can only hide that a target is equal.
+      verdicts: this.verdicts()
+        .filter((verdict) => bucket === null || verdict.bucket === bucket)
+        .sort((a, b) => b.differences - a.differences)
+        .slice(0, REPORTED_MAX),
     };
   }
 }

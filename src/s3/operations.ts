@@ -6,6 +6,7 @@
  * docs/s3.md §1.
  */
 
+import { RANGE_QUERY } from "../replication/comparison/key-range.ts";
 import { WRITE_OFFSET } from "./call/headers.ts";
 import type { Operation, OperationFacts, Target } from "./call/operation.ts";
 import { isReplicated } from "./call/replica.ts";
@@ -90,6 +91,7 @@ import {
 } from "./operations/replica-operations.ts";
 import {
   checkReplication,
+  compareRange,
   deleteBucketReplication,
   getReplicationMetrics,
   getResyncStatus,
@@ -108,6 +110,7 @@ import {
 import {
   byAction,
   orElse,
+  toCompare,
   toCreateBucket,
   toDelete,
   toDeleteBucket,
@@ -243,6 +246,11 @@ export const OPERATIONS: readonly Operation[] = [
   op("ResetBucketReplicationStatus", "GET", "bucket", getResyncStatus, {
     query: ["replication-reset-status"],
     action: "s3:ResetBucketReplicationState",
+  }),
+  op("CompareReplicaRange", "GET", "bucket", compareRange, {
+    query: [RANGE_QUERY],
+    action: "s3:ListBucketVersions",
+    rights: toCompare,
   }),
   ...bucketSettings("Notification", "notification", getNotification, { put: putBucketNotification }),
   op("ListenBucketNotification", "GET", "bucket", listenForEvents, { query: ["events"] }),

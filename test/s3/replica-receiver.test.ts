@@ -454,6 +454,17 @@ describe("settings", () => {
 });
 
 describe("rights", () => {
+
+  test("a comparison needs the rights to list and to replicate", async () => {
+    const query = "x-sherd-range&after=&last=z&rules=true";
+    const statusOf = async (...actions: string[]) =>
+      (await s3.call("GET", "/dst", { query, ...(await user(...actions)) })).status;
+    expect(await statusOf("ListBucket", "ReplicateObject")).toBe(200);
+    expect(await statusOf("ListBucket", "PutObject")).toBe(403);
+    expect(await statusOf("ReplicateObject")).toBe(403);
+    expect(await statusOf("ListBucket", "ReplicateObject", "!GetObjectTagging")).toBe(403);
+  });
+
   test("each kind of change needs its own right, also in the permission check", async () => {
     const client = await user("PutObject", "DeleteObject", "GetObject");
     const sender = await user("PutObject", "ReplicateObject", "DeleteObject", "ReplicateDelete", "GetObject");

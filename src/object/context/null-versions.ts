@@ -19,6 +19,11 @@ export function displacedId(modTimeNs: bigint): string {
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-8${hex.slice(12, 15)}-8${hex.slice(15)}00-00006e756c6c`;
 }
 
+/** Whether `displacedId` has made this id. */
+export function isDisplacedId(versionId: string): boolean {
+  return versionId.endsWith("00-00006e756c6c");
+}
+
 /** Returns the name under which the sender's version is stored here, or is to be stored. */
 export function localId(
   bucket: Bucket,

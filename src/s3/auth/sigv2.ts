@@ -65,6 +65,7 @@ const UNSIGNED_SUBRESOURCES: ReadonlySet<string> = new Set([
   "replication-reset-status",
   "session",
   "x-sherd-archive",
+  "x-sherd-range",
 ]);
 
 /** Query parameters that need no signature, with or without a value: those of listings, and the signature itself. */

@@ -4,6 +4,7 @@ import { storedReplication, targetArns } from "../../bucket/replication.ts";
 import { replicationRules } from "../../bucket/replication-rules.ts";
 import { putReplication, removeReplication } from "../../object/buckets.ts";
 import { bucketOf } from "../../object/context/context.ts";
+import { isPrefix } from "../../object/context/names.ts";
 import { type Call, type Reply, reply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
@@ -50,6 +51,18 @@ export async function startResync(call: Call): Promise<Reply> {
 
 export async function getResyncStatus(call: Call): Promise<Reply> {
   return json(await call.replication.resyncStatus(await replicatedBucket(call), call.query.get("arn") ?? ""));
+}
+
+/** This bucket is the target. See replication/comparison/key-range.ts. */
+export async function compareRange(call: Call): Promise<Reply> {
+  const text = (name: string): string => call.query.get(name) ?? "";
+  const range = { prefix: text("prefix"), after: text("after"), last: text("last") };
+  if (!Object.values(range).every(isPrefix)) throw new WireError("InvalidArgument", "The range is not one of keys.");
+
+  const bucket = await bucketOf(call.objects, call.bucket);
+  const { signal } = call.request;
+  const request = { ...range, hash: text("hash"), wantsLifecycle: text("rules") === "true", signal };
+  return json(await call.replication.describeRange(bucket, request));
 }
 
 async function replicatedBucket(call: Call): Promise<Bucket> {

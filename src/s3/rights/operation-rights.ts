@@ -20,6 +20,15 @@ export function orElse(other: string): Rights {
   return ({ bucket }, { action }) => [{ anyOf: [action, other], bucket, key: "" }];
 }
 
+/**
+ * A listing of versions that also shows the lifecycle rules and hashes of tags. It is for those who may replicate to
+ * the prefix, and whom no policy denies these two.
+ */
+export const toCompare: Rights = ({ bucket, query }, operation) => [
+  { anyOf: [operation.action, "s3:ListBucket"], implies: "s3:GetLifecycleConfiguration", bucket, key: "" },
+  { anyOf: ["s3:ReplicateObject"], implies: "s3:GetObjectTagging", bucket, key: `${query.get("prefix") ?? ""}*` },
+];
+
 /** Allows every caller who is not anonymous. The response contains only buckets that the caller may see. */
 export const toListBuckets: Rights = ({ access }) => {
   if (access.principal.kind === "anonymous") throw denied();

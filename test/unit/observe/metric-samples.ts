@@ -110,6 +110,7 @@ export const SOURCES: MetricSources = {
     const target = {
       ...{ bucket: "b", arn: "arn:minio:replication::1:b", host: "second-site:9000" },
       ...{ pending: some, failed: some, sent: some, errors: { lastMinute: some, lastHour: some, totals: some } },
+      comparison: { state: "differs", endedMs: 1_700_000_000_000, differences: 3 } as const,
       ...{ ageMs: 1500, isScanning: false, bytesPerSecond: 10, active: 1, isOnline: true, downtimeMs: 0 },
       ...{
         latencyMs: { last: 2, average: 3, max: 9 },
