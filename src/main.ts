@@ -27,6 +27,7 @@ import { pool } from "./node/commands/pool.ts";
 import { quarantine } from "./node/commands/quarantine.ts";
 import { repair } from "./node/commands/repair.ts";
 import { failedOrRetry } from "./node/commands/replicate.ts";
+import { replicateStatus } from "./node/commands/replicate-status.ts";
 import { status } from "./node/commands/status.ts";
 import { tier } from "./node/commands/tier.ts";
 import { codecOf } from "./node/open-store.ts";
@@ -99,6 +100,10 @@ async function main(): Promise<void> {
     case "lost":
       holdProcess();
       exitFlushed(await lost(command, runtimeOf(command), print));
+      return;
+    case "replicate status":
+      holdProcess();
+      exitFlushed(await replicateStatus(command, runtimeOf(command), print));
       return;
     case "replicate failed":
     case "replicate retry":

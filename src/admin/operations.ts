@@ -99,6 +99,7 @@ import {
   listFailedVersions,
   listFullBacklog,
   listRecentBacklog,
+  replicationStatus,
   retryFailedVersions,
 } from "./replication-operations.ts";
 import { service } from "./service-operations.ts";
@@ -280,6 +281,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("POST", "replication/diff", "ReplicationDiff", listFullBacklog),
   op("GET", "replication/mrf", "ReplicationDiff", listRecentBacklog),
   op("GET", "replication/failed", "ReplicationDiff", listFailedVersions),
+  op("GET", "replication/status", "ReplicationDiff", replicationStatus),
   op("POST", "replication/retry", "SetBucketTarget", retryFailedVersions),
   op("GET", "export-bucket-metadata", "ExportBucketMetadata", exportBucketMetadata),
   op("PUT", "import-bucket-metadata", "ImportBucketMetadata", importBucketMetadata),

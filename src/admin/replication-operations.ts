@@ -1,6 +1,10 @@
 /** Admin API: the versions that replication targets are missing. Responses are streams of JSON lines. */
+import type { Bucket } from "../bucket/catalog.ts";
+import { OperatingError } from "../core/errors.ts";
+import { FormatError } from "../core/format-error.ts";
 import { formatRfc3339 } from "../core/formats/go-time.ts";
 import { type BacklogEntry, type BacklogFilter, listBacklog, retryFailed } from "../replication/backlog.ts";
+import { targetReports } from "../replication/comparison/target-reports.ts";
 import { bucketNamed } from "./bucket-operations.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 
@@ -49,6 +53,28 @@ export function listFailedVersions(call: AdminCall): Promise<AdminReply> {
 /** `sherd replicate retry`. */
 export async function retryFailedVersions(call: AdminCall): Promise<AdminReply> {
   return jsonReply({ queued: await retryFailed(call.context.replicator, await filterOf(call)) });
+}
+
+/** `sherd replicate status`: a line for each target of the named bucket, or of all. The last line has `isDone`. */
+export async function replicationStatus(call: AdminCall): Promise<AdminReply> {
+  const { buckets, replicator } = call.context;
+  const named = call.optional("bucket") === "" ? null : await bucketNamed(call);
+
+  async function linesOf(bucket: string, settings: Bucket | null): Promise<object[]> {
+    if (settings === null) return [{ bucket, error: "too few drives have its settings" }];
+    try {
+      return replicator.book.rules(settings).length === 0 ? [] : await targetReports(replicator, settings);
+    } catch (error) {
+      if (!(error instanceof OperatingError || error instanceof FormatError)) throw error;
+      return [{ bucket, error: error.message }];
+    }
+  }
+  async function* body(): AsyncGenerator<string> {
+    for await (const { name, settings } of named === null ? buckets.list() : [{ name: named.name, settings: named }])
+      for (const line of await linesOf(name, settings)) yield `${JSON.stringify(line)}\n`;
+    yield `${JSON.stringify({ isDone: true })}\n`;
+  }
+  return { status: 200, headers: [["Content-Type", "application/x-ndjson"]], body: body() };
 }
 
 async function filterOf(call: AdminCall): Promise<Omit<BacklogFilter, "onlyFailed">> {

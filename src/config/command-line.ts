@@ -50,6 +50,7 @@ export type Command =
       readonly options: ServerOptions;
       readonly bucket: RemoteOperand;
     }
+  | { readonly name: "replicate status"; readonly options: ServerOptions; readonly server: RemoteOperand }
   | ({ readonly name: "lifecycle"; readonly options: ServerOptions } & LifecycleOperands)
   | ({ readonly name: "tier"; readonly options: ServerOptions } & TierOperands)
   | { readonly name: "codec"; readonly options: ServerOptions }
@@ -217,13 +218,17 @@ function replicateCommand(
 ): Command {
   if (verb === "verify")
     return { name: "replicate verify", options, ...twoOperandsOf("replicate verify", operands, options, settings) };
-  if (verb !== "failed" && verb !== "retry")
+  if (verb !== "status" && verb !== "failed" && verb !== "retry")
     throw new UsageError(
-      "usage: sherd replicate verify A B, sherd replicate failed BUCKET, or sherd replicate retry BUCKET",
+      "usage: sherd replicate verify A B, sherd replicate status SERVER[/BUCKET], or sherd replicate failed|retry BUCKET",
     );
   const keys = { accessKey: options.rootUser, secretKey: options.rootPassword, from: "the root credentials" };
   const bucket =
     operands.length === 1 ? remoteOperandOf(operands[0] as string, keys, settings.env, settings.read) : null;
+  if (verb === "status") {
+    if (bucket?.prefix === "") return { name: "replicate status", options, server: bucket };
+    throw new UsageError("sherd replicate status needs a server or a bucket: for example sherd replicate status one");
+  }
   if (bucket === null || bucket.bucket === "")
     throw new UsageError(`sherd replicate ${verb} needs one bucket: for example sherd replicate ${verb} one/photos`);
   return { name: `replicate ${verb}`, options, bucket };

@@ -80,6 +80,13 @@ export const COMMANDS = {
     examples: ["sherd replicate verify one/photos two/photos", "sherd replicate verify --deep old new"],
     failure: "there are differences, or a server could not be read",
   },
+  "replicate status": {
+    purpose: "show the backlog of each replication target or site, and what the last comparison with it found",
+    operands: "SERVER[/BUCKET]",
+    flags: ["json", "certs-dir"],
+    examples: ["sherd replicate status one", "sherd replicate status one/photos"],
+    failure: "a target differs, has refused versions or was not compared, or the server could not be queried",
+  },
   "replicate failed": {
     purpose: "list the versions of a bucket that a replication target has refused, with the reasons",
     operands: "ALIAS/BUCKET[/PREFIX]",

@@ -62,6 +62,12 @@ const TARGET = z.object({
   failed: count,
   lagSeconds: count,
   secondsLeft: estimate,
+  /** False while versions are still being queued, or drives are missing. The backlog may then be larger. */
+  isBacklogComplete: z.boolean().default(false),
+  /** Of all its buckets. `endedMs` is when the oldest of their last comparisons ended, in ms since 1970. */
+  comparison: z
+    .object({ state: z.enum(["equal", "differs", "unknown"]), endedMs: z.number().nullable(), differences: count })
+    .default({ state: "unknown", endedMs: null, differences: 0 }),
 });
 
 export const STATUS_SUMMARY = z.object({

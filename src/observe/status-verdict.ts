@@ -110,7 +110,7 @@ function backgroundProblems({ moves, replication }: StatusFacts): Problem[] {
         text: `The ${kind} of pool ${pool + 1} is stuck.`,
         action: "sherd pool status names the keys that cannot be moved.",
       });
-  for (const { host, isOnline, failed } of replication) {
+  for (const { host, isOnline, failed, comparison } of replication) {
     if (!isOnline)
       problems.push({
         text: `Replication target ${host} is offline.`,
@@ -120,6 +120,11 @@ function backgroundProblems({ moves, replication }: StatusFacts): Problem[] {
       problems.push({
         text: `Replication target ${host} has refused ${counted(failed, "version")}.`,
         action: "sherd replicate failed shows the reasons, and sherd replicate retry sends them again.",
+      });
+    if (comparison.state === "differs")
+      problems.push({
+        text: `Replication target ${host} differs in ${counted(comparison.differences, "version")}.`,
+        action: "sherd replicate status names them.",
       });
   }
   return problems;

@@ -7,6 +7,7 @@ import { type PasswordEnvelope, SealError } from "../iam/password-envelope.ts";
 import { RemoteClient, type RemoteDeps, type RemoteEndpoint } from "../remote/client.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { Membership, PairSecrets } from "./membership.ts";
+import { VERDICT } from "../replication/comparison/comparison-state.ts";
 import { type RemoteRecords, SUBJECTS_AT_ONCE, type Values } from "./record-sync.ts";
 import { SHARDS, SubjectState, type Subjects } from "./records.ts";
 
@@ -54,8 +55,10 @@ export const PEER_CALLS = {
     response: Summary.extend({
       /** Subjects, or prefixes of subjects, whose state is not known. */
       unreadable: z.array(z.string()),
-      /** Buckets with versions that some site has not confirmed. */
+      /** Buckets with versions that some site has not confirmed, or that no comparison has found there. */
       behind: z.array(z.string()),
+      /** Of all buckets with all other sites. An older release sends none. */
+      comparison: VERDICT.default({ state: "unknown", endedMs: null, differences: 0 }),
       /** By the id of the receiving site. */
       backlog: z.array(z.object({ site: z.string(), pending: Amount, failed: Amount })),
     }),

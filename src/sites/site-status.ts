@@ -1,7 +1,9 @@
 /** Compares all sites for an operator. Something is in sync only if every site has responded and confirms it. */
+import type { Bucket } from "../bucket/catalog.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import { messageOf } from "../core/message-of.ts";
 import { isScanning } from "../replication/backfill.ts";
+import { readComparisons, sumOfVerdicts, type Verdict, verdictOf } from "../replication/comparison/comparison-state.ts";
 import { addAmounts } from "../replication/link-stats.ts";
 import { BUCKET_PREFIX } from "./bucket-records.ts";
 import { asUnreadable } from "./errors.ts";
@@ -52,10 +54,14 @@ export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
   const { errors } = await group.observe();
   const unreadable = [...errors.keys()];
   const behind = new Set<string>();
+  const verdicts: Verdict[] = [];
   // Scans first: one that ends between the two reads has filled the queue by then.
   await forEachLimit(replicator.deps.objects.buckets.list(), READS_AT_ONCE, async ({ name, settings }) => {
     const scans = settings === null ? null : await replicator.backfill.scans(settings).catch(asUnreadable);
     if (scans?.some((scan) => isSiteArn(scan.arn) && isScanning(scan)) !== false) behind.add(name);
+    const ofBucket = await verdictsOf(sites, name, settings);
+    if (ofBucket.some(({ state }) => state !== "equal")) behind.add(name);
+    verdicts.push(...ofBucket);
   });
   const { targets, isComplete } = await replicator.status.lag(null);
   if (!isComplete || group.unpaired.length > 0) unreadable.push(BUCKET_PREFIX);
@@ -65,7 +71,17 @@ export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
     const sum = (state: "pending" | "failed") => addAmounts(own.map((lag) => lag[state]));
     return { site: site.id, pending: sum("pending"), failed: sum("failed") };
   });
-  return { ...(await group.summary()), unreadable, behind: [...behind], backlog };
+  return { ...(await group.summary()), unreadable, behind: [...behind], backlog, comparison: sumOfVerdicts(verdicts) };
+}
+
+/** What the comparisons of a bucket with each other site have found. `bucket` is null if it cannot be read. */
+async function verdictsOf(sites: SiteReplication, name: string, bucket: Bucket | null): Promise<Verdict[]> {
+  const { store, clock } = sites.deps.replicator.deps.objects;
+  const comparisons = bucket === null ? null : await readComparisons(store, bucket).catch(asUnreadable);
+  return sites.demandGroup().links.map(({ site }) => {
+    const comparison = comparisons?.find(({ arn }) => arn === arnOf(site, name));
+    return verdictOf(comparison, clock.nowMs());
+  });
 }
 
 /** Queries every site. Throws SiteError if this site belongs to no group. */

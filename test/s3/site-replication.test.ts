@@ -2,6 +2,8 @@
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { PEER_CALLS } from "../../src/sites/peer-protocol.ts";
+import { IS_LONG } from "../long-form.ts";
+import { PROGRAM } from "../process/program.ts";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { type Answer, enableVersioning, md5Header, type Options, type S3Server, startServer, texts } from "./server.ts";
@@ -124,6 +126,9 @@ test("joining copies buckets with their default retention, old objects, users an
     BucketStats: {},
     UserStats: {},
   });
+  const compared = { state: "equal", endedMs: expect.any(Number), differences: 0 };
+  expect(Object.values((await a.status()).Comparisons)).toEqual([compared, compared, compared]);
+  expect(await metricsOf(a)).toMatch(/^sherd_replication_compared_timestamp_seconds\{bucket="old".*\} [1-9]/m);
 });
 
 test("a new bucket has versioning at once and keeps it, and arrives with its settings and objects", async () => {
@@ -238,6 +243,31 @@ test("a session that one site issues while another replaces the user's secret en
   for (const site of [a, b]) await inSync(site);
   for (const site of [a, b, c]) expect(await codeAt(site)).toBe("InvalidAccessKeyId");
 });
+
+if (IS_LONG)
+  test("a site that is restored from a backup is not in sync until a resync has refilled it", async () => {
+    const [drives, backup] = [b.server.root, `${b.server.root}-backup`];
+    await b.server.restart(() => Bun.$`cp -a ${drives} ${backup}`.then(() => undefined));
+    await a.s3("PUT", "/new/after-the-backup", { body: "x" });
+    await inSync(a);
+    await b.server.restart(() => Bun.$`rm -r ${drives} && mv ${backup} ${drives}`.then(() => undefined));
+
+    const status = async () => {
+      const env = { MC_HOST_a: `http://root-a:secret-of-a@127.0.0.1:${a.server.port}` };
+      const child = Bun.spawn([...PROGRAM, "replicate", "status", "a"], { env });
+      return { text: await child.stdout.text(), code: await child.exited };
+    };
+    await waitFor("the difference", async () => /^sherd_replication_differences.* 1$/m.test(await metricsOf(a)));
+    expect(await status()).toEqual({ text: expect.stringMatching(/"after-the-backup" .*: missing/), code: 1 });
+    expect(await b.status()).toMatchObject({ InSync: false, BucketStats: { new: {} } });
+    expect((await a.root.call("GET", "sherd/summary")).text).toContain("differs in 1 version");
+
+    const sites: { name: string }[] = Object.values((await a.status()).Sites);
+    const plain = sites.find(({ name }) => name === "b");
+    await a.root.call("PUT", "site-replication/resync/op", { query: "operation=start", plain });
+    await inSync(a);
+    expect([await b.text("/new/after-the-backup"), (await status()).code]).toEqual(["x", 0]);
+  });
 
 test("a partition is never called in sync; afterwards all converge, and a bucket in use comes back", async () => {
   await a.s3("PUT", "/contested");

@@ -12,6 +12,7 @@ import type { PoolMoveFacts } from "../../observe/pool-families.ts";
 import type { TargetFacts } from "../../observe/replication-families.ts";
 import type { StatusFacts, StatusSummary } from "../../observe/status-summary.ts";
 import { evaluateStatus } from "../../observe/status-verdict.ts";
+import { sumOfVerdicts } from "../../replication/comparison/comparison-state.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
 import type { AdminContext } from "../context.ts";
 
@@ -53,7 +54,9 @@ async function summarize(context: AdminContext): Promise<StatusSummary> {
     lostVersions: sum(lost, (records) => records?.names.length ?? 0),
     ...capacityOf(sets, spaces),
     moves: (poolFacts ?? []).flatMap(runningMoves),
-    replication: [...Map.groupBy(replication?.targets ?? [], ({ host }) => host)].map(targetRow),
+    replication: [...Map.groupBy(replication?.targets ?? [], ({ host }) => host)].map(([host, targets]) =>
+      targetRow(host, targets, replication?.isComplete === true),
+    ),
   };
   return { ...evaluateStatus(facts), ...facts };
 }
@@ -137,7 +140,11 @@ function runningMoves(pool: PoolMoveFacts): StatusFacts["moves"] {
   });
 }
 
-function targetRow([host, targets]: [string, TargetFacts[]]): StatusFacts["replication"][number] {
+function targetRow(
+  host: string,
+  targets: readonly TargetFacts[],
+  isComplete: boolean,
+): StatusFacts["replication"][number] {
   const pendingBytes = sum(targets, ({ pending }) => pending.bytes);
   const bytesPerSecond = sum(targets, (target) => target.bytesPerSecond);
   const isOnline = targets.every((target) => target.isOnline !== false);
@@ -147,5 +154,7 @@ function targetRow([host, targets]: [string, TargetFacts[]]): StatusFacts["repli
     failed: sum(targets, ({ failed }) => failed.count),
     lagSeconds: Math.round(targets.reduce((most, { ageMs }) => Math.max(most, ageMs), 0) / 1000),
     secondsLeft: isOnline && bytesPerSecond > 0 ? Math.ceil(pendingBytes / bytesPerSecond) : null,
+    isBacklogComplete: isComplete && !targets.some(({ isScanning }) => isScanning),
+    comparison: sumOfVerdicts(targets.map(({ comparison }) => comparison)),
   };
 }

@@ -53,6 +53,7 @@ export async function siteReplicationStatus(call: AdminCall): Promise<AdminReply
     Enabled: true,
     InSync: status.isInSync,
     Errors: Object.fromEntries(status.views.flatMap(({ site, error }) => (error === "" ? [] : [[site.name, error]]))),
+    Comparisons: Object.fromEntries(status.views.map(({ site, report }) => [site.id, report?.comparison])),
     MaxBuckets: entities.bucket.size,
     MaxUsers: entities.user.size,
     MaxGroups: entities.group.size,

@@ -10,6 +10,7 @@ import { RemoteError } from "../../remote/errors.ts";
 import type { CommandRuntime } from "./command.ts";
 import { clientOf } from "./endpoint.ts";
 import { jsonLines } from "./json-lines.ts";
+import { timeText } from "./time-text.ts";
 
 const PATH = "/minio/admin/v3/lifecycle";
 
@@ -103,8 +104,4 @@ function countsText(counts: Counts, would: string): string {
 
 function counted(count: number, noun: string): string {
   return `${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;
-}
-
-function timeText(ms: number): string {
-  return `${new Date(ms).toISOString().slice(0, 16).replace("T", " ")} UTC`;
 }

@@ -7,6 +7,7 @@ import { counted, setName } from "../../observe/status-verdict.ts";
 import { RemoteError } from "../../remote/errors.ts";
 import type { CommandRuntime } from "./command.ts";
 import { clientOf, explainRefusal } from "./endpoint.ts";
+import { timeText } from "./time-text.ts";
 
 const WATCH_MS = 2_000;
 /** Longer lists are cut, so that the screen stays one screen. `--json` has everything. */
@@ -129,5 +130,12 @@ function moveLine({
 function targetLine(target: StatusSummary["replication"][number]): string {
   const { host, buckets, pending, pendingBytes, lagSeconds, secondsLeft } = target;
   const backlog = `${counted(pending, "version")} (${bytesText(pendingBytes)}) pending, ${durationText(lagSeconds)} behind`;
-  return `${counted(buckets, "bucket")} to ${host}: ${pending === 0 ? "nothing pending" : backlog + left(secondsLeft)}`;
+  const idle = target.isBacklogComplete ? "nothing pending" : "backlog not known yet";
+  const state = pending === 0 ? idle : backlog + left(secondsLeft);
+  return `${counted(buckets, "bucket")} to ${host}: ${state}; ${comparisonText(target.comparison)}`;
+}
+
+function comparisonText({ state, endedMs, differences }: StatusSummary["replication"][number]["comparison"]): string {
+  if (state === "differs") return `${counted(differences, "version")} found different`;
+  return state === "equal" && endedMs !== null ? `complete when compared at ${timeText(endedMs)}` : "not compared";
 }

@@ -11,7 +11,15 @@ const DRIVE: StatusFacts["drives"][number] = {
   reason: "it is not responding",
   progress: null,
 };
-const TARGET = { host: "far:9000", buckets: 2, isOnline: true, failed: 0 };
+const NOT_COMPARED = { state: "unknown", endedMs: null, differences: 0 } as const;
+const TARGET = {
+  isBacklogComplete: true,
+  comparison: NOT_COMPARED,
+  host: "far:9000",
+  buckets: 2,
+  isOnline: true,
+  failed: 0,
+};
 const BACKLOG = { pending: 3, pendingBytes: 2048, lagSeconds: 70, secondsLeft: 5 };
 
 function summaryOf(facts: Partial<StatusFacts>): StatusSummary {
@@ -33,6 +41,13 @@ test.each([
   [{}, "safe", 0, "All data is safe."],
   [{ replication: [{ ...TARGET, ...BACKLOG }] }, "safe", 0, "3 versions (2.0 KiB) pending, 2 min behind, 5 s left"],
   [{ replication: [{ ...TARGET, ...BACKLOG, isOnline: false }] }, "safe", 1, "target far:9000 is offline"],
+  [{ replication: [{ ...TARGET, ...BACKLOG, pending: 0 }] }, "safe", 0, "nothing pending; not compared"],
+  [
+    { replication: [{ ...TARGET, ...BACKLOG, comparison: { state: "differs", endedMs: 1, differences: 2 } }] },
+    "safe",
+    1,
+    "target far:9000 differs in 2 versions",
+  ],
   [{ usedBytes: 0.95 * 2 ** 32 }, "safe", 1, "of 4.0 GiB are free"],
   [{ belowFullRedundancy: 1 }, "degraded", 1, "1 object below full redundancy"],
   [{ belowFullRedundancy: null }, "degraded", 1, "may still need healing"],
