@@ -16,7 +16,7 @@ import { Checkbox, Field } from "../../ui/fields.tsx";
 import { formatBytes, plural } from "../../ui/format.ts";
 import { Empty, Failure, Loaded } from "../../ui/states.tsx";
 import { notify } from "../../ui/toasts.tsx";
-import { Lag, useTargetStats } from "../replication/lag.tsx";
+import { Lag, useTargetStats, verdictText } from "../replication/lag.tsx";
 import { useRemoteFields } from "../replication/remote-fields.tsx";
 import { Refused, Waiting } from "./backlog.tsx";
 import { changeRule, findText, readSetting, useSetting, writeSetting, xmlOf } from "./documents.ts";
@@ -201,8 +201,11 @@ function TargetCard({ bucket, arn, name, target }: { bucket: string; arn: string
                 pending={stats.pendingReplicationCount}
                 failed={stats.failedReplicationCount}
                 seconds={stats.oldestPendingSeconds}
+                isBacklogComplete={stats.isBacklogComplete}
+                comparison={stats.comparison}
               />
             ),
+            "Last comparison": verdictText(stats.comparison),
             Waiting: `${plural(stats.pendingReplicationCount, "version")}, ${formatBytes(stats.pendingReplicationSize)}`,
             "Sent since the server started": `${plural(stats.replicationCount, "version")}, ${formatBytes(stats.completedReplicationSize)}`,
             Speed: formatRate(stats.currentBandwidth),

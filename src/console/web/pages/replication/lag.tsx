@@ -3,7 +3,14 @@ import { queryOptions, useQueries, useQuery } from "@tanstack/react-query";
 import { Clock } from "lucide-react";
 import { s3 } from "../../api/s3.ts";
 import { Icon } from "../../ui/controls.tsx";
-import { formatCount, formatDuration } from "../../ui/format.ts";
+import { formatCount, formatDuration, formatMoment, plural } from "../../ui/format.ts";
+
+/** What the comparisons with a target have found. `endedMs` is null if none has ended. */
+export interface Verdict {
+  readonly state: "equal" | "differs" | "unknown";
+  readonly endedMs: number | null;
+  readonly differences: number;
+}
 
 interface TargetStats {
   readonly replicationCount: number;
@@ -13,6 +20,8 @@ interface TargetStats {
   readonly failedReplicationCount: number;
   readonly currentBandwidth: number;
   readonly oldestPendingSeconds: number;
+  readonly isBacklogComplete: boolean;
+  readonly comparison: Verdict;
 }
 
 /** Queries the counters of a bucket's targets, by their ARNs. */
@@ -20,9 +29,10 @@ export function useTargetStats(bucket: string, intervalMs: number) {
   return useQuery(targetStatsQuery(bucket, intervalMs));
 }
 
-/** Returns those of the buckets that have versions waiting or refused. */
+/** Returns those of the buckets that have versions waiting, refused or found missing. */
 export function useLaggingBuckets(buckets: readonly string[]): readonly string[] {
-  const isBehind = (stats: TargetStats) => stats.pendingReplicationCount + stats.failedReplicationCount > 0;
+  const isBehind = (stats: TargetStats) =>
+    stats.pendingReplicationCount + stats.failedReplicationCount + stats.comparison.differences > 0;
   return useQueries({
     queries: buckets.map((bucket) => targetStatsQuery(bucket, 60_000)),
     combine: (results) => buckets.filter((_, i) => Object.values(results[i]?.data ?? {}).some(isBehind)),
@@ -43,20 +53,56 @@ function targetStatsQuery(bucket: string, intervalMs: number) {
 export function BucketLag({ bucket }: { bucket: string }) {
   const all = Object.values(useTargetStats(bucket, 60_000).data ?? {});
   if (all.length === 0) return "On";
-  const most = (field: keyof TargetStats) => Math.max(...all.map((stats) => stats[field]));
+  const most = (field: "pendingReplicationCount" | "failedReplicationCount" | "oldestPendingSeconds") =>
+    Math.max(...all.map((stats) => stats[field]));
   return (
     <Lag
       pending={most("pendingReplicationCount")}
       failed={most("failedReplicationCount")}
       seconds={most("oldestPendingSeconds")}
+      isBacklogComplete={all.every(({ isBacklogComplete }) => isBacklogComplete)}
+      comparison={worstOf(all.map(({ comparison }) => comparison))}
     />
   );
 }
 
-/** `pending` and `failed` count versions. `seconds` is the age of the oldest one that waits. */
-export function Lag({ pending, failed, seconds }: { pending: number; failed: number; seconds: number }) {
+function worstOf(verdicts: readonly Verdict[]): Verdict | undefined {
+  const withState = (wanted: Verdict["state"]) => verdicts.find(({ state }) => state === wanted);
+  return withState("differs") ?? withState("unknown") ?? verdicts[0];
+}
+
+/** When the last comparison ended, and what it found. */
+export function verdictText(verdict: Verdict | undefined): string {
+  if (verdict === undefined) return "Not compared";
+  const { endedMs, differences } = verdict;
+  const found = differences === 0 ? "no difference" : `${plural(differences, "version")} missing or changed`;
+  if (endedMs !== null) return `${formatMoment(endedMs)}: ${found}`;
+  return differences === 0 ? "Not compared" : `Running: ${found}`;
+}
+
+interface LagProps {
+  /** Numbers of versions. */
+  readonly pending: number;
+  readonly failed: number;
+  /** The age of the oldest one that waits. */
+  readonly seconds: number;
+  readonly isBacklogComplete: boolean;
+  readonly comparison: Verdict | undefined;
+}
+
+/** An empty queue alone is not "In sync": a comparison must have found the target complete. */
+export function Lag({ pending, failed, seconds, isBacklogComplete, comparison }: LagProps) {
   if (failed > 0) return <span className="tag red">{formatCount(failed)} refused</span>;
-  if (pending === 0) return <span className="tag green">In sync</span>;
+  if (comparison?.state === "differs")
+    return <span className="tag red">{formatCount(comparison.differences)} differ</span>;
+  if (pending === 0 && !isBacklogComplete) return <span className="tag gold">Checking</span>;
+  if (pending === 0 && comparison?.state !== "equal") return <span className="tag">Sent, not compared</span>;
+  if (pending === 0)
+    return (
+      <span className="tag green" title={verdictText(comparison)}>
+        In sync
+      </span>
+    );
   return (
     <span className="tag gold">
       <Icon of={Clock} />

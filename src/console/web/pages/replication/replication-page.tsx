@@ -16,7 +16,7 @@ import { PageHead } from "../../ui/page.tsx";
 import { href } from "../../ui/route.ts";
 import { Loaded } from "../../ui/states.tsx";
 import { notify } from "../../ui/toasts.tsx";
-import { Lag } from "./lag.tsx";
+import { Lag, type Verdict, verdictText } from "./lag.tsx";
 import { useRemoteFields } from "./remote-fields.tsx";
 
 const BUCKETS_SHOWN = 200;
@@ -32,6 +32,8 @@ interface SiteStatus {
   readonly InSync?: boolean;
   /** By the site's name. */
   readonly Errors?: Readonly<Record<string, string>>;
+  /** By the site's id. */
+  readonly Comparisons?: Readonly<Record<string, Verdict>>;
   readonly Sites?: Readonly<Record<string, Site>>;
   readonly StatsSummary?: Readonly<Record<string, Readonly<Record<string, number>>>>;
 }
@@ -41,10 +43,17 @@ export function ReplicationPage() {
   const targets = useFullSummary()?.replication ?? [];
   const buckets = (useAccount().data?.Buckets ?? []).filter(({ details }) => details?.replication);
   const rows = targets.map(
-    ({ host, isOnline, buckets: count, pending, pendingBytes, failed, lagSeconds }) =>
+    ({ host, isOnline, buckets: count, pending, pendingBytes, failed, lagSeconds, isBacklogComplete, comparison }) =>
       [
         ...([host, host, <OnlineTag key="state" isOnline={isOnline} />] as const),
-        <Lag key="lag" pending={pending} failed={failed} seconds={lagSeconds} />,
+        <Lag
+          key="lag"
+          pending={pending}
+          failed={failed}
+          seconds={lagSeconds}
+          isBacklogComplete={isBacklogComplete}
+          comparison={comparison}
+        />,
         ...[formatCount(count), `${plural(pending, "version")}, ${formatBytes(pendingBytes)}`],
       ] as const,
   );
@@ -90,7 +99,7 @@ function Sites() {
     queryFn: () => admin<SiteStatus>("GET", "site-replication/status"),
     refetchInterval: 10_000,
   });
-  const { Enabled, InSync, Errors = {}, Sites: byId = {}, StatsSummary = {} } = query.data ?? {};
+  const { Enabled, InSync, Errors = {}, Comparisons = {}, Sites: byId = {}, StatsSummary = {} } = query.data ?? {};
   const sites = Object.values(byId);
   const confirm = (action: string, text: string, run: () => Promise<unknown>) => () =>
     open((close) => (
@@ -131,9 +140,19 @@ function Sites() {
       </span>
     );
     const menu = <ActionMenu key="menu" label={`Actions for ${name}`} actions={actions} />;
-    return [name, name, endpoint, link, inSync("Buckets"), inSync("Users"), inSync("IAMPolicies"), menu] as const;
+    const counts = [inSync("Buckets"), inSync("Users"), inSync("IAMPolicies")];
+    return [name, name, endpoint, link, verdictText(Comparisons[deploymentID]), ...counts, menu] as const;
   });
-  const titles = ["Site", "Address", "Link", ">Buckets in sync", ">Users in sync", ">Policies in sync", ""];
+  const titles = [
+    "Site",
+    "Address",
+    "Link",
+    "Last comparison",
+    ">Buckets in sync",
+    ">Users in sync",
+    ">Policies in sync",
+    "",
+  ];
   const add = () => open((close) => <AddSite sites={sites} onClose={close} />);
   return (
     <Card
