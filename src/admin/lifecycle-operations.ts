@@ -38,10 +38,19 @@ export async function previewRules(call: AdminCall): Promise<AdminReply> {
   return { status: 200, headers: [["Content-Type", "application/x-ndjson"]], body: lines() };
 }
 
-/** Reports the named bucket, or all that have rules. */
+/** Reports the named bucket, or all that have rules or may have: one that cannot be read has only an `error`. */
 export async function lifecycleStatus(call: AdminCall): Promise<AdminReply> {
-  const { objects } = call.context;
-  return jsonReply(await mapLimit(await bucketsOf(call), READS_AT_ONCE, (bucket) => statusOf(objects, bucket)));
+  const { objects, tiers } = call.context;
+  const unreadable: object[] = [];
+  const buckets = await bucketsOf(call, (bucket) => unreadable.push({ bucket, error: "its settings cannot be read" }));
+  const failing = await tiers.work.failures.ofAllNodes(call.optional("bucket") || null);
+
+  const statuses = await mapLimit(buckets, READS_AT_ONCE, async (bucket) => {
+    const moves = bucket.lifecycle.some(({ isEnabled, transitions }) => isEnabled && transitions.length > 0);
+    const failingTransitions = moves ? (failing.get(bucket.name) ?? null) : null;
+    return { ...(await statusOf(objects, bucket)), failingTransitions };
+  });
+  return jsonReply([...statuses, ...unreadable]);
 }
 
 /** Ends the waiting period of the named bucket's rules, or of all. Returns the buckets' names. */
@@ -60,12 +69,14 @@ function demandToSeeTags(call: AdminCall, bucket: Bucket): void {
     call.demandRequest({ action: "s3:GetObjectTagging", bucket, object: { kind: "any key below", key } });
 }
 
-async function bucketsOf(call: AdminCall): Promise<Bucket[]> {
+async function bucketsOf(call: AdminCall, onUnreadable?: (bucket: string) => void): Promise<Bucket[]> {
   const { objects } = call.context;
   const name = call.optional("bucket");
   const buckets = name === "" ? [] : [await bucketOf(objects, name)];
   if (name === "")
-    for await (const { settings } of objects.buckets.list()) if (settings !== null) buckets.push(settings);
+    for await (const listed of objects.buckets.list())
+      if (listed.settings === null) onUnreadable?.(listed.name);
+      else buckets.push(listed.settings);
   return buckets.filter(({ lifecycle }) => lifecycle.length > 0);
 }
 

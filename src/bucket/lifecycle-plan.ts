@@ -80,6 +80,8 @@ export interface Move {
   readonly version: PlannedVersion;
   readonly tier: string;
   readonly ruleId: string;
+  /** Since when it is due, in ms since 1970. */
+  readonly dueMs: number;
 }
 
 /** The versions that are due for a tier. Arguments as for `planKey`. Those that it removes or expires are left out. */
@@ -99,11 +101,14 @@ export function planMoves(
     const isLocal = /^(?:STANDARD|REDUCED_REDUNDANCY)$/.test(version.storageClass ?? "STANDARD");
     if (!isLocal || version.isDeleteMarker || version.isUnsent || removed.has(version)) return [];
     const sinceMs = (versions[at - 1] ?? version).modTimeMs;
-    const isDue = ({ isNoncurrent, newerKept, days, dateMs }: Transition): boolean =>
-      (isNoncurrent ? at > newerKept : at === 0) && (dateMs ?? (days === 0 ? 0 : dueAfter(sinceMs, days))) <= nowMs;
+    const dueMsOf = ({ days, dateMs }: Transition): number => dateMs ?? (days === 0 ? 0 : dueAfter(sinceMs, days));
+    const isDue = (transition: Transition): boolean =>
+      (transition.isNoncurrent ? at > transition.newerKept : at === 0) && dueMsOf(transition) <= nowMs;
+
     const rule = planner.find(version, ({ transitions }) => transitions.some(isDue));
-    const tier = rule?.transitions.find(isDue)?.tier;
-    return rule === undefined || tier === undefined ? [] : [{ version, tier, ruleId: rule.id }];
+    const due = rule?.transitions.find(isDue);
+    if (rule === undefined || due === undefined) return [];
+    return [{ version, tier: due.tier, ruleId: rule.id, dueMs: Math.max(sinceMs, dueMsOf(due)) }];
   });
 }
 

@@ -151,7 +151,7 @@ export const COMMANDS = {
     operands: "SERVER[/BUCKET]",
     flags: ["json", "certs-dir"],
     examples: ["sherd lifecycle status prod"],
-    failure: "keys that are due could not be changed, or the server could not be queried",
+    failure: "removals or transitions fail, a pass is overdue, or a bucket or the server could not be queried",
   },
   "lifecycle start": {
     purpose: "start the lifecycle rules that a takeover has found now, instead of after a day",

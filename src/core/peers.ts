@@ -42,6 +42,8 @@ export const PEER_TOPIC = {
   poolMembership: 50,
   /** Lifecycle has removed versions: apply the commit logs, so that their files go. */
   applyLogs: 70,
+  /** Reports the buckets whose transitions fail on the node. */
+  failingTransitions: 75,
   /** Fetches the queued records of live subscriptions, and renews their leases. */
   pollFeed: 90,
   /** Reports the state of the node's drives, network interface and scanner. */

@@ -34,6 +34,7 @@ export function openObjectJobs(parts: ObjectJobsOptions) {
   const shared = { objects, pools, register, jobs: maintenance.jobs, log, transport: fetchTransport(trust) };
   const tiers = new Tiers(shared);
   const lifecycle = new Lifecycle({ ...shared, store });
+  tiers.work.failures.shareWith(store.peers);
   const batch = new BatchJobs({
     ...shared,
     documents: iam.options.documents,

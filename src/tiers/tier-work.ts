@@ -4,6 +4,7 @@
  */
 import { dueAfter } from "../bucket/lifecycle.ts";
 import { hasStarted } from "../bucket/lifecycle-start.ts";
+import { messageOf } from "../core/message-of.ts";
 import { type Rewrite, rewriteVersion } from "../erasure/move/rewrite-version.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import type { CommitRequest, StoredVersion } from "../erasure/store.ts";
@@ -33,6 +34,7 @@ import { type JournalRecord, readRecord, removeRecord, writeRecord } from "./jou
 import { PART_BYTES, type TierClient } from "./tier-client.ts";
 import { isTampered, TierReader } from "./tier-reader.ts";
 import type { TierRegistry } from "./tier-registry.ts";
+import { TransitionFailures } from "./transition-failures.ts";
 
 /** In a version that is being uploaded: the name of the only remote object that its transition may commit. */
 const CLAIM_KEY = "x-minio-internal-sherd-transition";
@@ -46,6 +48,7 @@ const NO_SIGNAL = new AbortController().signal;
 
 export class TierWork {
   readonly totals = { transitions: 0, transitionedBytes: 0, restores: 0, deletes: 0, failures: 0 };
+  readonly failures: TransitionFailures;
   /** Tier → the elapsed time of its last timeout. */
   private readonly timedOutMs = new Map<string, number>();
   private readonly reader: TierReader;
@@ -60,6 +63,7 @@ export class TierWork {
       () => objects.transforms.tierWorkBlocks,
       (tier, send) => this.request(tier, send),
     );
+    this.failures = new TransitionFailures(objects.clock);
   }
 
   /** Moves the versions of a key that the bucket's rules make due. */
@@ -68,12 +72,19 @@ export class TierWork {
     const bucket = await objects.buckets.get(place.bucket);
     if (bucket === null || !hasStarted(bucket)) return;
     const stored = await objects.store.readAllVersions(place.bucket, place.key);
-    for (const { version, tier } of dueTransitions(objects, bucket, place.key, stored, objects.time.nowMs()))
-      await this.transition(
-        place,
-        stored.find(({ versionId }) => versionId === version.versionId) as StoredVersion,
-        tier,
-      );
+    const moves = dueTransitions(objects, bucket, place.key, stored, objects.time.nowMs());
+
+    for (const [at, { version, tier }] of moves.entries()) {
+      const due = stored.find(({ versionId }) => versionId === version.versionId) as StoredVersion;
+      try {
+        await this.transition(place, due, tier);
+      } catch (error) {
+        const oldestMs = moves.slice(at).reduce((least, { dueMs }) => Math.min(least, dueMs), Number.POSITIVE_INFINITY);
+        this.failures.failed(place, objects.time.nowMs() - oldestMs, `${tier}: ${messageOf(error)}`);
+        throw error;
+      }
+    }
+    this.failures.settled(place);
   }
 
   /**

@@ -268,3 +268,29 @@ test("a locked version goes to a tier, and stays locked there, when it is restor
   expect(await sherd("recall", "VAULT")).toBe("VAULT: 1 of 1 versions recalled\n");
   await expectLocked(0);
 });
+
+test("while transitions fail, the status of lifecycle names the failure and the oldest due version", async () => {
+  await tier.call("PUT", "/gone");
+  expect(await addTier("GONE", "gone", "")).toBe(204);
+  expect((await tier.call("DELETE", "/gone")).status).toBe(204);
+  await s3.call("PUT", "/stuck");
+  await s3.call("PUT", "/stuck/k", { body: "x" });
+  const rule =
+    "<Rule><Status>Enabled</Status><Transition><Days>0</Days><StorageClass>GONE</StorageClass></Transition></Rule>";
+  const putRule = () =>
+    s3.call("PUT", "/stuck", { query: "lifecycle", body: `<LifecycleConfiguration>${rule}</LifecycleConfiguration>` });
+  const isFailing = async (): Promise<boolean> =>
+    (await admin.call("GET", "lifecycle/status", { query: "bucket=stuck" })).json[0]?.failingTransitions != null;
+  await putRule();
+  await waitFor("the failure", isFailing);
+
+  const env = { ...process.env, SHERD_ROOT_USER: KEYS.user, SHERD_ROOT_PASSWORD: KEYS.secret };
+  const command = Bun.spawn([...PROGRAM, "lifecycle", "status", `http://${s3.host}:${s3.port}/stuck`], { env });
+  expect(await command.stdout.text()).toMatch(/at least 1 key; the oldest has been due for \d.*\n.*"GONE: /);
+  expect(await command.exited).toBe(1);
+
+  await tier.call("PUT", "/gone");
+  await putRule();
+  await waitFor("the end of the failure", async () => !(await isFailing()));
+  expect((await s3.call("HEAD", "/stuck/k")).headers.get("x-amz-storage-class")).toBe("GONE");
+});

@@ -5,6 +5,8 @@ import { hasStarted } from "../../bucket/lifecycle-start.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
 import { loadState, nextPassMs, PASS, revisionOf } from "./bucket-state.ts";
 
+const DAY_MS = 86_400_000;
+
 export const BUCKET_STATUS = z.object({
   bucket: z.string(),
   /** The number of enabled rules. */
@@ -12,6 +14,8 @@ export const BUCKET_STATUS = z.object({
   hasStarted: z.boolean(),
   /** When the next pass is due, or when the rules start; ms since 1970. Null while a pass is due or running. */
   nextMs: z.number().nullable(),
+  /** A pass has been due for more than a day, and has not begun. */
+  isOverdue: z.boolean().default(false),
   running: PASS.nullable(),
   last: PASS.nullable(),
 });
@@ -22,12 +26,15 @@ export async function statusOf(objects: ObjectContext, bucket: Bucket): Promise<
   const state = await loadState(objects.store, bucket.name);
   const nowMs = objects.time.nowMs();
   const nextMs = nextPassMs(bucket, state, nowMs);
+  const rules = bucket.lifecycle.filter(({ isEnabled }) => isEnabled).length;
+  const running = state.running?.revision === revisionOf(bucket) ? state.running : null;
   return {
     bucket: bucket.name,
-    rules: bucket.lifecycle.filter(({ isEnabled }) => isEnabled).length,
+    rules,
     hasStarted: hasStarted(bucket),
     nextMs: nextMs > nowMs ? nextMs : null,
-    running: state.running?.revision === revisionOf(bucket) ? state.running : null,
+    isOverdue: rules > 0 && running === null && hasStarted(bucket) && nextMs > 0 && nowMs - nextMs > DAY_MS,
+    running,
     last: state.last?.revision.startsWith(`${bucket.createdNs},`) === true ? state.last : null,
   };
 }

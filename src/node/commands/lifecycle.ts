@@ -1,12 +1,14 @@
 /** `sherd lifecycle`: previews rules, shows the state of the passes, and starts found rules on a running server. */
 import { z } from "zod";
 import { PREVIEW, type Preview } from "../../background/lifecycle/preview.ts";
-import { BUCKET_STATUS, type BucketStatus } from "../../background/lifecycle/status.ts";
+import { BUCKET_STATUS } from "../../background/lifecycle/status.ts";
 import type { Counts } from "../../background/lifecycle/tally.ts";
 import type { Command } from "../../config/command-line.ts";
 import { bytesText } from "../../core/formats/bytes-text.ts";
+import { durationText } from "../../observe/progress.ts";
 import type { RemoteClient } from "../../remote/client.ts";
 import { RemoteError } from "../../remote/errors.ts";
+import { FAILING_TRANSITIONS } from "../../tiers/transition-failures.ts";
 import type { CommandRuntime } from "./command.ts";
 import { clientOf } from "./endpoint.ts";
 import { jsonLines } from "./json-lines.ts";
@@ -16,7 +18,13 @@ const PATH = "/minio/admin/v3/lifecycle";
 
 type LifecycleCommand = Extract<Command, { name: "lifecycle" }>;
 
-/** Returns the exit code: 1 if the last pass of a bucket failed on some keys. */
+const STATUS = z.union([
+  BUCKET_STATUS.extend({ failingTransitions: FAILING_TRANSITIONS.nullable().default(null) }),
+  z.object({ bucket: z.string(), error: z.string() }),
+]);
+type Status = z.infer<typeof STATUS>;
+
+/** Returns the exit code: 1 if a bucket's rules are not carried out, or its state is not known. */
 export async function lifecycle(
   command: LifecycleCommand,
   runtime: CommandRuntime,
@@ -39,9 +47,15 @@ export async function lifecycle(
     show(names, names.length === 0 ? none : names.map((name) => `${name}: the rules are active`));
     return 0;
   }
-  const buckets = z.array(BUCKET_STATUS).parse(JSON.parse(body.toString()));
+  const buckets = z.array(STATUS).parse(JSON.parse(body.toString()));
   show(buckets, buckets.length === 0 ? none : buckets.flatMap(statusLines));
-  return buckets.some(({ last }) => last !== null && last.failed > 0) ? 1 : 0;
+  return buckets.some(needsAttention) ? 1 : 0;
+}
+
+function needsAttention(status: Status): boolean {
+  if ("error" in status) return true;
+  const hasFailed = [status.running, status.last].some((pass) => pass !== null && pass.failed > 0);
+  return hasFailed || status.isOverdue || status.failingTransitions !== null;
 }
 
 async function preview(client: RemoteClient, command: LifecycleCommand, runtime: CommandRuntime): Promise<Preview> {
@@ -68,8 +82,12 @@ function previewLines(bucket: string, { keys, atMs, rules = [] }: Preview): stri
   ];
 }
 
-function statusLines({ bucket, rules, hasStarted, nextMs, running, last }: BucketStatus): string[] {
-  const next = nextMs === null ? "a pass is due now" : `next pass at ${timeText(nextMs)}`;
+function statusLines(status: Status): string[] {
+  if ("error" in status) return [`${status.bucket}: not known, because ${status.error}`];
+
+  const { bucket, rules, hasStarted, nextMs, isOverdue, running, last, failingTransitions } = status;
+  const due = isOverdue ? "a pass is overdue by more than a day: see the server's log" : "a pass is due now";
+  const next = nextMs === null ? due : `next pass at ${timeText(nextMs)}`;
   const start = nextMs === null ? "a day after their dry run" : `at ${timeText(nextMs)}`;
   const waiting = `found on the drives; they start ${start}, or with "sherd lifecycle start"`;
   const state = rules === 0 ? "nothing to do" : hasStarted ? next : waiting;
@@ -86,6 +104,14 @@ function statusLines({ bucket, rules, hasStarted, nextMs, running, last }: Bucke
     );
     if (pass.failed > 0)
       lines.push(`  ${counted(pass.failed, "key")} failed; the last was ${JSON.stringify(pass.failure)}`);
+  }
+
+  if (failingTransitions !== null) {
+    const { keys, ageMs, failure } = failingTransitions;
+    lines.push(
+      `  transitions fail for at least ${counted(keys, "key")}; the oldest has been due for ${durationText(ageMs / 1000)}`,
+      `  the last failure was ${JSON.stringify(failure)}`,
+    );
   }
   return lines;
 }

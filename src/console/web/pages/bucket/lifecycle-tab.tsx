@@ -10,7 +10,7 @@ import { Card, Facts } from "../../ui/card.tsx";
 import { Button, Name, Time } from "../../ui/controls.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Field, Select } from "../../ui/fields.tsx";
-import { formatBytes, formatCount, plural } from "../../ui/format.ts";
+import { formatBytes, formatCount, formatDuration, plural } from "../../ui/format.ts";
 import { Empty, Failure, Loaded } from "../../ui/states.tsx";
 import { useTiers } from "../settings/tiers.tsx";
 import { changeRule, useSetting, xmlOf } from "./documents.ts";
@@ -29,7 +29,14 @@ interface Counts {
   readonly held: number;
 }
 type Pass = Counts & { keys: number; startedMs: number; failed: number; failure: string; isDryRun: boolean };
-type Status = { hasStarted: boolean; nextMs: number | null; running: Pass | null; last: Pass | null };
+interface Status {
+  readonly hasStarted: boolean;
+  readonly nextMs: number | null;
+  readonly isOverdue: boolean;
+  readonly running: Pass | null;
+  readonly last: Pass | null;
+  readonly failingTransitions: { readonly keys: number; readonly ageMs: number; readonly failure: string } | null;
+}
 
 export function LifecycleTab({ bucket }: { bucket: string }) {
   const rights = useRights();
@@ -118,6 +125,12 @@ function effectsOf({ versions, bytes, markersAdded, uploads, transitions, held }
   return effects.filter(Boolean).join(", ");
 }
 
+function PassTag({ status: { running, last, isOverdue, failingTransitions } }: { status: Status }) {
+  if (failingTransitions || running?.failed || last?.failed) return <span className="tag red">Failing</span>;
+  if (isOverdue) return <span className="tag gold">Overdue</span>;
+  return (running ?? last)?.isDryRun ? <span className="tag">Dry run</span> : null;
+}
+
 function Passes({ bucket }: { bucket: string }) {
   const query = useQuery({
     queryKey: ["lifecycle", bucket],
@@ -126,8 +139,9 @@ function Passes({ bucket }: { bucket: string }) {
   });
   const { hasStarted = true, nextMs = null, running = null, last = null } = query.data?.[0] ?? {};
   const pass = running ?? last;
+  const failing = query.data?.[0]?.failingTransitions;
   return (
-    <Card title={running ? "Running now" : "Last run"} note={pass?.isDryRun && <span className="tag">Dry run</span>}>
+    <Card title={running ? "Running now" : "Last run"} note={query.data?.[0] && <PassTag status={query.data[0]} />}>
       {query.error && <Failure error={query.error} retry={query.refetch} />}
       {!hasStarted && (
         <p className="mending">These rules were found on the drives. They remove nothing until they start.</p>
@@ -139,6 +153,9 @@ function Passes({ bucket }: { bucket: string }) {
           Deleted: pass && `${plural(pass.versions, "version")}, ${formatBytes(pass.bytes)}`,
           "Marked as deleted": pass && formatCount(pass.markersAdded),
           Failed: pass?.failed ? `${formatCount(pass.failed)}: ${pass.failure}` : null,
+          "Not moved": failing
+            ? `At least ${plural(failing.keys, "object")}, due for up to ${formatDuration(failing.ageMs)}. ${failing.failure}`
+            : null,
           [hasStarted ? "Next run" : "Rules start"]: nextMs !== null && <Time ms={nextMs} />,
         }}
       />
