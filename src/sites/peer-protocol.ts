@@ -55,8 +55,10 @@ export const PEER_CALLS = {
     response: Summary.extend({
       /** Subjects, or prefixes of subjects, whose state is not known. */
       unreadable: z.array(z.string()),
-      /** Buckets with versions that some site has not confirmed, or that no comparison has found there. */
+      /** Buckets with versions that some site has not confirmed. */
       behind: z.array(z.string()),
+      /** Buckets that were not compared with every other site, or in which one of them differs. */
+      unverified: z.array(z.string()).default([]),
       /** Of all buckets with all other sites. An older release sends none. */
       comparison: VERDICT.default({ state: "unknown", endedMs: null, differences: 0 }),
       /** By the id of the receiving site. */

@@ -44,6 +44,9 @@ export interface GroupStatus {
   readonly views: readonly SiteView[];
   /** All subjects that any site has. */
   readonly subjects: readonly SubjectStatus[];
+  /** All sites have the same records, and nothing left to send. A site may still have lost what it confirmed. */
+  readonly isDelivered: boolean;
+  /** Also, the last comparisons have found nothing missing. */
   readonly isInSync: boolean;
 }
 
@@ -54,13 +57,14 @@ export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
   const { errors } = await group.observe();
   const unreadable = [...errors.keys()];
   const behind = new Set<string>();
+  const unverified: string[] = [];
   const verdicts: Verdict[] = [];
   // Scans first: one that ends between the two reads has filled the queue by then.
   await forEachLimit(replicator.deps.objects.buckets.list(), READS_AT_ONCE, async ({ name, settings }) => {
     const scans = settings === null ? null : await replicator.backfill.scans(settings).catch(asUnreadable);
     if (scans?.some((scan) => isSiteArn(scan.arn) && isScanning(scan)) !== false) behind.add(name);
     const ofBucket = await verdictsOf(sites, name, settings);
-    if (ofBucket.some(({ state }) => state !== "equal")) behind.add(name);
+    if (ofBucket.some(({ state }) => state !== "equal")) unverified.push(name);
     verdicts.push(...ofBucket);
   });
   const { targets, isComplete } = await replicator.status.lag(null);
@@ -71,7 +75,7 @@ export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
     const sum = (state: "pending" | "failed") => addAmounts(own.map((lag) => lag[state]));
     return { site: site.id, pending: sum("pending"), failed: sum("failed") };
   });
-  return { ...(await group.summary()), unreadable, behind: [...behind], backlog, comparison: sumOfVerdicts(verdicts) };
+  return { ...(await group.summary()), unreadable, behind: [...behind], unverified, backlog, comparison: sumOfVerdicts(verdicts) };
 }
 
 /** What the comparisons of a bucket with each other site have found. `bucket` is null if it cannot be read. */
@@ -109,7 +113,10 @@ export async function groupStatus(sites: SiteReplication): Promise<GroupStatus> 
     }
   }
   const isValid = ({ report: seen }: SiteView): boolean => seen?.unreadable.length === 0 && seen.behind.length === 0;
-  return { views, subjects, isInSync: views.every(isValid) && subjects.every(({ isInSync }) => isInSync) };
+  const isShared = ({ hashes }: SubjectStatus): boolean => hashes.every((one) => areEqual(one, hashes[0] as Hashes));
+  const isDelivered = views.every(isValid) && subjects.every(isShared);
+  const isVerified = views.every(({ report: seen }) => seen?.unverified.length === 0);
+  return { views, subjects, isDelivered, isInSync: isDelivered && isVerified };
 }
 
 async function viewOf(sites: SiteReplication, group: SiteGroup, link: PeerLink, own: SiteView): Promise<SiteView> {
@@ -138,7 +145,8 @@ function unpairedView(site: Site): SiteView {
 
 function doubtsOf(report: SiteReport | null): (subject: string) => boolean {
   if (report === null) return () => true;
-  const named = new Set([...report.unreadable, ...report.behind.map((bucket) => BUCKET_PREFIX + bucket)]);
+  const buckets = [...report.behind, ...report.unverified];
+  const named = new Set([...report.unreadable, ...buckets.map((bucket) => BUCKET_PREFIX + bucket)]);
   const prefixes = report.unreadable.filter((subject) => subject.endsWith("/"));
   return (subject) => named.has(subject) || prefixes.some((prefix) => subject.startsWith(prefix));
 }
