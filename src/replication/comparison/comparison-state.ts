@@ -11,7 +11,7 @@ import type { RemoteTarget } from "../targets.ts";
 const DAY_MS = 86_400_000;
 /** An older result is no evidence any more. */
 const VALID_MS = 7 * DAY_MS;
-/** The pause after a pass with differences doubles up to `max`, or to the time of this many passes if that is longer. */
+/** The pause after a pass with differences doubles up to `max`, or the time of this many passes if longer. */
 const REPEAT_MS = { first: 2_000, max: 600_000, passes: 20 } as const;
 const EXAMPLES_MAX = 20;
 
