@@ -75,7 +75,14 @@ export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
     const sum = (state: "pending" | "failed") => addAmounts(own.map((lag) => lag[state]));
     return { site: site.id, pending: sum("pending"), failed: sum("failed") };
   });
-  return { ...(await group.summary()), unreadable, behind: [...behind], unverified, backlog, comparison: sumOfVerdicts(verdicts) };
+  return {
+    ...(await group.summary()),
+    unreadable,
+    behind: [...behind],
+    unverified,
+    backlog,
+    comparison: sumOfVerdicts(verdicts),
+  };
 }
 
 /** What the comparisons of a bucket with each other site have found. `bucket` is null if it cannot be read. */
