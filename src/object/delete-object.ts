@@ -10,6 +10,7 @@ import { isCorruptMetaError } from "../erasure/repair/clear-damage.ts";
 import type { CommitRequest, DamagedKeyPolicy, StoredVersion } from "../erasure/store.ts";
 import { bucketOf, knownBucket, type ObjectContext } from "./context/context.ts";
 import { type EtagOf, etagForConditions } from "./context/known-etag.ts";
+import { clientMarkerEntries } from "./context/marker-origin.ts";
 import { checkKey } from "./context/names.ts";
 import { evaluateWriteConditions, hasWriteConditions, preconditionFailed } from "./context/precondition.ts";
 import type { Conditions, DeleteObjectRequest, DeleteObjectResult, Permit } from "./context/types.ts";
@@ -69,7 +70,7 @@ async function remove(
     demandDeletable(conditions, current, etagOf);
     if (current === null && hasWriteConditions(conditions)) return null; // the conditions are about an existing version
     demandReplaceable(ctx, versionId, versionOf);
-    return { kind: "delete-marker", versionId };
+    return { kind: "delete-marker", versionId, metaSys: clientMarkerEntries(bucket) };
   });
   return change === null ? { versionId: null, isDeleteMarker: false } : { versionId, isDeleteMarker: true };
 }

@@ -15,6 +15,7 @@ import {
 import { hasStarted } from "../bucket/lifecycle-start.ts";
 import { isProtected } from "../bucket/object-lock.ts";
 import { modeOf } from "../bucket/versioning.ts";
+import { present } from "../core/assert.ts";
 import type { Cancellation } from "../core/cancellation.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { StoredVersion, VersionChange } from "../erasure/store.ts";
@@ -22,6 +23,7 @@ import type { CommittedChange } from "./context/commit-hooks.ts";
 import type { ObjectContext } from "./context/context.ts";
 import type { Intent } from "./context/events.ts";
 import { awaitsReplication } from "./context/expiry.ts";
+import { expiryEntries } from "./context/marker-origin.ts";
 import { remoteDataOf } from "./context/remote-data.ts";
 import { actualSize, modTimeMs, TAGGING_KEY } from "./context/version-info.ts";
 import { expiryEvents, expiryIntents, journaledPart } from "./expiry-events.ts";
@@ -196,8 +198,8 @@ function planned(
  */
 function decide(ctx: ObjectContext, bucket: Bucket, key: string, stored: readonly StoredVersion[]): Decision {
   const plan = planOf(ctx, bucket, key, stored, ctx.time.nowMs());
-  const latestId = stored.find(({ isLatest }) => isLatest)?.versionId;
-  const older = plan.steps.map(({ version }) => version.versionId).filter((id) => id !== latestId);
+  const latest = stored.find(({ isLatest }) => isLatest);
+  const older = plan.steps.map(({ version }) => version.versionId).filter((id) => id !== latest?.versionId);
   if (older.length > 0)
     return { plan, change: { kind: "delete-versions", versionIds: older.slice(0, VERSIONS_A_COMMIT_MAX) } };
   const [step] = plan.steps;
@@ -205,5 +207,8 @@ function decide(ctx: ObjectContext, bucket: Bucket, key: string, stored: readonl
   const mode = modeOf(bucket.versioning, key);
   if (step.action !== "expire" || mode === "unversioned" || key.endsWith("/"))
     return { plan, change: { kind: "delete-version", versionId: step.version.versionId } };
-  return { plan, change: { kind: "delete-marker", versionId: mode === "enabled" ? ctx.rng.uuid() : NULL_VERSION } };
+
+  const versionId = mode === "enabled" ? ctx.rng.uuid() : NULL_VERSION;
+  const metaSys = expiryEntries(present(latest, "the version that expires").modTimeNs);
+  return { plan, change: { kind: "delete-marker", versionId, metaSys } };
 }

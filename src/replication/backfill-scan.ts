@@ -5,7 +5,8 @@ import { FormatError } from "../core/format-error.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import type { ListedKey, StoredVersion } from "../erasure/store.ts";
 import type { ObjectContext } from "../object/context/context.ts";
-import { REPLICA_KEY, REPLICA_TIME_KEY, timeOf } from "../object/context/replication-meta.ts";
+import { EXPIRED_KEY, isExpiryMarker, looksLikeExpiry } from "../object/context/marker-origin.ts";
+import { REPLICA_KEY, REPLICA_TIME_KEY, timeEntry, timeOf } from "../object/context/replication-meta.ts";
 import { actualSize, modTimeMs, TAGGING_KEY } from "../object/context/version-info.ts";
 import type { Scan } from "./backfill-state.ts";
 import { editMarksOfAll, noteOf, RESYNC_KEY, statusesOf, VERSIONS_A_COMMIT } from "./marks.ts";
@@ -67,6 +68,8 @@ async function markKey(context: ScanContext, scan: Scan, key: string, queued: Sc
   const { objects, bucket } = context;
   // Oldest first, because plain S3 orders versions by arrival.
   const all = (await objects.store.readAllVersions(bucket.name, key)).toReversed();
+  if (await labelOldExpiries(context, key, all)) return await markKey(context, scan, key, queued);
+
   const needed = all.filter((version) => needsMark(context, scan, key, version));
   for (let from = 0; from < needed.length; from += VERSIONS_A_COMMIT) {
     const listed = new Map(needed.slice(from, from + VERSIONS_A_COMMIT).map((one) => [one.versionId, one]));
@@ -84,6 +87,26 @@ async function markKey(context: ScanContext, scan: Scan, key: string, queued: Sc
   }
 }
 
+/**
+ * Records which markers of MinIO or of an earlier release were made by lifecycle. After the next change of the
+ * lifecycle rules that could not be told any more. `versions` is oldest first. Returns whether the key has changed.
+ */
+async function labelOldExpiries(
+  context: ScanContext,
+  key: string,
+  versions: readonly StoredVersion[],
+): Promise<boolean> {
+  const { bucket } = context;
+  if (bucket.lifecycle.length === 0) return false;
+
+  const markers = versions.filter((version, at) => looksLikeExpiry(bucket, key, version, versions[at - 1]));
+  const times = new Map(markers.slice(0, VERSIONS_A_COMMIT).map(({ versionId, modTimeNs }) => [versionId, modTimeNs]));
+  await editMarksOfAll({ ...context, key }, [...times.keys()], (marks, { versionId, modTimeNs }) => {
+    if (times.get(versionId) === modTimeNs) marks.entries.set(EXPIRED_KEY, timeEntry(modTimeNs));
+  });
+  return markers.length > 0;
+}
+
 /** Whether the scan queues this version when it reaches the key. */
 export function needsMark(
   { book, bucket }: Pick<ScanContext, "book" | "bucket">,
@@ -91,6 +114,8 @@ export function needsMark(
   key: string,
   version: StoredVersion,
 ): boolean {
+  if (isExpiryMarker(version)) return false;
+
   const { arn, olderThanMs } = scan;
   const rule = book.match(bucket, key, version.metaUsr.get(TAGGING_KEY) ?? "").find((one) => one.arn === arn);
   if (rule === undefined || version.isPurged || (version.isDeleteMarker && !rule.deleteMarkers)) return false;

@@ -5,6 +5,7 @@
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
 import type { StoredVersion, VersionChange } from "../erasure/store.ts";
 import type { ProposedChange } from "../object/context/commit-hooks.ts";
+import { isExpiryMarker } from "../object/context/marker-origin.ts";
 import { keepsNullVersions } from "../object/context/null-versions.ts";
 import {
   isTombstone,
@@ -53,7 +54,7 @@ export function markChange(book: RuleCache, proposed: ProposedChange, nowNs: big
       match("").filter((rule) => rule.deleteMarkers),
     );
   const version = versionOf(change.versionId);
-  if (version === null) return change;
+  if (version === null || isExpiryMarker(version)) return change;
   // A target that has the version keeps getting its changes, even if the tags no longer match the filter.
   const byTags = match(taggingAfter(version, change));
   const known = match(null).filter(
