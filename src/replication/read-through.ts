@@ -3,11 +3,13 @@
  * was deleted here, and a target that is down must not slow down the reads of missing keys.
  */
 import type { Bucket } from "../bucket/catalog.ts";
+import { applies, dueAfter, expiryOf } from "../bucket/lifecycle.ts";
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
 import type { Cancellation } from "../core/cancellation.ts";
 import { Semaphore } from "../core/semaphore.ts";
 import { type ByteSource, sourceOf } from "../core/streams/byte-stream.ts";
 import { knownBucket, type ObjectContext } from "../object/context/context.ts";
+import { expiryOfVersion, isExpired } from "../object/context/expiry.ts";
 import { RemoteClient } from "../remote/client.ts";
 import { isRefusal, RemoteError } from "../remote/errors.ts";
 import { RESPONSE_BUFFER_BYTES, type Transport } from "../sys/net/transport.ts";
@@ -127,7 +129,7 @@ export class ReadThrough {
       timeoutMs: LOOKUP_TIMEOUT_MS,
     });
     const versionId = head.headers.get("x-amz-version-id") ?? "null";
-    if (await this.mayBeDeleted(bucket, rule, key, versionId, head.headers)) return null;
+    if (await this.mayBeDeleted(bucket, rule, wanted, versionId, head.headers)) return null;
     try {
       const response = await client.send({
         ...place,
@@ -148,15 +150,28 @@ export class ReadThrough {
   private async mayBeDeleted(
     bucket: Bucket,
     rule: ReplicationRule,
-    key: string,
+    wanted: ProxiedRead,
     versionId: string,
     headers: ReadonlyMap<string, string>,
   ): Promise<boolean> {
+    const { objects } = this;
+    const { key } = wanted;
     const status = headers.get("x-amz-replication-status");
     const hasLifecycle = bucket.metadata.documents.lifecycle.length > 0;
-    const own = (await this.objects.store.readAllVersions(bucket.name, key)).find((one) => one.versionId === versionId);
-    // It has arrived since the local read, unless that found it deleted or expired.
-    if (own !== undefined) return own.isPurged || (hasLifecycle && status !== "PENDING");
+    const stored = await objects.store.readAllVersions(bucket.name, key);
+    const own = stored.find((one) => one.versionId === versionId);
+
+    // The local read may have found the key expired. Lifecycle can have put its marker on top since then.
+    const latest = wanted.versionId === undefined ? stored.find(({ isLatest }) => isLatest) : undefined;
+    if (latest?.isDeleteMarker === true && !latest.isPurged) return true;
+    if (latest !== undefined && isExpired(objects, expiryOfVersion(objects, bucket, key, latest))) return true;
+
+    // It has arrived since the local read, unless that found it deleted.
+    if (own !== undefined) return own.isPurged;
+
+    // Not even PENDING rules this out: it can be the status for a third site.
+    if (mayHaveExpired(bucket, wanted, headers, objects.time.nowMs())) return true;
+
     // A version that has been replicated was probably here once. If every delete reaches the target, this site must
     // have lost it, and is being filled again. Otherwise the target keeps deleted versions on purpose.
     const sendsAllDeletes = rule.purges && rule.tags.length === 0 && !hasLifecycle;
@@ -170,6 +185,29 @@ export class ReadThrough {
     const secondNs = BigInt(Date.parse(lastModified) || 0) * 1_000_000n;
     return this.book.ruleSets(bucket).some(({ sinceNs }) => secondNs <= sinceNs);
   }
+}
+
+/** Whether the bucket's lifecycle may have removed the version that a target describes with these headers. */
+function mayHaveExpired(
+  bucket: Bucket,
+  { key, versionId }: ProxiedRead,
+  headers: ReadonlyMap<string, string>,
+  nowMs: number,
+): boolean {
+  const modTimeMs = Date.parse(headers.get("last-modified") ?? "") || 0;
+  // Nothing is known of the rules that the bucket had before. The header has whole seconds.
+  if (bucket.metadata.updatedAt.lifecycle >= BigInt(modTimeMs + 1_000) * 1_000_000n) return true;
+
+  // The headers count the tags without showing them, so any tag matches.
+  const hasTags = Number(headers.get("x-amz-tagging-count") ?? 0) > 0;
+  const subject = { key, modTimeMs, sizeBytes: Number(headers.get("content-length") ?? 0), tags: null };
+  const rules = bucket.lifecycle
+    .map((rule) => (hasTags ? { ...rule, filter: { ...rule.filter, tags: [] } } : rule))
+    .filter(({ isEnabled, filter }) => isEnabled && applies(filter, subject));
+  if ((expiryOf(rules, subject)?.atMs ?? Number.POSITIVE_INFINITY) <= nowMs) return true;
+
+  const isOldEnough = (days: number | null): boolean => days === null || dueAfter(modTimeMs, days) <= nowMs;
+  return versionId !== undefined && rules.some(({ noncurrent }) => noncurrent !== null && isOldEnough(noncurrent.days));
 }
 
 function isCustomerKey(header: string): boolean {
