@@ -31,6 +31,7 @@ import { BUCKET_CREATED_KEY } from "./context/upload-owner.ts";
 import { ACTUAL_SIZE_KEY, actualSize, versionInfo } from "./context/version-info.ts";
 import { demandVacant, displacingNull } from "./displace-null.ts";
 import { openObject } from "./get-object.ts";
+import { demandUnhidden, liftingExpiry } from "./lift-expiry.ts";
 import {
   CHECKSUM_KEY,
   CHECKSUM_TYPE_KEY,
@@ -167,7 +168,7 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
     for (const [name, value] of replica.sealedChecksum) metaSys.set(name, value);
   const etagOf = await etagForConditions(ctx, request, request.conditions);
   write.shown = { etag, sizeBytes };
-  const { after } = await displacingNull(ctx, bucket, request, () =>
+  const commit = () =>
     write.complete({
       ref: state.ref,
       versionId: state.versionId,
@@ -179,10 +180,11 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
         demandConditions(request.conditions, current, etagOf);
         if (id === undefined) demandReplaceable(ctx, state.versionId, versionOf);
         else demandVacant(ctx, bucket, request, id.versionId, versionOf);
+        if (id !== undefined) demandUnhidden(bucket, id.modTimeNs, versionOf);
         return { kind: "put", versionId: state.versionId, ...id, staged, metaUsr, metaSys };
       },
-    }),
-  );
+    });
+  const { after } = await liftingExpiry(ctx, bucket, request, () => displacingNull(ctx, bucket, request, commit));
   const checksum: Checksum | null =
     record === null
       ? null

@@ -34,6 +34,7 @@ import type { Conditions, CreateUploadResult, Encryption, EncryptionInfo, Object
 import { KEPT_UNTIL_KEY, replicaEntries, SETTING_NAMES, SETTINGS, timeEntry } from "../context/replication-meta.ts";
 import { userMetadata } from "../context/version-info.ts";
 import { demandVacant, displacingNull } from "../displace-null.ts";
+import { demandUnhidden, liftingExpiry } from "../lift-expiry.ts";
 import { beginUpload } from "../multipart.ts";
 import { demandConditions, fullChecksum, NULL_VERSION, OBJECT_BYTES_MAX } from "../put-object.ts";
 import { beginWrite, VersionWrite } from "../write-version.ts";
@@ -101,16 +102,17 @@ export async function putReplica(
   const metaSys = coding.versionMeta(ctx, { internal, sizeBytes, record });
   const etagOf = await etagForConditions(ctx, request, conditions);
   write.shown = { etag: etag.shown, sizeBytes };
-  const change = await displacingNull(ctx, bucket, request, () =>
+  const commit = () =>
     write.commit(hasWriteConditions(conditions) ? "latest" : { versionId }, (latest, versionOf) => {
       if (hasWriteConditions(conditions)) demandConditions(conditions, latest, etagOf);
       const id = localId(bucket, request, versionOf);
       const held = versionOf(id.versionId, true);
       if (held !== null && !isNew(id, held)) return mergeInto(ctx, held, id, request.settings);
       demandVacant(ctx, bucket, request, id.versionId, versionOf);
+      demandUnhidden(bucket, id.modTimeNs, versionOf);
       return { kind: "put", ...id, staged: content.staged, metaUsr, metaSys };
-    }),
-  );
+    });
+  const change = await liftingExpiry(ctx, bucket, request, () => displacingNull(ctx, bucket, request, commit));
   if (change?.kind !== "put") throw replicaExistsError();
   return { etag: etag.shown, encryption: coding.encryption };
 }
