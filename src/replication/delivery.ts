@@ -13,8 +13,10 @@ import { RemoteError } from "../remote/errors.ts";
 import type { ReplicaTarget } from "../remote/replica-target.ts";
 import { isOutstanding } from "../storage/xl-meta/replication-status.ts";
 import { DeliveryBatch } from "./delivery-batch.ts";
+import { markerToSendAhead } from "./late-versions.ts";
 import { editMarks, isDue, type KeyContext, REMOTE_ID_KEY, statusesOf } from "./marks.ts";
 import { sealedObstacle, UnsendableVersion } from "./replica-source.ts";
+import type { RuleCache } from "./rule-cache.ts";
 import { type Sent, sendVersion, type Transfer } from "./send-version.ts";
 import type { TargetLink } from "./target-link.ts";
 
@@ -26,6 +28,7 @@ const PARTS_AT_ONCE = 4;
 
 export interface DeliveryJob extends KeyContext {
   readonly signal: AbortSignal;
+  readonly book: RuleCache;
   readonly link: TargetLink;
   readonly remote: ReplicaTarget;
   readonly log: Log;
@@ -64,6 +67,8 @@ async function deliverVersions(job: KeyJob): Promise<DeliveryOutcome> {
     if (reader?.version.versionCount === 1 && reader.version.sizeBytes <= SMALL_BYTES_MAX)
       return isDue(reader.version, arn, nowNs) ? await deliverVersion(job, reader.version, [], reader) : "idle";
   }
+  if (!(await sendMarkerAhead(job, nowNs))) return "retry";
+
   const versions = await batch.versions();
   let outcome: DeliveryOutcome = "idle";
   for (let i = versions.length - 1; i >= 0; i--) {
@@ -79,6 +84,37 @@ async function deliverVersions(job: KeyJob): Promise<DeliveryOutcome> {
     if (remote.kind === "s3" && (await blocksNewer(job, version))) break;
   }
   return outcome;
+}
+
+/**
+ * Sends the delete marker that hides the due versions, in case the target has removed it. It stays queued, and is sent
+ * again after them, because they can take longer than the target keeps it. Returns false if the versions must wait.
+ */
+async function sendMarkerAhead(job: KeyJob, nowNs: bigint): Promise<boolean> {
+  const { book, bucket, key, link, remote, batch } = job;
+  const { arn } = link.target;
+  // Plain S3 orders by arrival: there the marker would end up below the versions.
+  if (remote.kind === "s3") return true;
+
+  const marker = markerToSendAhead(await batch.versions(), arn, nowNs);
+  if (marker === null || !book.match(bucket, key, "").some((rule) => rule.arn === arn && rule.deleteMarkers))
+    return true;
+
+  // The mark comes first. Without it, a purge of the marker would not be sent on to this target.
+  batch.add(marker.versionId, (marks, now) => {
+    if (!now.isPurged && now.modTimeNs === marker.modTimeNs) marks.pending(arn, nowNs);
+  });
+  await batch.commit();
+  if (markerToSendAhead(await batch.versions(), arn, nowNs)?.versionId !== marker.versionId) return true;
+
+  try {
+    await sendVersion({ ...job, version: marker, newer: [], reader: undefined, open: () => Promise.resolve(null) });
+    return true;
+  } catch (error) {
+    job.signal.throwIfAborted();
+    // A target that refuses the marker still gets the versions. The refusal is recorded when the marker's turn comes.
+    return (await refusalIn(job, error)) !== null;
+  }
 }
 
 function unlessLost(error: unknown): null {

@@ -19,6 +19,7 @@ import {
 } from "../object/context/replication-meta.ts";
 import type { Sender } from "../object/context/types.ts";
 import { TAGGING_KEY } from "../object/context/version-info.ts";
+import { mustFollowVersions } from "./late-versions.ts";
 import { MarkEdit, REMOTE_ID_KEY, statusesOf } from "./marks.ts";
 import type { RuleCache } from "./rule-cache.ts";
 
@@ -48,11 +49,7 @@ export function markChange(book: RuleCache, proposed: ProposedChange, nowNs: big
     return rules.filter((rule) => forwards(rule, by.sender)).map((rule) => ({ ...rule, replicaChanges: true }));
   };
   if (change.kind === "put") return markNew(change, match(change.metaUsr.get(TAGGING_KEY) ?? ""));
-  if (change.kind === "delete-marker")
-    return markNew(
-      change,
-      match("").filter((rule) => rule.deleteMarkers),
-    );
+  if (change.kind === "delete-marker") return markNew(change, markerRules(book, proposed, change, nowNs));
   const version = versionOf(change.versionId);
   if (version === null || isExpiryMarker(version)) return change;
   // A target that has the version keeps getting its changes, even if the tags no longer match the filter.
@@ -66,6 +63,22 @@ export function markChange(book: RuleCache, proposed: ProposedChange, nowNs: big
   if (purging.length === 0) return change;
   const holdTimeNs = timeOf(version.metaSys, SETTINGS.legalHold.timeKey);
   return markPurge(tombstoneOf({ ...version, holdTimeNs, statuses: new Map(), nowNs }), version, purging, nowNs);
+}
+
+/** The rules under which a new delete marker is sent. */
+function markerRules(
+  book: RuleCache,
+  { bucket, key, by, origin, versionOf }: ProposedChange,
+  { modTimeNs }: Change<"delete-marker">,
+  nowNs: bigint,
+): readonly ReplicationRule[] {
+  const rules = book.match(bucket, key, "").filter((rule) => rule.deleteMarkers);
+  if (origin === "client" || rules.length === 0) return rules;
+
+  const versions = versionOf.all();
+  return rules.filter(
+    (rule) => forwards(rule, by.sender) || mustFollowVersions(modTimeNs ?? nowNs, versions, rule.arn, nowNs),
+  );
 }
 
 /**

@@ -16,6 +16,7 @@ import {
   logDelay,
   SMALL_BYTES_MAX,
 } from "./delivery.ts";
+import { settledNs } from "./late-versions.ts";
 import type { Links } from "./links.ts";
 import { changeVersion, editMarks, hasOutstanding, type KeyContext, RETRY_FAILED_NS } from "./marks.ts";
 import type { Dispatcher, QueueHandler, Task } from "./queue-worker.ts";
@@ -38,10 +39,10 @@ export interface HandlerDeps {
 }
 
 /** Entries of this queue with a later time are not due yet. Null if all are due. */
-export function dueBeforeNs({ state }: QueueId, objects: ObjectContext): bigint | null {
+export function dueBeforeNs({ bucket, state }: QueueId, objects: ObjectContext, book: RuleCache): bigint | null {
   if (state === "pending") return null;
   if (state === "failed") return objects.clock.nowNs() - RETRY_FAILED_NS;
-  return BigInt(objects.time.nowMs()) * 1_000_000n - TOMBSTONE_GRACE_NS;
+  return settledNs(objects, book, bucket) - TOMBSTONE_GRACE_NS;
 }
 
 export class OutboxHandler implements QueueHandler {
@@ -53,7 +54,7 @@ export class OutboxHandler implements QueueHandler {
   ) {}
 
   dueBeforeNs(): bigint | null {
-    return this.missingSinceMs === null ? dueBeforeNs(this.queue, this.deps.objects) : null;
+    return this.missingSinceMs === null ? dueBeforeNs(this.queue, this.deps.objects, this.deps.book) : null;
   }
 
   async open(): Promise<Dispatcher | number | null> {
@@ -111,9 +112,10 @@ export class OutboxHandler implements QueueHandler {
       end();
       return "halt";
     }
-    const { objects, log } = this.deps;
+    const { objects, log, book } = this.deps;
     const job: DeliveryJob = {
       objects,
+      book,
       log,
       bucket,
       key,

@@ -23,6 +23,7 @@ import type { Transport } from "../sys/net/transport.ts";
 import { Backfill } from "./backfill.ts";
 import { removeTombstonesOf } from "./bucket-removal.ts";
 import { Lanes } from "./lanes.ts";
+import { mustKeepMarker } from "./late-versions.ts";
 import type { Amount, ProxiedReads } from "./link-stats.ts";
 import { Links } from "./links.ts";
 import { markChange } from "./marking.ts";
@@ -104,7 +105,8 @@ export class Replicator {
       beforeCommit: (proposed) =>
         book.rules(proposed.bucket).length === 0 ? proposed.change : markChange(book, proposed, clock.nowNs()),
       afterCommit: (change) => this.committed(change),
-      holds: (bucket, key, version) => this.backfill.willQueue(bucket, key, version),
+      holds: (bucket, key, version) =>
+        this.backfill.willQueue(bucket, key, version) || mustKeepMarker(objects, book, bucket, version),
       replicates: (bucket, key) => book.rules(bucket).some(({ prefix }) => key.startsWith(prefix)),
       beforeBucketRemoval: (bucket) => removeTombstonesOf(bucket, { ...deps, book }),
     });
@@ -194,7 +196,7 @@ export class Replicator {
       for (const { name, first } of queues) {
         const id = parseQueueName(name);
         const { dueNs } = parseQueuePosition(first);
-        const isDue = dueNs <= (dueBeforeNs(id, objects) ?? dueNs);
+        const isDue = dueNs <= (dueBeforeNs(id, objects, this.book) ?? dueNs);
         // Failed entries of a removed target are discarded at once.
         const isOrphan =
           id.state === "failed" && !this.links.known(id.bucket).some(({ target }) => target.arn === id.arn);

@@ -20,6 +20,8 @@ export interface RuleSource {
   rulesOf(bucket: Bucket): RuleSet | null;
   /** Must throw if the targets are not known yet, because the backlog of an unlisted target is discarded. */
   targetsOf(bucket: Bucket): Promise<readonly RemoteTarget[]>;
+  /** Its targets have sent all that they had queued for this bucket before this time, in ms since 1970. */
+  receivedUntilMs?(bucket: string): number;
 }
 
 const CACHED_DOCUMENTS = 4096;
@@ -59,6 +61,11 @@ export class RuleCache {
   match(bucket: Bucket, key: string, tagging: string | null): readonly ReplicationRule[] {
     const rules = this.rules(bucket);
     return rules.length === 0 || isExcluded(bucket.versioning, key) ? NO_RULES : matchRules(rules, key, tagging);
+  }
+
+  /** The earliest `RuleSource.receivedUntilMs`. Infinity if no other site reports its backlog. */
+  receivedUntilMs(bucket: string): number {
+    return Math.min(...this.sources.map((source) => source.receivedUntilMs?.(bucket) ?? Number.POSITIVE_INFINITY));
   }
 
   /** Throws if the targets cannot be decrypted or parsed. */

@@ -51,7 +51,7 @@ export interface Lag {
   readonly targets: readonly TargetLag[];
   /** False while drives are missing or build their key index. The backlog may then be larger. */
   readonly isComplete: boolean;
-  /** Tombstones that no target waits for. They are removed an hour after their purge. */
+  /** Tombstones that no target waits for. They are removed an hour after their purge, unless a site is behind. */
   readonly tombstones: number;
 }
 

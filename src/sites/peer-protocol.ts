@@ -49,6 +49,11 @@ export const PEER_CALLS = {
     request: z.object({ subjects: z.array(z.string()).max(SUBJECTS_AT_ONCE) }),
     response: z.object({ values: z.array(z.tuple([z.string(), z.array(z.tuple([z.string(), z.string()]))])) }),
   },
+  /** For each bucket with changes that wait to be sent to the caller: the age of the oldest. */
+  backlog: {
+    request: z.object({}),
+    response: z.object({ isComplete: z.boolean(), agesMs: z.array(z.tuple([z.string(), z.number()])) }),
+  },
   /** Like `compare`, after recording the local changes, and with the backlog of objects. */
   report: {
     request: z.object({}),

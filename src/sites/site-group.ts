@@ -19,6 +19,7 @@ import { SiteError } from "./errors.ts";
 import { IamRecords } from "./iam-records.ts";
 import { ALL_SHARDS, Ledger } from "./ledger.ts";
 import { type Membership, type Peer, peersOf, type Site, type StoredMembership } from "./membership.ts";
+import { PeerBacklog } from "./peer-backlog.ts";
 import { PeerClient, type ResponseOf } from "./peer-protocol.ts";
 import { RecordSync, type SyncResult } from "./record-sync.ts";
 import { ensureSiteKeys } from "./site-keys.ts";
@@ -47,6 +48,7 @@ export interface PeerLink {
   readonly site: Peer;
   readonly client: PeerClient;
   readonly wakeup: Wakeup;
+  readonly backlog: PeerBacklog;
   /** Whether the peer has to be notified that this site has new records. */
   hasNews: boolean;
   /** Null before the first attempt. */
@@ -90,6 +92,7 @@ export class SiteGroup {
       site,
       client: new PeerClient(endpointOf(own, site), { transport, clock, envelope, signal }),
       wakeup: new Wakeup(clock, signal),
+      backlog: new PeerBacklog(clock),
       hasNews: true,
       isOnline: null,
       lastOnlineMs: null,
@@ -196,6 +199,8 @@ export class SiteGroup {
       const { errors } = this.announced(await this.sync.pull(link.client, [...shards.splice(start), ...shards]));
       link.failures = errors.size;
       for (const [subject, error] of errors) this.warn(link.site.name, subject, error);
+      // A peer of an earlier release does not know the call. That only keeps markers and tombstones longer.
+      await link.backlog.refresh(link.client).catch((error: unknown) => this.warn(link.site.name, "", error));
       if ((await this.differing(digests)).length > 0) return false;
       link.lastEqualMs = clock.nowMs();
       await this.resendRefused(link);

@@ -113,6 +113,11 @@ export class SiteReplication implements RuleSource {
     return this.group?.rules.targetsOf(bucket) ?? [];
   }
 
+  receivedUntilMs(bucket: string): number {
+    if (this.current === undefined) return 0;
+    return Math.min(...(this.current?.links ?? []).map(({ backlog }) => backlog.sentUntilMs(bucket)));
+  }
+
   /**
    * Merges a list of sites with the stored one. The site leaves its group if the result lacks it or has no other site.
    * `secrets` is null for a list from a peer. Root hands over the new ones with its list, which is then also taken by a

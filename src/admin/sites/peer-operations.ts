@@ -1,5 +1,6 @@
 /** Serves the calls that sites make to each other (sites/peer-protocol.ts). */
 import { isUnrestricted } from "../../iam/principal.ts";
+import { backlogFor } from "../../sites/peer-backlog.ts";
 import { PEER_CALLS, type PeerCall, type RequestOf, type ResponseOf } from "../../sites/peer-protocol.ts";
 import { hashOf } from "../../sites/records.ts";
 import { describeSite } from "../../sites/site-changes.ts";
@@ -35,6 +36,11 @@ const HANDLERS: Handlers = {
   async values({ context }, { subjects }) {
     const values = await context.sites.demandGroup().sync.values(subjects);
     return { values: [...values].map(([subject, fields]) => [subject, [...fields]]) };
+  },
+  backlog(call) {
+    const caller = callerOf(call);
+    if (caller === undefined) throw new AdminError("AccessDenied", "Only a site can ask for its backlog.");
+    return backlogFor(call.context.replicator, caller.site);
   },
   report: ({ context }) => reportOf(context.sites),
 };

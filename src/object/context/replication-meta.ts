@@ -21,6 +21,8 @@ export const REPLICA_KEY = "x-minio-internal-replica-status";
 export const REPLICA_TIME_KEY = "x-minio-internal-replica-timestamp";
 /** In a replica that got its bucket's default retention: when that retention ends. Its source knows nothing of it. */
 export const KEPT_UNTIL_KEY = "x-minio-internal-sherd-kept-until";
+/** In a delete marker: when another site last sent it again. Its grace period counts from then. */
+export const RESENT_KEY = "x-minio-internal-sherd-resent";
 /** At a source: for each target, the multipart upload there that a later attempt resumes. */
 export const UPLOAD_KEY = "x-minio-internal-sherd-outbox-upload";
 /** The purge status of a tombstone that no target is waiting for. It names no ARN. */

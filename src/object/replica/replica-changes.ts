@@ -19,6 +19,7 @@ import {
 import {
   PURGE_STATUS_KEY,
   PURGE_TIME_KEY,
+  RESENT_KEY,
   replicaEntries,
   replicationStatusOf,
   SETTINGS,
@@ -102,7 +103,10 @@ export async function receiveMarker(ctx: ObjectContext, request: ReplicaTarget &
       return { kind: "delete-marker", versionId, modTimeNs, metaSys: replicaEntries(ctx.clock.nowNs()) };
     }
     const isRepeated = held.modTimeNs / NS_PER_MS === modTimeNs / NS_PER_MS;
-    if (isRepeated || request.versionId === NULL_VERSION || !held.isDeleteMarker || held.isPurged) return null;
+    if (!held.isDeleteMarker || held.isPurged) return null;
+    // An older version may follow, and lifecycle must not remove the marker just before it.
+    if (isRepeated) return { kind: "patch", versionId, metaSys: new Map([[RESENT_KEY, timeEntry(ctx.clock.nowNs())]]) };
+    if (request.versionId === NULL_VERSION) return null;
     return tombstoneFor(ctx, { ...held, holdEndNs: null }, held);
   };
   await displacingNull(ctx, bucket, request, () => write.commit({ versionId: request.versionId }, decide));

@@ -159,7 +159,7 @@ export const SITE_PLANTS: readonly Plant[] = [
     "false",
     "spares the other",
   ),
-  plant("a marker that comes again is removed", CHANGES, "if (isRepeated ||", "if (", "arrives twice"),
+  plant("a marker that comes again is removed", CHANGES, "if (isRepeated)", "if (false)", "arrives twice"),
   plant("a purge ignores locks", RULES, "return isProtected(locks, nowMs, true);", "return false;", "fails against"),
   plant(
     "a received purge leaves no tombstone",
