@@ -93,7 +93,8 @@ export class PasswordEnvelope {
     return plain;
   }
 
-  private async derive(
+  /** The simulator replaces it, because the derivation runs on other threads and in real time. */
+  protected async derive(
     head: Uint8Array,
     password: string,
     by?: Cancellation,

@@ -29,8 +29,7 @@ import { siteOf } from "../s3/website.ts";
 import { errorCodeOf, errorMessageOf, errorStatusOf } from "../s3/wire/error-reply.ts";
 import type { TakeoverReport } from "../settings/takeover-report.ts";
 import type { SiteReplication } from "../sites/site-replication.ts";
-import { fetchTransport } from "../sys/net/transport.ts";
-import type { TrustStore } from "../sys/net/trust-store.ts";
+import type { Transport } from "../sys/net/transport.ts";
 import type { Tiers } from "../tiers/tiers.ts";
 import { diagnosticsOf } from "./diagnostics.ts";
 import type { Maintenance } from "./maintenance.ts";
@@ -62,7 +61,7 @@ export interface FrontOptions {
   readonly replicator: Replicator;
   readonly sites: SiteReplication;
   readonly runtime: Runtime;
-  readonly trust: TrustStore;
+  readonly transport: Transport;
   readonly scheme: "http" | "https";
   /** Called when an administrator asks for a restart or a stop through the admin API. */
   readonly serviceRequested: (action: "restart" | "stop") => void;
@@ -184,7 +183,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       heals: shared.maintenance.heals,
       moves: shared.maintenance.moves,
       healReports: shared.maintenance.reports,
-      transport: fetchTransport(shared.trust),
+      transport: shared.transport,
       server: {
         deploymentId: store.pools.options.deploymentId,
         region: options.region,

@@ -13,7 +13,7 @@ import { ConfigSeal } from "../iam/config-seal.ts";
 import { IamStore } from "../iam/iam-store.ts";
 import { ldapOptions } from "../iam/ldap.ts";
 import { OpenIdProviders, openIdConfig } from "../iam/openid.ts";
-import { PasswordEnvelope } from "../iam/password-envelope.ts";
+import type { PasswordEnvelope } from "../iam/password-envelope.ts";
 import { providerTest, type TestProvider } from "../iam/provider-test.ts";
 import { followRootName } from "../iam/root-keys.ts";
 import type { StsProviders } from "../iam/sts.ts";
@@ -37,8 +37,7 @@ export interface IdentitiesOptions {
   readonly rng: Rng;
   readonly log: Log;
   readonly kms: Kms | null;
-  /** Key derivations that run at once. */
-  readonly derivations?: number;
+  readonly envelope: PasswordEnvelope;
   readonly trust: TrustStore;
   readonly options: {
     readonly rootUser: string;
@@ -64,9 +63,8 @@ export interface OpenedIdentities {
 }
 
 export async function openIdentities(parts: IdentitiesOptions): Promise<OpenedIdentities> {
-  const { pools, register, codec, clock, rng, log, kms } = parts;
+  const { pools, register, codec, clock, rng, log, kms, envelope } = parts;
   const { rootUser, rootPassword, identityEnvironment, targetEnvironment = [] } = parts.options;
-  const envelope = new PasswordEnvelope(codec, rng, parts.derivations);
   const seal = new ConfigSeal({ codec, rng, kms, envelope, rootUser, rootPassword });
   const documents = new ConfigDocuments(pools, seal);
   const config = new ConfigStore({

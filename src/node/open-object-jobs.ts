@@ -6,8 +6,7 @@ import { gatewayHeaders } from "../http/forwarded.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
-import { fetchTransport } from "../sys/net/transport.ts";
-import type { TrustStore } from "../sys/net/trust-store.ts";
+import { fetchTransport, type Transport } from "../sys/net/transport.ts";
 import { Tiers } from "../tiers/tiers.ts";
 import type { Maintenance } from "./maintenance.ts";
 import type { OpenedAccess } from "./open-access.ts";
@@ -21,17 +20,17 @@ export interface ObjectJobsOptions {
   readonly access: OpenedAccess;
   readonly gatewayToken: string;
   readonly log: Log;
-  readonly trust: TrustStore;
+  readonly transport: Transport;
   /** The URL of this node, once it listens. */
   readonly origin: () => string;
 }
 
 /** The jobs start with the maintenance. */
 export function openObjectJobs(parts: ObjectJobsOptions) {
-  const { store, objects, maintenance, identities, log, trust, origin } = parts;
+  const { store, objects, maintenance, identities, log, transport, origin } = parts;
   const { iam } = identities;
   const { pools, register } = store;
-  const shared = { objects, pools, register, jobs: maintenance.jobs, log, transport: fetchTransport(trust) };
+  const shared = { objects, pools, register, jobs: maintenance.jobs, log, transport };
   const tiers = new Tiers(shared);
   const lifecycle = new Lifecycle({ ...shared, store });
   tiers.work.failures.shareWith(store.peers);

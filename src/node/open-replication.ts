@@ -3,8 +3,7 @@ import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
 import { Replicator } from "../replication/replicator.ts";
 import { SiteReplication } from "../sites/site-replication.ts";
-import { fetchTransport } from "../sys/net/transport.ts";
-import type { TrustStore } from "../sys/net/trust-store.ts";
+import type { Transport } from "../sys/net/transport.ts";
 import type { OpenedIdentities } from "./open-identities.ts";
 import type { OpenedStore } from "./open-store.ts";
 
@@ -20,9 +19,9 @@ export async function openReplication(
   store: OpenedStore,
   objects: ObjectContext,
   { iam, envelope }: OpenedIdentities,
-  { log, trust }: { readonly log: Log; readonly trust: TrustStore },
+  { log, transport }: { readonly log: Log; readonly transport: Transport },
 ): Promise<OpenedReplication> {
-  const replicator = new Replicator({ ...store, objects, log, transport: fetchTransport(trust) });
+  const replicator = new Replicator({ ...store, objects, log, transport });
   const sites = new SiteReplication({ id: store.pools.options.deploymentId, iam, envelope, replicator });
   await sites.open();
   return {

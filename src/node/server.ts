@@ -12,6 +12,7 @@ import type { TurnWatch } from "../core/turn-watch.ts";
 import { WorkerLocks } from "../core/worker-locks.ts";
 import { threadSender } from "../http/bulk-sender.ts";
 import { type HttpHandler, type HttpServerOptions, type RunningServer, startHttpServer } from "../http/server.ts";
+import { PasswordEnvelope } from "../iam/password-envelope.ts";
 import { withCache } from "../kms/cached-kms.ts";
 import { CountedKms } from "../kms/counted-kms.ts";
 import type { Kms } from "../kms/kms.ts";
@@ -31,6 +32,8 @@ import { validateIdentityEnvironment } from "../settings/identity-environment.ts
 import type { SftpService } from "../sftp/service.ts";
 import type { Clock } from "../sys/clock.ts";
 import { threadCpuMs } from "../sys/machine.ts";
+import { fetchTransport, type Transport } from "../sys/net/transport.ts";
+import type { TrustStore } from "../sys/net/trust-store.ts";
 import { withSharedTurns } from "../sys/shared-turns.ts";
 import { ConsoleListener } from "./console-listener.ts";
 import { connectionsMaxOf } from "./descriptors.ts";
@@ -50,6 +53,7 @@ import { openObjectJobs } from "./open-object-jobs.ts";
 import { openReplication } from "./open-replication.ts";
 import { gatewayTokenOf, openSftp } from "./open-sftp.ts";
 import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-store.ts";
+import type { PeerNodes } from "./peer-nodes.ts";
 import { adoptRetiredHints } from "./processes/retired-hints.ts";
 import { type ServerListener, serverListenerOf } from "./server-listener.ts";
 import { startStandby } from "./start-standby.ts";
@@ -119,9 +123,11 @@ async function prepare(options: ServerOptions, runtime: Runtime) {
   const trust = trustStoreOf(options, runtime);
   const { codec, native } = startCodec(options, runtime);
   const { kms, counted } = await masterKeysOf(options, { codec, rng, trust }, clock);
+  const envelope = new PasswordEnvelope(codec, rng, memoryBudget(runtime.memoryLimitBytes).derivations);
+  const transport = fetchTransport(trust);
   const gatewayToken = gatewayTokenOf(runtime);
   const sftp = await openSftp(options, runtime, gatewayToken);
-  return { certificates, trust, codec, native, kms, counted, gatewayToken, sftp };
+  return { certificates, trust, transport, codec, native, kms, counted, envelope, gatewayToken, sftp };
 }
 
 /** Connects to the peers, if there are any, and opens the store. */
@@ -180,6 +186,68 @@ export interface RunningSherd {
   inspectCertificates(): void;
 }
 
+/** What a node is built on: its open store, and all that reaches outside of the process. */
+export interface NodeBase {
+  readonly store: OpenedStore;
+  readonly peerNodes: PeerNodes | null;
+  readonly runtime: Runtime & { readonly work: TurnWatch };
+  readonly observers: Observers;
+  readonly turns: LongTurns;
+  readonly kms: Kms | null;
+  readonly counted: CountedKms | null;
+  readonly envelope: PasswordEnvelope;
+  readonly trust: TrustStore;
+  /** Sends requests to other deployments. */
+  readonly transport: Transport;
+  readonly sftp: SftpService | null;
+  /** Lets the node's own front ends and jobs name the address of their client. */
+  readonly gatewayToken: string;
+  /** Returns the CPU time of the JavaScript thread. */
+  readonly threadCpuMs: () => number;
+  /** The URL of this node, once it listens. */
+  readonly origin: () => string;
+}
+
+/**
+ * Builds everything between the store and the ports, for the server and for the simulator of sites. The caller starts
+ * `maintenance` and `replication` once it serves requests.
+ */
+export async function assembleNode(options: ServerOptions, base: NodeBase) {
+  const { store, peerNodes, runtime, observers, turns, kms, counted, envelope, trust, transport, sftp } = base;
+  const { threadCpuMs } = base;
+  const { clock, log, work } = runtime;
+  const { codec } = store;
+
+  observers.connect(store.peers, store.pools.options.deploymentId);
+  const standby = startStandby(store, { clock, log });
+  const objects = await objectContext(options, store, kms, runtime);
+  await makeInitialBuckets(objects, options.initialBuckets, log);
+  const { pools, register } = store;
+  const identities = await openIdentities({ ...runtime, pools, register, codec, kms, trust, options, envelope });
+
+  const { config } = identities;
+  await openLogTargets(observers, { config, codec, trust, clock, log });
+  const notifier = await openEvents(store, objects, { config, feeds: observers.feeds, trust, log });
+  const clockOf = (job: string): Clock => namedWaits(clock, work, job);
+  const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log, threadCpuMs });
+  addLdapReview(maintenance.jobs, pools, identities, log);
+  const replication = await openReplication(store, objects, identities, { log, transport });
+  addComparisons(replication.replicator, maintenance.jobs);
+  const access = openAccess(objects, identities.iam, replication.sites, { options, log });
+  const jobs = openObjectJobs({ ...base, objects, maintenance, identities, access, log });
+  const measured = { ...metricSources(store, maintenance, peerNodes, counted, replication), ...jobs, notifier, sftp };
+  const sources = { ...measured, observers, store: () => storeFacts(store, identities.iam, peerNodes) };
+  const server = `${reachableHost(options.address)}:${options.address.port}`;
+  const metrics = openMetrics(
+    { sources, clock, lag: maintenance.lag, turns, server, version: VERSION },
+    maintenance,
+    runtime,
+  );
+
+  const parts = { store, maintenance, peerNodes, objects, identities, metrics, observers, ...jobs, ...replication };
+  return { parts: { ...parts, access, notifier, options, runtime, transport }, replication, standby };
+}
+
 /**
  * Opens the store and starts serving. Resolves once clients are served. Throws an OperatingError for invalid settings,
  * locked or unusable drives, or an address that cannot be bound.
@@ -190,43 +258,20 @@ export async function startServer(
   given: Runtime,
 ): Promise<RunningSherd> {
   const { runtime, observers, turns } = instrument(given);
-  const { clock, log, work } = runtime;
+  const { log, work } = runtime;
   const prepared = await prepare(options, runtime);
-  const { certificates, trust, codec, kms, counted, sftp } = prepared;
   const { store, peerNodes, open, sockets } = await joinStore(options, endpoints, runtime, prepared);
-  observers.connect(store.peers, store.pools.options.deploymentId);
-  const standby = startStandby(store, { clock, log });
-  const objects = await objectContext(options, store, kms, runtime);
-  await makeInitialBuckets(objects, options.initialBuckets, log);
-  const { pools, register } = store;
-  const { derivations } = memoryBudget(given.memoryLimitBytes);
-  const identities = await openIdentities({ ...runtime, pools, register, codec, kms, trust, options, derivations });
 
-  const { config } = identities;
-  await openLogTargets(observers, { config, codec, trust, clock, log });
-  const notifier = await openEvents(store, objects, { config, feeds: observers.feeds, trust, log });
-  const clockOf = (job: string): Clock => namedWaits(clock, work, job);
-  const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log, threadCpuMs });
-  addLdapReview(maintenance.jobs, pools, identities, log);
-  const replication = await openReplication(store, objects, identities, { log, trust });
-  addComparisons(replication.replicator, maintenance.jobs);
+  const scheme: "http" | "https" = prepared.certificates === null ? "http" : "https";
   const origin = (): string => `${scheme}://${reachableHost(options.address)}:${http.port}`;
-  const access = openAccess(objects, identities.iam, replication.sites, { options, log });
-  const jobs = openObjectJobs({ ...prepared, store, objects, maintenance, identities, access, log, origin });
-  const measured = { ...metricSources(store, maintenance, peerNodes, counted, replication), ...jobs, notifier, sftp };
-  const sources = { ...measured, observers, store: () => storeFacts(store, identities.iam, peerNodes) };
-  const server = `${reachableHost(options.address)}:${options.address.port}`;
-  const metrics = openMetrics(
-    { sources, clock, lag: maintenance.lag, turns, server, version: VERSION },
-    maintenance,
-    runtime,
-  );
+  const base = { ...prepared, store, peerNodes, runtime, observers, turns, threadCpuMs, origin };
+  const { parts, replication, standby } = await assembleNode(options, base);
+  const { objects, identities, maintenance, notifier } = parts;
+  const { config } = identities;
+  const { pools } = store;
 
-  const scheme: "http" | "https" = certificates === null ? "http" : "https";
   const serviceRequested = Promise.withResolvers<"restart" | "stop">();
-  const features = { ...jobs, ...replication, access };
-  const parts = { store, maintenance, peerNodes, objects, identities, metrics, observers, ...features };
-  const front = { ...parts, notifier, options, runtime, trust, scheme, serviceRequested: serviceRequested.resolve };
+  const front = { ...parts, scheme, serviceRequested: serviceRequested.resolve };
   sockets.slowClients.share(responsePools(store, objects));
   const notice = startTakeoverNotice({ objects, config, sets: pools.allSets, log, worker: given.worker?.place.index });
   const http = openPorts({ ...front, takeover: notice.report }, endpoints, open, sockets);
@@ -240,7 +285,7 @@ export async function startServer(
     inspectCertificates: http.inspectCertificates,
     async stop() {
       observers.feeds.stop();
-      await jobs.batch.stop();
+      await parts.batch.stop();
       const finished = await http.stop(options.drainTimeoutMs);
       await Promise.all([identities.iam.stop(), objects.buckets.stop(), notice.stop(), replication.stop()]);
       await Promise.all([maintenance.stop(), standby.stop()]);
