@@ -73,6 +73,8 @@ export interface ClusterShape {
   readonly driveBytes?: number;
   /** All drives of a node are folders of one file system. */
   readonly sharesFileSystem?: boolean;
+  /** It starts without a bucket. */
+  readonly isEmpty?: boolean;
   /** For several clusters that share one simulated clock. */
   readonly time?: SimulatedTime;
 }
@@ -317,7 +319,7 @@ export class SimulatedCluster {
     const cluster = new SimulatedCluster(codec, seed, shape);
     for (const node of cluster.nodes) for (const endpoint of node.endpoints) await cluster.format(node, endpoint);
     await cluster.time.finish(Promise.all(cluster.nodes.map((node) => node.start())), START_LIMIT_MS);
-    await cluster.time.finish(cluster.store(1).pools.makeBucket("bucket"));
+    if (shape.isEmpty !== true) await cluster.time.finish(cluster.store(1).pools.makeBucket("bucket"));
     return cluster;
   }
 

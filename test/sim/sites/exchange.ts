@@ -39,8 +39,8 @@ export async function serve(
       head = { status, headers: sent };
       return sink.write(Buffer.from(content));
     },
-    start(status, sent) {
-      head = { status, headers: sent };
+    start(status, sent, length) {
+      head = { status, headers: length === null ? sent : [...sent, ["content-length", `${length}`]] };
       return sink;
     },
     stream: (send) => send(sink, 0),

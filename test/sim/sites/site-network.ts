@@ -38,6 +38,8 @@ export class SiteNetwork {
   readonly sent: Message[] = [];
   middlebox: Middlebox | null = null;
   inFlight = 0;
+  /** Requests of `deliverLate` that have not been served yet. */
+  lateRequests = 0;
   private readonly cuts = new Set<string>();
 
   constructor(private readonly time: SimulatedTime) {}
@@ -56,6 +58,13 @@ export class SiteNetwork {
 
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => this.time.after(ms, resolve));
+  }
+
+  /** For a middlebox: delivers a request after `ms`, when nobody waits for its response any more. */
+  deliverLate(ms: number, deliver: () => Promise<WireResponse>): void {
+    this.lateRequests++;
+    const arrival = this.sleep(ms).then(deliver);
+    void Promise.allSettled([arrival]).then(() => this.lateRequests--);
   }
 
   /** For the clients of a site. */

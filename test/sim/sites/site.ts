@@ -67,16 +67,18 @@ export class Site {
   constructor(
     readonly name: string,
     readonly cluster: SimulatedCluster,
-    private readonly network: SiteNetwork,
+    protected readonly network: SiteNetwork,
     aheadMs: number,
   ) {
     this.clock = new NodeClock(cluster.time, aheadMs);
     const endpoint = { origin: `https://${name}`, region: "", credentials: CREDENTIALS };
     this.client = new RemoteClient(endpoint, { transport: network.direct(this), clock: this.clock });
-    for (const node of cluster.nodes) {
-      node.clock.aheadMs = aheadMs;
-      this.assemble(node);
-    }
+    for (const node of cluster.nodes) node.clock.aheadMs = aheadMs;
+  }
+
+  /** Starts to serve on the stores of all nodes. */
+  async open(): Promise<void> {
+    for (const node of this.cluster.nodes) this.servers.set(node, await this.assemble(node));
   }
 
   get arn(): string {
@@ -105,7 +107,7 @@ export class Site {
   /** Starts a node that was killed. */
   async start(node: SimulatedNode): Promise<void> {
     await this.do(node.start());
-    this.assemble(node);
+    this.servers.set(node, await this.assemble(node));
   }
 
   do<T>(work: Promise<T>): Promise<T> {
@@ -240,7 +242,7 @@ export class Site {
     return await this.do(this.server.replicator.status.isInSync(await this.bucket(), null));
   }
 
-  private assemble(node: SimulatedNode): void {
+  protected assemble(node: SimulatedNode): Server | Promise<Server> {
     const { cluster } = this;
     const process = node.process as NodeProcess;
     const { clock, store, catalog } = process;
@@ -277,6 +279,6 @@ export class Site {
       usableSpace: () => Promise.resolve({ totalBytes: 1e12, freeBytes: 1e12 }),
     });
     replicator.start();
-    this.servers.set(node, { process, objects, replicator, handler });
+    return { process, objects, replicator, handler };
   }
 }

@@ -49,6 +49,7 @@ export class Sites {
         network,
         ahead,
       );
+      await site.open();
       await site.call("PUT", "", {
         headers: { "x-amz-bucket-object-lock-enabled": `${beforeVersioning === undefined}` },
       });

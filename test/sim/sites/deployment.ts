@@ -1,0 +1,225 @@
+/**
+ * A simulated site whose nodes are built by the server's own `assembleNode` and `frontOf`: with lifecycle, tiers,
+ * identities, site replication and all background jobs. Its operator uses the admin API.
+ */
+import { createHash } from "node:crypto";
+import { readOptions } from "../../../src/config/options.ts";
+import { CautiousTime } from "../../../src/core/cautious-time.ts";
+import { allChildren, textOf } from "../../../src/core/formats/xml.ts";
+import { PasswordEnvelope } from "../../../src/iam/password-envelope.ts";
+import { type FrontOptions, frontOf } from "../../../src/node/front.ts";
+import type { OpenedStore } from "../../../src/node/open-store.ts";
+import { assembleNode, type NodeBase } from "../../../src/node/server.ts";
+import { Observers } from "../../../src/observe/live/observers.ts";
+import { createLog } from "../../../src/observe/log.ts";
+import { LongTurns } from "../../../src/observe/long-turns.ts";
+import { RemoteClient, type RemoteRequest, type WholeResponse } from "../../../src/remote/client.ts";
+import { isRefusal } from "../../../src/remote/errors.ts";
+import type { Clock } from "../../../src/sys/clock.ts";
+import { TrustStore } from "../../../src/sys/net/trust-store.ts";
+import type { NodeProcess, SimulatedNode } from "../cluster/simulated-cluster.ts";
+import { BUCKET, CREDENTIALS, type Server, Site } from "./site.ts";
+
+export const TIER = "COLD";
+const PORT = 443;
+const SALT_BYTES = 32;
+const OPTIONS = readOptions(
+  { flags: new Map(), ignored: [] },
+  { SHERD_ROOT_USER: CREDENTIALS.accessKey, SHERD_ROOT_PASSWORD: CREDENTIALS.secretKey },
+);
+
+type Parts = Awaited<ReturnType<typeof assembleNode>>["parts"];
+
+export interface User {
+  readonly accessKey: string;
+  readonly secretKey: string;
+}
+
+export interface ListedVersion {
+  readonly key: string;
+  readonly versionId: string;
+  readonly isMarker: boolean;
+}
+
+/** Derives its keys at once. Argon2 and PBKDF2 would finish at times that no seed decides. */
+class InstantEnvelope extends PasswordEnvelope {
+  protected override derive(head: Uint8Array, password: string) {
+    const key = createHash("sha256").update(head.subarray(0, SALT_BYTES)).update(password).digest();
+    return Promise.resolve({ key, cipher: "AES-256-GCM" as const });
+  }
+}
+
+export class Deployment extends Site {
+  private readonly assembled = new WeakMap<NodeProcess, Parts>();
+  private readonly envelope = new InstantEnvelope(this.cluster.codec, this.cluster.rng);
+
+  /** Of one of the nodes that run. */
+  get parts(): Parts {
+    return this.assembled.get(this.server.process) as Parts;
+  }
+
+  get isUp(): boolean {
+    return this.running.length > 0;
+  }
+
+  stop(): void {
+    for (const node of this.cluster.nodes) if (node.process !== null) node.kill(true);
+  }
+
+  /** Starts the nodes that are down. */
+  async resume(): Promise<void> {
+    const down = this.cluster.nodes.filter(({ process }) => process === null);
+    if (down.length < this.cluster.nodes.length) {
+      for (const node of down) await this.start(node);
+      return;
+    }
+
+    await this.do(Promise.all(down.map((node) => node.start())));
+    await this.open();
+  }
+
+  // ---- clients
+
+  /** The versions and markers of the bucket, by key and newest first. Null if the site lacks the bucket. */
+  async list(): Promise<ListedVersion[] | null> {
+    const request = { method: "GET", bucket: BUCKET, query: { versions: "" } } as const;
+    try {
+      const { xml } = await this.do(this.clientOf(CREDENTIALS).callXml(request, "ListVersionsResult"));
+      const markers = new Set(allChildren(xml, "DeleteMarker"));
+      const entries = xml.children.filter((child) => child.name === "Version" || markers.has(child));
+      return entries.map((entry) => ({
+        key: textOf(entry, "Key") ?? "",
+        versionId: textOf(entry, "VersionId") ?? "",
+        isMarker: markers.has(entry),
+      }));
+    } catch (error) {
+      if (isRefusal(error, 404)) return null;
+      throw error;
+    }
+  }
+
+  /** The content that a GET returns; null for 404. */
+  async read(key: string, versionId?: string): Promise<string | null> {
+    try {
+      return (await this.call("GET", key, { query: { versionId } })).body.toString();
+    } catch (error) {
+      if (isRefusal(error, 404)) return null;
+      throw error;
+    }
+  }
+
+  /** Each rule is the XML of its filter and actions. Without any, the configuration is deleted. */
+  async setLifecycle(...rules: readonly string[]): Promise<void> {
+    const elements = rules.map((rule, id) => `<Rule><ID>${id}</ID><Status>Enabled</Status>${rule}</Rule>`);
+    if (rules.length === 0) await this.call("DELETE", "", { query: { lifecycle: "" } });
+    else
+      await this.putXml("", { lifecycle: "" }, `<LifecycleConfiguration>${elements.join("")}</LifecycleConfiguration>`);
+  }
+
+  /** Whether the site accepts these credentials. */
+  async admits(user: User): Promise<boolean> {
+    try {
+      await this.do(this.clientOf(user).call({ method: "GET", path: "/" }));
+      return true;
+    } catch (error) {
+      if (isRefusal(error, 403)) return false;
+      throw error;
+    }
+  }
+
+  // ---- the operator
+
+  /** Calls the admin API. `json` is sent as it is, `sealed` is encrypted with the caller's secret key. */
+  async admin(
+    method: RemoteRequest["method"],
+    operation: string,
+    more: { query?: Record<string, string>; json?: unknown; sealed?: unknown; by?: User } = {},
+  ): Promise<WholeResponse> {
+    const { query = {}, json, sealed, by = CREDENTIALS } = more;
+    const plain = Buffer.from(JSON.stringify(sealed ?? json) ?? "");
+    const body = sealed === undefined ? plain : await this.envelope.seal(by.secretKey, plain);
+    return await this.do(this.clientOf(by).call({ method, path: `/minio/admin/v3/${operation}`, query, body }));
+  }
+
+  /** As `mc admin replicate add`, with this site first. */
+  async join(others: readonly Deployment[]): Promise<void> {
+    const addresses = [this, ...others].map(({ name }) => ({ ...CREDENTIALS, name, endpoints: `https://${name}` }));
+    await this.admin("PUT", "site-replication/add", { sealed: addresses });
+  }
+
+  /** As `mc admin replicate rm --force`. */
+  async expel(other: Deployment): Promise<void> {
+    await this.admin("PUT", "site-replication/remove", { json: { sites: [other.name] } });
+  }
+
+  /** As `mc admin replicate resync start`. */
+  async resync(to: Deployment): Promise<void> {
+    const json = { deploymentID: to.parts.store.pools.options.deploymentId };
+    await this.admin("PUT", "site-replication/resync/op", { query: { operation: "start" }, json });
+  }
+
+  /** Adds the tier, under a prefix of this deployment's own. */
+  async addTier(): Promise<void> {
+    const backend = { Endpoint: "https://tier", AccessKey: "a", SecretKey: "s", Bucket: "cold", Prefix: this.name };
+    await this.admin("PUT", "tier", { sealed: { Name: TIER, Type: "s3", S3: backend } });
+  }
+
+  private clientOf(user: User): RemoteClient {
+    const endpoint = { origin: `https://${this.name}`, region: "", credentials: { ...user, sessionToken: "" } };
+    return new RemoteClient(endpoint, { transport: this.network.direct(this), clock: this.clock });
+  }
+
+  protected override async assemble(node: SimulatedNode): Promise<Server> {
+    const process = node.process as NodeProcess;
+    const { parts, replication } = await this.do(assembleNode(OPTIONS, this.baseOf(node, process)));
+    this.assembled.set(process, parts);
+
+    // The history of metrics and the report of a takeover are left out. Only the console reads them.
+    const handler = frontOf({ ...parts, scheme: "https", serviceRequested() {} } as unknown as FrontOptions, PORT);
+    parts.maintenance.start();
+    replication.start();
+    return { process, objects: parts.objects, replicator: parts.replicator, handler };
+  }
+
+  private baseOf(node: SimulatedNode, process: NodeProcess): NodeBase {
+    const { cluster } = this;
+    const { codec } = cluster;
+    const { rng } = process.store.resources;
+    const clock = plainClock(process.clock);
+    const write = (line: string): void => void cluster.log.push(`${this.name} node ${node.number} ${line}`);
+    const log = createLog({ json: true, quiet: false, clock, write });
+
+    // Work takes no simulated time, so there are no long turns to watch for.
+    const turns = new LongTurns({ ...clock, after: () => () => undefined }, log, () => 0);
+    const store = { ...process.store, codec, native: node.disk, time: new CautiousTime(clock) };
+    const runtime = { clock, rng, log, cores: 1, work: turns.watch };
+
+    return {
+      store: store as unknown as OpenedStore,
+      peerNodes: null,
+      runtime: runtime as NodeBase["runtime"],
+      observers: new Observers(clock),
+      turns,
+      kms: null,
+      counted: null,
+      envelope: new InstantEnvelope(codec, rng),
+      trust: new TrustStore(clock, {}, []),
+      transport: this.network.from(this, () => node.process === process),
+      sftp: null,
+      threadCpuMs: () => 0,
+      origin: () => `https://${this.name}`,
+    };
+  }
+}
+
+/** The server makes views of its clock by spreading it, which drops the methods of a class. */
+function plainClock(clock: Clock): Clock {
+  return {
+    nowMs: () => clock.nowMs(),
+    nowNs: () => clock.nowNs(),
+    elapsedMs: () => clock.elapsedMs(),
+    sleep: (ms, signal) => clock.sleep(ms, signal),
+    yieldNow: () => clock.yieldNow(),
+    after: (ms, run) => clock.after(ms, run),
+  };
+}
