@@ -7,12 +7,14 @@ import { isProtected } from "../bucket/object-lock.ts";
 import { modeOf } from "../bucket/versioning.ts";
 import { OperatingError } from "../core/errors.ts";
 import { isCorruptMetaError } from "../erasure/repair/clear-damage.ts";
-import type { CommitRequest, DamagedKeyPolicy, StoredVersion } from "../erasure/store.ts";
+import type { CommitRequest, DamagedKeyPolicy, StoredVersion, VersionChange, VersionLookup } from "../erasure/store.ts";
 import { bucketOf, knownBucket, type ObjectContext } from "./context/context.ts";
 import { type EtagOf, etagForConditions } from "./context/known-etag.ts";
 import { clientMarkerEntries } from "./context/marker-origin.ts";
 import { checkKey } from "./context/names.ts";
+import { ZERO_ID } from "./context/null-versions.ts";
 import { evaluateWriteConditions, hasWriteConditions, preconditionFailed } from "./context/precondition.ts";
+import { tombstoneOf } from "./context/replication-meta.ts";
 import type { Conditions, DeleteObjectRequest, DeleteObjectResult, Permit } from "./context/types.ts";
 import { actualSize, modTimeMs } from "./context/version-info.ts";
 import { demandReplaceable, hasObjectLock, locked } from "./object-lock.ts";
@@ -53,7 +55,10 @@ async function remove(
     return { kind: "delete-version", versionId: current.versionId };
   };
   if (named !== undefined) {
-    const change = await write.commit({ versionId: named }, removal);
+    const change = await write.commit(
+      { versionId: named },
+      (current, versionOf) => removal(current, versionOf) ?? purgeOfAbsent(ctx, bucket, request, versionOf),
+    );
     if (change === null) await publishNoOp(ctx, bucket, request);
     return { versionId: named, isDeleteMarker: change?.before?.isDeleteMarker === true };
   }
@@ -73,6 +78,30 @@ async function remove(
     return { kind: "delete-marker", versionId, metaSys: clientMarkerEntries(bucket) };
   });
   return change === null ? { versionId: null, isDeleteMarker: false } : { versionId, isDeleteMarker: true };
+}
+
+/**
+ * In a group of sites, a client can delete a version that is still on its way here. The tombstone stops it, and takes
+ * the delete to the other sites. Returns null if the delete has no effect.
+ */
+function purgeOfAbsent(
+  ctx: ObjectContext,
+  bucket: Bucket,
+  request: DeleteObjectRequest,
+  versionOf: VersionLookup,
+): VersionChange | null {
+  const { versionId } = request;
+  if (versionId === undefined || !purgesAbsent(ctx, bucket, request) || versionOf(versionId, true) !== null)
+    return null;
+
+  const nowNs = ctx.clock.nowNs();
+  return tombstoneOf({ versionId, modTimeNs: nowNs, holdTimeNs: null, statuses: new Map(), nowNs });
+}
+
+/** Locks and conditions cannot be checked without the version, and the id "null" does not say which one is meant. */
+function purgesAbsent(ctx: ObjectContext, bucket: Bucket, { versionId, conditions }: DeleteObjectRequest): boolean {
+  if (versionId === NULL_VERSION || versionId === ZERO_ID) return false;
+  return !hasWriteConditions(conditions) && !hasObjectLock(bucket) && ctx.hooks.hasOtherSites();
 }
 
 /** A delete of nothing has an event too: it may be the retry of one that ended between its commit and its event. */
@@ -210,12 +239,17 @@ class Batch implements Permit {
       return versionIds.length === 0 ? null : { kind: "delete-versions", versionIds };
     });
     const absent = [...unchanged].filter(([, outcome]) => !(outcome instanceof Error));
-    await Promise.all(absent.map(async ([request]) => await publishNoOp(this.ctx, settings, request)));
+    await Promise.all(absent.map(([request]) => this.deleteAbsent(settings, request)));
     for (const [request, outcome] of unchanged) this.end(request, outcome);
     const removed = new Set(change?.after.removed);
     for (const [request, version] of allowed)
       if (removed.has(version.versionId))
         this.end(request, { versionId: request.versionId, isDeleteMarker: version.isDeleteMarker });
+  }
+
+  private async deleteAbsent(bucket: Bucket, request: VersionDeletion): Promise<void> {
+    if (purgesAbsent(this.ctx, bucket, request)) await deleteObject(this.ctx, request);
+    else await publishNoOp(this.ctx, bucket, request);
   }
 }
 

@@ -43,6 +43,11 @@ export function markChange(book: RuleCache, proposed: ProposedChange, nowNs: big
       .filter((rule) => rule.purges && (statusesOf(purged).has(rule.arn) || forwards(rule, by.sender)));
     return rules.length === 0 ? change : markPurge(change, purged, rules, nowNs);
   }
+  if (isTombstone(change)) {
+    // A client has deleted a version that is not here. At a target outside the group it may be somebody else's.
+    const sites = book.match(bucket, key, null).filter((rule) => rule.forwardsReplicas === true);
+    return markPurge(change, UNMARKED, sites, nowNs);
+  }
   const match = (tagging: string | null): readonly ReplicationRule[] => {
     const rules = book.match(bucket, key, tagging);
     if (origin === "client") return rules;

@@ -55,6 +55,7 @@ export class SiteReplication implements RuleSource {
     objects.buckets.changes.listen(() => this.current?.changed("bucket"));
     // While the list of sites is unknown, any version may be one that another site lacks.
     objects.hooks.add({ requiresVersioning: () => this.current != null, holds: () => this.current === undefined });
+    objects.hooks.add({ hasOtherSites: () => this.current != null });
   }
 
   /** Reads the list of sites. Call it before requests are served. It does not throw; `start` retries. */

@@ -64,6 +64,8 @@ export interface CommitHook {
   beforeBucketRemoval?(bucket: Bucket): Promise<void>;
   /** True if new buckets must have versioning, and no bucket may suspend it. */
   requiresVersioning?(): boolean;
+  /** True if every bucket is shared with other sites, whose clients have the same rights. */
+  hasOtherSites?(): boolean;
 }
 
 /** The hooks of one node, called in the order in which they were added. */
@@ -94,6 +96,10 @@ export class CommitHooks {
 
   requiresVersioning(): boolean {
     return this.hooks.some((hook) => hook.requiresVersioning?.() === true);
+  }
+
+  hasOtherSites(): boolean {
+    return this.hooks.some((hook) => hook.hasOtherSites?.() === true);
   }
 
   beforeCommit(proposed: ProposedChange): StoreChange {

@@ -8,6 +8,9 @@ import { modeOf } from "../../bucket/versioning.ts";
 import type { VersionLookup } from "../../erasure/store.ts";
 import type { ReplicaId } from "./replica-rules.ts";
 
+/** On the drives this id is the null version. Nothing may be stored under it. */
+export const ZERO_ID = "00000000-0000-0000-0000-000000000000";
+
 /** Whether older null versions of this key are kept. Elsewhere any write replaces the null version, a client's too. */
 export function keepsNullVersions(bucket: Bucket, key: string): boolean {
   return modeOf(bucket.versioning, key) === "enabled";

@@ -5,6 +5,7 @@
 
 import { CHECKSUM_ALGORITHMS, checksumAlgorithmOf } from "../../codec/checksum.ts";
 import { bucketOf, type ObjectContext } from "../../object/context/context.ts";
+import { ZERO_ID } from "../../object/context/null-versions.ts";
 import { opaqueEtag } from "../../object/context/object-key.ts";
 import { hasWriteConditions } from "../../object/context/precondition.ts";
 import type { ChecksumName, ChecksumType } from "../../object/context/types.ts";
@@ -50,9 +51,6 @@ import { demandSignedReplication, senderOf } from "../rights/replica-rights.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { xmlDocument } from "../wire/xml.ts";
 import { completeWith, uploadCreated, uploadPartWith } from "./multipart-operations.ts";
-
-/** On the drives this id is the null version. */
-const ZERO_ID = "00000000-0000-0000-0000-000000000000";
 
 /**
  * Wraps a handler with what all replicated writes share. A permission check ends here, after the permissions were

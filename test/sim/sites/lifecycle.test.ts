@@ -1,6 +1,8 @@
 /** Lifecycle together with replication: one schedule for each promise of docs/between-sites.md. */
 import { describe, expect, test } from "bun:test";
+import { ZERO_ID } from "../../../src/object/context/null-versions.ts";
 import { startResync } from "../../../src/replication/resync.ts";
+import { md5Header } from "../../s3/server.ts";
 import type { Deployment } from "./deployment.ts";
 import { BUCKET } from "./site.ts";
 import { HOUR_MS } from "./sites.ts";
@@ -13,6 +15,7 @@ const LONE_MARKERS =
   "<Filter></Filter><Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>";
 const NONCURRENT =
   "<Filter></Filter><NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>";
+const OBJECT_LOCK = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>";
 /** By then a new rule's second scan has ended, and every backoff after a short outage. */
 const SCANNED_MS = 35_000;
 /** By then the sites have reported their backlogs again, and a pass that is due has run. */
@@ -210,6 +213,30 @@ describe("a delete that overtakes its version", () => {
     world.network.mend(a, c);
     await world.time.pass(REPORTED_MS);
     expect([await c.read("k"), (await a.lag(c)).pending.count]).toEqual([null, 0]);
+  });
+
+  test("holds if a client makes it by id, unless the version may be locked", async () => {
+    const { world, a, b } = await three("sites");
+    world.network.cut(a, b);
+    const single = await a.put("k");
+    const ofBatch = [await a.put("k"), await a.put("k")];
+    await b.delete("k", single);
+    const objects = ofBatch.map((id) => `<Object><Key>k</Key><VersionId>${id}</VersionId></Object>`);
+    const xml = `<Delete>${objects.join("")}</Delete>`;
+    await b.call("POST", "", { query: { delete: "" }, headers: md5Header(xml), body: Buffer.from(xml) });
+
+    await b.put("folder/");
+    await b.delete("folder/", ZERO_ID);
+    expect(await b.read("folder/")).toBe("");
+    await b.delete("folder/");
+
+    await b.putXml("", { "object-lock": "" }, OBJECT_LOCK);
+    await b.delete("k", await a.put("k", "may be locked"));
+    world.network.mendAll();
+    await world.time.pass(5_000);
+
+    for (const site of world.sites)
+      expect([await kinds(site), await site.read("k")]).toEqual([["object"], "may be locked"]);
   });
 
   test("is sent after the version by a bucket that learns of it late", async () => {
