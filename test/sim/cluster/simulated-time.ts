@@ -9,6 +9,7 @@ import { turns } from "../seeded.ts";
 export const START_MS = 1_700_000_000_000;
 /** More events at one instant are a loop that would keep a real server busy. */
 const EVENTS_AT_ONCE_MAX = 50_000;
+const TICK_MS_MIN = 1e-6;
 
 interface Event {
   readonly at: number;
@@ -22,7 +23,8 @@ export class SimulatedTime {
   private readonly events: Event[] = [];
 
   after(ms: number, run: () => void): () => void {
-    const event = { at: this.now + Math.max(0, ms), run };
+    // A remainder of rounding must still advance the time, or whoever waits for it would wait again and again.
+    const event = { at: this.now + (ms > 0 ? Math.max(ms, TICK_MS_MIN) : 0), run };
     let [low, high] = [0, this.events.length];
     while (low < high) {
       const middle = (low + high) >> 1;
