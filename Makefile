@@ -76,7 +76,7 @@ sim-cluster: setup ## several nodes that all write, under every fault: SEED=n, S
 	@scripts/codec.sh && LONG=1 SHERD_CLUSTER_SIM=all $(call seeds,CLUSTER) SHERD_CLUSTER_FAULTS=$(FAULTS) \
 		SHERD_CLUSTER_LAYOUT=$(LAYOUT) SHERD_CLUSTER_TIMES=$(TIMES) SHERD_CLUSTER_MOVING=$(MOVING) scripts/test-summary.sh $(or $(TESTS),test/sim/cluster/cluster.test.ts)
 
-sim-sites: setup ## two and three sites that replicate to each other, under partitions and wrong clocks: SEED=n, SEEDS=n (200), FROM=n
+sim-sites: setup ## sites with replication, lifecycle, tiers and users, under partitions, losses and wrong clocks: SEED=n, SEEDS=n (200), FROM=n
 	@scripts/codec.sh && LONG=1 $(call seeds,SITES,200) scripts/test-summary.sh $(or $(TESTS),test/sim/sites)
 
 sim-planted: setup ## bugs planted in the code, one by one: each must be caught within ten minutes; PLANT=name tries one, PLANT=nodes those of a cluster, PLANT=sites those of replication, PLANT=space those of full drives
