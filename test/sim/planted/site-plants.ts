@@ -5,6 +5,8 @@ const META = "src/object/context/replication-meta.ts";
 const RULES = "src/object/context/replica-rules.ts";
 const CHANGES = "src/object/replica/replica-changes.ts";
 const DISPLACE = "src/object/displace-null.ts";
+const LATE = "src/replication/late-versions.ts";
+const SCAN = "src/replication/backfill-scan.ts";
 const MARKING = "src/replication/marking.ts";
 
 function plant(name: string, file: string, find: string, replace: string, test: string): Plant {
@@ -17,6 +19,15 @@ function nullPlant(...parts: Parameters<typeof plant>): Plant {
 
 function revocationPlant(name: string, file: string, find: string, replace: string): Plant {
   return { ...plant(name, file, find, replace, "revocation wins"), by: "test/sim/sites/revocation.test.ts" };
+}
+
+function lifecyclePlant(...parts: Parameters<typeof plant>): Plant {
+  return { ...plant(...parts), by: "test/sim/sites/lifecycle.test.ts" };
+}
+
+/** A bug that users have met. The random runs over whole deployments must find it by themselves. */
+function fieldPlant(name: string, file: string, find: string, replace: string): Plant {
+  return { ...plant(name, file, find, replace, ""), by: "test/sim/sites/promises.test.ts" };
 }
 
 export const SITE_PLANTS: readonly Plant[] = [
@@ -160,6 +171,26 @@ export const SITE_PLANTS: readonly Plant[] = [
     "spares the other",
   ),
   plant("a marker that comes again is removed", CHANGES, "if (isRepeated)", "if (false)", "arrives twice"),
+  fieldPlant("a scan queues lifecycle's markers", SCAN, "if (isExpiryMarker(version)) return false;", ""),
+  fieldPlant("a lone marker is removed at once", LATE, "if (!isClientMarker(version)) return false;", "return false;"),
+  lifecyclePlant(
+    "MinIO's markers all count as a client's",
+    SCAN,
+    "bucket.lifecycle.length === 0",
+    "true",
+    "MinIO made",
+  ),
+  lifecyclePlant("the purge of lifecycle's marker is sent", MARKING, " || isExpiryMarker(version)", "", "an edit"),
+  lifecyclePlant(
+    "an expiry hides a newer version",
+    "src/object/lift-expiry.ts",
+    "hasHadLifecycle &&",
+    "false &&",
+    "newer",
+  ),
+  lifecyclePlant("the backlog of peers is ignored", LATE, "book.receivedUntilMs(bucket)", "Infinity", "is kept as"),
+  lifecyclePlant("no marker is sent ahead", LATE, "isNext ? null : marker", "null", "sent ahead"),
+  lifecyclePlant("a late marker is not sent on", LATE, "!isFresh(markerNs, nowNs)", "false", "sent after"),
   plant("a purge ignores locks", RULES, "return isProtected(locks, nowMs, true);", "return false;", "fails against"),
   plant(
     "a received purge leaves no tombstone",
