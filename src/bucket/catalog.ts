@@ -35,6 +35,7 @@ import {
   newBucketMetadata,
   type OwnDocuments,
   withDocument,
+  withGeneration,
 } from "./metadata-format.ts";
 import { type NotificationRule, readStoredNotification } from "./notification.ts";
 import { withLegacyLock } from "./object-lock.ts";
@@ -83,6 +84,14 @@ export interface SettingsTarget {
    * stops a request that a bucket policy admitted from overwriting the policy that has just revoked its permission.
    */
   readonly confirm?: ((current: Bucket) => Promise<void> | void) | undefined;
+}
+
+/** What a new bucket begins with. */
+export interface NewBucket {
+  readonly documents: Partial<Record<BucketDocument, Uint8Array>>;
+  readonly own: OwnDocuments;
+  /** See `generationOf`. */
+  readonly generation: number;
 }
 
 export interface ListedBucket {
@@ -272,13 +281,10 @@ export class BucketCatalog {
     name: string,
     documents: Partial<Record<BucketDocument, Uint8Array>> = {},
     own: OwnDocuments = new Map(),
+    generation = 0,
   ): Promise<boolean> {
     const now = this.clock.nowNs();
-    let metadata = newBucketMetadata(name, now);
-    for (const [which, document] of Object.entries(documents))
-      metadata = withDocument(metadata, which as BucketDocument, document, now);
-    if (own.size > 0) metadata = namingOwnDocuments(metadata);
-    const bytes = encodeBucketMetadata(metadata);
+    const bytes = encodeBucketMetadata(firstMetadata(name, now, { documents, own, generation }));
     const made = await this.store.changeDocument(documentPath(name), async (current) =>
       current === null && (await this.store.statBucket(name)) === null ? bytes : current,
     );
@@ -290,6 +296,20 @@ export class BucketCatalog {
     await this.store.makeBucket(name, made.modTimeNs);
     await this.announce(name);
     return true;
+  }
+
+  /**
+   * Puts a new bucket in the place of one that still has versions or tombstones. These stay. All that is tied to the old
+   * bucket's creation time ends with it: its settings, uploads and scans.
+   */
+  async replace(target: SettingsTarget, bucket: NewBucket): Promise<void> {
+    const { name } = target;
+    const now = this.clock.nowNs();
+    await this.changeMetadata(target, () => firstMetadata(name, now, bucket));
+    await this.store.changeDocument(ownDocumentsPath(name), () =>
+      bucket.own.size === 0 ? null : encodeOwnDocuments(bucket.own, now),
+    );
+    await this.announce(name, true);
   }
 
   async remove(name: string): Promise<"gone" | "missing" | "not-empty"> {
@@ -510,6 +530,18 @@ export class BucketCatalog {
       return null;
     }
   }
+}
+
+function firstMetadata(name: string, nowNs: bigint, { documents, own, generation }: NewBucket): BucketMetadataFile {
+  let metadata = withGeneration(newBucketMetadata(name, nowNs), generation);
+  for (const [which, document] of Object.entries(documents))
+    metadata = withDocument(metadata, which as BucketDocument, document, nowNs);
+  return own.size > 0 ? namingOwnDocuments(metadata) : metadata;
+}
+
+/** Whether the name has passed to another bucket. An old bucket of MinIO gets a creation time with its first setting. */
+export function isReplaced(earlier: Bucket, later: Bucket): boolean {
+  return earlier.storedCreated !== later.storedCreated && earlier.storedCreated !== GO_ZERO_TIME;
 }
 
 function documentBytes({ metadata }: Bucket): number {

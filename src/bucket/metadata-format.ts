@@ -127,6 +127,27 @@ export function namingOwnDocuments(file: BucketMetadataFile): BucketMetadataFile
   return { ...file, unknownKeys: new Map([...file.unknownKeys, [HAS_OWN_KEY, TRUE]]) };
 }
 
+/** Key of the bucket's generation, if that is not 0. MinIO drops it when it writes the file. */
+export const GENERATION_KEY = "SherdGeneration";
+
+/**
+ * Tells a bucket from earlier ones of the same name in a group of sites: it is higher than theirs, and the same on
+ * every site (ADR 0128). A name's first bucket has 0, and so has every bucket that was made outside of a group.
+ */
+export function generationOf(file: BucketMetadataFile): number {
+  const stored = file.unknownKeys.get(GENERATION_KEY);
+  return stored === undefined ? 0 : new MsgpackReader(stored).int();
+}
+
+/** Returns the metadata of a new bucket with its generation. */
+export function withGeneration(file: BucketMetadataFile, generation: number): BucketMetadataFile {
+  if (generation === 0) return file;
+
+  const writer = new MsgpackWriter(16);
+  writer.int(generation);
+  return { ...file, unknownKeys: new Map(file.unknownKeys).set(GENERATION_KEY, writer.finish()) };
+}
+
 /** Returns the metadata with one own document replaced. An empty document removes it. */
 export function withOwnDocument(
   file: BucketMetadataFile,

@@ -25,7 +25,8 @@ export async function makeInitialBuckets(
   for (const { name, access } of wanted) {
     try {
       const documents = access === "private" ? {} : { policy: anonymousPolicy(name, access) };
-      if ((await ctx.buckets.get(name)) === null && (await ctx.buckets.create(name, documents)))
+      if ((await ctx.buckets.get(name)) !== null) continue;
+      if (await ctx.buckets.create(name, documents, new Map(), await ctx.hooks.nextGeneration(name)))
         log.info("bucket created", { bucket: name, anonymous: access });
     } catch (error) {
       log.error("bucket not created", { bucket: name, message: messageOf(error) });

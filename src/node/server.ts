@@ -221,7 +221,6 @@ export async function assembleNode(options: ServerOptions, base: NodeBase) {
   observers.connect(store.peers, store.pools.options.deploymentId);
   const standby = startStandby(store, { clock, log });
   const objects = await objectContext(options, store, kms, runtime);
-  await makeInitialBuckets(objects, options.initialBuckets, log);
   const { pools, register } = store;
   const identities = await openIdentities({ ...runtime, pools, register, codec, kms, trust, options, envelope });
 
@@ -232,6 +231,7 @@ export async function assembleNode(options: ServerOptions, base: NodeBase) {
   const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log, threadCpuMs });
   addLdapReview(maintenance.jobs, pools, identities, log);
   const replication = await openReplication(store, objects, identities, { log, transport });
+  await makeInitialBuckets(objects, options.initialBuckets, log);
   addComparisons(replication.replicator, maintenance.jobs);
   const access = openAccess(objects, identities.iam, replication.sites, { options, log });
   const jobs = openObjectJobs({ ...base, objects, maintenance, identities, access, log });

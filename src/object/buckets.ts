@@ -39,7 +39,7 @@ export async function createBucket(
   const versioned = ctx.hooks.requiresVersioning() ? { versioning: locked.versioning } : {};
   const documents = { ...(options.objectLock ? locked : versioned), ...(tagging.length === 0 ? {} : { tagging }) };
   const own = new Map([...options.own, ...ownTagging].filter(([, document]) => document.length > 0));
-  if (await ctx.buckets.create(name, documents, own)) return;
+  if (await ctx.buckets.create(name, documents, own, await ctx.hooks.nextGeneration(name))) return;
   throw new ObjectError(
     "BucketAlreadyOwnedByYou",
     "Your previous request to create the named bucket succeeded and you already own it.",
@@ -56,6 +56,13 @@ export async function headBucket(ctx: ObjectContext, name: string): Promise<Buck
 /** Deletes an empty bucket. Throws ObjectError with NoSuchBucket or BucketNotEmpty. */
 export async function deleteBucket(ctx: ObjectContext, name: string): Promise<void> {
   const bucket = await bucketOf(ctx, name);
+  await ctx.hooks.checkBucketRemoval(bucket);
+  await removeBucket(ctx, bucket);
+}
+
+/** Like `deleteBucket`, for a removal that another site has checked already. */
+export async function removeBucket(ctx: ObjectContext, bucket: Bucket): Promise<void> {
+  const { name } = bucket;
   await ctx.hooks.beforeBucketRemoval(bucket);
   const outcome = await ctx.buckets.remove(name);
   if (outcome === "not-empty") {

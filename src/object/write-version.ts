@@ -3,7 +3,7 @@
  * current permissions for all operations, and calls the commit hooks.
  */
 
-import type { Bucket } from "../bucket/catalog.ts";
+import { type Bucket, isReplaced } from "../bucket/catalog.ts";
 import { present } from "../core/assert.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type {
@@ -93,13 +93,17 @@ export class VersionWrite implements Disposable {
   private released: ReadonlySet<string> | null = null;
   /** Set before a put is committed, for its event. */
   shown: ChangeDetails["shown"] = null;
+  /** The bucket whose settings, such as a default retention, have shaped the change. */
+  private readonly admittedTo: Bucket;
 
   constructor(
     private readonly ctx: ObjectContext,
     private bucket: Bucket,
     private readonly target: ObjectTarget,
     private readonly reservation: QuotaReservation = NO_RESERVATION,
-  ) {}
+  ) {
+    this.admittedTo = bucket;
+  }
 
   /**
    * Commits what `decide` returns. Returns null if that is null; then nothing has changed. CommitRequest explains the
@@ -192,6 +196,9 @@ export class VersionWrite implements Disposable {
   private beforeCommit(decided: VersionChange, versionOf: VersionLookup): VersionChange {
     const { key, by, cause, origin = "client" } = this.target;
     const bucket = this.currentBucket();
+    // The bucket was removed and made again while the body was on its way.
+    if (origin !== "server" && isReplaced(this.admittedTo, bucket)) throw noSuchBucket(bucket.name);
+
     const change: VersionChange =
       decided.kind === "delete-versions" && this.ctx.hooks.rewritesRemovals(bucket, key)
         ? { kind: "delete-version", versionId: present(decided.versionIds[0], "a version to remove") }
@@ -242,6 +249,7 @@ export class VersionWrite implements Disposable {
       if (!(error instanceof QuorumError) || error.code !== "WriteQuorum" || error.detail["lacksBucket"] !== true)
         break;
       if (!(await this.ctx.buckets.keep(this.target.bucket))) throw noSuchBucket(this.target.bucket);
+      this.bucket = (await this.ctx.buckets.get(this.target.bucket)) ?? this.bucket;
       try {
         return await commit();
       } catch (next) {

@@ -11,6 +11,7 @@ import type { RemoteClient, WholeResponse } from "./client.ts";
 import { isMissing, isRefusal, RemoteError } from "./errors.ts";
 import {
   AS_REPLICA,
+  BUCKET_GENERATION,
   bareEtag,
   HOLD_TIME,
   integrityHeaders,
@@ -52,11 +53,22 @@ export interface RemoteVersion {
 }
 
 export class ReplicaTarget {
+  private scoped: { readonly generation: number; readonly target: ReplicaTarget } | null = null;
+
   constructor(
     readonly client: RemoteClient,
     readonly bucket: string,
     readonly kind: TargetKind,
   ) {}
+
+  /** Returns the same target for requests that name the generation of the sender's bucket. */
+  forGeneration(generation: number): ReplicaTarget {
+    if (this.scoped?.generation !== generation) {
+      const client = this.client.withHeaders({ [BUCKET_GENERATION]: `${generation}` });
+      this.scoped = { generation, target: new ReplicaTarget(client, this.bucket, this.kind) };
+    }
+    return this.scoped.target;
+  }
 
   /** Stores a version. An error of `content` is rethrown unchanged. */
   async put(replica: Replica, content: ReplicaContent, options: PutOptions = {}): Promise<PutResult> {

@@ -4,6 +4,9 @@ import { formatRfc3339 } from "../core/formats/go-time.ts";
 /** sherd and MinIO keep the id, time and ETag of a replica. Plain S3 assigns its own. */
 export type TargetKind = "sherd" | "minio" | "s3";
 
+/** The generation of the sender's bucket. A site refuses the request of a peer if its own bucket has another one. */
+export const BUCKET_GENERATION = "x-sherd-bucket-generation";
+
 export interface VersionRef {
   readonly key: string;
   /** A UUID or "null". For a version that is on plain S3 already: the id that it has there. */

@@ -29,11 +29,7 @@ export async function removeTombstonesOf(bucket: Bucket, deps: RemovalDeps): Pro
   const listing = { bucket: bucket.name, prefix: "", delimiter: "", after: "", inclusive: false, allVersions: true };
   if ((await objects.store.list({ ...listing, limit: 1, signal: NEVER_ABORTED })).entries.length > 0) return;
   const arns = new Set(book.rules(bucket).map(({ arn }) => arn));
-  const unsent = await awaitPurges(prefix, arns, deps);
-  if (unsent > 0) {
-    const message = `The bucket has ${unsent} deletions that are not replicated yet. Wait, or remove its replication rules.`;
-    throw new ObjectError("BucketNotEmpty", message, { bucket: bucket.name });
-  }
+  await demandPurgesSent(bucket, deps);
   for (const { name } of (await listQueues(pools.allSets, prefix)).queues)
     await forEachLimit(queueEntries(pools.allSets, name), REMOVALS_AT_ONCE, async ({ key, versionId }) => {
       await changeVersion({ objects, bucket, key, signal: NEVER_ABORTED }, versionId, (version) => {
@@ -41,6 +37,16 @@ export async function removeTombstonesOf(bucket: Bucket, deps: RemovalDeps): Pro
         return version.isPurged && !isNeeded ? { kind: "delete-version", versionId } : null;
       });
     });
+}
+
+/** Waits while the backlog of an empty bucket shrinks. Throws BucketNotEmpty if a target still needs a purge then. */
+export async function demandPurgesSent(bucket: Bucket, deps: RemovalDeps): Promise<void> {
+  const arns = new Set(deps.book.rules(bucket).map(({ arn }) => arn));
+  const unsent = await awaitPurges(`${bucket.name}/`, arns, deps);
+  if (unsent === 0) return;
+
+  const message = `The bucket has ${unsent} deletions that are not replicated yet. Wait, or remove its replication rules.`;
+  throw new ObjectError("BucketNotEmpty", message, { bucket: bucket.name });
 }
 
 /** Returns how many purges these targets still wait for. */

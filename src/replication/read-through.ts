@@ -4,6 +4,7 @@
  */
 import type { Bucket } from "../bucket/catalog.ts";
 import { applies, dueAfter, expiryOf } from "../bucket/lifecycle.ts";
+import { generationOf } from "../bucket/metadata-format.ts";
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
 import type { Cancellation } from "../core/cancellation.ts";
 import { Semaphore } from "../core/semaphore.ts";
@@ -12,6 +13,7 @@ import { knownBucket, type ObjectContext } from "../object/context/context.ts";
 import { expiryOfVersion, isExpired } from "../object/context/expiry.ts";
 import { RemoteClient } from "../remote/client.ts";
 import { isRefusal, RemoteError } from "../remote/errors.ts";
+import { BUCKET_GENERATION } from "../remote/replica.ts";
 import { RESPONSE_BUFFER_BYTES, type Transport } from "../sys/net/transport.ts";
 import { addProxiedReads, type ProxiedReads } from "./link-stats.ts";
 import type { RuleCache } from "./rule-cache.ts";
@@ -124,6 +126,7 @@ export class ReadThrough {
       query: { versionId: wanted.versionId },
       headers: {
         ...PROXY_REQUEST,
+        [BUCKET_GENERATION]: `${generationOf(bucket.metadata)}`,
         ...Object.fromEntries(Object.entries(wanted.headers).filter(([name]) => isCustomerKey(name))),
       },
       timeoutMs: LOOKUP_TIMEOUT_MS,

@@ -2,8 +2,11 @@
  * Chooses the requests for one version, delete marker or purge. sherd and MinIO keep version ids and recognize a
  * repetition. Plain S3 assigns its own ids and orders by arrival, so the sender has to keep track of both (ADR 0081).
  */
+import { isReplaced } from "../bucket/catalog.ts";
+import { generationOf } from "../bucket/metadata-format.ts";
 import { type ChecksumName, checksumAlgorithmOf, checksumToBase64, Digest } from "../codec/checksum.ts";
 import type { StoredVersion, VersionReader } from "../erasure/store.ts";
+import { bucketOf, noSuchBucket } from "../object/context/context.ts";
 import { displacedId } from "../object/context/null-versions.ts";
 import { encryptionKind } from "../object/context/object-key.ts";
 import { SETTING_NAMES, SETTINGS, settingOf, timeOf, UPLOAD_KEY } from "../object/context/replication-meta.ts";
@@ -43,6 +46,16 @@ export interface Sent {
 
 /** Throws RemoteError, UnsendableVersion, and errors from reading the version. */
 export async function sendVersion(transfer: Transfer): Promise<Sent> {
+  const { objects, bucket, version, remote } = transfer;
+  // A purge is for whichever bucket has the version: the replacement of a bucket waits for it, or takes the version over.
+  if (remote.kind !== "sherd" || version.isPurged) return await sendTo(transfer);
+
+  // The version was read after `bucket`, so it may belong to a new bucket of that name.
+  if (isReplaced(bucket, await bucketOf(objects, bucket.name))) throw noSuchBucket(bucket.name);
+  return await sendTo({ ...transfer, remote: remote.forGeneration(generationOf(bucket.metadata)) });
+}
+
+async function sendTo(transfer: Transfer): Promise<Sent> {
   const { version, remote, link, key, signal } = transfer;
   const versionId = remote.kind === "minio" ? await idAtMinio(transfer) : version.versionId;
   const remoteId = remote.kind === "s3" ? noteOf(version, REMOTE_ID_KEY, link.target.arn) : versionId;

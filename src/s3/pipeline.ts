@@ -25,6 +25,7 @@ import { validatorHeaders } from "./operations/object-operations.ts";
 import { asPut } from "./operations/post-object.ts";
 import { findOperation } from "./operations.ts";
 import { authorize, isAuthorized, missingKeySeenBy } from "./rights/authorize.ts";
+import { BUCKET_GENERATION, demandSameBucket } from "./rights/replica-rights.ts";
 import { serveWebsite, siteOf, type Visit } from "./website.ts";
 import { errorCodeOf, errorDocument, errorMessageOf, errorStatusOf } from "./wire/error-reply.ts";
 import { S3_ERRORS, type S3Code } from "./wire/errors.ts";
@@ -160,6 +161,7 @@ class S3Surface implements Surface {
       const objects = await admit(operation, call);
       if (objects !== call.objects) call = callOf(operation, { ...options, objects }, request, facts);
     }
+    if (request.headers.has(BUCKET_GENERATION)) await demandSameBucket(call);
     this.handled = call;
     const reply = await operation.run(call);
     served.objects = call.namedObjects;

@@ -3,7 +3,7 @@
  * and docs/format.md §7.8 lists every field. Only names are returned, never values, which may be secrets.
  */
 import { storedRules } from "../bucket/lifecycle-document.ts";
-import { type BucketMetadataFile, HAS_OWN_KEY } from "../bucket/metadata-format.ts";
+import { type BucketMetadataFile, GENERATION_KEY, HAS_OWN_KEY } from "../bucket/metadata-format.ts";
 import { quotaOf } from "../bucket/quota.ts";
 import { parseStoredVersioning } from "../bucket/versioning.ts";
 import { FormatError } from "../core/format-error.ts";
@@ -75,7 +75,9 @@ export function ignoredBucketSettings(metadata: BucketMetadataFile | null, names
   return [
     ...ignored,
     ...ignoredLifecycle(documents.lifecycle),
-    ...[...metadata.unknownKeys.keys()].filter((key) => key !== HAS_OWN_KEY).map((key) => `field ${key}`),
+    ...[...metadata.unknownKeys.keys()]
+      .filter((key) => key !== HAS_OWN_KEY && key !== GENERATION_KEY)
+      .map((key) => `field ${key}`),
   ];
 }
 

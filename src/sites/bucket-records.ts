@@ -1,71 +1,67 @@
 /**
- * BucketRecords presents each bucket as a subject, with one field for its existence and one for each replicated
- * setting. Lifecycle rules, notifications and bucket replication rules stay local.
+ * BucketRecords presents each bucket's name as a subject, with the fields of bucket-fields.ts. Lifecycle rules,
+ * notifications and bucket replication rules stay local.
  */
-import { z } from "zod";
-import type { Bucket } from "../bucket/catalog.ts";
-import type { BucketDocument, OwnDocument } from "../bucket/metadata-format.ts";
-import { NEVER_VERSIONED, parseStoredVersioning, storedVersioning } from "../bucket/versioning.ts";
-import { deleteBucket } from "../object/buckets.ts";
-import type { ObjectContext } from "../object/context/context.ts";
+import { type Bucket, isReplaced, type NewBucket } from "../bucket/catalog.ts";
+import { generationOf } from "../bucket/metadata-format.ts";
+import { storedLockConfiguration } from "../bucket/object-lock.ts";
+import { bucketOf, type ObjectContext } from "../object/context/context.ts";
 import { checkBucketName } from "../object/context/names.ts";
+import { belongsTo } from "../object/context/upload-owner.ts";
+import { hasObjectLock } from "../object/object-lock.ts";
+import {
+  decodeSetting,
+  EXISTS,
+  encodeSetting,
+  type FieldValues,
+  fieldOf,
+  isAcceptable,
+  newBucketOf,
+  parseField,
+  SETTINGS,
+  settingsOf,
+  VERSIONING_ENABLED,
+} from "./bucket-fields.ts";
+import type { BucketRemovals } from "./bucket-removals.ts";
 import { asUnreadable, SiteError } from "./errors.ts";
 import { areEqual, type Content, type Hashes, hashesOf, type RecordSource, type SubjectWrite } from "./records.ts";
 
 export const BUCKET_PREFIX = "buckets/";
-export const EXISTS = "exists";
 
-/** Where each setting is stored. Policy and tags move to an own document if MinIO could not read them. */
-const SETTINGS: ReadonlyMap<string, { readonly document?: BucketDocument; readonly own?: OwnDocument }> = new Map([
-  ["publicAccessBlock", { own: "publicAccessBlock" }],
-  ["versioning", { document: "versioning" }],
-  ["objectLock", { document: "objectLock" }],
-  ["encryption", { document: "encryption" }],
-  ["policy", { document: "policy", own: "ownPolicy" }],
-  ["tagging", { document: "tagging", own: "ownTagging" }],
-  ["quota", { document: "quota" }],
-  ["cors", { own: "cors" }],
-  ["website", { own: "website" }],
-  ["ownershipControls", { own: "ownershipControls" }],
-  ["owner", { own: "owner" }],
-  ["acl", { own: "acl" }],
-]);
-/** A setting's value: its document and its own document, in base64. */
-const Value = z.tuple([z.base64(), z.base64()]);
-const EMPTY = new Uint8Array(0);
-const ENABLED = storedVersioning({ ...NEVER_VERSIONED, status: "Enabled" });
-const NEVER_ABORTED = new AbortController().signal;
+const LOCK_WITHOUT_DEFAULT = encodeSetting(storedLockConfiguration({ retention: null }));
 
-export interface BucketRecordsDeps {
-  readonly objects: ObjectContext;
-  /** Drops the bucket's tombstones. Throws while a site that may still have the bucket needs one of them. */
-  readonly dropTombstones: (bucket: Bucket) => Promise<void>;
-  /** Called before a removal is declined. The other sites will get the bucket back, and need its objects. */
-  readonly keptBucket: (bucket: Bucket) => Promise<void>;
+/** A bucket that another site has and this one lacks. */
+interface Arrival {
+  readonly generation: number;
+  readonly values: FieldValues;
 }
 
 export class BucketRecords implements RecordSource {
   readonly prefix = BUCKET_PREFIX;
   private readonly hashes = new WeakMap<Bucket, Hashes>();
 
-  constructor(private readonly deps: BucketRecordsDeps) {}
+  constructor(
+    private readonly objects: ObjectContext,
+    private readonly removals: BucketRemovals,
+  ) {}
 
   knows(_subject: string, field: string): boolean {
-    return field === EXISTS || SETTINGS.has(field);
+    const { name } = parseField(field);
+    return name === EXISTS || SETTINGS.has(name);
   }
 
   async *scan(): AsyncGenerator<readonly [string, Hashes | null]> {
-    for await (const { name, settings } of this.deps.objects.buckets.list()) {
+    for await (const { name, settings } of this.objects.buckets.list()) {
       const bucket =
         settings?.versioning.status === "Enabled" ? settings : await this.versioned(name).catch(asUnreadable);
-      const hashes = bucket === null ? null : (this.hashes.get(bucket) ?? hashesOf(contentOf(bucket)));
+      const hashes = bucket === null ? null : (this.hashes.get(bucket) ?? hashesOf(this.contentOf(bucket)));
       if (bucket !== null && hashes !== null) this.hashes.set(bucket, hashes);
       yield [BUCKET_PREFIX + name, hashes];
     }
   }
 
   async read(subject: string): Promise<Content> {
-    return contentOf(await this.deps.objects.buckets.readCurrent(nameOf(subject)));
+    return this.contentOf(await this.objects.buckets.readCurrent(nameOf(subject)));
   }
 
   /** After the identities, which the settings may name. */
@@ -79,94 +75,123 @@ export class BucketRecords implements RecordSource {
     return errors;
   }
 
+  private contentOf(bucket: Bucket | null): Content {
+    if (bucket === null) return { values: new Map() };
+
+    const generation = generationOf(bucket.metadata);
+    const values = settingsOf(bucket).set(EXISTS, "true");
+    return { values: new Map([...values].map(([name, value]) => [fieldOf(generation, name), value])) };
+  }
+
   /** Replicas need version ids, so every bucket of a site has versioning. */
   private async versioned(name: string): Promise<Bucket | null> {
-    const { buckets } = this.deps.objects;
+    const { buckets } = this.objects;
     await buckets.changeDocuments({ name }, ({ versioning }) =>
-      Promise.resolve(versioning.status === "Enabled" ? {} : { versioning: ENABLED }),
+      Promise.resolve(versioning.status === "Enabled" ? {} : { versioning: VERSIONING_ENABLED }),
     );
     return await buckets.get(name);
   }
 
   private async writeOne({ subject, values, expected }: SubjectWrite): Promise<void> {
     const name = nameOf(subject);
-    const bucket = await this.deps.objects.buckets.readCurrent(name);
-    if (!areEqual(hashesOf(contentOf(bucket)), expected)) throw changedMeanwhile();
+    const bucket = await this.objects.buckets.readCurrent(name);
+    if (!areEqual(hashesOf(this.contentOf(bucket)), expected)) throw changedMeanwhile();
+
+    const arrival = arrivalIn(values);
     if (bucket === null) {
-      if (values.get(EXISTS) != null) await this.create(name, values);
-    } else if (values.get(EXISTS) === null) await this.remove(bucket);
-    else await this.changeSettings(bucket, values);
-  }
-
-  /** The bucket comes with its settings, so that no object arrives before its lock, policy or encryption. */
-  private async create(name: string, values: SubjectWrite["values"]): Promise<void> {
-    const documents: Partial<Record<BucketDocument, Uint8Array>> = { versioning: ENABLED };
-    const own = new Map<OwnDocument, Uint8Array>();
-    for (const [field, place] of SETTINGS) {
-      const [document, ownDocument] = decoded(values.get(field) ?? null);
-      if (!isAcceptable(field, document, values.get("objectLock") != null)) continue;
-      if (place.document !== undefined && document.length > 0) documents[place.document] = document;
-      if (place.own !== undefined && ownDocument.length > 0) own.set(place.own, ownDocument);
+      if (arrival === null) throw ofRemovedBucket();
+      return await this.create(name, newBucketOf(arrival.generation, arrival.values));
     }
-    if (!(await this.deps.objects.buckets.create(name, documents, own))) throw changedMeanwhile();
+
+    const generation = generationOf(bucket.metadata);
+    if (arrival !== null && arrival.generation > generation) return await this.replace(bucket, arrival);
+
+    const changes = valuesOf(generation, values);
+    if (changes.get(EXISTS) === null) return await this.removeOrKeep(bucket, arrival);
+    if (changes.size < values.size) throw ofRemovedBucket();
+    await this.changeSettings(bucket, changes);
   }
 
-  private async remove(bucket: Bucket): Promise<void> {
-    const { objects, dropTombstones, keptBucket } = this.deps;
-    const all = { bucket: bucket.name, prefix: "", delimiter: "", after: "", inclusive: false, allVersions: true };
-    const { entries } = await objects.store.list({ ...all, limit: 1, signal: NEVER_ABORTED });
-    if (entries.length > 0) return await keptBucket(bucket);
-    await dropTombstones(bucket);
-    await deleteBucket(objects, bucket.name);
+  private async create(name: string, { documents, own, generation }: NewBucket): Promise<void> {
+    if (!(await this.objects.buckets.create(name, documents, own, generation))) throw changedMeanwhile();
   }
 
-  private async changeSettings(bucket: Bucket, values: SubjectWrite["values"]): Promise<void> {
-    const { buckets } = this.deps.objects;
-    const before = contentOf(bucket).values;
+  /** `earlier` is a bucket of a lower generation that has come back. To return without a change declines the removal. */
+  private async removeOrKeep(bucket: Bucket, earlier: Arrival | null): Promise<void> {
+    const { removals } = this;
+    if (await removals.hasUnseenData(bucket)) return await removals.resend(bucket);
+
+    const outcome = await removals.remove(bucket);
+    if (outcome.kind === "purges-pending") throw new SiteError("Waiting", outcome.message);
+    if (earlier !== null) await this.create(bucket.name, newBucketOf(earlier.generation, earlier.values));
+  }
+
+  /**
+   * Lets a later bucket take the name. Writes that its site had not seen count as writes to the new bucket: they were
+   * acknowledged, and the old bucket has no name to come back under.
+   */
+  private async replace(old: Bucket, arrival: Arrival): Promise<void> {
+    const { objects, removals } = this;
+    const { name } = old;
+    const hasData = await removals.hasUnseenData(old);
+
+    const values = new Map(arrival.values);
+    // The other sites refuse a locked version unless its bucket has object lock.
+    if (hasData && hasObjectLock(old) && !values.has("objectLock")) values.set("objectLock", LOCK_WITHOUT_DEFAULT);
+    const next = newBucketOf(arrival.generation, values);
+
+    // A real removal comes first, because only that fails if a client writes meanwhile.
+    if (!hasData && (await removals.remove(old)).kind === "removed") return await this.create(name, next);
+
+    await objects.buckets.replace({ name, confirm: (current) => demandSame(old, current) }, next);
+    if (hasData) await removals.resend(await bucketOf(objects, name));
+    await objects.store.abortUploads(name, (upload) => belongsTo(old, upload));
+  }
+
+  private async changeSettings(bucket: Bucket, values: FieldValues): Promise<void> {
+    const { buckets } = this.objects;
+    const before = settingsOf(bucket);
     const hasLock = before.has("objectLock") || values.get("objectLock") != null;
     for (const [field, place] of SETTINGS) {
       // Object lock needs a version of every key, so it ends any exclusion from versioning.
       const mustReset = field === "versioning" && !isAcceptable(field, bucket.metadata.documents.versioning, hasLock);
       const value = values.get(field);
-      const [sent, ownDocument] = decoded(value ?? null);
+      const [sent, ownDocument] = decodeSetting(value ?? null);
       const isTaken = value !== undefined && isAcceptable(field, sent, hasLock);
       if (!isTaken && !mustReset) continue;
+
       const confirm = (current: Bucket): void => {
-        if (contentOf(current).values.get(field) !== before.get(field)) throw changedMeanwhile();
+        demandSame(bucket, current);
+        if (settingsOf(current).get(field) !== before.get(field)) throw changedMeanwhile();
       };
       const target = { name: bucket.name, confirm };
       const own = new Map(place.own === undefined ? [] : [[place.own, ownDocument]]);
       if (place.document === undefined) await buckets.setOwnDocuments(target, own);
-      else await buckets.setDocument(target, place.document, isTaken ? sent : ENABLED, own);
+      else await buckets.setDocument(target, place.document, isTaken ? sent : VERSIONING_ENABLED, own);
     }
   }
 }
 
-/** Object lock and versioning are never switched off. */
-function isAcceptable(field: string, document: Uint8Array, hasLock: boolean): boolean {
-  if (field === "objectLock") return document.length > 0;
-  if (field !== "versioning") return true;
-  const { status, excludeFolders, excludedPrefixes } = parseStoredVersioning(document);
-  return status === "Enabled" && !(hasLock && (excludeFolders || excludedPrefixes.length > 0));
-}
-
-function contentOf(bucket: Bucket | null): Content {
-  const values = new Map<string, string>();
-  if (bucket === null) return { values };
-  values.set(EXISTS, "true");
-  const { documents, own } = bucket.metadata;
-  for (const [field, place] of SETTINGS) {
-    const stored = [place.document && documents[place.document], place.own && own.get(place.own)];
-    const texts = stored.map((document) => (document ?? EMPTY).toBase64());
-    if (texts.some((text) => text !== "")) values.set(field, JSON.stringify(texts));
+/** A site has one bucket of a name, so its records bring at most one. */
+function arrivalIn(values: SubjectWrite["values"]): Arrival | null {
+  for (const [field, value] of values) {
+    const { generation, name } = parseField(field);
+    if (name === EXISTS && value !== null) return { generation, values: valuesOf(generation, values) };
   }
-  return { values };
+  return null;
 }
 
-function decoded(value: string | null): readonly [Uint8Array, Uint8Array] {
-  if (value === null) return [EMPTY, EMPTY];
-  const [document, own] = Value.parse(JSON.parse(value));
-  return [Uint8Array.fromBase64(document), Uint8Array.fromBase64(own)];
+function valuesOf(generation: number, values: SubjectWrite["values"]): FieldValues {
+  const own = new Map<string, string | null>();
+  for (const [field, value] of values) {
+    const parsed = parseField(field);
+    if (parsed.generation === generation) own.set(parsed.name, value);
+  }
+  return own;
+}
+
+function demandSame(bucket: Bucket, current: Bucket): void {
+  if (isReplaced(bucket, current)) throw changedMeanwhile();
 }
 
 function nameOf(subject: string): string {
@@ -177,4 +202,12 @@ function nameOf(subject: string): string {
 
 function changedMeanwhile(): SiteError {
   return new SiteError("Changed", "it was changed here meanwhile");
+}
+
+/**
+ * The peer has yet to learn of the removal, and will then follow it or bring the bucket back. Declining its records would
+ * remove these settings from a bucket that comes back.
+ */
+function ofRemovedBucket(): SiteError {
+  return new SiteError("Changed", "the bucket was removed here");
 }

@@ -54,6 +54,11 @@ export class Ledger {
     return this.cached(shard).subjects;
   }
 
+  /** Like `shard`, but always reads the drives. */
+  async readCurrent(shard: number): Promise<Subjects> {
+    return this.decode(shard, await this.deps.documents.read(pathOf(shard)));
+  }
+
   /** By shard. */
   digests(): Promise<ShardDigest[]> {
     return mapLimit(ALL_SHARDS, READS_AT_ONCE, async (shard) => {

@@ -54,6 +54,17 @@ export const PEER_CALLS = {
     request: z.object({}),
     response: z.object({ isComplete: z.boolean(), agesMs: z.array(z.tuple([z.string(), z.number()])) }),
   },
+  /** What the callee has of a bucket that is being removed. */
+  bucket: {
+    request: z.object({ name: z.string() }),
+    response: z.object({
+      exists: z.boolean(),
+      /** Whether it has a version that is not a delete marker. */
+      hasData: z.boolean(),
+      /** Whether the callee has deleted versions, and has yet to tell the caller. */
+      owesPurges: z.boolean(),
+    }),
+  },
   /** Like `compare`, after recording the local changes, and with the backlog of objects. */
   report: {
     request: z.object({}),
@@ -96,12 +107,16 @@ export class PeerClient implements RemoteRecords {
     this.#secret = endpoint.credentials.secretKey;
   }
 
-  async call<Call extends PeerCall>(call: Call, request: RequestOf<Call>): Promise<ResponseOf<Call>> {
+  async call<Call extends PeerCall>(
+    call: Call,
+    request: RequestOf<Call>,
+    timeoutMs = TIMEOUT_MS,
+  ): Promise<ResponseOf<Call>> {
     const { envelope, signal } = this.deps;
     const plain = Buffer.from(JSON.stringify(request));
     const body = await (this.isPassword ? envelope.seal(this.#secret, plain) : envelope.sealFast(this.#secret, plain));
     const path = `/minio/admin/v3/${PEER_PATH}/${call}`;
-    const sent = { method: "POST", path, body, signal, timeoutMs: TIMEOUT_MS } as const;
+    const sent = { method: "POST", path, body, signal, timeoutMs } as const;
     const response = await this.client.call(sent, RESPONSE_BYTES_MAX);
     try {
       const text = Buffer.from(await envelope.open(this.#secret, response.body)).toString();

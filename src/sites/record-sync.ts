@@ -83,6 +83,13 @@ export class RecordSync {
     return result;
   }
 
+  /** Records the local changes of one subject. Throws if it or the ledger cannot be read. */
+  async observeOne(subject: string): Promise<void> {
+    const result: SyncResult = { hasNews: false, errors: new Map() };
+    await this.reconcile(shardOf(subject), [subject], result, (state) => state);
+    if (result.errors.has(subject)) throw result.errors.get(subject);
+  }
+
   private async findChanged(source: RecordSource, suspects: string[]): Promise<void> {
     await this.ledger.digests(); // reads the shards in parallel
     const shards = await Promise.all(ALL_SHARDS.map((shard) => this.ledger.shard(shard)));

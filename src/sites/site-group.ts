@@ -7,14 +7,13 @@ import type { Bucket } from "../bucket/catalog.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import type { PasswordEnvelope } from "../iam/password-envelope.ts";
-import { RemoteClient } from "../remote/client.ts";
-import { isRefusal, RemoteError } from "../remote/errors.ts";
+import { RemoteError } from "../remote/errors.ts";
 import { retryFailed } from "../replication/backlog.ts";
-import { removeTombstonesOf } from "../replication/bucket-removal.ts";
 import type { Replicator } from "../replication/replicator.ts";
-import { startResync } from "../replication/resync.ts";
 import { Wakeup } from "../replication/wakeup.ts";
-import { BucketRecords } from "./bucket-records.ts";
+import { generationAfter, isRecorded } from "./bucket-fields.ts";
+import { BUCKET_PREFIX, BucketRecords } from "./bucket-records.ts";
+import { BucketRemovals } from "./bucket-removals.ts";
 import { SiteError } from "./errors.ts";
 import { IamRecords } from "./iam-records.ts";
 import { ALL_SHARDS, Ledger } from "./ledger.ts";
@@ -22,6 +21,7 @@ import { type Membership, type Peer, peersOf, type Site, type StoredMembership }
 import { PeerBacklog } from "./peer-backlog.ts";
 import { PeerClient, type ResponseOf } from "./peer-protocol.ts";
 import { RecordSync, type SyncResult } from "./record-sync.ts";
+import { NO_STATE, type SubjectState, shardOf } from "./records.ts";
 import { ensureSiteKeys } from "./site-keys.ts";
 import { arnOf, endpointOf, SiteRules } from "./site-rules.ts";
 
@@ -32,7 +32,6 @@ const RETRY_MS = 1_000;
 const PAUSE_FACTOR = 2;
 const PAUSE_MS_MAX = 5_000;
 const RESENDS = 2;
-const HEAD_TIMEOUT_MS = 2_000;
 const LOG_EVERY_MS = 60_000;
 
 export interface SiteDeps {
@@ -69,6 +68,7 @@ export class SiteGroup {
   readonly links: readonly PeerLink[];
   readonly rules: SiteRules;
   readonly identities: IamRecords;
+  readonly removals: BucketRemovals;
   readonly sync: RecordSync;
   private readonly stopping = new AbortController();
   private readonly observing: Wakeup;
@@ -104,16 +104,8 @@ export class SiteGroup {
     this.rules = new SiteRules(own, peers, stored.sinceMs);
     this.observing = new Wakeup(clock, signal);
     this.identities = new IamRecords(iam);
-    const buckets = new BucketRecords({
-      objects,
-      dropTombstones: (bucket) => this.dropTombstones(bucket),
-      keptBucket: async (bucket) => {
-        replicator.deps.log.warn("bucket kept for all sites", { bucket: bucket.name, message: "it is not empty here" });
-        const id = objects.rng.uuid();
-        for (const peer of peers)
-          await startResync(replicator, bucket, { arn: arnOf(peer, bucket.name), id, minAgeMs: 0 });
-      },
-    });
+    this.removals = new BucketRemovals(replicator, this.links, signal);
+    const buckets = new BucketRecords(objects, this.removals);
     const ledger = new Ledger({ ...iam.options, clock }, own.token);
     this.sync = new RecordSync(ledger, [this.identities, buckets], own.id, clock);
   }
@@ -144,6 +136,24 @@ export class SiteGroup {
   /** Records the local changes, and notifies the peers if there are any. */
   async observe(): Promise<SyncResult> {
     return this.announced(await this.sync.observe());
+  }
+
+  /** The generation of a bucket that is made now: above that of every bucket of this name that this site has known. */
+  async nextGeneration(name: string): Promise<number> {
+    return generationAfter(await this.recordsOf(name));
+  }
+
+  /** Throws BucketNotEmpty unless a client may remove the bucket. */
+  async checkRemoval(bucket: Bucket): Promise<void> {
+    await this.removals.check(bucket);
+
+    // A bucket that has only just arrived may not be in the ledger. Its successor would get the same generation.
+    if (!isRecorded(bucket, await this.recordsOf(bucket.name))) await this.sync.observeOne(BUCKET_PREFIX + bucket.name);
+  }
+
+  private async recordsOf(name: string): Promise<SubjectState> {
+    const subject = BUCKET_PREFIX + name;
+    return (await this.sync.ledger.readCurrent(shardOf(subject))).get(subject) ?? NO_STATE;
   }
 
   /** The response to a peer that compares. */
@@ -210,35 +220,6 @@ export class SiteGroup {
       if (error instanceof RemoteError) link.isOnline = false;
       throw error;
     }
-  }
-
-  /**
-   * Throws while a purge is pending for a site that still has the bucket, or is offline. That site would otherwise keep
-   * the version, decline the bucket's removal, and send the version to all others again.
-   */
-  private async dropTombstones(bucket: Bucket): Promise<void> {
-    const { replicator } = this.deps;
-    const { objects, transport } = replicator.deps;
-    const gone = new Set<string>();
-    const { targets } = await replicator.status.lag(bucket.name);
-    for (const { site } of this.links) {
-      const arn = arnOf(site, bucket.name);
-      if (!targets.some((target) => target.arn === arn)) continue;
-      const client = new RemoteClient(endpointOf(this.own, site), { transport, clock: objects.clock });
-      try {
-        await client.call({
-          method: "HEAD",
-          bucket: bucket.name,
-          signal: this.stopping.signal,
-          timeoutMs: HEAD_TIMEOUT_MS,
-        });
-      } catch (error) {
-        if (isRefusal(error, 404)) gone.add(arn);
-        else throw new SiteError("Waiting", `deletes are still pending for the site ${site.name}: ${messageOf(error)}`);
-      }
-    }
-    const rules = replicator.book.rules(bucket).filter(({ arn }) => !gone.has(arn));
-    await removeTombstonesOf(bucket, { ...replicator.deps, book: { rules: () => rules } });
   }
 
   /** The shards in which this site has another digest. */

@@ -53,9 +53,17 @@ export class SiteReplication implements RuleSource {
     });
     iam.changes.listen(() => this.current?.changed("identity"));
     objects.buckets.changes.listen(() => this.current?.changed("bucket"));
-    // While the list of sites is unknown, any version may be one that another site lacks.
-    objects.hooks.add({ requiresVersioning: () => this.current != null, holds: () => this.current === undefined });
-    objects.hooks.add({ hasOtherSites: () => this.current != null });
+    objects.hooks.add({
+      requiresVersioning: () => this.current != null,
+      hasOtherSites: () => this.current != null,
+      // While the list of sites is unknown, any version may be one that another site lacks.
+      holds: () => this.current === undefined,
+      nextGeneration: async (name) => (await this.group?.nextGeneration(name)) ?? 0,
+      checkBucketRemoval: async (bucket) => {
+        // Root can remove a bucket with damaged settings. The other sites then bring it back with theirs.
+        if (bucket.unreadable === undefined) await this.group?.checkRemoval(bucket);
+      },
+    });
   }
 
   /** Reads the list of sites. Call it before requests are served. It does not throw; `start` retries. */

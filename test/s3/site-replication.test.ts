@@ -12,11 +12,23 @@ const POLICY = {
   Version: "2012-10-17",
   Statement: [{ Effect: "Allow", Action: ["s3:*", "admin:*"], Resource: ["arn:aws:s3:::*"] }],
 };
+const COMPLIANCE =
+  "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>" +
+  "<Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule></ObjectLockConfiguration>";
+const TAGS = "<Tagging><TagSet><Tag><Key>of</Key><Value>old</Value></Tag></TagSet></Tagging>";
+const FORCED = { headers: { "x-minio-force-delete": "true" } };
+const lifecycleOf = (...rules: readonly string[]): string =>
+  `<LifecycleConfiguration>${rules.map((rule) => `<Rule>${rule}</Rule>`).join("")}</LifecycleConfiguration>`;
+const LAST_DRAFT =
+  "<ID>drafts</ID><Status>Enabled</Status><Filter></Filter>" +
+  "<NoncurrentVersionExpiration><NewerNoncurrentVersions>1</NewerNoncurrentVersions></NoncurrentVersionExpiration>";
 const LOCKED = { headers: { "x-amz-bucket-object-lock-enabled": "true" } };
 
 /** A server behind a link that can be cut. The other sites know only the link's address. */
 class Site {
   isCut = false;
+  /** The status of the last response to another site, by method and path. */
+  readonly responses = new Map<string, number>();
   readonly root: AdminClient;
   private readonly link: Bun.Server<undefined>;
 
@@ -43,7 +55,9 @@ class Site {
     const url = request.url.replace(`:${this.link.port}`, `:${this.server.port}`);
     const body = request.body === null ? null : await request.bytes();
     const forwarded = fetch(url, { method: request.method, headers: request.headers, body });
-    return await forwarded.catch(() => new Response(null, { status: 502 }));
+    const response = await forwarded.catch(() => new Response(null, { status: 502 }));
+    this.responses.set(`${request.method} ${new URL(url).pathname}`, response.status);
+    return response;
   }
 
   s3(method: string, path: string, options?: Options): Promise<Answer> {
@@ -76,6 +90,22 @@ const inSync = (site: Site): Promise<boolean> =>
 
 const metricsOf = async ({ server }: Site): Promise<string> =>
   (await server.call("GET", "/minio/v2/metrics/cluster", { anonymous: true })).text;
+
+async function partitioned(work: () => Promise<void>): Promise<void> {
+  for (const site of [a, b, c]) site.isCut = true;
+  try {
+    await work();
+  } finally {
+    for (const site of [a, b, c]) site.isCut = false;
+  }
+}
+
+function putXml(site: Site, path: string, query: string, body: string): Promise<Answer> {
+  return site.s3("PUT", path, { query, body, headers: md5Header(body) });
+}
+
+const keysOf = async (site: Site, bucket: string): Promise<string[]> =>
+  texts((await site.s3("GET", bucket, { query: "versions" })).text, "Key");
 
 let [a, b, c] = [] as unknown as [Site, Site, Site];
 beforeAll(async () => {
@@ -326,8 +356,59 @@ test("a bucket's removal does not drop a purge that an offline site still needs"
     );
   });
   for (const site of [c, a]) await inSync(site);
-  for (const site of [c, b, a]) await waitFor("the purge", async () => !(await has(site)));
+  for (const site of [c, b, a]) expect((await site.s3("HEAD", "/emptied")).status).toBe(404);
   expect(await metricsOf(a)).toMatch(/^minio_cluster_replication_sent_count\{.*\} [1-9]/m);
+});
+
+test("a bucket that is made again inherits nothing, and takes only the writes that its site had not seen", async () => {
+  for (const bucket of ["/again", "/written"]) {
+    await a.s3("PUT", bucket, LOCKED);
+    await putXml(a, bucket, "object-lock", COMPLIANCE);
+  }
+  await inSync(a);
+
+  await partitioned(async () => {
+    for (const bucket of ["/again", "/written"]) {
+      expect([(await a.s3("DELETE", bucket)).status, (await a.s3("PUT", bucket)).status]).toEqual([204, 200]);
+      await a.s3("PUT", `${bucket}/new`, { body: "new" });
+      // Later than the removal, but settings of the old bucket.
+      await putXml(b, bucket, "tagging", TAGS);
+      await putXml(b, bucket, "lifecycle", lifecycleOf(LAST_DRAFT));
+    }
+    await b.s3("PUT", "/written/unseen", { body: "unseen" });
+
+    // Only b is reachable, and it cannot learn of the removal.
+    b.isCut = false;
+    expect((await a.s3("GET", "/written/unseen")).status).toBe(404);
+    await waitFor("the new bucket's version to reach b", () => b.responses.has("PUT /again/new"));
+    expect(b.responses.get("PUT /again/new")).toBe(404);
+  });
+  await inSync(a);
+
+  for (const site of [a, b, c]) {
+    expect([await keysOf(site, "/again"), await keysOf(site, "/written")]).toEqual([["new"], ["new", "unseen"]]);
+    for (const bucket of ["/again", "/written"])
+      for (const query of ["tagging", "lifecycle"]) expect((await site.s3("GET", bucket, { query })).status).toBe(404);
+    expect((await site.s3("GET", "/again", { query: "object-lock" })).status).toBe(404);
+    expect((await site.s3("GET", "/written", { query: "object-lock" })).text).not.toContain("COMPLIANCE");
+    expect((await site.s3("HEAD", "/written/unseen")).headers.get("x-amz-object-lock-mode")).toBe("COMPLIANCE");
+  }
+});
+
+test("a bucket is not removed while another site has, or may have, a version that has expired here", async () => {
+  await a.s3("PUT", "/drafts");
+  for (const body of ["draft", "second", "third"]) await a.s3("PUT", "/drafts/k", { body });
+  await inSync(a);
+  await putXml(a, "/drafts", "lifecycle", lifecycleOf(LAST_DRAFT));
+  await waitFor("the draft to expire", async () => (await keysOf(a, "/drafts")).length === 2);
+
+  expect((await a.s3("DELETE", "/drafts", FORCED)).text).toContain("not empty on the site");
+  await a.s3("DELETE", "/drafts", { query: "lifecycle" });
+  await partitioned(async () => expect((await a.s3("DELETE", "/drafts")).text).toContain("That site is offline"));
+
+  expect((await b.s3("DELETE", "/drafts", FORCED)).status).toBe(204);
+  for (const site of [a, c])
+    await waitFor("the removal", async () => (await site.s3("HEAD", "/drafts")).status === 404);
 });
 
 test("a user with the name of another site's root is not applied there, and shows in status and metrics", async () => {

@@ -42,6 +42,7 @@ const HANDLERS: Handlers = {
     if (caller === undefined) throw new AdminError("AccessDenied", "Only a site can ask for its backlog.");
     return backlogFor(call.context.replicator, caller.site);
   },
+  bucket: (call, { name }) => call.context.sites.demandGroup().removals.describe(name, callerOf(call)?.site),
   report: ({ context }) => reportOf(context.sites),
 };
 

@@ -4,7 +4,8 @@
  */
 import { documentName } from "../../iam/iam-state.ts";
 import { addAmounts } from "../../replication/link-stats.ts";
-import { BUCKET_PREFIX, EXISTS } from "../../sites/bucket-records.ts";
+import { EXISTS, unscoped } from "../../sites/bucket-fields.ts";
+import { BUCKET_PREFIX } from "../../sites/bucket-records.ts";
 import { areEqual, type Hashes } from "../../sites/records.ts";
 import type { SiteGroup } from "../../sites/site-group.ts";
 import { arnOf } from "../../sites/site-rules.ts";
@@ -110,7 +111,8 @@ function rowOf(kind: Kind, { main, mapping }: Entity, site: number): object {
 }
 
 /** Unconfirmed objects, and settings without a column of their own, are shown in the replication column. */
-function bucketRow({ hashes, isBehind }: SubjectStatus, site: number): object {
+function bucketRow({ hashes: scoped, isBehind }: SubjectStatus, site: number): object {
+  const hashes = scoped.map(unscoped);
   const differs = (field: string): boolean => hashes.some((one) => one.get(field) !== hashes[0]?.get(field));
   const rest = (one: Hashes): Hashes =>
     new Map([...one].filter(([field]) => !BUCKET_COLUMNS.some(([f]) => f === field)));

@@ -60,6 +60,10 @@ export interface CommitHook {
   holds?(bucket: Bucket, key: string, version: StoredVersion): boolean;
   /** True if a replication rule, even a paused one, or a group of sites covers the key. */
   replicates?(bucket: Bucket, key: string): boolean;
+  /** Runs first when a client deletes a bucket, and must not change it. If it throws, the bucket stays. */
+  checkBucketRemoval?(bucket: Bucket): Promise<void>;
+  /** The generation of a bucket that a client makes now (bucket/metadata-format.ts). */
+  nextGeneration?(name: string): Promise<number>;
   /** Runs before a bucket is deleted, to remove entries that clients cannot see. If it throws, the bucket stays. */
   beforeBucketRemoval?(bucket: Bucket): Promise<void>;
   /** True if new buckets must have versioning, and no bucket may suspend it. */
@@ -109,6 +113,14 @@ export class CommitHooks {
       if (change !== current.change) current = { ...current, change };
     }
     return current.change;
+  }
+
+  async nextGeneration(name: string): Promise<number> {
+    return (await this.hooks.find((hook) => hook.nextGeneration !== undefined)?.nextGeneration?.(name)) ?? 0;
+  }
+
+  async checkBucketRemoval(bucket: Bucket): Promise<void> {
+    for (const hook of this.hooks) await hook.checkBucketRemoval?.(bucket);
   }
 
   async beforeBucketRemoval(bucket: Bucket): Promise<void> {

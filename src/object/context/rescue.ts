@@ -51,6 +51,7 @@ function withPlaceholder(catalog: Buckets, placeholder: Bucket, unreadable: Unre
     changes: catalog.changes,
     list: refuse,
     create: refuse,
+    replace: refuse,
     keep: refuse,
     setDocument: refuse,
     changeDocuments: refuse,

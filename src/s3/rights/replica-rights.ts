@@ -2,7 +2,8 @@
  * The permissions that a replicated write needs: those of the same write by a client, and `s3:ReplicateObject` or
  * `s3:ReplicateDelete`. Source: docs/s3.md §4.18.
  */
-
+import { generationOf } from "../../bucket/metadata-format.ts";
+import { bucketOf, noSuchBucket } from "../../object/context/context.ts";
 import type { Sender } from "../../object/context/types.ts";
 import { denied, type Wanted } from "../auth/access.ts";
 import { rightsOf } from "../auth/equal-requests.ts";
@@ -12,6 +13,7 @@ import { hasSeal, SETTING_TIMES, SOURCE_MARKER } from "../call/replica.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { onObject } from "./authorize.ts";
 
+export const BUCKET_GENERATION = "x-sherd-bucket-generation";
 const MUST_BE_SIGNED = /^x-(?:minio-source-|minio-replication-|sherd-)/;
 
 /**
@@ -65,6 +67,17 @@ export function demandSignedReplication({ identity, request }: Call): void {
   if (identity.isPresigned || identity.signatureVersion !== "AWS4-HMAC-SHA256") throw denied();
   const signed = /SignedHeaders=([^,\s]*)/.exec(request.headers.get("authorization") ?? "")?.[1]?.split(";") ?? [];
   for (const name of request.headers.keys()) if (MUST_BE_SIGNED.test(name) && !signed.includes(name)) throw denied();
+}
+
+/**
+ * Throws NoSuchBucket if a peer site means an earlier or a later bucket of this name. Otherwise versions would pass
+ * between a removed bucket and its successor while only one of the two sites knows of the change.
+ */
+export async function demandSameBucket({ access, request, objects, bucket }: Call): Promise<void> {
+  if (!access.isSitePeer) return;
+
+  const { metadata } = await bucketOf(objects, bucket);
+  if (request.headers.get(BUCKET_GENERATION) !== `${generationOf(metadata)}`) throw noSuchBucket(bucket);
 }
 
 /** Describes the sender of a replicated write. */

@@ -1,0 +1,208 @@
+/**
+ * BucketRemovals makes the removal of a bucket hold on all sites without deleting any data (ADR 0128). The removing site
+ * refuses while another one may keep a version that it has seen. So what another site still has once the deletes have
+ * arrived is a write that the removing site never saw, and that site keeps it.
+ */
+import type { Bucket } from "../bucket/catalog.ts";
+import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
+import { forEachLimit } from "../core/map-limit.ts";
+import { readQueue } from "../erasure/list/outbox-queues.ts";
+import type { ListedKey } from "../erasure/store.ts";
+import { removeBucket } from "../object/buckets.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import { ObjectError } from "../object/context/errors.ts";
+import { checkBucketName } from "../object/context/names.ts";
+import { VersionWrite } from "../object/write-version.ts";
+import { RemoteError } from "../remote/errors.ts";
+import { demandPurgesSent, removeTombstonesOf } from "../replication/bucket-removal.ts";
+import type { Replicator } from "../replication/replicator.ts";
+import { startResync } from "../replication/resync.ts";
+import { parseQueuePosition, queueName } from "../storage/xl-meta/outbox-queue.ts";
+import { SiteError } from "./errors.ts";
+import type { Site } from "./membership.ts";
+import type { PeerClient, ResponseOf } from "./peer-protocol.ts";
+import { arnOf, isSiteArn } from "./site-rules.ts";
+
+/** A client waits for the responses of the other sites. */
+const ASK_TIMEOUT_MS = 5_000;
+const PAGE_KEYS = 250;
+const KEYS_AT_ONCE = 16;
+
+interface Peer {
+  readonly site: Site;
+  readonly client: PeerClient;
+}
+
+type Answer =
+  | ({ readonly kind: "answered"; readonly site: Site } & ResponseOf<"bucket">)
+  | { readonly kind: "offline"; readonly site: Site; readonly reason: string };
+
+export type RemovalOutcome =
+  | { readonly kind: "removed" }
+  | { readonly kind: "purges-pending"; readonly message: string };
+
+export class BucketRemovals {
+  private readonly objects: ObjectContext;
+
+  constructor(
+    private readonly replicator: Replicator,
+    private readonly peers: readonly Peer[],
+    private readonly signal: AbortSignal,
+  ) {
+    this.objects = replicator.deps.objects;
+  }
+
+  /** For a client's removal. Throws BucketNotEmpty if another site would bring the bucket back with known versions. */
+  async check(bucket: Bucket): Promise<void> {
+    const { name } = bucket;
+    // The removal itself reports that.
+    if ((await this.pages(name).next()).value?.length !== 0) return;
+    await demandPurgesSent(bucket, { ...this.replicator.deps, book: this.replicator.book });
+
+    for (const answer of await this.ask(name)) {
+      const site = `the site "${answer.site.name}"`;
+      if (answer.kind === "answered" && answer.hasData)
+        throw notEmpty(name, `The bucket is not empty on ${site}. Delete its versions there too.`);
+      if (answer.kind === "offline" && mayHaveDeletedAlone(bucket))
+        throw notEmpty(name, `The bucket may have versions on ${site} that have expired here. That site is offline.`);
+    }
+  }
+
+  /** The response to a peer that removes the bucket, or applies its removal. */
+  async describe(name: string, caller: Site | undefined): Promise<ResponseOf<"bucket">> {
+    checkBucketName(name);
+    if ((await this.objects.buckets.get(name)) === null) return { exists: false, hasData: false, owesPurges: false };
+
+    const hasData = await this.hasData(name);
+    return { exists: true, hasData, owesPurges: caller !== undefined && (await this.owesPurges(name, caller)) };
+  }
+
+  /**
+   * For a bucket that another site has removed: whether it has versions here that no site has deleted. Throws SiteError
+   * while their deletes may be on the way from a third site.
+   */
+  async hasUnseenData(bucket: Bucket): Promise<boolean> {
+    if (!(await this.hasData(bucket.name))) return false;
+
+    // A write that has not left this site must not wait for one that is offline.
+    const { targets } = await this.replicator.status.lag(bucket.name);
+    const hasUnsent = targets.some(({ arn }) => isSiteArn(arn));
+    for (const answer of await this.ask(bucket.name))
+      if (answer.kind === "answered" ? answer.owesPurges : !hasUnsent)
+        throw new SiteError("Waiting", `the site ${answer.site.name} may have deletes for the removed bucket`);
+
+    // The last of them may have arrived since the first look.
+    return await this.hasData(bucket.name);
+  }
+
+  /** Sends the versions that outlive their bucket's removal to all sites. */
+  async resend(bucket: Bucket): Promise<void> {
+    const { replicator } = this;
+    replicator.deps.log.warn("bucket kept for all sites", { bucket: bucket.name, message: "it is not empty here" });
+
+    const id = this.objects.rng.uuid();
+    for (const { site } of this.peers)
+      await startResync(replicator, bucket, { arn: arnOf(site, bucket.name), id, minAgeMs: 0 });
+  }
+
+  /**
+   * Applies another site's removal to a bucket without data. The bucket stays while a purge is pending for a site or
+   * a target, which would otherwise keep the version. Throws BucketNotEmpty if a version arrives meanwhile.
+   */
+  async remove(bucket: Bucket): Promise<RemovalOutcome> {
+    const { replicator } = this;
+    await this.dropLoneMarkers(bucket);
+
+    const { targets } = await replicator.status.lag(bucket.name);
+    const waiting = this.peers.filter(({ site }) => targets.some(({ arn }) => arn === arnOf(site, bucket.name)));
+    const gone = new Set<string>();
+    for (const answer of await this.ask(bucket.name, waiting)) {
+      const { site } = answer;
+      if (answer.kind === "offline")
+        return {
+          kind: "purges-pending",
+          message: `deletes are still pending for the site ${site.name}: ${answer.reason}`,
+        };
+      if (!answer.exists) gone.add(arnOf(site, bucket.name));
+    }
+
+    const rules = replicator.book.rules(bucket).filter(({ arn }) => !gone.has(arn));
+    try {
+      await removeTombstonesOf(bucket, { ...replicator.deps, book: { rules: () => rules } });
+    } catch (error) {
+      if (!(error instanceof ObjectError) || error.code !== "BucketNotEmpty") throw error;
+      return { kind: "purges-pending", message: error.message };
+    }
+
+    await removeBucket(this.objects, bucket);
+    return { kind: "removed" };
+  }
+
+  /** Delete markers do not count: each site's lifecycle makes its own, which outlast the versions below them. */
+  async hasData(name: string): Promise<boolean> {
+    for await (const entries of this.pages(name))
+      if (entries.some(({ versions }) => versions.some(({ isDeleteMarker }) => !isDeleteMarker))) return true;
+    return false;
+  }
+
+  private ask(name: string, peers = this.peers): Promise<Answer[]> {
+    const answers = peers.map(async ({ site, client }): Promise<Answer> => {
+      try {
+        return { kind: "answered", site, ...(await client.call("bucket", { name }, ASK_TIMEOUT_MS)) };
+      } catch (error) {
+        if (!(error instanceof RemoteError)) throw error;
+        return { kind: "offline", site, reason: error.message };
+      }
+    });
+    return Promise.all(answers);
+  }
+
+  /** The head of the queue suffices: versions that fill it are data, which outlive the removal anyway. */
+  private async owesPurges(bucket: string, site: Site): Promise<boolean> {
+    const queue = queueName({ bucket, state: "pending", arn: arnOf(site, bucket) });
+    const { entries } = await readQueue(this.replicator.deps.pools.allSets, queue, "");
+    for (const { position, bytes } of entries) {
+      if (bytes > 0) continue;
+      const { key, versionId } = parseQueuePosition(position);
+      const versions = await this.objects.store.readAllVersions(bucket, key);
+      if (versions.some((version) => version.versionId === versionId && version.isPurged)) return true;
+    }
+    return false;
+  }
+
+  private async dropLoneMarkers(bucket: Bucket): Promise<void> {
+    const by = { accessKey: null, signal: this.signal };
+    for await (const entries of this.pages(bucket.name))
+      await forEachLimit(entries, KEYS_AT_ONCE, async ({ key, versions }) => {
+        for (const { versionId } of versions) {
+          const write = new VersionWrite(this.objects, bucket, { bucket: bucket.name, key, by, origin: "server" });
+          // A version may have arrived below the marker since the listing, and must stay hidden.
+          await write.commit({ versionId }, (marker, versionOf) => {
+            const isLone = versionOf.all().every(({ isDeleteMarker, isPurged }) => isDeleteMarker || isPurged);
+            return marker !== null && isLone ? { kind: "delete-version", versionId } : null;
+          });
+        }
+      });
+  }
+
+  /** Yields at least one page. */
+  private async *pages(bucket: string): AsyncGenerator<readonly ListedKey[], undefined> {
+    const all = { bucket, prefix: "", delimiter: "", inclusive: false, allVersions: true, limit: PAGE_KEYS };
+    for (let after = ""; ; ) {
+      const page = await this.objects.store.list({ ...all, after, signal: this.signal });
+      yield page.entries;
+      if (!page.isTruncated) return;
+      after = page.next;
+    }
+  }
+}
+
+/** Whether versions may have left the bucket without a purge for the other sites. Removed rules leave their time. */
+function mayHaveDeletedAlone({ metadata, versioning }: Bucket): boolean {
+  const hadLifecycle = metadata.documents.lifecycle.length > 0 || metadata.updatedAt.lifecycle !== GO_ZERO_TIME;
+  return hadLifecycle || versioning.excludeFolders || versioning.excludedPrefixes.length > 0;
+}
+
+function notEmpty(bucket: string, message: string): ObjectError {
+  return new ObjectError("BucketNotEmpty", message, { bucket });
+}
