@@ -33,8 +33,8 @@ const RELOAD_MS = 60_000;
 export class SiteReplication implements RuleSource {
   /** Null: this site belongs to no group. Undefined: the list of sites could not be read yet. */
   private current: SiteGroup | null | undefined;
-  /** Whether versions were committed while the rules were not known. */
-  private hasUnmarked = false;
+  /** How many new lists of sites were announced, and how many of them before the last successful read. */
+  private readonly announcements = { heard: 0, read: 0 };
   private isRunning = false;
   private readonly stopping = new AbortController();
   private readonly reloading: Wakeup;
@@ -48,6 +48,7 @@ export class SiteReplication implements RuleSource {
     this.reloading = new Wakeup(objects.clock, this.stopping.signal);
     register.listen((paths) => {
       this.current?.sync.ledger.invalidate(paths);
+      if (paths?.includes(MEMBERSHIP_PATH) === true) this.announcements.heard++;
       // A failure must not delay the ChangeRegister, on which every sign-in depends.
       return paths === null || paths.includes(MEMBERSHIP_PATH) ? this.attempt(() => this.reload()) : undefined;
     });
@@ -58,6 +59,11 @@ export class SiteReplication implements RuleSource {
       hasOtherSites: () => this.current != null,
       // While the list of sites is unknown, any version may be one that another site lacks.
       holds: () => this.current === undefined,
+      rewritesRemovals: (bucket) => this.lacksRulesOf(bucket),
+      beforeCommit: ({ bucket, origin, change }) => {
+        if (origin !== "server" && this.lacksRulesOf(bucket)) throw this.unreadable();
+        return change;
+      },
       nextGeneration: async (name) => (await this.group?.nextGeneration(name)) ?? 0,
       checkBucketRemoval: async (bucket) => {
         // Root can remove a bucket with damaged settings. The other sites then bring it back with theirs.
@@ -91,8 +97,7 @@ export class SiteReplication implements RuleSource {
 
   /** Null if this site belongs to no group. Throws QuorumError while that is not known. */
   get group(): SiteGroup | null {
-    if (this.current === undefined)
-      throw new QuorumError("ReadQuorum", `the list of replicated sites cannot be read: ${this.lastFailure}`);
+    if (this.current === undefined) throw this.unreadable();
     return this.current;
   }
 
@@ -109,7 +114,6 @@ export class SiteReplication implements RuleSource {
   }
 
   rulesOf(bucket: Bucket): RuleSet | null {
-    if (this.current === undefined) this.hasUnmarked = true;
     return this.current?.rules.rulesOf(bucket) ?? null;
   }
 
@@ -167,6 +171,20 @@ export class SiteReplication implements RuleSource {
     });
   }
 
+  /**
+   * Whether a change in the bucket would be committed without its marks for other sites, and so never be sent. A bucket
+   * that never had versioning belongs to no group yet, and gets a backfill when it does.
+   */
+  private lacksRulesOf(bucket: Bucket): boolean {
+    const { heard, read } = this.announcements;
+    const isUnknown = this.current === undefined || (read < heard && this.lastFailure !== "");
+    return isUnknown && bucket.versioning.status !== "";
+  }
+
+  private unreadable(): QuorumError {
+    return new QuorumError("ReadQuorum", `the list of replicated sites cannot be read: ${this.lastFailure}`);
+  }
+
   private async keepLoaded(): Promise<void> {
     for (;;) {
       await this.reloading.wait(RETRY_MS, this.lastFailure === "" ? RELOAD_MS : RETRY_MS);
@@ -181,16 +199,7 @@ export class SiteReplication implements RuleSource {
   /** Completes work that a crash or a lost quorum interrupted. */
   private async repair(): Promise<void> {
     const { iam } = this.deps;
-    if (this.current === null) {
-      if (iam.isLoaded) await ensureSiteKeys(iam, null);
-    } else if (this.hasUnmarked) {
-      // A later time starts a backfill, which finds the versions without marks.
-      const { documents, register, clock } = iam.options;
-      await changeMembership(documents, (s) => s && { ...s, sinceMs: Math.max(clock.nowMs(), s.sinceMs + 1) });
-      await this.reload();
-      await register.announce([MEMBERSHIP_PATH]);
-    }
-    this.hasUnmarked = false;
+    if (this.current === null && iam.isLoaded) await ensureSiteKeys(iam, null);
   }
 
   /** Logs the first failure of a series, and has `keepLoaded` retry. */
@@ -208,7 +217,9 @@ export class SiteReplication implements RuleSource {
 
   private async reload(): Promise<void> {
     using _ = await this.locks.acquire(MEMBERSHIP_PATH);
+    const { heard } = this.announcements;
     const stored = await readMembership(this.deps.iam.options.documents);
+    this.announcements.read = heard;
     if (this.current !== undefined && Bun.deepEquals(stored, this.current?.stored ?? null)) return;
     this.use(stored);
   }
