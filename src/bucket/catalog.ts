@@ -299,8 +299,8 @@ export class BucketCatalog {
   }
 
   /**
-   * Puts a new bucket in the place of one that still has versions or tombstones. These stay. All that is tied to the old
-   * bucket's creation time ends with it: its settings, uploads and scans.
+   * Puts a new bucket in the place of one that still has versions or tombstones. These stay. All that is tied to the
+   * old bucket's creation time ends with it: its settings, uploads and scans.
    */
   async replace(target: SettingsTarget, bucket: NewBucket): Promise<void> {
     const { name } = target;
@@ -539,7 +539,9 @@ function firstMetadata(name: string, nowNs: bigint, { documents, own, generation
   return own.size > 0 ? namingOwnDocuments(metadata) : metadata;
 }
 
-/** Whether the name has passed to another bucket. An old bucket of MinIO gets a creation time with its first setting. */
+/**
+ * Whether the name has passed to another bucket. An old bucket of MinIO gets a creation time with its first setting.
+ */
 export function isReplaced(earlier: Bucket, later: Bucket): boolean {
   return earlier.storedCreated !== later.storedCreated && earlier.storedCreated !== GO_ZERO_TIME;
 }

@@ -26,8 +26,9 @@ export function restricts(before: StoredIdentity, after: StoredIdentity): boolea
 }
 
 /**
- * Whether the author's own rights rest on the document. Its changes are then no revocations: a thief who keeps replacing
- * his secret would otherwise have the latest one, and outrank the administrator who disables him at another site.
+ * Whether the author's own rights rest on the document. Its changes are then no revocations: a thief who keeps
+ * replacing his secret would otherwise have the latest one, and outrank the administrator who disables him at another
+ * site.
  */
 export function isParty(state: IamState, name: DocumentName, author: Author, rootUser: string): boolean {
   if (name.type === "identity" && name.name === author.accessKey) return true;

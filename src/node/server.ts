@@ -63,11 +63,13 @@ const HEADER_BYTES_MAX = 64 * 1024;
 /** A browser opens six connections. These come out of the descriptors that `descriptors.ts` reserves. */
 const CONSOLE_CONNECTIONS_MAX = 256;
 
+type InstrumentedRuntime = Runtime & { readonly work: TurnWatch; readonly audit: ObjectContext["audit"] };
+
 async function objectContext(
   options: ServerOptions,
   store: OpenedStore,
   kms: Kms | null,
-  { rng, log, work, ...runtime }: Runtime & { readonly work: TurnWatch; readonly audit: ObjectContext["audit"] },
+  { rng, log, work, ...runtime }: InstrumentedRuntime,
 ): Promise<ObjectContext> {
   const clock = namedWaits(withSharedTurns(runtime.clock), work);
   const { codec, native, resources } = store;
@@ -190,7 +192,7 @@ export interface RunningSherd {
 export interface NodeBase {
   readonly store: OpenedStore;
   readonly peerNodes: PeerNodes | null;
-  readonly runtime: Runtime & { readonly work: TurnWatch };
+  readonly runtime: InstrumentedRuntime;
   readonly observers: Observers;
   readonly turns: LongTurns;
   readonly kms: Kms | null;

@@ -1,11 +1,11 @@
 /** Tombstones are invisible to clients but keep a bucket's directories alive, so DeleteBucket has to deal with them. */
 import type { Bucket } from "../bucket/catalog.ts";
 import { forEachLimit } from "../core/map-limit.ts";
-import { listQueues, queueEntries } from "../erasure/list/outbox-queues.ts";
+import { listQueues, queueEntries, readQueue } from "../erasure/list/outbox-queues.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
-import { parseQueueName } from "../storage/xl-meta/outbox-queue.ts";
+import { parseQueueName, parseQueuePosition, queueName } from "../storage/xl-meta/outbox-queue.ts";
 import { isOutstanding } from "../storage/xl-meta/replication-status.ts";
 import { changeVersion, statusesOf } from "./marks.ts";
 import type { RuleCache } from "./rule-cache.ts";
@@ -47,6 +47,22 @@ export async function demandPurgesSent(bucket: Bucket, deps: RemovalDeps): Promi
 
   const message = `The bucket has ${unsent} deletions that are not replicated yet. Wait, or remove its replication rules.`;
   throw new ObjectError("BucketNotEmpty", message, { bucket: bucket.name });
+}
+
+/**
+ * Whether a purge waits for the target `arn`. The head of the queue suffices: versions that fill it are data, which
+ * outlive the removal anyway.
+ */
+export async function owesPurges(bucket: string, arn: string, deps: Omit<RemovalDeps, "book">): Promise<boolean> {
+  const { entries } = await readQueue(deps.pools.allSets, queueName({ bucket, state: "pending", arn }), "");
+
+  for (const { position, bytes } of entries) {
+    if (bytes > 0) continue;
+    const { key, versionId } = parseQueuePosition(position);
+    const versions = await deps.objects.store.readAllVersions(bucket, key);
+    if (versions.some((version) => version.versionId === versionId && version.isPurged)) return true;
+  }
+  return false;
 }
 
 /** Returns how many purges these targets still wait for. */

@@ -47,7 +47,8 @@ export interface Sent {
 /** Throws RemoteError, UnsendableVersion, and errors from reading the version. */
 export async function sendVersion(transfer: Transfer): Promise<Sent> {
   const { objects, bucket, version, remote } = transfer;
-  // A purge is for whichever bucket has the version: the replacement of a bucket waits for it, or takes the version over.
+  // A purge is for whichever bucket has the version: the replacement of a bucket waits for it, or takes the version
+  // over.
   if (remote.kind !== "sherd" || version.isPurged) return await sendTo(transfer);
 
   // The version was read after `bucket`, so it may belong to a new bucket of that name.

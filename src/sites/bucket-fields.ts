@@ -1,6 +1,7 @@
 /**
- * The fields by which a bucket is replicated: one for its existence, and one for each setting. Their names begin with the
- * bucket's generation, so that a record of a removed bucket never competes with one of its successor (ADR 0128). Pure.
+ * The fields by which a bucket is replicated: one for its existence, and one for each setting. Their names begin with
+ * the bucket's generation, so that a record of a removed bucket never competes with one of its successor (ADR 0128).
+ * Pure.
  */
 import { z } from "zod";
 import type { Bucket, NewBucket } from "../bucket/catalog.ts";

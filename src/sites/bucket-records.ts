@@ -116,7 +116,9 @@ export class BucketRecords implements RecordSource {
     if (!(await this.objects.buckets.create(name, documents, own, generation))) throw changedMeanwhile();
   }
 
-  /** `earlier` is a bucket of a lower generation that has come back. To return without a change declines the removal. */
+  /**
+   * `earlier` is a bucket of a lower generation that has come back. To return without a change declines the removal.
+   */
   private async removeOrKeep(bucket: Bucket, earlier: Arrival | null): Promise<void> {
     const { removals } = this;
     if (await removals.hasUnseenData(bucket)) return await removals.resend(bucket);
@@ -205,8 +207,8 @@ function changedMeanwhile(): SiteError {
 }
 
 /**
- * The peer has yet to learn of the removal, and will then follow it or bring the bucket back. Declining its records would
- * remove these settings from a bucket that comes back.
+ * The peer has yet to learn of the removal, and will then follow it or bring the bucket back. Declining its records
+ * would remove these settings from a bucket that comes back.
  */
 function ofRemovedBucket(): SiteError {
   return new SiteError("Changed", "the bucket was removed here");

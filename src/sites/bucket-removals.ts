@@ -1,12 +1,11 @@
 /**
- * BucketRemovals makes the removal of a bucket hold on all sites without deleting any data (ADR 0128). The removing site
- * refuses while another one may keep a version that it has seen. So what another site still has once the deletes have
- * arrived is a write that the removing site never saw, and that site keeps it.
+ * BucketRemovals makes the removal of a bucket hold on all sites without deleting any data (ADR 0128). The removing
+ * site refuses while another one may keep a version that it has seen. So what another site still has once the deletes
+ * have arrived is a write that the removing site never saw, and that site keeps it.
  */
 import type { Bucket } from "../bucket/catalog.ts";
 import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { forEachLimit } from "../core/map-limit.ts";
-import { readQueue } from "../erasure/list/outbox-queues.ts";
 import type { ListedKey } from "../erasure/store.ts";
 import { removeBucket } from "../object/buckets.ts";
 import type { ObjectContext } from "../object/context/context.ts";
@@ -14,10 +13,9 @@ import { ObjectError } from "../object/context/errors.ts";
 import { checkBucketName } from "../object/context/names.ts";
 import { VersionWrite } from "../object/write-version.ts";
 import { RemoteError } from "../remote/errors.ts";
-import { demandPurgesSent, removeTombstonesOf } from "../replication/bucket-removal.ts";
+import { demandPurgesSent, owesPurges, removeTombstonesOf } from "../replication/bucket-removal.ts";
 import type { Replicator } from "../replication/replicator.ts";
 import { startResync } from "../replication/resync.ts";
-import { parseQueuePosition, queueName } from "../storage/xl-meta/outbox-queue.ts";
 import { SiteError } from "./errors.ts";
 import type { Site } from "./membership.ts";
 import type { PeerClient, ResponseOf } from "./peer-protocol.ts";
@@ -157,17 +155,8 @@ export class BucketRemovals {
     return Promise.all(answers);
   }
 
-  /** The head of the queue suffices: versions that fill it are data, which outlive the removal anyway. */
-  private async owesPurges(bucket: string, site: Site): Promise<boolean> {
-    const queue = queueName({ bucket, state: "pending", arn: arnOf(site, bucket) });
-    const { entries } = await readQueue(this.replicator.deps.pools.allSets, queue, "");
-    for (const { position, bytes } of entries) {
-      if (bytes > 0) continue;
-      const { key, versionId } = parseQueuePosition(position);
-      const versions = await this.objects.store.readAllVersions(bucket, key);
-      if (versions.some((version) => version.versionId === versionId && version.isPurged)) return true;
-    }
-    return false;
+  private owesPurges(bucket: string, site: Site): Promise<boolean> {
+    return owesPurges(bucket, arnOf(site, bucket), this.replicator.deps);
   }
 
   private async dropLoneMarkers(bucket: Bucket): Promise<void> {

@@ -6,8 +6,8 @@ import { z } from "zod";
 import { type PasswordEnvelope, SealError } from "../iam/password-envelope.ts";
 import { RemoteClient, type RemoteDeps, type RemoteEndpoint } from "../remote/client.ts";
 import { RemoteError } from "../remote/errors.ts";
-import { Membership, PairSecrets } from "./membership.ts";
 import { VERDICT } from "../replication/comparison/comparison-state.ts";
+import { Membership, PairSecrets } from "./membership.ts";
 import { type RemoteRecords, SUBJECTS_AT_ONCE, type Values } from "./record-sync.ts";
 import { SHARDS, SubjectState, type Subjects } from "./records.ts";
 

@@ -58,9 +58,9 @@ export interface SubjectWrite {
   /** The subject's state when the write was decided. */
   readonly expected: Hashes;
   /**
-   * Set if the write brings a revocation: the subject's `revocationId` when the write was decided. While that stays, the
-   * write also replaces what differs from `expected`. Otherwise a party that changes its document faster than a pull
-   * takes would keep the revocation out for ever.
+   * Set if the write brings a revocation: the subject's `revocationId` when the write was decided. While that stays,
+   * the write also replaces what differs from `expected`. Otherwise a party that changes its document faster than a
+   * pull takes would keep the revocation out for ever.
    */
   readonly overrides?: string | undefined;
 }
@@ -157,7 +157,8 @@ export function observed(state: SubjectState, content: Content, { site, nowMs, d
 
 /**
  * The revocation in a local change of the time `timeMs`. A value that keeps the id of a seen entry was made from that
- * one, and ranks with it: below a revocation that is pending here, or that has not even arrived. A removal is always new.
+ * one, and ranks with it: below a revocation that is pending here, or that has not even arrived. A removal is always
+ * new.
  */
 function revocationOf(
   { revocationId: id }: Content,

@@ -454,7 +454,6 @@ describe("settings", () => {
 });
 
 describe("rights", () => {
-
   test("a comparison needs the rights to list and to replicate", async () => {
     const query = "x-sherd-range&after=&last=z&rules=true";
     const statusOf = async (...actions: string[]) =>

@@ -434,6 +434,9 @@ test("nobody can make or change an access key with the name of a site's", async 
 
 test("a secret key that root replaces stays so, while its thief keeps changing it at another site", async () => {
   await a.addUser("thief", "secret-0");
+  await a.root.call("PUT", "set-user-or-group-policy", {
+    query: "policyName=writeonly&userOrGroup=thief&isGroup=false",
+  });
   await inSync(a);
 
   let changes = 0;

@@ -30,8 +30,8 @@ import {
   type ReplicaId,
   replicaExistsError,
 } from "../context/replica-rules.ts";
-import type { Conditions, CreateUploadResult, Encryption, EncryptionInfo, ObjectBody } from "../context/types.ts";
 import { KEPT_UNTIL_KEY, replicaEntries, SETTING_NAMES, SETTINGS, timeEntry } from "../context/replication-meta.ts";
+import type { Conditions, CreateUploadResult, Encryption, EncryptionInfo, ObjectBody } from "../context/types.ts";
 import { userMetadata } from "../context/version-info.ts";
 import { demandVacant, displacingNull } from "../displace-null.ts";
 import { demandUnhidden, liftingExpiry } from "../lift-expiry.ts";

@@ -62,7 +62,7 @@ class Scene {
     const { promise, resolve: send } = Promise.withResolvers<number>();
     const exchange = { request: { method: "GET", rawPath: `/minio/health/${what}`, rawQuery }, response: { send } };
     const deps = { pools: this.all.store(node).pools, readiness: this.maintenance(node).readiness, kms: null };
-    await this.all.time.finish(healthRoute(deps).handle(exchange as unknown as HttpExchange));
+    await this.all.time.finish(healthRoute(deps).handle(exchange as unknown as HttpExchange, []));
     return await promise;
   }
   /** The nodes that report unready. */

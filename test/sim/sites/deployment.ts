@@ -206,6 +206,7 @@ export class Deployment extends Site {
       trust: new TrustStore(clock, {}, []),
       transport: this.network.from(this, () => node.process === process),
       sftp: null,
+      gatewayToken: "",
       threadCpuMs: () => 0,
       origin: () => `https://${this.name}`,
     };

@@ -64,7 +64,8 @@ export class SiteNetwork {
   deliverLate(ms: number, deliver: () => Promise<WireResponse>): void {
     this.lateRequests++;
     const arrival = this.sleep(ms).then(deliver);
-    void Promise.allSettled([arrival]).then(() => this.lateRequests--);
+    const arrived = () => this.lateRequests--;
+    arrival.then(arrived, arrived);
   }
 
   /** For the clients of a site. */

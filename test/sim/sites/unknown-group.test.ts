@@ -1,4 +1,6 @@
-/** Changes whose bucket or group is not what it was: a list of sites that cannot be read, a bucket that is made again. */
+/**
+ * Changes whose bucket or group is not what it was: a list of sites that cannot be read, a bucket that is made again.
+ */
 import { expect, test } from "bun:test";
 import { Emitter } from "../../../src/core/emitter.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";

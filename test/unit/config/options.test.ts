@@ -153,6 +153,7 @@ describe("values", () => {
       consoleAddress: null,
       sftp: null,
       browser: true,
+      consoleAdmin: true,
       browserRedirect: true,
       browserRedirectUrl: null,
       serverUrl: null,
