@@ -1,6 +1,6 @@
 /**
- * BucketRecords presents each bucket's name as a subject, with the fields of bucket-fields.ts. Lifecycle rules,
- * notifications and bucket replication rules stay local.
+ * BucketRecords presents each bucket's name as a subject, with the fields of bucket-fields.ts. Transitions,
+ * notifications and bucket replication rules stay local, and so do expiry rules unless the group replicates them.
  */
 import { type Bucket, isReplaced, type NewBucket } from "../bucket/catalog.ts";
 import { generationOf } from "../bucket/metadata-format.ts";
@@ -24,6 +24,7 @@ import {
 } from "./bucket-fields.ts";
 import type { BucketRemovals } from "./bucket-removals.ts";
 import { asUnreadable, SiteError } from "./errors.ts";
+import { expiryOf, isExpiryField, withExpiry } from "./expiry-rules.ts";
 import { areEqual, type Content, type Hashes, hashesOf, type RecordSource, type SubjectWrite } from "./records.ts";
 
 export const BUCKET_PREFIX = "buckets/";
@@ -43,11 +44,12 @@ export class BucketRecords implements RecordSource {
   constructor(
     private readonly objects: ObjectContext,
     private readonly removals: BucketRemovals,
+    private readonly replicatesExpiry: boolean,
   ) {}
 
   knows(_subject: string, field: string): boolean {
     const { name } = parseField(field);
-    return name === EXISTS || SETTINGS.has(name);
+    return name === EXISTS || SETTINGS.has(name) || isExpiryField(name);
   }
 
   async *scan(): AsyncGenerator<readonly [string, Hashes | null]> {
@@ -80,6 +82,7 @@ export class BucketRecords implements RecordSource {
 
     const generation = generationOf(bucket.metadata);
     const values = settingsOf(bucket).set(EXISTS, "true");
+    if (this.replicatesExpiry) for (const [name, value] of expiryOf(bucket)) values.set(name, value);
     return { values: new Map([...values].map(([name, value]) => [fieldOf(generation, name), value])) };
   }
 
@@ -100,7 +103,7 @@ export class BucketRecords implements RecordSource {
     const arrival = arrivalIn(values);
     if (bucket === null) {
       if (arrival === null) throw ofRemovedBucket();
-      return await this.create(name, newBucketOf(arrival.generation, arrival.values));
+      return await this.create(name, this.newBucket(arrival));
     }
 
     const generation = generationOf(bucket.metadata);
@@ -110,6 +113,16 @@ export class BucketRecords implements RecordSource {
     if (changes.get(EXISTS) === null) return await this.removeOrKeep(bucket, arrival);
     if (changes.size < values.size) throw ofRemovedBucket();
     await this.changeSettings(bucket, changes);
+    await this.changeExpiry(bucket, changes);
+  }
+
+  private newBucket({ generation, values }: Arrival): NewBucket {
+    const bucket = newBucketOf(generation, values);
+    const lifecycle = this.replicatesExpiry ? withExpiry(null, values) : null;
+    if (lifecycle === null) return bucket;
+
+    const own = [...bucket.own, ...lifecycle.own].filter(([, document]) => document.length > 0);
+    return { generation, documents: { ...bucket.documents, lifecycle: lifecycle.document }, own: new Map(own) };
   }
 
   private async create(name: string, { documents, own, generation }: NewBucket): Promise<void> {
@@ -125,7 +138,7 @@ export class BucketRecords implements RecordSource {
 
     const outcome = await removals.remove(bucket);
     if (outcome.kind === "purges-pending") throw new SiteError("Waiting", outcome.message);
-    if (earlier !== null) await this.create(bucket.name, newBucketOf(earlier.generation, earlier.values));
+    if (earlier !== null) await this.create(bucket.name, this.newBucket(earlier));
   }
 
   /**
@@ -140,7 +153,7 @@ export class BucketRecords implements RecordSource {
     const values = new Map(arrival.values);
     // The other sites refuse a locked version unless its bucket has object lock.
     if (hasData && hasObjectLock(old) && !values.has("objectLock")) values.set("objectLock", LOCK_WITHOUT_DEFAULT);
-    const next = newBucketOf(arrival.generation, values);
+    const next = this.newBucket({ ...arrival, values });
 
     // A real removal comes first, because only that fails if a client writes meanwhile.
     if (!hasData && (await removals.remove(old)).kind === "removed") return await this.create(name, next);
@@ -171,6 +184,27 @@ export class BucketRecords implements RecordSource {
       if (place.document === undefined) await buckets.setOwnDocuments(target, own);
       else await buckets.setDocument(target, place.document, isTaken ? sent : VERSIONING_ENABLED, own);
     }
+  }
+
+  private async changeExpiry(bucket: Bucket, values: FieldValues): Promise<void> {
+    if (![...values.keys()].some(isExpiryField)) return;
+    // Declining would remove the rules on the other sites. One of the two lists of sites is about to be replaced.
+    if (!this.replicatesExpiry) throw new SiteError("Changed", "this site does not replicate expiry rules");
+
+    const lifecycle = withExpiry(bucket, values);
+    if (lifecycle === null) return;
+
+    const confirm = (current: Bucket): void => {
+      demandSame(bucket, current);
+      if (Buffer.compare(current.metadata.documents.lifecycle, bucket.metadata.documents.lifecycle) !== 0)
+        throw changedMeanwhile();
+    };
+    await this.objects.buckets.setDocument(
+      { name: bucket.name, confirm },
+      "lifecycle",
+      lifecycle.document,
+      lifecycle.own,
+    );
   }
 }
 

@@ -45,6 +45,8 @@ export const Membership = z.object({
   sites: z.array(Site).max(SITES_MAX),
   /** The tokens of all former members, sorted. */
   removed: z.array(Token).default([]),
+  /** Whether the expiry rules of buckets are kept equal on all sites. */
+  replicatesExpiry: z.boolean().optional(),
 });
 export type Membership = z.infer<typeof Membership>;
 

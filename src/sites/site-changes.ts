@@ -68,7 +68,11 @@ export async function describeSite(sites: SiteReplication, providers: string): P
  * Makes a group of these sites, or adds to this site's group. It changes nothing unless all checks pass, and can be
  * repeated. Returns what went wrong afterwards, one text for each site. Throws SiteError.
  */
-export async function addSites(sites: SiteReplication, addresses: readonly SiteAddress[]): Promise<string[]> {
+export async function addSites(
+  sites: SiteReplication,
+  addresses: readonly SiteAddress[],
+  options: { readonly replicatesExpiry: boolean },
+): Promise<string[]> {
   if (addresses.length < 2 || addresses.length > SITES_MAX) throw invalid(`Name between 2 and ${SITES_MAX} sites.`);
   if (new Set(addresses.map(({ name }) => name)).size < addresses.length)
     throw invalid("Two sites have the same name.");
@@ -87,7 +91,7 @@ export async function addSites(sites: SiteReplication, addresses: readonly SiteA
   dealSecrets(members, rng);
 
   const listed = members.map(({ entry }) => entry);
-  const membership = revised(sites, before, listed);
+  const membership = revised(sites, before, listed, options.replicatesExpiry || before?.replicatesExpiry);
   const own = members.find(({ site }) => site === sites.deps.id);
   await sites.adopt(membership, present(own, "this site among the members").secrets);
 
@@ -214,6 +218,13 @@ export async function updateSite(sites: SiteReplication, update: SiteUpdate): Pr
   return await publish(sites, group, all, peers);
 }
 
+/** Starts or stops the replication of expiry rules. Every site keeps the rules that it has. Returns like `addSites`. */
+export async function setExpiryReplication(sites: SiteReplication, isOn: boolean): Promise<string[]> {
+  const group = sites.demandGroup();
+  const peers = group.links.map(({ site }) => site);
+  return await publish(sites, group, group.membership.sites, peers, isOn);
+}
+
 /** Removes the named sites, or all if `names` is null. They keep their data. Returns like `addSites`. */
 export async function removeSites(sites: SiteReplication, names: readonly string[] | null): Promise<string[]> {
   const group = sites.demandGroup();
@@ -233,8 +244,9 @@ async function publish(
   group: SiteGroup,
   listed: readonly Site[],
   recipients: readonly Peer[],
+  replicatesExpiry?: boolean,
 ): Promise<string[]> {
-  const membership = revised(sites, group.membership, listed);
+  const membership = revised(sites, group.membership, listed, replicatesExpiry);
   const clients = recipients.map((site) => ({ name: site.name, client: clientFor(sites, group, site) }));
   const failures = await handOver(membership, clients);
   await sites.adopt(membership);
@@ -256,12 +268,18 @@ async function handOver(membership: Membership, recipients: readonly Recipient[]
   return (await Promise.all(outcomes)).flat();
 }
 
-function revised({ deps }: SiteReplication, before: Membership | null, sites: readonly Site[]): Membership {
+function revised(
+  { deps }: SiteReplication,
+  before: Membership | null,
+  sites: readonly Site[],
+  replicatesExpiry = before?.replicatesExpiry,
+): Membership {
   const { clock, rng } = deps.iam.options;
   const timeMs = Math.max(clock.nowMs(), (before?.revision.timeMs ?? 0) + 1);
   const leaving = (before?.sites ?? []).filter(({ token }) => !sites.some((site) => site.token === token));
   const removed = [...(before?.removed ?? []), ...leaving.map(({ token }) => token)].sort();
-  return { group: before?.group ?? rng.uuid(), revision: { timeMs, site: deps.id }, sites: [...sites], removed };
+  const revision = { timeMs, site: deps.id };
+  return { group: before?.group ?? rng.uuid(), revision, sites: [...sites], removed, replicatesExpiry };
 }
 
 function originOf(endpoint: string): string {

@@ -105,7 +105,7 @@ export class SiteGroup {
     this.observing = new Wakeup(clock, signal);
     this.identities = new IamRecords(iam);
     this.removals = new BucketRemovals(replicator, this.links, signal);
-    const buckets = new BucketRecords(objects, this.removals);
+    const buckets = new BucketRecords(objects, this.removals, this.membership.replicatesExpiry === true);
     const ledger = new Ledger({ ...iam.options, clock }, own.token);
     this.sync = new RecordSync(ledger, [this.identities, buckets], own.id, clock);
   }

@@ -72,6 +72,10 @@ id=$(mc admin replicate info one --json | grep -o '"name":"two","deploymentID":"
 shows "was updated" mc admin replicate update one --deployment-id "$id" --bucket-bandwidth 200M
 shows "200 MB" mc admin replicate info two
 shows "always asynchronous" mc admin replicate update one --deployment-id "$id" --mode sync
+shows "are replicated now" mc admin replicate update one --enable-ilm-expiry-replication
+mc ilm rule add two/photos --expire-days 77
+shows "1/1 ILM Expiry Rules in sync" mc admin replicate status one
+shows "77" mc ilm rule ls one/photos
 shows "resync started" mc admin replicate resync start one two
 # mc shows the progress only on a terminal.
 shows "Completed" timeout 20 script -qec "$MC --config-dir $work/mc admin replicate resync status one two" /dev/null </dev/null

@@ -411,6 +411,35 @@ test("a bucket is not removed while another site has, or may have, a version tha
     await waitFor("the removal", async () => (await site.s3("HEAD", "/drafts")).status === 404);
 });
 
+test("expiry rules are replicated and compared on request, and stay when that ends", async () => {
+  const edit = (what: string) => a.root.call("PUT", "site-replication/edit", { query: `${what}=true`, sealed: {} });
+  const ids = async (site: Site) => texts((await site.s3("GET", "/again", { query: "lifecycle" })).text, "ID").sort();
+  const logs = "<ID>logs</ID><Status>Enabled</Status><Prefix>logs/</Prefix><Expiration><Days>9</Days></Expiration>";
+  await putXml(a, "/again", "lifecycle", lifecycleOf(LAST_DRAFT));
+  await putXml(b, "/again", "lifecycle", lifecycleOf(logs));
+  await inSync(a);
+  expect(await ids(c)).toEqual([]);
+
+  await edit("enableILMExpiryReplication");
+  await inSync(a);
+  for (const site of [a, b, c]) expect(await ids(site)).toEqual(["drafts", "logs"]);
+  expect(await c.status()).toMatchObject({ MaxILMExpiryRules: 2, ILMExpiryStats: {} });
+  for (const body of ["1", "2"]) await a.s3("PUT", "/again/new", { body });
+  await inSync(a);
+  await waitFor("c to apply the rule", async () => (await keysOf(c, "/again")).length === 2);
+
+  a.isCut = true;
+  await putXml(a, "/again", "lifecycle", lifecycleOf(logs));
+  expect(Object.keys((await a.status()).ILMExpiryStats)).toEqual(["again/drafts"]);
+  a.isCut = false;
+  await inSync(a);
+
+  await edit("disableILMExpiryReplication");
+  await a.s3("DELETE", "/again", { query: "lifecycle" });
+  await inSync(a);
+  expect([await ids(a), await ids(b), await ids(c)]).toEqual([[], ["logs"], ["logs"]]);
+});
+
 test("a user with the name of another site's root is not applied there, and shows in status and metrics", async () => {
   await a.addUser("root-b");
   const metrics = async () => (await b.server.call("GET", "/minio/v2/metrics/node", { anonymous: true })).text;

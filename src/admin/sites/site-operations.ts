@@ -1,8 +1,8 @@
 /** The operations behind `mc admin replicate`, except `status`. Source: docs/admin.md §3.4. */
 import { z } from "zod";
 import { isUnrestricted } from "../../iam/principal.ts";
-import type { Site } from "../../sites/membership.ts";
-import { addSites, removeSites, updateSite } from "../../sites/site-changes.ts";
+import type { Membership, Site } from "../../sites/membership.ts";
+import { addSites, removeSites, setExpiryReplication, updateSite } from "../../sites/site-changes.ts";
 import { accessKeyOf } from "../../sites/site-keys.ts";
 import { cancelSiteResync, siteResyncStatus, startSiteResync } from "../../sites/site-resync.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
@@ -23,9 +23,12 @@ const PeerInfo = z.object({
 const Removal = z.object({ sites: z.array(z.string()).nullish(), all: z.boolean().default(false) });
 
 /** A site in the form that mc expects. */
-export function peerInfo({ endpoint, name, id, bytesPerSecond }: Site): object {
+export function peerInfo(
+  { endpoint, name, id, bytesPerSecond }: Site,
+  { replicatesExpiry = false }: Membership,
+): object {
   const defaultbandwidth = { bandwidthLimitPerBucket: bytesPerSecond, set: bytesPerSecond > 0, updatedAt: NEVER };
-  return { endpoint, name, deploymentID: id, sync: "", defaultbandwidth, "replicate-ilm-expiry": false };
+  return { endpoint, name, deploymentID: id, sync: "", defaultbandwidth, "replicate-ilm-expiry": replicatesExpiry };
 }
 
 export async function addSiteReplication(call: AdminCall): Promise<AdminReply> {
@@ -34,10 +37,10 @@ export async function addSiteReplication(call: AdminCall): Promise<AdminReply> {
     if (!isUnrestricted(call.principal)) throw new AdminError("AccessDenied", "Only root can add sites.");
   };
   demandRoot();
-  refuseLifecycle(call, "replicateILMExpiry");
   const addresses = parsed(Addresses, await call.opened()).map((site) => ({ ...site, endpoint: site.endpoints }));
   demandRoot(); // the key may have been restricted while the body was held back
-  const failures = await addSites(call.context.sites, addresses);
+  const replicatesExpiry = call.optional("replicateILMExpiry") === "true";
+  const failures = await addSites(call.context.sites, addresses, { replicatesExpiry });
   if (failures.length > 0)
     throw refused(`Not all sites have joined. Run the same command again. ${failures.join("; ")}`);
   return jsonReply({ success: true, status: "The sites replicate to each other now." });
@@ -47,12 +50,20 @@ export function siteReplicationInfo({ context }: AdminCall): Promise<AdminReply>
   const { group } = context.sites;
   if (group === null) return Promise.resolve(jsonReply({ enabled: false }));
   const { own, membership } = group;
-  const info = { name: own.name, sites: membership.sites.map(peerInfo), serviceAccountAccessKey: accessKeyOf(own) };
+  const sites = membership.sites.map((site) => peerInfo(site, membership));
+  const info = { name: own.name, sites, serviceAccountAccessKey: accessKeyOf(own) };
   return Promise.resolve(jsonReply({ enabled: true, ...info }));
 }
 
 export async function editSiteReplication(call: AdminCall): Promise<AdminReply> {
-  refuseLifecycle(call, "enableILMExpiryReplication");
+  const enables = call.optional("enableILMExpiryReplication") === "true";
+  const disables = call.optional("disableILMExpiryReplication") === "true";
+  if (enables && disables) throw refused("Either enable or disable the replication of expiry rules.");
+  if (enables || disables) {
+    const failures = await setExpiryReplication(call.context.sites, enables);
+    return updated(`Expiry rules are ${enables ? "replicated" : "local to each site"} now.`, failures);
+  }
+
   const { deploymentID: id, endpoint, sync, defaultbandwidth: limit } = parsed(PeerInfo, await call.opened());
   // The other sites would send all objects to the new address.
   const known = call.context.sites.demandGroup().membership.sites.find((site) => site.id === id);
@@ -61,8 +72,12 @@ export async function editSiteReplication(call: AdminCall): Promise<AdminReply> 
   if (sync === "enable") throw new AdminError("NotImplemented", "Replication is always asynchronous.");
   const bytesPerSecond = limit?.set === true ? limit.bandwidthLimitPerBucket : undefined;
   const failures = await updateSite(call.context.sites, { id, endpoint: endpoint || undefined, bytesPerSecond });
+  return updated("The site was updated.", failures);
+}
+
+function updated(status: string, failures: readonly string[]): AdminReply {
   const late = failures.length === 0 ? "" : ` Other sites take it over when they are back: ${failures.join("; ")}`;
-  return jsonReply({ success: true, status: `The site was updated.${late}` });
+  return jsonReply({ success: true, status: status + late });
 }
 
 export async function removeSiteReplication(call: AdminCall): Promise<AdminReply> {
@@ -145,11 +160,6 @@ export function refuseMinioPeer(): Promise<AdminReply> {
     "NotImplemented",
     "sherd cannot be a site of a MinIO deployment. Use mc replicate add for single buckets, or sherd import.",
   );
-}
-
-function refuseLifecycle(call: AdminCall, parameter: string): void {
-  if (call.optional(parameter) === "true")
-    throw new AdminError("NotImplemented", "Lifecycle rules are not replicated. Set them on each site.");
 }
 
 function refused(message: string): AdminError {

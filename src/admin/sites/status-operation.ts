@@ -6,6 +6,7 @@ import { documentName } from "../../iam/iam-state.ts";
 import { addAmounts } from "../../replication/link-stats.ts";
 import { EXISTS, unscoped } from "../../sites/bucket-fields.ts";
 import { BUCKET_PREFIX } from "../../sites/bucket-records.ts";
+import { RULE_PREFIX } from "../../sites/expiry-rules.ts";
 import { areEqual, type Hashes } from "../../sites/records.ts";
 import type { SiteGroup } from "../../sites/site-group.ts";
 import { arnOf } from "../../sites/site-rules.ts";
@@ -19,6 +20,14 @@ type Kind = "bucket" | "user" | "group" | "policy";
 interface Entity {
   main?: SubjectStatus;
   mapping?: SubjectStatus;
+}
+
+interface ExpiryRule {
+  readonly bucket: string;
+  readonly id: string;
+  /** In the order of the sites. */
+  readonly isHeld: readonly boolean[];
+  readonly isInSync: boolean;
 }
 
 /** The settings that mc has a column for: field, name of its mismatch, name of its presence. */
@@ -42,6 +51,7 @@ export async function siteReplicationStatus(call: AdminCall): Promise<AdminReply
   if (group === null) return jsonReply({ Enabled: false });
   const status = await groupStatus(call.context.sites);
   const entities = entitiesOf(status);
+  const rules = expiryRulesOf(entities.bucket);
   const ids = status.views.map(({ site }) => site.id);
   const statsOf = (kind: Kind): object => {
     const isRequested = (name: string): boolean =>
@@ -59,13 +69,16 @@ export async function siteReplicationStatus(call: AdminCall): Promise<AdminReply
     MaxUsers: entities.user.size,
     MaxGroups: entities.group.size,
     MaxPolicies: entities.policy.size,
-    MaxILMExpiryRules: 0,
-    Sites: Object.fromEntries(status.views.map(({ site }) => [site.id, peerInfo(site)])),
-    StatsSummary: Object.fromEntries(ids.map((id, i) => [id, summaryOf(entities, i)])),
+    MaxILMExpiryRules: rules.length,
+    Sites: Object.fromEntries(status.views.map(({ site }) => [site.id, peerInfo(site, group.membership)])),
+    StatsSummary: Object.fromEntries(
+      ids.map((id, i) => [id, { ...summaryOf(entities, i), ...expirySummaryOf(rules, i) }]),
+    ),
     BucketStats: statsOf("bucket"),
     UserStats: statsOf("user"),
     GroupStats: statsOf("group"),
     PolicyStats: statsOf("policy"),
+    ILMExpiryStats: expiryStatsOf(call, rules, ids),
     Metrics: await metricsOf(call, group, status),
   });
 }
@@ -139,6 +152,44 @@ function summaryOf(entities: Record<Kind, Map<string, Entity>>, site: number): o
     ];
   });
   return Object.fromEntries(counts);
+}
+
+/** None unless the group replicates them. */
+function expiryRulesOf(buckets: ReadonlyMap<string, Entity>): ExpiryRule[] {
+  return [...buckets].flatMap(([bucket, { main }]) => {
+    const sites = main?.hashes.map(unscoped) ?? [];
+    const fields = new Set(
+      sites.flatMap((hashes) => [...hashes.keys()].filter((name) => name.startsWith(RULE_PREFIX))),
+    );
+    return [...fields].map((field) => ({
+      bucket,
+      id: field.slice(RULE_PREFIX.length),
+      isHeld: sites.map((hashes) => hashes.has(field)),
+      isInSync: new Set(sites.map((hashes) => hashes.get(field))).size === 1,
+    }));
+  });
+}
+
+function expirySummaryOf(rules: readonly ExpiryRule[], site: number): object {
+  const held = rules.filter(({ isHeld }) => isHeld[site]);
+  return {
+    ReplicatedILMExpiryRules: held.filter((rule) => rule.isInSync).length,
+    TotalILMExpiryRulesCount: held.length,
+  };
+}
+
+/** Rules of different buckets can have the same id, so the bucket is named too, unless the id was asked for. */
+function expiryStatsOf(call: AdminCall, rules: readonly ExpiryRule[], ids: readonly string[]): object {
+  const requested = call.optional("entity") === "ilm-expiry-rule" ? call.optional("entityvalue") : null;
+  const stats = new Map<string, object>();
+  for (const rule of rules) {
+    const name = rule.id === requested ? rule.id : `${rule.bucket}/${rule.id}`;
+    if (rule.isInSync && (name !== requested || stats.has(name))) continue;
+
+    const row = (site: number) => ({ HasILMExpiryRules: rule.isHeld[site], ILMExpiryRuleMismatch: !rule.isInSync });
+    stats.set(name, Object.fromEntries(ids.map((id, site) => [id, { DeploymentID: id, ...row(site) }])));
+  }
+  return Object.fromEntries(stats);
 }
 
 /** This site's transfer counters and backlog. */
