@@ -4,6 +4,8 @@
  */
 
 import type { Bucket } from "../bucket/catalog.ts";
+import { targetEntries } from "../bucket/replication.ts";
+import { FormatError } from "../core/format-error.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
 import { openTargets, sealTargets } from "../object/coding/sealed-targets.ts";
 import { isBucketName } from "../object/context/names.ts";
@@ -35,11 +37,9 @@ async function targetsOf(call: AdminCall, bucket: Bucket): Promise<readonly Targ
 
 function parsed(document: Uint8Array): readonly Target[] {
   try {
-    const json: unknown = JSON.parse(Buffer.from(document).toString("utf8"));
-    const list = isObject(json) ? json["targets"] : null;
-    return Array.isArray(list) ? list.filter(isObject) : [];
+    return targetEntries(document);
   } catch (error) {
-    if (error instanceof SyntaxError) return [];
+    if (error instanceof FormatError) return [];
     throw error;
   }
 }

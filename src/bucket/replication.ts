@@ -3,6 +3,7 @@
  * registered for the bucket. Source: docs/s3.md §4.18.
  */
 
+import { z } from "zod";
 import { FormatError } from "../core/format-error.ts";
 import { allChildren, contentOf, firstChild, textOf, type XmlElement } from "../core/formats/xml.ts";
 import { DocumentError, malformed } from "./document-error.ts";
@@ -13,6 +14,10 @@ const RULES_MAX = 1000;
 const ID_MAX = 255;
 /** No object has more. */
 const TAGS_MAX = 10;
+
+const Entries = z.array(z.looseObject({})).nullish();
+/** MinIO reads the name in any case, and writes `Targets`. */
+const StoredTargets = z.object({ targets: Entries, Targets: Entries }).nullable();
 
 /** Checks a client's document and returns it as it is stored. `known` are the ARNs of the bucket's remote targets. */
 export function storedReplication(root: XmlElement, known: ReadonlySet<string>): Uint8Array {
@@ -56,15 +61,16 @@ function demandStatus(element: XmlElement, what: string): void {
 
 /** Returns the ARNs of the bucket's remote targets from the decrypted document. */
 export function targetArns(document: Uint8Array): ReadonlySet<string> {
-  if (document.length === 0) return new Set();
-  const { targets } = parsedTargets(document);
-  return new Set((targets ?? []).flatMap(({ arn }) => (arn === undefined ? [] : [arn])));
+  return new Set(targetEntries(document).flatMap(({ arn }) => (typeof arn === "string" ? [arn] : [])));
 }
 
-function parsedTargets(document: Uint8Array): { readonly targets?: readonly { readonly arn?: string }[] } {
+/** The entries of the decrypted targets document. Throws FormatError, without quoting the document. */
+export function targetEntries(document: Uint8Array): readonly Readonly<Record<string, unknown>>[] {
+  if (document.length === 0) return [];
   try {
-    return JSON.parse(new TextDecoder().decode(document)) as ReturnType<typeof parsedTargets>;
-  } catch (cause) {
-    throw new FormatError("bucket targets: not JSON", { cause });
+    const stored = StoredTargets.parse(JSON.parse(new TextDecoder().decode(document)));
+    return stored?.targets ?? stored?.Targets ?? [];
+  } catch {
+    throw new FormatError("the bucket's remote targets are not a valid document");
   }
 }

@@ -1,6 +1,6 @@
 /** The remote targets of a bucket, as the sender needs them. `admin/remote-targets.ts` writes the document. */
 import { z } from "zod";
-import { FormatError } from "../core/format-error.ts";
+import { targetEntries } from "../bucket/replication.ts";
 import type { RemoteEndpoint } from "../remote/client.ts";
 import type { TargetKind } from "../remote/replica.ts";
 
@@ -39,7 +39,6 @@ const StoredTarget = z.object({
   disableProxy: z.boolean().catch(false),
   [KIND_FIELD]: z.enum(["sherd", "minio", "s3"]).nullable().catch(null),
 });
-const StoredTargets = z.object({ targets: z.array(z.looseObject({})).nullish() });
 
 /** Converts one entry of the targets document. Fields of the wrong type count as unset. */
 export function targetFrom(entry: object): RemoteTarget {
@@ -58,10 +57,5 @@ export function targetFrom(entry: object): RemoteTarget {
 
 /** Parses the decrypted targets document. Throws FormatError, without quoting the document. */
 export function parseTargets(document: Uint8Array): readonly RemoteTarget[] {
-  if (document.length === 0) return [];
-  try {
-    return (StoredTargets.parse(JSON.parse(Buffer.from(document).toString("utf8"))).targets ?? []).map(targetFrom);
-  } catch {
-    throw new FormatError("the bucket's remote targets are not a valid document");
-  }
+  return targetEntries(document).map(targetFrom);
 }
