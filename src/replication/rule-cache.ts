@@ -14,7 +14,10 @@ export interface RuleSet {
   readonly sinceNs: bigint;
 }
 
-/** Supplies rules that are not stored in the bucket, as site replication does. Its ARNs must be its own. */
+/**
+ * Supplies rules that are not stored in the bucket, as site replication does. If it names the ARN of a stored rule or
+ * target, it replaces that one and continues its backlog.
+ */
 export interface RuleSource {
   /** Called for every commit, so it must be cheap. Null if the bucket has no rules. */
   rulesOf(bucket: Bucket): RuleSet | null;
@@ -41,10 +44,13 @@ export class RuleCache {
   }
 
   ruleSets(bucket: Bucket): RuleSet[] {
-    const own = { rules: bucket.replication, sinceNs: bucket.metadata.updatedAt.replication };
-    return [own, ...this.sources.flatMap((source) => source.rulesOf(bucket) ?? [])].filter(
-      ({ rules }) => rules.length > 0,
+    const supplied = this.sources.flatMap((source) => source.rulesOf(bucket) ?? []);
+    const stored = unreplaced(
+      bucket.replication,
+      supplied.flatMap(({ rules }) => rules),
     );
+    const own = { rules: stored, sinceNs: bucket.metadata.updatedAt.replication };
+    return [own, ...supplied].filter(({ rules }) => rules.length > 0);
   }
 
   /** All rules, including disabled ones. */
@@ -52,7 +58,7 @@ export class RuleCache {
     let rules = bucket.replication;
     for (const source of this.sources) {
       const more = source.rulesOf(bucket)?.rules ?? NO_RULES;
-      if (more.length > 0) rules = rules.length === 0 ? more : [...rules, ...more];
+      if (more.length > 0) rules = rules.length === 0 ? more : [...unreplaced(rules, more), ...more];
     }
     return rules;
   }
@@ -70,8 +76,8 @@ export class RuleCache {
 
   /** Throws if the targets cannot be decrypted or parsed. */
   async targets(bucket: Bucket): Promise<readonly RemoteTarget[]> {
-    const supplied = await Promise.all(this.sources.map((source) => source.targetsOf(bucket)));
-    return [...(await this.storedTargets(bucket)), ...supplied.flat()];
+    const supplied = (await Promise.all(this.sources.map((source) => source.targetsOf(bucket)))).flat();
+    return [...unreplaced(await this.storedTargets(bucket), supplied), ...supplied];
   }
 
   private async storedTargets({ name, metadata: { documents } }: Bucket): Promise<readonly RemoteTarget[]> {
@@ -82,4 +88,8 @@ export class RuleCache {
     this.opened.set(name, { document: documents.targets.slice(), targets });
     return targets;
   }
+}
+
+function unreplaced<T extends { readonly arn: string }>(stored: readonly T[], supplied: readonly T[]): T[] {
+  return stored.filter(({ arn }) => !supplied.some((other) => other.arn === arn));
 }

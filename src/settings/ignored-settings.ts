@@ -16,11 +16,6 @@ import { SUB_SYSTEMS } from "./config-table.ts";
 
 export const TIER_CONFIG_PATH = "config/tier-config.bin";
 
-/** Path below `.minio.sys` → what the document's presence means. */
-export const IGNORED_DOCUMENTS: ReadonlyMap<string, string> = new Map([
-  ["config/site-replication/state.json", "site replication"],
-]);
-
 /** Keys that change durability, access or what clients see. They are named unless they have their default. */
 const SIGNIFICANT_KEYS: Readonly<Record<string, readonly string[]>> = {
   storage_class: ["standard", "rrs", "optimize"],

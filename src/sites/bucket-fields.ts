@@ -9,6 +9,7 @@ import { type BucketDocument, generationOf, type OwnDocument } from "../bucket/m
 import { NEVER_VERSIONED, parseStoredVersioning, storedVersioning } from "../bucket/versioning.ts";
 import type { Hashes, SubjectState } from "./records.ts";
 
+export const BUCKET_PREFIX = "buckets/";
 export const EXISTS = "exists";
 export const VERSIONING_ENABLED = storedVersioning({ ...NEVER_VERSIONED, status: "Enabled" });
 
@@ -76,6 +77,21 @@ export function settingsOf({ metadata: { documents, own } }: Bucket): Map<string
     if (document.length + ownDocument.length > 0) values.set(name, encodeSetting(document, ownDocument));
   }
   return values;
+}
+
+/** The same by the names of their fields in the ledger. */
+export function fieldsOfSettings(bucket: Bucket): Map<string, string> {
+  const generation = generationOf(bucket.metadata);
+  return new Map([...settingsOf(bucket)].map(([name, value]) => [fieldOf(generation, name), value]));
+}
+
+/** When the settings were stored, in ms since 1970, by field. Only MinIO's documents have a time. */
+export function settingTimesOf({ metadata }: Bucket): Map<string, number> {
+  const times = new Map<string, number>();
+  for (const [name, { document }] of SETTINGS)
+    if (document !== undefined)
+      times.set(fieldOf(generationOf(metadata), name), Number(metadata.updatedAt[document] / 1_000_000n));
+  return times;
 }
 
 export function encodeSetting(document: Uint8Array, ownDocument: Uint8Array = EMPTY): string {

@@ -10,6 +10,7 @@ import { checkBucketName } from "../object/context/names.ts";
 import { belongsTo } from "../object/context/upload-owner.ts";
 import { hasObjectLock } from "../object/object-lock.ts";
 import {
+  BUCKET_PREFIX,
   decodeSetting,
   EXISTS,
   encodeSetting,
@@ -20,14 +21,13 @@ import {
   parseField,
   SETTINGS,
   settingsOf,
+  settingTimesOf,
   VERSIONING_ENABLED,
 } from "./bucket-fields.ts";
 import type { BucketRemovals } from "./bucket-removals.ts";
 import { asUnreadable, SiteError } from "./errors.ts";
 import { expiryOf, isExpiryField, withExpiry } from "./expiry-rules.ts";
 import { areEqual, type Content, type Hashes, hashesOf, type RecordSource, type SubjectWrite } from "./records.ts";
-
-export const BUCKET_PREFIX = "buckets/";
 
 const LOCK_WITHOUT_DEFAULT = encodeSetting(storedLockConfiguration({ retention: null }));
 
@@ -37,6 +37,12 @@ interface Arrival {
   readonly values: FieldValues;
 }
 
+export interface BucketRecordOptions {
+  readonly replicatesExpiry: boolean;
+  /** Whether a scan turns versioning on where it is off. */
+  readonly enablesVersioning: boolean;
+}
+
 export class BucketRecords implements RecordSource {
   readonly prefix = BUCKET_PREFIX;
   private readonly hashes = new WeakMap<Bucket, Hashes>();
@@ -44,7 +50,7 @@ export class BucketRecords implements RecordSource {
   constructor(
     private readonly objects: ObjectContext,
     private readonly removals: BucketRemovals,
-    private readonly replicatesExpiry: boolean,
+    private readonly options: BucketRecordOptions,
   ) {}
 
   knows(_subject: string, field: string): boolean {
@@ -54,8 +60,8 @@ export class BucketRecords implements RecordSource {
 
   async *scan(): AsyncGenerator<readonly [string, Hashes | null]> {
     for await (const { name, settings } of this.objects.buckets.list()) {
-      const bucket =
-        settings?.versioning.status === "Enabled" ? settings : await this.versioned(name).catch(asUnreadable);
+      const isReady = !this.options.enablesVersioning || settings?.versioning.status === "Enabled";
+      const bucket = isReady ? settings : await this.versioned(name).catch(asUnreadable);
       const hashes = bucket === null ? null : (this.hashes.get(bucket) ?? hashesOf(this.contentOf(bucket)));
       if (bucket !== null && hashes !== null) this.hashes.set(bucket, hashes);
       yield [BUCKET_PREFIX + name, hashes];
@@ -82,8 +88,9 @@ export class BucketRecords implements RecordSource {
 
     const generation = generationOf(bucket.metadata);
     const values = settingsOf(bucket).set(EXISTS, "true");
-    if (this.replicatesExpiry) for (const [name, value] of expiryOf(bucket)) values.set(name, value);
-    return { values: new Map([...values].map(([name, value]) => [fieldOf(generation, name), value])) };
+    if (this.options.replicatesExpiry) for (const [name, value] of expiryOf(bucket)) values.set(name, value);
+    const fields = new Map([...values].map(([name, value]) => [fieldOf(generation, name), value]));
+    return { values: fields, writtenMs: settingTimesOf(bucket) };
   }
 
   /** Replicas need version ids, so every bucket of a site has versioning. */
@@ -118,7 +125,7 @@ export class BucketRecords implements RecordSource {
 
   private newBucket({ generation, values }: Arrival): NewBucket {
     const bucket = newBucketOf(generation, values);
-    const lifecycle = this.replicatesExpiry ? withExpiry(null, values) : null;
+    const lifecycle = this.options.replicatesExpiry ? withExpiry(null, values) : null;
     if (lifecycle === null) return bucket;
 
     const own = [...bucket.own, ...lifecycle.own].filter(([, document]) => document.length > 0);
@@ -189,7 +196,7 @@ export class BucketRecords implements RecordSource {
   private async changeExpiry(bucket: Bucket, values: FieldValues): Promise<void> {
     if (![...values.keys()].some(isExpiryField)) return;
     // Declining would remove the rules on the other sites. One of the two lists of sites is about to be replaced.
-    if (!this.replicatesExpiry) throw new SiteError("Changed", "this site does not replicate expiry rules");
+    if (!this.options.replicatesExpiry) throw new SiteError("Changed", "this site does not replicate expiry rules");
 
     const lifecycle = withExpiry(bucket, values);
     if (lifecycle === null) return;

@@ -17,7 +17,7 @@ import { demandPurgesSent, owesPurges, removeTombstonesOf } from "../replication
 import type { Replicator } from "../replication/replicator.ts";
 import { startResync } from "../replication/resync.ts";
 import { SiteError } from "./errors.ts";
-import type { Site } from "./membership.ts";
+import type { Peer } from "./membership.ts";
 import type { PeerClient, ResponseOf } from "./peer-protocol.ts";
 import { arnOf, isSiteArn } from "./site-rules.ts";
 
@@ -26,14 +26,14 @@ const ASK_TIMEOUT_MS = 5_000;
 const PAGE_KEYS = 250;
 const KEYS_AT_ONCE = 16;
 
-interface Peer {
-  readonly site: Site;
+interface Link {
+  readonly site: Peer;
   readonly client: PeerClient;
 }
 
 type Answer =
-  | ({ readonly kind: "answered"; readonly site: Site } & ResponseOf<"bucket">)
-  | { readonly kind: "offline"; readonly site: Site; readonly reason: string };
+  | ({ readonly kind: "answered"; readonly site: Peer } & ResponseOf<"bucket">)
+  | { readonly kind: "offline"; readonly site: Peer; readonly reason: string };
 
 export type RemovalOutcome =
   | { readonly kind: "removed" }
@@ -44,7 +44,7 @@ export class BucketRemovals {
 
   constructor(
     private readonly replicator: Replicator,
-    private readonly peers: readonly Peer[],
+    private readonly peers: readonly Link[],
     private readonly signal: AbortSignal,
   ) {
     this.objects = replicator.deps.objects;
@@ -67,7 +67,7 @@ export class BucketRemovals {
   }
 
   /** The response to a peer that removes the bucket, or applies its removal. */
-  async describe(name: string, caller: Site | undefined): Promise<ResponseOf<"bucket">> {
+  async describe(name: string, caller: Peer | undefined): Promise<ResponseOf<"bucket">> {
     checkBucketName(name);
     if ((await this.objects.buckets.get(name)) === null) return { exists: false, hasData: false, owesPurges: false };
 
@@ -84,7 +84,7 @@ export class BucketRemovals {
 
     // A write that has not left this site must not wait for one that is offline.
     const { targets } = await this.replicator.status.lag(bucket.name);
-    const hasUnsent = targets.some(({ arn }) => isSiteArn(arn));
+    const hasUnsent = targets.some(({ arn }) => isSiteArn(arn, bucket.name, this.peers));
     for (const answer of await this.ask(bucket.name))
       if (answer.kind === "answered" ? answer.owesPurges : !hasUnsent)
         throw new SiteError("Waiting", `the site ${answer.site.name} may have deletes for the removed bucket`);
@@ -155,7 +155,7 @@ export class BucketRemovals {
     return Promise.all(answers);
   }
 
-  private owesPurges(bucket: string, site: Site): Promise<boolean> {
+  private owesPurges(bucket: string, site: Peer): Promise<boolean> {
     return owesPurges(bucket, arnOf(site, bucket), this.replicator.deps);
   }
 

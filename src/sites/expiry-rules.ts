@@ -10,7 +10,7 @@ import { storedDocument } from "../bucket/stored-document.ts";
 import { allChildren, contentOf, parseXmlDocument, textOf, type XmlContent } from "../core/formats/xml.ts";
 import type { FieldValues } from "./bucket-fields.ts";
 
-/** Set while a site replicates expiry rules. It tells a site that has stopped doing so from one that has removed them. */
+/** Set while a site replicates expiry rules. It tells a site that has stopped from one that has removed them. */
 export const EXPIRY_ON = "expiry";
 /** Followed by the id of a rule. */
 export const RULE_PREFIX = "expiry/";
@@ -54,8 +54,8 @@ export function expiryOf(bucket: Bucket): Map<string, string> {
 }
 
 /**
- * The lifecycle of `bucket` after another site's changes; of a new bucket if it is null. Returns null if the changes have
- * nothing for it.
+ * The lifecycle of `bucket` after another site's changes; of a new bucket if it is null. Returns null if the changes
+ * have nothing for it.
  */
 export function withExpiry(bucket: Bucket | null, changes: FieldValues): StoredLifecycle | null {
   const changed = [...changes].filter(([name]) => name.startsWith(RULE_PREFIX));

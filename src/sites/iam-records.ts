@@ -36,15 +36,9 @@ import type { IamStore } from "../iam/iam-store.ts";
 import { isSignedBy, resignToken } from "../iam/session-token.ts";
 import { isSiteKey } from "../iam/users.ts";
 import { SiteError } from "./errors.ts";
-import {
-  areEqual,
-  type Content,
-  type Hashes,
-  hashesOf,
-  hashOf,
-  type RecordSource,
-  type SubjectWrite,
-} from "./records.ts";
+import { meaningOfDocument } from "./meaning.ts";
+import { MINIO_SITE_KEY } from "./minio-state.ts";
+import { areEqual, type Content, type Hashes, hashesOf, type RecordSource, type SubjectWrite } from "./records.ts";
 
 type Stored = StoredIdentity | StoredGroup | StoredMapping | StoredPolicy;
 
@@ -75,7 +69,7 @@ export class IamRecords implements RecordSource {
     }
   }
 
-  /** Subject and hash of every document except sessions. Equal documents that were made apart have equal hashes. */
+  /** Subject and meaning of every document except sessions. Equal documents that were made apart mean the same. */
   async fingerprints(): Promise<[subject: string, hash: string][]> {
     const pace = new Pace(this.iam.options.clock);
     const found: [string, string][] = [];
@@ -84,8 +78,9 @@ export class IamRecords implements RecordSource {
       const name = nameOf(path);
       if (name.type === "identity" && name.kind === "sts") continue;
 
-      const value = this.contentOf(name, { ...stored, revocationId: undefined }).values.get(FIELD);
-      if (value !== undefined) found.push([path, hashOf(value)]);
+      const bytes = this.portable(name, stored);
+      const meaning = bytes && meaningOfDocument(name.name, DECODERS[name.type](bytes));
+      if (meaning !== null) found.push([path, meaning]);
     }
     return found;
   }
@@ -161,6 +156,7 @@ export class IamRecords implements RecordSource {
       values: new Map([[FIELD, Buffer.from(bytes).toString()]]),
       expiresMs: endOf(name, stored),
       revocationId: stored.revocationId ?? "",
+      writtenMs: new Map([[FIELD, Number(stored.updatedNs / 1_000_000n)]]),
     };
   }
 
@@ -179,8 +175,9 @@ export class IamRecords implements RecordSource {
     const { root } = this.iam.options;
     const { sessionToken } = stored;
     const isSession = name.type === "identity" && name.kind === "sts";
-    if (stored.secretKey === "" || isSiteKey(name.name) || (isSession && !isSignedBy(sessionToken, root.secretKey)))
-      return null;
+    const isOfSites = isSiteKey(name.name) || name.name === MINIO_SITE_KEY;
+    if (stored.secretKey === "" || isOfSites || (isSession && !isSignedBy(sessionToken, root.secretKey))) return null;
+
     const cut = sessionToken.lastIndexOf(".") + 1;
     const session = {
       sessionToken: sessionToken.slice(0, cut),
@@ -196,7 +193,8 @@ export class IamRecords implements RecordSource {
     // The keys of another site's user would get the rights of this site's root.
     if (accessKey === root.accessKey || sent.parentUser === root.accessKey)
       throw new SiteError("Invalid", "it names a user whose name is that of root on this site");
-    if (isSiteKey(accessKey)) throw new SiteError("Invalid", "its name is reserved for the keys of sites");
+    if (isSiteKey(accessKey) || accessKey === MINIO_SITE_KEY)
+      throw new SiteError("Invalid", "its name is reserved for the keys of sites");
 
     const identity = sent.parentUser === ROOT ? withParent(sent, root.accessKey) : sent;
     return kind === "sts" ? { ...identity, sessionToken: resignToken(sent.sessionToken, root.secretKey) } : identity;

@@ -14,6 +14,8 @@ const FOLDER = "config/sherd-sites/ledger/";
 /** A node that died between a write and its announcement leaves caches stale for this long. */
 const CACHED_MS = 60_000;
 const READS_AT_ONCE = 8;
+/** Marks the ledger that a site of MinIO begins at its takeover, and keeps when it joins again. */
+export const TAKEOVER_TOKEN = "takeover";
 export const ALL_SHARDS: readonly number[] = Array.from({ length: SHARDS }, (_, shard) => shard);
 
 const Document = z.object({

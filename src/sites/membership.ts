@@ -28,7 +28,13 @@ export type Site = z.infer<typeof Site>;
 /** Another site, with the secret that it shares with this one. Both sign their requests to each other with it. */
 export interface Peer extends Site {
   readonly secretKey: string;
+  /** By bucket: the ARN under which MinIO had sent it to this site. The statuses of its versions stay valid with it. */
+  readonly minioArns?: ReadonlyMap<string, string>;
 }
+
+const BucketArns = z.array(z.tuple([z.string(), z.string()]));
+/** Bucket and ARN of MinIO's rules, by the deployment id of each site in MinIO's list. */
+export type Inheritance = ReadonlyMap<string, z.infer<typeof BucketArns>>;
 
 /**
  * A site's secrets, by the token of the peer. Only root hands them out, and they are not in the list: a removed site
@@ -56,6 +62,10 @@ const Stored = z.object({
   secrets: PairSecrets.default({}),
   /** When this site last got a new peer, by its own clock. Versions from before are found by a backfill. */
   sinceMs: z.int(),
+  /** See `Peer`. By the token of the peer. */
+  minioArns: z.record(Token, BucketArns).optional(),
+  /** Whether the site goes on with the ledger that it began at its takeover from MinIO. */
+  keepsLedger: z.boolean().optional(),
 });
 export type StoredMembership = z.infer<typeof Stored>;
 
@@ -75,17 +85,17 @@ function isLater({ revision: one }: Membership, { revision: other }: Membership)
 }
 
 /** The listed sites with which this one shares a secret. It neither calls nor admits any other. */
-export function peersOf({ membership, secrets }: Pick<StoredMembership, "membership" | "secrets">): Peer[] {
-  return membership.sites.flatMap((site) => {
-    const secretKey = secrets[site.token];
-    return secretKey === undefined ? [] : [{ ...site, secretKey }];
+export function peersOf(stored: Pick<StoredMembership, "membership" | "secrets" | "minioArns">): Peer[] {
+  return stored.membership.sites.flatMap((site) => {
+    const secretKey = stored.secrets[site.token];
+    return secretKey === undefined ? [] : [{ ...site, secretKey, minioArns: new Map(stored.minioArns?.[site.token]) }];
   });
 }
 
 /** What the site `ownId` stores after it was handed a list and new secrets. Null if it is no member then. */
 export function adopted(
   stored: StoredMembership | null,
-  handed: Pick<StoredMembership, "membership" | "secrets">,
+  handed: Pick<StoredMembership, "membership" | "secrets"> & { readonly inheritance?: Inheritance | null },
   ownId: string,
   nowMs: number,
 ): StoredMembership | null {
@@ -97,7 +107,16 @@ export function adopted(
 
   const hasNewPeer = peers.some(({ token }) => stored?.secrets[token] === undefined);
   const sinceMs = hasNewPeer ? Math.max(nowMs, (stored?.sinceMs ?? 0) + 1) : (stored?.sinceMs ?? nowMs);
-  return { version: 1, membership, secrets, sinceMs };
+
+  const minioArns: NonNullable<StoredMembership["minioArns"]> = {};
+  for (const { id, token } of peers) {
+    const isNew = stored?.secrets[token] === undefined;
+    const arns = isNew ? handed.inheritance?.get(id) : stored?.minioArns?.[token];
+    if (arns !== undefined) minioArns[token] = arns;
+  }
+
+  const keepsLedger = stored === null ? handed.inheritance != null : stored.keepsLedger === true;
+  return { version: 1, membership, secrets, sinceMs, minioArns, keepsLedger };
 }
 
 /** Null: this site belongs to no group. Throws QuorumError, SealError and FormatError. */

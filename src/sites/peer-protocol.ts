@@ -7,6 +7,7 @@ import { type PasswordEnvelope, SealError } from "../iam/password-envelope.ts";
 import { RemoteClient, type RemoteDeps, type RemoteEndpoint } from "../remote/client.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { VERDICT } from "../replication/comparison/comparison-state.ts";
+import { Takeover } from "./drift.ts";
 import { Membership, PairSecrets } from "./membership.ts";
 import { type RemoteRecords, SUBJECTS_AT_ONCE, type Values } from "./record-sync.ts";
 import { SHARDS, SubjectState, type Subjects } from "./records.ts";
@@ -29,12 +30,16 @@ export const PEER_CALLS = {
       membership: Membership.nullable(),
       /** A hash of the secret that it shares with each peer, by the peer's token. */
       secretHashes: z.record(z.string(), z.string()),
-      hasBuckets: z.boolean(),
+      buckets: z.array(z.string()),
       hasKms: z.boolean(),
       /** A hash of the settings of identity providers. */
       providers: z.string(),
-      /** Subject and hash of every IAM document except sessions. */
+      /** Subject and meaning of every IAM document except sessions. */
       identities: z.array(z.tuple([z.string(), z.string()])),
+      attachedPolicies: z.array(z.string()),
+      rootUser: z.string(),
+      /** Null unless MinIO had joined the site with others, which have not all joined it again. */
+      takeover: Takeover.nullable(),
     }),
   },
   /** Hands over a new list of sites. Signed by a member, or by root, who can also join the site and give it secrets. */

@@ -21,6 +21,7 @@ import {
   liveHashes,
   NO_STATE,
   newerEntries,
+  type Observer,
   observed,
   type RecordSource,
   revokedMsOf,
@@ -67,6 +68,7 @@ export class RecordSync {
     private readonly sources: readonly RecordSource[],
     private readonly site: string,
     private readonly clock: Clock,
+    private readonly options: Pick<Observer, "backdates"> = {},
   ) {}
 
   /** Records the local changes. Throws if the ledger cannot be read. */
@@ -127,6 +129,7 @@ export class RecordSync {
             site,
             nowMs: this.clock.nowMs(),
             declined: declined?.get(subject),
+            backdates: this.options.backdates,
           });
           const isUnseen = ([field, entry]: [string, Entry]): boolean =>
             entry.site === site && entry !== before.fields[field];

@@ -19,7 +19,7 @@ const Revocation = z.object({ id: z.string().max(64), timeMs: z.int() });
 type Revocation = z.infer<typeof Revocation>;
 
 /** `hash` is null for a removal. `site` made the change, and breaks ties. */
-const Entry = z.object({
+export const Entry = z.object({
   hash: z.string().max(64).nullable(),
   timeMs: z.int(),
   site: z.string().max(64),
@@ -47,6 +47,8 @@ export interface Content {
   readonly expiresMs?: number | undefined;
   /** Changes with each revocation, and only then. Undefined for a kind of subject that has no revocations. */
   readonly revocationId?: string | undefined;
+  /** When the values were stored, in ms since 1970, by field. A field whose time is not known is absent. */
+  readonly writtenMs?: ReadonlyMap<string, number> | undefined;
 }
 /** Field -> hash of its value. */
 export type Hashes = ReadonlyMap<string, string>;
@@ -127,13 +129,16 @@ export interface Observer {
   readonly nowMs: number;
   /** Entries that this site has declined to apply, by field. Its own value gets a time above them. */
   readonly declined?: ReadonlyMap<string, Entry> | undefined;
+  /** Whether a value without any record gets the time at which it was stored. Otherwise it counts as made now. */
+  readonly backdates?: boolean | undefined;
 }
 
 /**
  * Brings the state of a subject in line with what is stored. A value that is neither the known one nor a pending one
  * is a local change. Its time is above all that this site has seen of the field, whatever the clocks say.
  */
-export function observed(state: SubjectState, content: Content, { site, nowMs, declined }: Observer): SubjectState {
+export function observed(state: SubjectState, content: Content, observer: Observer): SubjectState {
+  const { site, nowMs, declined, backdates } = observer;
   const hashes = hashesOf(content);
   const fields = { ...state.fields };
   const pending: Record<string, Entry[]> = {};
@@ -143,6 +148,8 @@ export function observed(state: SubjectState, content: Content, { site, nowMs, d
     const refused = declined?.get(field);
     const arrived = coming.find((entry) => entry.hash === hash);
     if (arrived !== undefined) fields[field] = arrived;
+    else if (backdates === true && known === undefined && hash !== null)
+      fields[field] = backdated(content, field, { hash, timeMs: nowMs, site });
     else if (hash !== (known?.hash ?? null) || (refused !== undefined && outranks(refused, known))) {
       const seen = [known, refused, ...coming].filter((entry) => entry !== undefined);
       const timeMs = Math.max(nowMs, ...seen.map((entry) => entry.timeMs + 1));
@@ -153,6 +160,13 @@ export function observed(state: SubjectState, content: Content, { site, nowMs, d
     if (left.length > 0) pending[field] = left;
   }
   return stateOf(fields, pending, content.expiresMs ?? state.expiresMs);
+}
+
+/** A document of MinIO has no revocation id. It ranks below every revocation, whatever their times are. */
+function backdated({ writtenMs, revocationId: id }: Content, field: string, now: Entry): Entry {
+  const timeMs = Math.min(now.timeMs, Math.max(0, writtenMs?.get(field) ?? now.timeMs));
+  if (id === undefined) return { ...now, timeMs };
+  return { ...now, timeMs, revocation: { id, timeMs: id === "" ? 0 : timeMs } };
 }
 
 /**

@@ -7,6 +7,7 @@ import { RemoteError } from "../remote/errors.ts";
 import type { Rng } from "../sys/rng.ts";
 import { SiteError } from "./errors.ts";
 import { IamRecords } from "./iam-records.ts";
+import { checkJoin } from "./join-checks.ts";
 import { type Membership, type PairSecrets, type Peer, SITES_MAX, type Site } from "./membership.ts";
 import { PeerClient, type ResponseOf } from "./peer-protocol.ts";
 import { hashOf } from "./records.ts";
@@ -25,6 +26,13 @@ export interface SiteAddress {
   readonly endpoint: string;
   readonly accessKey: string;
   readonly secretKey: string;
+}
+
+export interface JoinOutcome {
+  /** What the operator should know about the merge, as sentences. */
+  readonly notes: readonly string[];
+  /** What went wrong after the checks, one text for each site. */
+  readonly failures: readonly string[];
 }
 
 interface Candidate extends SiteAddress, Description {
@@ -56,30 +64,34 @@ export async function describeSite(sites: SiteReplication, providers: string): P
     region: objects.region,
     membership: sites.group?.membership ?? null,
     secretHashes: Object.fromEntries(peers.map(({ token, secretKey }) => [token, hashOf(secretKey)])),
-    hasBuckets: (await objects.store.listBuckets()).length > 0,
+    buckets: (await objects.store.listBuckets()).map(({ name }) => name),
     hasKms: objects.transforms.kms !== null,
     providers,
     identities,
+    attachedPolicies: [...new Set(iam.state.attachedPolicies())],
+    rootUser: iam.options.root.accessKey,
+    takeover: await sites.minio.describe(),
     nowMs: objects.clock.nowMs(),
   };
 }
 
 /**
  * Makes a group of these sites, or adds to this site's group. It changes nothing unless all checks pass, and can be
- * repeated. Returns what went wrong afterwards, one text for each site. Throws SiteError.
+ * repeated. Throws SiteError.
  */
 export async function addSites(
   sites: SiteReplication,
   addresses: readonly SiteAddress[],
   options: { readonly replicatesExpiry: boolean },
-): Promise<string[]> {
+): Promise<JoinOutcome> {
   if (addresses.length < 2 || addresses.length > SITES_MAX) throw invalid(`Name between 2 and ${SITES_MAX} sites.`);
   if (new Set(addresses.map(({ name }) => name)).size < addresses.length)
     throw invalid("Two sites have the same name.");
   const candidates = await Promise.all(addresses.map((address) => describe(sites, address)));
   const before = sites.group?.membership ?? null;
   checkGroup(sites.deps.id, before, candidates);
-  checkCompatible(before, candidates);
+  const notes = checkJoin(candidates);
+
   const { rng } = sites.deps.iam.options;
   const entryOf = ({ site: id, name, endpoint, region, membership }: Candidate): Site => {
     const known = before?.sites.find((site) => site.id === id);
@@ -96,7 +108,7 @@ export async function addSites(
   await sites.adopt(membership, present(own, "this site among the members").secrets);
 
   const others = members.filter((member) => member !== own);
-  return await handOver(membership, others);
+  return { notes, failures: await handOver(membership, others) };
 }
 
 /** Gives each pair of sites a new secret, unless both have the same one already. */
@@ -166,29 +178,6 @@ function checkGroup(ownId: string, before: Membership | null, candidates: readon
   if (missing !== undefined) throw invalid(`All sites of the group must be listed, and ${missing.name} is not.`);
 }
 
-/** Merging diverged state could give a bucket or a permission to the wrong user. */
-function checkCompatible(before: Membership | null, candidates: readonly Candidate[]): void {
-  const [first] = candidates as readonly [Candidate];
-  for (const { name, providers, hasKms } of candidates) {
-    if (providers !== first.providers) throw invalid(`${first.name} and ${name} have different identity providers.`);
-    if (hasKms !== first.hasKms) throw invalid(`Only one of ${first.name} and ${name} has a KMS.`);
-  }
-  const isMember = ({ membership }: Candidate): boolean => before !== null && membership !== null;
-  const areUnrelated = (a: Candidate, b: Candidate): boolean => a !== b && !(isMember(a) && isMember(b));
-  const holders = new Map<string, { readonly hash: string; readonly site: Candidate }>();
-  for (const site of candidates) {
-    const conflicting = candidates.find((other) => site.hasBuckets && other.hasBuckets && areUnrelated(site, other));
-    if (conflicting !== undefined)
-      throw invalid(`Both ${site.name} and ${conflicting.name} have buckets. A new site must be empty.`);
-    for (const [subject, hash] of site.identities) {
-      const held = holders.get(subject) ?? { hash, site };
-      holders.set(subject, held);
-      if (held.hash !== hash && areUnrelated(site, held.site))
-        throw invalid(`${held.site.name} and ${site.name} have different ${subject}. Remove it on one of them.`);
-    }
-  }
-}
-
 export interface SiteUpdate {
   readonly id: string;
   /** Absent fields stay. */
@@ -196,7 +185,7 @@ export interface SiteUpdate {
   readonly bytesPerSecond?: number | undefined;
 }
 
-/** Changes the address of a site, or the bandwidth towards it. Returns like `addSites`. Throws SiteError. */
+/** Changes the address of a site, or the bandwidth towards it. Returns the failures. Throws SiteError. */
 export async function updateSite(sites: SiteReplication, update: SiteUpdate): Promise<string[]> {
   const group = sites.demandGroup();
   const known = group.membership.sites.find(({ id }) => id === update.id);
@@ -218,20 +207,28 @@ export async function updateSite(sites: SiteReplication, update: SiteUpdate): Pr
   return await publish(sites, group, all, peers);
 }
 
-/** Starts or stops the replication of expiry rules. Every site keeps the rules that it has. Returns like `addSites`. */
+/** Starts or stops the replication of expiry rules. Every site keeps the rules that it has. Returns the failures. */
 export async function setExpiryReplication(sites: SiteReplication, isOn: boolean): Promise<string[]> {
   const group = sites.demandGroup();
   const peers = group.links.map(({ site }) => site);
   return await publish(sites, group, group.membership.sites, peers, isOn);
 }
 
-/** Removes the named sites, or all if `names` is null. They keep their data. Returns like `addSites`. */
+/**
+ * Removes the named sites, or all if `names` is null. They keep their data. A site that only MinIO had joined is
+ * removed here alone. Returns the failures.
+ */
 export async function removeSites(sites: SiteReplication, names: readonly string[] | null): Promise<string[]> {
-  const group = sites.demandGroup();
-  const all = group.membership.sites;
-  const unknown = names?.find((name) => !all.some((site) => site.name === name));
+  const minioPeers = await sites.minio.peers();
+  const group = minioPeers.length > 0 ? sites.group : sites.demandGroup();
+  const all = group?.membership.sites ?? [];
+  const unknown = names?.find((name) => ![...all, ...minioPeers].some((site) => site.name === name));
   if (unknown !== undefined) throw invalid(`No site has the name ${unknown}.`);
   if (names?.length === 0) throw invalid("Name the sites to remove.");
+
+  const retiring = minioPeers.filter(({ name }) => names?.includes(name) ?? true).map(({ id }) => id);
+  if (retiring.length > 0) await sites.minio.retire(retiring);
+  if (group === null) return [];
 
   const staying = names === null ? [] : all.filter(({ name }) => !names.includes(name));
   const peers = group.links.map(({ site }) => site);

@@ -11,12 +11,12 @@ import { RemoteError } from "../remote/errors.ts";
 import { retryFailed } from "../replication/backlog.ts";
 import type { Replicator } from "../replication/replicator.ts";
 import { Wakeup } from "../replication/wakeup.ts";
-import { generationAfter, isRecorded } from "./bucket-fields.ts";
-import { BUCKET_PREFIX, BucketRecords } from "./bucket-records.ts";
+import { BUCKET_PREFIX, generationAfter, isRecorded } from "./bucket-fields.ts";
+import { BucketRecords } from "./bucket-records.ts";
 import { BucketRemovals } from "./bucket-removals.ts";
 import { SiteError } from "./errors.ts";
 import { IamRecords } from "./iam-records.ts";
-import { ALL_SHARDS, Ledger } from "./ledger.ts";
+import { ALL_SHARDS, Ledger, TAKEOVER_TOKEN } from "./ledger.ts";
 import { type Membership, type Peer, peersOf, type Site, type StoredMembership } from "./membership.ts";
 import { PeerBacklog } from "./peer-backlog.ts";
 import { PeerClient, type ResponseOf } from "./peer-protocol.ts";
@@ -40,6 +40,13 @@ export interface SiteDeps {
   readonly iam: IamStore;
   readonly envelope: PasswordEnvelope;
   readonly replicator: Replicator;
+}
+
+export interface GroupHost {
+  /** Called with every list of sites that a peer shows. */
+  adopt(membership: Membership): Promise<void>;
+  /** Whether a site of MinIO may still join, which must then learn of every removal since the takeover. */
+  keepsRemovals(): boolean;
 }
 
 /** This node's view of a peer. Times are in ms since 1970. */
@@ -75,12 +82,11 @@ export class SiteGroup {
   private loops: Promise<unknown> = Promise.resolve();
   private readonly nextLogMs = new Map<string, number>();
 
-  /** `adopt` is called with every list of sites that a peer shows. */
   constructor(
     private readonly deps: SiteDeps,
     readonly stored: StoredMembership,
     readonly own: Site,
-    private readonly adopt: (membership: Membership) => Promise<void>,
+    private readonly host: GroupHost,
   ) {
     const { iam, envelope, replicator } = deps;
     const { objects, transport } = replicator.deps;
@@ -105,8 +111,9 @@ export class SiteGroup {
     this.observing = new Wakeup(clock, signal);
     this.identities = new IamRecords(iam);
     this.removals = new BucketRemovals(replicator, this.links, signal);
-    const buckets = new BucketRecords(objects, this.removals, this.membership.replicatesExpiry === true);
-    const ledger = new Ledger({ ...iam.options, clock }, own.token);
+    const replicatesExpiry = this.membership.replicatesExpiry === true;
+    const buckets = new BucketRecords(objects, this.removals, { replicatesExpiry, enablesVersioning: true });
+    const ledger = new Ledger({ ...iam.options, clock }, stored.keepsLedger === true ? TAKEOVER_TOKEN : own.token);
     this.sync = new RecordSync(ledger, [this.identities, buckets], own.id, clock);
   }
 
@@ -188,6 +195,8 @@ export class SiteGroup {
     const { errors } = await this.observe();
     for (const [subject, error] of errors) this.warn(this.own.name, subject, error);
     await ensureSiteKeys(this.deps.iam, this.stored);
+    if (this.stored.keepsLedger === true && this.host.keepsRemovals()) return errors.size === 0;
+
     for (const [shard, { hash, hasGarbage }] of (await this.sync.ledger.digests()).entries())
       if (hasGarbage && this.links.every(({ digests }) => digests?.[shard] === hash)) await this.sync.prune(shard);
     return errors.size === 0;
@@ -202,7 +211,7 @@ export class SiteGroup {
       const { site, membership, digests } = await link.client.call("compare", { hasNews });
       if (site !== link.site.id) throw new RemoteError("BadResponse", `${link.site.endpoint} is another site`);
       Object.assign(link, { isOnline: true, lastOnlineMs: clock.nowMs(), digests });
-      await this.adopt(membership);
+      await this.host.adopt(membership);
       // Each node begins at another shard, so that the nodes share a long pull instead of colliding on every subject.
       const shards = await this.differing(digests);
       const start = Math.floor((shards.length * place.number) / place.count);

@@ -22,15 +22,16 @@ import {
   readMembership,
   type StoredMembership,
 } from "./membership.ts";
-import { type SiteDeps, SiteGroup } from "./site-group.ts";
+import { MinioSites } from "./minio-sites.ts";
+import { type GroupHost, type SiteDeps, SiteGroup } from "./site-group.ts";
 import { accessKeyOf, ensureSiteKeys } from "./site-keys.ts";
-import { isSiteArn } from "./site-rules.ts";
 
 const RETRY_MS = 5_000;
 /** Finds a change whose node died before it could announce it. */
 const RELOAD_MS = 60_000;
 
-export class SiteReplication implements RuleSource {
+export class SiteReplication implements RuleSource, GroupHost {
+  readonly minio: MinioSites;
   /** Null: this site belongs to no group. Undefined: the list of sites could not be read yet. */
   private current: SiteGroup | null | undefined;
   /** How many new lists of sites were announced, and how many of them before the last successful read. */
@@ -46,14 +47,16 @@ export class SiteReplication implements RuleSource {
     const { iam, replicator } = deps;
     const { objects, register } = replicator.deps;
     this.reloading = new Wakeup(objects.clock, this.stopping.signal);
+    this.minio = new MinioSites(deps, () => this.group, this.stopping.signal);
     register.listen((paths) => {
+      this.minio.sync.ledger.invalidate(paths);
       this.current?.sync.ledger.invalidate(paths);
       if (paths?.includes(MEMBERSHIP_PATH) === true) this.announcements.heard++;
       // A failure must not delay the ChangeRegister, on which every sign-in depends.
       return paths === null || paths.includes(MEMBERSHIP_PATH) ? this.attempt(() => this.reload()) : undefined;
     });
-    iam.changes.listen(() => this.current?.changed("identity"));
-    objects.buckets.changes.listen(() => this.current?.changed("bucket"));
+    iam.changes.listen(() => this.changed("identity"));
+    objects.buckets.changes.listen(() => this.changed("bucket"));
     objects.hooks.add({
       requiresVersioning: () => this.current != null,
       hasOtherSites: () => this.current != null,
@@ -81,7 +84,7 @@ export class SiteReplication implements RuleSource {
   start(): void {
     this.isRunning = true;
     this.current?.start();
-    this.background = Promise.all([this.background, this.keepLoaded()]);
+    this.background = Promise.all([this.background, this.keepLoaded(), this.minio.run()]);
   }
 
   async stop(): Promise<void> {
@@ -121,7 +124,8 @@ export class SiteReplication implements RuleSource {
     if (this.current === undefined) {
       // A bucket's own rules stay active, unless the backlog of a site would be discarded as that of a removed target.
       const { targets } = await this.deps.replicator.status.lag(bucket.name);
-      if (targets.length > 0 && !targets.some(({ arn }) => isSiteArn(arn))) return [];
+      if (targets.length > 0 && targets.every(({ arn }) => bucket.replication.some((rule) => rule.arn === arn)))
+        return [];
     }
     return this.group?.rules.targetsOf(bucket) ?? [];
   }
@@ -143,12 +147,13 @@ export class SiteReplication implements RuleSource {
     if (isKnown && secrets === null) return;
 
     const nowMs = replicator.deps.objects.clock.nowMs();
+    const inheritance = secrets === null ? null : await this.minio.inheritance();
     let leftAs: string | undefined;
     await changeMembership(iam.options.documents, (stored) => {
       if (stored === null ? secrets === null : stored.membership.group !== membership.group)
         throw new SiteError("NotMember", "The sites do not belong to the same group of replicated sites.");
 
-      const next = adopted(stored, { membership, secrets: secrets ?? {} }, id, nowMs);
+      const next = adopted(stored, { membership, secrets: secrets ?? {}, inheritance }, id, nowMs);
       leftAs = next === null ? stored?.membership.sites.find((site) => site.id === id)?.token : undefined;
       return next;
     });
@@ -160,7 +165,14 @@ export class SiteReplication implements RuleSource {
       await this.reload();
       await iam.options.register.announce([MEMBERSHIP_PATH]);
     }
-    if (leftAs !== undefined) await new Ledger(iam.options, leftAs).clear();
+    if (leftAs === undefined) return;
+
+    await new Ledger(iam.options, leftAs).clear();
+    await this.minio.forgetRecords();
+  }
+
+  keepsRemovals(): boolean {
+    return this.minio.mayHavePeers;
   }
 
   /** For the metrics. */
@@ -183,6 +195,11 @@ export class SiteReplication implements RuleSource {
 
   private unreadable(): QuorumError {
     return new QuorumError("ReadQuorum", `the list of replicated sites cannot be read: ${this.lastFailure}`);
+  }
+
+  private changed(what: "bucket" | "identity"): void {
+    this.current?.changed(what);
+    this.minio.changed();
   }
 
   private async keepLoaded(): Promise<void> {
@@ -228,9 +245,9 @@ export class SiteReplication implements RuleSource {
     const own = stored?.membership.sites.find(({ id }) => id === this.deps.id);
     // Not awaited: one of its loops may be the caller.
     this.background = Promise.all([this.background, this.current?.stop()]);
-    this.current =
-      stored === null || own === undefined ? null : new SiteGroup(this.deps, stored, own, (seen) => this.adopt(seen));
+    this.current = stored === null || own === undefined ? null : new SiteGroup(this.deps, stored, own, this);
     if (this.isRunning) this.current?.start();
+    this.minio.changed();
     this.deps.replicator.rulesChanged(null);
   }
 }

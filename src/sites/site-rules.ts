@@ -12,13 +12,13 @@ const ARN_PREFIX = "arn:minio:replication::site-";
 const CACHED_BUCKETS = 4096;
 
 /** The ARN under which a bucket's versions are queued for a site. */
-export function arnOf({ token }: Site, bucket: string): string {
-  return `${ARN_PREFIX}${token}:${bucket}`;
+export function arnOf({ token, minioArns }: Peer, bucket: string): string {
+  return minioArns?.get(bucket) ?? `${ARN_PREFIX}${token}:${bucket}`;
 }
 
-/** Whether an ARN names a site, also a former one. */
-export function isSiteArn(arn: string): boolean {
-  return arn.startsWith(ARN_PREFIX);
+/** Whether an ARN of a bucket names one of these sites. */
+export function isSiteArn(arn: string, bucket: string, peers: readonly { readonly site: Peer }[]): boolean {
+  return peers.some(({ site }) => arn === arnOf(site, bucket));
 }
 
 /** How `own` reaches `peer`. */
@@ -39,7 +39,7 @@ export class SiteRules {
   rulesOf({ name }: Bucket): RuleSet {
     const known = this.rules.get(name);
     if (known !== undefined) return known;
-    const ruleFor = (peer: Site): ReplicationRule => ({
+    const ruleFor = (peer: Peer): ReplicationRule => ({
       id: `site-${peer.name}`,
       isEnabled: true,
       priority: 0,

@@ -5,7 +5,7 @@ import { messageOf } from "../core/message-of.ts";
 import { isScanning } from "../replication/backfill.ts";
 import { readComparisons, sumOfVerdicts, type Verdict, verdictOf } from "../replication/comparison/comparison-state.ts";
 import { addAmounts } from "../replication/link-stats.ts";
-import { BUCKET_PREFIX } from "./bucket-records.ts";
+import { BUCKET_PREFIX } from "./bucket-fields.ts";
 import { asUnreadable } from "./errors.ts";
 import { ALL_SHARDS } from "./ledger.ts";
 import type { Site } from "./membership.ts";
@@ -62,7 +62,7 @@ export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
   // Scans first: one that ends between the two reads has filled the queue by then.
   await forEachLimit(replicator.deps.objects.buckets.list(), READS_AT_ONCE, async ({ name, settings }) => {
     const scans = settings === null ? null : await replicator.backfill.scans(settings).catch(asUnreadable);
-    if (scans?.some((scan) => isSiteArn(scan.arn) && isScanning(scan)) !== false) behind.add(name);
+    if (scans?.some((scan) => isSiteArn(scan.arn, name, group.links) && isScanning(scan)) !== false) behind.add(name);
     const ofBucket = await verdictsOf(sites, name, settings);
     if (ofBucket.some(({ state }) => state !== "equal")) unverified.push(name);
     verdicts.push(...ofBucket);

@@ -1,31 +1,35 @@
 #!/usr/bin/env bash
 # Site replication through the real mc: add, info, status, update, resync, rm, and the refusal of a real MinIO.
+# Then a pair of real MinIO sites is taken over, one at a time, and joined again.
 # It needs mc and minio on the PATH, or in MC and MINIO. SHERD_BIN names an executable to test instead of the sources.
 set -euo pipefail
 repo=$(cd "$(dirname "$0")/../.." && pwd)
 MC=${MC:-mc} MINIO=${MINIO:-minio}
 for tool in "$MC" "$MINIO"; do command -v "$tool" >/dev/null || { echo "sites: $tool is missing" >&2 && exit 1; }; done
 if [ -n "${SHERD_BIN:-}" ]; then sherd=("$SHERD_BIN"); else sherd=("$repo/.tools/bin/bun" "$repo/src/main.ts"); fi
-work=$(mktemp -d) pids=()
-trap 'kill -CONT "${pids[@]}"; kill "${pids[@]}"; wait; rm -rf "$work"' EXIT
+work=$(mktemp -d)
+declare -A ports pid_of
+trap 'kill -CONT "${pid_of[@]}"; kill "${pid_of[@]}"; wait; rm -rf "$work"' EXIT
 
 mc() { command "$MC" --config-dir "$work/mc" --no-color "$@"; }
 
 # The site "two" has TLS, with a certificate of its own that the others must trust.
-mkdir -p "$work"/{one,two,old}/certs/CAs "$work/mc/certs/CAs"
+mkdir -p "$work"/{one,two,old,far}/certs/CAs "$work/mc/certs/CAs"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=two \
   -addext subjectAltName=IP:127.0.0.1 -keyout "$work/two/certs/private.key" -out "$work/two/certs/public.crt" 2>/dev/null
 for trusting in one two mc; do cp "$work/two/certs/public.crt" "$work/$trusting/certs/CAs/"; done
 
-# start NAME SCHEME COMMAND...: a server on a free port, and its alias.
+# start NAME SCHEME COMMAND...: a server and its alias. A name keeps its drives and its port.
+# The pair "old" and "far" has one name for root, because MinIO copies root's access keys with that name.
 start() {
-  local name=$1 scheme=$2 port
+  local name=$1 scheme=$2 root=root-${1/far/old} port
   shift 2
-  port=$("$repo/.tools/bin/bun" -e 'const s = Bun.serve({ port: 0, fetch: () => new Response() }); console.write(`${s.port}`); s.stop()')
-  MINIO_CI_CD=1 MINIO_BROWSER=off MINIO_ROOT_USER=root-$name MINIO_ROOT_PASSWORD=secret-of-$name \
+  [ -n "${ports[$name]:-}" ] || ports[$name]=$("$repo/.tools/bin/bun" -e 'const s = Bun.serve({ port: 0, fetch: () => new Response() }); console.write(`${s.port}`); s.stop()')
+  port=${ports[$name]}
+  MINIO_CI_CD=1 MINIO_BROWSER=off MINIO_ROOT_USER=$root MINIO_ROOT_PASSWORD=secret-of-$name \
     "$@" server --certs-dir "$work/$name/certs" --address "127.0.0.1:$port" "$work/$name/d{1...4}" >"$work/$name.log" 2>&1 &
-  pids+=($!)
-  shows "successfully" mc alias set "$name" "$scheme://127.0.0.1:$port" "root-$name" "secret-of-$name"
+  pid_of[$name]=$!
+  shows "successfully" mc alias set "$name" "$scheme://127.0.0.1:$port" "$root" "secret-of-$name"
 }
 
 # shows PATTERN COMMAND...: repeats the command until its output matches.
@@ -87,10 +91,53 @@ shows "2/2 Buckets in sync" mc admin replicate status one
 mc rb --force one/gone
 shows "1/1 Buckets in sync" mc admin replicate status two
 
-kill -STOP "${pids[1]}"
+kill -STOP "${pid_of[two]}"
 shows "0/1 Buckets in sync" mc admin replicate status one
-kill -CONT "${pids[1]}"
+kill -CONT "${pid_of[two]}"
 shows "removed successfully" mc admin replicate rm one two --force
 shows "not enabled" mc admin replicate info two
 shows "before" mc cat two/photos/a
-! grep -E "secret-of|ERROR" "$work/one.log" "$work/two.log"
+
+take_over() {
+  kill "${pid_of[$1]}"
+  wait "${pid_of[$1]}" || true
+  start "$1" http "${sherd[@]}"
+}
+# as KEY SECRET SITE: lists the buckets of a site with these credentials.
+as() { MC_HOST_as="http://$1:$2@127.0.0.1:${ports[$3]}" mc ls as; }
+
+start far http "$MINIO"
+mc mb old/shared
+mc admin user add old leaver leaver-secret
+mc admin user svcacct add old leaver --access-key leaver-key --secret-key leaver-key-secret
+mc admin user svcacct add old root-old --access-key backup-key --secret-key backup-key-secret
+mc admin policy attach old readwrite --user leaver
+shows "successfully" mc admin replicate add old far
+# MinIO counts its new target as offline for some seconds, so this usually stays in its backlog.
+echo first | mc pipe old/shared/first
+shows "shared" as leaver leaver-secret far
+shows "site replication with far" env MINIO_ROOT_USER=root-old MINIO_ROOT_PASSWORD=secret-of-old \
+  "${sherd[@]}" plan "$work/old/d{1...4}"
+
+take_over old
+echo mixed | mc pipe old/shared/mixed
+for key in first mixed; do shows $key mc ls far/shared; done
+echo back | mc pipe far/shared/back
+mc anonymous set download far/shared
+take_over far
+mc admin user rm old leaver
+mc mb far/later
+echo later | mc pipe far/later/k
+
+shows 'user "leaver" is removed on far' mc admin replicate add old far
+shows "2/2 Buckets in sync" mc admin replicate status old
+shows "later" mc cat old/later/k
+shows "back" mc ls old/shared
+shows "download" mc anonymous get old/shared
+shows "does not exist" as leaver leaver-secret far
+shows "does not exist" as leaver-key leaver-key-secret far
+for site in old far; do
+  shows "later" as backup-key backup-key-secret $site
+  shows "not found|not exist" mc admin user svcacct info $site site-replicator-0
+done
+! grep -E "secret-of|ERROR" "$work"/{one,two,old,far}.log

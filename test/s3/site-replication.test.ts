@@ -125,9 +125,9 @@ test("sites that cannot be joined are refused with the reason, and nothing chang
   expect(await reason({ endpoints: minio.url.origin })).toContain("b is a MinIO server");
   await minio.stop(true);
   expect(await reason({ secretKey: "wrong-secret" })).toContain("SignatureDoesNotMatch");
-  await Promise.all([a.s3("PUT", "/old"), b.s3("PUT", "/other")]);
-  expect(await reason({})).toContain("Both a and b have buckets");
-  await b.s3("DELETE", "/other");
+  await Promise.all([a.s3("PUT", "/old"), b.s3("PUT", "/old")]);
+  expect(await reason({})).toContain('different things: bucket "old".');
+  await b.s3("DELETE", "/old");
   expect((await a.root.call("GET", "site-replication/info")).json).toEqual({ enabled: false });
 });
 

@@ -40,10 +40,10 @@ export async function addSiteReplication(call: AdminCall): Promise<AdminReply> {
   const addresses = parsed(Addresses, await call.opened()).map((site) => ({ ...site, endpoint: site.endpoints }));
   demandRoot(); // the key may have been restricted while the body was held back
   const replicatesExpiry = call.optional("replicateILMExpiry") === "true";
-  const failures = await addSites(call.context.sites, addresses, { replicatesExpiry });
+  const { notes, failures } = await addSites(call.context.sites, addresses, { replicatesExpiry });
   if (failures.length > 0)
     throw refused(`Not all sites have joined. Run the same command again. ${failures.join("; ")}`);
-  return jsonReply({ success: true, status: "The sites replicate to each other now." });
+  return jsonReply({ success: true, status: ["The sites replicate to each other now.", ...notes].join(" ") });
 }
 
 export function siteReplicationInfo({ context }: AdminCall): Promise<AdminReply> {

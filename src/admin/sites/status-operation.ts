@@ -4,12 +4,11 @@
  */
 import { documentName } from "../../iam/iam-state.ts";
 import { addAmounts } from "../../replication/link-stats.ts";
-import { EXISTS, unscoped } from "../../sites/bucket-fields.ts";
-import { BUCKET_PREFIX } from "../../sites/bucket-records.ts";
+import { BUCKET_PREFIX, EXISTS, unscoped } from "../../sites/bucket-fields.ts";
 import { RULE_PREFIX } from "../../sites/expiry-rules.ts";
 import { areEqual, type Hashes } from "../../sites/records.ts";
 import type { SiteGroup } from "../../sites/site-group.ts";
-import { arnOf } from "../../sites/site-rules.ts";
+import { isSiteArn } from "../../sites/site-rules.ts";
 import { type GroupStatus, groupStatus, type SubjectStatus } from "../../sites/site-status.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
 import { NEVER, peerInfo } from "./site-operations.ts";
@@ -200,11 +199,12 @@ async function metricsOf({ context }: AdminCall, group: SiteGroup, { views }: Gr
   const received = addAmounts(nodes.flatMap((node) => node.received.map(({ amount }) => amount)));
   const queued = addAmounts(backlog.map(({ pending }) => pending));
   const replMetrics = peers.map(({ site, report, latencyMs }) => {
-    const links = nodes.flatMap((node) => node.links).filter(({ arn, bucket }) => arn === arnOf(site, bucket));
+    const peer = group.links.filter((link) => link.site.id === site.id);
+    const links = nodes.flatMap((node) => node.links).filter(({ arn, bucket }) => isSiteArn(arn, bucket, peer));
     const sent = addAmounts(links.map(({ traffic }) => traffic.sent));
     const errors = (period: "lastMinute" | "lastHour" | "totals") =>
       addAmounts(links.map(({ traffic }) => traffic.errors[period]));
-    const lastOnlineMs = group.links.find((link) => link.site.id === site.id)?.lastOnlineMs ?? null;
+    const lastOnlineMs = peer[0]?.lastOnlineMs ?? null;
     const latencyNs = Math.round(latencyMs * 1e6);
     const metrics = {
       deploymentID: site.id,

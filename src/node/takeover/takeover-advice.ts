@@ -15,7 +15,8 @@ import type { Kms } from "../../kms/kms.ts";
 import { ObjectError } from "../../object/context/errors.ts";
 import { isBucketName } from "../../object/context/names.ts";
 import { openObjectKey } from "../../object/context/object-key.ts";
-import { IGNORED_DOCUMENTS, ignoredBucketSettings, ignoredConfiguration } from "../../settings/ignored-settings.ts";
+import { ignoredBucketSettings, ignoredConfiguration } from "../../settings/ignored-settings.ts";
+import { MINIO_SITE_KEY, MINIO_STATE_PATH, minioPeersIn } from "../../sites/minio-state.ts";
 import { advisePools, adviseRebalance } from "./pool-advice.ts";
 import { adviseIdentities } from "./takeover-identities.ts";
 import { type Sample, sampleOf } from "./takeover-sample.ts";
@@ -57,10 +58,8 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
   const { files, sets, seal, rootUser, poolArguments } = takeover;
   const config = await configurationOf(takeover, obstacles);
   obstacles.push(...(await tierObstacles(takeover)));
-  for (const [path, explanation] of IGNORED_DOCUMENTS)
-    if (sets.flat().some((drive) => files.names(`${drive}/.minio.sys/${path}`).includes("xl.meta")))
-      config.push(explanation);
   if (config.length > 0) notes.push(`stored but not applied by sherd: ${config.join(", ")}`);
+  notes.push(...adviseSites(takeover));
   const reports = sets.flatMap((drives) => documentOf({ ...takeover, sets: [drives] }, POOL_META_PATH) ?? []);
   notes.push(...advisePools(reports), ...adviseRebalance(documentOf(takeover, REBALANCE_PATH)));
   const missing = omittedPools(poolsOf(takeover), poolArguments);
@@ -88,6 +87,18 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
     obstacles,
   });
   return { notes, obstacles };
+}
+
+function adviseSites(takeover: Takeover): string[] {
+  const peers = minioPeersIn(documentOf(takeover, MINIO_STATE_PATH)).map(({ name }) => name);
+  if (peers.length === 0) return [];
+
+  return [
+    `site replication with ${peers.join(", ")}: take over each site, then join them again with mc admin replicate add`,
+    "until then, objects of existing buckets replicate; users, groups, policies, access keys, new buckets and bucket " +
+      "settings do not, so a user who is removed here can still sign in at the other sites",
+    `MinIO's access key ${MINIO_SITE_KEY} stays valid until all sites have joined again`,
+  ];
 }
 
 async function adviseObjects(

@@ -11,13 +11,9 @@ import type { Store } from "../../erasure/store.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
 import type { Log } from "../../observe/log.ts";
 import type { ConfigStore } from "../../settings/config-store.ts";
-import {
-  IGNORED_DOCUMENTS,
-  ignoredBucketSettings,
-  mayHaveOldFiles,
-  TIER_CONFIG_PATH,
-} from "../../settings/ignored-settings.ts";
+import { ignoredBucketSettings, mayHaveOldFiles, TIER_CONFIG_PATH } from "../../settings/ignored-settings.ts";
 import type { TakeoverReport } from "../../settings/takeover-report.ts";
+import { MINIO_STATE_PATH, minioPeersIn } from "../../sites/minio-state.ts";
 
 const SYSTEM_BUCKET = ".minio.sys";
 /** `sherd plan` names all buckets. */
@@ -100,9 +96,8 @@ async function logIgnoredSettings(
   };
   await check({}, () => config.ignored());
   await check({}, async () => {
-    const found: string[] = [];
-    for (const [path, explanation] of IGNORED_DOCUMENTS) if (await exists(store, path)) found.push(explanation);
-    return found;
+    const peers = minioPeersIn(await store.readDocument(MINIO_STATE_PATH));
+    return peers.length === 0 ? [] : ["site replication of identities and buckets, until the sites are joined again"];
   });
   await check({}, async () => {
     for (const { name: bucket } of await store.listBuckets()) {

@@ -50,6 +50,7 @@ export interface Server {
 }
 
 export interface RuleOptions {
+  readonly id?: string;
   readonly filter?: string;
   /** Default: all of them. */
   readonly enables?: readonly (typeof ENABLED)[number][];
@@ -188,8 +189,9 @@ export class Site {
     const document = Buffer.from(JSON.stringify({ targets }));
     await this.do(buckets.changeDocuments({ name: BUCKET }, () => sealTargets(transforms, BUCKET, document)));
     const rules = [...this.rules].map(
-      ([{ arn }, { filter = "", enables = ENABLED, isDisabled }], priority) =>
-        `<Rule><Status>${isDisabled === true ? "Disabled" : "Enabled"}</Status><Priority>${priority}</Priority>` +
+      ([{ arn }, { id, filter = "", enables = ENABLED, isDisabled }], priority) =>
+        `<Rule>${id === undefined ? "" : `<ID>${id}</ID>`}` +
+        `<Status>${isDisabled === true ? "Disabled" : "Enabled"}</Status><Priority>${priority}</Priority>` +
         `<Filter>${filter}</Filter><Destination><Bucket>${arn}</Bucket></Destination>` +
         `${enables.map((name) => `<${name}><Status>Enabled</Status></${name}>`).join("")}</Rule>`,
     );

@@ -1,0 +1,241 @@
+/**
+ * MinioSites takes a site that MinIO had joined from the takeover to its new group (ADR 0134). Until it joins, MinIO's
+ * rules carry the objects, and this records every change of identities and settings, above all the removals. When a
+ * former peer has joined, it removes what MinIO had for that peer. A store without MinIO's list pays one read.
+ */
+import { z } from "zod";
+import type { Bucket } from "../bucket/catalog.ts";
+import { targetEntries } from "../bucket/replication.ts";
+import { storedDocument } from "../bucket/stored-document.ts";
+import { allChildren, contentOf, parseXmlDocument, textOf } from "../core/formats/xml.ts";
+import { messageOf } from "../core/message-of.ts";
+import { openTargets, sealTargets } from "../object/coding/sealed-targets.ts";
+import { Wakeup } from "../replication/wakeup.ts";
+import { BUCKET_PREFIX, fieldsOfSettings } from "./bucket-fields.ts";
+import { BucketRecords } from "./bucket-records.ts";
+import { BucketRemovals } from "./bucket-removals.ts";
+import type { DatedRecord, Takeover } from "./drift.ts";
+import { SiteError } from "./errors.ts";
+import { IamRecords } from "./iam-records.ts";
+import { ALL_SHARDS, Ledger, TAKEOVER_TOKEN } from "./ledger.ts";
+import { meaningOfSetting } from "./meaning.ts";
+import { type Inheritance, MEMBERSHIP_PATH } from "./membership.ts";
+import {
+  MINIO_RULE_PREFIX,
+  MINIO_SITE_KEY,
+  MINIO_STATE_PATH,
+  type MinioPeer,
+  minioArnOf,
+  minioPeersIn,
+  withoutMinioPeers,
+} from "./minio-state.ts";
+import { RecordSync } from "./record-sync.ts";
+import type { SiteDeps, SiteGroup } from "./site-group.ts";
+
+const SINCE_PATH = "config/sherd-sites/takeover.json";
+const POLL_MS = 60_000;
+const RETRY_MS = 1_000;
+/** A pass is followed by a pause of this many times its duration, which bounds its share of the processor. */
+const PAUSE_FACTOR = 2;
+const EMPTY = new Uint8Array(0);
+
+const Since = z.object({ sinceMs: z.int() });
+
+export class MinioSites {
+  /** Records the changes while the site belongs to no group. */
+  readonly sync: RecordSync;
+  /** False once MinIO's list is known to have no other site. */
+  mayHavePeers = true;
+  private readonly wakeup: Wakeup;
+  private nextLogMs = 0;
+
+  /** `groupOf` throws while it is not known whether the site belongs to a group. */
+  constructor(
+    private readonly deps: SiteDeps,
+    private readonly groupOf: () => SiteGroup | null,
+    private readonly signal: AbortSignal,
+  ) {
+    const { id, iam, replicator } = deps;
+    const { objects } = replicator.deps;
+    const { clock } = objects;
+    this.wakeup = new Wakeup(clock, signal);
+
+    const removals = new BucketRemovals(replicator, [], signal);
+    const buckets = new BucketRecords(objects, removals, { replicatesExpiry: false, enablesVersioning: false });
+    const ledger = new Ledger({ ...iam.options, clock }, TAKEOVER_TOKEN);
+    this.sync = new RecordSync(ledger, [new IamRecords(iam), buckets], id, clock, { backdates: true });
+  }
+
+  /** Called when a bucket, an identity or the list of sites may have changed. */
+  changed(): void {
+    this.wakeup.wake();
+  }
+
+  /** Resolves when the server stops, or when no site of MinIO is left. */
+  async run(): Promise<void> {
+    const { clock } = this.deps.replicator.deps.objects;
+    for (let retryMs = RETRY_MS; this.mayHavePeers && !this.signal.aborted; ) {
+      const beganMs = clock.elapsedMs();
+      const isDone = await this.pass().catch((error: unknown) => this.warn(error));
+      const pauseMs = Math.min(RETRY_MS, PAUSE_FACTOR * (clock.elapsedMs() - beganMs));
+
+      if (this.mayHavePeers) await this.wakeup.wait(pauseMs, isDone === true ? POLL_MS : retryMs);
+      retryMs = isDone === true ? RETRY_MS : Math.min(POLL_MS, 2 * retryMs);
+    }
+  }
+
+  /** The sites in MinIO's list that have neither joined again nor been removed. */
+  async peers(): Promise<MinioPeer[]> {
+    return minioPeersIn(await this.deps.iam.options.documents.read(MINIO_STATE_PATH));
+  }
+
+  /** For the checks before a join. Null if this site has no history with sites of MinIO. Throws SiteError. */
+  async describe(): Promise<Takeover | null> {
+    const group = this.groupOf();
+    const peers = await this.peers();
+    if (peers.length === 0 || (group !== null && group.stored.keepsLedger !== true)) return null;
+
+    const sinceMs = await this.sinceMs();
+    const { errors } = await (group ?? this.sync).observe();
+    for (const [subject, error] of errors) throw new SiteError("Invalid", `${subject}: ${messageOf(error)}`);
+
+    const all = await this.buckets();
+    const buckets = all.map((bucket) => {
+      const sharing = peers.filter(({ id }) => minioArnOf(bucket, id) !== undefined);
+      return { name: bucket.name, sharedWith: sharing.map(({ id }) => id) };
+    });
+    return { sinceMs, peers, buckets, records: await this.recordsIn((group ?? this).sync.ledger, all) };
+  }
+
+  /** What the site takes into its group. Null if MinIO's list has no other site. */
+  async inheritance(): Promise<Inheritance | null> {
+    const peers = await this.peers();
+    if (peers.length === 0) return null;
+
+    const buckets = await this.buckets();
+    const arnsOf = (siteId: string) =>
+      buckets.flatMap((bucket): [string, string][] => {
+        const arn = minioArnOf(bucket, siteId);
+        return arn === undefined ? [] : [[bucket.name, arn]];
+      });
+    return new Map(peers.map(({ id }) => [id, arnsOf(id)]));
+  }
+
+  /** Call it when the ledger was cleared. Changes are then recorded from the next pass on. */
+  async forgetRecords(): Promise<void> {
+    if (!this.mayHavePeers) return;
+
+    await this.deps.iam.options.documents.remove(SINCE_PATH);
+    this.sync.ledger.invalidate(null);
+    this.changed();
+  }
+
+  /**
+   * Removes MinIO's rules and targets for these sites, and with the last site its access key. The list is changed last,
+   * so that interrupted work is repeated.
+   */
+  async retire(ids: readonly string[]): Promise<void> {
+    const { iam, replicator } = this.deps;
+    const { documents, register, log } = iam.options;
+    const { store, buckets } = replicator.deps.objects;
+    // A node that knew neither the new list of sites nor MinIO's targets would discard their backlog.
+    await register.announce([MEMBERSHIP_PATH]);
+
+    for (const bucket of await this.buckets())
+      if (ids.some((id) => minioArnOf(bucket, id) !== undefined))
+        await buckets.changeDocuments({ name: bucket.name }, (current) => this.withoutRules(current, ids));
+
+    const peers = await this.peers();
+    if (peers.every(({ id }) => ids.includes(id))) {
+      await iam.change((change) => change.dropIdentity("service", MINIO_SITE_KEY));
+      await documents.remove(SINCE_PATH);
+    }
+
+    // MinIO does not seal this document.
+    await store.changeDocument(MINIO_STATE_PATH, (stored) => stored && withoutMinioPeers(stored, ids));
+    for (const { id, name } of peers) if (ids.includes(id)) log.info("site rules of MinIO removed", { site: name });
+    this.changed();
+  }
+
+  /** Returns whether it has done all its work. */
+  private async pass(): Promise<boolean> {
+    const peers = await this.peers();
+    this.mayHavePeers = peers.length > 0;
+    if (!this.mayHavePeers) return true;
+
+    const group = this.groupOf();
+    if (group === null) {
+      await this.sinceMs();
+      return (await this.sync.observe()).errors.size === 0;
+    }
+
+    // A peer that has missed its join still sends with MinIO's key, and the next attempt needs MinIO's rules.
+    const joining = group.links.filter(({ site }) => peers.some(({ id }) => id === site.id));
+    const joined = joining.filter(({ lastOnlineMs }) => lastOnlineMs !== null).map(({ site }) => site.id);
+    if (joined.length > 0) await this.retire(joined);
+    return joined.length === joining.length;
+  }
+
+  /** When the site began to record its changes. The first call stores the time. */
+  private async sinceMs(): Promise<number> {
+    const { documents, clock } = this.deps.iam.options;
+    let stored = await documents.read(SINCE_PATH);
+    if (stored === null) {
+      const now = Buffer.from(JSON.stringify({ sinceMs: clock.nowMs() }));
+      await documents.change(SINCE_PATH, (current) => Promise.resolve(current ?? now));
+      stored = (await documents.read(SINCE_PATH)) ?? now;
+    }
+    return Since.parse(JSON.parse(Buffer.from(stored).toString())).sinceMs;
+  }
+
+  /** Throws UnreadableBucket. */
+  private async buckets(): Promise<Bucket[]> {
+    const { buckets } = this.deps.replicator.deps.objects;
+    const all: Bucket[] = [];
+    for await (const { name, settings } of buckets.list()) {
+      const bucket = settings ?? (await buckets.get(name));
+      if (bucket !== null) all.push(bucket);
+    }
+    return all;
+  }
+
+  private async recordsIn(ledger: Ledger, buckets: readonly Bucket[]): Promise<DatedRecord[]> {
+    const identities = new Map(await new IamRecords(this.deps.iam).fingerprints());
+    const settings = new Map(buckets.map((bucket) => [BUCKET_PREFIX + bucket.name, fieldsOfSettings(bucket)]));
+
+    const records: DatedRecord[] = [];
+    for (const shard of ALL_SHARDS)
+      for (const [subject, { fields, expiresMs }] of await ledger.readCurrent(shard))
+        for (const [field, entry] of expiresMs === undefined ? Object.entries(fields) : []) {
+          const value = settings.get(subject)?.get(field);
+          const meaning = value === undefined ? identities.get(subject) : meaningOfSetting(value);
+          records.push({ subject, field, entry, meaning: meaning ?? null });
+        }
+    return records;
+  }
+
+  private async withoutRules(bucket: Bucket, ids: readonly string[]) {
+    const { transforms } = this.deps.replicator.deps.objects;
+    const { name, metadata } = bucket;
+    const arns = new Set<unknown>(ids.flatMap((id) => minioArnOf(bucket, id) ?? []));
+    if (arns.size === 0) return {};
+
+    const root = parseXmlDocument(metadata.documents.replication, "ReplicationConfiguration");
+    const rules = allChildren(root, "Rule").filter(
+      (rule) => !ids.some((id) => textOf(rule, "ID") === MINIO_RULE_PREFIX + id),
+    );
+    const replication = rules.length === 0 ? EMPTY : storedDocument("ReplicationConfiguration", rules.map(contentOf));
+
+    const entries = targetEntries(await openTargets(transforms, name, metadata.documents));
+    const targets = entries.filter(({ arn }) => !arns.has(arn));
+    const json = targets.length === 0 ? EMPTY : Buffer.from(JSON.stringify({ targets }));
+    return { replication, ...(await sealTargets(transforms, name, json)) };
+  }
+
+  private warn(error: unknown): void {
+    const { log, objects } = this.deps.replicator.deps;
+    if (this.signal.aborted || objects.clock.elapsedMs() < this.nextLogMs) return;
+    this.nextLogMs = objects.clock.elapsedMs() + POLL_MS;
+    log.warn("site replication delayed", { subject: MINIO_STATE_PATH, message: messageOf(error) });
+  }
+}
