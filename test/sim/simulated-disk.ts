@@ -279,7 +279,7 @@ export class SimulatedDisk implements SharedDisk {
     if (!this.hasCache || this.isDead || this.mayFail(path)) return null;
     try {
       const { files, names } = this.locate(path);
-      return files.find(names);
+      return files.lookUp(names);
     } catch (error) {
       if (error instanceof FsError) return null;
       throw error;
@@ -765,7 +765,7 @@ function expectBeginning(files: SimulatedFiles, names: readonly string[], beginn
 }
 
 function isBelow(path: string, prefix: string): boolean {
-  return prefix === "/" || path === prefix || path.startsWith(`${prefix}/`);
+  return prefix === "/" || (path.startsWith(prefix) && (path.length === prefix.length || path[prefix.length] === "/"));
 }
 
 function hits(fault: Fault, s: Step): boolean {

@@ -125,7 +125,16 @@ export class SimulatedFiles {
 
   // ---- names
 
+  /** Like `find`, but returns null instead of throwing, which is costly. */
+  lookUp(names: readonly string[]): Node | null {
+    let at: Node | undefined = this.root;
+    for (const name of names) at = at?.entries.get(name);
+    return at ?? null;
+  }
   find(names: readonly string[]): Node {
+    const found = this.lookUp(names);
+    if (found !== null) return found;
+
     let at = this.root;
     for (const name of names) {
       if (Buffer.byteLength(name) > 255) throw new FsError(Errno.ENAMETOOLONG);

@@ -79,6 +79,8 @@ export class NodeClock implements Clock {
   private isFrozen = false;
   private isEnded = false;
   private readonly held: (() => void)[] = [];
+  /** Of the sleeps in progress. A listener on a signal that outlives the run would keep all its nodes in memory. */
+  private readonly unlisteners = new Set<() => void>();
 
   constructor(
     private readonly time: SimulatedTime,
@@ -106,7 +108,15 @@ export class NodeClock implements Clock {
     };
     if (signal?.aborted === true) abort();
     else signal?.addEventListener("abort", abort, { once: true });
-    await promise;
+
+    const unlisten = (): void => signal?.removeEventListener("abort", abort);
+    this.unlisteners.add(unlisten);
+    try {
+      await promise;
+    } finally {
+      this.unlisteners.delete(unlisten);
+      unlisten();
+    }
   }
   yieldNow(): Promise<void> {
     return Promise.resolve();
@@ -136,5 +146,6 @@ export class NodeClock implements Clock {
   /** The process is dead. */
   end(): void {
     this.isEnded = true;
+    for (const unlisten of this.unlisteners) unlisten();
   }
 }
