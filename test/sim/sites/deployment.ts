@@ -108,6 +108,16 @@ export class Deployment extends Site {
     }
   }
 
+  /** The XML of a setting of the bucket (key "") or of a version; "" if it has none. */
+  async setting(name: string, key = "", versionId?: string): Promise<string> {
+    try {
+      return (await this.call("GET", key, { query: { [name]: "", versionId } })).body.toString();
+    } catch (error) {
+      if (isRefusal(error, 404) || isRefusal(error, 400)) return "";
+      throw error;
+    }
+  }
+
   /** Each rule is the XML of its filter and actions. Without any, the configuration is deleted. */
   async setLifecycle(...rules: readonly string[]): Promise<void> {
     const elements = rules.map((rule, id) => `<Rule><ID>${id}</ID><Status>Enabled</Status>${rule}</Rule>`);
@@ -161,7 +171,26 @@ export class Deployment extends Site {
   /** Adds the tier, under a prefix of this deployment's own. */
   async addTier(): Promise<void> {
     const backend = { Endpoint: "https://tier", AccessKey: "a", SecretKey: "s", Bucket: "cold", Prefix: this.name };
-    await this.admin("PUT", "tier", { sealed: { Name: TIER, Type: "s3", S3: backend } });
+    await this.admin("PUT", "tier", { query: { force: "true" }, sealed: { Name: TIER, Type: "s3", S3: backend } });
+  }
+
+  /** Adds the other site's bucket as a remote target, or with `arn` edits that target. Returns its ARN. */
+  async setTarget(to: Deployment, arn?: string): Promise<string> {
+    const address = { endpoint: to.name, secure: true, targetbucket: BUCKET, credentials: CREDENTIALS };
+    const edit = { update: "true", creds: "true", bandwidth: "true" };
+    const query = arn === undefined ? { bucket: BUCKET } : { bucket: BUCKET, ...edit };
+    const sealed = { ...address, type: "replication", arn, bandwidthlimit: arn === undefined ? 0 : 200_000_000 };
+
+    const { body } = await this.admin("PUT", "set-remote-target", { query, sealed });
+    return JSON.parse(body.toString()) as string;
+  }
+
+  /** Makes this the bucket's only replication rule. `enables` are names of elements, such as DeleteReplication. */
+  async setRule(arn: string, status: "Enabled" | "Disabled", enables: readonly string[]): Promise<void> {
+    const options = enables.map((name) => `<${name}><Status>Enabled</Status></${name}>`).join("");
+    const destination = `<Destination><Bucket>${arn}</Bucket></Destination>`;
+    const rule = `<Rule><Status>${status}</Status><Priority>1</Priority><Filter/>${destination}${options}</Rule>`;
+    await this.putXml("", { replication: "" }, `<ReplicationConfiguration>${rule}</ReplicationConfiguration>`);
   }
 
   private clientOf(user: User): RemoteClient {

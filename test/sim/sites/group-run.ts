@@ -9,7 +9,7 @@ import type { Rng } from "../../../src/sys/rng.ts";
 import type { ClusterShape } from "../cluster/simulated-cluster.ts";
 import { seededRng } from "../seeded.ts";
 import type { SimulatedDisk } from "../simulated-disk.ts";
-import type { Deployment, ListedVersion } from "./deployment.ts";
+import type { Deployment, ListedVersion, User } from "./deployment.ts";
 import { leaksOf } from "./leaks.ts";
 import { Promises, type Write } from "./promises.ts";
 import type { Middlebox } from "./site-network.ts";
@@ -20,6 +20,7 @@ import { World } from "./world.ts";
 const SKEW_MS = 2_000;
 const LATE_MS = 15_000;
 const CALM_MS_MAX = 400_000;
+const ONE_DRIVE = { drivesEach: 1, parity: 0 } as const;
 const TWO_POOLS = { drivesEach: 4, pools: 2 } as const;
 
 /** A bucket outside of the group, to which one site replicates. */
@@ -27,7 +28,9 @@ export interface Archive {
   readonly site: Deployment;
   /** The site that has the rule; null if none has. */
   source: Deployment | null;
-  /** What clients wrote at the source under that rule. */
+  /** The source's name for the target. */
+  arn: string;
+  /** What clients wrote at the source. */
   owed: Write[];
 }
 
@@ -35,8 +38,17 @@ export interface Account {
   readonly accessKey: string;
   /** Every secret key that it has had. */
   readonly secretKeys: string[];
+  /** The access keys that the user has made for himself. */
+  readonly ownKeys: User[];
   /** Where root has disabled or removed it. Null also if that was lost with the site. */
   revokedAt: Deployment | null;
+}
+
+/** The settings with which the bucket was made. */
+export interface BucketSettings {
+  readonly hasLock: boolean;
+  readonly hasDefaultRetention: boolean;
+  readonly hasTags: boolean;
 }
 
 export interface Backup {
@@ -54,8 +66,7 @@ export class GroupRun {
   archive: Archive | null = null;
   promises = new Promises();
   readonly accounts: Account[] = [];
-  /** Whether the bucket was made with object lock. */
-  hasLock = false;
+  bucket: BucketSettings = { hasLock: false, hasDefaultRetention: false, hasTags: false };
   backup: Backup | null = null;
   /** Resyncs that the operator owes, after the loss or the restore of a site. */
   resyncs: { readonly from: Deployment; readonly to: Deployment }[] = [];
@@ -91,17 +102,26 @@ export class GroupRun {
     return [...this.members, ...(this.archive === null ? [] : [this.archive.site])];
   }
 
-  /** The first site has two pools with every fourth seed, and four nodes with every sixteenth. */
-  async newSite(): Promise<Deployment> {
-    const index = this.world.sites.length;
-    const isFirst = index === 0;
-    let shape: Partial<ClusterShape> = {};
+  /**
+   * The first site has two drives; with every fourth seed two pools, and with every sixteenth four nodes. The others
+   * have one drive, which costs least.
+   */
+  async newSite(name = `site-${this.world.sites.length}`): Promise<Deployment> {
+    const isFirst = this.world.sites.length === 0;
+    let shape: Partial<ClusterShape> = isFirst ? {} : ONE_DRIVE;
     if (isFirst && this.seed % 4 === 2) shape = TWO_POOLS;
     if (isFirst && this.seed % 16 === 0) shape = FOUR_NODES;
 
-    const site = await this.world.add(`site-${index}`, shape, this.below(SKEW_MS));
+    const site = await this.world.add(name, shape, this.below(SKEW_MS));
     await site.addTier();
     return site;
+  }
+
+  /** Nothing more is promised about what this site sends to the archive. */
+  forgetArchiveRule(source: Deployment): void {
+    if (this.archive?.source !== source) return;
+    this.archive.source = null;
+    this.archive.owed = [];
   }
 
   /** Loses and delays requests between sites. One whose sender has given up can still arrive. */
@@ -179,13 +199,14 @@ export class GroupRun {
     }
 
     const [first] = this.members as [Deployment];
-    const { isInSync, views } = await first.do(groupStatus(first.parts.sites));
-    return isInSync && views.length === this.members.length;
+    const { isDelivered, views } = await first.do(groupStatus(first.parts.sites));
+    return isDelivered && views.length === this.members.length;
   }
 
   /** A purge is refused while its version is locked at the target. Retentions end by themselves. */
   private async releaseLocks(): Promise<void> {
     const locked = this.promises.writes.filter(({ wasLocked, purgedAt }) => wasLocked && purgedAt !== null);
+    for (const write of locked) write.wasReleased = true;
     for (const site of this.sites) {
       for (const { key, versionId } of locked) await site.hold(key, versionId, "OFF").catch(unlessRefused);
       if (locked.length > 0) await site.retryFailed();
@@ -207,12 +228,9 @@ export class GroupRun {
       await promises.checkAtRest(archive.site, kept);
     }
 
-    for (const site of this.members) {
-      const lock = await site.call("GET", "", { query: { "object-lock": "" } }).catch(unlessRefused);
-      expect(lock !== undefined, `the bucket of ${site.name} has object lock if it was made with it`).toBe(
-        this.hasLock,
-      );
-    }
+    await promises.checkSameSettings(this.members);
+    for (const site of this.members)
+      expect(await bucketSettingsAt(site), `the bucket of ${site.name} is as it was made`).toEqual(this.bucket);
 
     for (const account of this.accounts) await this.checkAccount(account);
     expect(this.world.log().filter((line) => /InternalError|background (work|task) failed/.test(line))).toEqual([]);
@@ -223,7 +241,11 @@ export class GroupRun {
     for (const site of this.members) admitted.add(await secretKeyAt(site, account));
 
     expect(admitted.size, `all sites admit ${account.accessKey} by the same secret key`).toBe(1);
-    if (account.revokedAt !== null) expect([...admitted], `${account.accessKey} stays revoked`).toEqual([null]);
+    if (account.revokedAt === null) return;
+
+    expect([...admitted], `${account.accessKey} stays revoked`).toEqual([null]);
+    for (const site of this.members)
+      for (const key of account.ownKeys) expect(await site.admits(key), `${key.accessKey} is revoked too`).toBe(false);
   }
 
   /** Lets every grace period end. The longest is the day for which the tier journal keeps a record. */
@@ -242,10 +264,22 @@ export class GroupRun {
   }
 }
 
+export async function bucketSettingsAt(site: Deployment): Promise<BucketSettings> {
+  const lock = await site.setting("object-lock");
+  const tags = await site.setting("tagging");
+  return { hasLock: lock !== "", hasDefaultRetention: lock.includes("DefaultRetention"), hasTags: tags !== "" };
+}
+
 /** The secret key by which the site admits the user; null if it admits none. */
 export async function secretKeyAt(site: Deployment, { accessKey, secretKeys }: Account): Promise<string | null> {
   for (const secretKey of secretKeys.toReversed()) if (await site.admits({ accessKey, secretKey })) return secretKey;
   return null;
+}
+
+/** For a call that needs another site, which the faults may keep from it. */
+export function unlessFailed(error: unknown): undefined {
+  if (!(error instanceof RemoteError) || error.status === 500) throw error;
+  return undefined;
 }
 
 /** Locks refuse some requests, and a site may not know a version or a user yet. */

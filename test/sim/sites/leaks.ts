@@ -6,6 +6,9 @@ import type { Deployment } from "./deployment.ts";
 import { BUCKET } from "./site.ts";
 import type { TierHost } from "./tier-host.ts";
 
+/** Of an object or of an unfinished upload. */
+const SHARD = new RegExp(`^(${BUCKET}|\\.minio\\.sys/multipart)/.*/part\\.\\d+$`);
+
 /** One line for each tombstone, mark, shard, tier object and record of the tier journal that nothing needs. */
 export async function leaksOf(site: Deployment, keys: readonly string[], tier: TierHost): Promise<string[]> {
   const leaks: string[] = [];
@@ -25,16 +28,14 @@ export async function leaksOf(site: Deployment, keys: readonly string[], tier: T
   const { targets, tombstones } = await site.do(site.server.replicator.status.lag(null));
   if (targets.length + tombstones > 0) leaks.push("entries of the outbox");
 
-  for (const name of tier.objects.keys())
-    if (name.startsWith(`${site.name}/`) && !remotes.has(name)) leaks.push(`tier object ${name}`);
+  for (const [name] of tier.objectsOf(site)) if (!remotes.has(name)) leaks.push(`tier object ${name}`);
   for (const folder of JOURNAL_FOLDERS) leaks.push(...(await site.do(site.parts.store.pools.listDocuments(folder))));
 
   for (const node of site.cluster.nodes) {
     await site.do(site.cluster.store(node.number).flush());
     for (const drive of node.endpoints)
       for (const path of node.disk.tree(drive))
-        if (path.startsWith(`${BUCKET}/`) && /\/part\.\d+$/.test(path) && !dataDirs.has(path.replace(/part\.\d+$/, "")))
-          leaks.push(`shard ${drive}/${path}`);
+        if (SHARD.test(path) && !dataDirs.has(path.replace(/part\.\d+$/, ""))) leaks.push(`shard ${drive}/${path}`);
   }
   return leaks;
 }

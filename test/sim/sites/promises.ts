@@ -44,6 +44,9 @@ export interface Write {
   purgedAt: Deployment | null;
   /** A lock can delay its purge, for any time. */
   wasLocked: boolean;
+  /** A client has lifted its legal hold on some site. That may overtake any other change of the hold. */
+  wasReleased: boolean;
+  wasTagged: boolean;
   /** It, or its purge, may have been lost with a site. Then nothing is promised about it. */
   isUncertain: boolean;
   /** Sites that can get it only as a copy from one that still has it. */
@@ -58,10 +61,18 @@ class Knowledge {
   readonly listed = new Set<Write>();
   /** Those that it has stopped listing after their purge. */
   readonly purged = new Set<Write>();
+  /** The versions that clients have put under legal hold here. */
+  readonly held = new Set<Write>();
+  /** The ends of the COMPLIANCE retentions that clients have set here, in ms since 1970. */
+  readonly retainedUntilMs = new Map<Write, number>();
 }
 
 export class Promises {
   readonly writes: Write[] = [];
+  /** An archive that retains for a day the replicas that bring no retention. */
+  immutable: Deployment | null = null;
+  /** The number of writes at the last time when the bucket was not replicated. */
+  private sharedSince = 0;
   private readonly sites = new Map<Deployment, Knowledge>();
   /** For each marker that no client made, the site that has listed it. */
   private readonly expiryMarkers = new Map<string, Deployment>();
@@ -74,7 +85,8 @@ export class Promises {
   // ---- what clients and operators did
 
   wrote(made: Pick<Write, "key" | "versionId" | "body" | "site" | "timeNs">): Write {
-    const write = { ...made, purgedAt: null, wasLocked: false, isUncertain: false, missedBy: new Set<Deployment>() };
+    const history = { purgedAt: null, wasLocked: false, wasReleased: false, wasTagged: false };
+    const write = { ...made, ...history, isUncertain: false, missedBy: new Set<Deployment>() };
     this.writes.push(write);
     this.of(made.site).listed.add(write);
     return write;
@@ -89,10 +101,45 @@ export class Promises {
     for (const name of rules) this.of(site).rules.add(name);
   }
 
+  held(site: Deployment, write: Write): void {
+    this.of(site).held.add(write);
+  }
+
+  retained(site: Deployment, write: Write, untilMs: number): void {
+    this.of(site).retainedUntilMs.set(write, untilMs);
+  }
+
+  /**
+   * The site has removed the bucket, so no version that it has seen may return. Returns the others, which bring the
+   * bucket back if they still exist.
+   */
+  removedBucket(site: Deployment): Write[] {
+    const { listed } = this.of(site);
+    const versions = this.writes.filter(({ body }) => body !== null);
+    for (const write of versions) if (listed.has(write)) write.purgedAt ??= site;
+    const unseen = versions.filter((write) => write.isUncertain || write.wasLocked || !listed.has(write));
+
+    // A marker goes with the bucket, unless its site has a version for it to hide.
+    for (const marker of this.writes.filter(({ body }) => body === null)) {
+      const below = unseen.filter(({ key, timeNs }) => key === marker.key && timeNs < marker.timeNs);
+      const isOwn = (write: Write): boolean => write.site === marker.site && write.purgedAt === null;
+      if (!below.some((write) => isOwn(write) && !this.mayLack(write.site, write))) marker.isUncertain = true;
+    }
+    listed.clear();
+    return unseen;
+  }
+
+  /** The group has ended. Its last site need not keep markers, because no other one can send it a version. */
+  leftAlone(): void {
+    this.sharedSince = this.writes.length;
+  }
+
   /** The site is new, or back from a backup: it has not seen what happened so far. */
   forgot(site: Deployment): void {
     this.of(site).listed.clear();
     this.of(site).purged.clear();
+    this.of(site).held.clear();
+    this.of(site).retainedUntilMs.clear();
     for (const write of this.writes) write.missedBy.add(site);
   }
 
@@ -133,11 +180,22 @@ export class Promises {
     }
 
     for (const write of known.listed)
-      if (write.body === null && write.purgedAt === null && ageMs(site, write) < MARKER_KEPT_MS)
-        expect(has(listing, write), `${site.name} keeps ${describe(write)} for an hour`).toBe(true);
+      if (this.mustKeep(site, write)) expect(has(listing, write), `${site.name} keeps ${describe(write)}`).toBe(true);
 
     for (const key of this.keys.slice(-2)) await this.checkStaysDeleted(site, key, [...known.listed]);
     return listing;
+  }
+
+  /** A marker stays for an hour, and a version while it is locked. */
+  private mustKeep(site: Deployment, write: Write): boolean {
+    if (write.body === null) {
+      const isShared = this.writes.indexOf(write) >= this.sharedSince;
+      return isShared && write.purgedAt === null && !write.isUncertain && ageMs(site, write) < MARKER_KEPT_MS;
+    }
+    if (site === this.immutable && !write.wasLocked) return ageMs(site, write) < DAY_MS - 10_000;
+
+    const { held, retainedUntilMs } = this.of(site);
+    return (held.has(write) && !write.wasReleased) || site.clock.nowMs() + 2_000 < (retainedUntilMs.get(write) ?? 0);
   }
 
   private checkExpiryMarker(site: Deployment, { versionId, isMarker }: ListedVersion): void {
@@ -178,14 +236,33 @@ export class Promises {
         expect(has(listing, write), `${site.name} has purged ${describe(write)}`).toBe(false);
       else if (!has(listing, write))
         expect(this.mayLack(site, write), `${site.name} has ${describe(write)}, or a rule removed it`).toBe(true);
-      else if (write.body !== null)
-        expect((await site.read(write.key, write.versionId)) === write.body, `${describe(write)} is intact`).toBe(true);
+      else if (write.body !== null) await this.checkContent(site, write);
     }
 
     for (const key of this.keys) {
       const received = writes.filter((write) => !(write.missedBy.has(site) && this.mayLack(site, write)));
       await this.checkStaysDeleted(site, key, received);
       await this.checkCurrent(site, key, listing);
+    }
+  }
+
+  private async checkContent(site: Deployment, write: Write): Promise<void> {
+    const body = await site.read(write.key, write.versionId);
+    // A rule may have removed it since the listing.
+    if (body === null && this.mayRemove(site, write)) return;
+    expect(body === write.body, `${site.name} has ${describe(write)} intact`).toBe(true);
+  }
+
+  /** Tags and locks are the same on all sites. One whose lifecycle has removed a version may get an older copy. */
+  async checkSameSettings(sites: readonly Deployment[]): Promise<void> {
+    for (const write of this.writes.filter(({ purgedAt, isUncertain }) => purgedAt === null && !isUncertain)) {
+      const names = [...(write.wasTagged ? ["tagging"] : []), ...(write.wasLocked ? ["legal-hold", "retention"] : [])];
+      for (const name of names) {
+        const values = new Set<string>();
+        for (const site of sites)
+          if (!this.mayLack(site, write)) values.add(await site.setting(name, write.key, write.versionId));
+        expect([...values].slice(1), `all sites have the same ${name} of ${describe(write)}`).toEqual([]);
+      }
     }
   }
 

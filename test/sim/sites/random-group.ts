@@ -1,6 +1,9 @@
 /** One random run over whole deployments: 30 actions under faults, and then a rest in which all promises must hold. */
-import { ACTIONS, addSite, changeArchiveRule, changeLifecycle, makeBucket } from "./actions.ts";
+import { ACTIONS } from "./actions.ts";
+import { makeBucket, retainForADay } from "./bucket-actions.ts";
 import { GroupRun } from "./group-run.ts";
+import { addSite } from "./member-actions.ts";
+import { changeArchiveRule, changeLifecycle } from "./rule-actions.ts";
 
 const STEPS = 30;
 
@@ -19,6 +22,8 @@ export async function randomGroupRun(seed: number): Promise<void> {
   } catch (cause) {
     const log = run.world.log().slice(-10);
     throw new Error(`seed ${seed}: ${cause}\n${[...run.story, ...log].join("\n")}`, { cause });
+  } finally {
+    run.world.end();
   }
 }
 
@@ -32,7 +37,11 @@ async function begin(run: GroupRun): Promise<void> {
   if (run.oneIn(2)) {
     const site = await run.newSite();
     await site.call("PUT", "", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
-    run.archive = { site, source: null, owed: [] };
+    run.archive = { site, source: null, arn: "", owed: [] };
+    if (run.oneIn(3) && !run.bucket.hasDefaultRetention) {
+      await retainForADay(site, "COMPLIANCE");
+      run.promises.immutable = site;
+    }
     await changeArchiveRule(run, first);
   }
   for (const site of run.members) await changeLifecycle(run, site);

@@ -7,14 +7,23 @@ export class TierHost implements Host {
   /** By key. */
   readonly objects = new Map<string, Uint8Array>();
 
+  /** The objects of one site, by key. */
+  objectsOf(site: Host): [string, Uint8Array][] {
+    return [...this.objects].filter(([key]) => key.startsWith(`${site.name}/`));
+  }
+
+  erase(site: Host): void {
+    for (const [key] of this.objectsOf(site)) this.objects.delete(key);
+  }
+
   handle(request: WireRequest): Promise<WireResponse> {
     return Promise.resolve(this.respond(request));
   }
 
   private respond({ method, target, headers, body }: WireRequest): WireResponse {
-    const key = new URL(target, "https://tier").pathname.split("/").slice(2).join("/");
-    // Only a new tier is listed, to see that its prefix is unused.
-    if (key === "") return response(200, Buffer.from("<ListBucketResult></ListBucketResult>"));
+    const { pathname, searchParams } = new URL(target, "https://tier");
+    const key = pathname.split("/").slice(2).join("/");
+    if (key === "") return this.list(searchParams.get("prefix") ?? "");
 
     if (method === "PUT") this.objects.set(key, body);
     if (method === "DELETE") this.objects.delete(key);
@@ -27,6 +36,12 @@ export class TierHost implements Host {
     const [first = 0, last = 0] = (headers["range"] ?? "").replace("bytes=", "").split("-").map(Number);
     const range = { "content-range": `bytes ${first}-${last}/${content.length}` };
     return response(206, content.subarray(first, last + 1), range);
+  }
+
+  private list(prefix: string): WireResponse {
+    const found = [...this.objects].filter(([key]) => key.startsWith(prefix));
+    const entries = found.map(([key, { length }]) => `<Contents><Key>${key}</Key><Size>${length}</Size></Contents>`);
+    return response(200, Buffer.from(`<ListBucketResult>${entries.join("")}</ListBucketResult>`));
   }
 }
 

@@ -58,6 +58,11 @@ export class World {
     }
   }
 
+  /** Ends all processes. */
+  end(): void {
+    for (const { cluster } of this.sites) for (const node of cluster.nodes) node.clock.end();
+  }
+
   /** Cuts both directions. */
   cut(one: Deployment, other: Deployment): void {
     this.network.cut(one, other);
