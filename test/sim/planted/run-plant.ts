@@ -46,7 +46,7 @@ async function runTest(
     [
       process.execPath,
       "test",
-      ...(plant === null ? [] : ["--preload", join(import.meta.dir, "loader.ts")]),
+      ...(plant === null ? [] : ["--bail", "--preload", join(import.meta.dir, "loader.ts")]),
       `./${guard.by}`,
       "--bail", // after the first failure, the other tests may spin on the broken store
       "--timeout",

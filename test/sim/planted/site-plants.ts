@@ -173,6 +173,24 @@ export const SITE_PLANTS: readonly Plant[] = [
   plant("a marker that comes again is removed", CHANGES, "if (isRepeated)", "if (false)", "arrives twice"),
   fieldPlant("a scan queues lifecycle's markers", SCAN, "if (isExpiryMarker(version)) return false;", ""),
   fieldPlant("a lone marker is removed at once", LATE, "if (!isClientMarker(version)) return false;", "return false;"),
+  fieldPlant(
+    "a removal ignores the versions of other sites",
+    "src/sites/bucket-removals.ts",
+    'answer.kind === "answered" && answer.hasData',
+    "false",
+  ),
+  fieldPlant(
+    "a bucket is only its name",
+    "src/sites/site-group.ts",
+    "return generationAfter(await this.recordsOf(name));",
+    "return 0;",
+  ),
+  fieldPlant(
+    "a revocation is a change like any other",
+    "src/sites/records.ts",
+    "revokedMsOf(one) !== revokedMsOf(other)",
+    "false",
+  ),
   lifecyclePlant(
     "MinIO's markers all count as a client's",
     SCAN,
