@@ -6,8 +6,8 @@ import type { Deployment } from "./deployment.ts";
 import { BUCKET } from "./site.ts";
 import type { TierHost } from "./tier-host.ts";
 
-/** Of an object or of an unfinished upload. */
-const SHARD = new RegExp(`^(${BUCKET}|\\.minio\\.sys/multipart)/.*/part\\.\\d+$`);
+/** Uploads are not checked: the scanner removes stale ones only after more uptime than a run has. */
+const SHARD = new RegExp(`^${BUCKET}/.*/part\\.\\d+$`);
 
 /** One line for each tombstone, mark, shard, tier object and record of the tier journal that nothing needs. */
 export async function leaksOf(site: Deployment, keys: readonly string[], tier: TierHost): Promise<string[]> {

@@ -291,7 +291,10 @@ export class Promises {
   private mayRemoveAsNoncurrent(site: Deployment, write: Write): boolean {
     const { rules } = this.of(site);
     const newer = this.successorsOf(write);
-    if (newer.length === 0 && !this.mayExpire(site, write)) return false;
+    // Lifecycle's marker for an older version can be newer than a client's marker that was still on its way.
+    const older = this.writes.filter(({ key, timeNs }) => key === write.key && timeNs < write.timeNs);
+    const expirable = write.body === null && write.site !== site ? older : [write];
+    if (newer.length === 0 && !expirable.some((version) => this.mayExpire(site, version))) return false;
 
     return (rules.has("keepOne") && newer.length > 0) || (rules.has("keepADay") && isADayOld(site, write));
   }

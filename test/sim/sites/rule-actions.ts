@@ -64,13 +64,20 @@ async function putArchiveRule(run: GroupRun, archive: Archive, source: Deploymen
   await source.setRule(archive.arn, "Enabled", ["DeleteMarkerReplication", "ExistingObjectReplication", ...purges]);
 }
 
-async function endArchiveRule(run: GroupRun, { arn }: Archive, source: Deployment): Promise<void> {
+async function endArchiveRule(run: GroupRun, archive: Archive, source: Deployment): Promise<void> {
+  const { arn } = archive;
   const how = run.pick(["disables the rule", "removes the rule", "removes the target"] as const);
   run.say(`${source.name}: ${how}`);
-  run.forgetArchiveRule(source);
 
-  if (how === "disables the rule") await source.setRule(arn, "Disabled", ["DeleteMarkerReplication"]);
-  else await source.call("DELETE", "", { query: { replication: "" } });
+  // A disabled rule keeps its backlog, so the sites would never be in sync if it stayed so.
+  if (how === "disables the rule") {
+    await source.setRule(arn, "Disabled", ["DeleteMarkerReplication"]);
+    await run.world.time.pass(run.below(5_000));
+    return await putArchiveRule(run, archive, source);
+  }
+
+  run.forgetArchiveRule(source);
+  await source.call("DELETE", "", { query: { replication: "" } });
   if (how === "removes the target")
     await source.admin("DELETE", "remove-remote-target", { query: { bucket: BUCKET, arn } }).catch(unlessRefused);
 }
