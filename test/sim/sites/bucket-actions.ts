@@ -2,8 +2,8 @@
 import { expect } from "bun:test";
 import type { Deployment } from "./deployment.ts";
 import { bucketSettingsAt, type GroupRun, unlessRefused } from "./group-run.ts";
-import { purgeEntry } from "./object-actions.ts";
-import { Promises } from "./promises.ts";
+import { purgeEntry, put } from "./object-actions.ts";
+import { LIFECYCLE_RULES, Promises } from "./promises.ts";
 
 const BUCKET_TAGS = "<Tagging><TagSet><Tag><Key>team</Key><Value>photos</Value></Tag></TagSet></Tagging>";
 
@@ -24,8 +24,21 @@ export async function retainForADay(site: Deployment, mode: "GOVERNANCE" | "COMP
   await site.putXml("", { "object-lock": "" }, xml);
 }
 
+/** Lets the site expire old versions that the others may keep. */
+async function trimVersions(run: GroupRun, site: Deployment): Promise<void> {
+  for (let count = 0; count < 3; count++) await put(run, site);
+  await run.calmDown();
+  await run.world.time.pass(35_000); // the backfill holds versions until its second pass
+
+  run.say(`${site.name}: lifecycle keepOne`);
+  run.promises.setRules(site, ["keepOne"]);
+  await site.setLifecycle(LIFECYCLE_RULES.keepOne);
+  await run.world.time.pass(3_000);
+}
+
 /** `mc rb --force`, with or without faults. `mc mb` follows at once, or when all sites know of the removal. */
 export async function replaceBucket(run: GroupRun, site: Deployment): Promise<void> {
+  if (run.oneIn(4)) await trimVersions(run, site);
   if (run.oneIn(3)) await run.calmDown();
   for (const entry of await run.promises.checkAlways(site)) await purgeEntry(run, site, entry);
   if ((await site.call("DELETE", "").catch(unlessRefused)) === undefined) return;
