@@ -25,7 +25,7 @@ import type { TargetLink } from "./target-link.ts";
 
 /** A tombstone outlives every request that was in flight when its version was purged. */
 const TOMBSTONE_GRACE_NS = 3_600_000_000_000n;
-/** Another node may mark versions for a new target before this node's cached settings have it. */
+/** Another node may mark versions for a new rule or target before this node's cached settings have it. */
 const MISSING_TARGET_GRACE_MS = 10_000;
 const RECHECK_MS = 5_000;
 
@@ -64,7 +64,8 @@ export class OutboxHandler implements QueueHandler {
     if (bucket === null) return null;
     if (state === "confirmed") return this.cleanup(bucket, (key, id) => removeTombstone(key, id, this.dueBeforeNs()));
     const link = (await links.of(bucket)).get(arn);
-    if (link === undefined) {
+    // Without a target or a rule nothing would ever send these versions, and a pending version does not expire.
+    if (link === undefined || book.lacksRuleFor(bucket, arn)) {
       this.missingSinceMs ??= objects.clock.elapsedMs();
       if (objects.clock.elapsedMs() - this.missingSinceMs < MISSING_TARGET_GRACE_MS) return RECHECK_MS;
       return this.cleanup(bucket, (key, id) => editMarks(key, id, (marks) => marks.dropped(arn)));

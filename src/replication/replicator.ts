@@ -16,7 +16,7 @@ import type { Pools } from "../erasure/pools/pools.ts";
 import type { CommittedChange } from "../object/context/commit-hooks.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
-import { parseQueueName, parseQueuePosition, queueName } from "../storage/xl-meta/outbox-queue.ts";
+import { parseQueueName, parseQueuePosition, type QueueId, queueName } from "../storage/xl-meta/outbox-queue.ts";
 import { PURGE_STATUS_KEY, parseTargetList, STATUS_KEY } from "../storage/xl-meta/replication-status.ts";
 import { untilNextTick } from "../sys/clock.ts";
 import type { Transport } from "../sys/net/transport.ts";
@@ -197,14 +197,20 @@ export class Replicator {
         const id = parseQueueName(name);
         const { dueNs } = parseQueuePosition(first);
         const isDue = dueNs <= (dueBeforeNs(id, objects, this.book) ?? dueNs);
-        // Failed entries of a removed target are discarded at once.
-        const isOrphan =
-          id.state === "failed" && !this.links.known(id.bucket).some(({ target }) => target.arn === id.arn);
+        // Failed entries of a removed target or rule are discarded at once.
+        const isOrphan = id.state === "failed" && !this.hasTargetAndRule(id);
         if (isDue || isOrphan) this.startWorker(name);
       }
       const minMs = queues.length * POLL_MS_PER_QUEUE;
       await this.polling.wait(minMs, untilNextTick(objects.clock, isComplete ? POLL_MS : POLL_INCOMPLETE_MS));
     }
+  }
+
+  /** False also if this node's caches do not know. The worker then reads the bucket. */
+  private hasTargetAndRule({ bucket: name, arn }: QueueId): boolean {
+    const bucket = this.deps.objects.buckets.known(name);
+    if (!this.links.known(name).some(({ target }) => target.arn === arn)) return false;
+    return !!bucket && !this.book.lacksRuleFor(bucket, arn);
   }
 
   private async announce(): Promise<void> {

@@ -63,6 +63,12 @@ export class RuleCache {
     return rules;
   }
 
+  /** Whether no rule names a target, not even a disabled one. False while the bucket's document cannot be parsed. */
+  lacksRuleFor(bucket: Bucket, arn: string): boolean {
+    const isDamaged = bucket.replication.length === 0 && bucket.metadata.documents.replication.length > 0;
+    return !isDamaged && !this.rules(bucket).some((rule) => rule.arn === arn);
+  }
+
   /** The deciding rule for each target of a key; see `matchRules`. */
   match(bucket: Bucket, key: string, tagging: string | null): readonly ReplicationRule[] {
     const rules = this.rules(bucket);

@@ -252,6 +252,39 @@ test("a disabled rule keeps its backlog, and a removed target's is discarded", a
   expect([await a.status("kept", id), await a.versions("purged"), sites.writes]).toEqual([undefined, [], []]);
 });
 
+test("a rule that is removed while its target stays leaves nothing pending or failed", async () => {
+  const { sites, a, b, network } = await oneWay({}, { aheadMs: [0, 0, 0] });
+  const c = sites.all[2] as Site;
+  await a.replicateTo(c);
+  network.middlebox = ({ to, isWrite, target }, deliver) => {
+    if (to !== c.name || !isWrite) return deliver();
+    return Promise.resolve(target.includes("refused") ? errorResponse(400, "No") : errorResponse(500, "InternalError"));
+  };
+  const id = await a.put("k");
+  await a.put("refused");
+  await sites.time.pass(5_000);
+  expect(await a.lag(c)).toMatchObject({ pending: { count: 1 }, failed: { count: 1 } });
+
+  const document = (await a.call("GET", "", { query: { replication: "" } })).body.toString();
+  const withoutC = document.replace(/<Rule>.*?<\/Rule>/gs, (rule) => (rule.includes(c.arn) ? "" : rule));
+  await a.putXml("", { replication: "" }, withoutC);
+  await sites.time.pass(60_000);
+
+  expect([await backlog(a), await a.status("k", id), (await b.versions("k")).length]).toEqual([[], "COMPLETED", 1]);
+});
+
+test("rules that cannot be parsed do not count as removed", async () => {
+  const { sites, a, b, network } = await oneWay();
+  network.cut(a, b);
+  await a.put("k");
+
+  const damaged = () => Promise.resolve({ replication: Buffer.from("<Replication") });
+  await a.do(a.server.objects.buckets.changeDocuments({ name: BUCKET }, damaged));
+  await sites.time.pass(60_000);
+
+  expect((await a.lag(b)).pending.count).toBe(1);
+});
+
 test("a bucket cannot be deleted before its purges are sent, and its tombstones do not keep it", async () => {
   const { sites, a, b, network } = await oneWay();
   const id = await a.put("k");
