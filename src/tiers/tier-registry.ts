@@ -24,7 +24,7 @@ export class TierRegistry {
     register.listen(async (paths) => {
       if (paths !== null && !paths.includes(CONFIG_PLACE.key)) return;
       this.cached = null;
-      objects.hasTiers ||= (await objects.store.readVersion(CONFIG_PLACE.bucket, CONFIG_PLACE.key)) !== null;
+      objects.hasTiers ||= await mayHaveTiers(objects);
       this.changes.emit();
     });
   }
@@ -67,4 +67,15 @@ export class TierRegistry {
   connect(backend: Backend): TierClient {
     return new TierClient(backend, { transport: this.transport, clock: this.objects.clock }, this.signal);
   }
+}
+
+/**
+ * An unreadable configuration counts as one with tiers, which only costs a read before each overwrite. An error must not
+ * reach the ChangeRegister: it would stop renewing the lease of all caches, on which every sign-in depends.
+ */
+function mayHaveTiers({ store }: ObjectContext): Promise<boolean> {
+  return store.readVersion(CONFIG_PLACE.bucket, CONFIG_PLACE.key).then(
+    (version) => version !== null,
+    () => true,
+  );
 }
