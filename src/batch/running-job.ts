@@ -4,6 +4,7 @@ import { messageOf } from "../core/message-of.ts";
 import type { Pass } from "../jobs/job.ts";
 import type { Log } from "../observe/log.ts";
 import { Wakeup } from "../replication/wakeup.ts";
+import { deliverOnce } from "../sys/targets/deliver-once.ts";
 import { BatchError, type Definition, definitionOf } from "./definition.ts";
 import { Execution, isOutage } from "./execution.ts";
 import { expireTask } from "./expire.ts";
@@ -14,8 +15,7 @@ import { type Network, replicateTask } from "./replicate.ts";
 import type { Task, TaskContext } from "./task.ts";
 
 const SAVE_MS = 1_000;
-const NOTIFY_WAITS_MS = [0, 1_000, 10_000];
-const NOTIFY_TIMEOUT_MS = 10_000;
+const NOTIFY = { retry: { firstMs: 4_000, maxMs: 8_000 }, attemptsMax: 3, timeoutMs: 10_000 };
 
 export interface RunningJobDeps extends Network, OwnerDeps {
   readonly destinations: Destinations;
@@ -132,21 +132,20 @@ export class RunningJob {
     const { origin, host, pathname, search } = new URL(endpoint);
     const headers = { host, "content-type": "application/json", ...(token === "" ? {} : { authorization: token }) };
     const body = Buffer.from(JSON.stringify({ ...summaryOf(record), attempts: record.retries + 1, ...record.counts }));
-    let problem = "";
-    for (const waitMs of NOTIFY_WAITS_MS) {
-      await deps.objects.clock.sleep(waitMs, pass.signal);
-      const attempt = new AbortController();
-      const cancelTimer = deps.objects.clock.after(NOTIFY_TIMEOUT_MS, () => attempt.abort(new Error("no response")));
-      const signal = AbortSignal.any([attempt.signal, pass.signal]);
-      problem = await deps
-        .transport({ method: "POST", origin, target: pathname + search, headers, body, signal })
-        .then(({ status }) => (status < 300 ? "" : `it responded ${status}`), messageOf);
-      cancelTimer();
-      attempt.abort(); // frees the connection of the unread response
-      if (problem === "") return;
-    }
-    pass.signal.throwIfAborted();
-    deps.log.warn("batch notification failed", { id: record.id, host, message: problem });
+
+    const post = async (signal: AbortSignal): Promise<void> => {
+      const { status } = await deps.transport({
+        method: "POST",
+        origin,
+        target: pathname + search,
+        headers,
+        body,
+        signal,
+      });
+      if (status >= 300) throw new Error(`it responded ${status}`);
+    };
+    const problem = await deliverOnce(post, { ...NOTIFY, clock: deps.objects.clock, signal: pass.signal });
+    if (problem !== null) deps.log.warn("batch notification failed", { id: record.id, host, message: problem });
   }
 }
 

@@ -41,7 +41,9 @@ export class Adoption {
     const isFirst = !Number.isFinite(this.listedMs);
     for (const node of await journal.owners()) {
       // A long backlog is listed again only when it has been delivered.
-      const hasBacklog = journal.segments.some((segment) => segment.owner === node && segment.entries === null);
+      const hasBacklog = journal.segments.some(
+        (segment) => segment.owner === node && segment.entries === null && !segment.isAllDeferred,
+      );
       if (!this.isResponsibleFor(node) || (hasBacklog && !isFirst)) continue;
       await journal.discover(node);
       if (node !== peers.place.number) this.adopted.add(node);

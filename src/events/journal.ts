@@ -35,14 +35,10 @@ export type JournalStore = Pick<Store, "readDocument" | "writeDocument" | "chang
 export interface Entry {
   readonly event: BucketEvent;
   readonly line: string;
-  /** Not before this elapsed time is it delivered. Infinite for a running intent, -1 once picked for a batch. */
+  /** Not before this elapsed time is it delivered. Infinite for a running intent. */
   dueMs: number;
-  /** How often the target has rejected it. */
-  rejections: number;
-  /** How often in a row the target has called it invalid. */
-  refusals: number;
-  /** How many events the target had accepted at the first of those refusals. */
-  sentBefore: number;
+  /** "taken": the delivery holds this object. "deferred": it holds a ticket for it. */
+  state: "new" | "taken" | "deferred";
   /** Null until it is durable. */
   segment: Segment | null;
 }
@@ -57,6 +53,10 @@ export interface Segment {
   summary: { readonly count: number; readonly oldestMs: number } | null;
   /** Lines that are delivered, but still on the drives. */
   delivered: string[];
+  /** The ids of the deferred events, which outlast their entries in memory. Null if there have been none. */
+  deferred: Set<number> | null;
+  /** Whether it had only deferred events when it was unloaded. */
+  isAllDeferred: boolean;
   /** After a failed read or write: the elapsed time of the next attempt. */
   retryMs: number;
 }
@@ -67,7 +67,12 @@ interface Append {
 }
 
 export function entryOf(event: BucketEvent, line = JSON.stringify(event)): Entry {
-  return { event, line, dueMs: 0, rejections: 0, refusals: 0, sentBefore: 0, segment: null };
+  return { event, line, dueMs: 0, state: "new", segment: null };
+}
+
+/** Identifies an event within its segment. */
+export function idOf(line: string): number {
+  return Number(Bun.hash(line) >> 11n);
 }
 
 export class Journal {
@@ -75,6 +80,8 @@ export class Journal {
   readonly appended = new Emitter();
   /** Oldest first. The open segment, if any, is the last. */
   segments: Segment[] = [];
+  /** The segments whose events are in memory, in the order in which they were loaded. */
+  readonly loaded = new Set<Segment>();
   private open: Segment | null = null;
   private readonly waiting: Append[] = [];
   private writing: Promise<void> | null = null;
@@ -163,6 +170,7 @@ export class Journal {
       }
       if (this.open === null) this.segments.push(segment);
       this.open = segment;
+      this.loaded.add(segment);
       if (text.length >= SEGMENT_SIZE) this.close();
       return;
     }
@@ -171,16 +179,41 @@ export class Journal {
   private close(): void {
     const segment = this.open;
     this.open = null;
-    if (segment !== null) this.unload(segment);
+    if (segment !== null) this.unloadIfMany(segment);
   }
 
-  /** Frees the memory of a closed segment if the backlog is long, unless an entry is an intent or is being sent. */
+  /** Frees the memory of a segment if the backlog is long, unless it must be compacted first. */
+  unloadIfMany(segment: Segment): void {
+    if (this.loaded.size > LOADED_SEGMENTS && segment.delivered.length === 0) this.unload(segment);
+  }
+
+  /** Whether the segment is closed, and nobody holds one of its entries: a running intent, or one that is being sent. */
+  canUnload(segment: Segment): boolean {
+    const { entries } = segment;
+    if (entries === null || entries.size === 0 || segment === this.open) return false;
+    return entries.values().every(({ state, dueMs }) => state !== "taken" && Number.isFinite(dueMs));
+  }
+
+  /** Frees the memory of a segment, if it can. Events that are delivered but not compacted will be sent again. */
   unload(segment: Segment): void {
-    if (segment.entries === null || segment === this.open || this.segments.length <= LOADED_SEGMENTS) return;
-    if (segment.entries.size === 0 || [...segment.entries].some(({ dueMs }) => dueMs !== 0)) return;
+    if (!this.canUnload(segment)) return;
+
+    const isAllDeferred = segment.entries?.values().every(({ state }) => state === "deferred") === true;
+    segment.isAllDeferred = isAllDeferred && segment.delivered.length === 0;
     segment.summary = summaryOf(segment);
     segment.entries = null;
-    segment.delivered = []; // they will be sent again, which is better than memory that grows with the backlog
+    segment.delivered = [];
+    this.loaded.delete(segment);
+  }
+
+  /** Reads a segment into memory. Throws QuorumError. */
+  async load(segment: Segment): Promise<void> {
+    const entries = await this.read(segment);
+    if (segment.entries !== null) return; // it was released meanwhile
+
+    for (const entry of entries) if (segment.deferred?.has(idOf(entry.line)) === true) entry.state = "deferred";
+    segment.entries = entries;
+    this.loaded.add(segment);
   }
 
   /** Closes the open segment, unless it is being written, so that it can be compacted. */
@@ -225,6 +258,7 @@ export class Journal {
     segment.delivered.splice(0, count);
     const at = isEmpty ? this.segments.indexOf(segment) : -1;
     if (at >= 0) this.segments.splice(at, 1);
+    if (isEmpty) this.loaded.delete(segment);
   }
 
   /** Returns the numbers of the nodes that may have segments. Throws QuorumError. */
@@ -246,12 +280,17 @@ export class Journal {
 
   /** Leaves the segments of a node to that node again. */
   release(owner: number): void {
+    for (const segment of this.segments) {
+      if (segment.owner !== owner) continue;
+      segment.entries = new Set(); // so that its deferred events are gone
+      this.loaded.delete(segment);
+    }
     this.segments = this.segments.filter((segment) => segment.owner !== owner);
   }
 }
 
 function segmentAt(path: string, owner: number, entries: Set<Entry> | null): Segment {
-  return { path, owner, entries, summary: null, delivered: [], retryMs: 0 };
+  return { path, owner, entries, summary: null, delivered: [], deferred: null, isAllDeferred: false, retryMs: 0 };
 }
 
 /** Returns the number of undelivered events and the time of the first, as far as they are known. */

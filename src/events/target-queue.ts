@@ -1,19 +1,28 @@
 /** TargetQueue puts together what one node has for one target: journal, adoption and delivery. */
+import { messageOf } from "../core/message-of.ts";
 import type { Peers } from "../core/peers.ts";
+import { LogLimiter } from "../jobs/log-limiter.ts";
 import type { TargetFacts } from "../observe/event-families.ts";
+import type { Log } from "../observe/log.ts";
 import type { Rng } from "../sys/rng.ts";
+import { Delivery } from "../sys/targets/delivery.ts";
 import { Adoption } from "./adoption.ts";
-import { Delivery, type DeliveryDeps } from "./delivery.ts";
 import type { BucketEvent } from "./event.ts";
 import { type Entry, entryOf, Journal, type JournalStore, summaryOf } from "./journal.ts";
+import { JournalBacklog, type JournalBacklogDeps, type Ticket } from "./journal-backlog.ts";
 
 const TICK_MS = 1_000;
 /** Segments from before a restart that are counted per tick, for the metrics. */
 const COUNTED_PER_TICK = 200;
 /** Events of reads that may wait for the drives. Nobody waits for them, so nothing else bounds their number. */
 const UNWRITTEN_MAX = 10_000;
+const RETRY = { firstMs: 250, maxMs: 20_000 };
+/** An event that the target calls invalid is dropped after this many attempts, if it has accepted others meanwhile. */
+const REFUSALS_MAX = 10;
+const STOP_GRACE_MS = 2_000;
 
-export interface QueueDeps extends DeliveryDeps {
+export interface QueueDeps extends Pick<JournalBacklogDeps, "clock" | "hasHappened"> {
+  readonly log: Log;
   readonly store: JournalStore;
   readonly rng: Rng;
   readonly peers: Peers;
@@ -21,19 +30,41 @@ export interface QueueDeps extends DeliveryDeps {
 
 export class TargetQueue {
   readonly journal: Journal;
-  readonly delivery: Delivery;
+  readonly delivery: Delivery<Entry, Ticket>;
+  private readonly backlog: JournalBacklog;
+  private readonly limiter: LogLimiter;
+  private dropped = 0;
   private readonly adoption: Adoption;
   private readonly stopping = new AbortController();
   private running: Promise<void> | null = null;
 
-  /** `name` is `id:type`, the end of the target's ARN. */
+  /** `name` is `id:type`, the end of the target's ARN. `laneBytesMax` is its memory for failing keys. */
   constructor(
     readonly name: string,
     private readonly deps: QueueDeps,
+    laneBytesMax: () => number,
   ) {
+    const { clock, hasHappened } = deps;
+    this.limiter = new LogLimiter(clock);
     this.journal = new Journal(folderOf(name), { ...deps, node: deps.peers.place.number });
-    this.delivery = new Delivery(name, this.journal, deps);
-    this.adoption = new Adoption(this.journal, deps.peers, deps.clock);
+    this.adoption = new Adoption(this.journal, deps.peers, clock);
+    this.backlog = new JournalBacklog(this.journal, {
+      clock,
+      hasHappened,
+      onError: (error) => this.journalFailed(error),
+      onDrop: (count, message) => this.drop(count, message),
+    });
+
+    this.delivery = new Delivery(this.backlog, {
+      clock,
+      laneBytesMax,
+      retry: RETRY,
+      // A target that rejects everything is broken, whatever status it uses.
+      givesUp: ({ refusals, acceptsOthers }) => refusals >= REFUSALS_MAX && acceptsOthers,
+      onDrop: ({ event }, message) => this.drop(1, `${event.name} of ${event.bucket}/${event.key}: ${message}`),
+      onStatus: (failure) => this.logStatus(failure),
+    });
+    this.journal.appended.listen(() => this.delivery.wake());
   }
 
   /** `alongside` runs once, in the background, and must not reject. */
@@ -43,7 +74,9 @@ export class TargetQueue {
 
   async stop(): Promise<void> {
     this.stopping.abort();
-    await Promise.all([this.delivery.stop(), this.running]);
+    const graceMs = this.delivery.failure === null ? STOP_GRACE_MS : 0;
+    await Promise.all([this.delivery.stop(graceMs), this.running]);
+    await this.backlog.close();
   }
 
   private async run(alongside: (signal: AbortSignal) => Promise<void>): Promise<void> {
@@ -56,7 +89,7 @@ export class TargetQueue {
         await this.countBacklog(signal);
       } catch (error) {
         this.delivery.start();
-        this.delivery.journalFailed(error);
+        this.journalFailed(error);
       }
       await this.deps.clock.sleep(TICK_MS, signal).catch(() => "stopped");
     }
@@ -75,7 +108,7 @@ export class TargetQueue {
 
   /** Like `add`, without waiting. An event that cannot be written is dropped. */
   addLater(event: BucketEvent): void {
-    const drop = (): void => this.delivery.dropped(1, "the event of a read could not be written to the journal");
+    const drop = (): void => this.drop(1, "the event of a read could not be written to the journal");
     if (this.journal.unwritten >= UNWRITTEN_MAX) drop();
     else this.add(event).catch(drop);
   }
@@ -84,7 +117,7 @@ export class TargetQueue {
   settleIntent(entry: Entry, isPublished: boolean): void {
     entry.dueMs = 0;
     if (isPublished) this.journal.remove(entry);
-    if (entry.segment !== null) this.journal.unload(entry.segment);
+    if (entry.segment !== null) this.journal.unloadIfMany(entry.segment);
     this.journal.appended.emit();
   }
 
@@ -98,7 +131,28 @@ export class TargetQueue {
     const { totals, sending, failure } = this.delivery;
     const colon = this.name.lastIndexOf(":");
     const [id, type] = [this.name.slice(0, colon), this.name.slice(colon + 1)];
-    return { id, type, ...totals, sending, queued, ageMs: Math.max(0, this.deps.clock.nowMs() - oldestMs), failure };
+    const ageMs = Math.max(0, this.deps.clock.nowMs() - oldestMs);
+    const state = { ...this.delivery.state, length: queued, ageMs };
+    return { id, type, ...totals, dropped: this.dropped, sending, queued, ageMs, failure, state };
+  }
+
+  private logStatus(failure: string | null): void {
+    const { log } = this.deps;
+    if (!this.limiter.shouldLog(failure === null ? "online" : "offline")) return;
+
+    if (failure === null) log.info("event target online", { target: this.name });
+    else log.warn("event target offline", { target: this.name, message: failure });
+  }
+
+  private journalFailed(error: unknown): void {
+    if (this.limiter.shouldLog("journal"))
+      this.deps.log.warn("event journal unavailable", { target: this.name, message: messageOf(error) });
+  }
+
+  /** Counts and logs events that will never be delivered. */
+  private drop(count: number, message: string): void {
+    this.dropped += count;
+    if (this.limiter.shouldLog("dropped")) this.deps.log.error("events dropped", { target: this.name, count, message });
   }
 }
 

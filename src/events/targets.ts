@@ -2,23 +2,32 @@
 import { messageOf } from "../core/message-of.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 import { SettingsError } from "../settings/errors.ts";
-import type { ConnectOptions } from "../sys/targets/connection.ts";
+import type { ConnectOptions, Message } from "../sys/targets/connection.ts";
+import { type Connector, reasonOf, TargetLink } from "../sys/targets/target-link.ts";
 import type { TargetType } from "../sys/targets/target-types.ts";
 import { removeAbandoned } from "./abandoned.ts";
+import type { BucketEvent } from "./event.ts";
+import type { Entry } from "./journal.ts";
 import { type ImportDeps, importQueueDir } from "./queue-import.ts";
-import { reasonOf, TargetLink } from "./target-link.ts";
 import { folderOf, type QueueDeps, TargetQueue } from "./target-queue.ts";
 
 const RETRY_MS = 2_000;
 /** A rule can reach this node before its target does. An unknown name causes a reload if the last is this old. */
 const FRESH_MS = 2_000;
 const CLEANUP_MS = { first: 10 * 60_000, every: 24 * 3_600_000 };
+const TIMEOUTS = { connectMs: 10_000, sendMs: 30_000 };
+/** A target takes either one event in each of many requests, or one batch at a time, which keeps their order. */
+const SINGLY = { batchMax: 1, requestsMax: 32 };
+const IN_BATCHES = { batchMax: 256, requestsMax: 1 };
 
 type Values = ReadonlyMap<string, string>;
 
 export interface TargetsDeps extends QueueDeps, ImportDeps, Pick<ConnectOptions, "trust" | "hash"> {
   readonly config: Pick<ConfigStore, "effectiveOfAll" | "changes" | "validators">;
   readonly types: readonly TargetType[];
+  /** Memory for the keys with failing events, of all targets together. */
+  readonly laneBytes: number;
+  messageOf(event: BucketEvent): Message;
   /** The time by which data are cleaned up. */
   readonly time: { nowMs(): number };
 }
@@ -87,7 +96,8 @@ export class Targets {
   }
 
   private queueOf(name: string): TargetQueue {
-    const queue = this.queues.get(name) ?? new TargetQueue(name, this.deps);
+    const share = (): number => this.deps.laneBytes / this.queues.size;
+    const queue = this.queues.get(name) ?? new TargetQueue(name, this.deps, share);
     this.queues.set(name, queue);
     return queue;
   }
@@ -129,10 +139,18 @@ export class Targets {
     });
   }
 
-  private linkTo(type: TargetType, values: Values): TargetLink {
+  private linkTo(type: TargetType, values: Values): TargetLink<Entry> {
     const { trust, hash, clock } = this.deps;
     const setting = (key: string): string => values.get(key) ?? "";
-    return new TargetLink((signal, onBroken) => type.connect({ setting, trust, hash, signal, onBroken }), clock);
+
+    const connect: Connector<Entry> = async (signal, onBroken) => {
+      const connection = await type.connect({ setting, trust, hash, signal, onBroken });
+      return {
+        ...(connection.sendsSingly === true ? SINGLY : IN_BATCHES),
+        send: (entries) => connection.send(entries.map(({ event }) => this.deps.messageOf(event))),
+      };
+    };
+    return new TargetLink(connect, clock, TIMEOUTS);
   }
 
   /** Throws SettingsError unless the target accepts a connection with these settings. */

@@ -3,10 +3,12 @@
  * are lost while the stream is down or the queue is full, and the next pass finds those changes.
  */
 import { z } from "zod";
+import { KeyQueue, placeOf } from "../core/key-queue.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { Place } from "./server.ts";
 
-const QUEUED_KEYS_MAX = 100_000;
+/** About 100,000 keys. */
+const QUEUE_BYTES = 32 * 1024 * 1024;
 const NAME_LENGTH_MAX = 1024;
 const LINE_BYTES_MAX = 4 * 1024 * 1024;
 const RECONNECT_MS = 5_000;
@@ -21,10 +23,6 @@ const LINE = z.object({
 });
 
 export class ChangeFeed {
-  /** Each is `bucket/key`. */
-  private readonly queued = new Set<string>();
-  private readonly running = new Set<string>();
-  private changed = Promise.withResolvers<void>();
   private openStreams = 0;
 
   /** `source.bucket` is empty for all buckets. */
@@ -34,30 +32,36 @@ export class ChangeFeed {
     return this.openStreams === EVENTS.length;
   }
 
-  /** Calls `sync` for changed keys, never twice at once for one key. Rejects when the source's signal aborts. */
+  /**
+   * Calls `sync` for changed keys, never twice at once for one key. Rejects when the source's signal aborts, and with
+   * the first error of `sync`.
+   */
   async run(workers: number, sync: (bucket: string, key: string) => Promise<void>): Promise<void> {
-    this.source.signal.addEventListener("abort", () => this.wake());
-    const working = Array.from({ length: workers }, () => this.work(sync));
-    await Promise.all([...EVENTS.map((events) => this.listen(events)), ...working]);
-  }
+    const { client, signal } = this.source;
+    signal.throwIfAborted();
+    const ended = Promise.withResolvers<never>();
+    signal.addEventListener("abort", () => ended.reject(signal.reason));
 
-  private async work(sync: (bucket: string, key: string) => Promise<void>): Promise<void> {
-    for (;;) {
-      this.source.signal.throwIfAborted();
-      const name = this.queued.values().find((one) => !this.running.has(one));
-      if (name === undefined) {
-        await this.changed.promise;
-        continue;
-      }
-      this.queued.delete(name);
-      this.running.add(name);
-      const slash = name.indexOf("/");
-      await sync(name.slice(0, slash), name.slice(slash + 1));
-      this.running.delete(name);
+    const queue = new KeyQueue({
+      clock: client.clock,
+      slots: workers,
+      bytesMax: QUEUE_BYTES,
+      work(name) {
+        const { bucket, key } = placeOf(name);
+        return sync(bucket, key);
+      },
+      onFailure: ended.reject,
+    });
+    queue.start();
+
+    try {
+      await Promise.all([ended.promise, ...EVENTS.map((events) => this.listen(events, queue))]);
+    } finally {
+      await queue.stop();
     }
   }
 
-  private async listen(events: string): Promise<void> {
+  private async listen(events: string, queue: KeyQueue): Promise<void> {
     const { client, bucket, prefix, signal } = this.source;
     const query = { events, prefix: "", suffix: "", ping: "10" };
     for (;;) {
@@ -81,7 +85,7 @@ export class ChangeFeed {
         ) {
           rest = Buffer.concat([rest, block]);
           const end = rest.lastIndexOf("\n") + 1;
-          for (const line of rest.toString("utf8", 0, end).split("\n")) this.take(line, prefix);
+          for (const line of rest.toString("utf8", 0, end).split("\n")) enqueue(line, prefix, queue);
           rest = rest.subarray(end);
         }
       } catch (error) {
@@ -93,18 +97,11 @@ export class ChangeFeed {
       await client.clock.sleep(RECONNECT_MS, signal);
     }
   }
+}
 
-  private take(line: string, prefix: string): void {
-    for (const { s3 } of recordsIn(line))
-      if (s3.object.key.startsWith(prefix) && this.queued.size < QUEUED_KEYS_MAX)
-        this.queued.add(`${s3.bucket.name}/${s3.object.key}`);
-    if (this.queued.size > 0) this.wake();
-  }
-
-  private wake(): void {
-    this.changed.resolve();
-    this.changed = Promise.withResolvers();
-  }
+function enqueue(line: string, prefix: string, queue: KeyQueue): void {
+  for (const { s3 } of recordsIn(line))
+    if (s3.object.key.startsWith(prefix)) queue.add(`${s3.bucket.name}/${s3.object.key}`);
 }
 
 function recordsIn(line: string): NonNullable<z.infer<typeof LINE>["Records"]> {

@@ -34,6 +34,7 @@ import { closeSlots, stopSlots } from "../storage/slot/drive-slot.ts";
 import { flushDrives } from "../storage/slot/flush-drives.ts";
 import type { DriveDeps, OtherNodes } from "../storage/slot/use-drive.ts";
 import type { Clock } from "../sys/clock.ts";
+import { memoryBudget, type QueueBudget } from "./memory-budget.ts";
 import { openPools, whenPossible } from "./open-pools.ts";
 import type { StoreDeps, StoreSettings } from "./store-deps.ts";
 
@@ -46,6 +47,7 @@ export interface AssembledStore {
   readonly syncs: GroupSyncs;
   readonly background: BackgroundWork;
   readonly healQueue: HealQueue;
+  readonly queueBudget: QueueBudget;
   /** Emits when a failed drive is back online. */
   readonly reconnects: Emitter;
   readonly peers: Peers;
@@ -71,7 +73,8 @@ export async function assembleStore(
 ): Promise<AssembledStore> {
   const { clock, log, disk } = deps;
   const background = new BackgroundWork((error) => log.error("background work failed", { message: messageOf(error) }));
-  const healQueue = new HealQueue(deps.clockOf?.("repair") ?? clock, log);
+  const { queueBudget = memoryBudget().queues } = settings;
+  const healQueue = new HealQueue(deps.clockOf?.("repair") ?? clock, log, queueBudget.healBytes);
   const resources = resourcesOf(deps, settings, {
     damage: deps.damage ?? healQueue,
     background,
@@ -103,6 +106,7 @@ export async function assembleStore(
     syncs,
     background,
     healQueue,
+    queueBudget,
     reconnects,
     peers,
     register,

@@ -2,9 +2,11 @@
 import type { AdminContext } from "../admin/context.ts";
 import { type NodeSample, NodeSamples, type Samplers } from "../admin/diagnostics/node-samples.ts";
 import type { MaintenanceJobs } from "../background/maintenance-jobs.ts";
+import { isStuck } from "../core/queue-state.ts";
 import { SharedResult } from "../core/shared-result.ts";
 import { busiestInterface, deviceCounters, readProcFile } from "../observe/kernel-counters.ts";
 import type { TimedCount } from "../observe/last-minute.ts";
+import type { QueueFacts } from "../observe/queue-families.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { OpenedStore } from "./open-store.ts";
 
@@ -14,6 +16,7 @@ export interface DiagnosticsParts {
   /** The host of the listen address. */
   readonly host: string;
   readonly clock: Clock;
+  readonly queues: () => readonly QueueFacts[];
 }
 
 export function diagnosticsOf({
@@ -21,10 +24,12 @@ export function diagnosticsOf({
   jobs,
   host,
   clock,
+  queues,
 }: DiagnosticsParts): Pick<AdminContext, "status" | "samples"> {
   const slots = store.sets.flatMap((set) => set.slots).filter(({ remote }) => remote === null);
   const samplers: Samplers = {
     faults: () => slots.flatMap(({ guard, fault }) => (fault === null ? [] : [{ driveId: guard.id, reason: fault }])),
+    stuckQueues: () => queues().filter(isStuck),
     async drives() {
       const diskstats = await readProcFile(store.native, "/proc/diskstats");
       return slots.map(({ guard, device }) => ({ driveId: guard.id, iostats: deviceCounters(diskstats, device) }));

@@ -39,6 +39,7 @@ import type { OpenedIdentities } from "./open-identities.ts";
 import type { OpenedStore, Runtime } from "./open-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
 import { healthRoute, metricsRoute } from "./probe-routes.ts";
+import { queueFacts } from "./queue-facts.ts";
 import { type Route, routerOf } from "./router.ts";
 import { speedTestsOf } from "./speed-tests.ts";
 
@@ -176,7 +177,13 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       activity: shared.activity,
       log: runtime.log,
       speedTests: speedTestsOf(store, objects, () => shared.observers.feeds.isStopped),
-      ...diagnosticsOf({ store, jobs: shared.maintenance.jobs, host: options.address.host, clock }),
+      ...diagnosticsOf({
+        store,
+        jobs: shared.maintenance.jobs,
+        host: options.address.host,
+        clock,
+        queues: () => queueFacts(shared),
+      }),
       nodeLocks: store.nodeLocks,
       replicator: shared.replicator,
       sites: shared.sites,

@@ -33,8 +33,22 @@ export interface MemoryBudget {
   readonly loggedKeys: number;
   /** Caches for keys with many versions: their xl.meta on all drives together, and their rows of the key index. */
   readonly largeMeta: { readonly fileBytes: number; readonly rowBytes: number };
+  readonly queues: QueueBudget;
   /** Key derivations for the admin API that run at once. Each takes 64 MiB. */
   readonly derivations: number;
+}
+
+/** The queues of background work (ADR 0129). They fill up while their targets are down. */
+export interface QueueBudget {
+  /** What these three drop is found again by a scan or a sweep. */
+  readonly healBytes: number;
+  readonly recentKeyBytes: number;
+  readonly tierBytes: number;
+  /** The names that one `sherd tier verify` keeps, to find orphans. */
+  readonly tierSurveyBytes: number;
+  /** For all targets together: audit and log entries, and the keys whose events are set aside. */
+  readonly logBytes: number;
+  readonly eventLaneBytes: number;
 }
 
 export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudget {
@@ -57,6 +71,14 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
     indexCacheBytes: limit / 64,
     loggedKeys: limit / 8 / KEY_BYTES,
     largeMeta: { fileBytes: limit / 64, rowBytes: share(32, 20) },
+    queues: {
+      healBytes: share(128, 8),
+      recentKeyBytes: share(256, 8),
+      tierBytes: share(32, 32),
+      tierSurveyBytes: share(32, 64),
+      logBytes: share(32, 128),
+      eventLaneBytes: share(32, 128),
+    },
     derivations: limit < 1024 * MIB ? 1 : 2,
   };
 }

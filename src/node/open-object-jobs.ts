@@ -29,10 +29,15 @@ export interface ObjectJobsOptions {
 export function openObjectJobs(parts: ObjectJobsOptions) {
   const { store, objects, maintenance, identities, log, transport, origin } = parts;
   const { iam } = identities;
-  const { pools, register } = store;
+  const { pools, register, queueBudget } = store;
   const shared = { objects, pools, register, jobs: maintenance.jobs, log, transport };
-  const tiers = new Tiers(shared);
-  const lifecycle = new Lifecycle({ ...shared, store });
+  const tiers = new Tiers({
+    ...shared,
+    cluster: store,
+    queueBytes: queueBudget.tierBytes,
+    surveyBytes: queueBudget.tierSurveyBytes,
+  });
+  const lifecycle = new Lifecycle({ ...shared, store, recentKeyBytes: queueBudget.recentKeyBytes });
   tiers.work.failures.shareWith(store.peers);
   const batch = new BatchJobs({
     ...shared,

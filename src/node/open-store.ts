@@ -190,6 +190,7 @@ async function openOwned(
     readBytesMax: budget.readBytes,
     gatheringBytes: budget.gatheringBytes,
     spareBytes: budget.spareBytes,
+    queueBudget: budget.queues,
   });
   await keeper.start();
   const close: AssembledStore["close"] = async (beforeDrives) => {

@@ -55,6 +55,7 @@ import { gatewayTokenOf, openSftp } from "./open-sftp.ts";
 import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
 import { adoptRetiredHints } from "./processes/retired-hints.ts";
+import { queueFacts } from "./queue-facts.ts";
 import { type ServerListener, serverListenerOf } from "./server-listener.ts";
 import { startStandby } from "./start-standby.ts";
 import { hasTiers, startTakeoverNotice } from "./takeover/takeover-notice.ts";
@@ -227,7 +228,7 @@ export async function assembleNode(options: ServerOptions, base: NodeBase) {
   const identities = await openIdentities({ ...runtime, pools, register, codec, kms, trust, options, envelope });
 
   const { config } = identities;
-  await openLogTargets(observers, { config, codec, trust, clock, log });
+  await openLogTargets(observers, { config, codec, trust, clock, log, bytesMax: store.queueBudget.logBytes });
   const notifier = await openEvents(store, objects, { config, feeds: observers.feeds, trust, log });
   const clockOf = (job: string): Clock => namedWaits(clock, work, job);
   const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log, threadCpuMs });
@@ -238,7 +239,8 @@ export async function assembleNode(options: ServerOptions, base: NodeBase) {
   const access = openAccess(objects, identities.iam, replication.sites, { options, log });
   const jobs = openObjectJobs({ ...base, objects, maintenance, identities, access, log });
   const measured = { ...metricSources(store, maintenance, peerNodes, counted, replication), ...jobs, notifier, sftp };
-  const sources = { ...measured, observers, store: () => storeFacts(store, identities.iam, peerNodes) };
+  const queues = () => queueFacts({ store, tiers: jobs.tiers, notifier, observers });
+  const sources = { ...measured, observers, queues, store: () => storeFacts(store, identities.iam, peerNodes) };
   const server = `${reachableHost(options.address)}:${options.address.port}`;
   const metrics = openMetrics(
     { sources, clock, lag: maintenance.lag, turns, server, version: VERSION },

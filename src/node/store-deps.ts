@@ -43,6 +43,8 @@ export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
   readonly seenAs?: (drive: Drive, position: number) => Drive | null;
 }
 
+import type { QueueBudget } from "./memory-budget.ts";
+
 export interface StoreSettings {
   readonly standardParity: number;
   readonly reducedParity: number;
@@ -56,6 +58,8 @@ export interface StoreSettings {
   readonly readBytesMax: number;
   readonly gatheringBytes?: number;
   readonly spareBytes?: number;
+  /** Default: that of a node without a memory limit. */
+  readonly queueBudget?: QueueBudget;
   /** Limit for the hints of one drive. */
   readonly hintBytesMax?: number;
 }

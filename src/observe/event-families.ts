@@ -1,4 +1,5 @@
 /** Metrics of bucket notifications. Each node reports the events that it has queued or adopted. */
+import type { QueueState } from "../core/queue-state.ts";
 import type { Families, Row } from "./families.ts";
 
 /** An event target as one node sees it. The counters run since the node's start. */
@@ -16,6 +17,7 @@ export interface TargetFacts {
   readonly ageMs: number;
   /** Why the last attempt failed; null if it did not. */
   readonly failure: string | null;
+  readonly state: QueueState;
 }
 
 export function eventFamilies({ gauge, counter }: Families, targets: readonly TargetFacts[]): void {

@@ -27,6 +27,7 @@ import { nodeFamilies, type OtherNodeFacts, refusalFamilies } from "./node-famil
 import { type ObserverFacts, observerFamilies } from "./observer-families.ts";
 import { type PoolMoveFacts, poolFamilies } from "./pool-families.ts";
 import type { ProcessUsage } from "./process-usage.ts";
+import { type QueueFacts, queueFamilies } from "./queue-families.ts";
 import { newRegistry } from "./registry.ts";
 import {
   bucketReplicationFamilies,
@@ -116,6 +117,8 @@ export interface MetricSources {
   store?(): StoreFacts;
   readonly notifier?: { facts(): readonly TargetFacts[] };
   readonly lifecycle?: { facts(): LifecycleFacts };
+  /** The queues of this process. */
+  queues?(): readonly QueueFacts[];
   driveCalls(): readonly DriveCallFacts[];
   /** Facts about hints, scanner and scrub. Null if they do not run. */
   maintenance(): Promise<MaintenanceFacts | null>;
@@ -244,6 +247,7 @@ export class Metrics {
       if (store !== undefined) storeFamilies(families, store);
       eventFamilies(families, this.options.sources.notifier?.facts() ?? []);
       siteFamilies(families, this.options.sources.sites?.() ?? []);
+      queueFamilies(families, this.options.sources.queues?.() ?? []);
       if (kind === "cluster") {
         poolFamilies(families, await this.options.sources.pools());
         const { sources } = this.options;

@@ -1,4 +1,5 @@
 /** Metrics of live streams and of audit and log targets, under MinIO's names where it has the same metric. */
+import type { QueueState } from "../core/queue-state.ts";
 import type { Families, Labels, Row } from "./families.ts";
 import type { FeedStats } from "./live/feed.ts";
 
@@ -14,6 +15,7 @@ export interface LogTargetFacts {
   readonly offered: number;
   readonly dropped: number;
   readonly failures: number;
+  readonly state: QueueState;
 }
 
 export interface ObserverFacts {

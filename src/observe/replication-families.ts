@@ -48,6 +48,8 @@ export interface TargetFacts {
   readonly uploads: readonly { readonly count: number; readonly ms: number }[];
   /** Null if this node has not contacted the target yet. */
   readonly isOnline: boolean | null;
+  /** Why this node's last request failed; "" after a success. */
+  readonly lastError: string;
   readonly downtimeMs: number;
   readonly outageMs: number;
   readonly latencyMs: Readonly<Record<"last" | "average" | "max", number>>;

@@ -70,6 +70,29 @@ const TARGET = z.object({
     .default({ state: "unknown", endedMs: null, differences: 0 }),
 });
 
+export const QUEUE_KIND = z.enum([
+  "events",
+  "audit",
+  "logger",
+  "replication",
+  "tier-journal",
+  "restores",
+  "transitions",
+  "heal",
+]);
+export type QueueKind = z.infer<typeof QUEUE_KIND>;
+
+/** The stuck parts of one queue, on all nodes together. */
+const STUCK_QUEUE = z.object({
+  kind: QUEUE_KIND,
+  /** "" for a queue that has no target. */
+  target: text,
+  length: count,
+  oldestSeconds: count,
+  /** The last error. Null if there is none, and the queue just does not move. */
+  failure: text.nullable(),
+});
+
 export const STATUS_SUMMARY = z.object({
   state: z.enum(STORE_STATES),
   /** The state in one or two sentences. */
@@ -89,6 +112,8 @@ export const STATUS_SUMMARY = z.object({
   /** Running drains and rebalances. */
   moves: z.array(MOVE),
   replication: z.array(TARGET),
+  /** Oldest first. */
+  stuckQueues: z.array(STUCK_QUEUE).default([]),
 });
 export type StatusSummary = z.infer<typeof STATUS_SUMMARY>;
 /** The part of a summary that is measured. The rest is derived from it. */

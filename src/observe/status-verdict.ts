@@ -1,9 +1,28 @@
 /** Turns the facts of a store into its state, a headline, and the actions that an operator should take. Pure. */
 import { bytesText } from "../core/formats/bytes-text.ts";
-import type { StatusFacts, StatusSummary, StoreState } from "./status-summary.ts";
+import { durationText } from "./progress.ts";
+import type { QueueKind, StatusFacts, StatusSummary, StoreState } from "./status-summary.ts";
 
 /** A store that is fuller than this needs attention. */
 const USED_SHARE_MAX = 0.9;
+
+const CHECK_TARGET = "Check the target. What it has not accepted is retried.";
+const CHECK_TIER = "Check the tier with mc ilm tier check. The work is retried.";
+/** For each queue: its name, what it holds, and what to do if it is stuck. */
+const QUEUES: Readonly<Record<QueueKind, { readonly name: string; readonly item: string; readonly action: string }>> = {
+  events: { name: "The queue of event target", item: "event", action: CHECK_TARGET },
+  audit: { name: "The queue of audit target", item: "line", action: CHECK_TARGET },
+  logger: { name: "The queue of log target", item: "line", action: CHECK_TARGET },
+  replication: {
+    name: "Replication to",
+    item: "version",
+    action: "Check the target, and that its rule is enabled. mc replicate backlog lists the versions.",
+  },
+  "tier-journal": { name: "The journal of tiers", item: "record", action: CHECK_TIER },
+  restores: { name: "The queue of restores", item: "version", action: CHECK_TIER },
+  transitions: { name: "The queue of transitions", item: "key", action: CHECK_TIER },
+  heal: { name: "The heal queue", item: "key", action: "Check the drives. mc admin logs names the keys." },
+};
 
 type SetRow = StatusFacts["sets"][number];
 type DriveRow = StatusFacts["drives"][number];
@@ -17,6 +36,7 @@ export function evaluateStatus(facts: StatusFacts): Pick<StatusSummary, "state" 
     ...lostProblems(facts),
     ...spaceProblems(facts),
     ...backgroundProblems(facts),
+    ...facts.stuckQueues.map(queueProblem),
   ];
   return { state, headline, problems };
 }
@@ -128,4 +148,13 @@ function backgroundProblems({ moves, replication }: StatusFacts): Problem[] {
       });
   }
   return problems;
+}
+
+function queueProblem({ kind, target, length, oldestSeconds, failure }: StatusFacts["stuckQueues"][number]): Problem {
+  const { name, item, action } = QUEUES[kind];
+  const subject = target === "" ? name : `${name} ${target}`;
+  const backlog = `${counted(length, item)}, the oldest for ${durationText(oldestSeconds)}`;
+  const cause = failure === null ? "Nothing moves." : `Last error: ${failure}`;
+
+  return { text: `${subject} is stuck with ${backlog}. ${cause}`, action };
 }

@@ -9,8 +9,8 @@ import { type KeyName, type RemoteData, remoteDataOf } from "../object/context/r
 import type { Tiers } from "./tiers.ts";
 
 const VERSIONS_AT_ONCE = 8;
-/** Orphans are searched for only up to this many versions, whose names are kept in memory. */
-const NAMES_MAX = 500_000;
+/** Memory for the name of a remote object. Orphans are searched for only if all names fit. */
+const NAME_BYTES = 128;
 
 /** One line of a response. `versions` counts those visited so far. The last line has `isDone`. */
 export const SURVEY_LINE = z.object({
@@ -61,12 +61,13 @@ export async function* listVersions({
 export async function* verifyTier(survey: Survey, readsContent: boolean): AsyncGenerator<Line> {
   const client = await survey.tiers.registry.clientOf(survey.tier);
   const names = new Set<string>();
+  const namesMax = Math.floor(survey.tiers.surveyBytes / NAME_BYTES);
   const sink = { client: survey.signal.client, write: () => Promise.resolve(survey.signal.throwIfAborted()) };
   let unverified = 0;
 
   const versions = yield* visit(survey, async (place, version, remote) => {
     const { sizeBytes } = version;
-    if (names.size < NAMES_MAX) names.add(remote.name);
+    if (names.size < namesMax) names.add(remote.name);
     const found = await client.head(remote);
     if (found === null) return `${remote.name} is missing in the tier`;
     if (found.sizeBytes !== sizeBytes) return `${remote.name} has ${found.sizeBytes} bytes instead of ${sizeBytes}`;
@@ -77,7 +78,7 @@ export async function* verifyTier(survey: Survey, readsContent: boolean): AsyncG
   if (unverified > 0)
     yield { versions, notes: [`${unverified} versions have no hash and no usable ETag: only their size was checked`] };
 
-  if (survey.bucket !== "" || names.size === NAMES_MAX) yield { versions, notes: ["orphans were not searched for"] };
+  if (survey.bucket !== "" || names.size === namesMax) yield { versions, notes: ["orphans were not searched for"] };
   else {
     let listed = 0;
     for await (const name of client.list())

@@ -1,4 +1,5 @@
 /** The background jobs of tiers: the sweep of the journal, and a walk that finds what MinIO has left unfinished. */
+import type { KeyQueue } from "../core/key-queue.ts";
 import { removeFreeVersion } from "../erasure/move/rewrite-version.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import { storedVersion } from "../erasure/read/locate.ts";
@@ -26,13 +27,13 @@ export interface TierJobDeps {
   readonly work: TierWork;
 }
 
-/** Settles the records that their own node has not: after a crash, or while a tier was down. */
+/** Finds the records that their own node has not settled, as after a crash, and queues them. */
 export class SweepJob implements Job {
-  readonly concurrency = 8;
+  readonly concurrency = 1;
 
   constructor(
     readonly set: ErasureSet,
-    private readonly deps: TierJobDeps,
+    private readonly deps: Omit<TierJobDeps, "work"> & { readonly records: KeyQueue },
   ) {}
 
   due({ endedMs }: JobStatus): string | null {
@@ -48,7 +49,10 @@ export class SweepJob implements Job {
 
   async visit({ key }: Entry, pass: Pass): Promise<void> {
     await pass.pace(1);
-    await this.deps.work.settle(key.path);
+
+    const { records } = this.deps;
+    await records.caughtUp();
+    if (!records.has(key.path)) records.add(key.path);
   }
 }
 

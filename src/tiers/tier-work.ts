@@ -46,6 +46,9 @@ const BACKOFF_MS = 120_000;
 const EVENT_NAMES = { transitioned: "s3:ObjectTransition:Complete", restored: "s3:ObjectRestore:Completed" } as const;
 const NO_SIGNAL = new AbortController().signal;
 
+/** Decides on the download of a restore: it calls `download`, or leaves it to somebody else. */
+export type DownloadGate = (download: () => Promise<void>) => Promise<void>;
+
 export class TierWork {
   readonly totals = { transitions: 0, transitionedBytes: 0, restores: 0, deletes: 0, failures: 0 };
   readonly failures: TransitionFailures;
@@ -134,13 +137,17 @@ export class TierWork {
 
   /** Does what a journal record asks for, and removes the record if no further work can follow from it. */
   async settle(path: string): Promise<void> {
+    const record = await readRecord(this.objects.store, path);
+    if (record !== null) await this.settleRecord(path, record, (download) => download());
+  }
+
+  /** Like `settle`, for a record that has been read. */
+  async settleRecord(path: string, record: JournalRecord, gate: DownloadGate): Promise<void> {
     const { store, time } = this.objects;
-    const record = await readRecord(store, path);
-    if (record === null) return;
     const isOld = Math.abs(time.nowMs() - record.createdMs) > GRACE_MS;
     let isDone = isOld;
     if (record.kind === "release") isDone = (await this.deleteUnnamed(record, record.remotes)) || isOld;
-    else if (record.kind === "restore") isDone = !(await this.settleRestore(record, record.versionId)) && isOld;
+    else if (record.kind === "restore") isDone = !(await this.settleRestore(record, record.versionId, gate)) && isOld;
     else if (isOld) await this.settleUpload(record);
     if (isDone) await removeRecord(store, path, record);
   }
@@ -174,7 +181,7 @@ export class TierWork {
   }
 
   /** Makes a requested copy, or frees an expired one. Returns whether the version may still have a copy. */
-  async settleRestore(place: KeyName, versionId: string): Promise<boolean> {
+  private async settleRestore(place: KeyName, versionId: string, gate: DownloadGate): Promise<boolean> {
     const { store, time } = this.objects;
     const version = await store.readVersion(place.bucket, place.key, versionId);
     const remote = version === null ? null : remoteDataOf(version);
@@ -189,17 +196,19 @@ export class TierWork {
 
     if (state === RESTORING) {
       const until = restoredUntil(dueAfter(time.nowMs(), Number(version.metaUsr.get(RESTORE_DAYS_KEY)) || 1));
-      const isRestored = await this.withEvent(place, version, "restored", async () =>
-        this.rewrite(place, versionId, await this.reader.sourceOf(place, version, remote), (current, metaUsr) => {
-          metaUsr.set(RESTORE_KEY, until);
-          return isSame(current);
-        }),
-      ).catch(async (error: unknown) => {
-        // Withdraw the request, or every sweep would download the object again.
-        if (isTampered(error)) await setState(new Map(RESTORE_KEYS.map((name) => [name, null])));
-        throw error;
+      await gate(async () => {
+        const isRestored = await this.withEvent(place, version, "restored", async () =>
+          this.rewrite(place, versionId, await this.reader.sourceOf(place, version, remote), (current, metaUsr) => {
+            metaUsr.set(RESTORE_KEY, until);
+            return isSame(current);
+          }),
+        ).catch(async (error: unknown) => {
+          // Withdraw the request, or every sweep would download the object again.
+          if (isTampered(error)) await setState(new Map(RESTORE_KEYS.map((name) => [name, null])));
+          throw error;
+        });
+        this.totals.restores += Number(isRestored);
       });
-      this.totals.restores += Number(isRestored);
       return true;
     }
 

@@ -1,5 +1,9 @@
 /** Tiers connects the parts of remote tiers on one node, and serves the object layer (ADR 0096). */
+import { KeyQueue, type KeyQueueOptions, placeOf } from "../core/key-queue.ts";
+import type { NodeLocks } from "../core/locks.ts";
 import { messageOf } from "../core/message-of.ts";
+import { nodeNumbers, nodeOfPeer, type Peers } from "../core/peers.ts";
+import type { QueueState } from "../core/queue-state.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
@@ -15,13 +19,20 @@ import type { TierFacts } from "../observe/lifecycle-families.ts";
 import type { Log } from "../observe/log.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { Transport } from "../sys/net/transport.ts";
-import { writeRecord } from "./journal.ts";
+import { readRecord, writeRecord } from "./journal.ts";
 import type { TierClient } from "./tier-client.ts";
 import { SweepJob, TIER_SWEEP, TIER_WALK, WalkJob } from "./tier-jobs.ts";
 import { isTampered, TierReader } from "./tier-reader.ts";
 import { TierRegistry } from "./tier-registry.ts";
-import { TierWork } from "./tier-work.ts";
-import { WorkQueue } from "./work-queue.ts";
+import { type DownloadGate, TierWork } from "./tier-work.ts";
+
+const QUEUE_BYTES_DEFAULT = 32 * 1024 * 1024;
+const SURVEY_BYTES_DEFAULT = 64 * 1024 * 1024;
+const RETRY = { firstMs: 5_000, maxMs: 10 * 60_000, attemptsMax: Number.POSITIVE_INFINITY };
+/** A transfer can take hours. It then leaves its slot to the others. */
+const TRANSITIONS = { slots: 4, slow: { afterMs: 10_000, slots: 4 } };
+const RESTORES = { slots: 4, slow: { afterMs: 1_000, slots: 12 } };
+const RECORDS = { slots: 8 };
 
 export interface TiersDeps {
   readonly objects: ObjectContext;
@@ -29,6 +40,12 @@ export interface TiersDeps {
   readonly register: ChangeRegister;
   readonly transport: Transport;
   readonly log: Log;
+  /** Tell the other nodes and processes which restores are running here. Default: there are no others. */
+  readonly cluster?: { readonly peers: Peers; readonly nodeLocks: NodeLocks };
+  /** Memory for all queues together. Default: 32 MiB. */
+  readonly queueBytes?: number;
+  /** Memory for the names that one verification keeps. Default: 64 MiB. */
+  readonly surveyBytes?: number;
   /** Starts and stops the background work. */
   readonly jobs: {
     add(kind: JobKind, jobOf: (of: { readonly set: ErasureSet }) => Job): { wake(how: "forced"): void };
@@ -41,18 +58,26 @@ export class Tiers implements TierAccess {
   readonly work: TierWork;
   /** Reads for clients. */
   readonly reader: TierReader;
+  readonly surveyBytes: number;
   private readonly objects: ObjectContext;
+  private readonly cluster: TiersDeps["cluster"];
   /** The tiers that have not responded since a read timed out. */
   private readonly frozen = new Set<string>();
-  /** Separate, so that a backlog of uploads delays no restore or delete. */
-  private readonly transitions: WorkQueue;
-  private readonly records: WorkQueue;
+  /** Its keys are `bucket/key`. The queues are separate, so that no kind of work waits for another. */
+  private readonly transitions: KeyQueue;
+  /** The paths of records whose restore may need a download. */
+  private readonly restores: KeyQueue;
+  /** The paths of other records: remote deletes, and all that the sweep finds. */
+  private readonly records: KeyQueue;
 
-  constructor({ objects, pools, register, transport, log, jobs }: TiersDeps) {
+  constructor(deps: TiersDeps) {
+    const { objects, pools, register, transport, log, jobs, queueBytes = QUEUE_BYTES_DEFAULT } = deps;
     const { clock } = objects;
     const stopping = new AbortController();
     const limiter = new LogLimiter(clock);
     this.objects = objects;
+    this.cluster = deps.cluster;
+    this.surveyBytes = deps.surveyBytes ?? SURVEY_BYTES_DEFAULT;
     this.registry = new TierRegistry(objects, register, transport, stopping.signal);
     const work = new TierWork(objects, pools, this.registry);
     this.work = work;
@@ -61,20 +86,32 @@ export class Tiers implements TierAccess {
       () => objects.transforms.tierReadBlocks,
       (tier, send) => this.request(tier, send),
     );
+
     const failed = (error: unknown): void => {
       work.totals.failures++;
       if (limiter.shouldLog("")) log.warn("tier operation failed", { message: messageOf(error) });
     };
-    this.transitions = new WorkQueue({ name: "transition", clock, log }, failed);
-    this.records = new WorkQueue({ name: "tier journal", clock, log }, failed);
-    const sweep = jobs.add(TIER_SWEEP, ({ set }) => new SweepJob(set, { objects, pools, work }));
+    const queueOf = (options: Omit<KeyQueueOptions, "clock" | "onFailure">): KeyQueue =>
+      new KeyQueue({ ...options, clock, retry: RETRY, onFailure: failed });
+    this.transitions = queueOf({
+      ...TRANSITIONS,
+      bytesMax: queueBytes / 2,
+      work: (name) => work.transitionKey(placeOf(name)),
+    });
+    this.restores = queueOf({ ...RESTORES, bytesMax: queueBytes / 8, work: (path) => this.restore(path) });
+    this.records = queueOf({ ...RECORDS, bytesMax: (queueBytes * 3) / 8, work: (path) => this.settleQuickly(path) });
+    const queues = [this.transitions, this.restores, this.records];
+
+    const { records } = this;
+    const sweep = jobs.add(TIER_SWEEP, ({ set }) => new SweepJob(set, { objects, pools, records }));
     const walk = jobs.add(TIER_WALK, ({ set }) => new WalkJob(set, { objects, pools, work }));
     // New keys may let work succeed that is backing off.
     this.registry.changes.listen(() => {
       for (const runner of [sweep, walk]) runner.wake("forced");
+      for (const queue of queues) queue.retryNow();
     });
-    jobs.addWorker(this.transitions.worker);
-    jobs.addWorker(this.records.worker);
+
+    for (const queue of queues) jobs.addWorker(queue);
     jobs.addWorker({
       start: () => undefined,
       stop: () => Promise.resolve(stopping.abort(new Error("the server stops"))),
@@ -110,18 +147,19 @@ export class Tiers implements TierAccess {
 
   async release({ bucket, key }: KeyName, remotes: readonly RemoteData[]): Promise<() => void> {
     const { store, rng, time } = this.objects;
-    return this.settler(
-      await writeRecord(store, rng.uuid(), { kind: "release", bucket, key, remotes, createdMs: time.nowMs() }),
-    );
+    const record = { kind: "release", bucket, key, remotes, createdMs: time.nowMs() } as const;
+    const path = await writeRecord(store, rng.uuid(), record);
+    return () => this.records.add(path);
   }
 
   async journalRestore({ bucket, key }: KeyName, versionId: string): Promise<() => void> {
     const record = { kind: "restore", bucket, key, versionId, createdMs: this.objects.time.nowMs() } as const;
-    return this.settler(await writeRecord(this.objects.store, `${bucket}/${key}/${versionId}`, record));
+    const path = await writeRecord(this.objects.store, `${bucket}/${key}/${versionId}`, record);
+    return () => this.restores.add(path);
   }
 
   queueTransitions({ bucket, key }: KeyName): void {
-    this.transitions.add(`${bucket}/${key}`, () => this.work.transitionKey({ bucket, key }));
+    this.transitions.add(`${bucket}/${key}`);
   }
 
   facts(): TierFacts {
@@ -152,8 +190,52 @@ export class Tiers implements TierAccess {
     );
   }
 
-  private settler(path: string): () => void {
-    return () => this.records.add(path, () => this.work.settle(path));
+  queueStates(): Record<"transitions" | "restores" | "journal", QueueState> {
+    return {
+      transitions: this.transitions.state(),
+      restores: this.restores.state(),
+      journal: this.records.state(),
+    };
+  }
+
+  /** Leaves a download to the queue of restores. */
+  private settleQuickly(path: string): Promise<void> {
+    return this.settle(this.records, path, () => {
+      if (!this.restores.has(path)) this.restores.add(path);
+      return Promise.resolve();
+    });
+  }
+
+  private restore(path: string): Promise<void> {
+    return this.settle(this.restores, path, (download) => this.unlessRunningElsewhere(path, download));
+  }
+
+  private async settle(queue: KeyQueue, path: string, gate: DownloadGate): Promise<void> {
+    const { store, time } = this.objects;
+    const record = await readRecord(store, path);
+    if (record === null) return;
+
+    try {
+      await this.work.settleRecord(path, record, gate);
+    } catch (error) {
+      queue.backdate(path, time.nowMs() - record.createdMs);
+      throw error;
+    }
+  }
+
+  /**
+   * The sweep runs on one node, and finds the records of restores that others are downloading. The claim only announces
+   * the download: it is not waited for, because a second download is wasteful but safe.
+   */
+  private async unlessRunningElsewhere(path: string, download: () => Promise<void>): Promise<void> {
+    if (this.cluster === undefined || this.cluster.peers.others.length === 0) return await download();
+    const { peers, nodeLocks } = this.cluster;
+
+    if (nodeLocks.claimants(path).some((number) => number !== peers.place.number)) return;
+
+    const voters = [...new Set(nodeNumbers(peers).map(nodeOfPeer))];
+    using _ = nodeLocks.claim({ name: path, purpose: "restore", voters, isAnnounced: true });
+    await download();
   }
 }
 

@@ -1,7 +1,8 @@
-/** NodeSamples collects what only each node knows about itself: its drives, its network interface and its scanner. */
+/** NodeSamples collects what only each node knows about itself: its drives, network interface, scanner and queues. */
 import { z } from "zod";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
+import { QUEUE_KIND } from "../../observe/status-summary.ts";
 import type { Clock } from "../../sys/clock.ts";
 
 const [count, text] = [z.number(), z.string()];
@@ -11,6 +12,16 @@ const TIMED = z.object({ count, ms: count });
 const PARTS = {
   /** Why drives are not in use. */
   faults: z.array(z.object({ driveId: text, reason: text })),
+  stuckQueues: z.array(
+    z.object({
+      kind: QUEUE_KIND,
+      target: text,
+      length: count,
+      ageMs: count,
+      failure: text.nullable(),
+      stalledMs: count,
+    }),
+  ),
   drives: z.array(z.object({ driveId: text, iostats: COUNTERS.nullable() })),
   net: z.object({ name: text, counters: COUNTERS }).nullable(),
   scanner: z.object({
@@ -65,6 +76,7 @@ function merged(a: NodeSample | null = null, b: NodeSample | null = null): NodeS
   return {
     ...((b.scanner?.sets.length ?? 0) > 0 ? b : a),
     faults: a.faults?.concat(b.faults ?? []),
+    stuckQueues: a.stuckQueues?.concat(b.stuckQueues ?? []),
     drives: a.drives?.concat(b.drives ?? []),
   };
 }

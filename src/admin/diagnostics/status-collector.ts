@@ -4,11 +4,13 @@
  */
 import { type HealingDrive, type HealStatus, healStatus } from "../../background/heal/heal-status.ts";
 import { recordNames } from "../../background/heal/lost-records.ts";
+import { isStuck } from "../../core/queue-state.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { spacesOf } from "../../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { isOnline, setHealth } from "../../erasure/set/health.ts";
 import type { PoolMoveFacts } from "../../observe/pool-families.ts";
+import { outboxFacts, partsOfQueues, type QueueFacts } from "../../observe/queue-families.ts";
 import type { TargetFacts } from "../../observe/replication-families.ts";
 import type { StatusFacts, StatusSummary } from "../../observe/status-summary.ts";
 import { evaluateStatus } from "../../observe/status-verdict.ts";
@@ -33,7 +35,7 @@ async function summarize(context: AdminContext): Promise<StatusSummary> {
   const sets = pools.allSets;
   const [heal, sampled, spaces, lost, poolFacts, replication] = await Promise.all([
     unlessNoQuorum(healStatus(pools, healReports)),
-    samples.collect(server.endpoint, ["faults"]),
+    samples.collect(server.endpoint, ["faults", "stuckQueues"]),
     Promise.all(sets.map(spacesOf)),
     Promise.all(sets.map((set) => unlessNoQuorum(recordNames(set)))),
     pools.options.pools.length === 1 ? null : unlessNoQuorum(moves.status()),
@@ -45,6 +47,8 @@ async function summarize(context: AdminContext): Promise<StatusSummary> {
   const others = nodes?.others() ?? [];
   const offline = others.filter(({ name, isConnected }) => !isConnected && heal?.silentNodes.includes(name) !== false);
   const online = 1 + others.filter(({ isConnected }) => isConnected).length;
+  const ofNodes = [...sampled.values()].flatMap((sample) => sample?.stuckQueues ?? []);
+  const outboxes = (replication?.targets ?? []).map(outboxFacts).filter(isStuck);
   const facts: StatusFacts = {
     sets: sets.map((set, i) => setRow(set, drives[i] ?? [])),
     drives: drives.flat(),
@@ -57,6 +61,7 @@ async function summarize(context: AdminContext): Promise<StatusSummary> {
     replication: [...Map.groupBy(replication?.targets ?? [], ({ host }) => host)].map(([host, targets]) =>
       targetRow(host, targets, replication?.isComplete === true),
     ),
+    stuckQueues: partsOfQueues([...ofNodes, ...outboxes]).map(queueRow),
   };
   return { ...evaluateStatus(facts), ...facts };
 }
@@ -135,9 +140,14 @@ function runningMoves(pool: PoolMoveFacts): StatusFacts["moves"] {
   return (["drain", "rebalance"] as const).flatMap((kind) => {
     const move = pool[kind];
     if (move?.outcome !== "running") return [];
-    const { bytes, bytesLeft, bytesPerSecond, secondsLeft, isStuck } = move;
-    return [{ pool: pool.index, kind, bytes, bytesLeft, bytesPerSecond, secondsLeft, isStuck }];
+    const { bytes, bytesLeft, bytesPerSecond, secondsLeft } = move;
+    return [{ pool: pool.index, kind, bytes, bytesLeft, bytesPerSecond, secondsLeft, isStuck: move.isStuck }];
   });
+}
+
+function queueRow(parts: readonly [QueueFacts, ...QueueFacts[]]): StatusFacts["stuckQueues"][number] {
+  const [{ kind, target, ageMs, failure }] = parts;
+  return { kind, target, length: sum(parts, ({ length }) => length), oldestSeconds: Math.round(ageMs / 1000), failure };
 }
 
 function targetRow(

@@ -27,6 +27,8 @@ export interface LifecycleDeps {
   /** Starts and stops the job with the others. */
   readonly jobs: Pick<MaintenanceJobs, "add" | "addWorker">;
   readonly log: Log;
+  /** Memory for the queue of recently written keys. Default: 8 MiB. */
+  readonly recentKeyBytes?: number;
 }
 
 export class Lifecycle {
@@ -34,7 +36,7 @@ export class Lifecycle {
   private readonly actions: KeyActions;
   private readonly recent: RecentKeys;
 
-  constructor({ objects, store, jobs, log }: LifecycleDeps) {
+  constructor({ objects, store, jobs, log, recentKeyBytes }: LifecycleDeps) {
     const { pools, peers } = store;
     const applyLogs = (): Record<string, never> => {
       for (const drive of store.drives()) drive.applyWhenIdle();
@@ -55,9 +57,9 @@ export class Lifecycle {
       LIFECYCLE,
       ({ set }) => new LifecycleJob(set, { objects, actions, log, bucketsWithRules, setOf, wake, freeSpace }),
     );
-    this.recent = new RecentKeys(objects, actions, log);
+    this.recent = new RecentKeys(objects, actions, log, recentKeyBytes);
     objects.hooks.add(this.recent);
-    jobs.addWorker(this.recent.worker);
+    jobs.addWorker(this.recent.queue);
     objects.buckets.changes.listen((name) => {
       bucketsWithRules.invalidate(name);
       for (const loop of this.runner.loops) if (name === null || setOf(name) === loop.job.set) loop.wake();
@@ -70,6 +72,6 @@ export class Lifecycle {
     const buckets = leased.flatMap(({ job }) =>
       [...job.states].flatMap(([bucket, { last }]) => (last === null ? [] : [{ bucket, ...last }])),
     );
-    return { ...this.actions.totals, queued: this.recent.length, buckets };
+    return { ...this.actions.totals, queued: this.recent.queue.length, buckets };
   }
 }

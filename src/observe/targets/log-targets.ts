@@ -36,6 +36,8 @@ export interface LogTargetsOptions {
   readonly nodeNumber: number;
   /** The numbers of processes that this node may have run earlier, and whose spools this one drains. */
   readonly retiredNumbers?: readonly number[];
+  /** Memory for the entries of all targets together. */
+  readonly bytesMax: number;
   /** Sent to webhooks. */
   readonly headers: Readonly<Record<string, string>>;
   readonly decompress: (block: Uint8Array) => Uint8Array;
@@ -97,6 +99,7 @@ export class LogTargets {
       // Only the origin, because the rest of a URL can hold a secret.
       endpoint: values.get("brokers") ?? URL.parse(values.get("endpoint") ?? "")?.origin ?? "",
       isKafka: kind.open === openKafkaSink,
+      state: target.state(),
     }));
   }
 
@@ -127,7 +130,7 @@ export class LogTargets {
       const target = this.open(name, settings);
       this.running.set(name, { ...settings, target });
       this.wants[settings.kind.stream] = true;
-      for (const entry of before?.target.takeBacklog() ?? []) target.offer(entry);
+      for (const { line, timeMs } of before?.target.takeBacklog() ?? []) target.offer(line, timeMs);
     }
     const removed = [...this.running.keys()].filter((name) => !wanted.has(name));
     await Promise.all(removed.map((name) => this.remove(name, STOP_GRACE_MS)));
@@ -164,6 +167,7 @@ export class LogTargets {
       ...{ name, clock, log },
       batchSize: isKafka ? KAFKA_BATCH_SIZE : count("batch_size", 1),
       queueSize: count("queue_size", QUEUE_SIZE_DEFAULT),
+      bytesMax: () => this.options.bytesMax / Math.max(1, this.running.size),
       attemptsMax: 1 + count("max_retry", Number.POSITIVE_INFINITY),
       retryMs: durationMs("retry_interval", 3_000),
       timeoutMs: durationMs("http_timeout", isKafka ? 15_000 : 5_000),

@@ -28,10 +28,14 @@ export interface Connection {
 
 /** The target is reachable, and has rejected a message. */
 export class MessageRejected extends Error {
-  /** `isPermanent`: the message itself is at fault, for example by its size. */
+  /**
+   * `isPermanent`: the message itself is at fault, for example by its size. `isOverload`: the target asks for fewer
+   * requests.
+   */
   constructor(
     message: string,
     readonly isPermanent: boolean,
+    readonly isOverload = false,
   ) {
     super(message);
   }

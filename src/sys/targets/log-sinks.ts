@@ -1,6 +1,6 @@
 /** Connections to the receivers of audit and log entries. They never retry, queue or time out by themselves. */
-import { type ConnectOptions, MessageRejected, splitCredentials, tlsOptions } from "./connection.ts";
-import { discardBody } from "./webhook.ts";
+import { type ConnectOptions, splitCredentials, tlsOptions } from "./connection.ts";
+import { discardBody, rejection } from "./webhook.ts";
 
 export interface SinkOptions extends Omit<ConnectOptions, "hash" | "onBroken"> {
   /** Sent with every HTTP request. */
@@ -30,7 +30,7 @@ export const openWebhookSink: OpenSink = async ({ setting, trust, signal, header
     await discardBody(response);
     const { ok, status } = response;
     // A receiver that is set up wrongly often answers 400 to everything, so only the size makes a rejection final.
-    if (!ok) throw new MessageRejected(`the server responded with status ${status}`, status === 413);
+    if (!ok) throw rejection(status, [413]);
   };
 };
 

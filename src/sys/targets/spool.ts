@@ -2,7 +2,7 @@
  * Spool is a persistent FIFO queue of text lines in a directory. Each file holds one batch, and is named
  * `<sequence number>-<lines>.jsonl`. It also drains the files that MinIO has queued for the same target.
  */
-import { mkdir, open, readdir, readFile, rename, rm } from "node:fs/promises";
+import { mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 
 const OWN_FILE = /^(\d{15})-(\d{1,9})\.jsonl$/;
@@ -17,10 +17,17 @@ export interface SpoolOptions {
   readonly decompress: (block: Uint8Array) => Uint8Array;
 }
 
+export interface SpoolFile {
+  readonly path: string;
+  readonly lines: number;
+  /** When its first line was queued, in ms since 1970. After a restart, when it was written. */
+  readonly timeMs: number;
+}
+
 export class Spool {
-  /** Lines in all files. */
+  /** Lines in the files that have not been taken. */
   length = 0;
-  private readonly files: { readonly path: string; readonly lines: number }[] = [];
+  private readonly files: SpoolFile[] = [];
   private sequence = 0;
 
   private constructor(private readonly options: SpoolOptions) {}
@@ -32,24 +39,24 @@ export class Spool {
     await mkdir(directory, { recursive: true });
     for (const name of await readdir(minioDirectory).catch(noneIfAbsent)) {
       const match = MINIO_FILE.exec(name);
-      if (match !== null) spool.add(join(minioDirectory, name), Number(match[1] ?? 1));
+      if (match !== null) await spool.addExisting(join(minioDirectory, name), Number(match[1] ?? 1));
     }
     for (const other of options.retired ?? [])
       for (const name of (await readdir(other).catch(noneIfAbsent)).sort()) {
         const match = OWN_FILE.exec(name);
-        if (match !== null) spool.add(join(other, name), Number(match[2]));
+        if (match !== null) await spool.addExisting(join(other, name), Number(match[2]));
       }
     for (const name of (await readdir(directory)).sort()) {
       const match = OWN_FILE.exec(name);
       if (match === null) continue;
-      spool.add(join(directory, name), Number(match[2]));
+      await spool.addExisting(join(directory, name), Number(match[2]));
       spool.sequence = Number(match[1]);
     }
     return spool;
   }
 
   /** Writes and fsyncs one batch. Calls must not overlap. */
-  async append(lines: readonly string[]): Promise<void> {
+  async append(lines: readonly string[], timeMs: number): Promise<void> {
     const { directory } = this.options;
     const temporary = join(directory, "next.tmp");
     const path = join(directory, `${String(++this.sequence).padStart(15, "0")}-${lines.length}.jsonl`);
@@ -59,28 +66,57 @@ export class Spool {
     await rename(temporary, path);
     await using folder = await open(directory, "r");
     await folder.sync();
-    this.add(path, lines.length);
+    this.add(path, lines.length, timeMs);
   }
 
-  /** Returns the lines of the oldest file. There must be one. Throws if it cannot be read. */
-  async readOldest(): Promise<string[]> {
-    const path = this.files[0]?.path ?? "";
-    const bytes = await readFile(path);
-    const text = Buffer.from(path.endsWith(".snappy") ? this.options.decompress(bytes) : bytes).toString();
-    return text.split("\n").filter((line) => line !== "");
+  get oldest(): SpoolFile | undefined {
+    return this.files[0];
   }
 
-  /** Takes the oldest file out of the queue. If it is kept, the next start queues it again. */
-  async dropOldest({ keepFile }: { readonly keepFile: boolean }): Promise<void> {
-    const file = this.files.shift();
-    this.length -= file?.lines ?? 0;
-    if (file !== undefined && !keepFile) await rm(file.path, { force: true });
+  /**
+   * Takes the oldest file out of the queue, and returns its lines. There must be one. Throws if it cannot be read. Until
+   * the file is removed, the next start queues it again.
+   */
+  async takeOldest(): Promise<{ readonly file: SpoolFile; readonly lines: string[] }> {
+    const file = this.files[0] as SpoolFile;
+    try {
+      const bytes = await readFile(file.path);
+      return {
+        file,
+        lines: linesOf(file.path.endsWith(".snappy") ? Buffer.from(this.options.decompress(bytes)) : bytes),
+      };
+    } finally {
+      this.files.shift();
+      this.length -= file.lines;
+    }
   }
 
-  private add(path: string, lines: number): void {
-    this.files.push({ path, lines: Math.max(1, lines) });
+  remove({ path }: SpoolFile): Promise<void> {
+    return rm(path, { force: true });
+  }
+
+  private async addExisting(path: string, lines: number): Promise<void> {
+    // Another process of the node may have delivered and removed one of MinIO's files.
+    const found = await stat(path).catch(() => "gone" as const);
+    if (found !== "gone") this.add(path, lines, found.mtimeMs);
+  }
+
+  private add(path: string, lines: number, timeMs: number): void {
+    this.files.push({ path, lines: Math.max(1, lines), timeMs });
     this.length += Math.max(1, lines);
   }
+}
+
+/** Decodes each line by itself: a substring that waits for a retry would keep the text of the whole file in memory. */
+function linesOf(bytes: Buffer): string[] {
+  const lines: string[] = [];
+  for (let start = 0; start < bytes.length; ) {
+    const found = bytes.indexOf("\n", start);
+    const end = found < 0 ? bytes.length : found;
+    if (end > start) lines.push(bytes.toString("utf8", start, end));
+    start = end + 1;
+  }
+  return lines;
 }
 
 function noneIfAbsent(error: { readonly code?: string }): string[] {

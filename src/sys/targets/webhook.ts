@@ -13,6 +13,7 @@ import { probe } from "./probe.ts";
 
 /** Statuses that blame the message rather than the server. */
 const PERMANENT_STATUSES: readonly number[] = [400, 413, 422];
+const OVERLOAD_STATUSES: readonly number[] = [429, 503];
 
 export const connectWebhook: Connect = async ({ setting, trust, signal }) => {
   const { url, authorization: basic } = splitCredentials(setting("endpoint"));
@@ -37,8 +38,9 @@ export const connectWebhook: Connect = async ({ setting, trust, signal }) => {
 };
 
 /** Describes a status that is not 2xx. */
-export function rejection(status: number): MessageRejected {
-  return new MessageRejected(`the server responded with status ${status}`, PERMANENT_STATUSES.includes(status));
+export function rejection(status: number, permanent = PERMANENT_STATUSES): MessageRejected {
+  const message = `the server responded with status ${status}`;
+  return new MessageRejected(message, permanent.includes(status), OVERLOAD_STATUSES.includes(status));
 }
 
 /** Reads a short body, so that the connection can be reused, and cancels any other. */

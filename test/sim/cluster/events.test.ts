@@ -201,6 +201,18 @@ test("an event that the target rejects delays no other key, and is dropped only 
   expect(world.on(1).notifier.facts()).toMatchObject([{ dropped: 1, queued: 1 }]);
 });
 
+test("40 events that the target answers with 500 block no later one", async () => {
+  const world = await World.start(3);
+  world.target = ({ key }) => (key.includes("bad") ? Promise.reject(new MessageRejected("500", false)) : undefined);
+  for (let i = 0; i < 40; i++) await world.run(world.put(1, `bad${i}`));
+  await world.cluster.time.pass(10_000);
+
+  await world.run(world.put(1, "good"));
+  await world.cluster.time.pass(1_000);
+
+  expect(world.received).toEqual(["Put good"]);
+});
+
 test("a write whose event cannot be recorded is not acknowledged, and one lost set stops no event", async () => {
   const world = await World.start(4);
   const { pools } = world.on(1).process.store;

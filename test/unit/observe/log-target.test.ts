@@ -21,6 +21,7 @@ function targetWith(options: Partial<LogTargetOptions> = {}) {
   const target = new LogTarget({
     ...{ name: "audit_webhook:a", batchSize: 1, queueSize: 10, attemptsMax: Number.POSITIVE_INFINITY },
     ...{ retryMs: 3_000, timeoutMs: 5_000, openSpool: null, clock },
+    bytesMax: () => 2 ** 20,
     connect: () => Promise.resolve(send),
     log: createLog({ json: true, quiet: false, clock, write: (line) => logged.push(JSON.parse(line).event) }),
     ...options,
@@ -77,7 +78,7 @@ test("a stop delivers what is queued, and does not wait longer for a hung receiv
   await clock.advance(0);
   offer("b");
   await Promise.all([target.stop(1_000), clock.advance(1_000)]);
-  expect(target.takeBacklog()).toEqual(["a", "b"]);
+  expect(target.takeBacklog().map(({ line }) => line)).toEqual(["a", "b"]);
 });
 
 test("the spool keeps entries over a restart, and delivers MinIO's too", async () => {

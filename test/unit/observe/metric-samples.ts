@@ -60,6 +60,8 @@ const DRAIN = {
   ...{ failedKeys: 0, failures: [], isStuck: false, obstacle: "" },
 } as const;
 
+const QUEUE = { length: 2, ageMs: 90_000, failure: "status 500", stalledMs: 0 };
+
 export const SOURCES: MetricSources = {
   drives: () => Promise.resolve([drive, { ...drive, endpoint: "/d2", driveIndex: 1, online: false, space: null }]),
   health: () => ({ writable: true, writeQuorum: 3, sets: [set] }),
@@ -84,6 +86,7 @@ export const SOURCES: MetricSources = {
             offered: 5,
             dropped: 0,
             failures: 2,
+            state: QUEUE,
           },
         },
       ],
@@ -101,9 +104,11 @@ export const SOURCES: MetricSources = {
         queued: 2,
         ageMs: 1500,
         failure: null,
+        state: QUEUE,
       },
     ],
   },
+  queues: () => [{ kind: "events", target: "hook:webhook", ...QUEUE }],
   sites: () => [{ name: "paris", isOnline: true, sinceEqualMs: 4000, failures: 0 }],
   replication: () => {
     const some = { count: 2, bytes: 2048 };
@@ -115,6 +120,7 @@ export const SOURCES: MetricSources = {
       ...{
         latencyMs: { last: 2, average: 3, max: 9 },
         outageMs: 0,
+        lastError: "",
         peakBytesPerSecond: 20,
         uploads: [{ count: 2, ms: 9 }],
       },

@@ -20,12 +20,14 @@ const TARGET = {
   isOnline: true,
   failed: 0,
 };
+const STUCK = { kind: "events", target: "t:webhook", length: 24, oldestSeconds: 300, failure: "status 500" };
 const BACKLOG = { pending: 3, pendingBytes: 2048, lagSeconds: 70, secondsLeft: 5 };
 
 function summaryOf(facts: Partial<StatusFacts>): StatusSummary {
   const all: StatusFacts = {
     ...{ sets: [SET], drives: [], nodes: { online: 4, all: 4, offline: [] }, moves: [], replication: [] },
     ...{ belowFullRedundancy: 0, secondsLeft: 0, lostVersions: 0, usedBytes: 2 ** 30, usableBytes: 2 ** 32 },
+    stuckQueues: [],
     ...facts,
   };
   return { ...all, ...evaluateStatus(all) };
@@ -47,6 +49,12 @@ test.each([
     "safe",
     1,
     "target far:9000 differs in 2 versions",
+  ],
+  [
+    { stuckQueues: [STUCK] },
+    "safe",
+    1,
+    "t:webhook is stuck with 24 events, the oldest for 5 min. Last error: status 500",
   ],
   [{ usedBytes: 0.95 * 2 ** 32 }, "safe", 1, "of 4.0 GiB are free"],
   [{ belowFullRedundancy: 1 }, "degraded", 1, "1 object below full redundancy"],

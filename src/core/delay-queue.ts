@@ -1,0 +1,77 @@
+/**
+ * DelayQueue holds items until their delay has passed. Items with the same delay share a FIFO list, so all operations
+ * take constant time as long as there are few distinct delays. Times are elapsed milliseconds.
+ */
+
+/** Delays that double from `firstMs` up to `maxMs`. */
+export interface Backoff {
+  readonly firstMs: number;
+  readonly maxMs: number;
+}
+
+/** The delay after this many failed attempts, counted from 1. */
+export function delayAfter({ firstMs, maxMs }: Backoff, failures: number): number {
+  return Math.min(maxMs, firstMs * 2 ** (failures - 1));
+}
+
+interface Link<T> {
+  readonly item: T;
+  readonly dueMs: number;
+  next: Link<T> | null;
+}
+
+interface List<T> {
+  readonly delayMs: number;
+  first: Link<T>;
+  last: Link<T>;
+}
+
+export class DelayQueue<T> {
+  length = 0;
+  /** By ascending delay. None is empty. */
+  private readonly lists: List<T>[] = [];
+
+  add(item: T, delayMs: number, nowMs: number): void {
+    const link = { item, dueMs: nowMs + delayMs, next: null };
+    const list = this.lists.find((one) => one.delayMs === delayMs);
+    this.length++;
+
+    if (list === undefined) {
+      this.lists.push({ delayMs, first: link, last: link });
+      this.lists.sort((a, b) => a.delayMs - b.delayMs);
+    } else {
+      list.last.next = link;
+      list.last = link;
+    }
+  }
+
+  /** When the next item is due. Infinite if there is none. */
+  get nextDueMs(): number {
+    return this.lists.reduce((least, { first }) => Math.min(least, first.dueMs), Number.POSITIVE_INFINITY);
+  }
+
+  /** Whether an item was added without a delay. */
+  get hasUndelayed(): boolean {
+    return this.lists[0]?.delayMs === 0;
+  }
+
+  /** Removes an item that is due. Shorter delays go first, so items that keep failing wait for all others. */
+  takeDue(nowMs: number): T | null {
+    return this.shift(this.lists.find(({ first }) => first.dueMs <= nowMs));
+  }
+
+  /** Removes an item with the longest delay, whether or not it is due. */
+  takeMostDelayed(): T | null {
+    return this.shift(this.lists.at(-1));
+  }
+
+  private shift(list: List<T> | undefined): T | null {
+    if (list === undefined) return null;
+
+    const { item, next } = list.first;
+    if (next === null) this.lists.splice(this.lists.indexOf(list), 1);
+    else list.first = next;
+    this.length--;
+    return item;
+  }
+}

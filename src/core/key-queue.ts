@@ -1,0 +1,282 @@
+/**
+ * KeyQueue is a bounded set of keys in memory that a few slots work off (ADR 0129). A key never runs twice at once, and
+ * a free slot never waits. New keys go before retries, and replace them when the queue is full. The queue may drop any
+ * key and does not survive a restart, so its owner must be able to find the work again.
+ */
+import { type Backoff, DelayQueue, delayAfter } from "./delay-queue.ts";
+import { Emitter } from "./emitter.ts";
+import { messageOf } from "./message-of.ts";
+import type { QueueState } from "./queue-state.ts";
+
+/** Memory for an entry without its key. */
+const ENTRY_BYTES = 160;
+
+export interface KeyQueueOptions {
+  readonly clock: { elapsedMs(): number; after(ms: number, run: () => void): () => void };
+  /** Keys that run at once. */
+  readonly slots: number;
+  /** Up to `slots` more keys may go on outside of the slots, once they have run for `afterMs`. Default: none. */
+  readonly slow?: { readonly afterMs: number; readonly slots: number };
+  readonly bytesMax: number;
+  /** How long a key waits after `add`, which collects repeated additions into one run. Default: 0. */
+  readonly delayMs?: number;
+  /** Default: a key that fails is forgotten. */
+  readonly retry?: Backoff & { readonly attemptsMax: number };
+  /** `signal` aborts when the queue stops. */
+  readonly work: (key: string, signal: AbortSignal) => Promise<void>;
+  /** Called for each error of `work`, unless the queue has stopped. `attempts` counts from 1. */
+  readonly onFailure: (error: unknown, key: string, attempts: number) => void;
+  /** Called when a key leaves the queue: it is done, given up, or replaced by a new one. */
+  readonly onRemoval?: (key: string) => void;
+}
+
+interface Entry {
+  readonly key: string;
+  /** The elapsed time since which the work has been waiting. */
+  sinceMs: number;
+  failures: number;
+  isRunning: boolean;
+  /** If the key was added while it ran: when, and with which delay. The run may have missed the cause. */
+  again: { readonly sinceMs: number; readonly delayMs: number } | null;
+}
+
+export class KeyQueue {
+  /** Keys that did not fit, or made room for others. */
+  dropped = 0;
+  /** Emits for each of them. */
+  readonly drops = new Emitter();
+  private readonly entries = new Map<string, Entry>();
+  private readonly waiting = new DelayQueue<Entry>();
+  private readonly retries = new DelayQueue<Entry>();
+  /** The elapsed time at which each run began. */
+  private readonly runs = new Map<Promise<void>, number>();
+  private readonly stopping = new AbortController();
+  private isStarted = false;
+  private bytes = 0;
+  private lastFailure = "";
+  /** When a run last began or ended. */
+  private movedMs = 0;
+  private timer: { readonly dueMs: number; readonly cancel: () => void } | null = null;
+  /** When the last timer that fired was due. */
+  private firedMs = 0;
+  private moved: PromiseWithResolvers<void> | null = null;
+
+  constructor(private readonly options: KeyQueueOptions) {}
+
+  /** Keys that wait or run. */
+  get length(): number {
+    return this.entries.size;
+  }
+
+  has(key: string): boolean {
+    return this.entries.has(key);
+  }
+
+  /** Does nothing for a key that waits. One that runs will run again. Returns false if the key was not accepted. */
+  add(key: string, delayMs = this.options.delayMs ?? 0): boolean {
+    if (this.stopping.signal.aborted) return false;
+    const nowMs = this.nowMs;
+
+    const known = this.entries.get(key);
+    if (known !== undefined) {
+      if (known.isRunning) known.again ??= { sinceMs: nowMs, delayMs };
+      return true;
+    }
+
+    if (!this.makeRoom(bytesOf(key))) return false;
+    const entry = { key, sinceMs: nowMs, failures: 0, isRunning: false, again: null };
+    this.entries.set(key, entry);
+    this.bytes += bytesOf(key);
+    this.waiting.add(entry, delayMs, nowMs);
+    this.dispatch();
+    return true;
+  }
+
+  /** Records that the work of a key is older than its entry, as after a restart. */
+  backdate(key: string, ageMs: number): void {
+    const entry = this.entries.get(key);
+    if (entry !== undefined) entry.sinceMs = Math.min(entry.sinceMs, this.nowMs - ageMs);
+  }
+
+  /** Ends the backoff of all keys that have failed. */
+  retryNow(): void {
+    const nowMs = this.nowMs;
+    const all = Array.from({ length: this.retries.length }, () => this.retries.takeMostDelayed() as Entry);
+
+    for (const entry of all) this.retries.add(entry, 0, nowMs);
+    this.dispatch();
+  }
+
+  /** Until then keys only wait. */
+  start(): void {
+    this.isStarted = true;
+    this.dispatch();
+  }
+
+  /** Forgets the waiting keys, and resolves when the running ones have ended. */
+  async stop(): Promise<void> {
+    this.stopping.abort(new Error("the queue stops"));
+    this.timer?.cancel();
+    for (const queue of [this.waiting, this.retries])
+      while (queue.length > 0) this.remove(queue.takeMostDelayed() as Entry);
+
+    this.announceMove();
+    await Promise.all(this.runs.keys());
+  }
+
+  /** Resolves when every key that has not failed has been started. A producer that waits for it loses no key. */
+  async caughtUp(): Promise<void> {
+    while (this.waiting.length > 0) await this.nextMove();
+  }
+
+  /** Resolves when no key runs, and none is due within the default delay. */
+  async idle(): Promise<void> {
+    const { delayMs = 0 } = this.options;
+    while (this.runs.size > 0 || this.waiting.nextDueMs <= this.nowMs + delayMs) await this.nextMove();
+  }
+
+  /** Takes time in proportion to the length. */
+  state(): QueueState {
+    const nowMs = this.nowMs;
+    let oldestMs = nowMs;
+    let isFailing = false;
+    for (const { sinceMs, failures } of this.entries.values()) {
+      oldestMs = Math.min(oldestMs, sinceMs);
+      isFailing ||= failures > 0;
+    }
+
+    return {
+      length: this.length,
+      ageMs: nowMs - oldestMs,
+      failure: isFailing ? this.lastFailure : null,
+      stalledMs: Math.max(0, nowMs - Math.max(this.movedMs, this.waiting.nextDueMs)),
+    };
+  }
+
+  /** A timer can fire a little early. Its keys are due nonetheless. */
+  private get nowMs(): number {
+    return Math.max(this.options.clock.elapsedMs(), this.firedMs);
+  }
+
+  private makeRoom(bytes: number): boolean {
+    while (this.bytes + bytes > this.options.bytesMax) {
+      const failed = this.retries.takeMostDelayed();
+      this.dropped++;
+      this.drops.emit();
+      if (failed === null) return false;
+      this.remove(failed);
+    }
+    return true;
+  }
+
+  private remove({ key }: Entry): void {
+    this.entries.delete(key);
+    this.bytes -= bytesOf(key);
+    this.options.onRemoval?.(key);
+  }
+
+  /** Starts what can start, and sets the timer for the rest. */
+  private dispatch(): void {
+    if (!this.isStarted || this.stopping.signal.aborted) return;
+    const nowMs = this.nowMs;
+
+    while (this.slotFreeMs() <= nowMs) {
+      const entry = this.waiting.takeDue(nowMs) ?? this.retries.takeDue(nowMs);
+      if (entry === null) break;
+      this.begin(entry, nowMs);
+    }
+
+    const dueMs = Math.min(this.waiting.nextDueMs, this.retries.nextDueMs);
+    this.wakeAt(Math.max(dueMs, this.slotFreeMs()));
+  }
+
+  /** When a slot is free if no run ends before. */
+  private slotFreeMs(): number {
+    const { slots, slow } = this.options;
+    if (this.runs.size < slots) return Number.NEGATIVE_INFINITY;
+    if (slow === undefined || this.runs.size >= slots + slow.slots) return Number.POSITIVE_INFINITY;
+
+    const oldestInSlotMs = [...this.runs.values()].at(-slots) as number;
+    return oldestInSlotMs + slow.afterMs;
+  }
+
+  private wakeAt(dueMs: number): void {
+    if (dueMs >= (this.timer?.dueMs ?? Number.POSITIVE_INFINITY)) return;
+    const { clock } = this.options;
+
+    this.timer?.cancel();
+    const cancel = clock.after(Math.max(1, Math.ceil(dueMs - this.nowMs)), () => {
+      this.timer = null;
+      this.firedMs = dueMs;
+      this.dispatch();
+    });
+    this.timer = { dueMs, cancel };
+  }
+
+  private begin(entry: Entry, nowMs: number): void {
+    entry.isRunning = true;
+    const run: Promise<void> = this.attempt(entry).then((hasFailed) => {
+      this.runs.delete(run);
+      entry.isRunning = false;
+      this.requeue(entry, hasFailed);
+      this.announceMove();
+      this.dispatch();
+    });
+    this.runs.set(run, nowMs);
+    this.announceMove();
+  }
+
+  /** Returns whether the work has failed. */
+  private async attempt(entry: Entry): Promise<boolean> {
+    const { signal } = this.stopping;
+    // Work must not begin inside `add`, whose caller may hold the key's lock or be in the middle of a commit.
+    await Promise.resolve();
+
+    try {
+      await this.options.work(entry.key, signal);
+      return false;
+    } catch (error) {
+      entry.failures++;
+      this.lastFailure = messageOf(error);
+      if (!signal.aborted) this.options.onFailure(error, entry.key, entry.failures);
+      return true;
+    }
+  }
+
+  private requeue(entry: Entry, hasFailed: boolean): void {
+    const { retry } = this.options;
+    const { again } = entry;
+    entry.again = null;
+
+    if (this.stopping.signal.aborted) this.remove(entry);
+    else if (hasFailed && retry !== undefined && entry.failures < retry.attemptsMax)
+      this.retries.add(entry, delayAfter(retry, entry.failures), this.nowMs);
+    else if (again === null) this.remove(entry);
+    else {
+      entry.sinceMs = again.sinceMs;
+      entry.failures = 0;
+      this.waiting.add(entry, again.delayMs, this.nowMs);
+    }
+  }
+
+  private nextMove(): Promise<void> {
+    this.moved ??= Promise.withResolvers();
+    return this.moved.promise;
+  }
+
+  private announceMove(): void {
+    this.movedMs = this.nowMs;
+    this.moved?.resolve();
+    this.moved = null;
+  }
+}
+
+function bytesOf(key: string): number {
+  return ENTRY_BYTES + 2 * key.length;
+}
+
+/** Splits a key of the form `bucket/key`. */
+export function placeOf(name: string): { readonly bucket: string; readonly key: string } {
+  const slash = name.indexOf("/");
+  return { bucket: name.slice(0, slash), key: name.slice(slash + 1) };
+}
