@@ -70,8 +70,8 @@ export class TierRegistry {
 }
 
 /**
- * An unreadable configuration counts as one with tiers, which only costs a read before each overwrite. An error must not
- * reach the ChangeRegister: it would stop renewing the lease of all caches, on which every sign-in depends.
+ * An unreadable configuration counts as one with tiers, which only costs a read before each overwrite. An error must
+ * not reach the ChangeRegister: it would stop renewing the lease of all caches, on which every sign-in depends.
  */
 function mayHaveTiers({ store }: ObjectContext): Promise<boolean> {
   return store.readVersion(CONFIG_PLACE.bucket, CONFIG_PLACE.key).then(

@@ -186,47 +186,68 @@ export class TierWork {
     const version = await store.readVersion(place.bucket, place.key, versionId);
     const remote = version === null ? null : remoteDataOf(version);
     if (version === null || remote === null) return false;
-    const state = version.metaUsr.get(RESTORE_KEY);
-    const isSame = (current: StoredVersion): boolean =>
-      remoteDataOf(current)?.name === remote.name && current.metaUsr.get(RESTORE_KEY) === state;
-    const setState = (metaUsr: ReadonlyMap<string, string | null>): Promise<void> =>
-      this.patch(place, { versionId }, (current) =>
-        current !== null && isSame(current) ? { kind: "patch", versionId, metaUsr } : null,
-      );
 
-    if (state === RESTORING) {
-      const until = restoredUntil(dueAfter(time.nowMs(), Number(version.metaUsr.get(RESTORE_DAYS_KEY)) || 1));
-      await gate(async () => {
-        const isRestored = await this.withEvent(place, version, "restored", async () =>
-          this.rewrite(place, versionId, await this.reader.sourceOf(place, version, remote), (current, metaUsr) => {
-            metaUsr.set(RESTORE_KEY, until);
-            return isSame(current);
-          }),
-        ).catch(async (error: unknown) => {
-          // Withdraw the request, or every sweep would download the object again.
-          if (isTampered(error)) await setState(new Map(RESTORE_KEYS.map((name) => [name, null])));
-          throw error;
-        });
-        this.totals.restores += Number(isRestored);
-      });
+    if (version.metaUsr.get(RESTORE_KEY) === RESTORING) {
+      await gate(() => this.makeCopy(place, version, remote));
       return true;
     }
 
     const untilMs = restoredUntilMs(version);
     if (untilMs === null || untilMs > time.nowMs()) return untilMs !== null;
 
-    // The copy may be the last good one. Then it stays, and is served.
+    let isFreed = false;
+    await gate(async () => {
+      isFreed = await this.freeCopy(place, version, remote);
+    });
+    return !isFreed;
+  }
+
+  private async makeCopy(place: KeyName, version: StoredVersion, remote: RemoteData): Promise<void> {
+    const days = Number(version.metaUsr.get(RESTORE_DAYS_KEY)) || 1;
+    const until = restoredUntil(dueAfter(this.objects.time.nowMs(), days));
+    const download = async (): Promise<boolean> => {
+      const source = await this.reader.sourceOf(place, version, remote);
+      return await this.rewrite(place, version.versionId, source, (current, metaUsr) => {
+        metaUsr.set(RESTORE_KEY, until);
+        return isSameRestore(current, version);
+      });
+    };
+
+    try {
+      const isRestored = await this.withEvent(place, version, "restored", download);
+      this.totals.restores += Number(isRestored);
+    } catch (error) {
+      // Withdraw the request, or every sweep would download the object again.
+      if (isTampered(error)) await this.patchRestore(place, version, new Map(RESTORE_KEYS.map((name) => [name, null])));
+      throw error;
+    }
+  }
+
+  /** Returns whether the copy was freed. It may be the last good one: then it stays, and is served. */
+  private async freeCopy(place: KeyName, version: StoredVersion, remote: RemoteData): Promise<boolean> {
     try {
       await this.requireIntact(place, version, remote);
     } catch (error) {
-      if (isTampered(error)) await setState(new Map([[RESTORE_KEY, restoredUntil(dueAfter(time.nowMs(), 1))]]));
+      const tomorrow = restoredUntil(dueAfter(this.objects.time.nowMs(), 1));
+      if (isTampered(error)) await this.patchRestore(place, version, new Map([[RESTORE_KEY, tomorrow]]));
       throw error;
     }
 
-    return !(await this.rewrite(place, versionId, null, (current, metaUsr) => {
+    return await this.rewrite(place, version.versionId, null, (current, metaUsr) => {
       for (const name of RESTORE_KEYS) metaUsr.delete(name);
-      return isSame(current);
-    }));
+      return isSameRestore(current, version);
+    });
+  }
+
+  private patchRestore(
+    place: KeyName,
+    seen: StoredVersion,
+    metaUsr: ReadonlyMap<string, string | null>,
+  ): Promise<void> {
+    const { versionId } = seen;
+    return this.patch(place, { versionId }, (current) =>
+      current !== null && isSameRestore(current, seen) ? { kind: "patch", versionId, metaUsr } : null,
+    );
   }
 
   /** Throws ObjectTampered if the remote object is missing or has changed. */
@@ -321,4 +342,10 @@ export class TierWork {
   ): Promise<boolean> {
     return rewriteVersion(this.pools, { bucket, key, versionId, data, edit });
   }
+}
+
+/** Whether no other restore or transition has come in between. */
+function isSameRestore(current: StoredVersion, seen: StoredVersion): boolean {
+  const isSameRemote = remoteDataOf(current)?.name === remoteDataOf(seen)?.name;
+  return isSameRemote && current.metaUsr.get(RESTORE_KEY) === seen.metaUsr.get(RESTORE_KEY);
 }
