@@ -1,6 +1,6 @@
 /**
- * JournalBacklog offers the events of a journal to a Delivery. It keeps only a few segments in memory, also if many have
- * events that are set aside, and removes delivered events from the drives.
+ * JournalBacklog offers the events of a journal to a Delivery. It keeps only a few segments in memory, also if many
+ * have events that are set aside, and removes delivered events from the drives.
  */
 import type { Clock } from "../sys/clock.ts";
 import type { Backlog } from "../sys/targets/backlog.ts";

@@ -187,7 +187,9 @@ export class Journal {
     if (this.loaded.size > LOADED_SEGMENTS && segment.delivered.length === 0) this.unload(segment);
   }
 
-  /** Whether the segment is closed, and nobody holds one of its entries: a running intent, or one that is being sent. */
+  /**
+   * Whether the segment is closed, and nobody holds one of its entries: a running intent, or one that is being sent.
+   */
   canUnload(segment: Segment): boolean {
     const { entries } = segment;
     if (entries === null || entries.size === 0 || segment === this.open) return false;

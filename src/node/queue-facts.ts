@@ -1,4 +1,6 @@
-/** Lists the queues of this process, for `sherd status` and the metrics. The outbox of replication belongs to no node. */
+/**
+ * Lists the queues of this process, for `sherd status` and the metrics. The outbox of replication belongs to no node.
+ */
 import type { HealQueue } from "../background/heal/heal-queue.ts";
 import type { Notifier } from "../events/notifier.ts";
 import type { Observers } from "../observe/live/observers.ts";

@@ -184,10 +184,11 @@ test("a new bucket has versioning at once and keeps it, and arrives with its set
 test("a replica from outside the group reaches every site, and so do its tags and its removal", async () => {
   const query = `versionId=${crypto.randomUUID()}`;
   const headers = { "x-minio-source-replication-request": "true" };
-  const tags = { "x-amz-tagging": "a=1", "x-minio-source-replication-tagging-timestamp": "2099-01-01T00:00:00Z" };
   await a.s3("PUT", "/new/outside", { query, headers, body: "outside" });
   await inSync(a);
   expect([await b.text("/new/outside"), await c.text("/new/outside")]).toEqual(["outside", "outside"]);
+
+  const tags = { "x-amz-tagging": "a=1", "x-minio-source-replication-tagging-timestamp": new Date().toISOString() };
   await a.s3("PUT", "/new/outside", { query, headers: { ...headers, ...tags } });
   await inSync(a);
   expect((await c.s3("HEAD", "/new/outside")).headers.get("x-amz-tagging-count")).toBe("1");

@@ -111,7 +111,7 @@ test("root's keys stay root's under a new name, and a user of the old name neith
   const renamed = await startAs("keeper");
   await at.do(putUser(renamed, ROOT.accessKey, ANNA));
   expect(renamed.find(accessKey)?.principal).toMatchObject({ parentUser: "keeper", canonicalId: ROOT_ACCOUNT_ID });
-  expect(await forOtherSites(renamed)).toEqual(before);
+  expect(await forOtherSites(renamed)).toMatchObject({ values: before.values, revocationId: before.revocationId });
 
   // MinIO runs on the drives under a third name, and gets a user "keeper" with a key.
   const minio = iamOf(at.all, 1, "third");

@@ -74,8 +74,8 @@ export class Spool {
   }
 
   /**
-   * Takes the oldest file out of the queue, and returns its lines. There must be one. Throws if it cannot be read. Until
-   * the file is removed, the next start queues it again.
+   * Takes the oldest file out of the queue, and returns its lines. There must be one. Throws if it cannot be read.
+   * Until the file is removed, the next start queues it again.
    */
   async takeOldest(): Promise<{ readonly file: SpoolFile; readonly lines: string[] }> {
     const file = this.files[0] as SpoolFile;

@@ -124,7 +124,7 @@ test("lifecycle on either side, filters and the backlog are no differences, and 
   for (const key of ["out", "in/expired-here", "in/trimmed", "in/trimmed", "in/trimmed"]) await a.put(key);
   await a.delete("in/lone");
   await b.put("in/only-there");
-  await sites.time.pass(40_000); // the backfill no longer holds the versions
+  await sites.time.pass(1.05 * HOUR_MS); // neither the backfill nor its grace period holds the marker
   await applyRules(a, ["in/expired-here"], `<Filter><Prefix>in/expired</Prefix></Filter>${EXPIRED}`);
   await applyRules(
     b,

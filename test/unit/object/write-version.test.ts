@@ -64,7 +64,8 @@ test.each([
       ? Promise.resolve({ versionId: "v1", modTimeNs: 2n, stamp: 2n })
       : Promise.reject(new QuorumError("WriteQuorum", "0 of 3 needed drives", { lacksBucket: true }));
   const keep = (): Promise<boolean> => Promise.resolve((isOnDrives = isThere));
-  const ctx = { store: { commit }, buckets: { keep }, hooks: new CommitHooks() } as unknown as ObjectContext;
+  const buckets = { keep, get: () => Promise.resolve(bucket) };
+  const ctx = { store: { commit }, buckets, hooks: new CommitHooks() } as unknown as ObjectContext;
   const change = new VersionWrite(ctx, bucket, { bucket: "b", key: "k", by }).commit("latest", () => REMOVAL);
   expect(await change.catch((error: unknown) => error)).toMatchObject(reported);
 });

@@ -1,5 +1,6 @@
 /** One client of read-through leaves room for others. */
 import { expect, test } from "bun:test";
+import { newBucketMetadata } from "../../../src/bucket/metadata-format.ts";
 import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
 import { ReadThrough } from "../../../src/replication/read-through.ts";
 import { realClock } from "../../../src/sys/clock.ts";
@@ -20,9 +21,10 @@ test("lookups have a share for each user, and an unread response holds only memo
     targets: () => Promise.resolve([{ arn: "arn", bucket: "bucket", allowsReadThrough: true, endpoint }]),
     match: () => [{ arn: "arn", tags: [] }],
   };
-  const bucket = { name: "bucket", metadata: { documents: { lifecycle: [] } } };
+  const bucket = { name: "bucket", lifecycle: [], metadata: newBucketMetadata("bucket", 1n) };
   const objects = {
     clock: realClock(),
+    time: realClock(),
     buckets: { known: () => bucket },
     store: { readAllVersions: () => Promise.resolve([]) },
   };
