@@ -18,17 +18,18 @@ export async function followRootName(iam: IamStore): Promise<void> {
   const attempt = async (): Promise<void> => {
     if (!isDue || !iam.isLoaded || iam.state.identities.service.size === 0) return;
     isDue = false;
-    try {
-      await moveKeysToRoot(iam);
-    } catch (error) {
-      isDue = true;
-      iam.options.log.warn("cannot record the name of root", { message: messageOf(error) });
-    }
+    await moveKeysToRoot(iam);
+  };
+  const failed = (error: unknown): void => {
+    isDue = true;
+    iam.options.log.warn("cannot record the name of root", { message: messageOf(error) });
   };
 
-  iam.changes.listen(attempt);
-  iam.firstRead?.then(attempt, attempt);
-  await attempt();
+  iam.changes.listen(() => {
+    attempt().catch(failed);
+  });
+  iam.firstRead?.then(attempt, attempt).catch(failed);
+  await attempt().catch(failed);
 }
 
 async function moveKeysToRoot(iam: IamStore): Promise<void> {
