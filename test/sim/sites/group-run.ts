@@ -209,7 +209,7 @@ export class GroupRun {
     for (const write of locked) write.wasReleased = true;
     for (const site of this.sites) {
       for (const { key, versionId } of locked) await site.hold(key, versionId, "OFF").catch(unlessRefused);
-      if (locked.length > 0) await site.retryFailed();
+      if (locked.length > 0 && (await site.list()) !== null) await site.retryFailed();
     }
   }
 
