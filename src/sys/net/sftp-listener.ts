@@ -25,6 +25,10 @@ const CHANNELS_MAX = 8;
 const QUEUED_BYTES_MAX = 2 * 1024 * 1024;
 /** A client that asks for more while it leaves this much unread is disconnected. */
 const UNREAD_BYTES_MAX = 32 * 1024 * 1024;
+/** The same for their number. They are added up for each request, and a tiny one takes more memory than its bytes. */
+export const UNREAD_RESPONSES_MAX = 4096;
+/** The client chooses how responses are cut into packets, and each is encrypted by itself. Clients use 16 KiB or more. */
+const PACKET_BYTES_MIN = 1024;
 const REQUESTS =
   "OPEN READ WRITE CLOSE FSTAT FSETSTAT OPENDIR READDIR STAT LSTAT SETSTAT REMOVE MKDIR RMDIR RENAME REALPATH";
 
@@ -84,9 +88,17 @@ interface LoginAttempt {
   reject(methods: readonly string[]): void;
 }
 
+interface Protocol {
+  /** Packets that wait for the end of a key exchange, which the client can begin and never finish. */
+  readonly _queue: readonly Buffer[] | undefined;
+  exitStatus(channel: number, status: number): void;
+}
+
 interface Channel extends EventEmitter {
   /** Responses that wait for the client's window. The package has no public way to see them. */
   readonly _buffer: readonly Buffer[];
+  readonly outgoing: { readonly id: number; readonly state: string; readonly packetSize: number };
+  readonly _protocol: Protocol;
   status(id: number, code: number, message?: string): void;
   handle(id: number, handle: Buffer): void;
   data(id: number, data: Buffer): void;
@@ -151,6 +163,7 @@ class Connection implements Applicant {
   readonly network: string;
   private readonly address: string;
   private handler: SftpHandler | null = null;
+  private protocol: Protocol | null = null;
   private attempts = 0;
   private channels = 0;
   private readonly attached = new Set<Channel>();
@@ -179,9 +192,7 @@ class Connection implements Applicant {
     let receivedBytes = 0;
     socket.on("data", ({ length }: Buffer) => {
       receivedBytes += length;
-      if (this.handler === null ? receivedBytes > LOGIN_BYTES_MAX : socket.writableLength > UNREAD_BYTES_MAX)
-        socket.destroy();
-      else this.handler?.setUnread(this.unreadBytes);
+      if (this.handler === null ? receivedBytes > LOGIN_BYTES_MAX : !this.isReading()) socket.destroy();
     });
   }
 
@@ -190,6 +201,8 @@ class Connection implements Applicant {
   }
 
   serve(client: EventEmitter): void {
+    this.protocol = (client as EventEmitter & { readonly _protocol: Protocol })._protocol;
+
     // A stranger gets one key exchange for each turn in the admission's queue.
     client.on("rekey", () => this.handler === null && this.socket.destroy());
     client.on("authentication", (attempt: LoginAttempt) => this.enqueue(() => this.authenticate(attempt)));
@@ -207,10 +220,15 @@ class Connection implements Applicant {
     return this.queue;
   }
 
-  private get unreadBytes(): number {
+  /** Reports to the handler what the client has not read, and returns whether that is within the limits. */
+  private isReading(): boolean {
+    const waiting = [this.protocol?._queue ?? [], ...Array.from(this.attached, ({ _buffer }) => _buffer)];
+    if (waiting.reduce((sum, { length }) => sum + length, 0) > UNREAD_RESPONSES_MAX) return false;
+
     let bytes = this.socket.writableLength;
-    for (const channel of this.attached) for (const { length } of channel._buffer) bytes += length;
-    return bytes;
+    for (const buffers of waiting) for (const { length } of buffers) bytes += length;
+    this.handler?.setUnread(bytes);
+    return bytes <= UNREAD_BYTES_MAX;
   }
 
   private async release(): Promise<void> {
@@ -251,6 +269,11 @@ class Connection implements Applicant {
 
   private attach(channel: Channel | undefined): void {
     if (channel === undefined) return;
+    if (channel.outgoing.packetSize < PACKET_BYTES_MIN) {
+      this.disconnect();
+      return;
+    }
+
     this.attached.add(channel.on("close", () => this.attached.delete(channel)));
 
     channel.on("error", () => this.socket.destroy());
@@ -261,9 +284,7 @@ class Connection implements Applicant {
         this.queuedBytes += bytes;
         if (this.queuedBytes > QUEUED_BYTES_MAX) this.socket.pause();
         this.enqueue(async () => {
-          const unread = this.unreadBytes;
-          this.handler?.setUnread(unread);
-          if (unread > UNREAD_BYTES_MAX || this.socket.destroyed) throw new Error("the client does not read");
+          if (this.socket.destroyed || !this.isReading()) throw new Error("the client does not read");
           respond(channel, id, await (this.handler as SftpHandler).handle(request, fields));
           this.queuedBytes -= bytes;
           if (this.queuedBytes <= QUEUED_BYTES_MAX / 2) this.socket.resume();
@@ -274,10 +295,7 @@ class Connection implements Applicant {
 
 /** `scp` takes a channel that ends without an exit status for a failure. */
 function endChannel(channel: Channel): void {
-  const { _protocol, outgoing } = channel as unknown as {
-    _protocol: { exitStatus(channel: number, status: number): void };
-    outgoing: { id: number; state: string };
-  };
+  const { _protocol, outgoing } = channel;
   if (outgoing.state === "open") _protocol.exitStatus(outgoing.id, 0);
   channel.end();
 }
