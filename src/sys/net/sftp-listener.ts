@@ -27,7 +27,7 @@ const QUEUED_BYTES_MAX = 2 * 1024 * 1024;
 const UNREAD_BYTES_MAX = 32 * 1024 * 1024;
 /** The same for their number. They are added up for each request, and a tiny one takes more memory than its bytes. */
 export const UNREAD_RESPONSES_MAX = 4096;
-/** The client chooses how responses are cut into packets, and each is encrypted by itself. Clients use 16 KiB or more. */
+/** The client chooses how responses are cut into packets, and each is encrypted by itself. 32 KiB is usual. */
 const PACKET_BYTES_MIN = 1024;
 const REQUESTS =
   "OPEN READ WRITE CLOSE FSTAT FSETSTAT OPENDIR READDIR STAT LSTAT SETSTAT REMOVE MKDIR RMDIR RENAME REALPATH";
