@@ -1,5 +1,8 @@
 /** Inputs whose cost is a product: rules times versions, aliases times text. And what other servers respond. */
 import { expect, test } from "bun:test";
+import { zipSync } from "fflate";
+import { AdminError } from "../../src/admin/errors.ts";
+import { unzipped } from "../../src/admin/zip-archive.ts";
 import { BatchError, definitionOf, describe, readYaml } from "../../src/batch/definition.ts";
 import { TEMPLATES } from "../../src/batch/templates.ts";
 import type { LifecycleRule } from "../../src/bucket/lifecycle.ts";
@@ -129,4 +132,20 @@ test("a server cannot make a small request large or endless", async () => {
 
   const page = Buffer.from("<ListBucketResult><NextContinuationToken>1</NextContinuationToken></ListBucketResult>");
   await expect(tierThatSends(page).list().next()).rejects.toThrow("without an end");
+});
+
+test.each([0, 1] as const)("an imported archive cannot understate a member (level %d)", (level) => {
+  const archive = Buffer.from(zipSync({ "a/policy.json": new Uint8Array(100_000) }, { level }));
+  expect(unzipped(archive).get("a/policy.json")?.length).toBe(100_000);
+
+  archive.writeUInt32LE(1, archive.lastIndexOf("PK\x01\x02") + 24);
+  expect(() => unzipped(archive)).toThrow(AdminError);
+});
+
+fuzz("archives of imports", {
+  samples: [0, 1].map((level) =>
+    zipSync({ "a/b": Buffer.from("ab".repeat(40)), c: Buffer.alloc(0) }, { level: level as 0 }),
+  ),
+  errors: [AdminError],
+  run: (input) => void unzipped(input),
 });
