@@ -207,6 +207,18 @@ export class AdminCall {
     return key === "" || (await this.mayList(bucket, key)) ? key : HIDDEN_KEY;
   }
 
+  /** Like `shownKey`, for `bucket/key`. Any other name is returned as it is. */
+  async shownPath(path: string): Promise<string> {
+    const [bucket = "", ...segments] = path.split("/");
+    if (segments.length === 0 || !isBucketName(bucket)) return path;
+    return `${bucket}/${await this.shownKey(bucket, segments.join("/"))}`;
+  }
+
+  /** Like `shownKey`, for a text that may name any key of the bucket. */
+  async shownText(bucket: string, text: string): Promise<string> {
+    return text === "" || (await this.mayList(bucket, "")) ? text : HIDDEN_KEY;
+  }
+
   /** Applies `shownKey` to each row. */
   async withShownKeys<Row extends { readonly bucket: string; readonly key: string }>(
     rows: readonly Row[],

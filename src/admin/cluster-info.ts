@@ -3,7 +3,7 @@
  * §3.1.
  */
 
-import { healStatus } from "../background/heal/heal-status.ts";
+import { type HealStatus, healStatus } from "../background/heal/heal-status.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { quotaOf } from "../bucket/quota.ts";
 import { taggingOf } from "../bucket/tagging.ts";
@@ -49,17 +49,23 @@ async function drivesOf({ pools, nodes }: AdminContext): Promise<JsonObject[]> {
 }
 
 /** Like `drivesOf`, but while a drive is being rebuilt it also queries the peers for the progress. */
-async function drivesWithProgress(context: AdminContext): Promise<JsonObject[]> {
+async function drivesWithProgress(call: AdminCall): Promise<JsonObject[]> {
+  const { context } = call;
   const drives = await drivesOf(context);
   if (!drives.some(({ healing }) => healing === true)) return drives;
-  const status = await healStatus(context.pools, context.healReports);
+  const status = await shownHealStatus(call);
   return drives.map((drive) => withHealInfo(drive, status, context.clock.nowMs()));
 }
 
+async function shownHealStatus(call: AdminCall): Promise<HealStatus> {
+  const status = await healStatus(call.context.pools, call.context.healReports);
+  return { ...status, drives: await call.withShownKeys(status.drives) };
+}
+
 /** The status that `mc admin heal ALIAS` shows. Source: docs/admin.md §3.6. */
-export async function backgroundHealStatus({ context }: AdminCall): Promise<AdminReply> {
-  const { pools, healReports, server, clock } = context;
-  const [plain, status] = await Promise.all([drivesOf(context), healStatus(pools, healReports)]);
+export async function backgroundHealStatus(call: AdminCall): Promise<AdminReply> {
+  const { pools, server, clock } = call.context;
+  const [plain, status] = await Promise.all([drivesOf(call.context), shownHealStatus(call)]);
   const drives = plain.map((drive) => withHealInfo(drive, status, clock.nowMs()));
   const healing = drives.filter((drive) => drive["healing"] === true);
   const sets = pools.allSets.map(({ poolIndex, setIndex }) => {
@@ -144,7 +150,7 @@ function logTargetsOf({ observers }: AdminContext): JsonObject {
 export async function serverInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
   const { server } = context;
-  const [drives, usage] = [await drivesWithProgress(context), await usageOfAll(context)];
+  const [drives, usage] = [await drivesWithProgress(call), await usageOfAll(context)];
   const online = drives.filter(({ state }) => state === "ok").length;
   const { totalSets, drivesPerSet } = shapeOf(context);
   const poolNumbers = totalSets.map((_, i) => i + 1);

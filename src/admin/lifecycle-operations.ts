@@ -1,5 +1,6 @@
 /** Admin API: dry runs of lifecycle rules, the state of the passes, and starting found rules. */
 
+import type { PassState } from "../background/lifecycle/bucket-state.ts";
 import { previewLifecycle } from "../background/lifecycle/preview.ts";
 import { statusOf } from "../background/lifecycle/status.ts";
 import type { Bucket } from "../bucket/catalog.ts";
@@ -48,9 +49,18 @@ export async function lifecycleStatus(call: AdminCall): Promise<AdminReply> {
   const statuses = await mapLimit(buckets, READS_AT_ONCE, async (bucket) => {
     const moves = bucket.lifecycle.some(({ isEnabled, transitions }) => isEnabled && transitions.length > 0);
     const failingTransitions = moves ? (failing.get(bucket.name) ?? null) : null;
-    return { ...(await statusOf(objects, bucket)), failingTransitions };
+
+    const status = await statusOf(objects, bucket);
+    const running = status.running && (await shownPass(call, bucket.name, status.running));
+    const last = status.last && (await shownPass(call, bucket.name, status.last));
+    return { ...status, running, last, failingTransitions };
   });
   return jsonReply([...statuses, ...unreadable]);
+}
+
+async function shownPass(call: AdminCall, bucket: string, pass: PassState): Promise<PassState> {
+  const after = await call.shownKey(bucket, pass.after);
+  return { ...pass, after, failure: await call.shownText(bucket, pass.failure) };
 }
 
 /** Ends the waiting period of the named bucket's rules, or of all. Returns the buckets' names. */

@@ -2,7 +2,6 @@
 
 import { formatRfc3339 } from "../core/formats/go-time.ts";
 import { peerAt } from "../core/peers.ts";
-import { isBucketName } from "../object/context/names.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
 
@@ -16,7 +15,7 @@ export async function topLocks(call: AdminCall): Promise<AdminReply> {
   const locks = (await nodeLocks.list()).filter(({ grantedBy, quorum }) => withStale || grantedBy.length >= quorum);
   const nameOf = (node: number): string => peerAt(peers, node)?.name ?? server.endpoint;
   const listed = locks.slice(0, Number(count));
-  const resources = await Promise.all(listed.map(({ name }) => shownName(call, name)));
+  const resources = await Promise.all(listed.map(({ name }) => call.shownPath(name)));
   return jsonReply(
     listed.map(({ purpose, id, node, ageMs, quorum, grantedBy }, i) => {
       const elapsed = Math.round(ageMs * 1e6);
@@ -33,11 +32,4 @@ export async function topLocks(call: AdminCall): Promise<AdminReply> {
       };
     }),
   );
-}
-
-/** The lock of a key is named `bucket/key`. */
-async function shownName(call: AdminCall, name: string): Promise<string> {
-  const [bucket = "", ...segments] = name.split("/");
-  if (segments.length === 0 || !isBucketName(bucket)) return name;
-  return `${bucket}/${await call.shownKey(bucket, segments.join("/"))}`;
 }

@@ -3,7 +3,7 @@ import { formatRfc3339, GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { LayoutChangeError } from "../erasure/move/layout-changes.ts";
 import { entryOf } from "../erasure/pools/layout.ts";
 import type { Pool } from "../erasure/pools/pool-layout.ts";
-import type { PoolMoveFacts } from "../observe/pool-families.ts";
+import type { MoveFacts, PoolMoveFacts } from "../observe/pool-families.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
 
@@ -29,8 +29,26 @@ export async function poolStatus(call: AdminCall): Promise<AdminReply> {
 /** sherd's own status, with everything that `sherd pool` shows. */
 export async function poolMoves(call: AdminCall): Promise<AdminReply> {
   demandToSee(call, "Decommission", "Rebalance");
-  const { moves } = call.context;
-  return jsonReply({ pools: await moves.status(), bandwidth: moves.bandwidth });
+  return jsonReply({ pools: await shownMoves(call), bandwidth: call.context.moves.bandwidth });
+}
+
+async function shownMoves(call: AdminCall): Promise<PoolMoveFacts[]> {
+  const shown: PoolMoveFacts[] = [];
+  for (const pool of await call.context.moves.status()) {
+    const drain = pool.drain && (await shownMove(call, pool.drain));
+    const rebalance = pool.rebalance && (await shownMove(call, pool.rebalance));
+    shown.push({ ...pool, drain, rebalance });
+  }
+  return shown;
+}
+
+async function shownMove(call: AdminCall, move: MoveFacts): Promise<MoveFacts> {
+  return {
+    ...move,
+    key: await call.shownKey(move.bucket, move.key),
+    uploadKeys: await Promise.all(move.uploadKeys.map((path) => call.shownPath(path))),
+    failures: await call.withShownKeys(move.failures),
+  };
 }
 
 /** `leave-quarantine` is sherd's own parameter, and may be given to a drain that is running. */
@@ -62,10 +80,11 @@ export function stopRebalance(call: AdminCall): Promise<AdminReply> {
   return order(call, (confirm) => call.context.moves.stopRebalance(confirm));
 }
 
-export async function rebalanceStatus({ context }: AdminCall): Promise<AdminReply> {
+export async function rebalanceStatus(call: AdminCall): Promise<AdminReply> {
+  const { context } = call;
   const { rebalance } = context.pools.layout.current;
   if (rebalance === null) throw new AdminError("XMinioAdminRebalanceNotStarted", "No rebalance has been started.");
-  const pools = (await context.moves.status()).map(({ index, totalBytes, freeBytes, rebalance: move }) => ({
+  const pools = (await shownMoves(call)).map(({ index, totalBytes, freeBytes, rebalance: move }) => ({
     id: index,
     status: move === null ? "None" : REBALANCE_STATUS[move.outcome],
     used: totalBytes === 0 ? 0 : 1 - freeBytes / totalBytes,

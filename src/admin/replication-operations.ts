@@ -4,9 +4,10 @@ import { OperatingError } from "../core/errors.ts";
 import { FormatError } from "../core/format-error.ts";
 import { formatRfc3339 } from "../core/formats/go-time.ts";
 import { type BacklogEntry, type BacklogFilter, listBacklog, retryFailed } from "../replication/backlog.ts";
-import { targetReports } from "../replication/comparison/target-reports.ts";
+import type { ComparisonPass } from "../replication/comparison/comparison-state.ts";
+import { type TargetReport, targetReports } from "../replication/comparison/target-reports.ts";
 import { bucketNamed } from "./bucket-operations.ts";
-import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
+import { type AdminCall, type AdminReply, HIDDEN_KEY, jsonReply } from "./call.ts";
 
 /** `mc replicate backlog`. It shows no reasons; `reason` and `arn` are for other clients. */
 export function listRecentBacklog(call: AdminCall): Promise<AdminReply> {
@@ -63,7 +64,8 @@ export async function replicationStatus(call: AdminCall): Promise<AdminReply> {
   async function linesOf(bucket: string, settings: Bucket | null): Promise<object[]> {
     if (settings === null) return [{ bucket, error: "too few drives have its settings" }];
     try {
-      return replicator.book.rules(settings).length === 0 ? [] : await targetReports(replicator, settings);
+      const reports = replicator.book.rules(settings).length === 0 ? [] : await targetReports(replicator, settings);
+      return await Promise.all(reports.map((report) => shownReport(call, report)));
     } catch (error) {
       if (!(error instanceof OperatingError || error instanceof FormatError)) throw error;
       return [{ bucket, error: error.message }];
@@ -75,6 +77,17 @@ export async function replicationStatus(call: AdminCall): Promise<AdminReply> {
     yield `${JSON.stringify({ isDone: true })}\n`;
   }
   return { status: 200, headers: [["Content-Type", "application/x-ndjson"]], body: body() };
+}
+
+async function shownReport(call: AdminCall, report: TargetReport): Promise<TargetReport> {
+  if (await call.mayList(report.bucket, "")) return report;
+
+  const hidden = <Pass extends ComparisonPass>(pass: Pass): Pass => ({
+    ...pass,
+    after: pass.after && HIDDEN_KEY,
+    examples: pass.examples.map((example) => ({ ...example, key: HIDDEN_KEY })),
+  });
+  return { ...report, running: report.running && hidden(report.running), last: report.last && hidden(report.last) };
 }
 
 async function filterOf(call: AdminCall): Promise<Omit<BacklogFilter, "onlyFailed">> {

@@ -101,7 +101,7 @@ export class BucketReplicationApi {
   }
 
   /** `arn` "" selects all targets. */
-  async resyncStatus(bucket: Bucket, arn: string): Promise<object> {
+  async resyncStatus(bucket: Bucket, arn: string, showsKeys: boolean): Promise<object> {
     const all = (await resyncStatus(this.replicator, bucket)).filter((one) => arn === "" || one.arn === arn);
     return {
       target: all.map(({ arn, id, state, startedMs, endedMs, sent, failed, lastKey }) => ({
@@ -115,7 +115,7 @@ export class BucketReplicationApi {
         failedReplicationSize: failed.bytes,
         failedReplicationCount: failed.count,
         bucket: bucket.name,
-        object: lastKey,
+        object: showsKeys ? lastKey : "",
       })),
     };
   }

@@ -172,6 +172,17 @@ test("a resync with mc's form of older-than skips newer versions", async () => {
   );
 });
 
+test("the status of a resync names its last key only for who may list", async () => {
+  const Statement = [{ Effect: "Allow", Action: ["s3:ResetBucketReplicationState"], Resource: ["arn:aws:s3:::*"] }];
+  const sealed = { accessKey: "operator", secretKey: "operator-secret", policy: { Version: "2012-10-17", Statement } };
+  await admin.call("PUT", "add-service-account", { sealed });
+  const operator = new AdminClient(s3, sealed.accessKey, sealed.secretKey);
+
+  const resyncOf = async (by: AdminClient) =>
+    JSON.parse((await by.s3("GET", "/source", { query: "replication-reset-status" })).text).target[0].object;
+  expect([await resyncOf(admin), await resyncOf(operator)]).toEqual([expect.stringMatching(/./), ""]);
+});
+
 test("`sherd plan` counts the tombstones that MinIO would keep", async () => {
   const drives = await startServer({ MINIO_PROMETHEUS_AUTH_TYPE: "public" });
   await makeVersionedBucket(

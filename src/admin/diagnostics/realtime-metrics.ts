@@ -52,7 +52,10 @@ async function snapshot(call: AdminCall, parts: readonly SamplePart[]): Promise<
   const all = [...(await context.samples.collect(context.server.endpoint, parts))].filter(([host]) =>
     selects("hosts", host),
   );
-  const samples = all.flatMap(([host, sample]) => (sample === null ? [] : [{ host, sample }]));
+  const samples: { host: string; sample: NodeSample }[] = [];
+  for (const [host, sample] of all)
+    if (sample !== null) samples.push({ host, sample: await shownSample(call, sample) });
+
   const collected = new Date(context.clock.nowMs()).toISOString();
   const drivesIn = (of: readonly NodeSample[]): DriveSample[] =>
     drivesOf(context, of).filter(({ endpoint }) => selects("disks", endpoint));
@@ -75,6 +78,17 @@ async function snapshot(call: AdminCall, parts: readonly SamplePart[]): Promise<
     by_host: call.optional("by-host") === "true" ? Object.fromEntries(byHost) : undefined,
     by_disk: call.optional("by-disk") === "true" ? Object.fromEntries(byDisk) : undefined,
   };
+}
+
+async function shownSample(call: AdminCall, sample: NodeSample): Promise<NodeSample> {
+  const { scanner } = sample;
+  if (scanner === undefined) return sample;
+
+  const sets = scanner.sets.map(async (set) => ({
+    ...set,
+    position: set.position && (await call.shownPath(set.position)),
+  }));
+  return { ...sample, scanner: { ...scanner, sets: await Promise.all(sets) } };
 }
 
 function added(all: readonly (Counters | null)[]): Counters {

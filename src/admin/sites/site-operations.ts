@@ -150,7 +150,7 @@ async function resyncProgress(call: AdminCall) {
     failedReplicationCount: sum(({ failed }) => failed.count),
     failedBuckets,
     bucket,
-    object: ongoing?.lastKey,
+    object: ongoing && (await call.shownKey(bucket ?? "", ongoing.lastKey)),
   };
 }
 

@@ -7,6 +7,7 @@ import { bucketOf } from "../../object/context/context.ts";
 import { isPrefix } from "../../object/context/names.ts";
 import { type Call, type Reply, reply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";
+import { mayList } from "../rights/authorize.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
 
@@ -50,7 +51,8 @@ export async function startResync(call: Call): Promise<Reply> {
 }
 
 export async function getResyncStatus(call: Call): Promise<Reply> {
-  return json(await call.replication.resyncStatus(await replicatedBucket(call), call.query.get("arn") ?? ""));
+  const bucket = await replicatedBucket(call);
+  return json(await call.replication.resyncStatus(bucket, call.query.get("arn") ?? "", await mayList(call, "")));
 }
 
 /** This bucket is the target. See replication/comparison/key-range.ts. */

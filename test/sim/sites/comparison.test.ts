@@ -1,5 +1,7 @@
 /** The comparison of a bucket with its targets: what it finds, what it repairs, and what it leaves alone. */
 import { expect, test } from "bun:test";
+import { AdminCall } from "../../../src/admin/call.ts";
+import { replicationStatus } from "../../../src/admin/replication-operations.ts";
 import { JobRunner } from "../../../src/jobs/runner.ts";
 import { expireKey } from "../../../src/object/expire-key.ts";
 import { addComparisons } from "../../../src/replication/comparison/comparison-job.ts";
@@ -175,3 +177,20 @@ if (IS_LONG)
     const report = await startComparing(sites, a);
     expect([named(report), report.last?.versions]).toEqual([["a missing", "z missing"], 2]);
   });
+
+test("the admin API names the keys that differ only for who may list them", async () => {
+  const { sites, a, b } = await oneWay();
+  const id = await a.put("canary");
+  await sites.settle();
+  await lose(b, "canary", id);
+  await startComparing(sites, a);
+
+  const { replicator, objects } = a.server;
+  const statusFor = async (mayList: boolean): Promise<string> => {
+    const call = new AdminCall({ replicator, buckets: objects.buckets } as never, { query: [] } as never, []);
+    const { body } = await replicationStatus(Object.assign(call, { mayList: async () => mayList }));
+    return (await Array.fromAsync(body as AsyncIterable<string>)).join("");
+  };
+  expect(await a.do(statusFor(true))).toContain('"key":"canary"');
+  expect(await a.do(statusFor(false))).toContain('"key":"(hidden)"');
+});
