@@ -60,11 +60,12 @@ export function consoleHandler(options: ConsoleOptions): HttpHandler {
   };
 }
 
-function endpointsOf({ identities, providers, deploymentId, site }: ConsoleOptions): ReadonlyMap<string, HttpHandler> {
+function endpointsOf(options: ConsoleOptions): ReadonlyMap<string, HttpHandler> {
+  const { identities, providers, deploymentId, site, clock } = options;
   const sessionCookie = new Cookie("session", deploymentId);
   const refreshCookie = new Cookie("refresh", deploymentId);
   const sessions = new Sessions(identities, sessionCookie);
-  const openId = new OpenIdLogin(providers.openId, refreshCookie);
+  const openId = new OpenIdLogin(providers.openId, refreshCookie, new LoginLimiter(() => clock.elapsedMs()));
   const hello: Hello = {
     ...site,
     providers: [

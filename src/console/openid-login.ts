@@ -6,6 +6,7 @@
 import { createHash } from "node:crypto";
 import { z } from "zod";
 import type { HttpExchange } from "../http/server.ts";
+import type { LoginLimiter } from "../iam/login-limiter.ts";
 import { type OpenIdConfig, type OpenIdProviders, ProviderError } from "../iam/openid.ts";
 import type { Cookie } from "./cookies.ts";
 import type { ProviderTokens } from "./protocol.ts";
@@ -26,6 +27,7 @@ export class OpenIdLogin {
     private readonly providers: OpenIdProviders,
     /** Holds the provider's name and the refresh token. */
     private readonly cookie: Cookie,
+    private readonly limiter: LoginLimiter,
   ) {}
 
   /** Responds with `{url}`, the provider's sign-in page. */
@@ -53,7 +55,7 @@ export class OpenIdLogin {
   async finish(exchange: HttpExchange): Promise<void> {
     const { provider, callback, code, verifier } = await readJson(exchange.request, FINISH);
     const config = this.configOf(provider);
-    const granted = await this.grant(config, {
+    const granted = await this.grant(exchange, config, {
       grant_type: "authorization_code",
       code,
       code_verifier: verifier,
@@ -71,7 +73,7 @@ export class OpenIdLogin {
     const token = kept.get("token");
     if (token === null) return await sendJson(exchange, 200, null);
     const config = this.configOf(kept.get("provider") ?? "");
-    const granted = await this.grant(config, { grant_type: "refresh_token", refresh_token: token });
+    const granted = await this.grant(exchange, config, { grant_type: "refresh_token", refresh_token: token });
     await this.respond(exchange, config, { ...granted, refresh_token: granted.refresh_token || token });
   }
 
@@ -81,9 +83,14 @@ export class OpenIdLogin {
     return config;
   }
 
-  private async grant({ name }: OpenIdConfig, form: Record<string, string>): Promise<z.output<typeof GRANTED>> {
+  /** Anyone can ask for this. Without a limit, a stranger could flood the provider in the name of this client. */
+  private async grant({ request }: HttpExchange, { name }: OpenIdConfig, form: Record<string, string>) {
+    const attempt = this.limiter.begin(String(Bun.hash(JSON.stringify(form))), request.remoteAddress);
+    if (attempt === null) throw new ConsoleError("Throttling", "Too many failed attempts. Try again in a minute.");
+
     const granted = GRANTED.safeParse(await translated(this.providers.requestTokens(name, form)));
     if (!granted.success) throw new ConsoleError("ProviderUnavailable", "The provider returned no ID token.");
+    attempt.refund();
     return granted.data;
   }
 

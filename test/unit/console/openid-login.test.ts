@@ -6,8 +6,10 @@ import { Cookie } from "../../../src/console/cookies.ts";
 import { OpenIdLogin } from "../../../src/console/openid-login.ts";
 import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
 import type { HttpExchange } from "../../../src/http/server.ts";
+import { LoginLimiter } from "../../../src/iam/login-limiter.ts";
 import { type OpenIdConfig, OpenIdProviders, openIdConfig } from "../../../src/iam/openid.ts";
 import { realClock } from "../../../src/sys/clock.ts";
+import type { FetchJson } from "../../../src/sys/net/fetch-json.ts";
 import { NO_SIGNAL } from "../../sim/simulated-store.ts";
 
 const ISSUER = "https://provider.test";
@@ -27,13 +29,19 @@ async function finish(claims: object, alg = "ES256"): Promise<void> {
     keys: [await exportJWK(publicKey)],
     id_token: await token.sign(alg === "ES256" ? privateKey : Buffer.from(SECRET)),
   };
-  const settings = new Map(Object.entries({ config_url: ISSUER, client_id: "console", client_secret: SECRET }));
-  const config = openIdConfig("_", settings) as OpenIdConfig;
-  const providers = new OpenIdProviders([config], () => Promise.resolve(document), realClock());
+  await loginWith(() => Promise.resolve(document)).finish(exchangeOf("code", "192.0.2.1"));
+}
 
-  const body = sourceOf(Buffer.from(JSON.stringify({ provider: "_", callback: ISSUER, code: "code", verifier })));
-  const exchange = { request: { headers: new Map(), body, signal: NO_SIGNAL }, response: { send: () => undefined } };
-  await new OpenIdLogin(providers, new Cookie("refresh", "")).finish(exchange as unknown as HttpExchange);
+function loginWith(fetchJson: FetchJson): OpenIdLogin {
+  const settings = new Map(Object.entries({ config_url: ISSUER, client_id: "console", client_secret: SECRET }));
+  const providers = new OpenIdProviders([openIdConfig("_", settings) as OpenIdConfig], fetchJson, realClock());
+  return new OpenIdLogin(providers, new Cookie("refresh", ""), new LoginLimiter(() => 0));
+}
+
+function exchangeOf(code: string, remoteAddress: string): HttpExchange {
+  const body = sourceOf(Buffer.from(JSON.stringify({ provider: "_", callback: ISSUER, code, verifier })));
+  const request = { headers: new Map(), body, signal: NO_SIGNAL, remoteAddress };
+  return { request, response: { send: () => undefined } } as unknown as HttpExchange;
 }
 
 test("a token signs in only with this sign-in's nonce, this client, this issuer and an asymmetric key", async () => {
@@ -42,4 +50,16 @@ test("a token signs in only with this sign-in's nonce, this client, this issuer 
   for (const wrong of [{ nonce: "stolen" }, { nonce: undefined }, { aud: "other" }, { iss: "https://other.test" }])
     await expect(finish({ ...GOOD, ...wrong })).rejects.toMatchObject({ code: "AccessDenied" });
   await expect(finish(GOOD, "HS256")).rejects.toMatchObject({ code: "AccessDenied" });
+});
+
+test("a stranger's codes reach the provider only a few times, and those of others still do", async () => {
+  const codes: (string | null)[] = [];
+  const login = loginWith((_url, _headers, form) => {
+    if (form !== undefined) codes.push(form.get("code"));
+    return Promise.resolve({ issuer: ISSUER, jwks_uri: ISSUER, token_endpoint: ISSUER });
+  });
+
+  await Promise.allSettled(Array.from({ length: 100 }, (_, at) => login.finish(exchangeOf(`${at}`, "192.0.2.1"))));
+  await Promise.allSettled([login.finish(exchangeOf("other", "192.0.2.2"))]);
+  expect([codes.length, codes.at(-1)]).toEqual([31, "other"]);
 });
