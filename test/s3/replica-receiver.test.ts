@@ -456,12 +456,15 @@ describe("settings", () => {
 describe("rights", () => {
   test("a comparison needs the rights to list and to replicate", async () => {
     const query = "x-sherd-range&after=&last=z&rules=true";
-    const statusOf = async (...actions: string[]) =>
+    const statusOf = async (...actions: (string | object)[]) =>
       (await s3.call("GET", "/dst", { query, ...(await user(...actions)) })).status;
     expect(await statusOf("ListBucket", "ReplicateObject")).toBe(200);
     expect(await statusOf("ListBucket", "PutObject")).toBe(403);
     expect(await statusOf("ReplicateObject")).toBe(403);
     expect(await statusOf("ListBucket", "ReplicateObject", "!GetObjectTagging")).toBe(403);
+
+    const ofOnePrefix = { Effect: "Deny", Action: "s3:GetObjectTagging", Resource: "arn:aws:s3:::dst/secret/*" };
+    expect(await statusOf("ListBucket", "ReplicateObject", ofOnePrefix)).toBe(403);
   });
 
   test("each kind of change needs its own right, also in the permission check", async () => {
@@ -535,6 +538,26 @@ describe("rights", () => {
     expect([refused.status, texts(refused.text, "Message")[0]]).toEqual([403, expect.stringContaining("must name")]);
     expect((await new Sent("ldst").send("DELETE", {}, by)).status).toBe(403);
     expect((await new Sent("dst").send("PUT", {}, by)).status).toBe(200);
+  });
+
+  test("a wildcard does not let a user backdate a successor, by which lifecycle would remove a protected version", async () => {
+    const rule = `<Status>Enabled</Status><Filter><Prefix>aging</Prefix></Filter><NoncurrentVersionExpiration><NoncurrentDays>9999</NoncurrentDays></NoncurrentVersionExpiration>`;
+    const body = `<LifecycleConfiguration><Rule>${rule}</Rule></LifecycleConfiguration>`;
+    await s3.call("PUT", "/dst", { query: "lifecycle", body, headers: md5Header(body) });
+    const next = () => new Sent("dst", randomUUID(), "aging");
+    await next().put();
+
+    const thief = await user("*", "!DeleteObjectVersion");
+    const named = await user("*", "ReplicateObject", "!DeleteObjectVersion");
+    const backdated = { "x-minio-source-mtime": at(11) };
+    const answers = [
+      await next().send("PUT", backdated, thief),
+      await next().send("PUT", { "x-minio-source-mtime": new Date().toISOString() }, thief),
+      await next().send("PUT", backdated, thief),
+      await next().send("PUT", backdated, named),
+    ];
+    await s3.call("DELETE", "/dst", { query: "lifecycle" });
+    expect(answers.map(({ status }) => status)).toEqual([403, 200, 403, 200]);
   });
 
   test("settings that a request leaves out or repeats are authorized by what they change", async () => {

@@ -3,6 +3,7 @@
  * the stored version, so it is authorized by its effect, under the key's lock (ADR 0078, ADR 0131).
  */
 import type { Bucket } from "../../bucket/catalog.ts";
+import type { LifecycleRule } from "../../bucket/lifecycle.ts";
 import {
   LOCK_HOLD_KEY,
   LOCK_MODE_KEY,
@@ -20,6 +21,9 @@ import { TAGGING_KEY } from "./version-info.ts";
 /** MetaSys entry, without a value, of a version or delete marker that `sherd import` has stored here. */
 const IMPORTED_KEY = "x-minio-internal-sherd-imported";
 
+/** Lifecycle counts whole days, so a replica that is less late than this gains its sender little. */
+const LATE_MS = 86_400_000;
+
 /** A stored version that a sender is about to change or remove. */
 interface Affected {
   readonly sender: Sender;
@@ -28,20 +32,27 @@ interface Affected {
   readonly held: StoredVersion;
 }
 
+interface LockedKey {
+  readonly bucket: Bucket;
+  readonly key: string;
+  readonly versionOf: VersionLookup;
+  readonly nowMs: number;
+}
+
 type OnVersion = Pick<EqualRequest, "action" | "orElse" | "headers">;
 
 /**
  * Returns the change to commit. Throws AccessDenied if the sender could not do the same to the stored version by
  * ordinary requests, and PreconditionFailed if an import would remove a version that no import has stored.
  */
-export function changeBy(
-  sender: Sender,
-  change: VersionChange,
-  at: { readonly bucket: Bucket; readonly key: string; readonly versionOf: VersionLookup; readonly nowMs: number },
-): VersionChange {
+export function changeBy(sender: Sender, change: VersionChange, at: LockedKey): VersionChange {
   if (change.kind === "delete-versions" || change.kind === "patch-versions") return change;
   const held = at.versionOf(change.versionId);
   if (held !== null) demandEffect({ sender, bucket: at.bucket, key: at.key, held }, change, at.nowMs);
+
+  const aged = sender.isNamed ? null : agedBy(change, at);
+  if (aged !== null)
+    demandNotDenied({ sender, bucket: at.bucket, key: at.key, held: aged }, { action: "s3:DeleteObject" });
 
   if (sender.kind !== "import" || change.kind === "patch") return change;
   if (change.kind !== "delete-version" && !isTombstone(change))
@@ -58,6 +69,22 @@ export function changeBy(
  */
 export function demandDisplaceable(affected: Affected): void {
   demandNotDenied(affected, { action: "s3:DeleteObject" });
+}
+
+/**
+ * Returns the version that a backdated change would hand to lifecycle early, or null. A version's days as a noncurrent
+ * one count from the time of its successor, so whoever chooses that time could otherwise remove it despite a Deny.
+ */
+function agedBy(change: VersionChange, { bucket, key, versionOf, nowMs }: LockedKey): StoredVersion | null {
+  if ((change.kind !== "put" && change.kind !== "delete-marker") || isTombstone(change)) return null;
+  const { modTimeNs } = change;
+  if (modTimeNs === undefined || nowMs - Number(modTimeNs / 1_000_000n) < LATE_MS) return null;
+
+  const countsDays = ({ isEnabled, filter, noncurrent, markerDays }: LifecycleRule): boolean =>
+    isEnabled && key.startsWith(filter.prefix) && (noncurrent?.days ?? markerDays) !== null;
+  if (!bucket.lifecycle.some(countsDays)) return null;
+
+  return versionOf.all().find((version) => !version.isPurged && version.modTimeNs <= modTimeNs) ?? null;
 }
 
 function demandEffect(affected: Affected, change: VersionChange, nowMs: number): void {

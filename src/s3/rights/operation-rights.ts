@@ -26,7 +26,13 @@ export function orElse(other: string): Rights {
  */
 export const toCompare: Rights = ({ bucket, query }, operation) => [
   { anyOf: [operation.action, "s3:ListBucket"], implies: "s3:GetLifecycleConfiguration", bucket, key: "" },
-  { anyOf: ["s3:ReplicateObject"], implies: "s3:GetObjectTagging", bucket, key: `${query.get("prefix") ?? ""}*` },
+  {
+    anyOf: ["s3:ReplicateObject"],
+    implies: "s3:GetObjectTagging",
+    bucket,
+    key: query.get("prefix") ?? "",
+    reach: "any key below",
+  },
 ];
 
 /** Allows every caller who is not anonymous. The response contains only buckets that the caller may see. */
