@@ -133,7 +133,7 @@ class S3Surface implements Surface {
     if (!place.isSite) return await this.operate(pairs, query, target);
     served.named("Website");
     const facts = { place, query, pairs, requestId: served.id, commonHeaders: this.commonHeaders };
-    return await serveWebsite(visitOf(options, served.exchange, facts));
+    return await serveWebsite(visitOf(options, served, facts));
   }
 
   private async operate(pairs: Pairs, query: ReadonlyMap<string, string>, target: Target): Promise<number> {
@@ -289,7 +289,7 @@ async function admit(operation: Operation, call: Call): Promise<ObjectContext> {
 
 function visitOf(
   options: S3Options,
-  exchange: HttpExchange,
+  served: ServedRequest,
   facts: {
     place: Place;
     query: ReadonlyMap<string, string>;
@@ -298,9 +298,13 @@ function visitOf(
     commonHeaders: HeaderList;
   },
 ): Visit {
-  const { request, response } = exchange;
+  const { request, response } = served.exchange;
   const { place, commonHeaders } = facts;
   const identity = authenticate(request, facts.pairs, options.auth, place.hostBucket);
+  const { principal } = identity;
+  served.exchange.signedBy(principal.parentUser || principal.userName);
+  served.caller = principal;
+
   const operation = findOperation("GET", "object", new Map(), request.headers);
   return {
     bucket: place.bucket,
@@ -312,6 +316,7 @@ function visitOf(
     async callFor(key) {
       const here = { ...facts, response, place: { ...place, key }, identity, form: null };
       const call = new RequestCall(options, request, here);
+      call.operation = "Website";
       if (operation !== null && operation !== "not-implemented") await authorize(operation, call);
       return call;
     },

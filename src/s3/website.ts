@@ -8,11 +8,13 @@ import { OperatingError } from "../core/errors.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import { type HeaderList, type HttpResponder, headerValue } from "../http/response.ts";
 import type { HttpRequest } from "../http/server.ts";
+import { auditObject } from "../object/audit.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import { REDIRECT_LOCATION_KEY } from "../object/context/version-info.ts";
 import { openObject } from "../object/get-object.ts";
 import type { Call } from "./call/call.ts";
+import { recordRead } from "./operations/event-operations.ts";
 import { getObject, headObject } from "./operations/object-operations.ts";
 import { errorCodeOf, errorStatusOf } from "./wire/error-reply.ts";
 import { S3_ERRORS } from "./wire/errors.ts";
@@ -57,6 +59,7 @@ export async function serveWebsite(visit: Visit): Promise<number> {
       return 301;
     }
     const call = await visit.callFor(key);
+    if (isFolder) auditObject(visit.objects, call, "GetObject", { bucket: visit.bucket, key, versionId: null });
     await (method === "HEAD" ? headObject(call) : getObject(call));
     return 200;
   } catch (error) {
@@ -119,6 +122,8 @@ async function errorPage(visit: Visit, key: string, status: number): Promise<voi
   await using opened = await open(visit, key);
   const { sizeBytes, metadata } = opened.info;
   if (sizeBytes > ERROR_PAGE_BYTES_MAX) throw new WireError("EntityTooLarge", "The website's error page is too large.");
+  recordRead(await visit.callFor(key), opened.info);
+
   const chunks: Uint8Array[] = [];
   const sink: ByteSink = {
     write(bytes) {

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { makeVersionedBucket, replicateBucket, type Site } from "../../scripts/replicate-bucket.ts";
 import { waitFor } from "../wait-for.ts";
+import { AdminStream } from "./admin-stream.ts";
 import { KEYS, ONE_PROCESS, type S3Server, startServer } from "./server.ts";
 
 const LOCAL = { "x-minio-source-proxy-request": "false" };
@@ -52,6 +53,14 @@ test("content, headers, ranges, conditions and tags come from the target", async
   expect(await statusOf("/one-way/k", { "if-match": '"other"' })).toBe(412);
   expect((await a.call("GET", "/one-way/k", { query: "tagging=" })).text).toContain("<Key>secret</Key>");
   expect(await statusOf("/one-way/k", LOCAL)).toBe(404);
+});
+
+test("a read that a target has served raises its event here", async () => {
+  await using stream = await AdminStream.open(a, "/one-way?events=s3%3AObjectAccessed%3AGet&ping=10");
+  await a.call("GET", "/one-way/k", { headers: { range: "bytes=3-5" } });
+
+  const { Records } = await stream.next((line) => line.Records !== null);
+  expect(Records[0].s3.object).toMatchObject({ key: "k", size: LARGE.length });
 });
 
 test("a key that no site has costs one request, which is not passed back", async () => {

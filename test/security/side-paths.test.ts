@@ -3,12 +3,23 @@
  * of a table of policies, the S3 API is asked first, and every other path must then do exactly what it has allowed.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { once } from "node:events";
+import { connect } from "node:net";
 import { zipped } from "../../src/admin/zip-archive.ts";
 import { IS_LONG } from "../long-form.ts";
 import { AdminClient, type AdminOptions } from "../s3/admin-client.ts";
 import { AdminStream } from "../s3/admin-stream.ts";
 import { Collector } from "../s3/collector.ts";
-import { enableVersioning, KEYS, md5Header, type Options, type S3Server, startServer, texts } from "../s3/server.ts";
+import {
+  enableVersioning,
+  KEYS,
+  md5Header,
+  type Options,
+  requestOf,
+  type S3Server,
+  startServer,
+  texts,
+} from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";
 import { notificationRule, WebhookReceiver } from "../s3/webhook-receiver.ts";
 import { waitFor } from "../wait-for.ts";
@@ -28,6 +39,7 @@ beforeAll(async () => {
     MINIO_NOTIFY_WEBHOOK_ENDPOINT_MAIN: hook.url,
     SHERD_TRUSTED_PROXIES: "127.0.0.1",
     SHERD_ALLOWED_DESTINATIONS: "127.0.0.1",
+    SHERD_WEBSITE_DOMAIN: "site.test",
   });
   root = new AdminClient(s3);
   await s3.call("PUT", "/outside");
@@ -421,6 +433,29 @@ test("every object that a side path reaches is audited with its user, and raises
     expect(entry).toMatchObject({ api: { bucket: "seen" }, parentUser: "seen", remotehost: "192.0.2.9" });
     expect((await hook.record(event, `seen/${key}`)).userIdentity.principalId).toBe("seen-key");
   }
+});
+
+test("the pages of a website are audited with their keys and their reader", async () => {
+  const scene = await Scene.of("site", {});
+  for (const key of ["index.html", "error.html"]) await scene.put(key);
+  const pages = `<IndexDocument><Suffix>index.html</Suffix></IndexDocument><ErrorDocument><Key>error.html</Key></ErrorDocument>`;
+  await s3.call("PUT", "/site", xml("website", `<WebsiteConfiguration>${pages}</WebsiteConfiguration>`));
+
+  for (const path of ["/", "/absent"]) await scene.user.s3("GET", path, { host: "site.site.test" });
+  for (const key of ["index.html", "absent", "error.html"])
+    await audit.find(({ api, accessKey }) => api.object === key && accessKey === "site");
+});
+
+test("a download that is broken off raises its event", async () => {
+  await s3.call("PUT", "/broken");
+  await s3.call("PUT", "/broken", xml("notification", notificationRule("MAIN:webhook", ["ObjectAccessed:*"])));
+  await s3.call("PUT", "/broken/large", { body: new Uint8Array(16 * 1024 * 1024), payload: "UNSIGNED-PAYLOAD" });
+
+  const socket = connect(s3.port, s3.host);
+  socket.write(requestOf(s3, "GET", "/broken/large", {}).head);
+  await once(socket, "readable");
+  socket.resetAndDestroy();
+  await hook.record("ObjectAccessed:Get", "broken/large");
 });
 
 test("jobs, targets and tiers name only allowed destinations, and follow no redirect", async () => {

@@ -3,6 +3,7 @@
 import { checkedFilter, storedNotification } from "../../bucket/notification.ts";
 import { auditObject } from "../../object/audit.ts";
 import { putNotification } from "../../object/buckets.ts";
+import type { EventContent } from "../../object/context/events.ts";
 import type { VersionInfo } from "../../object/context/types.ts";
 import { FeedLimitError } from "../../observe/live/feed.ts";
 import { type Call, type Reply, reply } from "../call/call.ts";
@@ -76,8 +77,10 @@ export async function listenForEvents(call: Call): Promise<null> {
   return null;
 }
 
+type ReadVersion = EventContent & Pick<VersionInfo, "bucket" | "key" | "versionId" | "modTimeNs">;
+
 /** Publishes the event of a read. `kind` is the last part of its name, such as "Get". */
-export function publishAccess(call: Call, kind: string, info: VersionInfo): void {
+export function publishAccess(call: Call, kind: string, info: ReadVersion): void {
   const { buckets, hooks } = call.objects;
   const bucket = buckets.known(info.bucket);
   if (bucket !== null && !hooks.events.isWanted(bucket)) return;

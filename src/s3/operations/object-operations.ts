@@ -178,12 +178,16 @@ async function serveObject(call: Call, withBody: boolean): Promise<Reply | null>
   overrideHeaders(call, headers);
   for (const header of call.commonHeaders) headers.push(header);
   const status = range === null ? 200 : 206;
-  if (withBody) await sendContent(call, opened, { status, headers, offset: range?.first ?? 0, length });
-  else {
-    call.response.start(status, headers, length);
-    await call.response.end();
+  try {
+    if (withBody) await sendContent(call, opened, { status, headers, offset: range?.first ?? 0, length });
+    else {
+      call.response.start(status, headers, length);
+      await call.response.end();
+    }
+  } finally {
+    // Also for a client that disconnects before the last byte, which has got nearly all.
+    if (call.response.headSent) publishAccess(call, withBody ? "Get" : "Head", info);
   }
-  publishAccess(call, withBody ? "Get" : "Head", info);
   return null;
 }
 

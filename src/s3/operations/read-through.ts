@@ -8,6 +8,7 @@ import type { Call } from "../call/call.ts";
 import { onObject } from "../rights/authorize.ts";
 import { S3_ERRORS, type S3Code } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
+import { publishAccess } from "./event-operations.ts";
 
 const FORWARDED =
   /^(?:range|if-(?:match|none-match|modified-since|unmodified-since|range)|x-amz-checksum-mode|x-amz-server-side-encryption-customer-.*)$/;
@@ -48,11 +49,27 @@ export async function readThrough(
     await response.send(304, returned, "");
     return null;
   }
+  if (kind !== "tagging") publishRead(call, kind === "GET" ? "Get" : "Head", found.headers);
+
   const length = found.headers.get("content-length");
   const sink = response.start(found.status, returned, length === undefined ? null : Number(length));
   for (let block = await found.body.next(); block !== null; block = await found.body.next()) await sink.write(block);
   await response.end();
   return null;
+}
+
+/** The event describes the version by the headers of the target's response, without its metadata. */
+function publishRead(call: Call, kind: string, headers: ReadonlyMap<string, string>): void {
+  publishAccess(call, kind, {
+    bucket: call.bucket,
+    key: call.key,
+    versionId: headers.get("x-amz-version-id") ?? "null",
+    modTimeNs: BigInt(Date.parse(headers.get("last-modified") ?? "") || 0) * 1_000_000n,
+    sizeBytes: Number(headers.get("content-range")?.split("/")[1] ?? headers.get("content-length")) || 0,
+    etag: (headers.get("etag") ?? "").replaceAll('"', ""),
+    metadata: new Map(),
+    internal: new Map(),
+  });
 }
 
 /**
