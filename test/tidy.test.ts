@@ -32,7 +32,10 @@ test("the source tree keeps every house rule", () => {
 });
 
 test("jobs and the admin API reach objects only with a verdict", () => {
-  for (const code of ["new VersionWrite(ctx, bucket, target);", "await openObject(ctx, r);", "ctx.store.list(r);"]) {
+  const imports = ["write-version", "patch-version", "replica/put-replica"].map(
+    (name) => `import { any as other } from "../object/${name}.ts";`,
+  );
+  for (const code of [...imports, "ctx.store.list(r);", "pools.commit(r);", "renamed.openKey(bucket, key);"]) {
     expect(planted("src/batch/a.ts", code)).toEqual(["object without a verdict@2"]);
     expect(planted("src/batch/owner.ts", code)).toEqual([]);
   }

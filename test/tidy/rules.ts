@@ -17,6 +17,15 @@ export interface Violation {
 export const FILE_LINES_MAX = 600;
 export const FUNCTION_LINES_MAX = 70;
 
+const ACTING_FOR_USERS = ["src/admin/", "src/batch/", "src/console/", "src/sftp/"];
+/** A speed test uses objects of its own, and the browser has only the S3 API. */
+const WITH_VERDICT = ["src/batch/owner.ts", "src/admin/speed/", "src/console/web/"];
+const ASK_FOR_VERDICT =
+  "reach a user's objects through the S3 port, or like src/batch/owner.ts, with a verdict for each";
+/** The parts of `object/` that reach no object. A new file there is an operation until it is listed here. */
+const NO_OPERATION =
+  /^src\/object\/(?:context\/|coding\/sealed-targets|(?:audit|buckets|object-lock|sent-objects)\.ts)/;
+
 /** Folder of `src` → the folders that it may import besides itself. Type-only imports count. */
 export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   core: [],
@@ -136,12 +145,12 @@ const BANNED_CALLS: readonly Ban[] = [
   },
   {
     rule: "object without a verdict",
+    // All calls of the store on keys and uploads. `checkImport` keeps the operations of `object/` away.
     pattern:
-      /\bnew VersionWrite\b|(?<![.\w])(?:openObject|listObjects|putObject|copyObject|deleteObject|deleteVersions|deletePrefix)\s*\(|\b(?:store|pools)\.(?:list|readVersion|readAllVersions|openVersion)\s*\(/g,
-    within: ["src/admin/", "src/batch/", "src/console/", "src/sftp/"],
-    // A speed test uses objects of its own.
-    allowed: ["src/batch/owner.ts", "src/admin/speed/", WEB],
-    instead: "reach a user's objects through the S3 port, or like src/batch/owner.ts, which gets a verdict for each",
+      /\.(?:read(?:All)?Versions?|open(?:Version|Key|Upload)|clearDamage|listUploads|listParts|completeUpload|abortUploads?)\s*\(|\b(?:store|pools)\.(?:list|commit)\s*\(/g,
+    within: ACTING_FOR_USERS,
+    allowed: WITH_VERDICT,
+    instead: ASK_FOR_VERDICT,
   },
   {
     rule: "mutable module state",
@@ -261,6 +270,11 @@ function checkImport(file: SourceFile, site: ImportSite): Violation | null {
   }
   if (target === ROOT) return fail("import table", `nothing imports ${target}; pass what is needed as an argument`);
   if (file.path === ROOT) return null;
+
+  const needsVerdict = listed(ACTING_FOR_USERS, file.path) && !listed(WITH_VERDICT, file.path);
+  if (needsVerdict && target.startsWith("src/object/") && !NO_OPERATION.test(target))
+    return fail("object without a verdict", ASK_FOR_VERDICT);
+
   const from = folderOf(file.path);
   const to = folderOf(target);
   if (from === to && from !== "") return checkLayer(target, file.path, fail);
