@@ -21,6 +21,8 @@ const LOGIN_BYTES_MAX = 256 * 1024;
 const LOGIN_MS = 60_000;
 const LOGIN_ATTEMPTS_MAX = 12;
 const CHANNELS_MAX = 8;
+/** The key exchanges that a connection may repeat after its login. Clients do so after a GiB or an hour. */
+const REKEYS = { free: 2, bytesForOne: 256 * 1024, msForOne: 10_000 };
 /** Above this many bytes of waiting requests the socket is not read. Each request counts as at least 1 KiB. */
 const QUEUED_BYTES_MAX = 2 * 1024 * 1024;
 /** A client that asks for more while it leaves this much unread is disconnected. */
@@ -162,9 +164,11 @@ function chosen(wanted: readonly string[], supported: readonly string[], default
 class Connection implements Applicant {
   readonly network: string;
   private readonly address: string;
+  private readonly openedMs: number;
   private handler: SftpHandler | null = null;
   private protocol: Protocol | null = null;
   private attempts = 0;
+  private rekeys = 0;
   private channels = 0;
   private readonly attached = new Set<Channel>();
   private queuedBytes = 0;
@@ -179,6 +183,7 @@ class Connection implements Applicant {
   ) {
     this.address = (socket.remoteAddress ?? "").replace(/^::ffff:/, "");
     this.network = networkOf(this.address);
+    this.openedMs = options.clock.elapsedMs();
     this.loginTimer = setTimeout(() => socket.destroy(), LOGIN_MS);
     socket.on("error", () => socket.destroy()).on("close", () => this.enqueue(() => this.release()));
   }
@@ -203,8 +208,7 @@ class Connection implements Applicant {
   serve(client: EventEmitter): void {
     this.protocol = (client as EventEmitter & { readonly _protocol: Protocol })._protocol;
 
-    // A stranger gets one key exchange for each turn in the admission's queue.
-    client.on("rekey", () => this.handler === null && this.socket.destroy());
+    client.on("rekey", () => this.countRekey());
     client.on("authentication", (attempt: LoginAttempt) => this.enqueue(() => this.authenticate(attempt)));
     client.on("session", (accept: () => EventEmitter, reject: () => void) => {
       if (this.channels >= CHANNELS_MAX) return reject();
@@ -218,6 +222,14 @@ class Connection implements Applicant {
     this.socket.destroy();
     this.enqueue(() => this.release());
     return this.queue;
+  }
+
+  /** Key exchanges take turns only in the admission's queue. A stranger gets no second one, and a user few. */
+  private countRekey(): void {
+    const { socket, options } = this;
+    const byTraffic = (socket.bytesRead + socket.bytesWritten) / REKEYS.bytesForOne;
+    const byAge = (options.clock.elapsedMs() - this.openedMs) / REKEYS.msForOne;
+    if (this.handler === null || ++this.rekeys > REKEYS.free + byTraffic + byAge) this.disconnect();
   }
 
   /** Reports to the handler what the client has not read, and returns whether that is within the limits. */

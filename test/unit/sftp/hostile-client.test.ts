@@ -36,7 +36,7 @@ const listener = await listenSftp({
   hostKey: privateKey.export({ type: "sec1", format: "pem" }).toString(),
   methods: ["password"],
   algorithms: { key: [], kex: [], cipher: [], mac: [] },
-  clock: realClock(),
+  clock: { ...realClock(), elapsedMs: () => 0 },
   onConnections: () => undefined,
   login: async (user) => ({
     user,
@@ -94,4 +94,15 @@ test("responses that wait for an unfinished key exchange count as unread", async
   _sock.uncork();
 
   await waitFor("the server to disconnect", () => ended.has("rekeying"));
+});
+
+test("a client that exchanges keys again and again is disconnected", async () => {
+  using channel = await open(1 << 20, 32_768, "restless");
+  let exchanges = 0;
+  const { client } = channel;
+  client.on("handshake", () => ++exchanges < 10 && setImmediate(() => client._protocol.rekey()));
+  client._protocol.rekey();
+
+  await waitFor("the server to disconnect", () => ended.has("restless"));
+  expect(exchanges).toBeWithin(2, 5);
 });
