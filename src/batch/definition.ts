@@ -23,6 +23,9 @@ const VALUES_MAX = 20_000;
 const CHARACTERS_MAX = 128 * 1024;
 /** The most that the aliases of a text could expand to. The parser expands some of them itself. */
 const EXPANSION_MAX = 16 * 1024 * 1024;
+const ANCHOR_LENGTH_MAX = 64;
+/** A name ends where the parser ends it. `\s` would also end it at a no-break space. */
+const ANCHOR_OR_ALIAS = new RegExp(`([&*])(?=([^ \\t\\r\\n,[\\]{}]{1,${ANCHOR_LENGTH_MAX}}))`, "g");
 /** Tags and metadata of all rules together. Each is compared with every object. */
 const PATTERNS_MAX = 200;
 const PATTERN_LENGTH_MAX = 1024;
@@ -178,9 +181,11 @@ function repetitionsMax(yaml: string): number {
   const latest = new Map<string, { uses: number }>();
   const anchors: { uses: number }[] = [];
 
-  for (const [, sign, name = ""] of yaml.matchAll(/([&*])(?=([^\s,[\]{}]{1,64}))/g)) {
+  for (const [, sign, name = ""] of yaml.matchAll(ANCHOR_OR_ALIAS)) {
     const anchor = sign === "&" ? { uses: 0 } : latest.get(name);
     if (anchor === undefined) continue;
+    // The name may be cut off. Several anchors would then count as one, and their uses as a sum.
+    if (sign === "*" && name.length === ANCHOR_LENGTH_MAX) return Number.POSITIVE_INFINITY;
     if (anchor.uses++ > 0) continue;
 
     latest.set(name, anchor);

@@ -31,6 +31,10 @@ const BOMBS = [
   `${EXPIRE}[&r {type: object, tags: [${many(100, () => "{key: k}")}]}, *r, *r]`,
   `a: &a {${many(3000, (at) => `k${at}: 1`)}}\nb: [${many(3000, () => "{<<: *a}")}]`,
   `a: &a ${"a".repeat(30_000)}\nb: &b [${many(60, () => "*a")}]\nc: &c [${many(60, () => "*b")}]\n? *c\n: 1`,
+  ...["\u00a0", "n".repeat(64)].map(
+    (x) =>
+      `a: &${x}a ${"a".repeat(30_000)}\nb: &${x}b [${many(100, () => `*${x}a`)}]\n? [${many(100, () => `*${x}b`)}]\n: 1`,
+  ),
 ];
 
 fuzz("definitions of batch jobs", {
