@@ -12,6 +12,7 @@ import { ALL_SHARDS, type Ledger } from "./ledger.ts";
 import {
   areEqual,
   type Content,
+  dropOldestRemovals,
   type Entry,
   expecting,
   type Hashes,
@@ -29,7 +30,6 @@ import {
   type Subjects,
   type SubjectWrite,
   shardOf,
-  withoutOldRemovals,
 } from "./records.ts";
 
 /** Subjects in one request, and in one change of a shard. */
@@ -216,11 +216,9 @@ export class RecordSync {
     return found;
   }
 
-  /** Drops ended sessions and old removals from a shard. All sites must have its digest. */
+  /** Drops ended sessions and the oldest removals from a shard. All sites must have its digest. */
   async prune(shard: number): Promise<void> {
-    await this.ledger.change(shard, (states) => {
-      for (const [subject, state] of states) states.set(subject, withoutOldRemovals(state, this.clock.nowMs()));
-    });
+    await this.ledger.change(shard, (states) => dropOldestRemovals(states, this.clock.nowMs()));
   }
 
   private sourceOf(subject: string): RecordSource {

@@ -12,6 +12,11 @@ import { z } from "zod";
 export const SHARDS = 64;
 /** Older removals are left out of digests, so that sites can drop them independently. */
 const REMOVAL_KEPT_MS = 24 * 3_600_000;
+/**
+ * A shard keeps this many of the older removals too, the latest ones. Without them, a site that is restored from a
+ * backup would bring removed users and buckets back to all sites.
+ */
+export const OLD_REMOVALS_KEPT = 250;
 const PENDING_MAX = 4;
 
 /** The last revocation that a value contains: `id` is the value's `revocationId`. */
@@ -227,33 +232,45 @@ function isOldRemoval({ hash, timeMs }: Entry, nowMs: number): boolean {
 }
 
 /**
- * Call it only while all sites have this shard's digest, so that none of them still has the entries whose old removals
- * are dropped.
+ * Drops the old removals of a shard beyond OLD_REMOVALS_KEPT. Call it only while all sites have this shard's digest, so
+ * that none of them still has what was removed.
  */
-export function withoutOldRemovals(state: SubjectState, nowMs: number): SubjectState {
-  const fields = Object.entries(state.fields).filter(([, entry]) => !isOldRemoval(entry, nowMs));
-  return { ...state, fields: Object.fromEntries(fields) };
+export function dropOldestRemovals(subjects: Map<string, SubjectState>, nowMs: number): void {
+  const entries = [...subjects.values()].flatMap(({ fields }) => Object.values(fields));
+  const latestFirst = entries.filter((entry) => isOldRemoval(entry, nowMs)).sort((a, b) => b.timeMs - a.timeMs);
+  const oldest = new Set(latestFirst.slice(OLD_REMOVALS_KEPT));
+
+  for (const [subject, state] of subjects) {
+    const fields = Object.entries(state.fields).filter(([, entry]) => !oldest.has(entry));
+    subjects.set(subject, { ...state, fields: Object.fromEntries(fields) });
+  }
 }
 
 export interface ShardDigest {
   readonly hash: string;
   /** The digest changes at this time, because a session ends or a removal becomes old. */
   readonly validUntilMs: number;
-  /** Whether the shard has something that the digest leaves out. */
+  /** Whether the shard has ended sessions, or more old removals than it keeps. */
   readonly hasGarbage: boolean;
 }
 
 /** A hash of a shard's records that does not depend on their order. */
 export function digestOf(subjects: Subjects, nowMs: number): ShardDigest {
   const lines: string[] = [];
-  let [validUntilMs, hasGarbage] = [Number.POSITIVE_INFINITY, false];
+  let validUntilMs = Number.POSITIVE_INFINITY;
+  let hasEndedSession = false;
+  let oldRemovals = 0;
   for (const [subject, { fields, expiresMs = Number.POSITIVE_INFINITY }] of subjects)
     for (const [field, { hash, timeMs, site }] of Object.entries(fields)) {
       const untilMs = hash === null ? Math.min(expiresMs, timeMs + REMOVAL_KEPT_MS) : expiresMs;
-      hasGarbage ||= untilMs <= nowMs;
+      if (expiresMs <= nowMs) hasEndedSession = true;
+      else if (untilMs <= nowMs) oldRemovals++;
       if (untilMs <= nowMs) continue;
+
       validUntilMs = Math.min(validUntilMs, untilMs);
       lines.push(JSON.stringify([subject, field, hash, timeMs, site]));
     }
+
+  const hasGarbage = hasEndedSession || oldRemovals > OLD_REMOVALS_KEPT;
   return { hash: hashOf(lines.sort().join()), validUntilMs, hasGarbage };
 }

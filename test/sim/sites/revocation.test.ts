@@ -8,7 +8,7 @@ import { ChangeRegister } from "../../../src/erasure/pools/change-register.ts";
 import type { ConfigDocuments } from "../../../src/iam/config-documents.ts";
 import type { IamWriter } from "../../../src/iam/iam-change.ts";
 import { IamError } from "../../../src/iam/iam-error.ts";
-import type { IamState } from "../../../src/iam/iam-state.ts";
+import { type IamState, identityPath } from "../../../src/iam/iam-state.ts";
 import { IamStore } from "../../../src/iam/iam-store.ts";
 import { putPolicy, setAttached } from "../../../src/iam/policies.ts";
 import { addServiceAccount, removeServiceAccount, updateServiceAccount } from "../../../src/iam/service-accounts.ts";
@@ -16,6 +16,13 @@ import { addMembers, putUser, removeMembers, removeUser, setUserStatus } from ".
 import { IamRecords } from "../../../src/sites/iam-records.ts";
 import { ALL_SHARDS, Ledger } from "../../../src/sites/ledger.ts";
 import { RecordSync } from "../../../src/sites/record-sync.ts";
+import {
+  digestOf,
+  dropOldestRemovals,
+  OLD_REMOVALS_KEPT,
+  type SubjectState,
+  shardOf,
+} from "../../../src/sites/records.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 import { seededRng, seedsToRun } from "../seeded.ts";
 
@@ -255,11 +262,39 @@ test("a user is made again at a site that has forgotten its removal, and the oth
   await world.settle();
 
   world.nowMs += 2 * DAY_MS;
-  for (const shard of ALL_SHARDS) await b.sync.prune(shard);
+  const path = identityPath("user", "other");
+  await b.sync.ledger.change(shardOf(path), (states) => void states.delete(path));
   await putUser(b.root, "other", { secretKey: "another-secret" });
   await world.settle();
 
   for (const { iam } of world.sites) expect(iam.find("other")?.secretKey).toBe("another-secret");
+});
+
+test("a site that is restored from an old backup does not bring a removed user back", async () => {
+  const world = await worldWithThief(1);
+  const [a, b, c] = world.sites;
+  await removeUser(a.root, "thief");
+  await a.sync.observe();
+  await b.pull(a);
+
+  // What `c` has is the backup: the others have long forgotten that it ever lacked the removal.
+  world.nowMs += 90 * DAY_MS;
+  for (const shard of ALL_SHARDS) for (const { sync } of [a, b]) await sync.prune(shard);
+  expect(c.iam.find("thief")).not.toBeNull();
+  await world.settle();
+
+  for (const { iam } of world.sites) expect([iam.find("thief"), iam.find(KEY)]).toEqual([null, null]);
+});
+
+test("a shard keeps a bounded number of old removals, the latest ones", () => {
+  const subjects = new Map<string, SubjectState>();
+  for (let timeMs = 0; timeMs <= OLD_REMOVALS_KEPT; timeMs++)
+    subjects.set(`${timeMs}`, { fields: { document: { hash: null, timeMs, site: "A" } } });
+  expect(digestOf(subjects, 2 * DAY_MS).hasGarbage).toBe(true);
+
+  dropOldestRemovals(subjects, 2 * DAY_MS);
+  const dropped = [...subjects.keys()].filter((subject) => subjects.get(subject)?.fields["document"] === undefined);
+  expect([dropped, digestOf(subjects, 2 * DAY_MS).hasGarbage]).toEqual([["0"], false]);
 });
 
 test("equal policies that two sites have made apart do not keep them from joining", async () => {
