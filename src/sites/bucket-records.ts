@@ -58,6 +58,10 @@ export class BucketRecords implements RecordSource {
     return name === EXISTS || SETTINGS.has(name) || isExpiryField(name);
   }
 
+  confirms(field: string): boolean {
+    return parseField(field).name === EXISTS;
+  }
+
   async *scan(): AsyncGenerator<readonly [string, Hashes | null]> {
     for await (const { name, settings } of this.objects.buckets.list()) {
       const isReady = !this.options.enablesVersioning || settings?.versioning.status === "Enabled";
@@ -102,7 +106,7 @@ export class BucketRecords implements RecordSource {
     return await buckets.get(name);
   }
 
-  private async writeOne({ subject, values, expected }: SubjectWrite): Promise<void> {
+  private async writeOne({ subject, values, expected, isRepeated }: SubjectWrite): Promise<void> {
     const name = nameOf(subject);
     const bucket = await this.objects.buckets.readCurrent(name);
     if (!areEqual(hashesOf(this.contentOf(bucket)), expected)) throw changedMeanwhile();
@@ -114,10 +118,13 @@ export class BucketRecords implements RecordSource {
     }
 
     const generation = generationOf(bucket.metadata);
-    if (arrival !== null && arrival.generation > generation) return await this.replace(bucket, arrival);
-
     const changes = valuesOf(generation, values);
-    if (changes.get(EXISTS) === null) return await this.removeOrKeep(bucket, arrival);
+    const hasSuccessor = arrival !== null && arrival.generation > generation;
+    const isRemoved = hasSuccessor || changes.get(EXISTS) === null;
+    if (isRemoved && isRepeated === true && (await this.removals.hasData(name))) throw fromBackup();
+
+    if (hasSuccessor) return await this.replace(bucket, arrival);
+    if (isRemoved) return await this.removeOrKeep(bucket, arrival);
     if (changes.size < values.size) throw ofRemovedBucket();
     await this.changeSettings(bucket, changes);
     await this.changeExpiry(bucket, changes);
@@ -245,6 +252,18 @@ function nameOf(subject: string): string {
 
 function changedMeanwhile(): SiteError {
   return new SiteError("Changed", "it was changed here meanwhile");
+}
+
+/**
+ * These versions are no unseen writes: this site had none when it first applied the removal. Sending them would undo
+ * their deletes on all sites. They are not deleted either, because clients may have written here since the restore.
+ */
+function fromBackup(): SiteError {
+  return new SiteError(
+    "Waiting",
+    "the bucket was removed on all sites, and this site has it from a backup. Copy what you need, and delete its " +
+      "versions here: mc rm --recursive --versions --force",
+  );
 }
 
 /**

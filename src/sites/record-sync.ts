@@ -12,10 +12,12 @@ import { ALL_SHARDS, type Ledger } from "./ledger.ts";
 import {
   areEqual,
   type Content,
+  digestOf,
   dropOldestRemovals,
   type Entry,
   expecting,
   type Hashes,
+  hasGoneBack,
   hashesOf,
   hashOf,
   isExpired,
@@ -62,6 +64,8 @@ interface Incoming {
 
 export class RecordSync {
   private readonly locks = processLocks();
+  /** The cached shards in which nothing is left to confirm. */
+  private readonly confirmed = new WeakSet<Subjects>();
 
   constructor(
     readonly ledger: Ledger,
@@ -190,7 +194,8 @@ export class RecordSync {
 
       const revokes = [...entries].some(([field, entry]) => revokedMsOf(entry) > revokedMsOf(state.fields[field]));
       const overrides = revokes ? content.revocationId : undefined;
-      if (write.values.size > 0) writes.set(subject, { ...write, overrides });
+      const isRepeated = hasGoneBack(state, entries);
+      if (write.values.size > 0) writes.set(subject, { ...write, overrides, isRepeated });
       wanted.set(subject, entries);
       const observer = { site: this.site, nowMs: this.clock.nowMs() };
       return observed(expecting(state, entries, theirs.expiresMs), content, observer);
@@ -219,6 +224,29 @@ export class RecordSync {
   /** Drops ended sessions and the oldest removals from a shard. All sites must have its digest. */
   async prune(shard: number): Promise<void> {
     await this.ledger.change(shard, (states) => dropOldestRemovals(states, this.clock.nowMs()));
+  }
+
+  /** Notes that all sites have the entries of a shard. `hash` is the digest that all of them have shown. */
+  async confirm(shard: number, hash: string): Promise<void> {
+    const cached = await this.ledger.shard(shard);
+    if (this.confirmed.has(cached)) return;
+    if (this.unconfirmed(cached).length === 0) return void this.confirmed.add(cached);
+
+    await this.ledger.change(shard, (states) => {
+      // An entry may have been added since the sites were compared.
+      if (digestOf(states, this.clock.nowMs()).hash !== hash) return;
+      for (const entry of this.unconfirmed(states)) entry.isConfirmed = true;
+    });
+  }
+
+  private unconfirmed(subjects: Subjects): Entry[] {
+    const found: Entry[] = [];
+    for (const [subject, { fields }] of subjects) {
+      const source = this.sources.find(({ prefix }) => subject.startsWith(prefix));
+      for (const [field, entry] of Object.entries(fields))
+        if (entry.isConfirmed !== true && source?.confirms?.(field) === true) found.push(entry);
+    }
+    return found;
   }
 
   private sourceOf(subject: string): RecordSource {

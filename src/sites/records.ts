@@ -29,6 +29,8 @@ export const Entry = z.object({
   timeMs: z.int(),
   site: z.string().max(64),
   revocation: Revocation.optional(),
+  /** Set once every site has had this entry, and only for fields that their source confirms. Digests leave it out. */
+  isConfirmed: z.literal(true).optional(),
 });
 export type Entry = z.infer<typeof Entry>;
 
@@ -70,6 +72,8 @@ export interface SubjectWrite {
    * pull takes would keep the revocation out for ever.
    */
   readonly overrides?: string | undefined;
+  /** Whether this site has made the write before, and lost it by a restore from a backup. */
+  readonly isRepeated?: boolean | undefined;
 }
 
 /** Connects one kind of subject to the place where it is stored. */
@@ -78,6 +82,8 @@ export interface RecordSource {
   readonly prefix: string;
   /** False for a subject or field of a newer release. It is left alone. */
   knows(subject: string, field: string): boolean;
+  /** Whether the ledger notes when all sites have an entry of this field. Each note costs a write of the shard. */
+  confirms?(field: string): boolean;
   /** Yields all subjects from memory. That may be stale, so it only suggests which to `read`. Null: unreadable. */
   scan(): AsyncIterable<readonly [subject: string, hashes: Hashes | null]>;
   /** Reads from the drives. It must throw for a damaged subject: no values would be replicated as a removal. */
@@ -220,6 +226,15 @@ export function newerEntries(own: SubjectState, theirs: SubjectState, nowMs: num
       return outranks(entry, known) && !(known === undefined && isOldRemoval(entry, nowMs));
     }),
   );
+}
+
+/**
+ * Whether this site has had one of the newer entries before. A site that joins lacks confirmed entries too, but it has
+ * no older confirmed one.
+ */
+export function hasGoneBack(own: SubjectState, newer: ReadonlyMap<string, Entry>): boolean {
+  const hadValue = Object.values(own.fields).some(({ hash, isConfirmed }) => hash !== null && isConfirmed === true);
+  return hadValue && [...newer.values()].some(({ isConfirmed }) => isConfirmed === true);
 }
 
 /** Whether the subject is a session that has ended. */

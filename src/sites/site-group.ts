@@ -198,7 +198,7 @@ export class SiteGroup {
     if (this.stored.keepsLedger === true && this.host.keepsRemovals()) return errors.size === 0;
 
     for (const [shard, { hash, hasGarbage }] of (await this.sync.ledger.digests()).entries())
-      if (hasGarbage && this.links.every(({ digests }) => digests?.[shard] === hash)) await this.sync.prune(shard);
+      if (hasGarbage && this.isShared(shard, hash)) await this.sync.prune(shard);
     return errors.size === 0;
   }
 
@@ -222,6 +222,7 @@ export class SiteGroup {
       await link.backlog.refresh(link.client).catch((error: unknown) => this.warn(link.site.name, "", error));
       if ((await this.differing(digests)).length > 0) return false;
       link.lastEqualMs = clock.nowMs();
+      await this.confirmShared();
       await this.resendRefused(link);
       return true;
     } catch (error) {
@@ -229,6 +230,18 @@ export class SiteGroup {
       if (error instanceof RemoteError) link.isOnline = false;
       throw error;
     }
+  }
+
+  private async confirmShared(): Promise<void> {
+    if (this.unpaired.length > 0) return;
+
+    for (const [shard, { hash }] of (await this.sync.ledger.digests()).entries())
+      if (this.isShared(shard, hash)) await this.sync.confirm(shard, hash);
+  }
+
+  /** Whether every peer had this digest of the shard at its last comparison. */
+  private isShared(shard: number, hash: string): boolean {
+    return this.links.every(({ digests }) => digests?.[shard] === hash);
   }
 
   /** The shards in which this site has another digest. */
