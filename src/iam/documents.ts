@@ -46,6 +46,8 @@ export interface StoredIdentity extends Revocable {
 export interface StoredGroup extends Revocable {
   readonly isEnabled: boolean;
   readonly members: readonly string[];
+  /** The `userId` that each member had when it was added, or "". Members that MinIO has added are absent. */
+  readonly memberIds?: ReadonlyMap<string, string> | undefined;
   readonly updatedNs: bigint;
 }
 export interface StoredPolicy extends Revocable {
@@ -56,6 +58,8 @@ export interface StoredPolicy extends Revocable {
 }
 export interface StoredMapping extends Revocable {
   readonly policies: readonly string[];
+  /** For a user's policies: its `userId` when they were attached, or "". Undefined in documents written by MinIO. */
+  readonly userId?: string | undefined;
   readonly updatedNs: bigint;
 }
 
@@ -118,6 +122,7 @@ export function decodeGroup(bytes: Uint8Array): StoredGroup {
   return {
     isEnabled: file["status"] !== "disabled",
     members: textsOf(file["members"]),
+    memberIds: textsByNameOf(file["sherdMemberIds"]),
     updatedNs: timeOf(file["updatedAt"]),
     revocationId: optionalTextOf(file["sherdRevocationId"]),
   };
@@ -131,6 +136,7 @@ export function encodeGroup(group: StoredGroup): Uint8Array {
     members: group.members,
     updatedAt: formatRfc3339(group.updatedNs),
     sherdRevocationId: group.revocationId,
+    sherdMemberIds: group.memberIds && Object.fromEntries(group.memberIds),
   });
 }
 
@@ -163,6 +169,7 @@ export function decodeMapping(bytes: Uint8Array): StoredMapping {
   const file = objectOf(parsed(bytes), "a policy mapping");
   return {
     policies: policyNames(textOf(file["policy"])),
+    userId: optionalTextOf(file["sherdUserId"]),
     updatedNs: timeOf(file["updatedAt"]),
     revocationId: optionalTextOf(file["sherdRevocationId"]),
   };
@@ -175,6 +182,7 @@ export function encodeMapping(mapping: StoredMapping): Uint8Array {
     policy: mapping.policies.join(","),
     updatedAt: formatRfc3339(mapping.updatedNs),
     sherdRevocationId: mapping.revocationId,
+    sherdUserId: mapping.userId,
   });
 }
 
@@ -239,6 +247,10 @@ function optionalTextOf(value: unknown): string | undefined {
 
 function textsOf(value: unknown): string[] {
   return Array.isArray(value) ? value.filter((entry) => typeof entry === "string") : [];
+}
+
+function textsByNameOf(value: unknown): Map<string, string> | undefined {
+  return isObject(value) ? new Map(Object.entries(value).map(([name, text]) => [name, textOf(text)])) : undefined;
 }
 
 function timeOf(value: unknown): bigint {

@@ -218,7 +218,7 @@ export class IamState {
 
   /** Null removes the mapping. */
   setMapping(kind: MappingKind, name: string, mapping: StoredMapping | null): void {
-    for (const policy of this.mapped(kind, name)) unlink(this.holders[kind], policy, name);
+    for (const policy of this.mappings[kind].get(name)?.policies ?? []) unlink(this.holders[kind], policy, name);
     for (const policy of mapping?.policies ?? []) link(this.holders[kind], policy, name);
     if (mapping === null) this.mappings[kind].delete(name);
     else this.mappings[kind].set(name, mapping);
@@ -246,9 +246,17 @@ export class IamState {
    * must not become valid for a later user of the same name either.
    */
   isOrphan(key: StoredIdentity): boolean {
-    const user = this.known.user.get(key.parentUser);
-    if (user === undefined) return this.isOfBuiltinUser(key);
-    return key.userId !== undefined && user.userId !== undefined && key.userId !== user.userId;
+    if (!this.known.user.has(key.parentUser)) return this.isOfBuiltinUser(key);
+    return this.isOtherUser(key.parentUser, key.userId);
+  }
+
+  /**
+   * Whether `userId` is that of another user than the one who has the name now. A site can give a key, a policy or a
+   * membership to a user that another site has already removed and made again.
+   */
+  private isOtherUser(name: string, userId: string | undefined): boolean {
+    const current = this.known.user.get(name)?.userId;
+    return userId !== undefined && current !== undefined && userId !== current;
   }
 
   /** Returns the number of a user's service accounts or temporary keys. */
@@ -285,7 +293,16 @@ export class IamState {
   }
 
   groupsOf(user: string): readonly string[] {
-    return [...(this.memberships.get(user) ?? [])].sort();
+    return [...(this.memberships.get(user) ?? [])].filter((group) => this.isMember(group, user)).sort();
+  }
+
+  /** Returns the members of a group, without the names that belong to other users by now. */
+  membersOf(group: string): readonly string[] {
+    return (this.groups.get(group)?.members ?? []).filter((user) => this.isMember(group, user));
+  }
+
+  private isMember(group: string, listed: string): boolean {
+    return !this.isOtherUser(listed, this.groups.get(group)?.memberIds?.get(listed));
   }
 
   setGroup(name: string, group: StoredGroup | null): void {
@@ -308,7 +325,7 @@ export class IamState {
   }
 
   holdersOf(kind: MappingKind, policy: string): Iterable<string> {
-    return this.holders[kind].get(policy) ?? [];
+    return [...(this.holders[kind].get(policy) ?? [])].filter((name) => this.mappingOf(kind, name) !== undefined);
   }
 
   /** Returns the names of all policies that are attached to someone, some of them repeatedly. */
@@ -317,7 +334,13 @@ export class IamState {
   }
 
   mapped(kind: MappingKind, name: string): readonly string[] {
-    return this.mappings[kind].get(name)?.policies ?? [];
+    return this.mappingOf(kind, name)?.policies ?? [];
+  }
+
+  /** Returns the mapping of a name, unless it was made for another user of that name. */
+  mappingOf(kind: MappingKind, name: string): StoredMapping | undefined {
+    const mapping = this.mappings[kind].get(name);
+    return this.isOtherUser(name, mapping?.userId) ? undefined : mapping;
   }
 
   /** Returns the service accounts or temporary keys of a user, sorted by access key. */

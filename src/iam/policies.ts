@@ -1,7 +1,7 @@
 /** Stores policies and attaches them to users and groups. Throws IamError. Source: docs/admin.md §3.3. */
 import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { isObject, type JsonObject } from "./documents.ts";
-import type { IamWriter } from "./iam-change.ts";
+import type { IamChange, IamWriter } from "./iam-change.ts";
 import { IamError } from "./iam-error.ts";
 import type { IamState, MappingKind } from "./iam-state.ts";
 import { POLICY_BYTES_MAX, parsePolicy } from "./policy/policy.ts";
@@ -104,7 +104,7 @@ export async function setAttached(iam: IamWriter, target: Target, names: readonl
     const { state } = change;
     demandTarget(iam, state, target);
     demandPolicies(state, names);
-    await change.putMapping(mappingOf(target), target.name, { policies: names, updatedNs: iam.options.clock.nowNs() });
+    await putAttached(change, target, names);
   });
 }
 
@@ -123,9 +123,17 @@ export async function changeAttached(
     const changed = names.filter((name) => known.includes(name) === (how === "detach"));
     if (changed.length === 0) throw new IamError("NoChange", "The specified policy change is already in effect.");
     const policies = how === "attach" ? [...known, ...changed] : known.filter((name) => !changed.includes(name));
-    await change.putMapping(mappingOf(target), target.name, { policies, updatedNs: iam.options.clock.nowNs() });
+    await putAttached(change, target, policies);
     return changed;
   });
+}
+
+/** Like `setAttached`, but checks nothing. An import may name a user or group that does not exist. */
+export async function putAttached(change: IamChange, target: Target, policies: readonly string[]): Promise<void> {
+  const user = target.kind === "user" ? change.state.identities.user.get(target.name) : undefined;
+  const userId = user === undefined ? undefined : (user.userId ?? "");
+  const updatedNs = change.options.clock.nowNs();
+  await change.putMapping(mappingOf(target), target.name, { policies, userId, updatedNs });
 }
 
 function demandTarget(iam: IamWriter, state: IamState, { kind, name }: Target): void {

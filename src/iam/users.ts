@@ -189,11 +189,15 @@ export async function addMembers(iam: IamWriter, group: string, members: readonl
     throw new IamError("InvalidGroupName", "The group's name is empty or holds characters that a name cannot have.");
   await iam.change(async (change) => {
     const { state } = change;
-    for (const member of members) demandUser(iam, state, member);
     const known = state.groups.get(group);
     const all = [...new Set([...(known?.members ?? []), ...members])];
+    const memberIds = new Map(known?.memberIds);
+    for (const member of members) memberIds.set(member, demandUser(iam, state, member).userId ?? "");
+
     const updatedNs = iam.options.clock.nowNs();
-    await change.putGroup(group, { isEnabled: known?.isEnabled ?? true, members: all, updatedNs });
+    // Another site may have attached policies to an earlier group of this name while it was removed.
+    if (known === undefined) await change.putMapping("group", group, { policies: [], updatedNs });
+    await change.putGroup(group, { isEnabled: known?.isEnabled ?? true, members: all, memberIds, updatedNs });
   });
 }
 
@@ -202,12 +206,12 @@ export async function removeMembers(iam: IamWriter, group: string, members: read
   await iam.change(async (change) => {
     const { state } = change;
     for (const member of members) demandUser(iam, state, member);
-    const known = demandGroup(state, group);
+    demandGroup(state, group);
     if (members.length > 0) {
       await dropMembers(change, group, members);
       return;
     }
-    if (known.members.length > 0) throw new IamError("GroupNotEmpty", "The specified group is not empty.");
+    if (state.membersOf(group).length > 0) throw new IamError("GroupNotEmpty", "The specified group is not empty.");
     await change.putMapping("group", group, { policies: [], updatedNs: iam.options.clock.nowNs() });
     await change.putGroup(group, null);
   });
@@ -226,7 +230,8 @@ async function dropMembers(change: IamChange, group: string, gone: readonly stri
   const known = demandGroup(change.state, group);
   const leaving = new Set(gone);
   const members = known.members.filter((member) => !leaving.has(member));
-  await change.putGroup(group, { ...known, members, updatedNs: change.options.clock.nowNs() });
+  const memberIds = new Map([...(known.memberIds ?? [])].filter(([member]) => !leaving.has(member)));
+  await change.putGroup(group, { ...known, members, memberIds, updatedNs: change.options.clock.nowNs() });
 }
 
 /** Returns a group. Throws IamError with NoSuchGroup. */

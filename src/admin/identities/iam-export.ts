@@ -8,7 +8,7 @@ import { isObject, type JsonObject, policyNames, tokenClaims } from "../../iam/d
 import type { IamChange } from "../../iam/iam-change.ts";
 import { IamError } from "../../iam/iam-error.ts";
 import type { MappingKind } from "../../iam/iam-state.ts";
-import { demandPolicies, policyDocument } from "../../iam/policies.ts";
+import { demandPolicies, policyDocument, putAttached } from "../../iam/policies.ts";
 import { inlineDocument } from "../../iam/principals.ts";
 import { isOfOldSecret } from "../../iam/secret-binding.ts";
 import { addServiceAccount, inlinePolicy, updateServiceAccount } from "../../iam/service-accounts.ts";
@@ -51,7 +51,11 @@ export async function exportIam(call: AdminCall): Promise<AdminReply> {
     secretKey,
     status: isEnabled ? "enabled" : "disabled",
   }));
-  put("groups.json", state.groups, (group) => ({
+  const groups = Array.from(
+    state.groups,
+    ([name, group]) => [name, { ...group, members: state.membersOf(name) }] as const,
+  );
+  put("groups.json", groups, (group) => ({
     version: 1,
     status: group.isEnabled ? "enabled" : "disabled",
     members: group.members,
@@ -76,12 +80,14 @@ export async function exportIam(call: AdminCall): Promise<AdminReply> {
       expiration: account.expiresNs === null ? "1970-01-01T00:00:00Z" : formatRfc3339(account.expiresNs),
     };
   });
-  for (const [file, kind] of MAPPING_FILES)
-    put(file, state.mappings[kind], ({ policies, updatedNs }) => ({
+  for (const [file, kind] of MAPPING_FILES) {
+    const mappings = [...state.mappings[kind]].filter(([name]) => state.mappingOf(kind, name) !== undefined);
+    put(file, mappings, ({ policies, updatedNs }) => ({
       version: 1,
       policy: policies.join(","),
       updatedAt: formatRfc3339(updatedNs),
     }));
+  }
   const files = new Map<string, string>();
   for (const [name, write] of writers) files.set(name, await write());
   return { status: 200, headers: [["Content-Type", "application/zip"]], body: zipped(files) };
@@ -148,7 +154,7 @@ async function imported(call: AdminCall): Promise<Outcome> {
         demandAttachingNotDenied(call);
         demandPoliciesNamed(call, [...policies, ...change.state.mapped(kind, name)]);
         demandPolicies(change.state, policies);
-        await change.putMapping(kind, name, { policies, updatedNs: call.context.clock.nowNs() });
+        await putAttached(change, { kind, name }, policies);
       }),
     );
   return outcome;

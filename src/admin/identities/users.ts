@@ -68,7 +68,7 @@ export async function deleteUser(call: AdminCall): Promise<AdminReply> {
 
 function userInfo(state: IamState, user: StoredIdentity): Readonly<Record<string, unknown>> {
   const { accessKey } = user;
-  const mapping = state.mappings.user.get(accessKey);
+  const mapping = state.mappingOf("user", accessKey);
   const memberOf = state.groupsOf(accessKey);
   return {
     ...(mapping === undefined ? {} : { policyName: mapping.policies.join(",") }),
@@ -132,7 +132,7 @@ export function getGroup(call: AdminCall): Promise<AdminReply> {
     jsonReply({
       name,
       status: group.isEnabled ? "enabled" : "disabled",
-      members: group.members,
+      members: state.membersOf(name),
       policy: state.mapped("group", name).join(","),
       updatedAt: formatRfc3339(group.updatedNs),
     }),

@@ -10,7 +10,7 @@ import type { IamWriter } from "../../../src/iam/iam-change.ts";
 import { IamError } from "../../../src/iam/iam-error.ts";
 import { type IamState, identityPath } from "../../../src/iam/iam-state.ts";
 import { IamStore } from "../../../src/iam/iam-store.ts";
-import { putPolicy, setAttached } from "../../../src/iam/policies.ts";
+import { changeAttached, putPolicy, setAttached } from "../../../src/iam/policies.ts";
 import { addServiceAccount, removeServiceAccount, updateServiceAccount } from "../../../src/iam/service-accounts.ts";
 import { addMembers, putUser, removeMembers, removeUser, setUserStatus } from "../../../src/iam/users.ts";
 import { IamRecords } from "../../../src/sites/iam-records.ts";
@@ -268,6 +268,39 @@ test("a user is made again at a site that has forgotten its removal, and the oth
   await world.settle();
 
   for (const { iam } of world.sites) expect(iam.find("other")?.secretKey).toBe("another-secret");
+});
+
+test("a user or group that is made again gets nothing that another site gave to the removed one", async () => {
+  const world = await worldWithThief(1);
+  const [a, b] = world.sites;
+  const emptied = { kind: "group", name: "emptied" } as const;
+  await addMembers(a.root, emptied.name, []);
+  await world.settle();
+
+  await removeUser(a.root, "thief");
+  await putUser(a.root, "thief", { secretKey: "of-somebody-else" });
+  await removeMembers(a.root, emptied.name, []);
+  await a.sync.observe();
+  world.nowMs += DAY_MS / 2;
+  await addMembers(b.root, "admins", ["thief"]);
+  await setAttached(b.root, THIEF, []);
+  await setAttached(b.root, THIEF, ["consoleAdmin"]);
+  await setAttached(b.root, emptied, ["consoleAdmin"]);
+  await world.settle();
+  await addMembers(a.root, emptied.name, ["other"]);
+  await addMembers(a.root, "admins", ["other"]);
+  await world.settle();
+
+  for (const { iam } of world.sites) {
+    const { state } = iam;
+    expect([state.mapped("user", "thief"), state.groupsOf("thief")]).toEqual([[], []]);
+    expect([state.mapped("group", emptied.name), state.membersOf("admins")]).toEqual([[], ["other"]]);
+  }
+
+  await addMembers(b.root, "admins", ["thief"]);
+  await changeAttached(b.root, THIEF, ["readonly"], "attach");
+  await world.settle();
+  expect([a.iam.state.mapped("user", "thief"), a.iam.state.groupsOf("thief")]).toEqual([["readonly"], ["admins"]]);
 });
 
 test("a site that is restored from an old backup does not bring a removed user back", async () => {
