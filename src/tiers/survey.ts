@@ -79,13 +79,25 @@ export async function* verifyTier(survey: Survey, readsContent: boolean): AsyncG
     yield { versions, notes: [`${unverified} versions have no hash and no usable ETag: only their size was checked`] };
 
   if (survey.bucket !== "" || names.size === namesMax) yield { versions, notes: ["orphans were not searched for"] };
-  else {
-    let listed = 0;
-    for await (const name of client.list())
+  else yield* findOrphans(client.list(), names, versions);
+  yield { versions, isDone: true };
+}
+
+async function* findOrphans(
+  listing: AsyncIterable<string>,
+  names: Set<string>,
+  versions: number,
+): AsyncGenerator<Line> {
+  let listed = 0;
+  try {
+    for await (const name of listing)
       if (!names.has(name)) yield { versions, notes: [`no version names ${name}`] };
       else if (++listed % 1000 === 0) yield { versions };
+  } catch (error) {
+    // The response has begun. An error would cut it off, and look like a failure of this server.
+    if (!(error instanceof OperatingError)) throw error;
+    yield { versions, notes: [`the search for orphans has failed: ${error.message}`] };
   }
-  yield { versions, isDone: true };
 }
 
 /** Brings every version back to the drives. */

@@ -288,6 +288,7 @@ test("while transitions fail, the status of lifecycle names the failure and the 
   const command = Bun.spawn([...PROGRAM, "lifecycle", "status", `http://${s3.host}:${s3.port}/stuck`], { env });
   expect(await command.stdout.text()).toMatch(/at least 1 key; the oldest has been due for \d.*\n.*"GONE: /);
   expect(await command.exited).toBe(1);
+  expect((await admin.call("POST", "tier/GONE/verify")).text).toMatch(/search for orphans has failed.*\n.*"isDone"/);
 
   await tier.call("PUT", "/gone");
   await putRule();
