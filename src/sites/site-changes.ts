@@ -175,7 +175,14 @@ function checkGroup(ownId: string, before: Membership | null, candidates: readon
   }
   if (!candidates.some(({ site }) => site === ownId)) throw invalid("The site that gets this request is not listed.");
   const missing = before?.sites.find(({ id }) => !candidates.some(({ site }) => site === id));
-  if (missing !== undefined) throw invalid(`All sites of the group must be listed, and ${missing.name} is not.`);
+  if (missing === undefined) return;
+
+  const isReplaced = candidates.some(({ name, endpoint }) => name === missing.name || endpoint === missing.endpoint);
+  if (!isReplaced) throw invalid(`All sites of the group must be listed, and ${missing.name} is not.`);
+  throw invalid(
+    `${missing.name} is another deployment than the one in the group. If that has lost its drives, remove it first: ` +
+      `mc admin replicate rm SITE ${missing.name} --force`,
+  );
 }
 
 export interface SiteUpdate {

@@ -1,14 +1,15 @@
-/** A site that is restored from a backup undoes no removal of a bucket on the others. */
+/** Sites that come back from a backup, or with empty drives. */
 import { expect, test } from "bun:test";
+import { messageOf } from "../../../src/core/message-of.ts";
+import { IS_DEEP } from "../depth.ts";
 import { World } from "./world.ts";
 
 /** By then the sites have compared their records twice. */
 const COMPARED_MS = 25_000;
+const FATES = IS_DEEP ? ["made again", "removed"] : ["made again"];
 
-test.each([
-  ["removed", null],
-  ["made again", []],
-] as const)("a bucket that was %s since the backup gets no deleted version back", async (_, listing) => {
+test.each(FATES)("a bucket that was %s since the backup gets no deleted version back", async (fate) => {
+  const listing = fate === "removed" ? null : [];
   const world = new World();
   const a = await world.addWithBucket("a");
   const b = await world.add("b");
@@ -32,5 +33,17 @@ test.each([
   await b.delete("secret", id);
   await world.time.pass(COMPARED_MS);
   expect([await a.list(), await b.list()]).toEqual([listing, listing]);
+  world.end();
+});
+
+test("a site that starts with empty drives is not added until its predecessor is removed", async () => {
+  const world = new World();
+  const a = await world.add("a");
+  const lost = await world.add("b");
+  await a.join([lost]);
+  lost.stop();
+
+  const empty = await world.add("b");
+  expect(await a.join([empty]).catch(messageOf)).toContain("mc admin replicate rm SITE b --force");
   world.end();
 });
