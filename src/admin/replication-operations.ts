@@ -9,6 +9,9 @@ import { type TargetReport, targetReports } from "../replication/comparison/targ
 import { bucketNamed } from "./bucket-operations.ts";
 import { type AdminCall, type AdminReply, HIDDEN_KEY, jsonReply } from "./call.ts";
 
+/** A target that hangs delays the report of each of its buckets by the timeout of a probe. */
+const BUCKETS_AT_ONCE = 32;
+
 /** `mc replicate backlog`. It shows no reasons; `reason` and `arn` are for other clients. */
 export function listRecentBacklog(call: AdminCall): Promise<AdminReply> {
   return lines(call, false, ({ key, versionId, arn, failure }, bucket) => ({
@@ -72,8 +75,11 @@ export async function replicationStatus(call: AdminCall): Promise<AdminReply> {
     }
   }
   async function* body(): AsyncGenerator<string> {
-    for await (const { name, settings } of named === null ? buckets.list() : [{ name: named.name, settings: named }])
-      for (const line of await linesOf(name, settings)) yield `${JSON.stringify(line)}\n`;
+    const all = named === null ? await Array.fromAsync(buckets.list()) : [{ name: named.name, settings: named }];
+    for (let at = 0; at < all.length; at += BUCKETS_AT_ONCE) {
+      const reports = all.slice(at, at + BUCKETS_AT_ONCE).map(({ name, settings }) => linesOf(name, settings));
+      for (const line of (await Promise.all(reports)).flat()) yield `${JSON.stringify(line)}\n`;
+    }
     yield `${JSON.stringify({ isDone: true })}\n`;
   }
   return { status: 200, headers: [["Content-Type", "application/x-ndjson"]], body: body() };

@@ -85,7 +85,7 @@ export const COMMANDS = {
     operands: "SERVER[/BUCKET]",
     flags: ["json", "certs-dir"],
     examples: ["sherd replicate status one", "sherd replicate status one/photos"],
-    failure: "a target differs, has refused versions or was not compared, or the server could not be queried",
+    failure: "a target is offline, differs, has refused versions or was not compared, or the query failed",
   },
   "replicate failed": {
     purpose: "list the versions of a bucket that a replication target has refused, with the reasons",

@@ -28,7 +28,7 @@ const ADVICE =
   "Missing versions may have been deleted on purpose, so they were not sent again. " +
   "If the target has lost data, start a resync.";
 
-/** Returns the exit code: 0 only if every target was compared, found complete, and has refused nothing. */
+/** Returns the exit code: 0 only if every target is online, was found complete, and has refused nothing. */
 export async function replicateStatus(
   { options, server }: Extract<Command, { name: "replicate status" }>,
   runtime: CommandRuntime,
@@ -45,17 +45,22 @@ export async function replicateStatus(
       return isConfirmed ? 0 : 1;
     }
     lines++;
-    isConfirmed &&= !("error" in line) && line.verdict.state === "equal" && line.failed === 0 && line.problem === "";
+    isConfirmed &&= !("error" in line) && isHealthy(line);
     const text = "error" in line ? [`${line.bucket}: cannot be read: ${line.error}`] : reportLines(line);
     print(`${options.json ? JSON.stringify(line) : text.join("\n")}\n`);
   }
   throw new RemoteError("BadResponse", `${server.name} stopped early: see its log, and run the command again`);
 }
 
+function isHealthy({ verdict, failed, problem, outage }: TargetReport): boolean {
+  return verdict.state === "equal" && failed === 0 && problem === "" && outage === "";
+}
+
 function reportLines(report: TargetReport): string[] {
-  const { bucket, place, running, last, problem, verdict } = report;
+  const { bucket, place, running, last, problem, verdict, outage } = report;
   const lines = [`${bucket} to ${place}: ${backlogText(report)}`];
 
+  if (outage !== "") lines.push(`  offline: ${JSON.stringify(outage)}`);
   if (running !== null) lines.push(...passLines(`comparison since ${timeText(running.startedMs)}`, running));
   if (last !== null) lines.push(...passLines(`last comparison ended ${timeText(last.endedMs)}`, last));
   if (last !== null && verdict.state === "unknown") lines.push("  that is too long ago to count");

@@ -16,6 +16,8 @@ export const TARGET_REPORT = COMPARISON.omit({ repeats: true }).extend({
   /** False while versions are still being queued, or drives are missing. The backlog may then be larger. */
   isBacklogComplete: z.boolean(),
   verdict: VERDICT,
+  /** Why the target cannot take replicas now, or "". It may have lost its bucket since the last comparison. */
+  outage: z.string(),
 });
 export type TargetReport = z.infer<typeof TARGET_REPORT>;
 
@@ -24,16 +26,18 @@ export async function targetReports(replicator: Replicator, bucket: Bucket): Pro
   const { book, backfill, status, deps } = replicator;
   // Scans first: one that ends between the two reads has filled the queue by then.
   const scans = await backfill.scans(bucket);
-  const [lag, targets, comparisons] = await Promise.all([
+  const [lag, targets, comparisons, health] = await Promise.all([
     status.lag(bucket.name),
     book.targets(bucket),
     readComparisons(deps.objects.store, bucket),
+    status.health(bucket),
   ]);
 
   return targets.map((target) => {
     const { arn } = target;
     const comparison = comparisonWith(target, comparisons);
     const backlog = lagOf(lag, bucket.name, arn);
+    const link = health.get(arn);
     return {
       bucket: bucket.name,
       arn,
@@ -43,6 +47,7 @@ export async function targetReports(replicator: Replicator, bucket: Bucket): Pro
       lagMs: status.ageMs(backlog),
       isBacklogComplete: lag.isComplete && !scans.some((scan) => scan.arn === arn && isScanning(scan)),
       verdict: verdictOf(comparison, deps.objects.clock.nowMs()),
+      outage: link?.isOnline === false ? link.lastError || "it does not respond" : "",
       running: comparison.running,
       last: comparison.last,
       problem: comparison.problem,

@@ -153,6 +153,14 @@ test("a target that does not know the call is reported as not compared", async (
   expect(report).toMatchObject({ verdict: { state: "unknown" }, problem: expect.stringContaining("is not sherd") });
 });
 
+test("a target that has lost its bucket since the last comparison is reported as offline", async () => {
+  const { sites, a, b } = await oneWay();
+  expect(await startComparing(sites, a)).toMatchObject({ verdict: { state: "equal" }, outage: "" });
+
+  await b.call("DELETE", "");
+  expect((await reportAfter(sites, a, 6_000)).outage).toContain("NoSuchBucket");
+});
+
 test("a restart of the target starts a new comparison", async () => {
   const { sites, a, b } = await oneWay();
   const id = await a.put("k");
