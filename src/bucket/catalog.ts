@@ -36,6 +36,7 @@ import {
   type OwnDocuments,
   withDocument,
   withGeneration,
+  withPolicyRevocation,
 } from "./metadata-format.ts";
 import { type NotificationRule, readStoredNotification } from "./notification.ts";
 import { withLegacyLock } from "./object-lock.ts";
@@ -84,6 +85,8 @@ export interface SettingsTarget {
    * stops a request that a bucket policy admitted from overwriting the policy that has just revoked its permission.
    */
   readonly confirm?: ((current: Bucket) => Promise<void> | void) | undefined;
+  /** For `setDocument` of the policy: stored with it. See `policyRevocationOf`. Default: the id stays. */
+  readonly revocationId?: string;
 }
 
 /** What a new bucket begins with. */
@@ -92,6 +95,8 @@ export interface NewBucket {
   readonly own: OwnDocuments;
   /** See `generationOf`. */
   readonly generation: number;
+  /** See `policyRevocationOf`. Default: none. */
+  readonly revocationId?: string;
 }
 
 export interface ListedBucket {
@@ -281,10 +286,10 @@ export class BucketCatalog {
     name: string,
     documents: Partial<Record<BucketDocument, Uint8Array>> = {},
     own: OwnDocuments = new Map(),
-    generation = 0,
+    inGroup: Pick<NewBucket, "generation" | "revocationId"> = { generation: 0 },
   ): Promise<boolean> {
     const now = this.clock.nowNs();
-    const bytes = encodeBucketMetadata(firstMetadata(name, now, { documents, own, generation }));
+    const bytes = encodeBucketMetadata(firstMetadata(name, now, { ...inGroup, documents, own }));
     const made = await this.store.changeDocument(documentPath(name), async (current) =>
       current === null && (await this.store.statBucket(name)) === null ? bytes : current,
     );
@@ -402,10 +407,10 @@ export class BucketCatalog {
   ): Promise<void> {
     const comes = [...own.values()].some((ownDocument) => ownDocument.length > 0);
     // Only the first write is authorized again, because it may revoke the very permission that the second would need.
-    const { name } = target;
+    const { name, revocationId = "" } = target;
     if (comes) await this.changeOwn(target, own);
     await this.changeMetadata(comes ? { name } : target, ({ metadata }) =>
-      withDocument(metadata, which, document, this.clock.nowNs()),
+      withDocument(withPolicyRevocation(metadata, revocationId), which, document, this.clock.nowNs()),
     );
     if (!comes) await this.changeOwn({ name }, own);
     await this.announce(name, which === "policy");
@@ -532,8 +537,10 @@ export class BucketCatalog {
   }
 }
 
-function firstMetadata(name: string, nowNs: bigint, { documents, own, generation }: NewBucket): BucketMetadataFile {
-  let metadata = withGeneration(newBucketMetadata(name, nowNs), generation);
+function firstMetadata(name: string, nowNs: bigint, bucket: NewBucket): BucketMetadataFile {
+  const { documents, own, generation, revocationId = "" } = bucket;
+
+  let metadata = withPolicyRevocation(withGeneration(newBucketMetadata(name, nowNs), generation), revocationId);
   for (const [which, document] of Object.entries(documents))
     metadata = withDocument(metadata, which as BucketDocument, document, nowNs);
   return own.size > 0 ? namingOwnDocuments(metadata) : metadata;

@@ -148,6 +148,24 @@ export function withGeneration(file: BucketMetadataFile, generation: number): Bu
   return { ...file, unknownKeys: new Map(file.unknownKeys).set(GENERATION_KEY, writer.finish()) };
 }
 
+/** Key of the id of the policy's last change by an administrator, in a group of sites. */
+export const POLICY_REVOCATION_KEY = "SherdPolicyRevocation";
+
+/** Between sites, a policy with a new id wins over concurrent changes that keep the old one (ADR 0079). "": none. */
+export function policyRevocationOf(file: BucketMetadataFile): string {
+  const stored = file.unknownKeys.get(POLICY_REVOCATION_KEY);
+  return stored === undefined ? "" : new MsgpackReader(stored).str();
+}
+
+/** Returns the metadata with this id. "" keeps the one that it has. */
+export function withPolicyRevocation(file: BucketMetadataFile, id: string): BucketMetadataFile {
+  if (id === "") return file;
+
+  const writer = new MsgpackWriter(64);
+  writer.str(id);
+  return { ...file, unknownKeys: new Map(file.unknownKeys).set(POLICY_REVOCATION_KEY, writer.finish()) };
+}
+
 /** Returns the metadata with one own document replaced. An empty document removes it. */
 export function withOwnDocument(
   file: BucketMetadataFile,

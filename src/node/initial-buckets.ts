@@ -26,7 +26,9 @@ export async function makeInitialBuckets(
     try {
       const documents = access === "private" ? {} : { policy: anonymousPolicy(name, access) };
       if ((await ctx.buckets.get(name)) !== null) continue;
-      if (await ctx.buckets.create(name, documents, new Map(), await ctx.hooks.nextGeneration(name)))
+
+      const generation = await ctx.hooks.nextGeneration(name);
+      if (await ctx.buckets.create(name, documents, new Map(), { generation }))
         log.info("bucket created", { bucket: name, anonymous: access });
     } catch (error) {
       log.error("bucket not created", { bucket: name, message: messageOf(error) });

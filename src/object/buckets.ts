@@ -39,7 +39,8 @@ export async function createBucket(
   const versioned = ctx.hooks.requiresVersioning() ? { versioning: locked.versioning } : {};
   const documents = { ...(options.objectLock ? locked : versioned), ...(tagging.length === 0 ? {} : { tagging }) };
   const own = new Map([...options.own, ...ownTagging].filter(([, document]) => document.length > 0));
-  if (await ctx.buckets.create(name, documents, own, await ctx.hooks.nextGeneration(name))) return;
+  const generation = await ctx.hooks.nextGeneration(name);
+  if (await ctx.buckets.create(name, documents, own, { generation })) return;
   throw new ObjectError(
     "BucketAlreadyOwnedByYou",
     "Your previous request to create the named bucket succeeded and you already own it.",
@@ -136,7 +137,17 @@ export async function setBucketDocument(
 ): Promise<void> {
   const bucket = await bucketOf(ctx, name);
   const bytes = typeof document === "string" ? new TextEncoder().encode(document) : document;
-  await ctx.buckets.setDocument(settingsTarget(ctx, bucket), which, bytes);
+  const target = which === "policy" ? policyTarget(ctx, bucket) : settingsTarget(ctx, bucket);
+  await ctx.buckets.setDocument(target, which, bytes);
+}
+
+/**
+ * Like `settingsTarget`, for a change of the policy. An administrator's change counts as a revocation: a user whom it
+ * locks out could otherwise undo it, by changing the policy on another site before it arrives there.
+ */
+export function policyTarget(ctx: ObjectContext, bucket: Bucket): SettingsTarget {
+  const revokes = ctx.hooks.hasOtherSites() && ctx.rights?.().isAdministrator() === true;
+  return { ...settingsTarget(ctx, bucket), revocationId: revokes ? ctx.rng.uuid() : "" };
 }
 
 /** Returns the Tagging document, which is empty if the bucket has no tags. */

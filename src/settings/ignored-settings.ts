@@ -3,7 +3,12 @@
  * and docs/format.md §7.8 lists every field. Only names are returned, never values, which may be secrets.
  */
 import { storedRules } from "../bucket/lifecycle-document.ts";
-import { type BucketMetadataFile, GENERATION_KEY, HAS_OWN_KEY } from "../bucket/metadata-format.ts";
+import {
+  type BucketMetadataFile,
+  GENERATION_KEY,
+  HAS_OWN_KEY,
+  POLICY_REVOCATION_KEY,
+} from "../bucket/metadata-format.ts";
 import { quotaOf } from "../bucket/quota.ts";
 import { parseStoredVersioning } from "../bucket/versioning.ts";
 import { FormatError } from "../core/format-error.ts";
@@ -71,7 +76,7 @@ export function ignoredBucketSettings(metadata: BucketMetadataFile | null, names
     ...ignored,
     ...ignoredLifecycle(documents.lifecycle),
     ...[...metadata.unknownKeys.keys()]
-      .filter((key) => key !== HAS_OWN_KEY && key !== GENERATION_KEY)
+      .filter((key) => ![HAS_OWN_KEY, GENERATION_KEY, POLICY_REVOCATION_KEY].includes(key))
       .map((key) => `field ${key}`),
   ];
 }

@@ -5,12 +5,13 @@
  */
 import { z } from "zod";
 import type { Bucket, NewBucket } from "../bucket/catalog.ts";
-import { type BucketDocument, generationOf, type OwnDocument } from "../bucket/metadata-format.ts";
+import { type BucketDocument, generationOf, type OwnDocument, policyRevocationOf } from "../bucket/metadata-format.ts";
 import { NEVER_VERSIONED, parseStoredVersioning, storedVersioning } from "../bucket/versioning.ts";
 import type { Hashes, SubjectState } from "./records.ts";
 
 export const BUCKET_PREFIX = "buckets/";
 export const EXISTS = "exists";
+export const POLICY = "policy";
 export const VERSIONING_ENABLED = storedVersioning({ ...NEVER_VERSIONED, status: "Enabled" });
 
 /** Where each setting is stored. Policy and tags move to an own document if MinIO could not read them. */
@@ -20,7 +21,7 @@ export const SETTINGS: ReadonlyMap<string, { readonly document?: BucketDocument;
     ["versioning", { document: "versioning" }],
     ["objectLock", { document: "objectLock" }],
     ["encryption", { document: "encryption" }],
-    ["policy", { document: "policy", own: "ownPolicy" }],
+    [POLICY, { document: "policy", own: "ownPolicy" }],
     ["tagging", { document: "tagging", own: "ownTagging" }],
     ["quota", { document: "quota" }],
     ["cors", { own: "cors" }],
@@ -33,8 +34,8 @@ export const SETTINGS: ReadonlyMap<string, { readonly document?: BucketDocument;
 /** Values by the name of their field, without the generation. Null removes one. */
 export type FieldValues = ReadonlyMap<string, string | null>;
 
-/** A setting's value: its document and its own document, in base64. */
-const Value = z.tuple([z.base64(), z.base64()]);
+/** A setting's value: its document and its own document, in base64. A policy may also have a revocation id. */
+const Value = z.tuple([z.base64(), z.base64(), z.string().max(64).optional()]);
 const EMPTY = new Uint8Array(0);
 
 /** The name of a field in the ledger. Generation 0 has no prefix, as in releases that knew no generations. */
@@ -69,12 +70,17 @@ export function isRecorded({ metadata }: Bucket, records: SubjectState): boolean
 }
 
 /** The values of the settings that the bucket has. */
-export function settingsOf({ metadata: { documents, own } }: Bucket): Map<string, string> {
+export function settingsOf({ metadata }: Bucket): Map<string, string> {
+  const { documents, own } = metadata;
   const values = new Map<string, string>();
   for (const [name, place] of SETTINGS) {
     const document = (place.document && documents[place.document]) ?? EMPTY;
     const ownDocument = (place.own && own.get(place.own)) ?? EMPTY;
-    if (document.length + ownDocument.length > 0) values.set(name, encodeSetting(document, ownDocument));
+    // The id outlives its policy, so that an administrator's removal of a policy wins too.
+    const revocationId = name === POLICY ? policyRevocationOf(metadata) : "";
+
+    if (document.length + ownDocument.length + revocationId.length > 0)
+      values.set(name, encodeSetting(document, ownDocument, revocationId));
   }
   return values;
 }
@@ -94,8 +100,14 @@ export function settingTimesOf({ metadata }: Bucket): Map<string, number> {
   return times;
 }
 
-export function encodeSetting(document: Uint8Array, ownDocument: Uint8Array = EMPTY): string {
-  return JSON.stringify([document.toBase64(), ownDocument.toBase64()]);
+export function encodeSetting(document: Uint8Array, ownDocument: Uint8Array = EMPTY, revocationId = ""): string {
+  const documents = [document.toBase64(), ownDocument.toBase64()];
+  return JSON.stringify(revocationId === "" ? documents : [...documents, revocationId]);
+}
+
+/** "" if the value has none. */
+export function revocationIdIn(value: string | null | undefined): string {
+  return value == null ? "" : (Value.parse(JSON.parse(value))[2] ?? "");
 }
 
 /** Both documents are empty for null. */
@@ -123,5 +135,5 @@ export function newBucketOf(generation: number, values: FieldValues): NewBucket 
     if (place.document !== undefined && document.length > 0) documents[place.document] = document;
     if (place.own !== undefined && ownDocument.length > 0) own.set(place.own, ownDocument);
   }
-  return { documents, own, generation };
+  return { documents, own, generation, revocationId: revocationIdIn(values.get(POLICY)) };
 }

@@ -3,7 +3,7 @@
  * notifications and bucket replication rules stay local, and so do expiry rules unless the group replicates them.
  */
 import { type Bucket, isReplaced, type NewBucket } from "../bucket/catalog.ts";
-import { generationOf } from "../bucket/metadata-format.ts";
+import { generationOf, policyRevocationOf } from "../bucket/metadata-format.ts";
 import { storedLockConfiguration } from "../bucket/object-lock.ts";
 import { bucketOf, type ObjectContext } from "../object/context/context.ts";
 import { checkBucketName } from "../object/context/names.ts";
@@ -18,7 +18,9 @@ import {
   fieldOf,
   isAcceptable,
   newBucketOf,
+  POLICY,
   parseField,
+  revocationIdIn,
   SETTINGS,
   settingsOf,
   settingTimesOf,
@@ -94,7 +96,12 @@ export class BucketRecords implements RecordSource {
     const values = settingsOf(bucket).set(EXISTS, "true");
     if (this.options.replicatesExpiry) for (const [name, value] of expiryOf(bucket)) values.set(name, value);
     const fields = new Map([...values].map(([name, value]) => [fieldOf(generation, name), value]));
-    return { values: fields, writtenMs: settingTimesOf(bucket) };
+    return {
+      values: fields,
+      writtenMs: settingTimesOf(bucket),
+      revocationId: policyRevocationOf(bucket.metadata),
+      revocableField: fieldOf(generation, POLICY),
+    };
   }
 
   /** Replicas need version ids, so every bucket of a site has versioning. */
@@ -106,10 +113,13 @@ export class BucketRecords implements RecordSource {
     return await buckets.get(name);
   }
 
-  private async writeOne({ subject, values, expected, isRepeated }: SubjectWrite): Promise<void> {
+  private async writeOne({ subject, values, expected, overrides, isRepeated }: SubjectWrite): Promise<void> {
     const name = nameOf(subject);
     const bucket = await this.objects.buckets.readCurrent(name);
-    if (!areEqual(hashesOf(this.contentOf(bucket)), expected)) throw changedMeanwhile();
+    if (!areEqual(hashesOf(this.contentOf(bucket)), expected)) {
+      if (bucket !== null && overrides !== undefined) await this.applyRevocation(bucket, values, overrides);
+      throw changedMeanwhile();
+    }
 
     const arrival = arrivalIn(values);
     if (bucket === null) {
@@ -130,17 +140,31 @@ export class BucketRecords implements RecordSource {
     await this.changeExpiry(bucket, changes);
   }
 
+  /** Sets the policy whatever else has changed here, unless an administrator has replaced the id `overrides` too. */
+  private async applyRevocation(bucket: Bucket, values: SubjectWrite["values"], overrides: string): Promise<void> {
+    const policy = valuesOf(generationOf(bucket.metadata), values).get(POLICY);
+    if (policy == null) return;
+
+    const confirm = (current: Bucket): void => {
+      demandSame(bucket, current);
+      if (policyRevocationOf(current.metadata) !== overrides) throw changedMeanwhile();
+    };
+    const target = { name: bucket.name, confirm, revocationId: revocationIdIn(policy) };
+    const [document, ownDocument] = decodeSetting(policy);
+    await this.objects.buckets.setDocument(target, "policy", document, new Map([["ownPolicy", ownDocument]]));
+  }
+
   private newBucket({ generation, values }: Arrival): NewBucket {
     const bucket = newBucketOf(generation, values);
     const lifecycle = this.options.replicatesExpiry ? withExpiry(null, values) : null;
     if (lifecycle === null) return bucket;
 
     const own = [...bucket.own, ...lifecycle.own].filter(([, document]) => document.length > 0);
-    return { generation, documents: { ...bucket.documents, lifecycle: lifecycle.document }, own: new Map(own) };
+    return { ...bucket, documents: { ...bucket.documents, lifecycle: lifecycle.document }, own: new Map(own) };
   }
 
-  private async create(name: string, { documents, own, generation }: NewBucket): Promise<void> {
-    if (!(await this.objects.buckets.create(name, documents, own, generation))) throw changedMeanwhile();
+  private async create(name: string, { documents, own, ...inGroup }: NewBucket): Promise<void> {
+    if (!(await this.objects.buckets.create(name, documents, own, inGroup))) throw changedMeanwhile();
   }
 
   /**
@@ -193,7 +217,7 @@ export class BucketRecords implements RecordSource {
         demandSame(bucket, current);
         if (settingsOf(current).get(field) !== before.get(field)) throw changedMeanwhile();
       };
-      const target = { name: bucket.name, confirm };
+      const target = { name: bucket.name, confirm, revocationId: revocationIdIn(value) };
       const own = new Map(place.own === undefined ? [] : [[place.own, ownDocument]]);
       if (place.document === undefined) await buckets.setOwnDocuments(target, own);
       else await buckets.setDocument(target, place.document, isTaken ? sent : VERSIONING_ENABLED, own);

@@ -54,6 +54,8 @@ export interface Content {
   readonly expiresMs?: number | undefined;
   /** Changes with each revocation, and only then. Undefined for a kind of subject that has no revocations. */
   readonly revocationId?: string | undefined;
+  /** Set if only this field has revocations. It has had none while the id is "". */
+  readonly revocableField?: string | undefined;
   /** When the values were stored, in ms since 1970, by field. A field whose time is not known is absent. */
   readonly writtenMs?: ReadonlyMap<string, number> | undefined;
 }
@@ -164,7 +166,7 @@ export function observed(state: SubjectState, content: Content, observer: Observ
     else if (hash !== (known?.hash ?? null) || (refused !== undefined && outranks(refused, known))) {
       const seen = [known, refused, ...coming].filter((entry) => entry !== undefined);
       const timeMs = Math.max(nowMs, ...seen.map((entry) => entry.timeMs + 1));
-      const revocation = revocationOf(content, hash, seen, timeMs);
+      const revocation = revocationOf(revocationIdOf(content, field), hash, seen, timeMs);
       fields[field] = revocation === undefined ? { hash, timeMs, site } : { hash, timeMs, site, revocation };
     }
     const left = coming.filter((entry) => outranks(entry, fields[field]));
@@ -173,9 +175,16 @@ export function observed(state: SubjectState, content: Content, observer: Observ
   return stateOf(fields, pending, content.expiresMs ?? state.expiresMs);
 }
 
+/** Undefined if the field's changes are ordered by their times alone. */
+function revocationIdOf({ revocationId, revocableField }: Content, field: string): string | undefined {
+  if (revocableField === undefined) return revocationId;
+  return field === revocableField && revocationId !== "" ? revocationId : undefined;
+}
+
 /** A document of MinIO has no revocation id. It ranks below every revocation, whatever their times are. */
-function backdated({ writtenMs, revocationId: id }: Content, field: string, now: Entry): Entry {
-  const timeMs = Math.min(now.timeMs, Math.max(0, writtenMs?.get(field) ?? now.timeMs));
+function backdated(content: Content, field: string, now: Entry): Entry {
+  const id = revocationIdOf(content, field);
+  const timeMs = Math.min(now.timeMs, Math.max(0, content.writtenMs?.get(field) ?? now.timeMs));
   if (id === undefined) return { ...now, timeMs };
   return { ...now, timeMs, revocation: { id, timeMs: id === "" ? 0 : timeMs } };
 }
@@ -186,7 +195,7 @@ function backdated({ writtenMs, revocationId: id }: Content, field: string, now:
  * new.
  */
 function revocationOf(
-  { revocationId: id }: Content,
+  id: string | undefined,
   hash: string | null,
   seen: readonly Entry[],
   timeMs: number,

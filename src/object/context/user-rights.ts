@@ -34,6 +34,8 @@ export type RequestedObject =
 export interface UserRights {
   /** Whether every request is allowed, whatever the bucket's policy says. */
   readonly mayEverything: boolean;
+  /** Whether the user may change the policies of other users. */
+  isAdministrator(): boolean;
   /** Decides in memory, so it can be called under a key's lock. "none" means that nothing allows or denies it. */
   verdictOn(request: EqualRequest): "allow" | "deny" | "none";
 }

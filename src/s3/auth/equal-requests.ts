@@ -8,11 +8,13 @@ import { RequestValues } from "./request-values.ts";
 
 /** Stands for the id of every version. Conditions on the id do not see it. */
 const ANY_ID = "*";
+const TO_ADMINISTER: Wanted = { anyOf: ["admin:AttachUserOrGroupPolicy"], bucket: "", key: "" };
 
 /** Returns the rights of the caller for whom `access` decides. Query and headers of its request do not count. */
 export function rightsOf(access: Access): UserRights {
   return {
     mayEverything: access.mayEverything,
+    isAdministrator: () => access.decide(TO_ADMINISTER, null, null) === "allow",
     verdictOn(request) {
       const { bucket, object } = request;
       const version = object?.kind === "version" ? object.version : null;

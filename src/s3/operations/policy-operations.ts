@@ -11,7 +11,8 @@ import { PolicyError } from "../../iam/policy/policy-error.ts";
 import { lintPolicy } from "../../iam/policy/policy-lint.ts";
 import { isPublicPolicy } from "../../iam/policy/public-policy.ts";
 import { reachOf } from "../../iam/policy/s3-actions.ts";
-import { bucketOf, settingsTarget } from "../../object/context/context.ts";
+import { policyTarget } from "../../object/buckets.ts";
+import { bucketOf } from "../../object/context/context.ts";
 import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
 import { readDocument } from "../call/request-body.ts";
 import { demandNotBlocked } from "../rights/authorize.ts";
@@ -56,7 +57,7 @@ async function storePolicy(
   { minio, own }: { readonly minio?: Uint8Array; readonly own?: Uint8Array },
 ): Promise<void> {
   await call.objects.buckets.setDocument(
-    settingsTarget(call.objects, bucket),
+    policyTarget(call.objects, bucket),
     "policy",
     minio ?? NOTHING,
     new Map([["ownPolicy", own ?? NOTHING]]),

@@ -30,7 +30,18 @@ function fieldPlant(name: string, file: string, find: string, replace: string): 
   return { ...plant(name, file, find, replace, ""), by: "test/sim/sites/promises.test.ts" };
 }
 
+function policyPlant(name: string, file: string, find: string, replace: string): Plant {
+  return { ...plant(name, file, find, replace, "locks a user out"), by: "test/sim/sites/bucket-policy.test.ts" };
+}
+
 export const SITE_PLANTS: readonly Plant[] = [
+  policyPlant("the later policy of a bucket wins", "src/object/buckets.ts", 'revokes ? ctx.rng.uuid() : ""', '""'),
+  policyPlant(
+    "a concurrent change keeps a bucket's policy out",
+    "src/sites/bucket-records.ts",
+    "bucket !== null && overrides !== undefined",
+    "false",
+  ),
   revocationPlant(
     "the last writer wins over a revocation",
     "src/sites/records.ts",

@@ -137,6 +137,13 @@ export class Deployment extends Site {
     }
   }
 
+  /** Sets the bucket's policy, or with null deletes it. */
+  async setPolicy(policy: object | null, by: User = CREDENTIALS): Promise<void> {
+    const request = { method: policy === null ? "DELETE" : "PUT", bucket: BUCKET, query: { policy: "" } } as const;
+    const body = Buffer.from(policy === null ? "" : JSON.stringify(policy));
+    await this.do(this.clientOf(by).call({ ...request, body }));
+  }
+
   // ---- the operator
 
   /** Calls the admin API. `json` is sent as it is, `sealed` is encrypted with the caller's secret key. */
