@@ -65,6 +65,11 @@ export class DelayQueue<T> {
     return this.shift(this.lists.at(-1));
   }
 
+  /** Removes all items, those with shorter delays first. */
+  takeAll(): T[] {
+    return Array.from({ length: this.length }, () => this.shift(this.lists[0]) as T);
+  }
+
   private shift(list: List<T> | undefined): T | null {
     if (list === undefined) return null;
 

@@ -1,8 +1,10 @@
 /**
- * KeyQueue is a bounded set of keys in memory that a few slots work off (ADR 0129). A key never runs twice at once, and
- * a free slot never waits. New keys go before retries, and replace them when the queue is full. The queue may drop any
- * key and does not survive a restart, so its owner must be able to find the work again.
+ * KeyQueue is a bounded set of keys in memory that a few slots work off (ADR 0129). A key never runs twice at once.
+ * Retries get at least one slot and at most half, and new keys replace them when the queue is full. Groups of keys, such
+ * as buckets, take turns and share the memory. The queue may drop any key and does not survive a restart, so its owner
+ * must be able to find the work again.
  */
+import { present } from "./assert.ts";
 import { type Backoff, DelayQueue, delayAfter } from "./delay-queue.ts";
 import { Emitter } from "./emitter.ts";
 import { messageOf } from "./message-of.ts";
@@ -10,6 +12,7 @@ import type { QueueState } from "./queue-state.ts";
 
 /** Memory for an entry without its key. */
 const ENTRY_BYTES = 160;
+const NEVER = Number.POSITIVE_INFINITY;
 
 export interface KeyQueueOptions {
   readonly clock: { elapsedMs(): number; after(ms: number, run: () => void): () => void };
@@ -17,6 +20,8 @@ export interface KeyQueueOptions {
   readonly slots: number;
   /** Up to `slots` more keys may go on outside of the slots, once they have run for `afterMs`. Default: none. */
   readonly slow?: { readonly afterMs: number; readonly slots: number };
+  /** Keys of one group that run at once, slow ones included. Default: no limit. */
+  readonly slotsOfGroup?: number;
   readonly bytesMax: number;
   /** How long a key waits after `add`, which collects repeated additions into one run. Default: 0. */
   readonly delayMs?: number;
@@ -30,8 +35,26 @@ export interface KeyQueueOptions {
   readonly onRemoval?: (key: string) => void;
 }
 
+export interface Addition {
+  /** Default: that of the queue. */
+  readonly delayMs?: number;
+  /** Default: "". A key that is in the queue stays in its group. */
+  readonly group?: string;
+}
+
+interface Group {
+  readonly name: string;
+  readonly waiting: DelayQueue<Entry>;
+  readonly retries: DelayQueue<Entry>;
+  bytes: number;
+  /** Keys that run, and how many of those have failed before. */
+  running: number;
+  retrying: number;
+}
+
 interface Entry {
   readonly key: string;
+  readonly group: Group;
   /** The elapsed time since which the work has been waiting. */
   sinceMs: number;
   failures: number;
@@ -46,8 +69,9 @@ export class KeyQueue {
   /** Emits for each of them. */
   readonly drops = new Emitter();
   private readonly entries = new Map<string, Entry>();
-  private readonly waiting = new DelayQueue<Entry>();
-  private readonly retries = new DelayQueue<Entry>();
+  /** Those with entries, in the order of their turns. */
+  private readonly groups = new Map<string, Group>();
+  private retrying = 0;
   /** The elapsed time at which each run began. */
   private readonly runs = new Map<Promise<void>, number>();
   private readonly stopping = new AbortController();
@@ -73,7 +97,7 @@ export class KeyQueue {
   }
 
   /** Does nothing for a key that waits. One that runs will run again. Returns false if the key was not accepted. */
-  add(key: string, delayMs = this.options.delayMs ?? 0): boolean {
+  add(key: string, { delayMs = this.options.delayMs ?? 0, group: name = "" }: Addition = {}): boolean {
     if (this.stopping.signal.aborted) return false;
     const nowMs = this.nowMs;
 
@@ -83,11 +107,14 @@ export class KeyQueue {
       return true;
     }
 
-    if (!this.makeRoom(bytesOf(key))) return false;
-    const entry = { key, sinceMs: nowMs, failures: 0, isRunning: false, again: null };
+    if (!this.makeRoom(bytesOf(key), name)) return false;
+    const group = this.groups.get(name) ?? this.openGroup(name);
+    const entry = { key, group, sinceMs: nowMs, failures: 0, isRunning: false, again: null };
     this.entries.set(key, entry);
     this.bytes += bytesOf(key);
-    this.waiting.add(entry, delayMs, nowMs);
+    group.bytes += bytesOf(key);
+
+    group.waiting.add(entry, delayMs, nowMs);
     this.dispatch();
     return true;
   }
@@ -101,9 +128,7 @@ export class KeyQueue {
   /** Ends the backoff of all keys that have failed. */
   retryNow(): void {
     const nowMs = this.nowMs;
-    const all = Array.from({ length: this.retries.length }, () => this.retries.takeMostDelayed() as Entry);
-
-    for (const entry of all) this.retries.add(entry, 0, nowMs);
+    for (const { retries } of this.groups.values()) for (const entry of retries.takeAll()) retries.add(entry, 0, nowMs);
     this.dispatch();
   }
 
@@ -117,22 +142,22 @@ export class KeyQueue {
   async stop(): Promise<void> {
     this.stopping.abort(new Error("the queue stops"));
     this.timer?.cancel();
-    for (const queue of [this.waiting, this.retries])
-      while (queue.length > 0) this.remove(queue.takeMostDelayed() as Entry);
+    for (const { waiting, retries } of this.groups.values())
+      for (const entry of [...waiting.takeAll(), ...retries.takeAll()]) this.remove(entry);
 
     this.announceMove();
     await Promise.all(this.runs.keys());
   }
 
-  /** Resolves when every key that has not failed has been started. A producer that waits for it loses no key. */
-  async caughtUp(): Promise<void> {
-    while (this.waiting.length > 0) await this.nextMove();
+  /** Resolves when no new key of the group waits. A producer that waits for it does not overflow the queue. */
+  async caughtUp(group = ""): Promise<void> {
+    while ((this.groups.get(group)?.waiting.length ?? 0) > 0) await this.nextMove();
   }
 
   /** Resolves when no key runs, and none is due within the default delay. */
   async idle(): Promise<void> {
     const { delayMs = 0 } = this.options;
-    while (this.runs.size > 0 || this.waiting.nextDueMs <= this.nowMs + delayMs) await this.nextMove();
+    while (this.runs.size > 0 || this.newKeyDueMs() <= this.nowMs + delayMs) await this.nextMove();
   }
 
   /** Takes time in proportion to the length. */
@@ -149,7 +174,7 @@ export class KeyQueue {
       length: this.length,
       ageMs: nowMs - oldestMs,
       failure: isFailing ? this.lastFailure : null,
-      stalledMs: Math.max(0, nowMs - Math.max(this.movedMs, this.waiting.nextDueMs)),
+      stalledMs: Math.max(0, nowMs - Math.max(this.movedMs, this.newKeyDueMs())),
     };
   }
 
@@ -158,20 +183,50 @@ export class KeyQueue {
     return Math.max(this.options.clock.elapsedMs(), this.firedMs);
   }
 
-  private makeRoom(bytes: number): boolean {
+  private newKeyDueMs(): number {
+    return this.groups.values().reduce((least, { waiting }) => Math.min(least, waiting.nextDueMs), NEVER);
+  }
+
+  private openGroup(name: string): Group {
+    const group: Group = {
+      name,
+      waiting: new DelayQueue(),
+      retries: new DelayQueue(),
+      bytes: 0,
+      running: 0,
+      retrying: 0,
+    };
+    this.groups.set(name, group);
+    return group;
+  }
+
+  private makeRoom(bytes: number, groupName: string): boolean {
     while (this.bytes + bytes > this.options.bytesMax) {
-      const failed = this.retries.takeMostDelayed();
+      const replaced = this.takeReplaceable(bytes, groupName);
       this.dropped++;
       this.drops.emit();
-      if (failed === null) return false;
-      this.remove(failed);
+      if (replaced === null) return false;
+      this.remove(replaced);
     }
     return true;
   }
 
-  private remove({ key }: Entry): void {
+  /** A group with its share of the memory can only replace its own retries. One with less takes from the largest. */
+  private takeReplaceable(bytes: number, groupName: string): Entry | null {
+    const own = this.groups.get(groupName);
+    if (own !== undefined && own.bytes + bytes > this.options.bytesMax / this.groups.size)
+      return own.retries.takeMostDelayed();
+    if (this.groups.size === 0) return null;
+
+    const largest = this.groups.values().reduce((a, b) => (b.bytes > a.bytes ? b : a));
+    return largest.retries.takeMostDelayed() ?? largest.waiting.takeMostDelayed();
+  }
+
+  private remove({ key, group }: Entry): void {
     this.entries.delete(key);
     this.bytes -= bytesOf(key);
+    group.bytes -= bytesOf(key);
+    if (group.bytes === 0) this.groups.delete(group.name);
     this.options.onRemoval?.(key);
   }
 
@@ -181,27 +236,50 @@ export class KeyQueue {
     const nowMs = this.nowMs;
 
     while (this.slotFreeMs() <= nowMs) {
-      const entry = this.waiting.takeDue(nowMs) ?? this.retries.takeDue(nowMs);
-      if (entry === null) break;
-      this.begin(entry, nowMs);
-    }
+      const group = this.groups.values().find((one) => this.dueMsOf(one) <= nowMs);
+      if (group === undefined) {
+        this.wakeAt(this.groups.values().reduce((least, one) => Math.min(least, this.dueMsOf(one)), NEVER));
+        return;
+      }
 
-    const dueMs = Math.min(this.waiting.nextDueMs, this.retries.nextDueMs);
-    this.wakeAt(Math.max(dueMs, this.slotFreeMs()));
+      this.groups.delete(group.name);
+      this.groups.set(group.name, group);
+      this.begin(this.takeDue(group, nowMs), nowMs);
+    }
+    if (this.length > this.runs.size) this.wakeAt(this.slotFreeMs());
+  }
+
+  /** Retries get at most half of the slots, because they may be the keys that hang. */
+  private get mayRetry(): boolean {
+    const { slots, slow } = this.options;
+    return this.retrying < (slots + (slow?.slots ?? 0)) / 2;
+  }
+
+  /** When the group can use a free slot, if no run ends before. */
+  private dueMsOf({ waiting, retries, running }: Group): number {
+    if (running >= (this.options.slotsOfGroup ?? Number.POSITIVE_INFINITY)) return NEVER;
+    return Math.min(waiting.nextDueMs, this.mayRetry ? retries.nextDueMs : NEVER);
+  }
+
+  /** One retry goes ahead of new keys, which could otherwise keep it waiting for as long as they keep coming. */
+  private takeDue({ waiting, retries, retrying }: Group, nowMs: number): Entry {
+    const isRetrysTurn = retrying === 0 && this.mayRetry;
+    const entry = (isRetrysTurn ? retries.takeDue(nowMs) : null) ?? waiting.takeDue(nowMs) ?? retries.takeDue(nowMs);
+    return present(entry, "a key of a group that is due");
   }
 
   /** When a slot is free if no run ends before. */
   private slotFreeMs(): number {
     const { slots, slow } = this.options;
     if (this.runs.size < slots) return Number.NEGATIVE_INFINITY;
-    if (slow === undefined || this.runs.size >= slots + slow.slots) return Number.POSITIVE_INFINITY;
+    if (slow === undefined || this.runs.size >= slots + slow.slots) return NEVER;
 
     const oldestInSlotMs = [...this.runs.values()].at(-slots) as number;
     return oldestInSlotMs + slow.afterMs;
   }
 
   private wakeAt(dueMs: number): void {
-    if (dueMs >= (this.timer?.dueMs ?? Number.POSITIVE_INFINITY)) return;
+    if (dueMs >= (this.timer?.dueMs ?? NEVER)) return;
     const { clock } = this.options;
 
     this.timer?.cancel();
@@ -214,16 +292,28 @@ export class KeyQueue {
   }
 
   private begin(entry: Entry, nowMs: number): void {
+    const isRetry = entry.failures > 0;
     entry.isRunning = true;
+    this.countRun(entry.group, isRetry, 1);
+
     const run: Promise<void> = this.attempt(entry).then((hasFailed) => {
       this.runs.delete(run);
       entry.isRunning = false;
+      this.countRun(entry.group, isRetry, -1);
       this.requeue(entry, hasFailed);
       this.announceMove();
       this.dispatch();
     });
     this.runs.set(run, nowMs);
     this.announceMove();
+  }
+
+  private countRun(group: Group, isRetry: boolean, change: 1 | -1): void {
+    group.running += change;
+    if (!isRetry) return;
+
+    group.retrying += change;
+    this.retrying += change;
   }
 
   /** Returns whether the work has failed. */
@@ -245,17 +335,17 @@ export class KeyQueue {
 
   private requeue(entry: Entry, hasFailed: boolean): void {
     const { retry } = this.options;
-    const { again } = entry;
+    const { again, group } = entry;
     entry.again = null;
 
     if (this.stopping.signal.aborted) this.remove(entry);
     else if (hasFailed && retry !== undefined && entry.failures < retry.attemptsMax)
-      this.retries.add(entry, delayAfter(retry, entry.failures), this.nowMs);
+      group.retries.add(entry, delayAfter(retry, entry.failures), this.nowMs);
     else if (again === null) this.remove(entry);
     else {
       entry.sinceMs = again.sinceMs;
       entry.failures = 0;
-      this.waiting.add(entry, again.delayMs, this.nowMs);
+      group.waiting.add(entry, again.delayMs, this.nowMs);
     }
   }
 

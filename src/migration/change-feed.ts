@@ -26,7 +26,10 @@ export class ChangeFeed {
   private openStreams = 0;
 
   /** `source.bucket` is empty for all buckets. */
-  constructor(private readonly source: Place) {}
+  constructor(
+    private readonly source: Place,
+    private readonly queueBytes = QUEUE_BYTES,
+  ) {}
 
   get isLive(): boolean {
     return this.openStreams === EVENTS.length;
@@ -45,7 +48,7 @@ export class ChangeFeed {
     const queue = new KeyQueue({
       clock: client.clock,
       slots: workers,
-      bytesMax: QUEUE_BYTES,
+      bytesMax: this.queueBytes,
       work(name) {
         const { bucket, key } = placeOf(name);
         return sync(bucket, key);

@@ -49,7 +49,10 @@ export class TierReader {
     if (isCoded(version) && !(await this.hasHashes(remote, version))) await this.verify(place, version, remote);
 
     const fallback = etagCheck(version);
-    return { stream: (sink, offset, length) => this.readRange(remote, version, sink, [offset, length], fallback) };
+    return {
+      stream: (sink, offset, length) =>
+        this.readRange(remote, version, inShareOf(place, sink), [offset, length], fallback),
+    };
   }
 
   /**
@@ -66,7 +69,7 @@ export class TierReader {
 
     const fallback = etagCheck(version);
     if (fallback !== null || (await this.hasHashes(remote, version))) {
-      await this.readRange(remote, version, sink, [0, version.sizeBytes], fallback);
+      await this.readRange(remote, version, inShareOf(place, sink), [0, version.sizeBytes], fallback);
       return true;
     }
 
@@ -84,7 +87,7 @@ export class TierReader {
     const reader: VersionReader = {
       version: { ...version, metaSys },
       inline: null,
-      stream: (into, offset, length) => this.readRange(remote, version, into, [offset, length], null),
+      stream: (into, offset, length) => this.readRange(remote, version, inShareOf(place, into), [offset, length], null),
       [Symbol.asyncDispose]: () => Promise.resolve(),
     };
     const content = await contentOf(this.objects, place, reader, undefined);
@@ -131,6 +134,11 @@ export class TierReader {
     const blocks = inBlocks(memory.bytes.subarray(0, blockBytes), start, end, pass);
     await this.request(remote.tier, (client) => client.read(remote, version.sizeBytes, blocks, [start, end - start]));
   }
+}
+
+/** Without a client, the bucket counts as one. Its slow downloads could otherwise hold the whole pool. */
+function inShareOf({ bucket }: KeyName, sink: ByteSink): ByteSink {
+  return { write: (bytes) => sink.write(bytes), client: sink.client ?? { user: `\0${bucket}`, address: "" } };
 }
 
 /** Returns a sink for the bytes from `start` to `end`, which calls `pass` whenever `buffer` is full, and at the end. */

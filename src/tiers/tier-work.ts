@@ -47,7 +47,7 @@ const EVENT_NAMES = { transitioned: "s3:ObjectTransition:Complete", restored: "s
 const NO_SIGNAL = new AbortController().signal;
 
 /** Decides on the download of a restore: it calls `download`, or leaves it to somebody else. */
-export type DownloadGate = (download: () => Promise<void>) => Promise<void>;
+export type DownloadGate = (download: () => Promise<void>, place: KeyName) => Promise<void>;
 
 export class TierWork {
   readonly totals = { transitions: 0, transitionedBytes: 0, restores: 0, deletes: 0, failures: 0 };
@@ -188,7 +188,7 @@ export class TierWork {
     if (version === null || remote === null) return false;
 
     if (version.metaUsr.get(RESTORE_KEY) === RESTORING) {
-      await gate(() => this.makeCopy(place, version, remote));
+      await gate(() => this.makeCopy(place, version, remote), place);
       return true;
     }
 
@@ -196,9 +196,10 @@ export class TierWork {
     if (untilMs === null || untilMs > time.nowMs()) return untilMs !== null;
 
     let isFreed = false;
-    await gate(async () => {
+    const free = async (): Promise<void> => {
       isFreed = await this.freeCopy(place, version, remote);
-    });
+    };
+    await gate(free, place);
     return !isFreed;
   }
 

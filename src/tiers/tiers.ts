@@ -29,10 +29,10 @@ import { type DownloadGate, TierWork } from "./tier-work.ts";
 const QUEUE_BYTES_DEFAULT = 32 * 1024 * 1024;
 const SURVEY_BYTES_DEFAULT = 64 * 1024 * 1024;
 const RETRY = { firstMs: 5_000, maxMs: 10 * 60_000, attemptsMax: Number.POSITIVE_INFINITY };
-/** A transfer can take hours. It then leaves its slot to the others. */
-const TRANSITIONS = { slots: 4, slow: { afterMs: 10_000, slots: 4 } };
-const RESTORES = { slots: 4, slow: { afterMs: 1_000, slots: 12 } };
-const RECORDS = { slots: 8 };
+/** A transfer can take hours. It then leaves its slot to the others. One bucket gets three quarters of all slots. */
+const TRANSITIONS = { slots: 4, slow: { afterMs: 10_000, slots: 4 }, slotsOfGroup: 6 };
+const RESTORES = { slots: 4, slow: { afterMs: 1_000, slots: 12 }, slotsOfGroup: 12 };
+const RECORDS = { slots: 8, slow: { afterMs: 1_000, slots: 8 }, slotsOfGroup: 12 };
 
 export interface TiersDeps {
   readonly objects: ObjectContext;
@@ -63,11 +63,11 @@ export class Tiers implements TierAccess {
   private readonly cluster: TiersDeps["cluster"];
   /** The tiers that have not responded since a read timed out. */
   private readonly frozen = new Set<string>();
-  /** Its keys are `bucket/key`. The queues are separate, so that no kind of work waits for another. */
+  /** Its keys are `bucket/key`. The queues are separate, so that no kind of work waits for another. Buckets take turns. */
   private readonly transitions: KeyQueue;
   /** The paths of records whose restore may need a download. */
   private readonly restores: KeyQueue;
-  /** The paths of other records: remote deletes, and all that the sweep finds. */
+  /** The paths of other records: remote deletes, and all that the sweep finds, which is a group of its own. */
   private readonly records: KeyQueue;
 
   constructor(deps: TiersDeps) {
@@ -149,17 +149,17 @@ export class Tiers implements TierAccess {
     const { store, rng, time } = this.objects;
     const record = { kind: "release", bucket, key, remotes, createdMs: time.nowMs() } as const;
     const path = await writeRecord(store, rng.uuid(), record);
-    return () => this.records.add(path);
+    return () => this.records.add(path, { group: bucket });
   }
 
   async journalRestore({ bucket, key }: KeyName, versionId: string): Promise<() => void> {
     const record = { kind: "restore", bucket, key, versionId, createdMs: this.objects.time.nowMs() } as const;
     const path = await writeRecord(this.objects.store, `${bucket}/${key}/${versionId}`, record);
-    return () => this.restores.add(path);
+    return () => this.restores.add(path, { group: bucket });
   }
 
   queueTransitions({ bucket, key }: KeyName): void {
-    this.transitions.add(`${bucket}/${key}`);
+    this.transitions.add(`${bucket}/${key}`, { group: bucket });
   }
 
   facts(): TierFacts {
@@ -200,8 +200,8 @@ export class Tiers implements TierAccess {
 
   /** Leaves a download to the queue of restores. */
   private settleQuickly(path: string): Promise<void> {
-    return this.settle(this.records, path, () => {
-      if (!this.restores.has(path)) this.restores.add(path);
+    return this.settle(this.records, path, (_, { bucket }) => {
+      if (!this.restores.has(path)) this.restores.add(path, { group: bucket });
       return Promise.resolve();
     });
   }

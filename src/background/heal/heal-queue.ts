@@ -122,7 +122,7 @@ export class HealQueue implements DamageSink {
     }
 
     const cooldownMs = this.cooldownLeftMs(name);
-    const isAccepted = this.queue.add(name, Math.max(PAUSE_MS, cooldownMs));
+    const isAccepted = this.queue.add(name, { delayMs: Math.max(PAUSE_MS, cooldownMs) });
     if (isAccepted) this.waiting.set(name, { damage, isRepeat: cooldownMs > 0 });
   }
 

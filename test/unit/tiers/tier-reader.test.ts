@@ -150,3 +150,18 @@ test("a user's stalled reads hold a bounded number of connections, and leave roo
   await Promise.race([honest, ...reads]);
   expect(tier.requests).toBe(8);
 });
+
+test("the stalled restores of one bucket leave memory to those of another", async () => {
+  const tier = new Tier(new BlockPool(8 * MIB));
+  const version = await tier.moved(3 * MIB);
+  const stalled = { write: () => new Promise<void>(() => undefined) };
+  const busy = await tier.reader.sourceOf(PLACE, version, REMOTE);
+  const downloads = Array.from({ length: 4 }, () => busy.stream(stalled, 0, 3 * MIB));
+  await waitFor("the first downloads", () => tier.requests === 2);
+
+  const small = versionOf([10], "");
+  const quiet = await tier.reader.sourceOf({ bucket: "quiet", key: "key" }, small, REMOTE);
+  await Promise.race([quiet.stream(DISCARD, 0, 10), ...downloads]);
+
+  expect(tier.requests).toBe(3);
+});
