@@ -41,7 +41,7 @@ const CLAIM_KEY = "x-minio-internal-sherd-transition";
 const RESTORE_KEYS = [RESTORE_KEY, RESTORE_DAYS_KEY, "X-Amz-Restore-Request-Date"];
 /** How long a record waits for the change that it announces. It affects wasted work and orphans, never data. */
 const GRACE_MS = 24 * 3_600_000;
-/** After a timeout, work on that tier fails at once for this long. */
+/** After a timeout, work on that tier fails at once for this long, or until it responds to a probe. */
 const BACKOFF_MS = 120_000;
 const EVENT_NAMES = { transitioned: "s3:ObjectTransition:Complete", restored: "s3:ObjectRestore:Completed" } as const;
 const NO_SIGNAL = new AbortController().signal;
@@ -327,12 +327,23 @@ export class TierWork {
     const { clock } = this.objects;
     if (clock.elapsedMs() - (this.timedOutMs.get(tier) ?? Number.NEGATIVE_INFINITY) < BACKOFF_MS)
       throw new RemoteError("Timeout", `the tier ${tier} has not responded recently`);
+
+    const client = await this.registry.clientOf(tier);
     try {
-      return await send(await this.registry.clientOf(tier));
+      return await send(client);
     } catch (error) {
-      if (error instanceof RemoteError && error.code === "Timeout") this.timedOutMs.set(tier, clock.elapsedMs());
+      if (error instanceof RemoteError && error.code === "Timeout") this.backOff(tier, client);
       throw error;
     }
+  }
+
+  /** The tier may hang on one object only, which must not stop the work on all others. */
+  private backOff(tier: string, client: TierClient): void {
+    this.timedOutMs.set(tier, this.objects.clock.elapsedMs());
+    client.head({ name: "probe", versionId: "" }).then(
+      () => this.timedOutMs.delete(tier),
+      () => "the backoff stays",
+    );
   }
 
   private rewrite(

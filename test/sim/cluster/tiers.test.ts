@@ -86,16 +86,20 @@ test.each(["nothing", "a crash", "a sweep", "an overwrite"])(
   },
 );
 
-test("a frozen tier costs one timeout, not one for each key", async () => {
+test.each([
+  { what: "a frozen tier costs one timeout, not one for each key", probe: "hangs", expected: ["FROZEN", "WELL"] },
+  { what: "a tier that hangs on one object gets the next", probe: "responds", expected: ["FROZEN", "FROZEN", "WELL"] },
+])("$what", async ({ probe, expected }) => {
   const asked: string[] = [];
   const remove = ({ tier }: RemoteData): Promise<void> => {
     asked.push(tier);
     return tier === "FROZEN" ? Promise.reject(new RemoteError("Timeout", "no progress")) : Promise.resolve();
   };
+  const head = (): Promise<null> => (probe === "hangs" ? new Promise(() => undefined) : Promise.resolve(null));
   const objects = { store: { readAllVersions: () => Promise.resolve([]) }, clock: { elapsedMs: () => 0 } };
-  const registry = { clientOf: () => Promise.resolve({ remove }) };
+  const registry = { clientOf: () => Promise.resolve({ remove, head }) };
   const work = new TierWork(objects as never, {} as never, registry as never);
   for (const tier of ["FROZEN", "FROZEN", "WELL"])
     await work.deleteUnnamed(PLACE, [{ tier, name: "name", versionId: "" }]).catch(() => undefined);
-  expect(asked).toEqual(["FROZEN", "WELL"]);
+  expect(asked).toEqual([...expected]);
 });
