@@ -141,17 +141,20 @@ async function deliverInSlot(
   if (version.isPurged || actualSize(version) <= SMALL_BYTES_MAX) return await deliverVersion(job, version, newer);
   // A large version can take hours. The earlier ones must not count as lag meanwhile.
   await job.batch.commit();
-  const { slots } = job.link;
-  if (slots.largeVersions >= 2 * LARGE_VERSIONS_MAX) return "retry";
+  const { link } = job;
+  const { slots } = link;
+  if (!link.admitsLargeVersion(2 * LARGE_VERSIONS_MAX)) return "retry";
   const bodies = Math.max(1, Math.min(PARTS_AT_ONCE, version.parts.length));
   slots.largeVersions++;
   job.releaseSlot();
+  await link.largeBodies.acquire(bodies);
   await slots.largeBodies.acquire(bodies);
   try {
     job.signal.throwIfAborted();
-    return job.link.remote === null ? "retry" : await deliverVersion(job, version, newer);
+    return link.remote === null ? "retry" : await deliverVersion(job, version, newer);
   } finally {
     slots.largeBodies.release(bodies);
+    link.largeBodies.release(bodies);
     slots.largeVersions--;
     await job.batch.commit();
   }

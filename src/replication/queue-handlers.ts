@@ -96,7 +96,8 @@ export class OutboxHandler implements QueueHandler {
   private async send(bucket: Bucket, link: TargetLink, task: Task): ReturnType<Dispatcher["start"]> {
     const { slots, busyKeys } = link;
     const { key, signal, isFirstAttempt } = task;
-    if (busyKeys.has(key) || (task.bytes > SMALL_BYTES_MAX && slots.largeVersions >= LARGE_VERSIONS_MAX)) return "skip";
+    if (busyKeys.has(key) || (task.bytes > SMALL_BYTES_MAX && !link.admitsLargeVersion(LARGE_VERSIONS_MAX)))
+      return "skip";
     busyKeys.add(key);
     await slots.keys.acquire(1);
     let hasSlot = true;

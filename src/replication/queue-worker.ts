@@ -3,10 +3,12 @@
  * entry to a task without waiting for it, so a large or slow version delays no other. It keeps one page in memory,
  * and ends when the queue is empty.
  */
+import { compareKeys } from "../core/key-order.ts";
 import { type QueuePage, readQueue } from "../erasure/list/outbox-queues.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import { parseQueuePosition, type QueuedVersion } from "../storage/xl-meta/outbox-queue.ts";
 import type { Clock } from "../sys/clock.ts";
+import { Brake } from "../sys/targets/brake.ts";
 import type { DeliveryOutcome } from "./delivery.ts";
 import type { Lanes } from "./lanes.ts";
 import { Wakeup } from "./wakeup.ts";
@@ -18,7 +20,9 @@ const GAP_PER_SKIP_MS = 0.05;
 const IDLE_GAP_MS_MAX = 5_000;
 /** An entry can show up just before its commit is readable, so the first retry of an idle one is quick. */
 const BACKOFF_MS = { idle: 100, retry: 1_000, max: 60_000 } as const;
+/** Entries that have a backoff of their own. Further ones that fail share the Overflow. */
 const DEFERRED_MAX = 4_096;
+const OVERFLOW_PAUSE_MS_MAX = 5_000;
 
 export interface Task extends QueuedVersion {
   readonly bytes: number;
@@ -62,6 +66,45 @@ interface Deferral {
 interface Pass {
   started: number;
   skipped: number;
+  /** The position of the last entry that was started or skipped. */
+  after: string;
+}
+
+/** The entries that have failed and have no Deferral. They are retried in turn, and slowly while they keep failing. */
+class Overflow {
+  /** The last position of such an entry. Those before it count as failed too. */
+  private end = "";
+  /** The last one that was retried in this round. */
+  private retried = "";
+  /** Whether the brake has held one back in this pass. */
+  private isBraked = false;
+  private readonly brake = new Brake();
+
+  add(position: string): void {
+    if (!this.has(position)) this.end = position;
+  }
+
+  has(position: string): boolean {
+    return compareKeys(position, this.end) <= 0;
+  }
+
+  /** Returns whether it is this entry's turn. Call it in the order of the queue. */
+  takeTurn(position: string, nowMs: number): boolean {
+    if (compareKeys(position, this.retried) <= 0) return false;
+    this.isBraked ||= this.brake.untilMs > nowMs;
+    if (!this.isBraked) this.retried = position;
+    return !this.isBraked;
+  }
+
+  record(outcome: DeliveryOutcome, nowMs: number): void {
+    if (outcome === "progress") this.brake.release();
+    else this.brake.failed(1, nowMs, OVERFLOW_PAUSE_MS_MAX);
+  }
+
+  endPass(): void {
+    if (!this.isBraked) this.retried = "";
+    this.isBraked = false;
+  }
 }
 
 export class QueueWorker {
@@ -69,6 +112,9 @@ export class QueueWorker {
   private readonly tasks = new Set<Promise<void>>();
   /** By position. */
   private readonly deferred = new Map<string, Deferral>();
+  private overflow = new Overflow();
+  /** A pass that was interrupted goes on from there. Entries that keep failing could otherwise end each one early. */
+  private unfinished: Pass | null = null;
   private passes = 0;
   private epoch = 0;
   private idleGapMs = PASS_GAP_MS;
@@ -113,22 +159,35 @@ export class QueueWorker {
 
   /** Returns what the handler's `open` has returned if the pass could not be finished. */
   private async pass(): Promise<Pass | number | null> {
-    const pass = { started: 0, skipped: 0 };
-    this.passes++;
-    for (let after: string | null = ""; after !== null; ) {
+    if (this.unfinished === null) this.passes++;
+    this.unfinished ??= { started: 0, skipped: 0, after: "" };
+    const pass = this.unfinished;
+
+    for (;;) {
       const opened = await this.handler.open();
       if (opened === null || typeof opened === "number") return opened;
       using dispatcher = opened;
       using _ = this.deps.lanes.use();
-      if (dispatcher.epoch !== this.epoch) this.deferred.clear();
-      this.epoch = dispatcher.epoch;
-      const page: QueuePage = await readQueue(this.deps.pools.allSets, this.name, after);
+      if (dispatcher.epoch !== this.epoch) this.beginEpoch(dispatcher.epoch, pass);
+
+      const page: QueuePage = await readQueue(this.deps.pools.allSets, this.name, pass.after);
       const end = await this.dispatch(page, dispatcher, pass);
       if (end === "halt") return PASS_GAP_MS;
-      after = end === "not due" ? null : page.next;
+      if (end === "not due" || page.next === null) break;
+      pass.after = page.next;
     }
+
+    this.unfinished = null;
+    this.overflow.endPass();
     for (const [position, { pass: seen }] of this.deferred) if (seen < this.passes) this.deferred.delete(position);
     return pass;
+  }
+
+  private beginEpoch(epoch: number, pass: Pass): void {
+    this.epoch = epoch;
+    this.deferred.clear();
+    this.overflow = new Overflow();
+    pass.after = "";
   }
 
   private async dispatch(page: QueuePage, dispatcher: Dispatcher, pass: Pass): Promise<"halt" | "not due" | "more"> {
@@ -138,37 +197,49 @@ export class QueueWorker {
       if (stopping.aborted) return "halt";
       const entry = parseQueuePosition(position);
       if (dueBeforeNs !== null && entry.dueNs > dueBeforeNs) return "not due";
+
       const deferral = this.deferred.get(position);
       if (deferral !== undefined) deferral.pass = this.passes;
-      const signal = (deferral?.untilMs ?? 0) > clock.elapsedMs() ? null : lanes.leaseFor(entry.key);
-      const isFirstAttempt = deferral === undefined;
+      const isInOverflow = deferral === undefined && this.overflow.has(position);
+      const isFirstAttempt = deferral === undefined && !isInOverflow;
+      const nowMs = clock.elapsedMs();
+      const isDue = isInOverflow ? this.overflow.takeTurn(position, nowMs) : (deferral?.untilMs ?? 0) <= nowMs;
+
+      const signal = isDue ? lanes.leaseFor(entry.key) : null;
       const started = signal === null ? "skip" : await dispatcher.start({ ...entry, bytes, signal, isFirstAttempt });
       if (started === "halt") return started;
+
+      pass.after = position;
       if (started === "skip") pass.skipped++;
       else {
         pass.started++;
-        this.track(position, started.outcome);
+        this.track(position, started.outcome, isInOverflow);
       }
     }
     return "more";
   }
 
-  private track(position: string, outcome: Promise<DeliveryOutcome>): void {
+  private track(position: string, outcome: Promise<DeliveryOutcome>, isInOverflow: boolean): void {
     const lanes = this.deps.lanes.use();
     const task = outcome.then((result) => {
       lanes[Symbol.dispose]();
       this.tasks.delete(task);
+      if (isInOverflow) this.overflow.record(result, this.deps.clock.elapsedMs());
       if (result === "progress") this.deferred.delete(position);
-      else this.defer(position, BACKOFF_MS[result]);
+      else this.defer(position, result);
       this.wake();
     });
     this.tasks.add(task);
   }
 
-  private defer(position: string, firstMs: number): void {
+  private defer(position: string, outcome: "idle" | "retry"): void {
     const attempts = this.deferred.get(position)?.attempts ?? 0;
-    if (attempts === 0 && this.deferred.size >= DEFERRED_MAX) return;
-    const untilMs = this.deps.clock.elapsedMs() + Math.min(BACKOFF_MS.max, firstMs * 2 ** attempts);
+    if (attempts === 0 && this.deferred.size >= DEFERRED_MAX) {
+      if (outcome === "retry") this.overflow.add(position);
+      return;
+    }
+
+    const untilMs = this.deps.clock.elapsedMs() + Math.min(BACKOFF_MS.max, BACKOFF_MS[outcome] * 2 ** attempts);
     this.deferred.set(position, { untilMs, attempts: attempts + 1, pass: this.passes });
   }
 }

@@ -17,6 +17,9 @@ const BACKOFF_MS_MIN = 1_000;
 const BACKOFF_MS_MAX = 60_000;
 /** After this many versions in a row got a server error, the target as a whole is given a pause. */
 const ERROR_STREAK_MAX = 32;
+/** That pause, if the errors may be about the versions. The next version may then succeed, however many have failed. */
+const STREAK_PAUSE_MS = 250;
+const LARGE_BODIES = 8;
 /** A probe this recent is trusted to describe the target. */
 const PROBE_FRESH_MS = 1_000;
 const LOG_EVERY_MS = 60_000;
@@ -31,7 +34,7 @@ export class ServerSlots {
   /** The sum of all versions of those keys that have many. Each request for such a key rewrites all of them. */
   readonly versionsOfKeys = new Semaphore(256);
   /** Requests with a large body. */
-  readonly largeBodies = new Semaphore(8);
+  readonly largeBodies = new Semaphore(LARGE_BODIES);
   /** Queues that are being probed or read. */
   readonly queues = new Semaphore(8);
   /** Versions that hold `largeBodies` or wait for it. */
@@ -65,6 +68,8 @@ export class TargetLink {
   readonly stats: LinkStats;
   /** Keys that are being sent. A key has one sender at a time, which keeps its versions in order. */
   readonly busyKeys = new Set<string>();
+  /** Taken before the server's, so that another bucket never waits behind all large versions of this one. */
+  readonly largeBodies = new Semaphore(LARGE_BODIES);
   /** Increases when the target returns or its settings change, which ends the backoff of single versions. */
   epoch = 0;
   private facts: TargetFacts | null = null;
@@ -93,6 +98,11 @@ export class TargetLink {
     if (target === this.target || Bun.deepEquals(target, this.target)) return;
     Object.assign(this, { target, slots, facts: null, pausedUntilMs: 0, probedMs: Number.NEGATIVE_INFINITY });
     this.epoch++;
+  }
+
+  /** Whether a large version may wait for a slot, if the server has at most `max`. One of each link always may. */
+  admitsLargeVersion(max: number): boolean {
+    return this.slots.largeVersions < max || this.largeBodies.inUse === 0;
   }
 
   /** Time until the next request may be sent. */
@@ -149,7 +159,7 @@ export class TargetLink {
     const isOfTarget = this.facts === null || ["NoSuchBucket", "InvalidBucketState"].includes(error.s3Code);
     const isTransient = error.isRetryable || isOfTarget || (error.status === 403 && !!this.facts?.putRefusal);
     // Retries do not count, or a few versions that always fail would slow down all others.
-    if (isTransient && isFirstAttempt) this.extendStreak();
+    if (isTransient && isFirstAttempt) this.extendStreak(isOfTarget || [403, 429, 503].includes(error.status));
     return isTransient;
   }
 
@@ -174,10 +184,12 @@ export class TargetLink {
     return { write, client: AS_CLIENT };
   }
 
-  private extendStreak(): void {
+  private extendStreak(blamesTarget: boolean): void {
     const nowMs = this.deps.clock.elapsedMs();
     this.streak.sinceMs ||= nowMs;
-    if (++this.streak.errors % ERROR_STREAK_MAX === 0) this.pause(backoffMs(nowMs - this.streak.sinceMs));
+    if (++this.streak.errors % ERROR_STREAK_MAX !== 0) return;
+
+    this.pause(blamesTarget ? backoffMs(nowMs - this.streak.sinceMs) : STREAK_PAUSE_MS);
   }
 
   private pause(ms: number): void {
