@@ -40,6 +40,8 @@ export class LogBacklog extends MemoryBacklog<LogEntry> {
   constructor(
     private readonly bytesMax: () => number,
     private readonly onSpoolError: (error: unknown) => void,
+    /** Must lead to a `flush`. */
+    private readonly onRequeue: () => void,
   ) {
     super();
   }
@@ -96,7 +98,7 @@ export class LogBacklog extends MemoryBacklog<LogEntry> {
     try {
       const lines = this.writing.map(({ line }) => line);
       await spool.append(lines, this.writing[0]?.timeMs ?? 0);
-      for (const entry of this.writing) this.bytes -= entry.bytes;
+      for (const entry of this.writing) this.release(entry);
     } catch (error) {
       this.onSpoolError(error);
       for (const entry of this.writing) this.add(entry);
@@ -104,15 +106,34 @@ export class LogBacklog extends MemoryBacklog<LogEntry> {
     this.writing = [];
   }
 
+  /** Entries that keep failing must leave memory for new ones, which would otherwise never reach the spool. */
+  private get mayRead(): boolean {
+    return this.bytes < this.bytesMax() / 2;
+  }
+
   override async next(max: number): Promise<readonly LogEntry[]> {
-    // Entries that keep failing must leave memory for new ones, which would otherwise never reach the spool.
-    while (this.unseenLength === 0 && this.spool?.oldest !== undefined && this.bytes < this.bytesMax() / 2)
+    while (this.unseenLength === 0 && this.spool?.oldest !== undefined && this.mayRead)
       await this.readOldest(this.spool);
     return await super.next(max);
   }
 
   override done(entry: LogEntry): void {
     super.done(entry);
+    this.release(entry);
+  }
+
+  /** Moves a rejected entry to the end of the spool, if its memory is needed to read the others. */
+  requeue(entry: LogEntry): boolean {
+    if (this.mayRead || this.spool?.oldest === undefined) return false;
+
+    this.entries.delete(entry);
+    this.incoming.push(entry);
+    this.onRequeue();
+    return true;
+  }
+
+  /** The entry is delivered, or in a newer file. */
+  private release(entry: LogEntry): void {
     this.bytes -= entry.bytes;
     if (entry.from !== null && --entry.from.left === 0) this.remove(entry.from.file);
   }

@@ -14,6 +14,8 @@ import type { Log } from "../log.ts";
 import { LogBacklog, type LogEntry, logEntryOf } from "./log-backlog.ts";
 
 const REQUESTS_AT_ONCE = 8;
+/** While a queue is fuller than this, rejected entries are not retried. They could otherwise keep out all new ones. */
+const CROWDED = 7 / 8;
 /** How long entries gather for a batch or a spool file. */
 const LINGER_MS = 100;
 /** A logger target is offered these lines too, so it could otherwise keep itself busy with them. */
@@ -56,11 +58,16 @@ export class LogTarget {
 
   constructor(private readonly options: LogTargetOptions) {
     const { clock, retryMs, timeoutMs, attemptsMax } = options;
-    this.backlog = new LogBacklog(options.bytesMax, (error) => this.spoolFailed(error));
+    this.backlog = new LogBacklog(
+      options.bytesMax,
+      (error) => this.spoolFailed(error),
+      () => this.flushSoon(),
+    );
     this.delivery = new Delivery(this.backlog, {
       clock,
       retry: { firstMs: retryMs, maxMs: retryMs },
-      givesUp: ({ failures, refusals }) => refusals > 0 || failures >= attemptsMax,
+      givesUp: ({ failures, refusals, isRejected }) =>
+        refusals > 0 || failures >= attemptsMax || (isRejected && this.isCrowded),
       onDrop: (_, message) => this.drop(message),
       onStatus: (failure) => this.logStatus(failure),
     });
@@ -104,7 +111,7 @@ export class LogTarget {
 
     const hasRecovered = length === 0 && this.delivery.failure === null && this.offered > this.droppedAtOffer + 1;
     if (hasRecovered) this.isDropping = false;
-    if (!this.isStopping) this.flushing ??= this.flush();
+    this.flushSoon();
   }
 
   /** Moves the entries in memory to the spool, and tries for `graceMs` to deliver what waits. */
@@ -127,6 +134,16 @@ export class LogTarget {
   /** After `stop`: the entries that are neither delivered nor spooled. */
   takeBacklog(): readonly LogEntry[] {
     return this.backlog.unspooled();
+  }
+
+  private get isCrowded(): boolean {
+    const { backlog, options } = this;
+    if (backlog.length > CROWDED * options.queueSize) return true;
+    return backlog.spool === null && backlog.bytes > CROWDED * options.bytesMax();
+  }
+
+  private flushSoon(): void {
+    if (!this.isStopping) this.flushing ??= this.flush();
   }
 
   private async start(): Promise<void> {

@@ -2,7 +2,7 @@
 
 /**
  * `E` is an entry, and `T` a ticket: a small handle for an entry that has been set aside. An entry that `next` or
- * `recall` has returned ends with `done` or `defer`. The asynchronous methods are never called concurrently.
+ * `recall` has returned ends with `done`, `defer` or `requeue`. The asynchronous methods are never called concurrently.
  */
 export interface Backlog<E, T> {
   /** Returns up to `max` entries that it has not returned before, oldest first. Never rejects. */
@@ -15,6 +15,8 @@ export interface Backlog<E, T> {
   defer(entry: E): T;
   /** Returns the entry of a ticket. The ticket stays valid if the entry is unreadable for now. Never rejects. */
   recall(ticket: T): Promise<E | "gone" | "unreadable">;
+  /** Is offered an entry that was rejected again. True: `next` will return it anew. For entries without a key. */
+  requeue?(entry: E): boolean;
   /** Does its housekeeping, and returns the elapsed time at which more is due. Never rejects. */
   tidy?(): Promise<number>;
 }

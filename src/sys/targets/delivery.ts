@@ -28,6 +28,8 @@ const NEVER = Number.POSITIVE_INFINITY;
 /** The failed attempts to deliver one entry. */
 export interface Attempts {
   readonly failures: number;
+  /** Whether the target has responded to the last attempt, and is not overloaded. The entry may be the cause. */
+  readonly isRejected: boolean;
   /** How often in a row the target has called the entry itself invalid. */
   readonly refusals: number;
   /** Whether it has accepted other entries since the first of those refusals. */
@@ -322,7 +324,7 @@ export class Delivery<E, T> {
       if (link !== this.link) return items;
       this.requestFailed(error, items.length, isFirstAttempt);
 
-      const mayBlameOne = items.length > 1 && error instanceof MessageRejected && !error.isOverload;
+      const mayBlameOne = items.length > 1 && mayBlameEntry(error);
       if (mayBlameOne) return await this.transmitSingly(link, items);
 
       // An attempt counts for the oldest entry of each lane.
@@ -370,13 +372,12 @@ export class Delivery<E, T> {
       return;
     }
     // A target that responds may accept the next entry, however many it has rejected. It gets the shortest pause.
-    const isResponsive = rejection !== null && !rejection.isOverload;
-    if (isResponsive) this.brakes.first.failed(1, nowMs, PAUSE_MIN_MS);
+    if (mayBlameEntry(error)) this.brakes.first.failed(1, nowMs, PAUSE_MIN_MS);
     else this.brakes.first.failed(entries, nowMs, TARGET_BACKOFF.maxMs);
     if (rejection?.isPermanent !== true) this.setFailure(this.lastError);
   }
 
-  /** Counts a failed attempt. Returns false if the entry is dropped. */
+  /** Counts a failed attempt. Returns false if the entry is dropped, or the backlog has taken it back. */
   private keepsFailed({ entry, lane }: Item<E, T>, error: unknown): boolean {
     const { sent } = this.totals;
     if (lane.failures++ === 0) this.failingLanes++;
@@ -384,12 +385,18 @@ export class Delivery<E, T> {
     if (lane.refusals === 1) lane.sentBefore = sent;
 
     const { failures, refusals } = lane;
-    if (!this.options.givesUp({ failures, refusals, acceptsOthers: sent > lane.sentBefore })) return true;
+    const isRejected = mayBlameEntry(error);
+    if (this.options.givesUp({ failures, isRejected, refusals, acceptsOthers: sent > lane.sentBefore })) {
+      this.backlog.done(entry);
+      this.forgetFailures(lane);
+      this.options.onDrop(entry, reasonOf(error));
+      return false;
+    }
 
-    this.backlog.done(entry);
-    this.forgetFailures(lane);
-    this.options.onDrop(entry, reasonOf(error));
-    return false;
+    // Only after a retry. Retries are braked, so a target that rejects everything causes little work.
+    const isRequeued = isRejected && failures > 1 && this.backlog.requeue?.(entry) === true;
+    if (isRequeued) this.forgetFailures(lane);
+    return !isRequeued;
   }
 
   private setFailure(failure: string | null): void {
@@ -428,6 +435,10 @@ export class Delivery<E, T> {
     if (lane.tickets.length === 0) this.closeLane(lane);
     else this.waiting.add(lane, delayMs, clock.elapsedMs());
   }
+}
+
+function mayBlameEntry(error: unknown): boolean {
+  return error instanceof MessageRejected && !error.isOverload;
 }
 
 function bytesOf({ key }: Lane<unknown>): number {
