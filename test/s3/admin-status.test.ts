@@ -1,6 +1,6 @@
 /** `sherd status` and `sherd inspect` against a server whose drives are damaged one after the other. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KeyReport } from "../../src/observe/key-report-shape.ts";
 import type { StatusSummary } from "../../src/observe/status-summary.ts";
@@ -8,6 +8,7 @@ import { PROGRAM } from "../process/program.ts";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import { KEYS, type S3Server, startServer } from "./server.ts";
+import { WebhookReceiver } from "./webhook-receiver.ts";
 
 let s3: S3Server;
 let root: AdminClient;
@@ -54,6 +55,29 @@ test("a healthy store is safe, and a user without permissions sees only that", a
   const ann = new AdminClient(s3, "ann", "ann-secret");
   expect(Object.keys((await ann.call("GET", "sherd/summary")).json)).toEqual(["state"]);
   expect((await ann.call("GET", "sherd/inspect", { query: "bucket=bucket&key=large" })).status).toBe(403);
+});
+
+test("a stuck queue is shown with the age of its oldest item, and makes the exit code 1", async () => {
+  await using hook = new WebhookReceiver();
+  hook.respond = (entry) => (entry.isPoison === true ? 500 : 200);
+  const folder = join(s3.root, "queues", "minio-http-audit-siem");
+  const file = join(folder, "entry.http.log");
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(file, '{"isPoison":true}\n');
+  const queued = new Date(Date.now() - 5 * 86_400_000 - 60_000);
+  utimesSync(file, queued, queued);
+
+  const target = `audit_webhook:siem endpoint=${hook.url} queue_dir=${join(s3.root, "queues")}`;
+  expect((await root.call("PUT", "set-config-kv", { sealed: target })).status).toBe(200);
+  await summaryWhen(({ stuckQueues }) => stuckQueues.length > 0);
+
+  const { code, text } = await sherd("status");
+  expect(code).toBe(1);
+  expect(text).toMatch(/audit target audit-siem is stuck with \d+ lines?, the oldest for 120 h.* Last error: /);
+
+  hook.respond = () => 200;
+  await root.call("DELETE", "del-config-kv", { sealed: "audit_webhook:siem" });
+  await summaryWhen(({ stuckQueues }) => stuckQueues.length === 0);
 });
 
 test("events, the quarantine and the traffic by bucket need permissions, and refuse bad parameters", async () => {

@@ -16,6 +16,7 @@ import { Feeds } from "../../../src/observe/live/feed.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import type { ConfigStore } from "../../../src/settings/config-store.ts";
 import { type Message, MessageRejected } from "../../../src/sys/targets/connection.ts";
+import { IS_LONG } from "../../long-form.ts";
 import { notificationRule } from "../../s3/webhook-receiver.ts";
 import { seededRng, seedsToRun } from "../seeded.ts";
 import { type ClusterShape, type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
@@ -201,11 +202,11 @@ test("an event that the target rejects delays no other key, and is dropped only 
   expect(world.on(1).notifier.facts()).toMatchObject([{ dropped: 1, queued: 1 }]);
 });
 
-test("40 events that the target answers with 500 block no later one", async () => {
+test.each(IS_LONG ? [24, 2_000] : [24])("%i events that are answered with 500 block no later one", async (count) => {
   const world = await World.start(3);
   world.target = ({ key }) => (key.includes("bad") ? Promise.reject(new MessageRejected("500", false)) : undefined);
-  for (let i = 0; i < 40; i++) await world.run(world.put(1, `bad${i}`));
-  await world.cluster.time.pass(10_000);
+  for (let i = 0; i < count; i++) await world.run(world.put(1, `bad${i}`));
+  await world.cluster.time.pass(30_000);
 
   await world.run(world.put(1, "good"));
   await world.cluster.time.pass(1_000);

@@ -182,10 +182,10 @@ export class Deployment extends Site {
   }
 
   /** Adds the other site's bucket as a remote target, or with `arn` edits that target. Returns its ARN. */
-  async setTarget(to: Deployment, arn?: string): Promise<string> {
-    const address = { endpoint: to.name, secure: true, targetbucket: BUCKET, credentials: CREDENTIALS };
+  async setTarget(to: Deployment, arn?: string, bucket = BUCKET): Promise<string> {
+    const address = { endpoint: to.name, secure: true, targetbucket: bucket, credentials: CREDENTIALS };
     const edit = { update: "true", creds: "true", bandwidth: "true" };
-    const query = arn === undefined ? { bucket: BUCKET } : { bucket: BUCKET, ...edit };
+    const query = arn === undefined ? { bucket } : { bucket, ...edit };
     const sealed = { ...address, type: "replication", arn, bandwidthlimit: arn === undefined ? 0 : 200_000_000 };
 
     const { body } = await this.admin("PUT", "set-remote-target", { query, sealed });
