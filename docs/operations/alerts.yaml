@@ -57,3 +57,10 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "a target differs in {{ $value }} versions of {{ $labels.bucket }}: see sherd replicate status"
+
+      - alert: SherdQueueStuck
+        expr: sherd_queue_stuck == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "the queue {{ $labels.queue }} {{ $labels.target }} of {{ $labels.instance }} is stuck: see sherd status"

@@ -28,6 +28,7 @@ const CASES = [
   ["sherd_lost_versions", "0x5 1x200", "SherdObjectsLost"],
   ["sherd_quarantine_versions", "0x5 1x200", "SherdObjectsLost"],
   ["minio_cluster_capacity_usable_free_bytes", "50x5 9x200", "SherdFull"],
+  ["sherd_queue_stuck", "0x5 1x200", "SherdQueueStuck"],
 ] as const;
 
 test.skipIf(Bun.which("promtool") === null)("each alert fires when it should, and not before (needs promtool)", () => {
