@@ -29,7 +29,7 @@ import { type DownloadGate, TierWork } from "./tier-work.ts";
 const QUEUE_BYTES_DEFAULT = 32 * 1024 * 1024;
 const SURVEY_BYTES_DEFAULT = 64 * 1024 * 1024;
 const RETRY = { firstMs: 5_000, maxMs: 10 * 60_000, attemptsMax: Number.POSITIVE_INFINITY };
-/** A transfer can take hours. It then leaves its slot to the others. One bucket gets three quarters of all slots. */
+/** A transfer can take hours. It then leaves its slot to the others. Buckets take turns, and one gets 3/4 at most. */
 const TRANSITIONS = { slots: 4, slow: { afterMs: 10_000, slots: 4 }, slotsOfGroup: 6 };
 const RESTORES = { slots: 4, slow: { afterMs: 1_000, slots: 12 }, slotsOfGroup: 12 };
 const RECORDS = { slots: 8, slow: { afterMs: 1_000, slots: 8 }, slotsOfGroup: 12 };
@@ -63,7 +63,7 @@ export class Tiers implements TierAccess {
   private readonly cluster: TiersDeps["cluster"];
   /** The tiers that have not responded since a read timed out. */
   private readonly frozen = new Set<string>();
-  /** Its keys are `bucket/key`. The queues are separate, so that no kind of work waits for another. Buckets take turns. */
+  /** Its keys are `bucket/key`. The queues are separate, so that no kind of work waits for another. */
   private readonly transitions: KeyQueue;
   /** The paths of records whose restore may need a download. */
   private readonly restores: KeyQueue;

@@ -53,7 +53,7 @@ export function silentLog(clock: Clock): Log {
   return createLog({ json: true, quiet: true, clock, write: () => undefined });
 }
 
-/** Estimates the memory that is reachable without closures and clocks. Unlike the heap's size it is exact in each run. */
+/** Estimates the memory that is reachable without closures and clocks. It is the same in each run. */
 export function bytesBehind(root: object): number {
   const seen = new Set<unknown>([root]);
   let bytes = 0;
