@@ -13,6 +13,8 @@ const LEAST = { node: 256 * MIB, drives: 4, furtherDrive: 8 * MIB, cluster: 128 
 /** Memory per key and drive while the key is in the commit log, including garbage collector headroom. */
 const KEY_BYTES = 2048;
 const KEYS_MIN = 1024;
+/** What a busy process takes without any of the budgets. */
+const BASE_BYTES = 128 * MIB;
 
 export interface MemoryBudget {
   /** Blocks of shards that are being written and read. */
@@ -54,6 +56,9 @@ export interface QueueBudget {
 export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudget {
   const limit = Math.max(limitBytes, LEAST.node);
   const share = (parts: number, mostMib: number): number => Math.min(Math.floor(limit / parts / MIB), mostMib) * MIB;
+  // Unlike the pools, these queues are all full at once, and stay so for as long as their targets are down.
+  const queueShare = (mostMib: number): number => Math.min(Math.floor((limit - BASE_BYTES) / 32 / MIB), mostMib) * MIB;
+
   return {
     writeBytes: share(16, 192),
     readBytes: share(16, 96),
@@ -74,10 +79,10 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
     queues: {
       healBytes: share(128, 8),
       recentKeyBytes: share(256, 8),
-      tierBytes: share(32, 32),
+      tierBytes: queueShare(32),
       tierSurveyBytes: share(32, 64),
-      logBytes: share(32, 128),
-      eventLaneBytes: share(32, 128),
+      logBytes: queueShare(128),
+      eventLaneBytes: queueShare(128),
     },
     derivations: limit < 1024 * MIB ? 1 : 2,
   };

@@ -55,3 +55,8 @@ test("a limit below the least size is named with that size", () => {
   checkMemoryLimit(256 * MIB, { drives: 6, isClustered: true }, log);
   expect(warnings).toEqual([{ limitMiB: 256, leastMiB: 400 }]);
 });
+
+test("the queues that fill up while targets are down take 12 MiB of the smallest limit", () => {
+  const { logBytes, eventLaneBytes, tierBytes } = memoryBudget(256 * 2 ** 20).queues;
+  expect(logBytes + eventLaneBytes + tierBytes).toBe(12 * 2 ** 20);
+});
