@@ -194,7 +194,7 @@ export class RecordSync {
 
       const revokes = [...entries].some(([field, entry]) => revokedMsOf(entry) > revokedMsOf(state.fields[field]));
       const overrides = revokes ? content.revocationId : undefined;
-      const isRepeated = hasGoneBack(state, entries);
+      const isRepeated = hasGoneBack(this.confirmable(subject, state), [...entries.values()]);
       if (write.values.size > 0) writes.set(subject, { ...write, overrides, isRepeated });
       wanted.set(subject, entries);
       const observer = { site: this.site, nowMs: this.clock.nowMs() };
@@ -240,13 +240,13 @@ export class RecordSync {
   }
 
   private unconfirmed(subjects: Subjects): Entry[] {
-    const found: Entry[] = [];
-    for (const [subject, { fields }] of subjects) {
-      const source = this.sources.find(({ prefix }) => subject.startsWith(prefix));
-      for (const [field, entry] of Object.entries(fields))
-        if (entry.isConfirmed !== true && source?.confirms?.(field) === true) found.push(entry);
-    }
-    return found;
+    const entries = [...subjects].flatMap(([subject, state]) => this.confirmable(subject, state));
+    return entries.filter(({ isConfirmed }) => isConfirmed !== true);
+  }
+
+  private confirmable(subject: string, { fields }: SubjectState): Entry[] {
+    const source = this.sources.find(({ prefix }) => subject.startsWith(prefix));
+    return Object.entries(fields).flatMap(([field, entry]) => (source?.confirms?.(field) === true ? [entry] : []));
   }
 
   private sourceOf(subject: string): RecordSource {

@@ -238,12 +238,12 @@ export function newerEntries(own: SubjectState, theirs: SubjectState, nowMs: num
 }
 
 /**
- * Whether this site has had one of the newer entries before. A site that joins lacks confirmed entries too, but it has
- * no older confirmed one.
+ * Whether this site has had one of the `newer` entries before. `own` are its entries of the fields that are confirmed.
+ * A site that has just joined lacks confirmed entries too, but what it has made itself is later than those.
  */
-export function hasGoneBack(own: SubjectState, newer: ReadonlyMap<string, Entry>): boolean {
-  const hadValue = Object.values(own.fields).some(({ hash, isConfirmed }) => hash !== null && isConfirmed === true);
-  return hadValue && [...newer.values()].some(({ isConfirmed }) => isConfirmed === true);
+export function hasGoneBack(own: readonly Entry[], newer: readonly Entry[]): boolean {
+  const values = own.filter(({ hash }) => hash !== null);
+  return newer.some((entry) => entry.isConfirmed === true && values.some(({ timeMs }) => timeMs < entry.timeMs));
 }
 
 /** Whether the subject is a session that has ended. */

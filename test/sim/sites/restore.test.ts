@@ -13,10 +13,15 @@ test.each(FATES)("a bucket that was %s since the backup gets no deleted version 
   const world = new World();
   const a = await world.addWithBucket("a");
   const b = await world.add("b");
-  await a.join([b]);
   const id = await a.put("secret", "deleted");
+
+  // At the time of the backup a third site lacks the bucket, so its record is not confirmed.
+  const c = await world.add("c");
+  await a.join([b, c]);
+  c.stop();
   await world.time.pass(COMPARED_MS);
   const backup = b.cluster.nodes.map(({ disk }) => disk.fork(1));
+  await a.expel(c);
 
   await a.delete("secret", id);
   await a.call("DELETE", "");
