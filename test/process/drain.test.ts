@@ -60,7 +60,7 @@ class RawConnection {
   }
 }
 
-const wholeAnswer = (received: Buffer): boolean => received.length > LARGE.length && received.includes("\r\n\r\n");
+const bodyOf = (received: Buffer): Buffer => received.subarray(received.indexOf("\r\n\r\n") + 4);
 
 test("an upload and a download in flight finish, new requests do not begin, the exit code is 0", async () => {
   await using server = await ServerProcess.start({ cwd: root });
@@ -90,9 +90,8 @@ test("an upload and a download in flight finish, new requests do not begin, the 
   expect(upload.received.toString()).toContain(createHash("md5").update(Buffer.alloc(2_000_000, "x")).digest("hex"));
   expect(server.exitCode).toBeNull(); // the download is still there
   download.socket.resume();
-  await download.until(wholeAnswer);
-  const body = download.received.subarray(download.received.indexOf("\r\n\r\n") + 4);
-  expect(body.equals(LARGE)).toBe(true);
+  await download.until((received) => bodyOf(received).length >= LARGE.length);
+  expect(bodyOf(download.received).equals(LARGE)).toBe(true);
   expect(await server.exited()).toBe(0);
 
   await using again = await ServerProcess.start({ cwd: root });
