@@ -19,8 +19,8 @@ const READ_BYTES_MAX = 128 * 1024;
 const NAMES_A_RESPONSE = 100;
 /** What an entry of a directory costs besides its name. */
 const ENTRY_BYTES = 128;
-/** A download leaves this much unread in passing. It is not counted, because the count is not renewed while idle. */
-const UNREAD_BYTES_FREE = 4 * 1024 * 1024;
+/** A transfer buffers this much in passing. It is not counted, because the count is not renewed while idle. */
+const BUFFERED_BYTES_FREE = 4 * 1024 * 1024;
 const OK = { status: STATUS.ok };
 const EOF = { status: STATUS.eof };
 
@@ -48,8 +48,8 @@ export class Session implements SftpHandler {
     return this.memory.user;
   }
 
-  setUnread(bytes: number): void {
-    this.memory.set(this, Math.max(0, bytes - UNREAD_BYTES_FREE));
+  setBuffered(bytes: number): void {
+    this.memory.set(this, Math.max(0, bytes - BUFFERED_BYTES_FREE));
   }
 
   async handle(request: string, fields: readonly unknown[]): Promise<SftpResponse> {

@@ -9,6 +9,7 @@ import * as known from "ssh2/lib/protocol/constants.js";
 import { networkOf } from "../../core/formats/network-of.ts";
 import type { Clock } from "../clock.ts";
 import { type Applicant, SftpAdmission } from "./sftp-admission.ts";
+import { canRespond, type RawChannel, type Request, SftpChannel, type Unread, unreadOf } from "./sftp-channel.ts";
 
 /** Elliptic curves. Each takes a few milliseconds. */
 const DEFAULT_KEX = known.DEFAULT_KEX.filter((name) => !name.startsWith("diffie-hellman-"));
@@ -23,16 +24,12 @@ const LOGIN_ATTEMPTS_MAX = 12;
 const CHANNELS_MAX = 8;
 /** The key exchanges that a connection may repeat after its login. Clients do so after a GiB or an hour. */
 const REKEYS = { free: 2, bytesForOne: 256 * 1024, msForOne: 10_000 };
-/** Above this many bytes of waiting requests the socket is not read. Each request counts as at least 1 KiB. */
-const QUEUED_BYTES_MAX = 2 * 1024 * 1024;
-/** A client that asks for more while it leaves this much unread is disconnected. */
+/** Back-pressure does not stop what the package answers by itself. Above this much unread, the client is cut off. */
 const UNREAD_BYTES_MAX = 32 * 1024 * 1024;
 /** The same for their number. They are added up for each request, and a tiny one takes more memory than its bytes. */
 export const UNREAD_RESPONSES_MAX = 4096;
 /** The client chooses how responses are cut into packets, and each is encrypted by itself. 32 KiB is usual. */
 const PACKET_BYTES_MIN = 1024;
-const REQUESTS =
-  "OPEN READ WRITE CLOSE FSTAT FSETSTAT OPENDIR READDIR STAT LSTAT SETSTAT REMOVE MKDIR RMDIR RENAME REALPATH";
 
 /** Status codes of SFTP version 3. */
 export const STATUS = { ok: 0, eof: 1, noSuchFile: 2, permissionDenied: 3, failure: 4, unsupported: 8 } as const;
@@ -54,8 +51,8 @@ export type SftpResponse =
 export interface SftpHandler {
   /** Whose share the connection counts against. */
   readonly user: string;
-  /** Reports the bytes of responses that the client has not read. */
-  setUnread(bytes: number): void;
+  /** Reports the bytes of responses that the client has not read, and of requests that wait. */
+  setBuffered(bytes: number): void;
   /** `fields` are those of the request's packet after its id. Must not throw. */
   handle(request: string, fields: readonly unknown[]): Promise<SftpResponse>;
   /** Called once, after the last request. Must not throw. */
@@ -93,20 +90,14 @@ interface LoginAttempt {
 interface Protocol {
   /** Packets that wait for the end of a key exchange, which the client can begin and never finish. */
   readonly _queue: readonly Buffer[] | undefined;
-  exitStatus(channel: number, status: number): void;
 }
 
-interface Channel extends EventEmitter {
-  /** Responses that wait for the client's window. The package has no public way to see them. */
-  readonly _buffer: readonly Buffer[];
-  readonly outgoing: { readonly id: number; readonly state: string; readonly packetSize: number };
-  readonly _protocol: Protocol;
+interface Channel extends RawChannel {
   status(id: number, code: number, message?: string): void;
   handle(id: number, handle: Buffer): void;
   data(id: number, data: Buffer): void;
   attrs(id: number, attrs: Attributes): void;
   name(id: number, names: readonly Name[]): void;
-  end(): void;
 }
 
 /** Resolves once it listens. Throws if the host key, the algorithms or the address cannot be used. */
@@ -170,8 +161,7 @@ class Connection implements Applicant {
   private attempts = 0;
   private rekeys = 0;
   private channels = 0;
-  private readonly attached = new Set<Channel>();
-  private queuedBytes = 0;
+  private readonly attached = new Set<SftpChannel>();
   private queue: Promise<void> = Promise.resolve();
   private readonly loginTimer: ReturnType<typeof setTimeout>;
 
@@ -186,6 +176,7 @@ class Connection implements Applicant {
     this.openedMs = options.clock.elapsedMs();
     this.loginTimer = setTimeout(() => socket.destroy(), LOGIN_MS);
     socket.on("error", () => socket.destroy()).on("close", () => this.enqueue(() => this.release()));
+    for (const event of ["drain", "close"]) socket.on(event, () => this.wakeChannels());
   }
 
   start(): void {
@@ -197,7 +188,8 @@ class Connection implements Applicant {
     let receivedBytes = 0;
     socket.on("data", ({ length }: Buffer) => {
       receivedBytes += length;
-      if (this.handler === null ? receivedBytes > LOGIN_BYTES_MAX : !this.isReading()) socket.destroy();
+      if (this.handler === null && receivedBytes > LOGIN_BYTES_MAX) socket.destroy();
+      this.wakeChannels();
     });
   }
 
@@ -232,15 +224,36 @@ class Connection implements Applicant {
     if (this.handler === null || ++this.rekeys > REKEYS.free + byTraffic + byAge) this.disconnect();
   }
 
-  /** Reports to the handler what the client has not read, and returns whether that is within the limits. */
+  /** Reports to the handler what is buffered, and returns whether the unread part is within the limits. */
   private isReading(): boolean {
-    const waiting = [this.protocol?._queue ?? [], ...Array.from(this.attached, ({ _buffer }) => _buffer)];
-    if (waiting.reduce((sum, { length }) => sum + length, 0) > UNREAD_RESPONSES_MAX) return false;
+    let { bytes, responses } = this.unsent();
+    let waitingBytes = 0;
+    for (const channel of this.attached) {
+      const { unread } = channel;
+      bytes += unread.bytes;
+      responses += unread.responses;
+      waitingBytes += channel.waitingBytes;
+    }
 
-    let bytes = this.socket.writableLength;
-    for (const buffers of waiting) for (const { length } of buffers) bytes += length;
-    this.handler?.setUnread(bytes);
-    return bytes <= UNREAD_BYTES_MAX;
+    this.handler?.setBuffered(bytes + waitingBytes);
+    return bytes <= UNREAD_BYTES_MAX && responses <= UNREAD_RESPONSES_MAX;
+  }
+
+  private unsent(): Unread {
+    const { bytes, responses } = unreadOf(this.protocol?._queue ?? []);
+    return { bytes: bytes + this.socket.writableLength, responses };
+  }
+
+  /** Also checks the limits. In a microtask, because the package may get the socket's event after us. */
+  private wakeChannels(): void {
+    queueMicrotask(() => {
+      try {
+        if (!this.isReading()) this.disconnect();
+        for (const channel of this.attached) channel.wake();
+      } catch {
+        this.disconnect();
+      }
+    });
   }
 
   private async release(): Promise<void> {
@@ -279,37 +292,38 @@ class Connection implements Applicant {
     attempt.accept();
   }
 
-  private attach(channel: Channel | undefined): void {
-    if (channel === undefined) return;
-    if (channel.outgoing.packetSize < PACKET_BYTES_MIN) {
+  private attach(raw: Channel | undefined): void {
+    if (raw === undefined) return;
+    // A channel that the client has closed no longer counts as a session, but may still hold requests.
+    if (raw.outgoing.packetSize < PACKET_BYTES_MIN || this.attached.size >= 2 * CHANNELS_MAX) {
       this.disconnect();
       return;
     }
 
-    this.attached.add(channel.on("close", () => this.attached.delete(channel)));
+    raw.on("error", () => this.disconnect());
+    const channel = new SftpChannel(raw, {
+      clock: this.options.clock,
+      isConnected: () => !this.socket.destroyed,
+      disconnect: () => this.disconnect(),
+      unsent: () => this.unsent(),
+      answer: (request) => this.answer(raw, request),
+    });
 
-    channel.on("error", () => this.socket.destroy());
-    channel.on("end", () => this.enqueue(() => Promise.resolve(endChannel(channel))));
-    for (const request of REQUESTS.split(" "))
-      channel.on(request, (id: number, ...fields: unknown[]) => {
-        const bytes = fields.reduce<number>((sum, field) => sum + ((field as { length?: number })?.length ?? 0), 1024);
-        this.queuedBytes += bytes;
-        if (this.queuedBytes > QUEUED_BYTES_MAX) this.socket.pause();
-        this.enqueue(async () => {
-          if (this.socket.destroyed || !this.isReading()) throw new Error("the client does not read");
-          respond(channel, id, await (this.handler as SftpHandler).handle(request, fields));
-          this.queuedBytes -= bytes;
-          if (this.queuedBytes <= QUEUED_BYTES_MAX / 2) this.socket.resume();
-        });
-      });
+    this.attached.add(channel);
+    void channel.serve().then(
+      () => this.attached.delete(channel),
+      () => this.disconnect(),
+    );
   }
-}
 
-/** `scp` takes a channel that ends without an exit status for a failure. */
-function endChannel(channel: Channel): void {
-  const { _protocol, outgoing } = channel;
-  if (outgoing.state === "open") _protocol.exitStatus(outgoing.id, 0);
-  channel.end();
+  private answer(channel: Channel, { name, id, fields }: Request): Promise<void> {
+    this.enqueue(async () => {
+      if (this.socket.destroyed || !this.isReading()) throw new Error("the client does not read");
+      const response = await (this.handler as SftpHandler).handle(name, fields);
+      if (canRespond(channel)) respond(channel, id, response);
+    });
+    return this.queue;
+  }
 }
 
 function respond(channel: Channel, id: number, response: SftpResponse): void {

@@ -25,3 +25,9 @@ declare module "ssh2/lib/protocol/constants.js" {
   export const SUPPORTED_CIPHER: string[];
   export const SUPPORTED_MAC: string[];
 }
+
+declare module "ssh2/lib/Channel.js" {
+  export const WINDOW_THRESHOLD: number;
+  /** Grants the client the full window again. */
+  export function windowAdjust(channel: object): void;
+}

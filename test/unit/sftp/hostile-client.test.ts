@@ -1,14 +1,17 @@
 /** A client that has logged in chooses the sizes of its channel, and must not turn them into work for the server. */
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, afterEach, expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import { type EventEmitter, once } from "node:events";
 import type { Socket } from "node:net";
 import * as ssh2 from "ssh2";
 import { realClock } from "../../../src/sys/clock.ts";
+import { STALL_MS, UNREAD_HIGH_WATER } from "../../../src/sys/net/sftp-channel.ts";
 import { listenSftp, STATUS, UNREAD_RESPONSES_MAX } from "../../../src/sys/net/sftp-listener.ts";
 import { waitFor } from "../../wait-for.ts";
 
 interface Sftp {
+  end(): void;
+  readonly outgoing: { readonly id: number; readonly window: number };
   opendir(path: string, done: (error?: Error) => void): void;
   realpath(path: string, done: (error?: Error) => void): void;
   readlink(path: string, done: (error?: Error) => void): void;
@@ -17,7 +20,9 @@ interface Sftp {
 interface Client extends EventEmitter {
   readonly _protocol: {
     session(id: number, windowBytes: number, packetBytes: number): void;
-    channelWindowAdjust(): void;
+    channelWindowAdjust(id: number, bytes: number): void;
+    channelData(id: number, data: Buffer): void;
+    ping(): void;
     rekey(): void;
   };
   readonly _sock: Socket;
@@ -26,9 +31,21 @@ interface Client extends EventEmitter {
   destroy(): void;
 }
 
+const MIB = 1024 * 1024;
 const LARGE = Buffer.alloc(128 * 1024);
 /** The users whose connection the server has closed. */
 const ended = new Set<string>();
+/** By user: the requests that were served, and the bytes that were last reported as buffered. */
+const served = new Map<string, number>();
+const buffered = new Map<string, number>();
+/** The timers of the channels that wait for their client. */
+const stalls = new Set<() => void>();
+
+function after(ms: number, run: () => void): () => void {
+  if (ms !== STALL_MS) return realClock().after(ms, run);
+  stalls.add(run);
+  return () => stalls.delete(run);
+}
 
 const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
 const listener = await listenSftp({
@@ -36,18 +53,31 @@ const listener = await listenSftp({
   hostKey: privateKey.export({ type: "sec1", format: "pem" }).toString(),
   methods: ["password"],
   algorithms: { key: [], kex: [], cipher: [], mac: [] },
-  clock: { ...realClock(), elapsedMs: () => 0 },
+  clock: { ...realClock(), elapsedMs: () => 0, after },
   onConnections: () => undefined,
   login: async (user) => ({
     user,
-    setUnread: () => undefined,
-    handle: async (request) => (request === "OPENDIR" ? { data: LARGE } : { status: STATUS.failure }),
+    setBuffered: (bytes) => void buffered.set(user, bytes),
+    async handle(request) {
+      served.set(user, (served.get(user) ?? 0) + 1);
+      return request === "OPENDIR" ? { data: LARGE } : { status: STATUS.failure };
+    },
     close: async () => void ended.add(user),
   }),
 });
 afterAll(() => listener.stop());
+afterEach(() => waitFor("the timers of closed connections to end", () => stalls.size === 0));
 
-/** Opens a channel whose window is never renewed. `sftp` is null if the server refuses. */
+const untilStalled = () => waitFor("the server to stop answering", () => stalls.size > 0);
+
+async function expectTimeout(user: string): Promise<void> {
+  await waitFor("the server to disconnect", () => {
+    for (const expire of stalls) expire();
+    return ended.has(user);
+  });
+}
+
+/** Opens a channel whose window is renewed only by `grant`. `sftp` is null if the server refuses. */
 async function open(windowBytes: number, packetBytes: number, username = "user") {
   const client = new (ssh2 as unknown as { Client: new () => Client }).Client();
   const closed = new Promise<null>((resolve) => client.on("close", () => resolve(null)));
@@ -58,10 +88,11 @@ async function open(windowBytes: number, packetBytes: number, username = "user")
   const protocol = client._protocol;
   const session = protocol.session.bind(protocol);
   protocol.session = (id) => session(id, windowBytes, packetBytes);
+  const grant = protocol.channelWindowAdjust.bind(protocol);
   protocol.channelWindowAdjust = () => undefined;
 
   const opened = new Promise<Sftp | null>((resolve) => client.sftp((error, sftp) => resolve(error ? null : sftp)));
-  return { sftp: await Promise.race([opened, closed]), client, [Symbol.dispose]: () => client.destroy() };
+  return { sftp: await Promise.race([opened, closed]), client, grant, [Symbol.dispose]: () => client.destroy() };
 }
 
 test("a channel with tiny packets is refused", async () => {
@@ -74,12 +105,79 @@ test("a channel with tiny packets is refused", async () => {
 // The package answers READLINK by itself.
 test.each(["realpath", "readlink"] as const)("a client that reads no response to %s is disconnected", async (name) => {
   using channel = await open(64, 32_768, name);
-  const ask = (): void => channel.sftp?.[name]("/", () => undefined);
-  for (let sent = 0; sent < UNREAD_RESPONSES_MAX + 100; sent++) ask();
+  for (let sent = 0; sent < UNREAD_RESPONSES_MAX + 100; sent++) channel.sftp?.[name]("/", () => undefined);
+
+  await untilStalled();
+  expect(served.get(name) ?? 0).toBeLessThan(UNREAD_HIGH_WATER.responses + 10);
+  await expectTimeout(name);
+});
+
+test("a client that asks for 37 MiB at once is answered as it reads", async () => {
+  using channel = await open(64, 32_768, "prefetching");
+  const sftp = channel.sftp as Sftp;
+  const { _sock } = channel.client;
+  for (let sent = 0; sent < 300; sent++) sftp.opendir("/", () => undefined);
+
+  await untilStalled();
+  expect(served.get("prefetching")).toBe(UNREAD_HIGH_WATER.bytes / LARGE.length);
+
+  // It does not hold up another channel of the connection.
+  const other = await new Promise<Sftp>((resolve) => channel.client.sftp((_, opened) => resolve(opened)));
+  await new Promise((resolve) => other.realpath("/", resolve));
+
+  // Now only the socket holds the server back. The bytes are counted without the cost of decrypting them.
+  let receivedBytes = 0;
+  _sock.removeAllListeners("data").on("data", ({ length }: Buffer) => {
+    receivedBytes += length;
+  });
+  channel.grant(sftp.outgoing.id, 2 ** 30);
+  await waitFor("all responses", () => receivedBytes > 300 * LARGE.length);
+  expect(buffered.get("prefetching")).toBeLessThan(2 * UNREAD_HIGH_WATER.bytes);
+});
+
+test("a client that closes a channel with waiting requests keeps its connection", async () => {
+  using channel = await open(64, 32_768, "impatient");
+  for (let sent = 0; sent < 20; sent++) channel.sftp?.opendir("/", () => undefined);
+  await untilStalled();
+
+  channel.sftp?.end();
+  await waitFor("the requests to be served", () => served.get("impatient") === 20);
+  expect(await new Promise((resolve) => channel.client.sftp(resolve))).toBeFalsy();
+});
+
+test("requests that wait close the window, count for their user, and are served later", async () => {
+  using channel = await open(64, 32_768, "flooding");
+  const sftp = channel.sftp as Sftp;
+  for (let sent = 0; sent < 16; sent++) sftp.opendir("/", () => undefined);
+  await untilStalled();
+
+  const path = "x".repeat(32_000);
+  for (let sent = 0; sent < 200; sent++) sftp.realpath(path, () => undefined);
+  await waitFor("the requests to count", () => (buffered.get("flooding") ?? 0) > 5 * MIB);
+
+  // After a round trip, every adjustment of the window has arrived. After a second one, all that it allowed.
+  for (let trip = 0; trip < 2; trip++) await new Promise((resolve) => channel.client.sftp(resolve));
+  expect(sftp.outgoing.window).toBe(0);
+  expect(buffered.get("flooding")).toBeLessThan(7.1 * MIB);
+
+  channel.client._protocol.channelWindowAdjust = channel.grant;
+  channel.grant(sftp.outgoing.id, 2 ** 30);
+  await waitFor("all requests to be served", () => served.get("flooding") === 216);
+});
+
+test("a client that gets past the high-water mark on several channels is disconnected at once", async () => {
+  using channel = await open(64, 32_768, "bursting");
+  const { client } = channel;
+  const other = await new Promise<Sftp>((resolve) => client.sftp((_, opened) => resolve(opened)));
+
+  // One packet of READLINK requests for "/", which the package answers all at once.
+  const request = Buffer.from([0, 0, 0, 10, 19, 0, 0, 0, 1, 0, 0, 0, 1, 47]);
+  const burst = Buffer.alloc(request.length * (UNREAD_RESPONSES_MAX / 2 + 100), request);
+  for (const sftp of [channel.sftp as Sftp, other]) client._protocol.channelData(sftp.outgoing.id, burst);
 
   await waitFor("the server to disconnect", () => {
-    ask();
-    return ended.has(name);
+    client._protocol.ping();
+    return ended.has("bursting");
   });
 });
 
@@ -93,7 +191,9 @@ test("responses that wait for an unfinished key exchange count as unread", async
   _protocol.rekey();
   _sock.uncork();
 
-  await waitFor("the server to disconnect", () => ended.has("rekeying"));
+  await untilStalled();
+  expect(served.get("rekeying")).toBeLessThan(150);
+  await expectTimeout("rekeying");
 });
 
 test("a client that exchanges keys again and again is disconnected", async () => {
