@@ -2,8 +2,9 @@
  * Copies users, groups, policies and access keys through the admin API's export and import. Only entries that differ
  * are sent. No identity is removed at the target: those that exist only there are reported. Throws RemoteError.
  */
-import { unzipSync, zipSync } from "fflate";
+import { zipSync } from "fflate";
 import { z } from "zod";
+import { unzip } from "../core/formats/unzip.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { Tally } from "./report.ts";
 import { fetchBody, type Server } from "./server.ts";
@@ -98,7 +99,7 @@ async function exportOf(server: Server): Promise<(file: string) => Entries> {
     const unpacked = unpack(archive);
     const files = new Map<string, Entries>();
     for (const { file } of FILES) {
-      const text = Buffer.from(unpacked[FOLDER + file] ?? []).toString() || "null";
+      const text = Buffer.from(unpacked.get(FOLDER + file) ?? []).toString() || "null";
       files.set(file, new Map(Object.entries(ENTRIES.parse(JSON.parse(text) ?? {}))));
     }
     return (file) => files.get(file) ?? new Map();
@@ -108,17 +109,10 @@ async function exportOf(server: Server): Promise<(file: string) => Entries> {
   }
 }
 
-/** Unpacks only the files that are needed. Throws if they are too large together: an archive can repeat a member. */
-function unpack(archive: Uint8Array): Record<string, Uint8Array> {
-  let bytes = 0;
-  return unzipSync(archive, {
-    filter({ name, size, originalSize }) {
-      if (!FILES.some(({ file }) => FOLDER + file === name)) return false;
-      bytes += Math.max(size, originalSize);
-      if (bytes > ARCHIVE_BYTES_MAX) throw new RangeError("the archive is too large");
-      return true;
-    },
-  });
+/** Unpacks only the files that are needed. */
+function unpack(archive: Uint8Array): ReadonlyMap<string, Uint8Array> {
+  const names = new Set(FILES.map(({ file }) => FOLDER + file));
+  return unzip(archive, { bytesMax: ARCHIVE_BYTES_MAX, filesMax: names.size }, (name) => names.has(name));
 }
 
 async function importEntries(

@@ -78,3 +78,14 @@ test("an export of identities whose members are too large together is refused", 
   const copied = copyIdentities(source, source, { onlyNew: false, revokes: false }, tally);
   await expect(copied).rejects.toThrow("cannot be read");
 });
+
+test("an export of identities cannot understate a member", async () => {
+  const archive = Buffer.from(zipSync({ "iam-assets/users.json": Buffer.from("{}".padEnd(100_000)) }));
+  const source = sourceWith(() => archive);
+  const tally = new Tally({ found: () => undefined, progressed: () => undefined });
+  const copy = () => copyIdentities(source, source, { onlyNew: false, revokes: false }, tally);
+  await copy();
+
+  archive.writeUInt32LE("{}".length, archive.lastIndexOf("PK\x01\x02") + 24);
+  await expect(copy()).rejects.toThrow("cannot be read");
+});

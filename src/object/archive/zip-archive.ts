@@ -6,15 +6,7 @@
  */
 import { createInflateRaw, createZstdDecompress } from "node:zlib";
 import { DIGEST, Digest } from "../../codec/checksum.ts";
-import { compareKeys } from "../../core/key-order.ts";
-import type { ByteSource } from "../../core/streams/byte-stream.ts";
-import { pipeContent } from "../../core/streams/pipe-content.ts";
-import { throughTransform } from "../coding/transform-source.ts";
-import type { ObjectContext } from "../context/context.ts";
-import { ObjectError } from "../context/errors.ts";
-import type { OpenedObject } from "../context/types.ts";
 import {
-  brokenArchive,
   DirectoryParser,
   type DirectoryPlace,
   findDirectory,
@@ -23,8 +15,16 @@ import {
   localHeaderBytes,
   TAIL_BYTES_MAX,
   ZIP64_END_BYTES,
+  ZipError,
   type ZipMember,
-} from "../context/zip-directory.ts";
+} from "../../core/formats/zip-directory.ts";
+import { compareKeys } from "../../core/key-order.ts";
+import type { ByteSource } from "../../core/streams/byte-stream.ts";
+import { pipeContent } from "../../core/streams/pipe-content.ts";
+import { throughTransform } from "../coding/transform-source.ts";
+import type { ObjectContext } from "../context/context.ts";
+import { ObjectError } from "../context/errors.ts";
+import type { OpenedObject } from "../context/types.ts";
 import { type KnownMembers, type MemberPlace, memberName } from "../context/zip-members.ts";
 
 const STORED = 0;
@@ -133,7 +133,19 @@ function isShown({ isFile, method }: ZipMember): boolean {
   return isFile && METHODS.has(method);
 }
 
-async function readDirectory(archive: Archive, visit: (member: ZipMember) => void, pause: Pause): Promise<void> {
+function brokenArchive(what: string, cause?: unknown): ObjectError {
+  return new ObjectError("InvalidRequest", `The zip archive cannot be read: ${what}.`, {}, { cause });
+}
+
+function throwAsObjectError(error: unknown): never {
+  throw error instanceof ZipError ? brokenArchive(error.message, error) : error;
+}
+
+function readDirectory(archive: Archive, visit: (member: ZipMember) => void, pause: Pause): Promise<void> {
+  return parseDirectory(archive, visit, pause).catch(throwAsObjectError);
+}
+
+async function parseDirectory(archive: Archive, visit: (member: ZipMember) => void, pause: Pause): Promise<void> {
   const parser = await directoryOf(archive, visit);
   if (parser === null) return;
   const { place, into } = parser;
@@ -181,8 +193,8 @@ export async function openMember(
   member: MemberPlace,
 ): Promise<ByteSource & AsyncDisposable> {
   demandReadable(member);
-  const header = await bytesOf(archive, member.offset, LOCAL_HEADER_BYTES);
-  const start = member.offset + localHeaderBytes(header);
+  const header = bytesOf(archive, member.offset, LOCAL_HEADER_BYTES);
+  const start = member.offset + (await header.then(localHeaderBytes).catch(throwAsObjectError));
   if (start + member.storedBytes > archive.info.sizeBytes) throw brokenArchive("a member ends after the archive");
   const stored = pipeContent(archive, start, member.storedBytes);
   const broken = (cause: unknown): Error => brokenArchive("a member is damaged", cause);

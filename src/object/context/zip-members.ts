@@ -3,8 +3,9 @@
  * cause its directory to be read once. The cache key identifies one version of the archive, so that a new version never
  * uses old entries. The cache is limited in bytes and drops the least recently used archive first.
  */
+
+import type { ZipMember } from "../../core/formats/zip-directory.ts";
 import type { VersionInfo } from "./types.ts";
-import type { ZipMember } from "./zip-directory.ts";
 
 export type MemberPlace = Omit<ZipMember, "name">;
 

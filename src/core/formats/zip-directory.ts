@@ -1,13 +1,11 @@
 /**
  * Parses the central directory of a zip archive. Its records are parsed one by one as bytes arrive, so that memory does
  * not depend on the archive's size. Every number is checked against the archive's size before it is used. Throws
- * ObjectError. Source: PKWARE's APPNOTE 6.3, docs/s3.md §4.21.
+ * ZipError. Source: PKWARE's APPNOTE 6.3, docs/s3.md §4.21.
  */
-import { ObjectError } from "./errors.ts";
 
-export function brokenArchive(what: string, cause?: unknown): ObjectError {
-  return new ObjectError("InvalidRequest", `The zip archive cannot be read: ${what}.`, {}, { cause });
-}
+/** The archive cannot be read. The message is a clause that says why. */
+export class ZipError extends Error {}
 
 export const END_BYTES = 22;
 const LOCATOR_BYTES = 20;
@@ -76,17 +74,17 @@ export function findDirectory(tail: Uint8Array, archiveBytes: number): Directory
     if (!isZip64 || locator < 0 || view.getUint32(locator, true) !== 0x07064b50)
       return { place: placeOf({ end, records, sizeBytes, offset, isZip64: false }), moreAt: null };
     const moreAt = uint64(view, locator + 8);
-    if (moreAt + END64_BYTES > end) throw brokenArchive("the zip64 end record lies outside of the archive");
+    if (moreAt + END64_BYTES > end) throw new ZipError("the zip64 end record lies outside of the archive");
     return { place: null, moreAt };
   }
-  throw brokenArchive("there is no end of a central directory");
+  throw new ZipError("there is no end of a central directory");
 }
 
 /** Finds the directory by the zip64 end record. */
 export function findDirectory64(record: Uint8Array, moreAt: number): DirectoryPlace {
   const view = viewOf(record);
   if (record.length < END64_BYTES || view.getUint32(0, true) !== 0x06064b50)
-    throw brokenArchive("the zip64 end record is invalid");
+    throw new ZipError("the zip64 end record is invalid");
   const records = uint64(view, 32);
   const sizeBytes = uint64(view, 40);
   return placeOf({ end: moreAt, records, sizeBytes, offset: uint64(view, 48), isZip64: true });
@@ -103,9 +101,9 @@ function placeOf(recorded: {
   const { end, records, sizeBytes, isZip64 } = recorded;
   const offset = end - sizeBytes;
   const base = offset - recorded.offset;
-  if (offset < 0 || base < 0) throw brokenArchive("the central directory lies outside of the archive");
-  if (sizeBytes > DIRECTORY_BYTES_MAX) throw brokenArchive("the central directory is too large");
-  if (records * RECORD_BYTES > sizeBytes) throw brokenArchive("the central directory is too small for its records");
+  if (offset < 0 || base < 0) throw new ZipError("the central directory lies outside of the archive");
+  if (sizeBytes > DIRECTORY_BYTES_MAX) throw new ZipError("the central directory is too large");
+  if (records * RECORD_BYTES > sizeBytes) throw new ZipError("the central directory is too small for its records");
   return { offset, sizeBytes, records, isZip64, base };
 }
 
@@ -129,7 +127,7 @@ export class DirectoryParser {
     let at = 0;
     const view = viewOf(rest);
     while (rest.length - at >= RECORD_BYTES) {
-      if (view.getUint32(at, true) !== 0x02014b50) throw brokenArchive("a record of the central directory is invalid");
+      if (view.getUint32(at, true) !== 0x02014b50) throw new ZipError("a record of the central directory is invalid");
       const length =
         RECORD_BYTES + view.getUint16(at + 28, true) + view.getUint16(at + 30, true) + view.getUint16(at + 32, true);
       if (rest.length - at < length) break;
@@ -143,9 +141,9 @@ export class DirectoryParser {
   /** Call after the last byte. Throws if the directory is incomplete. */
   end(): void {
     const { records, isZip64 } = this.place;
-    if (this.held.length > 0) throw brokenArchive("the central directory ends within a record");
+    if (this.held.length > 0) throw new ZipError("the central directory ends within a record");
     if (this.seen !== records && (isZip64 || this.seen % 65_536 !== records))
-      throw brokenArchive("the central directory has another number of records than its end says");
+      throw new ZipError("the central directory has another number of records than its end says");
   }
 
   private memberOf(record: Uint8Array): ZipMember {
@@ -161,7 +159,7 @@ export class DirectoryParser {
     const name = record.subarray(RECORD_BYTES, nameEnd);
     const start = this.place.base + offset;
     if (start + LOCAL_HEADER_BYTES + name.length + storedBytes > this.place.offset)
-      throw brokenArchive("a member lies outside of the archive");
+      throw new ZipError("a member lies outside of the archive");
     return {
       name,
       method: view.getUint16(10, true),
@@ -205,7 +203,7 @@ function withZip64(recorded: Numbers, extra: Uint8Array): Numbers {
 export function localHeaderBytes(header: Uint8Array): number {
   const view = viewOf(header);
   if (header.length < LOCAL_HEADER_BYTES || view.getUint32(0, true) !== 0x04034b50)
-    throw brokenArchive("the header of a member is invalid");
+    throw new ZipError("the header of a member is invalid");
   return LOCAL_HEADER_BYTES + view.getUint16(26, true) + view.getUint16(28, true);
 }
 
@@ -215,6 +213,6 @@ function viewOf(bytes: Uint8Array): DataView {
 
 function uint64(view: DataView, at: number): number {
   const value = view.getUint32(at, true) + view.getUint32(at + 4, true) * 2 ** 32;
-  if (!Number.isSafeInteger(value)) throw brokenArchive("a number is larger than any file");
+  if (!Number.isSafeInteger(value)) throw new ZipError("a number is larger than any file");
   return value;
 }
