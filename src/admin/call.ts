@@ -214,9 +214,24 @@ export class AdminCall {
     return `${bucket}/${await this.shownKey(bucket, segments.join("/"))}`;
   }
 
-  /** Like `shownKey`, for a text that may name any key of the bucket. */
+  /** Like `shownKey`, for a text that may name any key of the bucket. The bucket "" stands for all buckets. */
   async shownText(bucket: string, text: string): Promise<string> {
-    return text === "" || (await this.mayList(bucket, "")) ? text : HIDDEN_KEY;
+    if (text === "") return text;
+
+    const mayList = bucket === "" ? await this.mayListAll() : await this.mayList(bucket, "");
+    return mayList ? text : HIDDEN_KEY;
+  }
+
+  /** False also if the buckets cannot be listed. */
+  async mayListAll(): Promise<boolean> {
+    if (this.rights.mayEverything) return true;
+    try {
+      for await (const { name } of this.context.buckets.list()) if (!(await this.mayList(name, ""))) return false;
+      return true;
+    } catch (error) {
+      if (error instanceof OperatingError) return false;
+      throw error;
+    }
   }
 
   /** Applies `shownKey` to each row. */

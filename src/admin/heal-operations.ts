@@ -107,8 +107,15 @@ async function poll(call: AdminCall, path: string, token: string): Promise<Admin
       Items: null,
     });
   }
-  const { summary, detail, startedMs, settings, delivered } = status;
-  const items = await call.withShownKeys(status.items);
+  const { summary, startedMs, settings, delivered } = status;
+  // The token alone selects the heal, so the bucket is not taken from the request's path.
+  const [healedBucket = ""] = status.path.split("/");
+  const detail = await call.shownText(healedBucket, status.detail);
+
+  const items: HealItem[] = [];
+  for (const item of await call.withShownKeys(status.items))
+    items.push({ ...item, detail: await call.shownText(item.bucket, item.detail) });
+
   return jsonReply({
     Summary: summary,
     ...(detail === "" ? {} : { Detail: detail }),

@@ -8,6 +8,8 @@ import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.t
 import { AdminError } from "./errors.ts";
 
 const NS_PER_MS = 1_000_000;
+/** Matches only what JSON.parse accepts. */
+const JSON_STRING = /("(?:[ !#-[\]-\uffff]|\\["\\bfnrt]|\\u[\da-f]{4})*")/;
 const ORDER_ERRORS = {
   DrainRefused: "XMinioDecommissionNotAllowed",
   RebalanceRefused: "XMinioRebalanceNotAllowed",
@@ -43,12 +45,27 @@ async function shownMoves(call: AdminCall): Promise<PoolMoveFacts[]> {
 }
 
 async function shownMove(call: AdminCall, move: MoveFacts): Promise<MoveFacts> {
+  const failures = [];
+  for (const failure of await call.withShownKeys(move.failures))
+    failures.push({ ...failure, message: await call.shownText(failure.bucket, failure.message) });
+
   return {
     ...move,
     key: await call.shownKey(move.bucket, move.key),
     uploadKeys: await Promise.all(move.uploadKeys.map((path) => call.shownPath(path))),
-    failures: await call.withShownKeys(move.failures),
+    failures,
+    obstacle: await shownObstacle(call, move.obstacle),
   };
+}
+
+/** An obstacle names a key as `bucket/key` in a JSON string. The rest of it tells the operator what to do. */
+async function shownObstacle(call: AdminCall, obstacle: string): Promise<string> {
+  let shown = "";
+  for (const [i, part] of obstacle.split(JSON_STRING).entries()) {
+    const isQuoted = i % 2 === 1;
+    shown += isQuoted ? JSON.stringify(await call.shownPath(JSON.parse(part))) : part;
+  }
+  return shown;
 }
 
 /** `leave-quarantine` is sherd's own parameter, and may be given to a drain that is running. */

@@ -25,7 +25,7 @@ export interface MoveFacts {
   readonly failures: readonly { readonly bucket: string; readonly key: string; readonly message: string }[];
   /** Nothing but failing keys has been left for minutes. */
   readonly isStuck: boolean;
-  /** Any other reason for a delay; "" = none. */
+  /** Any other reason for a delay; "" = none. A key in it is a JSON string of `bucket/key`, so it can be hidden. */
   readonly obstacle: string;
 }
 

@@ -15,7 +15,7 @@ import type { TargetFacts } from "../../observe/replication-families.ts";
 import type { StatusFacts, StatusSummary } from "../../observe/status-summary.ts";
 import { evaluateStatus } from "../../observe/status-verdict.ts";
 import { sumOfVerdicts } from "../../replication/comparison/comparison-state.ts";
-import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
+import { type AdminCall, type AdminReply, HIDDEN_KEY, jsonReply } from "../call.ts";
 import type { AdminContext } from "../context.ts";
 
 /** Callers who see only the state get a summary of up to this age, so that any user cannot keep the nodes busy. */
@@ -26,8 +26,19 @@ type DriveRow = StatusFacts["drives"][number];
 
 export async function statusSummary(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
-  if (call.may("ServerInfo")) return jsonReply(await context.status.get(0, () => summarize(context)));
-  return jsonReply({ state: (await context.status.get(SHARED_MS, () => summarize(context))).state });
+  const seesAll = call.may("ServerInfo");
+  const summary = await context.status.get(seesAll ? 0 : SHARED_MS, () => summarize(context));
+  return jsonReply(seesAll ? await shownSummary(call, summary) : { state: summary.state });
+}
+
+/** The last error of a queue may name a key of any bucket, and `problems` quotes it. */
+async function shownSummary(call: AdminCall, summary: StatusSummary): Promise<StatusSummary> {
+  const hasErrors = summary.stuckQueues.some(({ failure }) => failure !== null);
+  if (!hasErrors || (await call.mayListAll())) return summary;
+
+  const stuckQueues = summary.stuckQueues.map((queue) => ({ ...queue, failure: queue.failure && HIDDEN_KEY }));
+  const facts = { ...summary, stuckQueues };
+  return { ...facts, ...evaluateStatus(facts) };
 }
 
 async function summarize(context: AdminContext): Promise<StatusSummary> {

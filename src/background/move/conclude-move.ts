@@ -71,7 +71,7 @@ async function conclude(pool: Pool, first: JobStatus, { pools, layoutStore, log 
   if (pools.layout.stateOf(pool) !== "sealed") return NO_OBSTACLE;
   for (const set of pool.sets) {
     const found = await sealAndProve(set);
-    if (found !== null) return { obstacle: `drives of set ${set.setIndex + 1} still have ${found}` };
+    if (found !== null) return { obstacle: `drives of set ${set.setIndex + 1} still have ${JSON.stringify(found)}` };
   }
   const quarantinedSince = await quarantineOf(pool, pools, recordIn(first, id).obstacle);
   if (quarantinedSince !== null) return quarantinedSince;
