@@ -161,7 +161,8 @@ class Connection implements Applicant {
   private attempts = 0;
   private rekeys = 0;
   private channels = 0;
-  private readonly attached = new Set<SftpChannel>();
+  /** Each channel with the promise of its end. */
+  private readonly attached = new Map<SftpChannel, Promise<unknown>>();
   private queue: Promise<void> = Promise.resolve();
   private readonly loginTimer: ReturnType<typeof setTimeout>;
 
@@ -210,10 +211,11 @@ class Connection implements Applicant {
     });
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.socket.destroy();
+    this.wakeChannels();
     this.enqueue(() => this.release());
-    return this.queue;
+    await Promise.all([this.queue, ...this.attached.values()]);
   }
 
   /** Key exchanges take turns only in the admission's queue. A stranger gets no second one, and a user few. */
@@ -228,7 +230,7 @@ class Connection implements Applicant {
   private isReading(): boolean {
     let { bytes, responses } = this.unsent();
     let waitingBytes = 0;
-    for (const channel of this.attached) {
+    for (const channel of this.attached.keys()) {
       const { unread } = channel;
       bytes += unread.bytes;
       responses += unread.responses;
@@ -249,7 +251,7 @@ class Connection implements Applicant {
     queueMicrotask(() => {
       try {
         if (!this.isReading()) this.disconnect();
-        for (const channel of this.attached) channel.wake();
+        for (const channel of this.attached.keys()) channel.wake();
       } catch {
         this.disconnect();
       }
@@ -309,11 +311,11 @@ class Connection implements Applicant {
       answer: (request) => this.answer(raw, request),
     });
 
-    this.attached.add(channel);
-    void channel.serve().then(
+    const served = channel.serve().then(
       () => this.attached.delete(channel),
       () => this.disconnect(),
     );
+    this.attached.set(channel, served);
   }
 
   private answer(channel: Channel, { name, id, fields }: Request): Promise<void> {

@@ -41,9 +41,10 @@ const buffered = new Map<string, number>();
 /** The timers of the channels that wait for their client. */
 const stalls = new Set<() => void>();
 
+/** The gaps between handshakes end at once. */
 function after(ms: number, run: () => void): () => void {
-  if (ms !== STALL_MS) return realClock().after(ms, run);
-  stalls.add(run);
+  if (ms === STALL_MS) stalls.add(run);
+  else setImmediate(run);
   return () => stalls.delete(run);
 }
 
