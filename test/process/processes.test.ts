@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { machineMemoryBytes } from "../../src/sys/machine.ts";
 import { cgroupMemoryLimit } from "../../src/sys/memory-limit.ts";
-import { AdminClient } from "../s3/admin-client.ts";
+import { AdminClient, type AdminOptions } from "../s3/admin-client.ts";
 import { callAt } from "../s3/server.ts";
 import { waitFor } from "../wait-for.ts";
 import { notifySocket } from "./notify-socket.ts";
@@ -29,21 +29,55 @@ async function metric(server: ServerProcess, name: string): Promise<number> {
   );
 }
 
-/** Each request has a connection of its own, so they reach both processes. */
+/** Each way to take a right away holds in both processes once it is acknowledged, although both have cached it. */
 async function expectRevocationEverywhere({ url }: ServerProcess): Promise<void> {
   const at = { host: "127.0.0.1", port: Number(new URL(url).port) };
   const admin = new AdminClient({ call: (method, path, more = {}) => callAt(at, method, path, more) }, USER, SECRET);
-  const keys = { user: "revoked", secret: "revoked-secret", region: "us-east-1" };
-  const statuses = async (): Promise<Set<number>> =>
-    new Set(await Promise.all(KEYS.map(async () => (await callAt(at, "HEAD", "/bucket", { keys })).status)));
+  const change = async (method: string, path: string, options: AdminOptions): Promise<void> =>
+    expect((await admin.call(method, path, options)).status, path).toBeWithin(200, 205);
 
-  await admin.call("PUT", "add-service-account", { sealed: { accessKey: keys.user, secretKey: keys.secret } });
-  expect(await statuses()).toEqual(new Set([200]));
-  await admin.call("DELETE", "delete-service-account", { query: `accessKey=${keys.user}` });
-  expect(await statuses()).toEqual(new Set([403]));
+  /** Each request has a connection of its own, so they reach both processes. */
+  async function expectStatus(status: number, user: string, secret = "first-secret"): Promise<void> {
+    const keys = { user, secret, region: "us-east-1" };
+    const responses = await Promise.all(KEYS.map(() => callAt(at, "HEAD", "/bucket", { keys })));
+    expect(new Set(responses.map((response) => response.status))).toEqual(new Set([status]));
+  }
+  const setSecret = (secretKey: string) =>
+    change("PUT", "add-user", { query: "accessKey=user", sealed: { secretKey, status: "enabled" } });
+  const setStatus = (status: string) => change("PUT", "set-user-status", { query: `accessKey=user&status=${status}` });
+  const setPolicy = (Effect: string) => {
+    const Statement = [{ Effect, Action: ["s3:ListBucket"], Resource: ["arn:aws:s3:::bucket"] }];
+    return change("PUT", "add-canned-policy", { query: "name=lister", plain: { Version: "2012-10-17", Statement } });
+  };
+
+  await change("PUT", "add-service-account", { sealed: { accessKey: "revoked", secretKey: "first-secret" } });
+  await expectStatus(200, "revoked");
+  await change("DELETE", "delete-service-account", { query: "accessKey=revoked" });
+  await expectStatus(403, "revoked");
+
+  await setSecret("first-secret");
+  await setPolicy("Allow");
+  await change("PUT", "set-user-or-group-policy", { query: "isGroup=false&policyName=lister&userOrGroup=user" });
+  await expectStatus(200, "user");
+  await setPolicy("Deny");
+  await expectStatus(403, "user");
+
+  await setPolicy("Allow");
+  await expectStatus(200, "user");
+  await setStatus("disabled");
+  await expectStatus(403, "user");
+
+  await setStatus("enabled");
+  await expectStatus(200, "user");
+  await setSecret("second-secret");
+  await expectStatus(403, "user");
+
+  await expectStatus(200, "user", "second-secret");
+  await change("DELETE", "remove-user", { query: "accessKey=user" });
+  await expectStatus(403, "user", "second-secret");
 }
 
-test("two processes are one server, survive a crash of one, end with their supervisor, and become one", async () => {
+test("two processes are one server, also in revocations, survive a crash of one, end with their supervisor, and become one", async () => {
   const cwd = mkdtempSync(join(root, "node-"));
   const socket = `@sherd-processes-${process.pid}`;
   const systemd = notifySocket(socket);
