@@ -173,7 +173,8 @@ export async function runLoad(client: Client, plan: LoadPlan): Promise<LoadResul
 async function attempt(client: Client, call: Call): Promise<{ text: string; bytes: number }> {
   try {
     const { status, bytes } = await client.send(call);
-    const good = status === 200 || (call.method === "DELETE" && status === 204);
+    const good =
+      status === 200 || (call.method === "DELETE" && status === 204) || (call.method === "POST" && status === 202);
     if (!good) return { text: `status ${status}`, bytes };
     if (call.wantBytes !== undefined && bytes !== call.wantBytes)
       return { text: `${bytes} of ${call.wantBytes} bytes`, bytes };
