@@ -44,6 +44,11 @@ export class RequestBody implements ByteSource {
   private error: HttpError | null = null;
   /** The reader's last piece. Its bytes are valid until the next read. */
   private lent: Uint8Array | null = null;
+  /**
+   * The received piece with the head, if `lent` is the rest of it. Left to the collector, the first pieces of a few
+   * hundred uploads take more memory than all budgets together.
+   */
+  private withHead: Uint8Array | null = null;
   /** Cost of the last piece, charged to the intake budget before the next one is read. */
   private unpaidCost = 0;
   /** Called when bytes arrive or an error occurs. */
@@ -82,7 +87,7 @@ export class RequestBody implements ByteSource {
   async next(): Promise<Uint8Array | null> {
     if (this.awaitsContinue) this.connection.sendContinue();
     this.awaitsContinue = false;
-    if (this.lent !== null) freeReceived(this.lent);
+    if (this.lent !== null) freeReceived(this.withHead ?? this.lent);
     this.lent = null;
     if (!this.isSmall) this.connection.inbox.lend(0);
     for (;;) {
@@ -123,7 +128,7 @@ export class RequestBody implements ByteSource {
         continue;
       }
       const piece = this.take();
-      if (piece !== null) freeReceived(piece);
+      if (piece !== null) freeReceived(this.withHead ?? piece);
       cost += this.unpaidCost;
     }
     unwantedIdle.end(watched);
@@ -186,7 +191,8 @@ export class RequestBody implements ByteSource {
       this.fail(new HttpError("MalformedBody", "the chunks of the request body are malformed"));
       return null;
     }
-    inbox.skip(framing.usedBytes);
+    const received = inbox.skipBody(framing.usedBytes);
+    this.withHead = this.isSmall ? null : received;
     this.receivedBytes += data.length;
     inbox.regulate(this.restBytes);
     const frameBytes = framing.usedBytes - data.length;

@@ -105,6 +105,7 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
     if (this.isClosed) return;
     this.isClosed = true;
     if (this.state === "serving") this.owner.onResponded(this);
+    this.inbox.freeBehindHead();
     this.endHttp().forEach(freeReceived);
     this.body?.clientLeft();
     this.drained();
@@ -205,7 +206,7 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
       this.refuse(head);
       return;
     }
-    inbox.skip(this.parser.usedBytes, this.parser.headBytes);
+    inbox.skipHead(this.parser.usedBytes, this.parser.headBytes);
     if (head === null) {
       if (this.deadline !== rules.headTime) this.setDeadline(rules.headTime);
     } else if (head.target.length > USUAL_TARGET_BYTES) this.serveInTurn(head);

@@ -4,7 +4,7 @@
  */
 import { networkOf } from "../core/formats/network-of.ts";
 import type { Holder, MemoryShares } from "./memory-shares.ts";
-import type { Socket } from "./socket.ts";
+import { freeReceived, type Socket } from "./socket.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 
 /** The cost of reading, in units of one byte of a large body. */
@@ -56,6 +56,8 @@ export class Inbox {
   /** Whether nothing more is read. */
   isGone = false;
   private pieces: Uint8Array[] = [];
+  /** The oldest piece as it was received, if nothing but a head has been removed from it. Otherwise null. */
+  private behindHead: Uint8Array | null = null;
   private bytes = 0;
   /** Bytes of an incomplete head that the parser holds. */
   private headBytes = 0;
@@ -91,7 +93,25 @@ export class Inbox {
   }
 
   /** Removes the first `count` bytes of the oldest piece. `headBytes`: what the parser holds afterwards. */
-  skip(count: number, headBytes = 0): void {
+  skipHead(count: number, headBytes: number): void {
+    const first = this.pieces[0] as Uint8Array;
+    if (count === first.length) this.behindHead = null;
+    else if (first.byteOffset === 0) this.behindHead = first;
+    this.skip(count, headBytes);
+  }
+
+  /**
+   * Like `skipHead`, for bytes of a body. Returns the whole received piece if they were all that followed the head in
+   * it, so that it can be freed with them. Otherwise null.
+   */
+  skipBody(count: number): Uint8Array | null {
+    const received = count === this.pieces[0]?.length ? this.behindHead : null;
+    this.behindHead = null;
+    this.skip(count, 0);
+    return received;
+  }
+
+  private skip(count: number, headBytes: number): void {
     const first = this.pieces[0] as Uint8Array;
     this.bytes -= count;
     if (count === first.length) this.pieces.shift();
@@ -100,10 +120,16 @@ export class Inbox {
     this.count();
   }
 
+  /** For a connection that ends before its body is read. */
+  freeBehindHead(): void {
+    if (this.behindHead !== null) freeReceived(this.behindHead);
+  }
+
   /** Removes and returns all pieces. */
   clear(): Uint8Array[] {
     const { pieces } = this;
     this.pieces = [];
+    this.behindHead = null;
     this.bytes = 0;
     this.headBytes = 0;
     this.lentBytes = 0;

@@ -81,3 +81,16 @@ test.each([2, 4])("a body of 3 bytes whose head says %d breaks the connection", 
   await using server = bareServer(streaming(length));
   expect(statuses(await talk(server, `GET / ${HEAD}\r\n${LAST}`)).length).toBeLessThan(2);
 });
+
+test("large pieces of a body are freed by the next read, also one that arrived with the head", async () => {
+  const large: Uint8Array[] = [];
+  await using server = bareServer(async ({ request, response }) => {
+    for (let piece = await request.body.next(); piece !== null; piece = await request.body.next())
+      if (piece.length > 16 * 1024) large.push(piece);
+    await response.send(200, [], "");
+  });
+
+  const head = `PUT / ${HEAD}Connection: close\r\nContent-Length: 40000\r\n\r\n`;
+  expect(statuses(await talk(server, head + "x".repeat(40_000)))).toEqual([200]);
+  expect(new Set(large.map(({ length }) => length))).toEqual(new Set([0]));
+});
