@@ -100,7 +100,7 @@ export class DeadTargets {
   async stop(): Promise<void> {
     await this.standIn.stop();
     // Not awaited: it would wait for the requests that never get a response.
-    void this.listener?.stop(true);
+    this.listener?.stop(true).catch(() => "it is not used again");
     this.listener = null;
   }
 
