@@ -217,7 +217,7 @@ export class GroupRun {
 
   async checkAlways(): Promise<void> {
     for (const site of this.members) if (site.isUp) await this.promises.checkAlways(site);
-    if (this.archive !== null) await this.promises.checkAlways(this.archive.site);
+    if (this.archive !== null) await this.promises.checkAlways(this.archive.site, true);
   }
 
   async checkAtRest(): Promise<void> {

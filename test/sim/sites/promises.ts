@@ -163,7 +163,7 @@ export class Promises {
   // ---- what holds at any time
 
   /** Returns the site's listing. */
-  async checkAlways(site: Deployment): Promise<readonly ListedVersion[]> {
+  async checkAlways(site: Deployment, isArchive = false): Promise<readonly ListedVersion[]> {
     const listing = (await site.list()) ?? [];
     const known = this.of(site);
 
@@ -175,8 +175,12 @@ export class Promises {
 
     for (const write of known.listed) {
       if (write.purgedAt === null || write.isUncertain || write.wasLocked) continue;
-      if (!has(listing, write)) known.purged.add(write);
-      else expect(known.purged.has(write), `${site.name} lists ${describe(write)} again after its purge`).toBe(false);
+
+      // An archive may never be sent the purge. What its own rules have removed, a new source can then send again.
+      const showsPurge = !isArchive || !this.mayRemove(site, write);
+      if (has(listing, write))
+        expect(known.purged.has(write), `${site.name} lists ${describe(write)} again after its purge`).toBe(false);
+      else if (showsPurge) known.purged.add(write);
     }
 
     for (const write of known.listed)
