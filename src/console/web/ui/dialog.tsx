@@ -3,7 +3,7 @@ import { X } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { Dialog as AriaDialog, Heading, Modal, ModalOverlay } from "react-aria-components";
 import { Button, classes } from "./controls.tsx";
-import { Field } from "./fields.tsx";
+import { Field, FieldError, RefusedField } from "./fields.tsx";
 import { useChange } from "./queries.ts";
 import { Failure } from "./states.tsx";
 
@@ -32,6 +32,8 @@ export function Dialog({ title, onClose, large, children }: DialogProps) {
 }
 
 export interface FormProps {
+  /** Unique in the console. A tidy rule requires browser tests that submit the form under this name. */
+  name?: string;
   /** The text of the submit button. */
   action: string;
   /** If it throws, the error is shown and the input stays. */
@@ -46,10 +48,13 @@ export interface FormProps {
 }
 
 /** A form that makes a change on the server, and then reads the page again. */
-export function Form({ action, onSubmit, onCancel, isDanger, needs, denied, children }: FormProps) {
+export function Form({ name, action, onSubmit, onCancel, isDanger, needs, denied, children }: FormProps) {
   const change = useChange(onSubmit);
+  const refused = change.error instanceof FieldError ? change.error : null;
+
   return (
     <form
+      name={name}
       className="stack"
       onSubmit={(event) => {
         event.preventDefault();
@@ -57,8 +62,8 @@ export function Form({ action, onSubmit, onCancel, isDanger, needs, denied, chil
         if (!change.isPending) change.mutate();
       }}
     >
-      {children}
-      {change.error && <Failure error={change.error} needs={needs} />}
+      <RefusedField value={refused}>{children}</RefusedField>
+      {change.error && !refused && <Failure error={change.error} needs={needs} />}
       <footer className="row">
         {onCancel && <Button onClick={onCancel}>Cancel</Button>}
         <Button type="submit" kind={isDanger ? "danger" : "primary"} denied={denied} disabled={change.isPending}>

@@ -1,6 +1,28 @@
 /** Form fields. A problem is shown beside its field, and keeps the form from being submitted. */
-import { type ComponentProps, type ReactNode, useEffect, useId, useRef, useState } from "react";
+import {
+  type ComponentProps,
+  createContext,
+  type ReactNode,
+  useContext,
+  useEffect,
+  useId,
+  useRef,
+  useState,
+} from "react";
 import { classes } from "./controls.tsx";
+
+/** Thrown by a form's `onSubmit` when the server has refused the value of one field. It is shown beside that field. */
+export class FieldError extends Error {
+  constructor(
+    readonly label: string,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+/** Why the last submission of the enclosing form failed, if it was because of one field. */
+export const RefusedField = createContext<FieldError | null>(null);
 
 interface FieldProps extends Omit<ComponentProps<"input">, "onChange" | "value" | "ref"> {
   label: string;
@@ -22,7 +44,11 @@ export function Field({ label, value, onChange, hint, problem, mono, rows, child
   const [wasSubmitted, setSubmitted] = useState(false);
   const wrong = problem || (rest.required && value === "" ? "This field is required." : "");
   useEffect(() => control.current?.setCustomValidity(wrong), [wrong]);
-  const shown = value !== "" || wasSubmitted ? wrong : "";
+
+  const refused = useContext(RefusedField);
+  const refusal = refused?.label === label ? refused.message : "";
+  const shown = (value !== "" || wasSubmitted ? wrong : "") || refusal;
+
   const Control = (rows === undefined ? "input" : "textarea") as "input";
   return (
     <div className="field">

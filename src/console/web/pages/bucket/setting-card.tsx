@@ -7,6 +7,8 @@ import { Form } from "../../ui/dialog.tsx";
 import { Loaded } from "../../ui/states.tsx";
 
 export function SettingCard<Stored, Draft>(props: {
+  /** The name of the form. */
+  name?: string;
   title: string;
   query: UseQueryResult<Stored>;
   permission: readonly [action: string, bucket?: string];
@@ -31,7 +33,7 @@ export function SettingCard<Stored, Draft>(props: {
     <Card title={title} className="setting" aside={<span role="status">{state}</span>}>
       <Loaded query={query} needs={permission[0].replace(/:(Put|Set)/, ":Get")}>
         {(stored) => (
-          <Form action="Save" onSubmit={submit} denied={denied} needs={permission[0]}>
+          <Form name={props.name} action="Save" onSubmit={submit} denied={denied} needs={permission[0]}>
             {props.children(draft ?? props.initial(stored), setDraft)}
           </Form>
         )}
