@@ -2,9 +2,10 @@
  * The command line from a user's view: `plan` writes nothing, and bad arguments and a port in use give clear errors.
  */
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { waitFor } from "../wait-for.ts";
 import { PROGRAM } from "./program.ts";
 import { SECRET, ServerProcess } from "./server-process.ts";
 
@@ -92,10 +93,12 @@ test("no log line or error contains a secret", async () => {
   await using server = await ServerProcess.start({ cwd: root });
   await server.client.put("/secrets", "");
   await fetch(`${server.url}/secrets/x?X-Amz-Signature=${SECRET}`, { headers: { authorization: SECRET } });
-  rmSync(join(root, "d1/secrets"), { recursive: true });
-  for (const drive of ["d2", "d3", "d4"]) rmSync(join(root, drive), { recursive: true });
-  expect((await server.client.put("/secrets/y", "y")).status).toBe(503);
+
+  // Renamed, because a removal would race with the files that the server creates and renames meanwhile.
+  for (const drive of ["d2", "d3", "d4"]) renameSync(join(root, drive), join(root, `${drive}-gone`));
+  await waitFor("a write that fails", async () => (await server.client.put("/secrets/y", "y")).status === 503);
   await server.stop();
+
   expect(server.log().some((line) => typeof line["requestId"] === "string")).toBe(true);
   expect(`${server.lines.join("\n")}${server.errorText.value}`).not.toContain(SECRET);
 });
