@@ -35,11 +35,18 @@ step() {
   # shellcheck disable=SC2086
   set -- "$*" $counts
   echo "ci: make $1: $2 passed, $3 failed, $4 skipped in $(($(date +%s) - started)) s" | tee -a "$work/steps"
-  # Failures are repeated at the end, because CI services often keep only the tail of a long log.
   if [ "$3" != 0 ]; then
-    { echo "ci: failures of make $1"; echo "$unexpected"; grep -E -A 6 '^(\(fail\)|FAIL|error:|check: .* failed)' "$log" | head -n 40; } |
-      cut -c 1-300 >> "$work/failures"
+    { echo "ci: failures of make $1"; echo "$unexpected"; failures_in "$log"; } >> "$work/failures"
   fi
+}
+
+# failures_in LOG: what is repeated at the end, because CI services often keep only the tail of a long log.
+# Bun prints the reason of a failure before its name, the other programs after it.
+failures_in() {
+  {
+    grep -B 20 '^(fail)' "$1" | head -n 42
+    grep -E -A 6 '^(FAIL|error:|check: .* failed)' "$1" | head -n 30
+  } | cut -c 1-300
 }
 
 # has PROGRAM: a missing one counts as a skip.
