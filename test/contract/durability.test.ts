@@ -6,6 +6,7 @@ import { describe, expect, test } from "bun:test";
 import type { Change, Drive } from "../../src/storage/drive/drive.ts";
 import { GroupSync } from "../../src/storage/files/group-sync.ts";
 import { decodePartMeta, encodePartMeta } from "../../src/storage/xl-meta/part-meta.ts";
+import { IS_DEEP } from "../sim/depth.ts";
 import type { CrashOrder } from "../sim/simulated-files.ts";
 import { commit, frame, KEY, put, remove, settled, shardFile, shown, stage, tags } from "./changes.ts";
 import { cutEverywhere, type History, openerWith, ROOT } from "./crash-points.ts";
@@ -220,7 +221,7 @@ const HISTORIES: Readonly<Record<string, History>> = {
 
 describe("a power cut at any step", () => {
   for (const [name, history] of Object.entries(HISTORIES))
-    for (const order of ORDERS)
+    for (const order of IS_DEEP ? ORDERS : (["any"] as const))
       test(`${name}, changes lost ${order === "any" ? "in any subset" : "from the end"}`, async () => {
         const { steps, wrong } = await cutEverywhere(history, order);
         expect(wrong.slice(0, 5)).toEqual([]);

@@ -29,7 +29,7 @@ import {
 import { beginUpload, completeUpload, sendPart } from "./upload-steps.ts";
 
 const codec = loadCodec();
-const SEEDS_DEFAULT = IS_DEEP ? 120 : 10;
+const SEEDS_DEFAULT = IS_DEEP ? 120 : 3;
 /** Seeds that once found a bug: docs/protocol.md. */
 const SEEDS_FOUND = [743, 1151, 1485, 2603, 3638, 3856, 3996, 5439, 5686, 6516, 6897, 7102, 25_599_466];
 const KEYS = ["a/k", "b"] as const;

@@ -9,6 +9,7 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
 import { Op } from "../../src/sys/disk.ts";
+import { IS_LONG } from "../long-form.ts";
 import { SimulatedClock, seededRng, seedsToRun } from "./seeded.ts";
 import { SimulatedDisk } from "./simulated-disk.ts";
 import type { CrashOrder } from "./simulated-files.ts";
@@ -123,7 +124,7 @@ async function evaluate({ step, allowed, images }: Point, seed: number): Promise
   }
 }
 
-test.each(seedsToRun("CRASH", 2))(
+test.each(seedsToRun("CRASH", IS_LONG ? 2 : 1))(
   "what was acknowledged survives a cut before every step of a recorded run, seed %p",
   async (seed) => {
     let points = 0;

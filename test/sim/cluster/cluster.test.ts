@@ -117,7 +117,7 @@ if (env("SIM") === "all") {
   test("versions that are given their times, and tombstones, are linearizable too", async () => {
     expect(await firstFailure(upTo(IS_DEEP ? 3 : 1), { ...RIVALS, givesTimes: true })).toBe("");
     const plan = { faults: FAULT_NAMES, clients: 5, operationsEach: 10, givesTimes: true };
-    expect(await firstFailure([2], plan)).toBe("");
+    expect(await firstFailure(IS_DEEP ? [2] : [], plan)).toBe("");
     expect(await firstFailure([1], { ...plan, layout: { pools: 2, sets: 1 } })).toBe("");
   });
 

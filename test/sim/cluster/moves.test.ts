@@ -7,6 +7,7 @@ import { rewriteVersion } from "../../../src/erasure/move/rewrite-version.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { NULL_VERSION_ID } from "../../../src/storage/xl-meta/uuid.ts";
 import { TRANSITION_STATUS_KEY } from "../../../src/storage/xl-meta/xl-meta-header.ts";
+import { IS_DEEP } from "../depth.ts";
 import { NO_SIGNAL, putBytes } from "../simulated-store.ts";
 import { type RunPlan, runCluster } from "./cluster-run.ts";
 import { FAULT_NAMES } from "./faults.ts";
@@ -22,8 +23,16 @@ const IN_FILES = 20_000;
 
 test.each<[string, number[], RunPlan]>([
   // In seed 8 two movers kept undoing each other's work.
-  ["movers under contention", [1, 8], { ...RIVALS, clients: 5, operationsEach: 6, layout: TWO, moving: "movers" }],
-  ["movers under faults", [2, 3], { ...FAULTY, layout: { pools: 3, sets: 1 }, givesTimes: true, moving: "movers" }],
+  [
+    "movers under contention",
+    IS_DEEP ? [1, 8] : [8],
+    { ...RIVALS, clients: 5, operationsEach: 6, layout: TWO, moving: "movers" },
+  ],
+  [
+    "movers under faults",
+    IS_DEEP ? [2, 3] : [2],
+    { ...FAULTY, layout: { pools: 3, sets: 1 }, givesTimes: true, moving: "movers" },
+  ],
   [
     "an operator who starts and cancels drains, under faults",
     [2],
@@ -36,7 +45,7 @@ test.each<[string, number[], RunPlan]>([
     expect(verdict.problems).toEqual([]);
     moves += verdict.moves;
   }
-  if (plan.moving === "movers") expect(moves).toBeGreaterThan(10);
+  if (plan.moving === "movers") expect(moves).toBeGreaterThan(5 * seeds.length);
 });
 
 /** The key has the content 1, in pool 0. */

@@ -73,7 +73,10 @@ describe("1: an overwrite that drives refuse at the commit leaves the old object
     { drives: 16, parity: 4, quorum: 9 }, // below 13 drives the object is coded again with more parity
     { drives: 8, parity: 4, quorum: 5 },
   ] as const;
-  test.each(LAYOUTS.flatMap((layout) => SIZES.map(([what, old, next]) => ({ ...layout, what, old, next }))))(
+  const CASES = LAYOUTS.flatMap((layout) => SIZES.map(([what, old, next]) => ({ ...layout, what, old, next })));
+  const SAMPLE = CASES.filter(({ drives, what }) => (drives === 16) === (what === "inline"));
+
+  test.each(IS_DEEP ? CASES : SAMPLE)(
     "$what, $drives drives with parity $parity, any number of them",
     async ({ drives, parity, quorum, old, next }) => {
       const shape: StoreShape = { pools: [mounts(drives)], parity, reducedParity: parity };
@@ -324,7 +327,7 @@ test("8, S8: a Complete during which drives fail at random steps is done, or can
 });
 
 test("8, S8: a Complete cut at any step is done, or can be repeated", async () => {
-  for (const order of CRASH_ORDERS) {
+  for (const order of IS_DEEP ? CRASH_ORDERS : (["any"] as const)) {
     let steps = 0;
     for (let isCut = true; isCut && steps < 400; steps++) {
       const store = await made(steps + 1, { inlineBytesMax: 0 });

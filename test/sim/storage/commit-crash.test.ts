@@ -6,7 +6,7 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { Errno } from "../../../src/sys/disk.ts";
-import { IS_DEEP } from "../depth.ts";
+import { IS_DEEP, IS_DEEP } from "../depth.ts";
 import { forgetfulClock } from "../forgetful-clock.ts";
 import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
@@ -70,6 +70,7 @@ function same(a: Buffer | null, b: Buffer | null): boolean {
   return a === null || b === null ? a === b : a.equals(b);
 }
 
+const ORDERS: readonly CrashOrder[] = IS_DEEP ? ["any", "ordered"] : ["any"];
 const CASES = [
   ["an overwrite of a small object", SMALL_OLD, SMALL_NEW],
   ["a first write of a small object", null, SMALL_NEW],
@@ -79,10 +80,11 @@ const CASES = [
 
 for (const [what, old, next] of CASES) {
   test(`${what} is old or new after a crash at any step`, async () => {
-    await crashEverywhere((pools) => putBytes(pools, KEY, next), { old, next }, "any");
-    const steps = await crashEverywhere((pools) => putBytes(pools, KEY, next), { old, next }, "ordered");
-    expect(steps).toBeGreaterThan(7); // of an inline object: a write and a sync of each log
-    expect(steps).toBeLessThan(STEPS_MAX);
+    for (const order of ORDERS) {
+      const steps = await crashEverywhere((pools) => putBytes(pools, KEY, next), { old, next }, order);
+      expect(steps).toBeGreaterThan(7); // of an inline object: a write and a sync of each log
+      expect(steps).toBeLessThan(STEPS_MAX);
+    }
   });
 }
 
