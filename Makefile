@@ -96,6 +96,9 @@ native: ## the codec's C tests: every ISA, with sanitizers, and for arm64 under 
 
 ##@ Real servers under faults
 
+test-slow: setup ## the costly tests on real servers, which `make test` leaves out: clusters, sites, crashes, floods
+	@scripts/codec.sh && scripts/short-lived.sh scripts/test-summary.sh $(wildcard $(addsuffix /*.trial.ts,test/process test/s3 test/security))
+
 test-busy: setup ## `make test` while four busy loops load the CPU
 	@scripts/codec.sh && scripts/short-lived.sh scripts/test-busy.sh $(TESTS)
 
@@ -106,7 +109,7 @@ linearizability: build ## clients and faults against real nodes, with a check of
 	@test/linearizability/run.sh $(ARGS)
 
 crash: setup ## kill -9 before every step of every operation, then under load for KILL_SECONDS (default 60)
-	@scripts/codec.sh && CRASH_STRIDE=1 KILL_SECONDS=$${KILL_SECONDS:-60} scripts/test-summary.sh test/process/crash.test.ts test/process/kill-loop.test.ts
+	@scripts/codec.sh && CRASH_STRIDE=1 KILL_SECONDS=$${KILL_SECONDS:-60} scripts/test-summary.sh test/process/crash.trial.ts test/process/kill-loop.test.ts
 
 memory: setup ## 64 slow uploads and downloads, a PUT of 5 GiB, 10,000 parts: under 4 minutes, 12 GB below TMPDIR
 	@scripts/codec.sh && bun test/memory/main.ts
@@ -127,7 +130,7 @@ interop: setup ## site replication with mc, and import from a real MinIO (`minio
 targets: build ## events to real servers, naming those that are not installed: TARGETS="redis nats" picks some, KAFKA_LIBS=DIR has Kafka's jars
 	@SHERD_BIN=$(CURDIR)/dist/sherd TARGETS='$(TARGETS)' scripts/test-summary.sh test/targets/targets.trial.ts
 
-console-test: build ## the web console in Chromium (`chromium` on the PATH, or CHROMIUM=FILE): ONLY="objects users" picks files
+console-test: build ## the web console in Chromium (`chromium` on the PATH, or CHROMIUM=FILE): ONLY="objects sharing" picks files
 	@SHERD_BIN=$(CURDIR)/dist/sherd CHROMIUM='$(CHROMIUM)' TESTS_AT_ONCE=1 scripts/test-summary.sh \
 		$(if $(ONLY),$(ONLY:%=test/console/%.trial.ts),$(wildcard test/console/*.trial.ts))
 

@@ -70,8 +70,10 @@ clients_lane() {
 
 own_lane() {
   step native
-  if has chromium; then step console-test; fi
+  if has chromium; then step console-test ONLY="first-minutes sharing"; fi # the nightly workflow runs all of it
+  step test-slow TESTS_AT_ONCE=2
   step cluster SHORT=1
+  step cluster SHORT=1 SHERD_PROCESSES=2
 }
 
 SHERD_COMPAT_MC=${SHERD_COMPAT_MC:-$(command -v mc | while read -r mc; do "$mc" --version 2>&1 | grep -q MinIO && echo "$mc"; done)}
@@ -90,8 +92,7 @@ own_lane
 wait "$clients" || echo "0 1 0" >> "$work/sums"
 
 # From eight cores on, a node is several processes by default.
-step test TESTS="test/s3 test/security" SHERD_PROCESSES=2
-step cluster SHORT=1 SHERD_PROCESSES=2
+step test TESTS="test/s3 test/security test/s3/site-replication.trial.ts" SHERD_PROCESSES=2
 
 echo
 cat "$work/steps" "$work/failures"

@@ -12,7 +12,7 @@ trap 'rm -rf "$logs"' EXIT
 # The full run begins with the long forms of `make test`. They mount loop devices, which the namespace below forbids.
 if [ $# = 0 ] && [ -z "${SHORT:-}${OWN_NETWORK:-}" ]; then
   # shellcheck disable=SC2046
-  LONG=1 scripts/test-summary.sh $(grep -rl --include='*.test.ts' IS_LONG test/process test/s3 test/security) |
+  LONG=1 scripts/test-summary.sh $(grep -rl --include='*.test.ts' --include='*.trial.ts' IS_LONG test/process test/s3 test/security) |
     tee "$logs/long-forms"
 fi
 

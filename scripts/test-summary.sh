@@ -9,8 +9,14 @@ run=$(mktemp -d "$PWD/build/test-run.XXXXXX")
 trap 'rm -rf "$run"' EXIT
 trap 'exit 130' INT TERM
 
-files=$(find "$@" \( -name '*.test.ts' -o -name '*.spec.ts' \) -not -path 'test/compat/*' 2>/dev/null | sort)
-case $1 in *.trial.ts) files=$* ;; esac # trials run only where they are named
+files=$(
+  for path in "$@"; do
+    case $path in
+      *.trial.ts) echo "$path" ;; # trials run only where they are named
+      *) find "$path" \( -name '*.test.ts' -o -name '*.spec.ts' \) -not -path 'test/compat/*' 2>/dev/null ;;
+    esac
+  done | sort
+)
 if [ -z "$files" ]; then
   echo "no tests in $*"
   echo "0 passed, 0 failed, 0 skipped"

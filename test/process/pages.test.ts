@@ -17,6 +17,14 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 /** Clients whose blocks are run, by `make compat`: they take too long for each run of the tests. */
 const CLIENTS = (process.env["PAGES_CLIENTS"] ?? "").split(" ");
 const LEFT_OUT = ["aws", "mc", "rclone"].filter((name) => !CLIENTS.includes(name));
+/** They need no client, but `make test` has no time for them. */
+const FURTHER_PAGES = [
+  "docs/durability.md",
+  "docs/encryption.md",
+  "docs/lifecycle.md",
+  "docs/operations/monitoring.md",
+  "docs/operations/status.md",
+];
 /** What the pages assume. */
 const HAS_TOOLS = ["bash", "curl", "openssl"].every((name) => Bun.which(name) !== null);
 
@@ -80,11 +88,7 @@ test
     "README.md",
     "docs/first-steps.md",
     "docs/migrate-from-minio.md",
-    "docs/durability.md",
-    "docs/encryption.md",
-    "docs/lifecycle.md",
-    "docs/operations/monitoring.md",
-    "docs/operations/status.md",
+    ...(CLIENTS.includes("aws") ? FURTHER_PAGES : []),
     ...(LEFT_OUT.includes("mc") ? [] : ["trace", "audit", "speed"].map((page) => `docs/operations/${page}.md`)),
     ...(LEFT_OUT.includes("mc") || Bun.which("sftp") === null ? [] : ["docs/sftp.md"]),
     ...(LEFT_OUT.includes("mc")
