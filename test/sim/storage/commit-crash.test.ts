@@ -6,7 +6,7 @@ import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { Errno } from "../../../src/sys/disk.ts";
-import { IS_DEEP, IS_DEEP } from "../depth.ts";
+import { IS_DEEP } from "../depth.ts";
 import { forgetfulClock } from "../forgetful-clock.ts";
 import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
