@@ -276,12 +276,12 @@ export class Metrics {
     );
     counter(
       `${NAME}_errors_total`,
-      "S3 requests that ended with 4xx or 5xx",
+      "S3 requests that ended with 4xx or 5xx, except for a 404 that says that a setting is not set",
       each((c) => c.errors4xx + c.errors5xx),
     );
     counter(
       `${NAME}_4xx_errors_total`,
-      "S3 requests that ended with 4xx",
+      "S3 requests that ended with 4xx, except for a 404 that says that a setting is not set",
       each((c) => c.errors4xx),
     );
     counter(
@@ -350,7 +350,7 @@ export class Metrics {
     );
     counter(
       `${NAME}_4xx_errors_total`,
-      "S3 requests of the bucket that ended with 4xx",
+      "S3 requests of the bucket that ended with 4xx, except for a 404 that says that a setting is not set",
       each((c) => c.errors4xx),
     );
     counter(

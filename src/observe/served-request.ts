@@ -13,6 +13,20 @@ import type { ApiCounter, RequestCounters } from "./request-counters.ts";
 
 /** Status that is logged when the client disconnected before the response. MinIO and nginx use the same number. */
 const CANCELED = 499;
+/** S3 says with a 404 that a setting is not set. The request has got its answer, so it is not counted as an error. */
+const NOT_SET_CODES: ReadonlySet<string> = new Set([
+  "NoSuchBucketPolicy",
+  "NoSuchCORSConfiguration",
+  "NoSuchLifecycleConfiguration",
+  "NoSuchObjectLockConfiguration",
+  "NoSuchPublicAccessBlockConfiguration",
+  "NoSuchTagSet",
+  "NoSuchWebsiteConfiguration",
+  "ObjectLockConfigurationNotFoundError",
+  "OwnershipControlsNotFoundError",
+  "ReplicationConfigurationNotFoundError",
+  "ServerSideEncryptionConfigurationNotFoundError",
+]);
 
 export interface ServingDeps {
   readonly log: Log;
@@ -118,7 +132,9 @@ export class ServedRequest {
       refusal = await surface.refusal(error);
       status = await this.refuse(refusal, error);
     } finally {
-      this.count(status);
+      const isNotSet = refusal !== null && NOT_SET_CODES.has(refusal.code);
+      this.count(isNotSet ? 200 : status);
+
       const { observer } = this.deps;
       if (observer?.isActive === true) observer.finished(this.summary(surface.family, status, refusal));
     }

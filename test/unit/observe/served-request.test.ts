@@ -48,6 +48,14 @@ test("an error of the server has one log line with the request's id, and one of 
   for (const status of [404, 501]) expect((await outcomeOf(fails(new Error("x")), { status })).logged).toEqual([]);
 });
 
+test("a setting that is not set is no error, but a missing key is", async () => {
+  const notSet = await outcomeOf(fails(new Error("x")), { status: 404, code: "NoSuchLifecycleConfiguration" });
+  expect(notSet).toMatchObject({ sent: [404], counted: { total: 1, errors4xx: 0 } });
+
+  const missing = await outcomeOf(fails(new Error("x")), { status: 404, code: "NoSuchKey" });
+  expect(missing.counted.errors4xx).toBe(1);
+});
+
 test("an error after the headers breaks the connection", async () => {
   expect((await outcomeOf(fails(new Error("x")), {}, { headSent: true })).sent).toEqual(["destroyed"]);
 });
