@@ -11,6 +11,7 @@ import {
 } from "../../../iam/policy/policy.ts";
 import { visibleName } from "../ui/format.ts";
 import { admin } from "./admin.ts";
+import { whyDenied } from "./request.ts";
 import { hello } from "./server.ts";
 
 export interface BucketInfo {
@@ -21,6 +22,8 @@ export interface BucketInfo {
   /** Null while the bucket has not been counted. */
   readonly objectHistogram: unknown;
   readonly created: string;
+  /** The server's own verdict, which includes the bucket's policy. */
+  readonly access: { readonly read: boolean; readonly write: boolean };
   readonly details: {
     readonly versioning: boolean;
     readonly versioningSuspended: boolean;
@@ -55,10 +58,17 @@ export function useBucketDetails(bucket: string) {
   return useAccountWith(bucket).data?.Buckets?.[0]?.details ?? undefined;
 }
 
-function useAccountWith(bucket: string | undefined) {
+/** Queries the account with one bucket, which is left out if the person may not see it. */
+export function useAccountWith(bucket: string | undefined) {
   return useQuery({
     queryKey: ["account", bucket],
-    queryFn: () => admin<Account>("GET", "accountinfo", { query: { extended: "true", bucket } }),
+    async queryFn() {
+      const account = await admin<Account>("GET", "accountinfo", { query: { extended: "true", bucket } });
+
+      const rights = new Rights(account);
+      whyDenied.set((action, resource) => rights.denied(action, resource));
+      return account;
+    },
     refetchInterval: 60_000,
     staleTime: 5_000,
   });
@@ -90,7 +100,16 @@ export class Rights {
   /** `action` is like "admin:ListUsers" or "s3:PutObject"; `resource` is "bucket" or "bucket/key". */
   may(action: string, resource = "", prefix = ""): boolean {
     if (isTurnedOff(action)) return false;
+    if (action.startsWith("kms:")) return this.mayAnywhere(action); // its resources are keys, not buckets
     return this.policies === null || evaluate(this.policies, this.question(action, resource, prefix)) === "allow";
+  }
+
+  /** Like the server, it takes the permission to list objects for that to list versions, unless this is denied. */
+  mayListVersions(bucket: string, prefix: string): boolean {
+    if (this.policies === null) return true;
+
+    const verdict = evaluate(this.policies, this.question("s3:ListBucketVersions", bucket, prefix));
+    return verdict === "allow" || (verdict === "none" && this.may("s3:ListBucket", bucket, prefix));
   }
 
   private question(action: string, resource: string, prefix: string): AccessRequest {

@@ -13,6 +13,11 @@ export class ApiError extends Error {
     super(message);
   }
 
+  /** Whether a retention or a legal hold has refused it. S3 gives that the code of a missing permission. */
+  get isLocked(): boolean {
+    return this.code === "AccessDenied" && this.message.endsWith("protected by object lock.");
+  }
+
   /** Whether the same request may succeed later. */
   get isTransient(): boolean {
     return [0, 408, 429, 500, 502, 503, 504].includes(this.status) || this.code === "RequestTimeout";
@@ -22,6 +27,11 @@ export class ApiError extends Error {
 /** Returns the error for a request without a response. */
 export function networkError(): ApiError {
   return new ApiError(0, "NetworkError", "The server cannot be reached.");
+}
+
+/** Returns the error for a request that was not sent, because the person's policies do not allow it. */
+export function notPermitted(message = "Your policies do not allow this."): ApiError {
+  return new ApiError(403, "AccessDenied", message);
 }
 
 /** Reads an error response of the S3, STS or admin API, or of a proxy. */

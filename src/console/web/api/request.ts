@@ -1,8 +1,10 @@
 /** Sends signed requests through the gateway with the session's keys. `s3.ts` and `admin.ts` build on this. */
-import { type ApiError, errorOf, networkError } from "./errors.ts";
+import { type ApiError, errorOf, networkError, notPermitted } from "./errors.ts";
+import { permissionFor } from "./guarded-reads.ts";
 import { reach } from "./server.ts";
 import { currentKeys, keysRefused } from "./session.ts";
 import { type ApiRequest, gatewayUrl, type Keys, signedHeaders } from "./sign.ts";
+import { Store } from "./store.ts";
 
 /** AccessDenied is not among them: a missing permission never ends a session. */
 const SESSION_ENDED = ["ExpiredToken", "InvalidAccessKeyId", "InvalidToken", "InvalidTokenId"];
@@ -17,8 +19,15 @@ export interface SendOptions {
   readonly onProgress?: (bytes: number) => void;
 }
 
+/** Says why the signed-in person may not do something, or returns undefined. `account.ts` keeps it up to date. */
+export const whyDenied = new Store<(action: string, resource: string) => string | undefined>(() => undefined);
+
 /** Sends one request with the given keys. Throws ApiError unless it succeeds. */
 export async function sendWith(keys: Keys, request: ApiRequest, { onProgress }: SendOptions = {}): Promise<Response> {
+  const needed = permissionFor(request);
+  const denial = needed === null ? undefined : whyDenied.get()(needed.action, needed.resource);
+  if (denial !== undefined) throw notPermitted(denial);
+
   const { method, signal } = request;
   const init = { method, signal, headers: await signedHeaders(keys, request), body: request.body as BodyInit };
   const url = gatewayUrl(request.path, request.query);

@@ -1,7 +1,7 @@
 /** The cache of everything that was read from the server. */
-import { QueryClient, useMutation } from "@tanstack/react-query";
+import { QueryClient, type UseQueryOptions, useMutation, useQuery } from "@tanstack/react-query";
 import { background } from "../api/background.ts";
-import { ApiError } from "../api/errors.ts";
+import { ApiError, notPermitted } from "../api/errors.ts";
 
 export const queryClient = new QueryClient({
   defaultOptions: {
@@ -22,6 +22,17 @@ export function refreshAll(): void {
 /** Like `refreshAll`, but lets running reads finish. Otherwise a periodic refresh would restart a long one for ever. */
 export function refreshIdle(): void {
   background(queryClient.invalidateQueries(undefined, { cancelRefetch: false }));
+}
+
+/**
+ * A query that is not sent if the person's own policies do not allow it. It then fails as if it had been refused. A
+ * bucket's policy may allow it nevertheless, so `refetch` does ask the server.
+ */
+export function usePermittedQuery<T>(isPermitted: boolean, options: UseQueryOptions<T> & { enabled?: boolean }) {
+  const query = useQuery({ ...options, enabled: isPermitted && options.enabled !== false });
+  const error = isPermitted || query.isFetched ? query.error : notPermitted();
+
+  return { data: query.data, error, refetch: query.refetch, dataUpdatedAt: query.dataUpdatedAt };
 }
 
 /** A change on the server: `mutate` starts it, `isPending` and `error` tell its state. Then the page is read again. */

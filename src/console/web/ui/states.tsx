@@ -24,7 +24,7 @@ export function Loading() {
 /** An error in words, with the server's code and request ID. `needs` names the permission, in case of a 403. */
 export function Failure({ error, needs, retry }: { error: unknown; needs?: string; retry?: () => Promise<unknown> }) {
   const api = error instanceof ApiError ? error : null;
-  const isDenied = api?.code === "AccessDenied" && needs !== undefined;
+  const isDenied = api?.code === "AccessDenied" && !api.isLocked && needs !== undefined;
   const text = isDenied ? `You need the permission ${visibleName(needs)}.` : messageOf(error);
   const details = [api?.code, api?.requestId && `request ${api.requestId}`].filter(Boolean).join(" · ");
   return (

@@ -2,6 +2,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { listAccessKeys, newSecretKey } from "../../api/access-keys.ts";
+import { useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import {
   changeMembers,
@@ -103,7 +104,8 @@ export function NewSecretDialog({ name, onClose }: { name: string; onClose: () =
 }
 
 export function DeleteUserDialog({ name, onClose }: { name: string; onClose: () => void }) {
-  const keys = useQuery({ queryKey: ["keys", name], queryFn: () => listAccessKeys(name) }).data;
+  const enabled = useRights().may("admin:ListServiceAccounts");
+  const keys = useQuery({ queryKey: ["keys", name], queryFn: () => listAccessKeys(name), enabled }).data;
   const names = keys?.slice(0, 10).map((key) => key.name ?? key.accessKey) ?? [];
   return (
     <ConfirmDialog
