@@ -3,7 +3,7 @@ import { Check, Copy, type LucideIcon, Search } from "lucide-react";
 import { type ComponentProps, type ReactNode, useEffect, useRef, useState } from "react";
 import { background } from "../api/background.ts";
 import { copyText } from "./browser.ts";
-import { formatTime, visibleName } from "./format.ts";
+import { formatExactTime, formatTime, visibleName } from "./format.ts";
 import { useShortcuts } from "./shortcuts.ts";
 import { notify } from "./toasts.tsx";
 
@@ -104,13 +104,13 @@ export function SearchBox(props: {
   );
 }
 
-/** A time in the browser's zone, with UTC in the tooltip. */
-export function Time({ ms }: { ms: number }) {
+/** A time in the browser's zone, with UTC in the tooltip. `isExact` adds the seconds. */
+export function Time({ ms, isExact }: { ms: number; isExact?: boolean }) {
   if (!Number.isFinite(ms)) return null;
   const utc = new Date(ms).toISOString();
   return (
     <time dateTime={utc} title={utc}>
-      {formatTime(ms)}
+      {isExact ? formatExactTime(ms) : formatTime(ms)}
     </time>
   );
 }

@@ -8,6 +8,7 @@ import {
   type MouseEvent,
   memo,
   type ReactNode,
+  type RefObject,
   useEffect,
   useLayoutEffect,
   useRef,
@@ -31,6 +32,8 @@ export interface Column<Row> {
   readonly className?: string;
   /** Makes the column sortable. */
   readonly sortBy?: (row: Row) => string | number;
+  /** Whether the rows arrive in the ascending order of this column. */
+  readonly isInitialOrder?: boolean;
   /** A tooltip for the header. */
   readonly hint?: string;
 }
@@ -46,6 +49,8 @@ export interface DataTableProps<Row> {
   /** Adds a checkbox to each row. */
   selection?: { readonly keys: ReadonlySet<string>; readonly onChange: (keys: ReadonlySet<string>) => void };
   onNearEnd?: () => void;
+  /** Called when the person chooses an order. */
+  onSort?: () => void;
   /** Makes rows draggable. */
   onDrag?: (row: Row) => void;
 }
@@ -61,6 +66,13 @@ export function DataTable<Row>(props: DataTableProps<Row>) {
   const rows = useSorted(props.rows, columns, sort);
   const { scroller, first, end, rowPx, measure, focused, focus } = useWindow(rows.length);
   const select = useSelection(rows, keyOf, selection);
+  useScrollAnchor(scroller, rows, keyOf, rowPx, sort);
+
+  const sortBy = (chosen: Sort) => {
+    setSort(chosen);
+    props.onSort?.();
+  };
+
   useEffect(() => {
     if (rows.length - end < NEAR_END_ROWS) onNearEnd?.();
   }, [rows.length, end, onNearEnd]);
@@ -108,7 +120,7 @@ export function DataTable<Row>(props: DataTableProps<Row>) {
               </th>
             )}
             {columns.map((column) => (
-              <Header key={column.title} column={column} sort={sort} onSort={setSort} />
+              <Header key={column.title} column={column} sort={sort} onSort={sortBy} />
             ))}
           </tr>
         </thead>
@@ -176,7 +188,8 @@ function Header<Row>({
   onSort: (sort: Sort) => void;
 }) {
   const { title, width, className, sortBy } = column;
-  const direction = sort?.title === title && sortBy !== undefined ? sort.direction : 0;
+  const shown = sort ?? (column.isInitialOrder ? { title, direction: 1 } : null);
+  const direction = shown?.title === title && sortBy !== undefined ? shown.direction : 0;
   const firstDirection = className?.includes("num") ? -1 : 1;
   return (
     <th
@@ -212,6 +225,33 @@ function useSorted<Row>(rows: readonly Row[], columns: readonly Column<Row>[], s
     cache.current = { rows, sort, sorted };
   }
   return cache.current.sorted;
+}
+
+/** Keeps the topmost row of a scrolled table in its place when rows above it come or go. */
+function useScrollAnchor<Row>(
+  scroller: RefObject<HTMLElement | null>,
+  rows: readonly Row[],
+  keyOf: (row: Row) => string,
+  rowPx: number,
+  sort: Sort | null,
+): void {
+  const shown = useRef({ rows, sort });
+
+  useLayoutEffect(() => {
+    const before = shown.current;
+    shown.current = { rows, sort };
+
+    const element = scroller.current;
+    if (before.rows === rows || before.sort !== sort || element === null || element.scrollTop === 0) return;
+
+    const oldIndex = Math.floor(element.scrollTop / rowPx);
+    const topRow = before.rows[oldIndex];
+    if (topRow === undefined) return;
+
+    const key = keyOf(topRow);
+    const newIndex = rows.findIndex((row) => keyOf(row) === key);
+    if (newIndex >= 0 && newIndex !== oldIndex) element.scrollTop += (newIndex - oldIndex) * rowPx;
+  });
 }
 
 /** Tracks which rows are in view, and moves the focus to rows that may not be rendered yet. */

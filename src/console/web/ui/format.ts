@@ -4,6 +4,7 @@ const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
 const LOCALE = "en-GB";
 const NUMBER = new Intl.NumberFormat(LOCALE);
 const CLOCK = new Intl.DateTimeFormat(LOCALE, { timeStyle: "short" });
+const CLOCK_WITH_SECONDS = new Intl.DateTimeFormat(LOCALE, { timeStyle: "medium" });
 const DAY = new Intl.DateTimeFormat(LOCALE, { day: "numeric", month: "short" });
 const DATE = new Intl.DateTimeFormat(LOCALE, { dateStyle: "medium" });
 
@@ -33,6 +34,12 @@ export function formatTime(timeMs: number): string {
   const near = ["Yesterday", "Today", "Tomorrow"][days + 1];
   if (near === undefined && Math.abs(days) > 180) return DATE.format(time);
   return `${near ?? DAY.format(time)}, ${CLOCK.format(time)}`;
+}
+
+/** Like `formatTime`, with the time of day to the second: "Today, 11:04:31", "3 Mar 2021, 09:15:00". */
+export function formatExactTime(timeMs: number): string {
+  const [day] = formatTime(timeMs).split(", ");
+  return `${day}, ${CLOCK_WITH_SECONDS.format(timeMs)}`;
 }
 
 /** A time inside a sentence: "today at 11:04", "16 Dec at 09:15". */

@@ -4,6 +4,8 @@ import { Menu, Button as MenuButton, MenuItem, MenuTrigger, Popover } from "reac
 import { Button, type ButtonProps, classes, Icon } from "./controls.tsx";
 
 export interface Action {
+  /** Needed only where labels can repeat. */
+  readonly id?: string;
   readonly label: string;
   readonly icon?: LucideIcon;
   readonly run: () => void;
@@ -31,7 +33,7 @@ export function ActionMenu(props: {
             .filter((action) => action !== false)
             .map((action) => (
               <MenuItem
-                key={action.label}
+                key={action.id ?? action.label}
                 className={classes("item", action.isDanger && !action.denied && "bad")}
                 textValue={action.label}
                 isDisabled={action.denied !== undefined}

@@ -3,6 +3,11 @@ import { ArrowLeft, ChevronRight } from "lucide-react";
 import { Fragment, type ReactNode, useEffect } from "react";
 import { hello } from "../api/server.ts";
 import { Icon, Name } from "./controls.tsx";
+import { visibleName } from "./format.ts";
+import { ActionMenu } from "./menu.tsx";
+import { navigate } from "./route.ts";
+
+const PARENTS_SHOWN_MAX = 4;
 
 export interface Link {
   readonly text: string;
@@ -31,14 +36,7 @@ export function PageHead(props: { title: string; parents?: readonly Link[]; badg
             <Icon of={ArrowLeft} />
           </a>
           <nav className="crumbs" aria-label="Location">
-            {parents.map((parent) => (
-              <Fragment key={parent.href}>
-                <a href={parent.href}>
-                  <Name>{parent.text}</Name>
-                </a>
-                <Icon of={ChevronRight} />
-              </Fragment>
-            ))}
+            <Parents parents={parents} />
             <h1 aria-current="page">
               <Name>{title}</Name>
             </h1>
@@ -48,6 +46,33 @@ export function PageHead(props: { title: string; parents?: readonly Link[]; badg
       {badge}
       <span className="push">{children}</span>
     </header>
+  );
+}
+
+/** The links that lead to a page. The middle of a long path is folded into a menu. */
+function Parents({ parents }: { parents: readonly Link[] }) {
+  const crumb = ({ text, href }: Link) => (
+    <Fragment key={href}>
+      <a href={href}>
+        <Name>{text}</Name>
+      </a>
+      <Icon of={ChevronRight} />
+    </Fragment>
+  );
+  if (parents.length <= PARENTS_SHOWN_MAX) return parents.map(crumb);
+
+  const folded = parents.slice(2, -1).map(({ text, href }) => ({
+    id: href,
+    label: visibleName(text),
+    run: () => navigate(href),
+  }));
+  return (
+    <>
+      {parents.slice(0, 2).map(crumb)}
+      <ActionMenu label="Folders in between" className="plain small only optional" actions={folded} />
+      <Icon of={ChevronRight} />
+      {parents.slice(-1).map(crumb)}
+    </>
   );
 }
 

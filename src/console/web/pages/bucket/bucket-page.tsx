@@ -26,7 +26,7 @@ export function BucketPage({ bucket, prefix }: Place) {
   const here = `/buckets/${bucket}/${prefix}`;
   const offered = BUCKET_TABS.filter(({ needs }) => needs.some((action) => rights.may(action, bucket)));
   const tabs = [
-    { id: "objects", text: "Objects", href: href(here) },
+    { id: "objects", text: "Files", href: href(here) },
     ...offered.map(({ id, title }) => ({ id, text: title, href: href(here, { tab: id }) })),
   ];
   const names = [bucket, ...(tab === undefined ? prefix.split("/").slice(0, -1) : [])];
@@ -35,10 +35,7 @@ export function BucketPage({ bucket, prefix }: Place) {
     .map((name, i) => ({ text: name || "/", href: href(`/buckets/${names.slice(0, i + 1).join("/")}/`) }));
   return (
     <>
-      <PageHead
-        title={names.at(-1) || "/"}
-        parents={parents.length > 0 ? parents : [{ text: "Buckets", href: "#/buckets" }]}
-      >
+      <PageHead title={names.at(-1) || "/"} parents={[{ text: "Buckets", href: "#/buckets" }, ...parents]}>
         <Actions bucket={bucket} prefix={prefix} showsObjects={tab === undefined} />
       </PageHead>
       <Tabs label="Bucket" tabs={tabs} current={tab?.id ?? "objects"} />
