@@ -141,8 +141,13 @@ export async function deleteObjects(bucket: string, names: readonly VersionName[
     /[\p{Cc}\ufffe\uffff]/u.test(key) ? "odd" : "plain",
   );
   for (const { key, versionId } of odd) {
-    const { headers } = await s3("DELETE", bucket, { key, query: { versionId }, signal });
-    if (headers.has("x-amz-delete-marker")) markers.push({ key, versionId: headers.get("x-amz-version-id") ?? "" });
+    try {
+      const { headers } = await s3("DELETE", bucket, { key, query: { versionId }, signal });
+      if (headers.has("x-amz-delete-marker")) markers.push({ key, versionId: headers.get("x-amz-version-id") ?? "" });
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.isTransient) throw error;
+      errors.push(error);
+    }
   }
   if (plain.length === 0) return { markers, errors };
   const objects = plain.map(({ key, versionId }) =>
@@ -167,6 +172,12 @@ export async function headersOf(bucket: string, { key, versionId }: VersionName,
   return headers;
 }
 
+/** Returns those of an object's headers that a write must repeat, so that it is described and stored as before. */
+export function headersToKeep(headers: Readonly<Record<string, string>>): Record<string, string> {
+  const isKept = ([name, value]: [string, string]) => DESCRIBING.test(name) || STORING.test(`${name}: ${value}`);
+  return Object.fromEntries(Object.entries(headers).filter(isKept));
+}
+
 export interface CopyTarget {
   readonly bucket: string;
   readonly key: string;
@@ -186,9 +197,8 @@ export async function copyObject(bucket: string, from: Entry, to: CopyTarget, si
   // A write that lands between reading the source and storing the copy would otherwise be undone.
   if (to.rewrite !== undefined) guard["if-match"] = from.etag;
   const { key } = to;
-  const head = Object.entries(await headersOf(bucket, from, signal));
-  const storing = Object.fromEntries(head.filter((header) => STORING.test(header.join(": "))));
-  const kept = { ...storing, ...Object.fromEntries(head.filter(([name]) => DESCRIBING.test(name))) };
+  const kept = headersToKeep(await headersOf(bucket, from, signal));
+  const storing = Object.fromEntries(Object.entries(kept).filter((header) => STORING.test(header.join(": "))));
   const headers = to.rewrite?.(kept) ?? kept;
   if (from.size <= COPY_BYTES_MAX) {
     const own = to.rewrite === undefined ? storing : { ...headers, "x-amz-metadata-directive": "REPLACE" };
@@ -231,7 +241,7 @@ export async function replaceMetadata(
     await copyObject(bucket, entry, { bucket, key: entry.key, mayReplace: true, rewrite });
   } catch (error) {
     if (!(error instanceof ApiError && error.code === "PreconditionFailed")) throw error;
-    throw new ApiError(412, error.code, "Somebody has replaced this object in the meantime.", error.requestId);
+    throw new ApiError(412, error.code, "Somebody has replaced this file in the meantime.", error.requestId);
   }
 }
 

@@ -21,7 +21,11 @@ const UNDO_MAX = 100_000;
 
 type Batches<T> = (signal: AbortSignal) => AsyncIterable<readonly T[]> | Iterable<readonly T[]>;
 
-function enqueue(name: string, run: (signal: AbortSignal, report: (note: string) => void) => Promise<void>): void {
+/** Queues a task that reports its progress in words. */
+export function enqueue(
+  name: string,
+  run: (signal: AbortSignal, report: (note: string) => void) => Promise<void>,
+): void {
   const task = {
     name,
     totalBytes: 0,
@@ -34,7 +38,7 @@ function enqueue(name: string, run: (signal: AbortSignal, report: (note: string)
 
 function throwIfAny(errors: { count: number; first?: Error }, what: string): void {
   if (errors.count > 0)
-    throw new Error(`${plural(errors.count, "object")} could not be ${what}. ${errors.first?.message}`);
+    throw new Error(`${plural(errors.count, "file")} could not be ${what}. ${errors.first?.message}`);
 }
 
 /** Deletes keys or versions. An object that is refused does not stop the others. Resolves to the new delete markers. */
@@ -85,24 +89,42 @@ export interface Transfer {
   /** The beginning of the keys that `to.prefix` replaces. */
   readonly prefix: string;
   readonly to: { readonly bucket: string; readonly prefix: string };
-  readonly isMove: boolean;
+  readonly kind: "copy" | "move" | "rename";
 }
 
-/** Copies or moves objects and folders. It replaces nothing that could not be restored. */
-export function queueTransfer({ bucket, entries, prefix, to, isMove }: Transfer, what: string): void {
-  const verb = isMove ? "moved" : "copied";
-  enqueue(`${isMove ? "Move" : "Copy"} ${what}`, async (signal, report) => {
-    const mayReplace = await keepsVersions(to.bucket);
+const TRANSFER_WORDS = {
+  copy: { verb: "Copy", done: "copied" },
+  move: { verb: "Move", done: "moved" },
+  rename: { verb: "Rename", done: "renamed" },
+} as const;
+
+/** Copies or moves objects and folders. It replaces nothing that could not be restored, and a rename nothing at all. */
+export function queueTransfer({ bucket, entries, prefix, to, kind }: Transfer, what: string): void {
+  const { verb, done } = TRANSFER_WORDS[kind];
+  const sourceFolders = to.bucket === bucket ? entries.filter((entry) => entry.kind === "folder") : [];
+
+  enqueue(`${verb} ${what}`, async (signal, report) => {
+    const mayReplace = kind !== "rename" && (await keepsVersions(to.bucket));
     const errors: { count: number; first?: Error } = { count: 0 };
     let count = 0;
     const transfer = async (entry: Entry): Promise<void> => {
       const target = { bucket: to.bucket, key: to.prefix + entry.key.slice(prefix.length), mayReplace };
+      if (target.key === "") return; // the object that makes a folder exist has no counterpart at the top of a bucket
+
+      // It could replace a file that still waits for its turn, or be listed and moved a second time.
+      if (sourceFolders.some(({ key }) => target.key.startsWith(key))) {
+        errors.count++;
+        errors.first ??= new Error(`${entry.key} would land inside the folder that is being ${done}.`);
+        return;
+      }
+
       try {
         await tasks.request(signal, () => copyObject(bucket, entry, target, signal));
         // If-Match keeps an object that somebody has written since it was copied.
         const headers = { "if-match": entry.etag };
-        if (isMove) await tasks.request(signal, () => s3("DELETE", bucket, { key: entry.key, headers, signal }));
-        report(`${formatCount(++count)} ${verb}`);
+        if (kind !== "copy")
+          await tasks.request(signal, () => s3("DELETE", bucket, { key: entry.key, headers, signal }));
+        report(`${formatCount(++count)} ${done}`);
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         const isTaken = error.code === "PreconditionFailed";
@@ -112,7 +134,7 @@ export function queueTransfer({ bucket, entries, prefix, to, isMove }: Transfer,
     };
     for await (const batch of objectsIn(bucket, entries, signal))
       for (let at = 0; at < batch.length; at += 12) await Promise.all(batch.slice(at, at + 12).map(transfer));
-    throwIfAny(errors, verb);
+    throwIfAny(errors, done);
   });
 }
 
@@ -141,14 +163,14 @@ export function queueTagging(
     for await (const batch of objectsIn(bucket, entries, signal))
       for (let at = 0; at < batch.length; at += 12) await Promise.all(batch.slice(at, at + 12).map(tag));
     throwIfAny(errors, "tagged");
-    notify(`Tagged ${plural(count, "object")}.`);
+    notify(`Tagged ${plural(count, "file")}.`);
   });
 }
 
 /** Makes each of these versions the current one. */
 export function queueRestore(bucket: string, versions: readonly Entry[]): void {
   let done = 0; // a second run continues where the first one failed
-  enqueue(`Restore ${plural(versions.length, "object")}`, async (signal, report) => {
+  enqueue(`Restore ${plural(versions.length, "file")}`, async (signal, report) => {
     for (const version of versions.slice(done)) {
       await tasks.request(signal, () => restoreVersion(bucket, version, signal));
       report(`${formatCount(++done)} restored`);

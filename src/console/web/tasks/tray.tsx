@@ -4,7 +4,7 @@ import { useEffect, useRef, useState, useSyncExternalStore } from "react";
 import { background } from "../api/background.ts";
 import { splitKey } from "../api/objects.ts";
 import { Button, Icon, Name } from "../ui/controls.tsx";
-import { formatBytes, formatDuration, plural } from "../ui/format.ts";
+import { formatBytes, formatCount, formatDuration, plural } from "../ui/format.ts";
 import { refreshAll, refreshIdle } from "../ui/queries.ts";
 import { href } from "../ui/route.ts";
 import { useStore } from "../ui/use-store.ts";
@@ -52,13 +52,21 @@ function Tasks() {
     isBusy && rate > 0
       ? `, ${formatBytes(rate)}/s, ${formatDuration(((totals.bytes - doneBytes) / rate) * 1000)} left`
       : "";
+
+  const headline = (): string => {
+    const all = plural(totals.tasks, noun);
+    const failures = `${formatCount(failed.size)} failed`;
+    if (!isBusy && failed.size > 0 && failed.size === totals.tasks) return failures;
+
+    const finished = isComplete ? done : `${done} ${formatCount(totals.doneTasks)} of`;
+    const progress = `${isBusy ? (isPaused ? "Paused:" : doing) : finished} ${all}`;
+    return failed.size > 0 ? `${progress}, ${failures}` : progress;
+  };
+
   return (
     <section className="tray" aria-label="Tasks">
       <header>
-        <h2 aria-live="polite">
-          {isBusy ? (isPaused ? "Paused:" : doing) : isComplete ? done : `${done} ${totals.doneTasks} of`}{" "}
-          {plural(totals.tasks, noun)}
-        </h2>
+        <h2 aria-live="polite">{headline()}</h2>
         {totals.bytes > 0 && (
           <span className="soft optional">{`${formatBytes(doneBytes)} of ${formatBytes(totals.bytes)}${speed}`}</span>
         )}

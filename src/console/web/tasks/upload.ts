@@ -7,7 +7,8 @@ import { splitKey } from "../api/objects.ts";
 import { send } from "../api/request.ts";
 import { pathOf, s3, s3Xml } from "../api/s3.ts";
 import type { Query } from "../api/sign.ts";
-import { childrenOf, element, textOf } from "../api/xml.ts";
+import { partsOf } from "../api/space.ts";
+import { element, textOf } from "../api/xml.ts";
 import { crc32Of } from "./crc32.ts";
 import { NameTaken, type Task, tasks } from "./queue.ts";
 import {
@@ -155,7 +156,12 @@ export class Upload implements Task {
     const { bucket, key, totalBytes: size } = this;
     const earlier = takeUnfinished(bucket, key, size);
     if (earlier !== undefined) {
-      const stored = await orElse(storedParts(earlier, signal), null, "NoSuchUpload", "AccessDenied");
+      const stored = await orElse(
+        tasks.request(signal, () => storedParts(earlier, signal)),
+        null,
+        "NoSuchUpload",
+        "AccessDenied",
+      );
       if (stored !== null) return { upload: (this.multipart = earlier), stored };
       forgetUpload(earlier);
     }
@@ -170,20 +176,10 @@ export class Upload implements Task {
   }
 }
 
-async function storedParts(
-  { bucket, key, uploadId }: UnfinishedUpload,
-  signal: AbortSignal,
-): Promise<Map<number, Part>> {
+async function storedParts(upload: UnfinishedUpload, signal: AbortSignal): Promise<Map<number, Part>> {
   const parts = new Map<number, Part>();
-  for (let marker = "0"; marker !== ""; ) {
-    const query = { uploadId, "part-number-marker": marker };
-    const root = await tasks.request(signal, () => s3Xml("GET", bucket, { key, query, signal }));
-    for (const part of childrenOf(root, "Part"))
-      parts.set(Number(textOf(part, "PartNumber")), {
-        etag: textOf(part, "ETag"),
-        crc32: textOf(part, "ChecksumCRC32"),
-      });
-    marker = textOf(root, "IsTruncated") === "true" ? textOf(root, "NextPartNumberMarker") : "";
+  for await (const part of partsOf(upload.bucket, upload, signal)) {
+    parts.set(Number(textOf(part, "PartNumber")), { etag: textOf(part, "ETag"), crc32: textOf(part, "ChecksumCRC32") });
   }
   return parts;
 }

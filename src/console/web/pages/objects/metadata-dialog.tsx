@@ -41,6 +41,7 @@ export function MetadataDialog(props: {
   const storageClass = changed["x-amz-storage-class"] ?? headers["x-amz-storage-class"];
   return (
     <FormDialog
+      name="edit-metadata"
       title={`Metadata of ${visibleName(splitKey(entry.key)[1])}`}
       action="Save"
       needs={`s3:PutObject on ${bucket}/${entry.key}`}
@@ -65,7 +66,7 @@ export function MetadataDialog(props: {
       />
       <PairFields pairs={pairs} onChange={setPairs} adds="Add metadata" problemOf={metadataProblem} />
       <p className="quiet">
-        The server writes the object again, with its tags and encryption. Where versions are kept, that adds one.
+        The server writes the file again, with its tags and encryption. Where versions are kept, that adds one.
       </p>
     </FormDialog>
   );

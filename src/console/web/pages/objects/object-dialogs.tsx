@@ -1,19 +1,25 @@
-/** The dialogs that delete, copy, move and rename objects, create a folder, and restore a folder. */
+/** The dialogs that delete, copy, move and rename files, create a folder, and restore a folder. */
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
-import { useAccount } from "../../api/account.ts";
-import { type Entry, listAll, objectsIn, splitKey } from "../../api/objects.ts";
+import { type Rights, useAccount, useRights } from "../../api/account.ts";
+import { ApiError, orElse } from "../../api/errors.ts";
+import { type Entry, keepsVersions, listAll, listPage, splitKey } from "../../api/objects.ts";
 import { s3 } from "../../api/s3.ts";
-import { queueDelete, queueRestore, queueTransfer } from "../../tasks/bulk.ts";
+import { sizeOf } from "../../api/space.ts";
+import { queueDelete, queueRestore, queueTransfer, type Transfer } from "../../tasks/bulk.ts";
 import { ConfirmDialog, FormDialog } from "../../ui/dialog.tsx";
-import { Field } from "../../ui/fields.tsx";
-import { formatBytes, plural } from "../../ui/format.ts";
+import { Field, FieldError } from "../../ui/fields.tsx";
+import { formatBytes, plural, visibleName } from "../../ui/format.ts";
 import { href, navigate } from "../../ui/route.ts";
 import { Failure } from "../../ui/states.tsx";
+import { useCounting } from "./use-counting.ts";
 
-/** From this many objects on, a deletion must be confirmed by typing. Counting stops here. */
+/** From this many files on, a deletion must be confirmed by typing. */
 const MANY = 1000;
 const RESTORED_MAX = 100_000;
+/** Before a copy or a move. Later names that are taken are reported by the task. */
+const NAMES_CHECKED_MAX = 20;
+const TARGET_LABEL = "To bucket and folder";
 
 interface Place {
   bucket: string;
@@ -29,42 +35,59 @@ interface Subject extends Place {
 }
 
 export function DeleteDialog({ bucket, entries, what, canUndo, onStarted, onClose }: Subject & { canUndo: boolean }) {
-  const { data, error } = useQuery({
-    queryKey: ["count", bucket, entries.length, entries[0]?.key],
-    gcTime: 0,
-    async queryFn({ signal }) {
-      const total = { count: 0, bytes: 0 };
-      for await (const batch of objectsIn(bucket, entries, signal)) {
-        total.count += batch.length;
-        total.bytes += batch.reduce((sum, { size }) => sum + size, 0);
-        if (total.count >= MANY) break;
-      }
-      return total;
-    },
-  });
-  const isMany = (data?.count ?? 0) >= MANY;
+  const counting = useCounting((signal) => sizeOf(bucket, entries, "current", signal));
+  const { count, bytes } = counting.latest?.files ?? { count: 0, bytes: 0 };
+  const isCounted = counting.state === "done";
+  const isMany = count >= MANY;
+
   const start = async () => {
     queueDelete(bucket, entries, what);
     onStarted();
   };
+  const extent = `${isCounted ? "" : "at least "}${plural(count, "file")} (${formatBytes(bytes)})`;
+
   return (
     <ConfirmDialog
+      name="delete-files"
       title={`Delete ${what}?`}
       action="Delete"
       typed={isMany ? bucket : undefined}
-      denied={data ? undefined : "The objects have not been counted yet."}
+      denied={isCounted || isMany ? undefined : "The files have not been counted yet."}
       onSubmit={start}
       onClose={onClose}
     >
-      {error && <Failure error={error} needs={`s3:ListBucket on ${bucket}`} />}
+      {counting.state === "failed" && <Failure error={counting.error} needs={`s3:ListBucket on ${bucket}`} />}
       <p className="soft">
-        {data === undefined
-          ? "Counting…"
-          : `This deletes ${isMany ? "at least " : ""}${plural(data.count, "object")} (${formatBytes(data.bytes)}).`}{" "}
+        {isCounted || isMany ? `This deletes ${extent}.` : "Counting…"}{" "}
         {canUndo ? "The bucket keeps versions, so they can be restored." : "This cannot be undone."}
       </p>
     </ConfirmDialog>
   );
+}
+
+/** Whether a file, or a folder if `key` ends with a slash, is known to exist. The write itself checks again. */
+async function exists(rights: Rights, bucket: string, key: string): Promise<boolean> {
+  if (!rights.may("s3:ListBucket", bucket, key)) return false;
+
+  const page = await orElse(listPage(bucket, { prefix: key, isDeep: true, max: 1 }), null, "AccessDenied");
+  const first = page?.entries[0];
+  return first !== undefined && (key.endsWith("/") || first.key === key);
+}
+
+/** Throws FieldError if the target's bucket is missing, or if one of the first files would be refused there. */
+async function checkTarget(rights: Rights, { entries, prefix, to }: Transfer): Promise<void> {
+  try {
+    if (await keepsVersions(to.bucket)) return;
+
+    for (const { key } of entries.filter(({ kind }) => kind === "object").slice(0, NAMES_CHECKED_MAX)) {
+      const name = key.slice(prefix.length);
+      if (await exists(rights, to.bucket, to.prefix + name))
+        throw new FieldError(TARGET_LABEL, `${visibleName(name)} exists there already.`);
+    }
+  } catch (error) {
+    const isMissing = error instanceof ApiError && ["NoSuchBucket", "InvalidBucketName"].includes(error.code);
+    throw isMissing ? new FieldError(TARGET_LABEL, `There is no bucket ${visibleName(to.bucket)}.`) : error;
+  }
 }
 
 export function TransferDialog({
@@ -78,6 +101,7 @@ export function TransferDialog({
   onClose,
 }: Subject & { isMove: boolean; targetPrefix: string }) {
   const [target, setTarget] = useState(`${bucket}/${targetPrefix}`);
+  const rights = useRights();
   const buckets = useAccount().data?.Buckets ?? [];
   const [toBucket = "", ...folders] = target.replace(/^s3:\/\//, "").split("/");
   const toPrefix = folders.join("/").replace(/[^/]$/, "$&/");
@@ -86,18 +110,22 @@ export function TransferDialog({
     toBucket === bucket &&
     (toPrefix === prefix ? "Choose another folder." : isInside && "A folder cannot go into itself.");
   const start = async () => {
-    queueTransfer({ bucket, prefix, entries, isMove, to: { bucket: toBucket, prefix: toPrefix } }, what);
+    const kind = isMove ? "move" : "copy";
+    const transfer: Transfer = { bucket, prefix, entries, kind, to: { bucket: toBucket, prefix: toPrefix } };
+    await checkTarget(rights, transfer);
+
+    queueTransfer(transfer, what);
     onStarted();
   };
   const verb = isMove ? "Move" : "Copy";
   return (
-    <FormDialog title={`${verb} ${what}`} action={verb} onSubmit={start} onClose={onClose}>
+    <FormDialog name="copy-or-move" title={`${verb} ${what}`} action={verb} onSubmit={start} onClose={onClose}>
       <Field
-        label="To bucket and folder"
+        label={TARGET_LABEL}
         list="buckets"
         value={target}
         onChange={setTarget}
-        problem={here || null}
+        problem={toBucket === "" && target !== "" ? "Begin with the name of a bucket." : here || null}
         hint="For example photos/2026/. A folder that does not exist is created."
         required
         autoFocus
@@ -117,19 +145,22 @@ function nameProblem(name: string): string | null {
 }
 
 export function RenameDialog({ bucket, entry, what, onStarted, onClose }: Subject & { entry: Entry }) {
+  const rights = useRights();
   const [folder, old] = splitKey(entry.key);
   const slash = entry.kind === "folder" ? "/" : "";
   const [name, setName] = useState(old.slice(0, old.length - slash.length));
   const start = async () => {
     if (name + slash === old) return;
-    queueTransfer(
-      { bucket, prefix: entry.key, entries: [entry], isMove: true, to: { bucket, prefix: folder + name + slash } },
-      what,
-    );
+
+    const key = folder + name + slash;
+    if (await exists(rights, bucket, key))
+      throw new FieldError("New name", `${visibleName(name + slash)} exists already.`);
+
+    queueTransfer({ bucket, prefix: entry.key, entries: [entry], kind: "rename", to: { bucket, prefix: key } }, what);
     onStarted();
   };
   return (
-    <FormDialog title={`Rename ${what}`} action="Rename" onSubmit={start} onClose={onClose}>
+    <FormDialog name="rename" title={`Rename ${what}`} action="Rename" onSubmit={start} onClose={onClose}>
       <Field
         label="New name"
         value={name}
@@ -145,12 +176,17 @@ export function RenameDialog({ bucket, entry, what, onStarted, onClose }: Subjec
 
 export function NewFolderDialog({ bucket, prefix, onClose }: Place) {
   const [name, setName] = useState("");
+  const rights = useRights();
   const create = async () => {
-    await s3("PUT", bucket, { key: `${prefix}${name}/` });
-    navigate(href(`/buckets/${bucket}/${prefix}${name}/`));
+    const key = `${prefix}${name}/`;
+    if (await exists(rights, bucket, key)) throw new FieldError("Folder name", `${visibleName(name)}/ exists already.`);
+
+    await s3("PUT", bucket, { key });
+    navigate(href(`/buckets/${bucket}/${key}`));
   };
   return (
     <FormDialog
+      name="new-folder"
       title="New folder"
       action="Create folder"
       needs={`s3:PutObject on ${bucket}/${prefix}`}
@@ -172,8 +208,7 @@ async function versionsAsOf(bucket: string, prefix: string, timeMs: number, sign
       settledKey = version.key;
       if (!version.isLatest && version.kind === "object") found.push(version);
     }
-    if (found.length > RESTORED_MAX)
-      throw new Error("Too many objects have changed. Restore the subfolders one by one.");
+    if (found.length > RESTORED_MAX) throw new Error("Too many files have changed. Restore the subfolders one by one.");
   }
   return found;
 }
@@ -186,22 +221,33 @@ export function RestoreFolderDialog({ bucket, prefix, onClose }: Place) {
     enabled: time !== "",
     gcTime: 0,
   });
-  const denied = data === undefined || data.length === 0 ? "There is nothing to restore yet." : undefined;
+
+  const isCompared = time === "" || data !== undefined;
   return (
     <FormDialog
+      name="restore-folder"
       title={`Restore ${bucket}/${prefix}`}
       action="Restore"
-      denied={denied}
+      denied={isCompared ? undefined : "The versions have not been compared yet."}
       onSubmit={async () => queueRestore(bucket, data ?? [])}
       onClose={onClose}
     >
-      <Field label="As it was at" type="datetime-local" step={1} value={time} onChange={setTime} required autoFocus />
+      <Field
+        label="As it was at"
+        type="datetime-local"
+        step={1}
+        value={time}
+        onChange={setTime}
+        problem={data?.length === 0 ? "There is nothing to restore from that time." : null}
+        required
+        autoFocus
+      />
       {error && <Failure error={error} needs={`s3:ListBucketVersions on ${bucket}`} />}
       <p className="soft" role="status">
         {isFetching
           ? "Comparing versions… "
-          : data && `${plural(data.length, "object was", "objects were")} changed or deleted since then. `}
-        Restoring adds versions and removes none. Objects that were added later stay.
+          : data && `${plural(data.length, "file was", "files were")} changed or deleted since then. `}
+        Restoring adds versions and removes none. Files that were added later stay.
       </p>
     </FormDialog>
   );

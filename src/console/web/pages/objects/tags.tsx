@@ -27,8 +27,14 @@ export function TagsForm({ bucket, objectKey, tags }: { bucket: string; objectKe
   };
   return (
     <div className="panel-body">
-      <Form action="Save tags" onSubmit={save} denied={denied} needs={`s3:PutObjectTagging on ${bucket}/${objectKey}`}>
-        {pairs.length === 0 && <p className="soft">This object has no tags.</p>}
+      <Form
+        name="file-tags"
+        action="Save tags"
+        onSubmit={save}
+        denied={denied}
+        needs={`s3:PutObjectTagging on ${bucket}/${objectKey}`}
+      >
+        {pairs.length === 0 && <p className="soft">This file has no tags.</p>}
         <PairFields
           pairs={pairs}
           onChange={setDraft}
@@ -56,7 +62,7 @@ export function TagDialog(props: {
     onStarted();
   };
   return (
-    <FormDialog title={`Tag ${what}`} action="Add tags" onSubmit={start} onClose={onClose}>
+    <FormDialog name="tag-files" title={`Tag ${what}`} action="Add tags" onSubmit={start} onClose={onClose}>
       <p className="soft">A tag with the same name gets the new value. Other tags stay.</p>
       <PairFields pairs={pairs} onChange={setPairs} adds="Add another" max={TAGS_MAX} problemOf={tagProblem} />
     </FormDialog>
