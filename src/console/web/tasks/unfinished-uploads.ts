@@ -37,7 +37,7 @@ export function rememberUpload(upload: UnfinishedUpload): void {
   localStorage.setItem(storageKey(), JSON.stringify([...stored(), upload]));
 }
 
-export function forgetUpload({ uploadId }: UnfinishedUpload): void {
+export function forgetUpload({ uploadId }: Pick<UnfinishedUpload, "uploadId">): void {
   const isOther = (one: UnfinishedUpload): boolean => one.uploadId !== uploadId;
   localStorage.setItem(storageKey(), JSON.stringify(stored().filter(isOther)));
   interrupted.set(interrupted.get().filter(isOther));

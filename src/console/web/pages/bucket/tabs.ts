@@ -1,4 +1,4 @@
-/** The table of a bucket's tabs besides Objects. Each is a route `#/buckets/<name>/?tab=<id>`, loaded when opened. */
+/** The table of a bucket's tabs besides Files. Each is a route `#/buckets/<name>/?tab=<id>`, loaded when opened. */
 import { type ComponentType, lazy } from "react";
 
 export interface BucketTab {
@@ -33,6 +33,12 @@ export const BUCKET_TABS: readonly BucketTab[] = [
     title: "Events",
     needs: ["s3:GetBucketNotification"],
     component: lazy(async () => ({ default: (await import("./events-tab.tsx")).EventsTab })),
+  },
+  {
+    id: "space",
+    title: "Space",
+    needs: ["s3:ListBucket"],
+    component: lazy(async () => ({ default: (await import("./space-tab.tsx")).SpaceTab })),
   },
   {
     id: "settings",
