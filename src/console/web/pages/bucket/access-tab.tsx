@@ -15,6 +15,7 @@ import { JsonEditor } from "../../ui/json-editor.tsx";
 import { runChange } from "../../ui/queries.ts";
 import { Loaded } from "../../ui/states.tsx";
 import { NameTags } from "../identities/name-tags.tsx";
+import { Address, urlOf } from "../objects/addresses.tsx";
 import { mistakesIn, policyText } from "../policies/policy-text.ts";
 import { placesOf, rulesOf, simulate } from "../policies/simulation.ts";
 import { findText, useSetting, writeSetting, xmlOf } from "./documents.ts";
@@ -129,6 +130,9 @@ function PublicAccess({ bucket, policy }: { bucket: string; policy: string }) {
           </li>
         ))}
       </ul>
+      {arns.length + otherActions.length > 0 && (
+        <Address label="Base URL" text={urlOf(bucket, "")} hint="A file's URL is this, followed by its path." />
+      )}
       {otherActions.length > 0 && (
         <p className="mending">Other statements of the policy allow anyone: {otherActions.join(", ")}.</p>
       )}

@@ -1,4 +1,4 @@
-/** An object's facts, its metadata, and its lock. */
+/** A file's addresses, its facts, its metadata, and its lock. */
 import { Lock, Pencil } from "lucide-react";
 import { Fragment, type ReactNode, useState } from "react";
 import { useBucketDetails, useRights } from "../../api/account.ts";
@@ -6,10 +6,11 @@ import { headerText, metadataOf } from "../../api/metadata.ts";
 import type { Entry } from "../../api/objects.ts";
 import { s3 } from "../../api/s3.ts";
 import { element } from "../../api/xml.ts";
-import { Button, CopyButton, Name, Time } from "../../ui/controls.tsx";
+import { Button, Name, Time } from "../../ui/controls.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Checkbox, Choice, Field } from "../../ui/fields.tsx";
 import { formatBytes, plural } from "../../ui/format.ts";
+import { Address, urlOf, useIsPublic } from "./addresses.tsx";
 import { MetadataDialog } from "./metadata-dialog.tsx";
 
 interface Described {
@@ -21,13 +22,13 @@ interface Described {
 export function Details({ bucket, entry, headers }: Described) {
   const [dialog, open] = useDialog();
   const canLock = useBucketDetails(bucket)?.locking === true;
-  const address = `s3://${bucket}/${entry.key}`;
+  const isPublic = useIsPublic(bucket)(entry);
   const lockedUntil = headers["x-amz-object-lock-retain-until-date"];
   const denied = useRights().denied("s3:PutObject", `${bucket}/${entry.key}`);
   const text = (name: string) => headers[name] && <Name>{headerText(headers[name])}</Name>;
   const described = { bucket, entry, headers };
   const facts: [string, ReactNode][] = [
-    ["Size", `${formatBytes(entry.size)} (${plural(entry.size, "byte")})`],
+    ["Size", formatBytes(entry.size) + (entry.size < 1000 ? "" : ` (${plural(entry.size, "byte")})`)],
     ["Changed", <Time key="time" ms={entry.modifiedMs} />],
     ["Type", text("content-type")],
     ["Cache control", text("cache-control")],
@@ -44,9 +45,16 @@ export function Details({ bucket, entry, headers }: Described) {
   ];
   return (
     <div className="panel-body stack">
-      <Field label="Address" mono value={address}>
-        <CopyButton kind="plain" small text={address} label="Copy address" />
-      </Field>
+      <Address
+        label="URL"
+        text={urlOf(bucket, entry.key)}
+        hint={
+          isPublic
+            ? "Public: anyone can download it."
+            : "Unless the file is public, it needs a key. Share makes a link."
+        }
+      />
+      <Address label="S3 address" text={`s3://${bucket}/${entry.key}`} />
       <dl className="pairs">
         {facts
           .filter(([, value]) => Boolean(value))
@@ -94,7 +102,7 @@ function LockDialog({ bucket, entry: { key }, headers, onClose }: Described & { 
     if (isHeld !== wasHeld) await s3("PUT", bucket, { key, query: { "legal-hold": "", versionId }, body });
   };
   return (
-    <FormDialog title="Lock this version" action="Save" onSubmit={save} onClose={onClose}>
+    <FormDialog name="lock-version" title="Lock this version" action="Save" onSubmit={save} onClose={onClose}>
       <Field
         label="Protect it from deletion until"
         type="datetime-local"
