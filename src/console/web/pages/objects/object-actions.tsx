@@ -1,6 +1,19 @@
-/** What can be done with objects and folders: from a row's menu, the panel, the selection bar, or the keyboard. */
+/** What can be done with files and folders: from a row's menu, the panel, the selection bar, or the keyboard. */
 
-import { ClipboardCopy, Copy, Download, FolderInput, History, Inbox, Link, Pencil, Tag, Trash2 } from "lucide-react";
+import {
+  Calculator,
+  ClipboardCopy,
+  Copy,
+  Download,
+  FilePenLine,
+  FolderInput,
+  History,
+  Inbox,
+  Link,
+  Pencil,
+  Tag,
+  Trash2,
+} from "lucide-react";
 import { useRights } from "../../api/account.ts";
 import { background } from "../../api/background.ts";
 import { type Entry, keepsVersions, splitKey, undelete } from "../../api/objects.ts";
@@ -11,9 +24,12 @@ import { plural, visibleName } from "../../ui/format.ts";
 import type { Action } from "../../ui/menu.tsx";
 import { runChange } from "../../ui/queries.ts";
 import { notify } from "../../ui/toasts.tsx";
+import { urlOf } from "./addresses.tsx";
 import { downloadMany, downloadObject } from "./download.ts";
+import { EditDialog, mayBeText } from "./edit-dialog.tsx";
 import { DeleteDialog, RenameDialog, TransferDialog } from "./object-dialogs.tsx";
 import { ShareDialog, UploadLinkDialog } from "./share-dialog.tsx";
+import { SizeDialog } from "./space.tsx";
 import { TagDialog } from "./tags.tsx";
 
 export type ActionName =
@@ -21,6 +37,9 @@ export type ActionName =
   | "share"
   | "request"
   | "tag"
+  | "edit"
+  | "size"
+  | "url"
   | "address"
   | "rename"
   | "copy"
@@ -29,6 +48,21 @@ export type ActionName =
   | "restore";
 /** Actions that do not apply to the entries are false. `targetPrefix` is proposed for copying and moving. */
 export type ActionsOf = (entries: readonly Entry[], targetPrefix?: string) => Record<ActionName, Action | false>;
+
+/** Whether a folder entry is no subfolder of `prefix`, but stands for all keys that begin with its own. */
+function isEverything({ kind, key }: Entry, prefix: string): boolean {
+  return kind === "folder" && (key === prefix || !key.endsWith("/"));
+}
+
+/** Names entries of the folder `prefix` inside a sentence: "a.txt", "3 items", "everything in photos/2026/". */
+export function describeEntries(bucket: string, prefix: string, entries: readonly Entry[]): string {
+  const [first] = entries;
+  if (first === undefined || entries.length > 1) return plural(entries.length, "item");
+  if (!isEverything(first, prefix)) return visibleName(splitKey(first.key)[1]);
+
+  if (first.key === prefix) return `everything in ${visibleName(`${bucket}/${prefix}`)}`;
+  return `everything that starts with “${visibleName(first.key.slice(prefix.length))}”`;
+}
 
 /** Returns the open dialog, and the actions for entries of the folder `prefix`. `started` is called when a change begins. */
 export function useObjectActions(bucket: string, prefix: string, started: () => void) {
@@ -39,7 +73,7 @@ export function useObjectActions(bucket: string, prefix: string, started: () => 
     const deleted = chosen.filter(({ kind }) => kind === "marker");
     const one = entries.length === 1 ? entries[0] : undefined;
     const file = one?.kind === "object" ? one : undefined;
-    const what = one === undefined ? plural(entries.length, "item") : visibleName(splitKey(one.key)[1]);
+    const what = describeEntries(bucket, prefix, entries);
     const subject = { bucket, prefix, entries, what, onStarted: started };
     const denied = (action: string) => rights.denied(action, `${bucket}/${chosen[0]?.key}`);
     const some = entries.length > 0;
@@ -52,27 +86,29 @@ export function useObjectActions(bucket: string, prefix: string, started: () => 
     };
     const restore = async () => {
       for (const { key } of deleted) await undelete(bucket, key);
-      notify(`Restored ${plural(deleted.length, "object")}.`);
+      notify(`Restored ${plural(deleted.length, "file")}.`);
       started();
     };
-    const download = () =>
-      file
-        ? downloadObject(bucket, file.key)
-        : downloadMany(
-            bucket,
-            prefix,
-            entries.map(({ key }) => key),
-          );
+    const download = () => {
+      if (file) return downloadObject(bucket, file.key);
+
+      const keys = entries.map(({ key }) => key);
+      return downloadMany(bucket, one?.key === prefix ? splitKey(prefix)[0] : prefix, keys);
+    };
+    // An archive is made of files and whole folders.
+    const hasArchive = one?.kind !== "folder" || one.key.endsWith("/");
     const transfer = (isMove: boolean) => () =>
       open((close) => <TransferDialog {...subject} isMove={isMove} targetPrefix={targetPrefix} onClose={close} />);
-    const copyAddress = () => copyText(`s3://${bucket}/${one?.key}`).then(() => notify("The address is copied."));
+    const copy = (text: string, noun: string) => () =>
+      background(copyText(text).then(() => notify(`The ${noun} is copied.`)));
     return {
-      download: some && {
-        label: "Download",
-        icon: Download,
-        denied: denied("s3:GetObject"),
-        run: () => background(download()),
-      },
+      download: some &&
+        hasArchive && {
+          label: "Download",
+          icon: Download,
+          denied: denied("s3:GetObject"),
+          run: () => background(download()),
+        },
       share: file !== undefined && {
         label: "Share",
         icon: Link,
@@ -85,10 +121,23 @@ export function useObjectActions(bucket: string, prefix: string, started: () => 
         denied: denied("s3:PutObject"),
         run: () => open((close) => <UploadLinkDialog bucket={bucket} prefix={one.key} onClose={close} />),
       },
+      edit: file !== undefined &&
+        mayBeText(file) && {
+          label: "Edit text",
+          icon: FilePenLine,
+          denied: denied("s3:GetObject") ?? denied("s3:PutObject"),
+          run: () => open((close) => <EditDialog bucket={bucket} objectKey={file.key} onClose={close} />),
+        },
+      size: entries.some(({ kind }) => kind === "folder") && {
+        label: "Calculate size",
+        icon: Calculator,
+        run: () => open((close) => <SizeDialog {...subject} onClose={close} />),
+      },
+      url: file !== undefined && { label: "Copy URL", icon: ClipboardCopy, run: copy(urlOf(bucket, file.key), "URL") },
       address: one !== undefined && {
-        label: "Copy address",
+        label: "Copy S3 address",
         icon: ClipboardCopy,
-        run: () => background(copyAddress()),
+        run: copy(`s3://${bucket}/${one.key}`, "S3 address"),
       },
       rename: one !== undefined && {
         label: "Rename",
