@@ -20,8 +20,9 @@ const SHORTCUTS = [
   ["Backspace", "Go up one folder"],
   ["Space, Ctrl A", "Select one row, or all loaded rows"],
   ["u", "Upload"],
-  ["d, s", "Download or share the open object"],
-  ["← →", "Open the previous or the next object"],
+  ["r", "Refresh the folder"],
+  ["d, s", "Download or share the open file"],
+  ["← →", "Open the previous or the next file"],
   ["Delete", "Delete the selection"],
   ["Esc", "Close"],
 ] as const;
@@ -84,7 +85,7 @@ function useTargets(text: string): Target[] {
   const { data } = useQuery({
     queryKey: ["palette", bucket, prefix],
     queryFn: ({ signal }) => listPage(bucket, { prefix: prefix ?? "", max: SHOWN_MAX }, {}, signal),
-    enabled: bucket !== "" && prefix !== undefined,
+    enabled: bucket !== "" && prefix !== undefined && rights.may("s3:ListBucket", bucket, prefix),
     gcTime: 0,
   });
   const sections = useQuery({

@@ -1,6 +1,6 @@
-/** The Objects tab: the entries of one folder, and the panel of the open object. */
+/** The Files tab: the entries of one folder, and the panel of the open file. */
 
-import { Folder, FolderOpen, SearchX, Upload, X } from "lucide-react";
+import { Folder, FolderOpen, RefreshCw, SearchX, Upload } from "lucide-react";
 import { useMemo, useState } from "react";
 import { ApiError } from "../../api/errors.ts";
 import { type Entry, splitKey } from "../../api/objects.ts";
@@ -8,19 +8,22 @@ import { Button, Chip, Icon, Name, SearchBox, Time } from "../../ui/controls.tsx
 import { type Column, DataTable } from "../../ui/data-table.tsx";
 import { formatBytes, formatCount, plural } from "../../ui/format.ts";
 import { ActionButton, ActionMenu } from "../../ui/menu.tsx";
+import { refreshAll } from "../../ui/queries.ts";
 import { href, hrefWith, navigate, useRoute } from "../../ui/route.ts";
 import { useShortcuts } from "../../ui/shortcuts.ts";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { notify } from "../../ui/toasts.tsx";
 import { Places } from "../buckets/places.tsx";
+import { useIsPublic } from "./addresses.tsx";
 import { FILE_ICONS, fileKindOf } from "./file-kinds.ts";
 import { type ActionsOf, useObjectActions } from "./object-actions.tsx";
 import { ObjectPanel } from "./object-panel.tsx";
 import { useRowDragging } from "./row-dragging.ts";
+import { SelectionBar, useSelection } from "./selection.tsx";
 import { chooseUploads, DropTarget } from "./upload-controls.tsx";
-import { type ListingView, ROWS_MAX, useListing } from "./use-listing.ts";
+import { type Listing, type ListingView, type Loading, ROWS_MAX, useListing } from "./use-listing.ts";
 
-const NONE: ReadonlySet<string> = new Set();
+const UNSORTED: { loading: Loading; isSorted: boolean } = { loading: "on demand", isSorted: false };
 const change = (params: Parameters<typeof hrefWith>[0]) => navigate(hrefWith(params), { replace: true });
 
 export function ObjectBrowser({ bucket, prefix }: { bucket: string; prefix: string }) {
@@ -34,23 +37,23 @@ export function ObjectBrowser({ bucket, prefix }: { bucket: string; prefix: stri
     startAfter: params.get("after") ?? "",
   };
   const viewKey = JSON.stringify(view);
-  // Both belong to one listing: rows that are no longer shown must not stay selected.
-  const [selection, setSelection] = useState({ viewKey, keys: NONE });
-  const [stoppedView, setStoppedView] = useState("");
-  const keys = selection.viewKey === viewKey ? selection.keys : NONE;
-  const select = (keys: ReadonlySet<string>) => setSelection({ viewKey, keys });
-  const listing = useListing(view, stoppedView === viewKey);
+  const [paging, setPaging] = useState({ viewKey, ...UNSORTED });
+  if (paging.viewKey !== viewKey) setPaging({ viewKey, ...UNSORTED });
+
+  const { loading, isSorted } = paging.viewKey === viewKey ? paging : UNSORTED;
+  const stop = () => setPaging({ viewKey, isSorted, loading: view.isSearch ? "stopped" : "on demand" });
+  const listing = useListing(view, loading);
   const rows = listing.query.data;
-  const selected = useMemo(
-    () => (keys.size === 0 ? [] : (rows ?? []).filter(({ key }) => keys.has(key))),
-    [rows, keys],
-  );
-  const [dialog, actionsOf] = useObjectActions(bucket, prefix, () => select(NONE));
+  const selection = useSelection(view, rows);
+  const { keys, entries: selected } = selection;
+  const isPublic = useIsPublic(bucket);
+  const [dialog, actionsOf] = useObjectActions(bucket, prefix, selection.clear);
   const openKey = params.has("open") ? prefix + params.get("open") : undefined;
   const remove = actionsOf(selected).delete;
   const goUp = () => navigate(href(prefix === "" ? "/buckets" : `/buckets/${bucket}/${splitKey(prefix)[0]}`));
   useShortcuts({
     Backspace: goUp,
+    r: refreshAll,
     Delete: remove && remove.denied === undefined ? remove.run : undefined,
   });
   const drag = useRowDragging(bucket, (entries, target) => {
@@ -67,14 +70,16 @@ export function ObjectBrowser({ bucket, prefix }: { bucket: string; prefix: stri
       <div className="list">
         <div className="tools">
           {selected.length > 0 ? (
-            <SelectionBar selected={selected} actionsOf={actionsOf} onClear={() => select(NONE)} />
-          ) : (
-            <Filters
+            <SelectionBar
               view={view}
-              listing={listing}
-              onStop={stoppedView === viewKey ? undefined : () => setStoppedView(viewKey)}
+              selection={selection}
+              hasMore={!listing.isComplete || view.startAfter !== ""}
+              actionsOf={actionsOf}
             />
+          ) : (
+            <Filters view={view} listing={listing} onStop={loading === "stopped" ? undefined : stop} />
           )}
+          <Button kind="plain" className="refresh" icon={RefreshCw} label="Refresh" onClick={refreshAll} />
         </div>
         <Loaded query={listing.query} needs={`s3:ListBucket on ${bucket}/${prefix}`}>
           {(rows) =>
@@ -83,15 +88,17 @@ export function ObjectBrowser({ bucket, prefix }: { bucket: string; prefix: stri
             ) : (
               <DataTable
                 key={viewKey}
-                label="Objects"
+                label="Files"
                 rows={rows}
                 keyOf={keyOf}
-                columns={columnsOf(view, listing, actionsOf)}
+                columns={columnsOf(view, listing, actionsOf, isPublic)}
                 current={openKey}
-                selection={{ keys, onChange: select }}
+                selection={{ keys, onChange: selection.select }}
                 onOpen={(entry) => navigate(hrefOf(view, entry))}
                 onDrag={(entry) => drag(keys.has(entry.key) ? selected : [entry])}
                 onNearEnd={listing.loadMore}
+                // S3 lists by name only, so any other order needs the whole folder.
+                onSort={() => setPaging({ viewKey, isSorted: true, loading: loading === "stopped" ? loading : "all" })}
               />
             )
           }
@@ -102,6 +109,7 @@ export function ObjectBrowser({ bucket, prefix }: { bucket: string; prefix: stri
             <a href="#/health">See the health of the drives</a>
           </p>
         )}
+        {isSorted && !listing.isComplete && <SortingNote listing={listing} loading={loading} onStop={stop} />}
         {listing.continueAfter !== undefined && (
           <footer className="foot">
             {formatCount(ROWS_MAX)} rows are loaded.{" "}
@@ -115,6 +123,7 @@ export function ObjectBrowser({ bucket, prefix }: { bucket: string; prefix: stri
           key={openKey}
           bucket={bucket}
           objectKey={openKey}
+          listedEtag={rows?.find(({ key }) => key === openKey)?.etag}
           actionsOf={actionsOf}
           onClose={() => navigate(hrefWith({ open: null, view: null, large: null }))}
           onPrevious={opener(-1)}
@@ -142,20 +151,19 @@ function hrefOf({ bucket, prefix, showsDeleted }: ListingView, { kind, key }: En
   return hrefWith({ open: key.slice(prefix.length), view: null });
 }
 
-/** Sorting needs the whole folder, because S3 lists by name only. */
 function columnsOf(
   view: ListingView,
-  { isComplete, versionCounts }: ReturnType<typeof useListing>,
+  { versionCounts }: Listing,
   actionsOf: ActionsOf,
+  isPublic: (entry: Entry) => boolean,
 ): Column<Entry>[] {
-  const hint = "Sorting needs the whole folder. Scroll to its end, or narrow it down with the filter.";
-  const sortable = (sortBy: Column<Entry>["sortBy"]) => (isComplete ? { sortBy } : { hint });
   const versions: Column<Entry> = {
     title: "Versions",
     className: "num soft optional",
     width: 96,
-    cell: ({ key }) => versionCounts.has(key) && formatCount(versionCounts.get(key) ?? 0),
-    ...sortable(({ key }) => versionCounts.get(key) ?? 0),
+    cell: ({ key }) => versionCounts?.has(key) && formatCount(versionCounts.get(key) ?? 0),
+    // Without "Show deleted", only the versions of the first files are counted.
+    sortBy: view.showsDeleted ? ({ key }) => versionCounts?.get(key) ?? 0 : undefined,
   };
   const name = (entry: Entry) => (
     <span className="name">
@@ -168,6 +176,7 @@ function columnsOf(
         <Name>{entry.key.slice(view.prefix.length) || "/"}</Name>
       </a>
       {entry.kind === "marker" && <span className="tag red">Deleted</span>}
+      {isPublic(entry) && <span className="tag gold">Public</span>}
     </span>
   );
   const actions = (entry: Entry) => {
@@ -191,40 +200,37 @@ function columnsOf(
     );
   };
   return [
-    { title: "Name", cell: name, ...sortable(({ kind, key }) => (kind === "folder" ? `0${key}` : `1${key}`)) },
+    {
+      title: "Name",
+      cell: name,
+      isInitialOrder: true,
+      sortBy: ({ kind, key }) => (kind === "folder" ? `0${key}` : `1${key}`),
+    },
     {
       title: "Size",
       className: "num soft",
       width: 96,
       cell: ({ kind, size }) => kind === "object" && formatBytes(size),
-      ...sortable(({ size }) => size),
+      sortBy: ({ size }) => size,
     },
-    ...(view.showsDeleted ? [versions] : []),
+    ...(versionCounts === null ? [] : [versions]),
     {
       title: "Changed",
       className: "num soft optional",
       width: 170,
       cell: ({ modifiedMs }) => <Time ms={modifiedMs} />,
-      ...sortable(({ modifiedMs }) => modifiedMs || 0),
+      sortBy: ({ modifiedMs }) => modifiedMs || 0,
     },
     { title: "Actions", className: "actions", cell: actions },
   ];
 }
 
-function Filters({
-  view,
-  listing,
-  onStop,
-}: {
-  view: ListingView;
-  listing: ReturnType<typeof useListing>;
-  onStop?: () => void;
-}) {
+function Filters({ view, listing, onStop }: { view: ListingView; listing: Listing; onStop?: () => void }) {
   const { filter, isSearch, showsDeleted } = view;
   const rows = listing.query.data;
   const folders = useMemo(() => rows?.filter(({ kind }) => kind === "folder").length ?? 0, [rows]);
   const objects = (rows?.length ?? 0) - folders;
-  const counts = [folders > 0 && plural(folders, "folder"), (folders === 0 || objects > 0) && plural(objects, "object")]
+  const counts = [folders > 0 && plural(folders, "folder"), (folders === 0 || objects > 0) && plural(objects, "file")]
     .filter(Boolean)
     .join(", ");
   const found = `${formatCount(listing.seen)} seen, ${formatCount(rows?.length ?? 0)} found`;
@@ -258,33 +264,22 @@ function Filters({
   );
 }
 
-function SelectionBar({
-  selected,
-  actionsOf,
-  onClear,
-}: {
-  selected: Entry[];
-  actionsOf: ActionsOf;
-  onClear: () => void;
-}) {
-  const actions = actionsOf(selected);
-  const more = [actions.copy, actions.move, actions.tag, actions.restore, actions.delete].filter(
-    (one) => one !== false,
-  );
-  const hasFolders = selected.some(({ kind }) => kind === "folder");
+/** Says that the order is not yet that of the whole folder. */
+function SortingNote({ listing, loading, onStop }: { listing: Listing; loading: Loading; onStop: () => void }) {
+  const count = formatCount(listing.query.data?.length ?? 0);
+  const isLoading = loading === "all" && listing.continueAfter === undefined && listing.query.error === null;
+
   return (
-    <>
-      <Button kind="plain" icon={X} label="Clear selection" onClick={onClear} />
-      <b role="status">
-        {formatCount(selected.length)} selected
-        {hasFolders ? "" : `, ${formatBytes(selected.reduce((sum, { size }) => sum + size, 0))}`}
-      </b>
-      <ActionButton action={actions.download} />
-      {more.map((action) => (
-        <ActionButton key={action.label} className="optional" action={action} />
-      ))}
-      <ActionMenu label="Actions for the selection" className="only menu" actions={more} />
-    </>
+    <footer className="foot">
+      <span role="status">
+        {isLoading ? `Loading the folder to sort it: ${count} so far.` : `Only the ${count} loaded rows are sorted.`}
+      </span>
+      {isLoading && (
+        <Button small onClick={onStop}>
+          Stop
+        </Button>
+      )}
+    </footer>
   );
 }
 

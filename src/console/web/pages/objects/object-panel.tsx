@@ -1,7 +1,7 @@
-/** The panel beside the list: one object's preview, details, versions and tags. */
+/** The panel beside the list: one file's preview, details, versions and tags. */
 
-import { useQuery } from "@tanstack/react-query";
 import { ChevronLeft, ChevronRight, Download, Lock, Maximize2, Minimize2, Trash2, X } from "lucide-react";
+import { useEffect, useRef } from "react";
 import { useBucketDetails, useRights } from "../../api/account.ts";
 import { background } from "../../api/background.ts";
 import { orElse } from "../../api/errors.ts";
@@ -10,10 +10,10 @@ import { s3 } from "../../api/s3.ts";
 import { serverNowMs } from "../../api/server.ts";
 import { Button, classes, Icon, Name, Time } from "../../ui/controls.tsx";
 import { ConfirmDialog, useDialog } from "../../ui/dialog.tsx";
-import { formatBytes, formatMoment } from "../../ui/format.ts";
+import { formatBytes, formatMoment, formatTime } from "../../ui/format.ts";
 import { ActionButton, ActionMenu } from "../../ui/menu.tsx";
 import { Tabs } from "../../ui/page.tsx";
-import { useChange } from "../../ui/queries.ts";
+import { queryClient, useChange, usePermittedQuery } from "../../ui/queries.ts";
 import { hrefWith, useParam, useRoute } from "../../ui/route.ts";
 import { useShortcuts } from "../../ui/shortcuts.ts";
 import { Failure, Loaded } from "../../ui/states.tsx";
@@ -30,6 +30,8 @@ const LOCKS_SHOWN = 50;
 interface PanelProps {
   bucket: string;
   objectKey: string;
+  /** The ETag in the file's row. The list is reloaded by itself, and the panel follows it. */
+  listedEtag: string | undefined;
   actionsOf: ActionsOf;
   onClose: () => void;
   /** Each opens a neighbouring object of the list, if there is one. */
@@ -53,12 +55,40 @@ async function describe(bucket: string, key: string) {
   return { entry, headers };
 }
 
-export function ObjectPanel({ bucket, objectKey: key, actionsOf, onClose, onPrevious, onNext }: PanelProps) {
+function useFileQueries(bucket: string, key: string, listedEtag: string | undefined) {
+  const rights = useRights();
+
+  const head = usePermittedQuery(rights.may("s3:GetObject", `${bucket}/${key}`), {
+    queryKey: ["head", bucket, key],
+    queryFn: () => describe(bucket, key),
+  });
+  const versions = usePermittedQuery(rights.mayListVersions(bucket, key), {
+    queryKey: ["versions", bucket, key],
+    queryFn: () => versionsOf(bucket, key),
+  });
+  const tags = usePermittedQuery(rights.may("s3:GetObjectTagging", `${bucket}/${key}`), {
+    queryKey: ["tags", bucket, key],
+    queryFn: () => tagsOf(bucket, key),
+    enabled: Boolean(head.data) || head.error !== null,
+  });
+
+  const lastEtag = useRef(listedEtag);
+  useEffect(() => {
+    if (listedEtag === lastEtag.current) return;
+    lastEtag.current = listedEtag;
+
+    for (const name of ["head", "versions", "tags"])
+      background(queryClient.invalidateQueries({ queryKey: [name, bucket, key] }, { cancelRefetch: false }));
+  }, [bucket, key, listedEtag]);
+
+  return { head, versions, tags };
+}
+
+export function ObjectPanel(props: PanelProps) {
+  const { bucket, objectKey: key, listedEtag, actionsOf, onClose, onPrevious, onNext } = props;
   const [large, setLarge] = useParam("large");
   const isLarge = large !== "";
-  const head = useQuery({ queryKey: ["head", bucket, key], queryFn: () => describe(bucket, key) });
-  const versions = useQuery({ queryKey: ["versions", bucket, key], queryFn: () => versionsOf(bucket, key) });
-  const tags = useQuery({ queryKey: ["tags", bucket, key], queryFn: () => tagsOf(bucket, key), enabled: !!head.data });
+  const { head, versions, tags } = useFileQueries(bucket, key, listedEtag);
   const tab = useRoute().params.get("view") ?? ((versions.data?.length ?? 0) > 1 ? "versions" : "details");
   const entry = head.data?.entry;
   const { download, share, ...more } = actionsOf(entry === undefined ? [] : [entry]);
@@ -74,9 +104,9 @@ export function ObjectPanel({ bucket, objectKey: key, actionsOf, onClose, onPrev
     { id: "versions", text: "Versions", count: versions.data?.length },
     { id: "tags", text: "Tags", count: tags.data?.length || undefined },
   ].map((one) => ({ ...one, href: hrefWith({ view: one.id }) }));
-  const gone = <p className="panel-body soft">This object does not exist, or it has been deleted.</p>;
+  const gone = <p className="panel-body soft">This file does not exist, or it has been deleted.</p>;
   return (
-    <aside className={classes("panel", isLarge && "large")} aria-label="Object">
+    <aside className={classes("panel", isLarge && "large")} aria-label="File">
       <header>
         {entry && (
           <Preview
@@ -114,15 +144,15 @@ export function ObjectPanel({ bucket, objectKey: key, actionsOf, onClose, onPrev
               small
               className="push"
               icon={ChevronLeft}
-              label="Previous object"
+              label="Previous file"
               disabled={!onPrevious}
               onClick={onPrevious}
             />
-            <Button kind="plain" small icon={ChevronRight} label="Next object" disabled={!onNext} onClick={onNext} />
+            <Button kind="plain" small icon={ChevronRight} label="Next file" disabled={!onNext} onClick={onNext} />
           </div>
         )}
       </header>
-      <Tabs label="Object" tabs={tabs} current={tab} />
+      <Tabs label="File" tabs={tabs} current={tab} />
       {tab === "versions" ? (
         <Loaded query={versions} needs={`s3:ListBucketVersions on ${bucket}`}>
           {(all) => <Versions bucket={bucket} versions={all} />}
@@ -143,7 +173,7 @@ export function ObjectPanel({ bucket, objectKey: key, actionsOf, onClose, onPrev
 }
 
 function LockTag({ bucket, version }: { bucket: string; version: Entry }) {
-  const { data } = useQuery({
+  const { data } = usePermittedQuery(useRights().may("s3:GetObjectVersion", `${bucket}/${version.key}`), {
     queryKey: ["head", bucket, version.key, version.versionId],
     queryFn: ({ signal }) => headersOf(bucket, version, signal),
   });
@@ -170,6 +200,7 @@ function Versions({ bucket, versions }: { bucket: string; versions: readonly Ent
   const destroy = ({ key, versionId, modifiedMs }: Entry) =>
     open((close) => (
       <ConfirmDialog
+        name="delete-version"
         title="Delete this version for good?"
         action="Delete version"
         needs={`s3:DeleteObjectVersion on ${bucket}/${key}`}
@@ -177,10 +208,14 @@ function Versions({ bucket, versions }: { bucket: string; versions: readonly Ent
         onClose={close}
       >
         <p className="soft">
-          The version of <Time ms={modifiedMs} /> cannot be restored afterwards.
+          The version of <Time ms={modifiedMs} isExact /> cannot be restored afterwards.
         </p>
       </ConfirmDialog>
     ));
+
+  const byTime = Map.groupBy(versions, ({ modifiedMs }) => formatTime(modifiedMs));
+  const sharesTime = (timeMs: number) => (byTime.get(formatTime(timeMs))?.length ?? 0) > 1;
+
   return (
     <>
       {restore.error && <Failure error={restore.error} />}
@@ -191,7 +226,7 @@ function Versions({ bucket, versions }: { bucket: string; versions: readonly Ent
             <li key={versionId}>
               <span className={classes("dot", kind === "marker" ? "gone" : isLatest && "now")} />
               <span className="when">
-                <Time ms={modifiedMs} />
+                <Time ms={modifiedMs} isExact={sharesTime(modifiedMs)} />
                 {isLatest && <span className="tag cobalt">Current</span>}
                 {canLock && kind === "object" && i < LOCKS_SHOWN && <LockTag bucket={bucket} version={version} />}
               </span>
