@@ -7,6 +7,7 @@ import { SIGNED_HOST } from "../../src/console/protocol.ts";
 import { SECRET, USER } from "../process/server-process.ts";
 import { requestOf, texts } from "../s3/server.ts";
 import { waitFor } from "../wait-for.ts";
+import { accepts, refuses } from "./forms.ts";
 import { button, clicks, inspect, link, rowIsGone, sees, targetOf, useConsole } from "./harness.ts";
 
 const web = useConsole({ env: { MINIO_SITE_NAME: "atlas", MINIO_KMS_SECRET_KEY: `key:${btoa("k".repeat(32))}` } });
@@ -104,14 +105,14 @@ test("overwritten and deleted files come back", async () => {
 
   await link(page, "Tags").click();
   await button(page, "Add tag").click();
+  await refuses(page, "file-tags", "This field is required.");
   await page.getByLabel("Name", { exact: true }).fill("team");
-  await button(page, "Save tags").click();
-  await sees(page, "The tags are saved.");
-  expect((await web.s3("GET", "/docs/plan.txt", { query: "tagging" })).text).toContain("<Key>team</Key>");
+  const tagging = async () => (await web.s3("GET", "/docs/plan.txt", { query: "tagging" })).text;
+  await accepts(page, "file-tags", async () => (await tagging()).includes("<Key>team</Key>"));
 
   await link(page.getByLabel("Main"), "Buckets").click();
   await clicks(3, link(page, "docs"), button(page, "Show deleted"), button(page, "Restore"));
-  await sees(page, "Restored 1 object.");
+  await sees(page, "Restored 1 file.");
   await act(page, "oops.txt", "Delete");
   await sees(page.getByRole("grid"), "Deleted");
   await button(page, "Undo").click();
@@ -135,10 +136,11 @@ test("a folder is restored as it was", async () => {
   const local = await page.evaluate<string>(
     `new Date(${secondMs}).toLocaleString("sv").replace(" ", "T").replace(/:00$/, "")`,
   );
+  await page.getByLabel("As it was at").fill("2001-01-01T00:00");
+  await refuses(page, "restore-folder", "There is nothing to restore from that time.");
   await page.getByLabel("As it was at").fill(local);
-  await sees(page, "2 objects were changed or deleted");
-  await button(page, "Restore").click();
-  await link(page, "b").waitFor();
+  await sees(page, "2 files were changed or deleted");
+  await accepts(page, "restore-folder", () => link(page, "b").isVisible());
   expect((await web.s3("GET", "/ransomed/a")).text).toBe("good");
 });
 
@@ -148,11 +150,11 @@ test("without versions, a move keeps encryption and replaces nothing, and a dele
   const page = await web.open("/buckets/plain/");
   await act(page, "a.txt", "Rename");
   await page.getByLabel("New name").fill("b.txt");
-  await page.keyboard.press("Enter");
-  await sees(page, "b.txt exists already");
+  await refuses(page, "rename", "b.txt exists already.");
+  await button(page, "Cancel").click();
   await act(page, "old/", "Rename");
   await page.getByLabel("New name").fill("new");
-  await page.keyboard.press("Enter");
+  await accepts(page, "rename", async () => !(await keysIn("plain")).some((key) => key.startsWith("old/")));
   await rowIsGone(page, "old/");
   expect((await web.s3("GET", "/plain/new/deep/2")).text).toBe("2");
   expect((await web.s3("HEAD", "/plain/new/1")).headers.get("x-amz-server-side-encryption")).toBe("aws:kms");
@@ -165,7 +167,7 @@ test("without versions, a move keeps encryption and replaces nothing, and a dele
   await link(page, "new/").waitFor();
   await page.getByLabel("Select all").check();
   await button(page, "Delete").click();
-  await sees(page, "This deletes 5 objects (7 B). This cannot be undone.");
+  await sees(page, "This deletes 5 files (7 B). This cannot be undone.");
   await inspect(page, "delete");
   await button(page.getByRole("dialog"), "Delete").click();
   await sees(page, "This bucket is empty");
@@ -182,7 +184,7 @@ test("without versions, a move keeps encryption and replaces nothing, and a dele
 test("a folder of a million keys loads page by page, and only visible rows exist", async () => {
   await bucketWith("huge", {});
   const page = await web.open();
-  let pages = 0;
+  const pages = new Set<number>();
   // Storing a million objects would take minutes, so their listing is made up here.
   await page.route(
     (url) => /^\/huge\?.*list-type/.test(targetOf(url)),
@@ -192,14 +194,14 @@ test("a folder of a million keys loads page by page, and only visible rows exist
         { length: 1000 },
         (_, i) => `<Contents><Key>key-${1e6 + from + i}</Key><Size>1</Size></Contents>`,
       );
-      pages++;
+      pages.add(from);
       const next = `<IsTruncated>${from < 999_000}</IsTruncated><NextContinuationToken>${from + 1000}</NextContinuationToken>`;
       return route.fulfill({ body: `<ListBucketResult>${next}${rows.join("")}</ListBucketResult>` });
     },
   );
   await link(page, "huge").click();
   await sees(page, "1,000 and more");
-  expect(pages).toBe(1);
+  expect(pages.size).toBe(1);
   await page.getByRole("row").nth(1).focus();
   for (const count of ["2,000", "3,000", "4,000"]) {
     await page.keyboard.press("End");

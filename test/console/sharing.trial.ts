@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { zipSync } from "fflate";
 import type { Page } from "playwright-core";
 import { texts } from "../s3/server.ts";
+import { accepts, refuses } from "./forms.ts";
 import { button, inspect, link, rowIsGone, sees, useConsole } from "./harness.ts";
 
 const web = useConsole({ env: { MINIO_KMS_SECRET_KEY: `key:${btoa("k".repeat(32))}` } });
@@ -94,7 +95,7 @@ test("hostile files are shown without running, one after the other, and a link l
   await page.keyboard.press("ArrowRight");
   await sees(page.getByLabel("Files in the archive"), HOSTILE);
   await sees(page.getByRole("complementary"), "2 ⟨U+202E⟩fdp.zip");
-  await button(page, "Next object").click();
+  await button(page, "Next file").click();
   await page.evaluate("window.opened = new Promise((resolve) => { window.open = resolve }); null");
   await button(page, "Open the PDF").click();
   const opened = await page.evaluate<string>("window.opened");
@@ -126,12 +127,11 @@ test("metadata is edited without losing tags, encryption or other headers; rows 
   await page.getByLabel("Storage class").selectOption("REDUCED_REDUNDANCY");
   await button(page, "Add metadata").click();
   await page.getByLabel("Name", { exact: true }).last().fill("Bad name");
-  await sees(page, "Use lower-case letters, digits and hyphens.");
+  await refuses(page, "edit-metadata", "Use lower-case letters, digits and hyphens.");
   await page.getByLabel("Name", { exact: true }).last().fill("city");
   await page.getByLabel("Value").last().fill("Köln");
   await inspect(page, "metadata");
-  await button(page, "Save").click();
-  await sees(page.getByRole("complementary"), "Köln");
+  await accepts(page, "edit-metadata", () => page.getByRole("complementary").getByText("Köln").isVisible());
   expect(Object.fromEntries((await web.s3("HEAD", "/meta/a.js")).headers)).toMatchObject({
     ...kept,
     "content-type": "text/javascript",
@@ -144,14 +144,17 @@ test("metadata is edited without losing tags, encryption or other headers; rows 
   expect((await web.s3("HEAD", "/meta/b.txt")).headers.has("cache-control")).toBe(false);
   await page.getByLabel("Select all").check();
   await button(page, "Tag…").click();
+  await page.getByLabel("Name", { exact: true }).fill("year?");
+  await refuses(page, "tag-files", "Use only letters, digits");
   await page.getByLabel("Name", { exact: true }).fill("year");
-  await button(page, "Add tags").click();
-  await sees(page, "Tagged 2 objects.");
+  await accepts(page, "tag-files", () => page.getByText("Tagged 2 files.").isVisible());
   expect(texts((await web.s3("GET", "/meta/a.js", { query: "tagging" })).text, "Key").sort()).toEqual(["team", "year"]);
 
   await button(page, "New folder").click();
+  await page.getByLabel("Folder name").fill("a/b");
+  await refuses(page, "new-folder", "A name cannot contain a slash.");
   await page.getByLabel("Folder name").fill("done");
-  await button(page, "Create folder").click();
+  await accepts(page, "new-folder", async () => (await keysIn("meta")).includes("done/"));
   await sees(page, "This folder is empty");
   await link(page, "meta").click();
   await link(page, "done/").waitFor(); // it moves the other rows down
@@ -173,13 +176,13 @@ test("a bucket is made with locks and a quota; a locked version is marked, and c
   await link(page, "deed.txt").click();
   expect((await web.admin.call("GET", "get-bucket-quota", { query: "bucket=vault" })).json.size).toBe(2 * 2 ** 30);
   await button(page, "Lock…").click();
+  await page.getByLabel("Protect it from deletion until").fill("2001-01-12T12:00");
+  await refuses(page, "lock-version", "This time is in the past.");
   await page.getByLabel("Protect it from deletion until").fill("2099-01-12T12:00");
-  await button(page, "Save").click();
-  await sees(page, "Locked until");
+  await accepts(page, "lock-version", () => page.getByText("Locked until").isVisible());
   await page.getByRole("link", { name: /^Versions/ }).click();
   await sees(page, "until 12 Jan 2099");
   await button(page, "Delete this version").click();
-  await button(page, "Delete version").click();
-  await page.getByRole("dialog").getByRole("alert").waitFor();
+  await refuses(page, "delete-version", "protected by object lock");
   expect((await web.s3("GET", "/vault/deed.txt")).text).toBe("signed");
 });
