@@ -85,7 +85,7 @@ export async function readStoredNotification(
   try {
     const root = await parseLongXmlDocument(document, "NotificationConfiguration", pause);
     return allChildren(root, "QueueConfiguration").map((element) => ({
-      target: (textOf(element, "Queue") ?? "").split(":").slice(4).join(":"),
+      target: targetOf(textOf(element, "Queue") ?? ""),
       events: eventsIn(element),
       ...filterOf(element),
     }));
@@ -111,9 +111,14 @@ export function checkedFilter(
 }
 
 /**
- * Checks a client's document and returns it as it is stored, or empty if it names no queue.
+ * Checks a client's document and returns it as it is stored, or empty if it names no queue. A rule of `current` may stay
+ * although its target is gone. Otherwise two such rules could not be removed one by one, and would block every change.
  */
-export function storedNotification(root: XmlElement, isKnown: (arn: string) => boolean): Uint8Array {
+export function storedNotification(
+  root: XmlElement,
+  isKnown: (arn: string) => boolean,
+  current: readonly NotificationRule[] = [],
+): Uint8Array {
   for (const name of ["TopicConfiguration", "CloudFunctionConfiguration", "LambdaFunctionConfiguration"])
     if (firstChild(root, name) !== undefined)
       throw new DocumentError(
@@ -123,14 +128,24 @@ export function storedNotification(root: XmlElement, isKnown: (arn: string) => b
   const queues = allChildren(root, "QueueConfiguration").map(queueOf);
   if (queues.length > QUEUES_MAX) throw malformed(`There are more than ${QUEUES_MAX} queues.`);
   if (queues.length === 0) return new Uint8Array(0);
-  for (const { arn } of queues)
-    if (!isKnown(arn))
+
+  const kept = new Set(current.map((rule) => identityOf(rule.target, rule)));
+  for (const { arn, ...filter } of queues)
+    if (!isKnown(arn) && !kept.has(identityOf(targetOf(arn), filter)))
       throw invalidElement(
         "A specified destination ARN does not exist or is not well-formed. Verify the destination ARN.",
         "Queue",
         arn,
       );
   return storedDocument("NotificationConfiguration", queues.map(nodeOf));
+}
+
+function targetOf(arn: string): string {
+  return arn.split(":").slice(4).join(":");
+}
+
+function identityOf(target: string, { events, prefix, suffix }: EventFilter): string {
+  return JSON.stringify([target, events, prefix, suffix]);
 }
 
 function queueOf(element: XmlElement): Queue {

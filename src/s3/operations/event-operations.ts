@@ -3,6 +3,7 @@
 import { checkedFilter, storedNotification } from "../../bucket/notification.ts";
 import { auditObject } from "../../object/audit.ts";
 import { putNotification } from "../../object/buckets.ts";
+import { bucketOf } from "../../object/context/context.ts";
 import type { EventContent } from "../../object/context/events.ts";
 import type { VersionInfo } from "../../object/context/types.ts";
 import { FeedLimitError } from "../../observe/live/feed.ts";
@@ -17,7 +18,8 @@ const NO_RULES = [] as const;
 
 export async function putBucketNotification(call: Call): Promise<Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "NotificationConfiguration");
-  const document = storedNotification(root, await call.notifier.arnChecker());
+  const { notification } = await bucketOf(call.objects, call.bucket);
+  const document = storedNotification(root, await call.notifier.arnChecker(), notification);
   await putNotification(call.objects, call.bucket, document);
   return reply(200);
 }
