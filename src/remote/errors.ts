@@ -69,6 +69,17 @@ export function isRefusal(error: unknown, ...statuses: readonly number[]): error
   return error instanceof RemoteError && statuses.includes(error.status);
 }
 
+const CREDENTIAL_PROBLEMS: ReadonlyMap<string, string> = new Map([
+  ["SignatureDoesNotMatch", "the secret key is wrong"],
+  ["InvalidAccessKeyId", "the access key is not known there"],
+  ["XMinioAccessKeyDisabled", "the access key is disabled there"],
+]);
+
+/** Says in a few words why the server has refused the credentials. Null for any other error. */
+export function credentialsProblem({ s3Code }: RemoteError): string | null {
+  return CREDENTIAL_PROBLEMS.get(s3Code) ?? null;
+}
+
 /** Whether `error` says that the key or version does not exist. A missing bucket does not count. */
 export function isMissing(error: unknown): boolean {
   return isRefusal(error, 404) && error.s3Code !== "NoSuchBucket";

@@ -3,7 +3,7 @@ import { present } from "../core/assert.ts";
 import { messageOf } from "../core/message-of.ts";
 import { newSecretKey } from "../iam/key-text.ts";
 import { RemoteClient } from "../remote/client.ts";
-import { RemoteError } from "../remote/errors.ts";
+import { credentialsProblem, RemoteError } from "../remote/errors.ts";
 import type { Rng } from "../sys/rng.ts";
 import { SiteError } from "./errors.ts";
 import { IamRecords } from "./iam-records.ts";
@@ -135,20 +135,20 @@ async function describe(sites: SiteReplication, address: SiteAddress): Promise<C
     const { server, region } = await identify(new RemoteClient({ origin: endpoint, region: "", credentials }, deps));
     if (server.startsWith("MinIO"))
       throw invalid(
-        `${name} is a MinIO server. Site replication works only between sherd deployments: MinIO's protocol can ` +
+        `The site "${name}" is a MinIO server. Site replication works only between sherd deployments: MinIO's protocol can ` +
           "lose deletes and locks. Use mc replicate add for single buckets, or sherd import to move everything.",
       );
     const client = new PeerClient({ origin: endpoint, region, credentials }, deps, true);
     const beganMs = objects.clock.nowMs();
     const description = await client.call("describe", {});
     const skewMs = Math.max(beganMs - description.nowMs, description.nowMs - objects.clock.nowMs());
-    if (skewMs > CLOCK_SKEW_MS_MAX) throw invalid(`The clock of ${name} differs by ${Math.round(skewMs / 1000)} s.`);
+    if (skewMs > CLOCK_SKEW_MS_MAX) throw invalid(`The clock of "${name}" differs by ${Math.round(skewMs / 1000)} s.`);
     return { ...address, ...description, endpoint, client };
   } catch (error) {
     if (!(error instanceof RemoteError)) throw error;
-    throw invalid(
-      `The site ${name} cannot be added: ${error.message}. It must be sherd, with the credentials of root.`,
-    );
+
+    const reason = credentialsProblem(error) ?? `${error.message}. It must be sherd, with the credentials of root`;
+    throw invalid(`The site "${name}" cannot be added: ${reason}.`);
   }
 }
 
@@ -166,21 +166,23 @@ async function identify(client: RemoteClient): Promise<{ readonly server: string
 function checkGroup(ownId: string, before: Membership | null, candidates: readonly Candidate[]): void {
   for (const [i, { site, name, membership }] of candidates.entries()) {
     const duplicate = candidates.slice(0, i).find((other) => other.site === site);
-    if (duplicate !== undefined) throw invalid(`${duplicate.name} and ${name} are the same deployment.`);
+    if (duplicate !== undefined) throw invalid(`The sites "${duplicate.name}" and "${name}" are the same deployment.`);
     if (membership === null) continue;
     if (before === null)
-      throw invalid(`${name} replicates with other sites already. Name it first, and list them all.`);
+      throw invalid(`The site "${name}" replicates with other sites already. Name it first, and list them all.`);
     if (membership.group !== before.group || !before.sites.some(({ id }) => id === site))
-      throw invalid(`${name} has its own list of sites. Clear it by: mc admin replicate rm ${name} --all --force`);
+      throw invalid(
+        `The site "${name}" has its own list of sites. Clear it by: mc admin replicate rm ${name} --all --force`,
+      );
   }
   if (!candidates.some(({ site }) => site === ownId)) throw invalid("The site that gets this request is not listed.");
   const missing = before?.sites.find(({ id }) => !candidates.some(({ site }) => site === id));
   if (missing === undefined) return;
 
   const isReplaced = candidates.some(({ name, endpoint }) => name === missing.name || endpoint === missing.endpoint);
-  if (!isReplaced) throw invalid(`All sites of the group must be listed, and ${missing.name} is not.`);
+  if (!isReplaced) throw invalid(`All sites of the group must be listed, and "${missing.name}" is not.`);
   throw invalid(
-    `${missing.name} is another deployment than the one in the group. If that has lost its drives, remove it first: ` +
+    `The site "${missing.name}" is another deployment than the one in the group. If that has lost its drives, remove it first: ` +
       `mc admin replicate rm SITE ${missing.name} --force`,
   );
 }
@@ -203,11 +205,12 @@ export async function updateSite(sites: SiteReplication, update: SiteUpdate): Pr
 
   if (endpoint !== known.endpoint && known.id !== group.own.id) {
     const peer = peers.find(({ id }) => id === known.id);
-    if (peer === undefined) throw invalid(`${known.name} was not joined with this site. Add all sites again.`);
+    if (peer === undefined)
+      throw invalid(`The site "${known.name}" was not joined with this one. Add all sites again.`);
 
     const seen = await clientFor(sites, group, peer).call("compare", { hasNews: false }).catch(messageOf);
-    if (typeof seen === "string") throw invalid(`${known.name} cannot be reached at ${endpoint}: ${seen}`);
-    if (seen.site !== known.id) throw invalid(`${endpoint} is not the site ${known.name}.`);
+    if (typeof seen === "string") throw invalid(`The site "${known.name}" cannot be reached at ${endpoint}: ${seen}`);
+    if (seen.site !== known.id) throw invalid(`${endpoint} is not the site "${known.name}".`);
   }
 
   const all = group.membership.sites.map((site) => (site === known ? changed : site));
@@ -230,7 +233,7 @@ export async function removeSites(sites: SiteReplication, names: readonly string
   const group = minioPeers.length > 0 ? sites.group : sites.demandGroup();
   const all = group?.membership.sites ?? [];
   const unknown = names?.find((name) => ![...all, ...minioPeers].some((site) => site.name === name));
-  if (unknown !== undefined) throw invalid(`No site has the name ${unknown}.`);
+  if (unknown !== undefined) throw invalid(`No site has the name "${unknown}".`);
   if (names?.length === 0) throw invalid("Name the sites to remove.");
 
   const retiring = minioPeers.filter(({ name }) => names?.includes(name) ?? true).map(({ id }) => id);

@@ -53,7 +53,7 @@ start one http "${sherd[@]}"
 start two https "${sherd[@]}"
 start old http "$MINIO"
 shows "not enabled" mc admin replicate info one
-shows "old is a MinIO server" mc admin replicate add one old
+shows "is a MinIO server" mc admin replicate add one old
 shows "cannot be a site of a MinIO deployment" mc admin replicate add old one
 
 mc mb one/photos

@@ -122,9 +122,9 @@ test("sites that cannot be joined are refused with the reason, and nothing chang
   const reason = async (other: object): Promise<string> =>
     (await a.root.call("PUT", "site-replication/add", { sealed: [a.address, { ...b.address, ...other }] })).json
       .Message;
-  expect(await reason({ endpoints: minio.url.origin })).toContain("b is a MinIO server");
+  expect(await reason({ endpoints: minio.url.origin })).toContain('"b" is a MinIO server');
   await minio.stop(true);
-  expect(await reason({ secretKey: "wrong-secret" })).toContain("SignatureDoesNotMatch");
+  expect(await reason({ secretKey: "wrong-secret" })).toBe('The site "b" cannot be added: the secret key is wrong.');
   await Promise.all([a.s3("PUT", "/old"), b.s3("PUT", "/old")]);
   expect(await reason({})).toContain('different things: bucket "old".');
   await b.s3("DELETE", "/old");
