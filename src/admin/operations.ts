@@ -94,7 +94,7 @@ import {
   startRebalance,
   stopRebalance,
 } from "./pool-operations.ts";
-import { listRemoteTargets, removeRemoteTarget, setRemoteTarget } from "./remote-targets.ts";
+import { listRemoteTargets, removeRemoteTarget, setRemoteTarget, setWayBack } from "./remote-targets.ts";
 import {
   listFailedVersions,
   listFullBacklog,
@@ -278,6 +278,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "list-remote-targets", "GetBucketTarget", listRemoteTargets),
   op("DELETE", "remove-remote-target", "SetBucketTarget", removeRemoteTarget),
   op("PUT", "set-remote-target", "SetBucketTarget", setRemoteTarget),
+  op("PUT", "replication/back", "SetBucketTarget", setWayBack),
   op("POST", "replication/diff", "ReplicationDiff", listFullBacklog),
   op("GET", "replication/mrf", "ReplicationDiff", listRecentBacklog),
   op("GET", "replication/failed", "ReplicationDiff", listFailedVersions),

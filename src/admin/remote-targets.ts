@@ -3,17 +3,20 @@
  * Source: docs/admin.md §3.4.
  */
 
+import { z } from "zod";
 import type { Bucket } from "../bucket/catalog.ts";
 import { targetEntries } from "../bucket/replication.ts";
 import { FormatError } from "../core/format-error.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
 import { openTargets, sealTargets } from "../object/coding/sealed-targets.ts";
 import { isBucketName } from "../object/context/names.ts";
+import { hasObjectLock } from "../object/object-lock.ts";
 import { demandToSend } from "../object/sent-objects.ts";
 import type { TargetKind } from "../remote/replica.ts";
 import { ReplicationError } from "../replication/errors.ts";
 import { lagOf } from "../replication/status.ts";
-import { checkTarget } from "../replication/target-check.ts";
+import { checkRules, checkTarget } from "../replication/target-check.ts";
+import { prepareTarget, replicateBack } from "../replication/target-setup.ts";
 import { KIND_FIELD, REDACTED, targetFrom } from "../replication/targets.ts";
 import { bucketNamed } from "./bucket-operations.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField } from "./call.ts";
@@ -135,7 +138,7 @@ export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
   if (same !== undefined && isInUse(bucket, same)) return jsonReply(same["arn"]);
   demandOther(call, bucket, target);
   await demandDestination(call, bucket, [], target);
-  const kind = await probe(call, bucket, target);
+  const kind = await probe(call, bucket, target, []);
   const id = call.context.rng.uuid();
   const fresh = `arn:minio:${TYPE}:${target["region"] ?? ""}:${id}:${textField(target, "targetbucket")}`;
   const arn = same === undefined ? fresh : textField(same, "arn");
@@ -167,12 +170,17 @@ async function updateTarget(call: AdminCall, bucket: Bucket, requested: JsonObje
   demandOther(call, bucket, changed);
   await demandDestination(call, bucket, [known], changed);
   if (call.optional("sync") === "true") refuseSynchronous(requested);
-  const kind = await probe(call, bucket, changed);
+
+  // A limit can be changed while the target is offline.
+  const rules = bucket.replication.filter((rule) => rule.isEnabled && rule.arn === arn);
+  const isRedirected = names.includes("endpoint") || names.includes("region");
+  const found = isRedirected ? { [KIND_FIELD]: await probe(call, bucket, changed, rules) } : {};
+
   await changeTargets(call, bucket, (targets) => {
     const at = targets.findIndex((target) => target["arn"] === arn);
     if (at < 0) throw notFound();
     demandFresh(targets, changed, arn);
-    return targets.with(at, inOrder({ ...merged(targets[at] as Target), arn, [KIND_FIELD]: kind }));
+    return targets.with(at, inOrder({ ...merged(targets[at] as Target), arn, ...found }));
   });
   return jsonReply(arn);
 }
@@ -184,7 +192,45 @@ const CHANGES: readonly (readonly [parameter: string, fields: readonly string[]]
   ["bandwidth", ["bandwidthlimit"]],
   ["healthcheck", ["healthCheckDuration"]],
   ["path", ["path"]],
+  ["region", ["region"]],
 ];
+
+const WayBack = z.object({
+  /** The other bucket, and this one as its server reaches it. Both are like the body of `set-remote-target`. */
+  there: z.looseObject({}),
+  here: z.looseObject({}),
+  rule: z.object({
+    prefix: z.string().max(1024),
+    existingObjects: z.boolean(),
+    deleteMarkers: z.boolean(),
+    purges: z.boolean(),
+  }),
+});
+
+/**
+ * Makes a bucket of another server replicate to this one. The stored credentials of a target are never used for that:
+ * a caller who does not know them could otherwise have the other bucket sent anywhere.
+ */
+export async function setWayBack(call: AdminCall): Promise<AdminReply> {
+  const bucket = await bucketNamed(call);
+  const way = WayBack.safeParse(await call.openedJson()).data;
+  if (way === undefined) throw new AdminError("XMinioAdminConfigBadJSON", "The body needs there, here and rule.");
+
+  const there = targetFrom(newTarget(bucket.name, way.there));
+  const here = newTarget(there.bucket, { ...way.here, targetbucket: bucket.name });
+  call.demandDestination(there.endpoint.origin);
+
+  const { secretKey } = there.endpoint.credentials;
+  const sealedTarget = await call.context.envelope.seal(
+    secretKey,
+    Buffer.from(JSON.stringify(here)),
+    call.request.signal,
+  );
+  call.confirm();
+
+  await replicateBack(call.context, there, { sealedTarget, rule: way.rule }).catch(throwAsAdminError);
+  return emptyReply();
+}
 
 export async function removeRemoteTarget(call: AdminCall): Promise<AdminReply> {
   const bucket = await bucketNamed(call);
@@ -360,25 +406,41 @@ function demandOther(call: AdminCall, bucket: Bucket, target: Target): void {
     throw new AdminError("XMinioAdminRemoteIdenticalToSource", "The remote target cannot be identical to source");
 }
 
-/** Checks that both buckets are versioned, and returns what kind of server the target is. */
-async function probe(call: AdminCall, bucket: Bucket, target: Target): Promise<TargetKind> {
+/**
+ * Checks that both buckets are versioned and that the target suits the `rules` that name it. Returns what kind of server
+ * it is. With `prepare=true`, the remote bucket is created and versioned first.
+ */
+async function probe(
+  call: AdminCall,
+  bucket: Bucket,
+  target: Target,
+  rules: Bucket["replication"],
+): Promise<TargetKind> {
   if (bucket.versioning.status !== "Enabled")
     throw new AdminError(
       "ReplicationSourceNotVersionedError",
       "The replication source does not have versioning enabled",
     );
-  try {
-    return (await checkTarget(call.context, targetFrom(target))).kind;
-  } catch (cause) {
-    if (!(cause instanceof ReplicationError)) throw cause;
-    const code =
-      cause.code === "NoSuchTarget"
-        ? "XMinioAdminRemoteTargetNotFoundError"
-        : cause.code === "TargetNotVersioned"
-          ? "RemoteTargetNotVersionedError"
-          : "XMinioAdminReplicationRemoteConnectionError";
-    throw new AdminError(code, cause.message, cause.detail, { cause });
-  }
+
+  const { context } = call;
+  const remote = targetFrom(target);
+  if (call.optional("prepare") === "true")
+    await prepareTarget(context, remote, hasObjectLock(bucket)).catch(throwAsAdminError);
+
+  const check = rules.length === 0 ? checkTarget(context, remote) : checkRules(context, bucket, remote, rules);
+  return (await check.catch(throwAsAdminError)).kind;
+}
+
+function throwAsAdminError(cause: unknown): never {
+  if (!(cause instanceof ReplicationError)) throw cause;
+
+  const code =
+    cause.code === "NoSuchTarget"
+      ? "XMinioAdminRemoteTargetNotFoundError"
+      : cause.code === "TargetNotVersioned"
+        ? "RemoteTargetNotVersionedError"
+        : "XMinioAdminReplicationRemoteConnectionError";
+  throw new AdminError(code, cause.message, cause.detail, { cause });
 }
 
 function refuseSynchronous(requested: JsonObject): void {

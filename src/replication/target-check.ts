@@ -3,7 +3,7 @@ import type { Bucket } from "../bucket/catalog.ts";
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
 import { hasObjectLock } from "../object/object-lock.ts";
 import { RemoteClient, type RemoteDeps } from "../remote/client.ts";
-import { RemoteError } from "../remote/errors.ts";
+import { credentialsProblem, RemoteError } from "../remote/errors.ts";
 import { probeTarget, type TargetFacts } from "../remote/probe.ts";
 import { ReplicationError } from "./errors.ts";
 import type { RemoteTarget } from "./targets.ts";
@@ -26,8 +26,9 @@ export async function checkRules(
   bucket: Bucket,
   target: RemoteTarget,
   rules: readonly ReplicationRule[],
-): Promise<void> {
-  const { hasObjectLock: isLockable, putRefusal, deleteRefusal } = await checkTarget(deps, target, rules[0]?.prefix);
+): Promise<TargetFacts> {
+  const facts = await checkTarget(deps, target, rules[0]?.prefix);
+  const { hasObjectLock: isLockable, putRefusal, deleteRefusal } = facts;
   if (hasObjectLock(bucket) && !isLockable)
     throw new ReplicationError(
       "TargetWithoutLock",
@@ -39,13 +40,14 @@ export async function checkRules(
   if (putRefusal !== null) throw deny("s3:ReplicateObject and s3:PutObject", putRefusal);
   if (deleteRefusal !== null && rules.some((rule) => rule.purges || rule.deleteMarkers))
     throw deny("s3:ReplicateDelete and s3:DeleteObject", deleteRefusal);
+  return facts;
 }
 
 /**
  * Anything but an S3 server gets the same message, so that callers cannot probe which ports this server can reach.
  * The precise reason goes to the log.
  */
-function unusable({ bucket, endpoint }: RemoteTarget, cause: RemoteError): ReplicationError {
+export function unusable({ bucket, endpoint }: RemoteTarget, cause: RemoteError): ReplicationError {
   if (cause.s3Code === "NoSuchBucket")
     return new ReplicationError("NoSuchTarget", `The remote bucket ${bucket} does not exist`);
   if (cause.s3Code === "AccessDenied")
@@ -53,6 +55,13 @@ function unusable({ bucket, endpoint }: RemoteTarget, cause: RemoteError): Repli
       "TargetDenies",
       `The user of the remote target needs s3:GetBucketVersioning on ${bucket}`,
     );
+
+  const problem = credentialsProblem(cause);
+  if (problem !== null) {
+    const message = `${endpoint.origin} refuses the keys: ${problem}`;
+    return new ReplicationError("TargetUnreachable", message, { reason: cause.message }, { cause });
+  }
+
   const reason =
     cause.s3Code !== "" && cause.status !== 0
       ? cause.message

@@ -127,3 +127,24 @@ test("an impossible target is refused with the reason", async () => {
     expect(await code(bad)).toEqual([400, "XMinioAdminConfigBadJSON"]);
   expect((await set(plain, target(plain), "bucket=no-such-bucket")).json.Code).toBe("NoSuchBucket");
 });
+
+test("wrong keys are named in a few words", async () => {
+  const reason = async (accessKey: string, secretKey: string): Promise<string> =>
+    (await set(plain, target(plain, { credentials: { accessKey, secretKey } }))).json.Message;
+
+  expect(await reason(KEYS.user, "wrong-secret")).toEndWith("refuses the keys: the secret key is wrong");
+  expect(await reason("nobody", KEYS.secret)).toEndWith("refuses the keys: the access key is not known there");
+});
+
+test("the remote bucket is created with the source's object lock, and the target moves only to one that has it", async () => {
+  await plain.call("PUT", "/locked", { headers: { "x-amz-bucket-object-lock-enabled": "true" } });
+  const arn = (await set(plain, target(plain, { targetbucket: "made" }), "bucket=locked&prepare=true")).json;
+  expect((await plain.call("PUT", "/locked", { query: "replication", body: rule(arn) })).text).toBe("");
+
+  const moved = await set(plain, target(plain, { arn }), "bucket=locked&update=true&creds=true");
+  expect(moved.json.Message).toContain("the remote bucket destination needs it too");
+
+  await plain.call("DELETE", "/made");
+  const limit = { arn, bandwidthlimit: 200_000_000 };
+  expect((await set(plain, limit, "bucket=locked&update=true&bandwidth=true")).json).toBe(arn);
+});

@@ -120,6 +120,7 @@ describe("admin operations", () => {
         type: "replication",
       },
     },
+    "PUT replication/back": { query: "bucket=source", sealed: {}, isInvalid: true },
     "PUT import-bucket-metadata": { body: zipOf([{ name: "imported/quota.json", content: '{"quota":1}' }]) },
     "POST lifecycle/preview": { query: "bucket=source", body: "<a/>", isInvalid: true },
     "PUT site-replication/edit": { sealed: {}, isInvalid: true },
