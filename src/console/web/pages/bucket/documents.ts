@@ -2,21 +2,21 @@
 import { useQuery } from "@tanstack/react-query";
 import { ApiError } from "../../api/errors.ts";
 import { s3, s3Xml } from "../../api/s3.ts";
-import { element } from "../../api/xml.ts";
+import { element, parseXml } from "../../api/xml.ts";
 
 /** `setting` is the query key, such as "lifecycle". Returns null if the bucket has no such document. */
-export async function readSetting(bucket: string, setting: string): Promise<Element | null> {
-  try {
-    return await s3Xml("GET", bucket, { query: { [setting]: "" } });
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 404 && error.code !== "NoSuchBucket") return null;
-    throw error;
-  }
+export function readSetting(bucket: string, setting: string): Promise<Element | null> {
+  return s3Xml("GET", bucket, { query: { [setting]: "" } }).catch(nullIfUnset);
+}
+
+function nullIfUnset(error: unknown): null {
+  if (error instanceof ApiError && error.status === 404 && error.code !== "NoSuchBucket") return null;
+  throw error;
 }
 
 /** Queries `readSetting`. */
-export function useSetting(bucket: string, setting: string) {
-  return useQuery({ queryKey: ["setting", bucket, setting], queryFn: () => readSetting(bucket, setting) });
+export function useSetting(bucket: string, setting: string, enabled = true) {
+  return useQuery({ queryKey: ["setting", bucket, setting], queryFn: () => readSetting(bucket, setting), enabled });
 }
 
 /** Stores the document, or removes it if `xml` is null. */
@@ -37,23 +37,47 @@ export function findText(node: Element | null, name: string): string {
 }
 
 const ROOTS = {
+  cors: "CORSConfiguration",
   lifecycle: "LifecycleConfiguration",
   replication: "ReplicationConfiguration",
   notification: "NotificationConfiguration",
 } as const;
 
+/** A setting of all lifecycle rules that travels beside their document. A PUT without it resets it. */
+const TRANSITION_MINIMUM = "x-amz-transition-default-minimum-object-size";
+
 /**
- * Replaces the rule `from` by `to`, both as XML. Without `from` it adds, and without `to` it removes. The document is
- * read again first, so that rules that somebody has added since the page was loaded are kept.
+ * Replaces the rule `from` by `to`, both as XML. Without `from` it adds, and without `to` it removes. Throws if somebody
+ * has changed that rule since the page was loaded. Their changes to other rules are kept.
  */
-export async function changeRule(
+export function changeRule(
   bucket: string,
   setting: keyof typeof ROOTS,
-  { from, to }: { readonly from?: string; readonly to?: string },
+  { from, to = "" }: { readonly from?: string; readonly to?: string },
 ): Promise<void> {
-  const before = [...((await readSetting(bucket, setting))?.children ?? [])].map(xmlOf);
-  if (from !== undefined && !before.includes(from)) throw new Error("Somebody has changed this rule in the meantime.");
-  const after = from === undefined ? [...before, to ?? ""] : before.map((rule) => (rule === from ? (to ?? "") : rule));
-  const isRemoved = setting !== "notification" && !after.some((rule) => rule.startsWith("<Rule"));
-  await writeSetting(bucket, setting, isRemoved ? null : element(ROOTS[setting], after));
+  return changeRules(bucket, setting, (children) => {
+    const before = children.map(xmlOf);
+    if (from === undefined) return [...before, to];
+
+    if (!before.includes(from)) throw new Error("Somebody has changed this rule in the meantime.");
+    return before.with(before.indexOf(from), to);
+  });
+}
+
+/** Reads the document, and stores the XML that `change` makes of its children. One without rules is removed. */
+export async function changeRules(
+  bucket: string,
+  setting: keyof typeof ROOTS,
+  change: (children: Element[]) => string[],
+): Promise<void> {
+  const query = { [setting]: "" };
+  const response = await s3("GET", bucket, { query }).catch(nullIfUnset);
+  const after = change(response === null ? [] : [...parseXml(await response.text()).children]);
+
+  if (setting !== "notification" && !after.some((xml) => /^<(?:CORS)?Rule/.test(xml)))
+    return await writeSetting(bucket, setting, null);
+
+  const minimum = response?.headers.get(TRANSITION_MINIMUM);
+  const headers: Record<string, string> = minimum ? { [TRANSITION_MINIMUM]: minimum } : {};
+  await s3("PUT", bucket, { query, headers, body: element(ROOTS[setting], after) });
 }

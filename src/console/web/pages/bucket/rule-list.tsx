@@ -1,4 +1,4 @@
-/** The rules of a lifecycle, replication or notification document, each as a sentence with its actions. */
+/** The rules of a lifecycle, replication, notification or CORS document, each as a sentence with its actions. */
 import { Code, Pause, Pencil, Play, Trash2 } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { textOf } from "../../api/xml.ts";
@@ -40,7 +40,7 @@ export function RuleList(props: Props) {
       const to = changed(rule, (copy) => setText(copy, ["Status"], `${verb}d`));
       const submit = () => changeRule(bucket, setting, { from, to });
       open((close) => (
-        <FormDialog title={`${verb} this rule?`} action={verb} onSubmit={submit} onClose={close}>
+        <FormDialog name="toggle-rule" title={`${verb} this rule?`} action={verb} onSubmit={submit} onClose={close}>
           <p>{describe(rule)}</p>
           {verb === "Enable" && props.preview?.(to)}
         </FormDialog>
@@ -52,7 +52,7 @@ export function RuleList(props: Props) {
     };
     const askToRemove = () =>
       open((close) => (
-        <ConfirmDialog title="Remove this rule?" action="Remove" onSubmit={remove} onClose={close}>
+        <ConfirmDialog name="remove-rule" title="Remove this rule?" action="Remove" onSubmit={remove} onClose={close}>
           <p>{describe(rule)}</p>
         </ConfirmDialog>
       ));
@@ -83,7 +83,7 @@ export function RuleList(props: Props) {
       )}
       <ul className="rules">
         {found.slice(0, limit).map(([i, rule]) => (
-          <li key={xmlOf(rule)}>
+          <li key={i}>
             <p>{describe(rule)}</p>
             {textOf(rule, "Status") === "Disabled" && <span className="tag">Disabled</span>}
             <ActionMenu label={`Actions for rule ${i + 1}`} actions={actionsOf(rule)} />
@@ -112,7 +112,15 @@ function XmlDialog({
   const to = typedRule(text, rule.localName);
   const submit = async () => to !== null && (await changeRule(bucket, setting, { from: xmlOf(rule), to }));
   return (
-    <FormDialog large title="The rule as XML" action="Save rule" denied={denied} onSubmit={submit} onClose={onClose}>
+    <FormDialog
+      name="rule-xml"
+      large
+      title="The rule as XML"
+      action="Save rule"
+      denied={denied}
+      onSubmit={submit}
+      onClose={onClose}
+    >
       <Field
         label="XML"
         mono
@@ -126,12 +134,12 @@ function XmlDialog({
   );
 }
 
-/** "All objects", or "Objects starting with tmp/". */
+/** "All files", or "Files starting with tmp/". */
 export function Scope({ prefix }: { prefix: string }) {
-  if (prefix === "") return "All objects";
+  if (prefix === "") return "All files";
   return (
     <>
-      Objects starting with{" "}
+      Files starting with{" "}
       <code>
         <Name>{prefix}</Name>
       </code>
@@ -139,7 +147,7 @@ export function Scope({ prefix }: { prefix: string }) {
   );
 }
 
-/** The whole filter of a lifecycle or replication rule: "All objects tagged a=b, larger than 1.00 MiB". */
+/** The whole filter of a lifecycle or replication rule: "All files tagged a=b, larger than 1.00 MiB". */
 export function RuleScope({ rule }: { rule: Element }) {
   const words = conditionsOf(rule).map((one) =>
     one.localName === "Tag"

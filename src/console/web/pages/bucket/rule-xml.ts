@@ -36,10 +36,28 @@ export function conditionsOf(rule: Element): Element[] {
   return [...filters, ...filters.flatMap((filter) => childrenOf(filter, "And"))]
     .flatMap(({ children }) => [...children])
     .filter(({ localName }) => localName !== "And" && localName !== "Prefix")
-    .filter((one) => (one.localName === "Tag" ? textOf(one, "Key") !== "" : !/^0?$/.test(one.textContent ?? "")));
+    .filter(isSet);
 }
 
-/** Sets the prefix of a lifecycle or replication rule, and keeps its other conditions. */
+function isSet(condition: Element): boolean {
+  const { localName, textContent, parentElement: parent } = condition;
+  if (localName === "Tag") return textOf(condition, "Key") !== "";
+  if (textContent !== "0") return textContent !== "";
+
+  // "Larger than 0" spares empty files. The server ignores it only where it stands beside others without an And.
+  const siblings = [...(parent?.children ?? [])].filter(
+    (one) => !/^(?:And|Tag)$/.test(one.localName) || one.children.length > 0,
+  );
+  return localName === "ObjectSizeGreaterThan" && (parent?.localName === "And" || siblings.length === 1);
+}
+
+/** Returns the Filter element for a prefix and the XML of other conditions. */
+export function filterXml(prefix: string, conditions: readonly string[]): string {
+  const all = prefix === "" && conditions.length > 0 ? conditions : [element("Prefix", prefix), ...conditions];
+  return element("Filter", all.length > 1 ? [element("And", all)] : all);
+}
+
+/** Sets the prefix of a replication rule, and keeps its other conditions. */
 export function setPrefix(rule: Element, prefix: string): void {
   if (prefix === prefixOf(rule)) return;
   // A replication rule without a Filter has the first schema, whose defaults differ.
@@ -47,10 +65,8 @@ export function setPrefix(rule: Element, prefix: string): void {
     setText(rule, ["Prefix"], prefix);
     return;
   }
-  const others = conditionsOf(rule).map(xmlOf);
-  const all = prefix === "" && others.length > 0 ? others : [element("Prefix", prefix), ...others];
   replaceChildren(rule, "Prefix", []);
-  replaceChildren(rule, "Filter", [element("Filter", all.length > 1 ? [element("And", all)] : all)]);
+  replaceChildren(rule, "Filter", [filterXml(prefix, conditionsOf(rule).map(xmlOf))]);
 }
 
 /** Returns the XML with one element on each line. The text of elements is not changed. */
