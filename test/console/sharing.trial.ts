@@ -170,7 +170,7 @@ test("a bucket is made with locks and a quota; a locked version is marked, and c
   await page.getByLabel("Bucket name").fill("vault");
   await page.getByText("Object lock and quota").click();
   await page.getByLabel("Allow object locks").check();
-  await page.getByLabel("Quota in GiB").fill("2");
+  await page.getByLabel("Quota", { exact: true }).fill("2");
   await button(page.locator("form"), "Create bucket").click();
   await choose(page, "Choose files", { "deed.txt": "signed" });
   await link(page, "deed.txt").click();

@@ -8,7 +8,11 @@ import { element } from "../../api/xml.ts";
 import { Form } from "../../ui/dialog.tsx";
 import { Checkbox, Field } from "../../ui/fields.tsx";
 import { href, navigate } from "../../ui/route.ts";
+import { bytesOf, SizeField, sizeOf } from "../../ui/size-field.tsx";
 import { notify } from "../../ui/toasts.tsx";
+import { changeRule } from "../bucket/documents.ts";
+import { countProblem, versionLimitXml } from "../bucket/lifecycle-xml.ts";
+import { refusedAt } from "../bucket/refusals.ts";
 
 function nameProblem(name: string): string | null {
   if (/[^a-z0-9.-]/.test(name)) return "Use only lower-case letters, digits, dots and hyphens.";
@@ -25,18 +29,26 @@ export function CreateBucketForm({ onCancel }: { onCancel?: () => void }) {
   const [name, setName] = useState("");
   const [hasVersions, setVersions] = useState(true);
   const [hasLock, setLock] = useState(false);
-  const [quotaGiB, setQuota] = useState("");
+  const [oldDays, setOldDays] = useState("");
+  const [quota, setQuota] = useState(sizeOf(null, "GiB"));
+
   const mayVersion = rights.may("s3:PutBucketVersioning", name || "*");
+  const isVersioned = (hasVersions && mayVersion) || hasLock;
+  const offersLimit = isVersioned && rights.may("s3:PutLifecycleConfiguration", name || "*");
 
   const configure = async () => {
     const body = element("VersioningConfiguration", [element("Status", "Enabled")]);
-    if (hasVersions && mayVersion && !hasLock) await s3("PUT", name, { query: { versioning: "" }, body });
-    const quota = Math.round(Number(quotaGiB) * 1024 ** 3);
-    const json = { quota, size: quota, quotatype: "hard" };
-    if (quota > 0) await admin("PUT", "set-bucket-quota", { query: { bucket: name }, json });
+    if (isVersioned && !hasLock) await s3("PUT", name, { query: { versioning: "" }, body });
+
+    const size = bytesOf(quota);
+    const json = { quota: size, size, quotatype: "hard" };
+    if (size !== null) await admin("PUT", "set-bucket-quota", { query: { bucket: name }, json });
+
+    if (offersLimit && oldDays !== "") await changeRule(name, "lifecycle", { to: versionLimitXml(oldDays) });
   };
   const create = async () => {
-    await s3("PUT", name, { headers: hasLock ? { "x-amz-bucket-object-lock-enabled": "true" } : {} });
+    const headers: Record<string, string> = hasLock ? { "x-amz-bucket-object-lock-enabled": "true" } : {};
+    await s3("PUT", name, { headers }).catch(refusedAt({ "Bucket name": /^(?:BucketAlready|InvalidBucketName)/ }));
     await configure().catch((error) =>
       notify(`${name} was created, but without some of its settings: ${messageOf(error)}`, { isError: true }),
     );
@@ -44,7 +56,13 @@ export function CreateBucketForm({ onCancel }: { onCancel?: () => void }) {
   };
 
   return (
-    <Form action="Create bucket" onSubmit={create} onCancel={onCancel} needs={`s3:CreateBucket on ${name}`}>
+    <Form
+      name="create-bucket"
+      action="Create bucket"
+      onSubmit={create}
+      onCancel={onCancel}
+      needs={`s3:CreateBucket on ${name}`}
+    >
       <Field
         label="Bucket name"
         value={name}
@@ -56,10 +74,21 @@ export function CreateBucketForm({ onCancel }: { onCancel?: () => void }) {
       <Checkbox
         label="Keep old versions"
         hint="Overwritten and deleted files can be restored. They still take up space."
-        checked={(hasVersions && mayVersion) || hasLock}
+        checked={isVersioned}
         disabled={hasLock || !mayVersion}
         onChange={setVersions}
       />
+      {offersLimit && (
+        <Field
+          label="Remove old versions after days"
+          placeholder="Never"
+          hint="Empty: they are kept for ever."
+          inputMode="numeric"
+          problem={oldDays === "" ? null : countProblem(oldDays)}
+          value={oldDays}
+          onChange={setOldDays}
+        />
+      )}
       <details>
         <summary className="soft">Object lock and quota</summary>
         <div className="stack folded">
@@ -70,14 +99,7 @@ export function CreateBucketForm({ onCancel }: { onCancel?: () => void }) {
             onChange={setLock}
           />
           {rights.may("admin:SetBucketQuota") && (
-            <Field
-              label="Quota in GiB"
-              inputMode="decimal"
-              value={quotaGiB}
-              onChange={setQuota}
-              problem={Number(quotaGiB) >= 0 ? null : "Enter a number."}
-              hint="Leave it empty for no limit."
-            />
+            <SizeField label="Quota" hint="Empty: no limit." value={quota} onChange={setQuota} />
           )}
         </div>
       </details>

@@ -14,13 +14,14 @@ export function DeleteBucketDialog({ bucket, onClose }: { bucket: string; onClos
       await s3("DELETE", bucket, { headers: withContent ? { "x-minio-force-delete": "true" } : {} });
     } catch (error) {
       if (!(error instanceof ApiError && error.code === "BucketNotEmpty")) throw error;
-      throw new Error("The bucket still has objects or old versions. Tick the box to delete them too.");
+      throw new Error("The bucket still has files or old versions. Tick the box to delete them too.");
     }
     notify(`Deleted ${bucket}.`);
     navigate("#/buckets");
   };
   return (
     <ConfirmDialog
+      name="delete-bucket"
       title={`Delete ${bucket}?`}
       action="Delete bucket"
       typed={bucket}
@@ -29,11 +30,7 @@ export function DeleteBucketDialog({ bucket, onClose }: { bucket: string; onClos
       onClose={onClose}
     >
       <p className="soft">The bucket and its settings are deleted. This cannot be undone.</p>
-      <Checkbox
-        label="Also delete all its objects and their versions"
-        checked={withContent}
-        onChange={setWithContent}
-      />
+      <Checkbox label="Also delete all its files and their versions" checked={withContent} onChange={setWithContent} />
     </ConfirmDialog>
   );
 }
