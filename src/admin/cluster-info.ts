@@ -337,6 +337,7 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
     Server: { Type: 2, GatewayOnline: false, OnlineDisks: null, OfflineDisks: null, ...backendInfo(context) },
     Policy: effectivePolicy(call),
     Buckets: buckets.length === 0 ? null : buckets,
+    HasMasterKey: isExtended ? context.objects.transforms.kms !== null : undefined,
   });
 }
 

@@ -14,6 +14,18 @@ import { admin } from "./admin.ts";
 import { whyDenied } from "./request.ts";
 import { hello } from "./server.ts";
 
+/** In bytes. `size` is the newer name of `quota`. */
+export interface Quota {
+  readonly quota?: number;
+  readonly size?: number;
+  readonly quotatype?: string;
+}
+
+/** Returns the limit that the server enforces, or null. MinIO's old FIFO quotas have no effect. */
+export function quotaBytes(quota: Quota | null | undefined): number | null {
+  return quota?.quotatype === "fifo" ? null : quota?.size || quota?.quota || null;
+}
+
 export interface BucketInfo {
   readonly name: string;
   /** Bytes of all versions. */
@@ -29,7 +41,7 @@ export interface BucketInfo {
     readonly versioningSuspended: boolean;
     readonly locking: boolean;
     readonly replication: boolean;
-    readonly quota: { readonly quota?: number; readonly size?: number } | null;
+    readonly quota: Quota | null;
     readonly public?: boolean;
     readonly lifecycle?: boolean;
     /** The XML of the bucket's tags. */
@@ -41,6 +53,8 @@ export interface Account {
   readonly AccountName: string;
   readonly Policy: { readonly Statement: readonly { readonly Sid?: string }[] | null };
   readonly Buckets: readonly BucketInfo[] | null;
+  /** Whether the server can encrypt. */
+  readonly HasMasterKey?: boolean;
 }
 
 /** Queries the account with all its buckets, once a minute. With thousands of buckets that takes seconds. */

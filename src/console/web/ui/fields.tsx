@@ -109,15 +109,22 @@ export function Select<T extends string>({ label, value, onChange, options }: Op
   );
 }
 
-/** One of a few options, side by side. */
-export function Choice<T extends string>({ label, value, onChange, options }: OptionsProps<T>) {
+/** One of a few options, side by side. Those in `disabled` cannot be chosen. */
+export function Choice<T extends string>(props: OptionsProps<T> & { disabled?: readonly T[] }) {
+  const { label, value, onChange, options, disabled } = props;
   const name = useId();
   return (
     <fieldset className="choice">
       <legend className="label">{label}</legend>
       {options.map(([one, text]) => (
         <label key={one}>
-          <input type="radio" name={name} checked={one === value} onChange={() => onChange(one)} />
+          <input
+            type="radio"
+            name={name}
+            checked={one === value}
+            disabled={disabled?.includes(one)}
+            onChange={() => onChange(one)}
+          />
           {text}
         </label>
       ))}

@@ -1,18 +1,21 @@
 /** A bucket's versioning, quota, default retention, encryption and tags. Each is saved by itself. */
-import { useQuery } from "@tanstack/react-query";
 import { Trash2 } from "lucide-react";
-import { useRights } from "../../api/account.ts";
-import { admin } from "../../api/admin.ts";
-import { element, textOf } from "../../api/xml.ts";
+import { useIdentity, useRights } from "../../api/account.ts";
+import { childrenOf, element, textOf } from "../../api/xml.ts";
 import { Card } from "../../ui/card.tsx";
-import { Button } from "../../ui/controls.tsx";
+import { Button, Name } from "../../ui/controls.tsx";
 import { useDialog } from "../../ui/dialog.tsx";
-import { Checkbox, Choice, Field } from "../../ui/fields.tsx";
+import { Checkbox, Choice, Field, Select } from "../../ui/fields.tsx";
 import { DeleteBucketDialog } from "../buckets/delete-bucket.tsx";
-import { findText, readSetting, useSetting, writeSetting, xmlOf } from "./documents.ts";
+import { PairFields, type Pairs } from "../objects/pair-fields.tsx";
+import { findText, useSetting, writeSetting, xmlOf } from "./documents.ts";
+import { excludedPrefixesOf } from "./lifecycle-state.ts";
+import { countProblem } from "./lifecycle-xml.ts";
+import { QuotaCard } from "./quota-card.tsx";
+import { refusedAt } from "./refusals.ts";
 import { SettingCard } from "./setting-card.tsx";
 
-const GIB = 2 ** 30;
+const TAGS_MAX = 50;
 
 export function SettingsTab({ bucket }: { bucket: string }) {
   const rights = useRights();
@@ -21,7 +24,7 @@ export function SettingsTab({ bucket }: { bucket: string }) {
   return (
     <div className="page tab cards">
       <Versioning bucket={bucket} />
-      {rights.may("admin:GetBucketQuota") && <Quota bucket={bucket} />}
+      {rights.may("admin:GetBucketQuota") && <QuotaCard bucket={bucket} />}
       <Encryption bucket={bucket} />
       <Tags bucket={bucket} />
       <Retention bucket={bucket} />
@@ -41,79 +44,60 @@ export function SettingsTab({ bucket }: { bucket: string }) {
 }
 
 function Versioning({ bucket }: { bucket: string }) {
-  const save = async (isOn: boolean) => {
-    // Excluded prefixes are kept. They are allowed only while versioning is enabled.
-    const others = [...((await readSetting(bucket, "versioning"))?.children ?? [])].filter(
-      (one) => one.localName !== "Status",
-    );
+  const query = useSetting(bucket, "versioning");
+  const excluded = excludedPrefixesOf(query.data);
+
+  const save = (isOn: boolean, stored: Element | null) => {
+    // Exceptions are kept. MinIO allows them only while versioning is enabled.
+    const others = [...(stored?.children ?? [])].filter((one) => one.localName !== "Status");
     const content = isOn ? [element("Status", "Enabled"), ...others.map(xmlOf)] : [element("Status", "Suspended")];
-    await writeSetting(bucket, "versioning", element("VersioningConfiguration", content));
+    return writeSetting(bucket, "versioning", element("VersioningConfiguration", content));
   };
+
   return (
     <SettingCard
+      name="bucket-versioning"
       title="Versioning"
-      query={useSetting(bucket, "versioning")}
+      query={query}
       permission={["s3:PutBucketVersioning", bucket]}
       initial={(root) => findText(root, "Status") === "Enabled"}
       save={save}
     >
       {(isOn, set) => (
-        <Checkbox
-          label="Keep old versions"
-          hint="Overwritten and deleted objects can be restored. Turning this off keeps the versions that exist."
-          checked={isOn}
-          onChange={set}
-        />
-      )}
-    </SettingCard>
-  );
-}
-
-function Quota({ bucket }: { bucket: string }) {
-  const query = useQuery({
-    queryKey: ["quota", bucket],
-    queryFn: () => admin<{ quota: number; size: number }>("GET", "get-bucket-quota", { query: { bucket } }),
-  });
-  const save = (text: string) => {
-    const size = Math.round(Number(text) * GIB);
-    return admin("PUT", "set-bucket-quota", { query: { bucket }, json: { quota: size, size, quotatype: "hard" } });
-  };
-  return (
-    <SettingCard
-      title="Quota"
-      query={query}
-      permission={["admin:SetBucketQuota"]}
-      initial={({ quota, size }) => (size || quota ? String(Number(((size || quota) / GIB).toPrecision(6))) : "")}
-      save={save}
-    >
-      {(text, set) => (
-        <Field
-          label="Limit in GiB"
-          hint="Empty: no limit. Old versions count."
-          problem={Number(text) >= 0 ? null : "Enter a number."}
-          inputMode="decimal"
-          value={text}
-          onChange={set}
-        />
+        <>
+          <Checkbox
+            label="Keep old versions"
+            hint="Overwritten and deleted files can be restored, and take up space until a lifecycle rule removes their old versions. Turning this off keeps the versions that exist."
+            checked={isOn}
+            onChange={set}
+          />
+          {excluded.length > 0 && (
+            <p className="soft">
+              Files in <Name>{excluded.join(", ")}</Name> get no versions. Turning this off ends that exception.
+            </p>
+          )}
+        </>
       )}
     </SettingCard>
   );
 }
 
 function Encryption({ bucket }: { bucket: string }) {
+  const lacksKey = useIdentity().data?.HasMasterKey === false;
+  const mayConfigure = useRights().may("admin:ConfigUpdate");
+
   const save = ({ algorithm, key }: { algorithm: string; key: string }) => {
     const keyId = algorithm === "aws:kms" ? element("KMSMasterKeyID", key) : "";
     const rule = element("Rule", [
       element("ApplyServerSideEncryptionByDefault", [element("SSEAlgorithm", algorithm), keyId]),
     ]);
-    return writeSetting(
-      bucket,
-      "encryption",
-      algorithm === "" ? null : element("ServerSideEncryptionConfiguration", [rule]),
-    );
+    const xml = algorithm === "" ? null : element("ServerSideEncryptionConfiguration", [rule]);
+    return writeSetting(bucket, "encryption", xml).catch(refusedAt({ "Name of the key": /^KMS\.NotFound/ }));
   };
+
   return (
     <SettingCard
+      name="bucket-encryption"
       title="Encryption"
       query={useSetting(bucket, "encryption")}
       permission={["s3:PutEncryptionConfiguration", bucket]}
@@ -123,7 +107,7 @@ function Encryption({ bucket }: { bucket: string }) {
       {(draft, set) => (
         <>
           <Choice
-            label="New objects are encrypted with"
+            label="New files are encrypted with"
             value={draft.algorithm}
             onChange={(algorithm) => set({ ...draft, algorithm })}
             options={[
@@ -131,7 +115,20 @@ function Encryption({ bucket }: { bucket: string }) {
               ["AES256", "The default key"],
               ["aws:kms", "A named key"],
             ]}
+            disabled={lacksKey ? ["AES256", "aws:kms"] : []}
           />
+          {lacksKey && (
+            <p className="soft">
+              The server has no master key, so it cannot encrypt.{" "}
+              {mayConfigure ? (
+                <a className="link" href="#/settings/keys">
+                  Set one up
+                </a>
+              ) : (
+                "Ask your administrator for one."
+              )}
+            </p>
+          )}
           {draft.algorithm === "aws:kms" && (
             <Field label="Name of the key" required value={draft.key} onChange={(key) => set({ ...draft, key })} />
           )}
@@ -142,58 +139,49 @@ function Encryption({ bucket }: { bucket: string }) {
 }
 
 function Tags({ bucket }: { bucket: string }) {
-  const linesOf = (text: string) => text.split("\n").filter((line) => line.trim() !== "");
-  const save = (text: string) => {
-    const tags = linesOf(text).map((line) => {
-      const [key = "", ...value] = line.split("=");
-      return element("Tag", [element("Key", key), element("Value", value.join("="))]);
-    });
+  const tagsOf = (root: Element | null): Pairs =>
+    childrenOf(childrenOf(root ?? undefined, "TagSet")[0], "Tag").map((tag) => [
+      textOf(tag, "Key"),
+      textOf(tag, "Value"),
+    ]);
+
+  const save = (pairs: Pairs) => {
+    const tags = pairs.map(([key, value]) => element("Tag", [element("Key", key), element("Value", value)]));
     return writeSetting(bucket, "tagging", tags.length === 0 ? null : element("Tagging", [element("TagSet", tags)]));
   };
+
   return (
     <SettingCard
+      name="bucket-tags"
       title="Tags"
       query={useSetting(bucket, "tagging")}
       permission={["s3:PutBucketTagging", bucket]}
-      initial={(root) =>
-        [...(root?.getElementsByTagName("Tag") ?? [])]
-          .map((tag) => `${textOf(tag, "Key")}=${textOf(tag, "Value")}`)
-          .join("\n")
-      }
+      initial={tagsOf}
       save={save}
     >
-      {(text, set) => (
-        <Field
-          label="One key=value on each line"
-          problem={
-            linesOf(text).every((line) => line.indexOf("=") > 0) ? null : "Each line needs a key and an equals sign."
-          }
-          mono
-          rows={2}
-          value={text}
-          onChange={set}
-        />
-      )}
+      {(pairs, set) => <PairFields adds="Add tag" max={TAGS_MAX} problemOf={() => null} pairs={pairs} onChange={set} />}
     </SettingCard>
   );
 }
 
 function Retention({ bucket }: { bucket: string }) {
   const query = useSetting(bucket, "object-lock");
-  const save = ({ mode, days }: { mode: string; days: string }) => {
-    const rule = element("Rule", [element("DefaultRetention", [element("Mode", mode), element("Days", days)])]);
+  const save = ({ mode, count, unit }: { mode: string; count: string; unit: string }) => {
+    const rule = element("Rule", [element("DefaultRetention", [element("Mode", mode), element(unit, count)])]);
     const content = [element("ObjectLockEnabled", "Enabled"), mode === "" ? "" : rule];
     return writeSetting(bucket, "object-lock", element("ObjectLockConfiguration", content));
   };
   if (query.data === null) return null; // the bucket has no object lock
   return (
     <SettingCard
+      name="bucket-retention"
       title="Default retention"
       query={query}
       permission={["s3:PutBucketObjectLockConfiguration", bucket]}
       initial={(root) => ({
         mode: findText(root, "Mode"),
-        days: findText(root, "Days") || String(365 * Number(findText(root, "Years")) || ""),
+        count: findText(root, "Days") || findText(root, "Years"),
+        unit: findText(root, "Years") === "" ? "Days" : "Years",
       })}
       save={save}
     >
@@ -210,13 +198,25 @@ function Retention({ bucket }: { bucket: string }) {
             ]}
           />
           {draft.mode !== "" && (
-            <Field
-              label="For days"
-              hint={draft.mode === "COMPLIANCE" && "Nobody can delete such a version earlier, not even root."}
-              problem={/^[1-9]\d*$/.test(draft.days) ? null : "Enter a whole number from 1."}
-              value={draft.days}
-              onChange={(days) => set({ ...draft, days })}
-            />
+            <div className="pair">
+              <Field
+                label="Locked for"
+                inputMode="numeric"
+                hint={draft.mode === "COMPLIANCE" && "Nobody can delete such a version earlier, not even root."}
+                problem={countProblem(draft.count)}
+                value={draft.count}
+                onChange={(count) => set({ ...draft, count })}
+              />
+              <Select
+                label="Unit"
+                value={draft.unit}
+                onChange={(unit) => set({ ...draft, unit })}
+                options={[
+                  ["Days", "Days"],
+                  ["Years", "Years"],
+                ]}
+              />
+            </div>
           )}
         </>
       )}

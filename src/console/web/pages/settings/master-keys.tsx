@@ -5,12 +5,14 @@ import { useState } from "react";
 import { admin } from "../../api/admin.ts";
 import { orElse } from "../../api/errors.ts";
 import { Card, Facts, OnlineTag } from "../../ui/card.tsx";
-import { Button } from "../../ui/controls.tsx";
+import { Button, Snippet } from "../../ui/controls.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Field } from "../../ui/fields.tsx";
 import { Loaded } from "../../ui/states.tsx";
+import { refusedAt } from "../bucket/refusals.ts";
 
 const API = "/minio/kms/v1";
+const KEY_BYTES = 32;
 
 async function readKeys() {
   type Status = { name: string; "default-key-id": string; state: { KeyStoreReachable: boolean } };
@@ -38,10 +40,7 @@ export function MasterKeys() {
       <Loaded query={query} needs="kms:Status and kms:ListKeys">
         {(kms) =>
           kms === null ? (
-            <p className="soft">
-              No key is configured. To encrypt buckets, start the server with <code>MINIO_KMS_SECRET_KEY</code>, or
-              connect it to KES or Vault.
-            </p>
+            <FirstKey />
           ) : (
             <Facts
               of={{
@@ -59,11 +58,43 @@ export function MasterKeys() {
   );
 }
 
+/** Proposes a key. It is made in the browser, and reaches the server only through the operator. */
+function FirstKey() {
+  const [key] = useState(() => btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(KEY_BYTES)))));
+  return (
+    <div className="stack">
+      <p className="soft">
+        The server has no master key, so it cannot encrypt. To give it one, set this variable on every node and restart
+        them. The key was just made in your browser, and is stored nowhere.
+      </p>
+      <Snippet label="the variable" text={`SHERD_KMS_SECRET_KEY=main:${key}`} />
+      <p className="mending">
+        Keep a copy of it away from this server. Without it, nobody can read the encrypted files again, and only root
+        can sign in.
+      </p>
+      <p className="quiet">
+        If this store had a key before, set that one instead. The keys can also be kept in KES or Vault.
+      </p>
+    </div>
+  );
+}
+
 function NewKey({ onClose }: { onClose: () => void }) {
   const [name, setName] = useState("");
-  const submit = () => admin("POST", `${API}/key/create`, { query: { "key-id": name } });
+  const submit = () =>
+    admin("POST", `${API}/key/create`, { query: { "key-id": name } }).catch(
+      refusedAt({ Name: /^(?:InvalidArgument|XMinioKMSKeyExists)/ }),
+    );
+
   return (
-    <FormDialog title="Create a master key" action="Create" needs="kms:CreateKey" onSubmit={submit} onClose={onClose}>
+    <FormDialog
+      name="create-master-key"
+      title="Create a master key"
+      action="Create"
+      needs="kms:CreateKey"
+      onSubmit={submit}
+      onClose={onClose}
+    >
       <Field label="Name" required autoFocus value={name} onChange={setName} />
     </FormDialog>
   );
