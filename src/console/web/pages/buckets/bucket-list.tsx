@@ -2,7 +2,7 @@
 
 import { Database, Download, Globe, Plug, Plus, SearchX, Trash2 } from "lucide-react";
 import { useMemo } from "react";
-import { type BucketInfo, useAccount, useRights } from "../../api/account.ts";
+import { type BucketInfo, quotaBytes, useAccount, useRights } from "../../api/account.ts";
 import { childrenOf, parseXml, textOf } from "../../api/xml.ts";
 import { csvOf, saveFile } from "../../ui/browser.ts";
 import { Button, Chip, Icon, SearchBox } from "../../ui/controls.tsx";
@@ -24,7 +24,7 @@ import { TakeoverNotice } from "./takeover-notice.tsx";
 /** The lag of each replicated bucket costs a request. With more of them, only the rows in view show theirs. */
 const LAGS_MAX = 100;
 
-const quotaOf = ({ details }: BucketInfo): number => details?.quota?.size || details?.quota?.quota || 0;
+const quotaOf = ({ details }: BucketInfo): number => quotaBytes(details?.quota) ?? 0;
 const isNearQuota = (bucket: BucketInfo): boolean => quotaOf(bucket) > 0 && bucket.size >= 0.9 * quotaOf(bucket);
 const isCounted = ({ objectHistogram }: BucketInfo): boolean => objectHistogram !== null;
 
@@ -32,11 +32,12 @@ const FILTERS: Readonly<Record<string, (bucket: BucketInfo) => boolean>> = {
   Public: ({ details }) => details?.public === true,
   Replicated: ({ details }) => details?.replication === true,
   "Near quota": isNearQuota,
+  "Lifecycle rules": ({ details }) => details?.lifecycle === true,
   "No versions": ({ details }) => details?.versioning === false,
 };
 
 function protectionOf({ details }: BucketInfo): string {
-  const words = [details?.versioning && "versions", details?.locking && "locked", details?.lifecycle && "lifecycle"];
+  const words = [details?.versioning && "versions", details?.locking && "locked"];
   return words
     .filter(Boolean)
     .join(", ")
@@ -51,24 +52,29 @@ function searchTextOf({ name, details }: BucketInfo): string {
   return [name, ...tags.map((tag) => `${textOf(tag, "Key")}=${textOf(tag, "Value")}`)].join("\n").toLowerCase();
 }
 
-const columnsOf = (growthOf: ReturnType<typeof useGrowth>): Column<BucketInfo>[] => [
+function QuotaTag({ bucket }: { bucket: BucketInfo }) {
+  const percent = Math.floor((100 * bucket.size) / quotaOf(bucket));
+  return <span className={percent >= 100 ? "tag red" : "tag gold"}>{formatCount(percent)} % of quota</span>;
+}
+
+const SIZE_COLUMNS: readonly Column<BucketInfo>[] = [
   {
     title: "Name",
     sortBy: ({ name }) => name,
     cell: (bucket) => (
       <span className="name">
         <Icon of={Database} />
-        <a href={href(`/buckets/${bucket.name}/`)} tabIndex={-1}>
-          {bucket.name}
-        </a>
-        {isNearQuota(bucket) && (
-          <span className="tag gold">{Math.round((100 * bucket.size) / quotaOf(bucket))} % of quota</span>
-        )}
+        <span className="bucket-name">
+          <a href={href(`/buckets/${bucket.name}/`)} tabIndex={-1}>
+            {bucket.name}
+          </a>
+          {isNearQuota(bucket) && <QuotaTag bucket={bucket} />}
+        </span>
       </span>
     ),
   },
   {
-    title: "Objects",
+    title: "Files",
     className: "num soft optional",
     width: 120,
     sortBy: ({ objects }) => objects,
@@ -81,6 +87,9 @@ const columnsOf = (growthOf: ReturnType<typeof useGrowth>): Column<BucketInfo>[]
     sortBy: ({ size }) => size,
     cell: (bucket) => (isCounted(bucket) ? <b>{formatBytes(bucket.size)}</b> : <span className="quiet">counting</span>),
   },
+];
+
+const growthColumns = (growthOf: ReturnType<typeof useGrowth>): Column<BucketInfo>[] => [
   {
     title: "30 days",
     className: "spare",
@@ -95,6 +104,9 @@ const columnsOf = (growthOf: ReturnType<typeof useGrowth>): Column<BucketInfo>[]
     sortBy: (bucket) => changeOf(growthOf(bucket)),
     cell: (bucket) => (changeOf(growthOf(bucket)) === 0 ? NOTHING : formatChange(changeOf(growthOf(bucket)))),
   },
+];
+
+const SETTING_COLUMNS: readonly Column<BucketInfo>[] = [
   {
     title: "Access",
     className: "optional",
@@ -127,8 +139,10 @@ function exportList(buckets: readonly BucketInfo[]): void {
     one.details?.public === true,
     protectionOf(one),
     one.created,
+    one.details?.lifecycle === true,
   ]);
-  saveFile("buckets.csv", csvOf([["name", "objects", "bytes", "quota", "public", "protection", "created"], ...rows]));
+  const titles = ["name", "objects", "bytes", "quota", "public", "protection", "created", "lifecycle"];
+  saveFile("buckets.csv", csvOf([titles, ...rows]));
 }
 
 export function BucketList() {
@@ -202,6 +216,7 @@ function Table({ buckets }: { buckets: readonly BucketInfo[] }) {
   const [filter, setFilter] = useParam("filter");
   const [only, setOnly] = useParam("only");
   const growthOf = useGrowth();
+  const hasGrowth = buckets.some((one) => growthOf(one).length > 0);
   const replicated = buckets.filter(({ details }) => details?.replication).map(({ name }) => name);
   const lagging = useLaggingBuckets(replicated.length <= LAGS_MAX ? replicated : []);
   const filters = useMemo(
@@ -266,12 +281,17 @@ function Table({ buckets }: { buckets: readonly BucketInfo[] }) {
           label="Buckets"
           rows={rows}
           keyOf={({ name }) => name}
-          columns={[...columnsOf(growthOf), { title: "Actions", className: "actions", cell: menu }]}
+          columns={[
+            ...SIZE_COLUMNS,
+            ...(hasGrowth ? growthColumns(growthOf) : []),
+            ...SETTING_COLUMNS,
+            { title: "Actions", className: "actions", cell: menu },
+          ]}
           onOpen={({ name }) => navigate(href(`/buckets/${name}/`))}
         />
       )}
       <footer className="foot">
-        <span>{plural(total("objects"), "object")}</span>
+        <span>{plural(total("objects"), "file")}</span>
         <span className="optional">Sizes include old versions</span>
       </footer>
       {dialog}
