@@ -18,7 +18,8 @@ import { NameTags } from "../identities/name-tags.tsx";
 import { Address, urlOf } from "../objects/addresses.tsx";
 import { mistakesIn, policyText } from "../policies/policy-text.ts";
 import { placesOf, rulesOf, simulate } from "../policies/simulation.ts";
-import { findText, useSetting, writeSetting, xmlOf } from "./documents.ts";
+import { CorsCard } from "./cors-card.tsx";
+import { findText, useSetting, writeSetting } from "./documents.ts";
 import { publicAccessOf, withPublic } from "./public-folders.ts";
 import { Scope } from "./rule-list.tsx";
 import { SettingCard } from "./setting-card.tsx";
@@ -67,24 +68,7 @@ export function AccessTab({ bucket }: { bucket: string }) {
             />
           )}
         </SettingCard>
-        <SettingCard
-          title="CORS"
-          query={useSetting(bucket, "cors")}
-          permission={["s3:PutBucketCORS", bucket]}
-          initial={(root) => (root === null ? "" : xmlOf(root).replace(/><(?!\/)/g, ">\n<"))}
-          save={(xml) => writeSetting(bucket, "cors", xml.trim() || null)}
-        >
-          {(xml, set) => (
-            <Field
-              label="CORSConfiguration as XML"
-              hint="Empty: the server's setting applies."
-              mono
-              rows={3}
-              value={xml}
-              onChange={set}
-            />
-          )}
-        </SettingCard>
+        <CorsCard bucket={bucket} />
       </div>
     </div>
   );
