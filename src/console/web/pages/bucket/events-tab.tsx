@@ -25,9 +25,24 @@ function targetName(arn: string): string {
   return id === "_" ? `${type}` : `${id} (${type})`;
 }
 
-function isOnline(info: ServerInfo | undefined, arn: string): boolean | undefined {
+/** The server ignores the region in an ARN. */
+function isSameTarget(arn: string, other: string): boolean {
+  return targetName(arn) === targetName(other);
+}
+
+/** Shows nothing to a person who may not see the targets. */
+function TargetState({ info, arn }: { info: ServerInfo | undefined; arn: string }) {
+  if (info === undefined) return null;
+  if (!info.sqsARN?.some((one) => isSameTarget(one, arn)))
+    return <span className="tag red">Its target is gone, no events are sent</span>;
+
+  const state = isOnline(info, arn);
+  return state !== undefined && <OnlineTag isOnline={state} />;
+}
+
+function isOnline(info: ServerInfo, arn: string): boolean | undefined {
   const [id = "", type = ""] = arn.split(":").slice(-2);
-  const states = (info?.services.notifications ?? [])
+  const states = (info.services.notifications ?? [])
     .flatMap((types) => types[type] ?? [])
     .flatMap((ids) => ids[id] ?? []);
   return states[0] && states[0].status === "online";
@@ -46,21 +61,21 @@ export function EventsTab({ bucket }: { bucket: string }) {
   const rights = useRights();
   const denied = rights.denied("s3:PutBucketNotification", bucket);
   const info = useServerInfo(rights.may("admin:ServerInfo")).data;
+  const arns = info && (info.sqsARN ?? []);
   const [dialog, open] = useDialog();
   const describe = (rule: Element) => {
     const [suffix, arn] = [filterOf(rule, "suffix"), textOf(rule, arnElementOf(rule))];
     const events = eventsOf(rule).map((event) => EVENTS[event]?.toLowerCase() ?? event);
-    const state = isOnline(info, arn);
     return (
       <>
         <Scope prefix={filterOf(rule, "prefix")} />
         <Name>{suffix && ` that end in ${suffix}`}</Name>, when {events.join(" or ")}: notify <b>{targetName(arn)}</b>{" "}
-        {state !== undefined && <OnlineTag isOnline={state} />}
+        <TargetState info={info} arn={arn} />
       </>
     );
   };
   const add =
-    info !== undefined && info.sqsARN === undefined ? (
+    arns?.length === 0 ? (
       <a className="btn" href="#/settings/targets">
         Set up a target first
       </a>
@@ -69,7 +84,7 @@ export function EventsTab({ bucket }: { bucket: string }) {
         kind="primary"
         icon={Plus}
         denied={denied}
-        onClick={() => open((close) => <RuleDialog bucket={bucket} arns={info?.sqsARN} onClose={close} />)}
+        onClick={() => open((close) => <RuleDialog bucket={bucket} arns={arns} onClose={close} />)}
       >
         Add rule
       </Button>
@@ -82,7 +97,7 @@ export function EventsTab({ bucket }: { bucket: string }) {
             <Empty
               icon={Bell}
               title="This bucket sends no events"
-              text="A rule notifies a webhook, a queue or a database when objects change."
+              text="A rule notifies a webhook, a queue or a database when files change."
             >
               {add}
             </Empty>
@@ -93,7 +108,7 @@ export function EventsTab({ bucket }: { bucket: string }) {
                   {...{ bucket, denied, describe }}
                   setting="notification"
                   rules={[...root.children]}
-                  edit={(rule, close) => <RuleDialog {...{ bucket, rule }} arns={info?.sqsARN} onClose={close} />}
+                  edit={(rule, close) => <RuleDialog {...{ bucket, rule }} arns={arns} onClose={close} />}
                 />
               </Card>
             </div>
@@ -116,6 +131,8 @@ function RuleDialog(props: { bucket: string; rule?: Element; arns?: readonly str
   const { bucket, arns, onClose } = props;
   const rule = props.rule ?? parseXml(NEW_RULE);
   const firstArn = textOf(rule, arnElementOf(rule)) || (arns?.[0] ?? "");
+  const otherArns = arns?.filter((one) => !isSameTarget(one, firstArn)) ?? [];
+  const firstName = targetName(firstArn) + (otherArns.length === arns?.length ? ", which is gone" : "");
   const [arn, setArn] = useState(firstArn);
   const [events, setEvents] = useState(eventsOf(rule));
   const [prefix, setPrefix] = useState(filterOf(rule, "prefix"));
@@ -138,6 +155,7 @@ function RuleDialog(props: { bucket: string; rule?: Element; arns?: readonly str
   };
   return (
     <FormDialog
+      name="event-rule"
       title={`${props.rule ? "Edit" : "Add"} an event rule`}
       action="Save rule"
       onSubmit={submit}
@@ -150,7 +168,7 @@ function RuleDialog(props: { bucket: string; rule?: Element; arns?: readonly str
           label="Target"
           value={arn}
           onChange={setArn}
-          options={[...new Set([...arns, firstArn])].map((one) => [one, targetName(one)])}
+          options={[[firstArn, firstName], ...otherArns.map((one) => [one, targetName(one)] as const)]}
         />
       )}
       {[...new Set([...Object.keys(EVENTS), ...eventsOf(rule)])].map((event) => (
