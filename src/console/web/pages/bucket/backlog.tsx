@@ -49,7 +49,7 @@ export function Waiting(props: Props) {
       <Loaded query={query} needs="admin:ReplicationDiff">
         {(versions) => (
           <>
-            <Table label="Waiting versions" titles={["Object", "Change", "Since"]} rows={versions.map(rowOf)} />
+            <Table label="Waiting versions" titles={["File", "Change", "Since"]} rows={versions.map(rowOf)} />
             <Extent count={versions.length} />
           </>
         )}
@@ -64,6 +64,7 @@ export function Refused(props: Props) {
   const retry = () => admin("POST", "replication/retry", { query: { bucket, arn } });
   return (
     <FormDialog
+      name="retry-refused"
       large
       title="Versions that the target has refused"
       action="Retry all"
@@ -75,7 +76,7 @@ export function Refused(props: Props) {
           <>
             <Table
               label="Refused versions"
-              titles={["Object", "Reason"]}
+              titles={["File", "Reason"]}
               rows={versions.map(({ key, versionId, reason }) => [
                 key + versionId,
                 <Name key="name">{key}</Name>,

@@ -1,67 +1,29 @@
-/** A bucket's replication: its rules, how far each target is behind, and a form for a new target. */
+/** A bucket's replication: its rules, how far each target is behind, and its address. */
 import { useQuery } from "@tanstack/react-query";
 import { Plus, RefreshCw } from "lucide-react";
 import { useState } from "react";
-import { useAccount, useRights } from "../../api/account.ts";
-import { admin } from "../../api/admin.ts";
-import { orElse } from "../../api/errors.ts";
+import { useRights } from "../../api/account.ts";
 import { s3 } from "../../api/s3.ts";
-import { randomText } from "../../api/sign.ts";
-import { childrenOf, element, textOf } from "../../api/xml.ts";
+import { childrenOf, textOf } from "../../api/xml.ts";
 import { formatRate } from "../../charts/charts.ts";
 import { Card, Facts, OnlineTag } from "../../ui/card.tsx";
 import { Button } from "../../ui/controls.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
-import { Checkbox, Field } from "../../ui/fields.tsx";
+import { Field } from "../../ui/fields.tsx";
 import { formatBytes, plural } from "../../ui/format.ts";
 import { Empty, Failure, Loaded } from "../../ui/states.tsx";
 import { notify } from "../../ui/toasts.tsx";
+import { bandwidthText } from "../replication/bandwidth-field.tsx";
 import { Lag, useTargetStats, verdictText } from "../replication/lag.tsx";
-import { useRemoteFields } from "../replication/remote-fields.tsx";
+import { useSiteInfo } from "../replication/site-forms.tsx";
 import { Refused, Waiting } from "./backlog.tsx";
-import { changeRule, findText, readSetting, useSetting, writeSetting, xmlOf } from "./documents.ts";
+import { changeRule, useSetting, xmlOf } from "./documents.ts";
+import { refusedAt } from "./refusals.ts";
+import { arnOf, isEnabled, SWITCH_NAMES, Switches } from "./replication-rule.tsx";
 import { RuleList, RuleScope } from "./rule-list.tsx";
 import { changed, prefixOf, setPrefix, setText } from "./rule-xml.ts";
-
-const NO_TARGET = "XMinioAdminRemoteTargetNotFoundError";
-
-interface Target {
-  readonly arn: string;
-  readonly endpoint: string;
-  readonly targetbucket: string;
-  readonly isOnline: boolean;
-}
-
-/** The Role of older documents names the target of all rules. */
-function arnOf(rule: Element): string {
-  return textOf(rule.parentElement ?? undefined, "Role") || textOf(rule, "Destination", "Bucket");
-}
-
-/** The element of each switch → its label and its hint. */
-const SWITCHES = {
-  ExistingObjectReplication: ["Copy the objects that exist already", undefined],
-  DeleteMarkerReplication: ["Replicate deletions", "The copy keeps the old versions."],
-  DeleteReplication: ["Replicate permanent deletions of versions", "The copy then does not protect against mistakes."],
-} as const;
-type Switch = keyof typeof SWITCHES;
-const SWITCH_NAMES = Object.keys(SWITCHES) as Switch[];
-
-function isEnabled(rule: Element, name: Switch): boolean {
-  const isFirstSchema = childrenOf(rule, "Filter").length + childrenOf(rule, "DeleteMarkerReplication").length === 0;
-  return textOf(rule, name, "Status") === "Enabled" || (isFirstSchema && name === "DeleteMarkerReplication");
-}
-
-function Switches({ enabled, onChange }: { enabled: readonly Switch[]; onChange: (enabled: Switch[]) => void }) {
-  return SWITCH_NAMES.map((name) => (
-    <Checkbox
-      key={name}
-      label={SWITCHES[name][0]}
-      hint={SWITCHES[name][1]}
-      checked={enabled.includes(name)}
-      onChange={(isOn) => onChange(isOn ? [...enabled, name] : enabled.filter((one) => one !== name))}
-    />
-  ));
-}
+import { EditTarget, NewTarget } from "./target-forms.tsx";
+import { listTargets, removeUnusedTarget, type Target } from "./targets.ts";
 
 export function ReplicationTab({ bucket }: { bucket: string }) {
   const rights = useRights();
@@ -69,33 +31,30 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
   const [dialog, open] = useDialog();
   const query = useSetting(bucket, "replication");
   const rules = childrenOf(query.data ?? undefined, "Rule");
-  const { data: targets = [] } = useQuery({
+  const { data: targets } = useQuery({
     queryKey: ["targets", bucket],
-    queryFn: () => orElse(admin<Target[]>("GET", "list-remote-targets", { query: { bucket } }), [], NO_TARGET),
+    queryFn: () => listTargets(bucket),
     refetchInterval: 5_000,
     enabled: rights.may("admin:GetBucketTarget"),
   });
   // The rules of site replication are not stored in the bucket.
-  const mayListSites = rights.may("admin:SiteReplicationInfo");
-  const sites = useQuery({
-    queryKey: ["site-info"],
-    queryFn: () => admin<{ enabled: boolean }>("GET", "site-replication/info"),
-    enabled: mayListSites,
-  });
-  const hasSites = sites.data?.enabled === true;
-  const targetOf = (arn: string) => targets.find((target) => target.arn === arn);
-  const nameOf = (arn: string) => [targetOf(arn)?.endpoint, arn.split(":").at(-1)].filter(Boolean).join("/");
+  const hasSites = useSiteInfo().data?.enabled === true;
+  const targetOf = (arn: string) => targets?.find((target) => target.arn === arn);
+  const nameOf = (arn: string) => targetName(arn, targetOf(arn));
   const describe = (rule: Element) => (
     <>
       <RuleScope rule={rule} /> are copied to <b>{nameOf(arnOf(rule))}</b>.{" "}
-      {isEnabled(rule, "DeleteReplication") && "Versions that are deleted here are deleted there."}
+      {isEnabled(rule, "DeleteReplication") && "Versions that are deleted here are deleted there. "}
+      {targets !== undefined && targetOf(arnOf(rule)) === undefined && (
+        <span className="tag red">Its target is gone, nothing is copied</span>
+      )}
     </>
   );
   // Without its last rule, the bucket has no targets either.
   const removeTarget = async (removed: Element) => {
     const isUsed = rules.some((rule) => rule !== removed && arnOf(rule) === arnOf(removed));
     if (isUsed || rules.length === 1 || !rights.may("admin:SetBucketTarget")) return;
-    await admin("DELETE", "remove-remote-target", { query: { bucket, arn: arnOf(removed) } });
+    await removeUnusedTarget(bucket, arnOf(removed));
   };
   const add = (
     <Button
@@ -147,6 +106,11 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
   );
 }
 
+/** An ARN ends with the bucket that the target had when it was added. */
+function targetName(arn: string, target: Target | undefined): string {
+  return target === undefined ? `${arn.split(":").at(-1)}` : `${target.endpoint}/${target.targetbucket}`;
+}
+
 function TargetCard({ bucket, arn, name, target }: { bucket: string; arn: string; name: string; target?: Target }) {
   const rights = useRights();
   const [dialog, open] = useDialog();
@@ -158,13 +122,14 @@ function TargetCard({ bucket, arn, name, target }: { bucket: string; arn: string
   };
   const askResync = () =>
     open((close) => (
-      <FormDialog title={`Resync ${name}`} action="Start" onSubmit={resync} onClose={close}>
+      <FormDialog name="resync-target" title={`Resync ${name}`} action="Start" onSubmit={resync} onClose={close}>
         <p>Every version is sent again unless the target has it. Use this after the target has lost data.</p>
       </FormDialog>
     ));
   return (
     <Card
       title={name}
+      className="target"
       note={target && <OnlineTag isOnline={target.isOnline} />}
       aside={
         <>
@@ -189,6 +154,15 @@ function TargetCard({ bucket, arn, name, target }: { bucket: string; arn: string
           <Button small denied={rights.denied("s3:ResetBucketReplicationState", bucket)} onClick={askResync}>
             Resync
           </Button>
+          {target && (
+            <Button
+              small
+              denied={rights.denied("admin:SetBucketTarget")}
+              onClick={() => open((close) => <EditTarget bucket={bucket} target={target} onClose={close} />)}
+            >
+              Edit target
+            </Button>
+          )}
         </>
       }
     >
@@ -209,56 +183,12 @@ function TargetCard({ bucket, arn, name, target }: { bucket: string; arn: string
             Waiting: `${plural(stats.pendingReplicationCount, "version")}, ${formatBytes(stats.pendingReplicationSize)}`,
             "Sent since the server started": `${plural(stats.replicationCount, "version")}, ${formatBytes(stats.completedReplicationSize)}`,
             Speed: formatRate(stats.currentBandwidth),
+            Limit: target?.bandwidthlimit ? `${bandwidthText(target.bandwidthlimit)} MB/s` : null,
           }}
         />
       )}
       {dialog}
     </Card>
-  );
-}
-
-function NewTarget({ bucket, onClose }: { bucket: string; onClose: () => void }) {
-  const [{ address, ...credentials }, fields] = useRemoteFields();
-  const [targetbucket, setTargetBucket] = useState(bucket);
-  const [prefix, setFolder] = useState("");
-  const [enabled, setEnabled] = useState<Switch[]>(["ExistingObjectReplication", "DeleteMarkerReplication"]);
-  const isVersioned = useAccount().data?.Buckets?.find(({ name }) => name === bucket)?.details?.versioning === true;
-  const submit = async () => {
-    if (findText(await readSetting(bucket, "versioning"), "Status") !== "Enabled")
-      await writeSetting(bucket, "versioning", element("VersioningConfiguration", [element("Status", "Enabled")]));
-    const { host, protocol } = new URL(address);
-    const target = { endpoint: host, secure: protocol === "https:", credentials, targetbucket };
-    const sealed = { ...target, sourcebucket: bucket, type: "replication", api: "s3v4", path: "auto" };
-    const arn = await admin<string>("PUT", "set-remote-target", { query: { bucket }, sealed });
-    const others = childrenOf((await readSetting(bucket, "replication")) ?? undefined, "Rule");
-    const status = (name: Switch) =>
-      element(name, [element("Status", enabled.includes(name) ? "Enabled" : "Disabled")]);
-    const to = element("Rule", [
-      element("ID", randomText(20)),
-      element("Status", "Enabled"),
-      element("Priority", 1 + Math.max(0, ...others.map((rule) => Number(textOf(rule, "Priority"))))),
-      ...SWITCH_NAMES.map(status),
-      element("Filter", [element("Prefix", prefix)]),
-      element("Destination", [element("Bucket", arn)]),
-    ]);
-    await changeRule(bucket, "replication", { to });
-  };
-  return (
-    <FormDialog title={`Replicate ${bucket}`} action="Start replicating" onSubmit={submit} onClose={onClose}>
-      {fields}
-      <div className="pair">
-        <Field
-          label="Bucket there"
-          hint="It must exist, with versioning."
-          required
-          value={targetbucket}
-          onChange={setTargetBucket}
-        />
-        <Field label="Folder or prefix" hint="Empty: the whole bucket." mono value={prefix} onChange={setFolder} />
-      </div>
-      <Switches enabled={enabled} onChange={setEnabled} />
-      {!isVersioned && <p className="outcome">Replication needs versioning, so this turns it on for {bucket}.</p>}
-    </FormDialog>
   );
 }
 
@@ -274,10 +204,18 @@ function EditRule(props: { bucket: string; rule: Element; name: string; onClose:
       for (const one of SWITCH_NAMES.filter((one) => enabled.includes(one) !== isEnabled(rule, one)))
         setText(copy, [one, "Status"], enabled.includes(one) ? "Enabled" : "Disabled");
     });
-    return changeRule(bucket, "replication", { from: xmlOf(rule), to });
+    return changeRule(bucket, "replication", { from: xmlOf(rule), to }).catch(
+      refusedAt({ Priority: /different priority/ }),
+    );
   };
   return (
-    <FormDialog title={`Edit the rule for ${name}`} action="Save rule" onSubmit={submit} onClose={onClose}>
+    <FormDialog
+      name="edit-replication-rule"
+      title={`Edit the rule for ${name}`}
+      action="Save rule"
+      onSubmit={submit}
+      onClose={onClose}
+    >
       <div className="pair">
         <Field
           label="Folder or prefix"

@@ -1,31 +1,21 @@
 /** Replication: the backlog of every target, the buckets that replicate, and the sites. */
 import { useQuery } from "@tanstack/react-query";
 import { Plus } from "lucide-react";
-import { useState } from "react";
 import { useAccount, useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
-import { s3Endpoint } from "../../api/server.ts";
 import { useFullSummary, useSummary } from "../../api/status.ts";
 import { Card, OnlineTag, Table } from "../../ui/card.tsx";
 import { Button } from "../../ui/controls.tsx";
-import { ConfirmDialog, FormDialog, useDialog } from "../../ui/dialog.tsx";
-import { Field } from "../../ui/fields.tsx";
+import { useDialog } from "../../ui/dialog.tsx";
 import { formatBytes, formatCount, plural } from "../../ui/format.ts";
 import { ActionMenu } from "../../ui/menu.tsx";
 import { PageHead } from "../../ui/page.tsx";
 import { href } from "../../ui/route.ts";
 import { Loaded } from "../../ui/states.tsx";
-import { notify } from "../../ui/toasts.tsx";
 import { Lag, type Verdict, verdictText } from "./lag.tsx";
-import { useRemoteFields } from "./remote-fields.tsx";
+import { AddSite, EditSite, RemoveSite, ResyncSite, type Site, useSiteInfo } from "./site-forms.tsx";
 
 const BUCKETS_SHOWN = 200;
-
-interface Site {
-  readonly name: string;
-  readonly endpoint: string;
-  readonly deploymentID: string;
-}
 
 interface SiteStatus {
   readonly Enabled: boolean;
@@ -101,37 +91,28 @@ function Sites() {
   });
   const { Enabled, InSync, Errors = {}, Comparisons = {}, Sites: byId = {}, StatsSummary = {} } = query.data ?? {};
   const sites = Object.values(byId);
-  const confirm = (action: string, text: string, run: () => Promise<unknown>) => () =>
-    open((close) => (
-      <ConfirmDialog title={action} action={action} onSubmit={run} onClose={close}>
-        <p>{text}</p>
-      </ConfirmDialog>
-    ));
-  const rows = sites.map(({ name, endpoint, deploymentID }) => {
+  const ownName = useSiteInfo().data?.name;
+  const rows = sites.map((site) => {
+    const { name, endpoint, deploymentID } = site;
     const stats = StatsSummary[deploymentID] ?? {};
     const inSync = (kind: string) =>
       Errors[name] !== undefined ? "–" : `${stats[`Replicated${kind}`] ?? 0} of ${stats[`Total${kind}Count`] ?? 0}`;
-    const remove = async () => {
-      const outcome = await admin<{ errorDetail?: string }>("PUT", "site-replication/remove", {
-        json: { sites: [name] },
-      });
-      if (outcome.errorDetail) notify(outcome.errorDetail, { isError: true });
-    };
-    const resync = async () => {
-      await admin("PUT", "site-replication/resync/op", { query: { operation: "start" }, json: { deploymentID } });
-      notify(`The resync to ${name} has started.`);
-    };
     const actions = [
       {
+        label: "Edit",
+        denied: rights.denied("admin:SiteReplicationAdd"),
+        run: () => open((close) => <EditSite site={site} onClose={close} />),
+      },
+      name !== ownName && {
         label: "Resync",
         denied: rights.denied("admin:SiteReplicationResync"),
-        run: confirm(`Resync ${name}`, "Every object that this site lacks is sent to it again.", resync),
+        run: () => open((close) => <ResyncSite site={site} onClose={close} />),
       },
       {
         label: "Remove",
         isDanger: true,
         denied: rights.denied("admin:SiteReplicationRemove"),
-        run: confirm(`Remove ${name}`, "The site keeps its data, but no longer sends or receives changes.", remove),
+        run: () => open((close) => <RemoveSite site={site} onClose={close} />),
       },
     ];
     const link = (
@@ -169,47 +150,11 @@ function Sites() {
           Enabled ? (
             <Table label="Sites" titles={titles} rows={rows} />
           ) : (
-            <p className="soft">Sites share all buckets, objects, users and policies, and each of them takes writes.</p>
+            <p className="soft">Sites share all buckets, files, users and policies, and each of them takes writes.</p>
           )
         }
       </Loaded>
       {dialog}
     </Card>
-  );
-}
-
-function AddSite({ sites, onClose }: { sites: readonly Site[]; onClose: () => void }) {
-  const [{ address, ...keys }, fields] = useRemoteFields();
-  const [name, setName] = useState("");
-  const known = sites.length > 0 ? sites : [{ name: "", endpoint: s3Endpoint() }];
-  const [members, setMembers] = useState(
-    known.map((site) => ({ name: site.name, endpoints: site.endpoint, accessKey: "", secretKey: "" })),
-  );
-  const bind = (at: number, field: keyof (typeof members)[number]) => ({
-    required: true,
-    value: members[at]?.[field] ?? "",
-    onChange: (value: string) => setMembers(members.map((one, i) => (i === at ? { ...one, [field]: value } : one))),
-  });
-  const submit = () =>
-    admin("PUT", "site-replication/add", { sealed: [...members, { name, endpoints: address, ...keys }] });
-  return (
-    <FormDialog title="Add site" action="Add" onSubmit={submit} onClose={onClose}>
-      <p className="soft">The new site gets everything, including all access keys. Joining needs root on every site.</p>
-      {fields}
-      <Field label="Name of the new site" required value={name} onChange={setName} />
-      {known.map((site, i) => (
-        <div className="pair" key={site.endpoint}>
-          {site.name === "" && <Field label="Name of this site" {...bind(i, "name")} />}
-          {site.name === "" && <Field label="How others reach this site" {...bind(i, "endpoints")} />}
-          <Field label={`Root user of ${site.name || "this site"}`} {...bind(i, "accessKey")} />
-          <Field
-            label={`Root password of ${site.name || "this site"}`}
-            type="password"
-            autoComplete="new-password"
-            {...bind(i, "secretKey")}
-          />
-        </div>
-      ))}
-    </FormDialog>
   );
 }
