@@ -3,10 +3,14 @@ import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import type { Page } from "playwright-core";
 import { SECRET, ServerProcess, USER } from "../process/server-process.ts";
+import { AdminClient } from "../s3/admin-client.ts";
 import { startLdapServer } from "../s3/ldap-server.ts";
 import { callAt } from "../s3/server.ts";
 import { waitFor } from "../wait-for.ts";
+import { isClosed, isMarked } from "./form-states.ts";
+import { accepts, refuses } from "./forms.ts";
 import { button, clicks, consoleUrlOf, inspect, link, sees, useConsole, WITH_CONSOLE } from "./harness.ts";
 import { createUser, fill, menuItem } from "./operations.ts";
 
@@ -55,6 +59,43 @@ test("a pool is drained, with its progress", async () => {
   expect((await web.s3("GET", "/videos/7")).body.equals(body)).toBe(true);
 });
 
+/** Tries the forms of the site oslo, also after somebody else has removed it. The sites are joined again at the end. */
+async function editResyncAndRemove(page: Page, berlin: ServerProcess, oslo: ServerProcess): Promise<void> {
+  const at = { host: "127.0.0.1", port: Number(new URL(berlin.url).port) };
+  const admin = new AdminClient({ call: (...request) => callAt(at, ...request) }, USER, SECRET);
+  const sites = [
+    { name: "berlin", endpoints: berlin.url, accessKey: USER, secretKey: SECRET },
+    { name: "oslo", endpoints: oslo.url, accessKey: USER, secretKey: "another-secret" },
+  ];
+  const leave = () => admin.call("PUT", "site-replication/remove", { plain: '{"all":true}' });
+  const rejoin = () => admin.call("PUT", "site-replication/add", { sealed: sites });
+
+  const moved = oslo.url.replace("127.0.0.1", "localhost");
+  await menuItem(page, "Actions for oslo", "Edit");
+  await fill(page, { Address: "http://127.0.0.1:1", "Bandwidth limit in MB/s": "20" });
+  await refuses(page, "edit-site", "cannot be reached");
+  await fill(page, { Address: moved });
+  await accepts(page, "edit-site", isClosed(page));
+  expect((await admin.call("GET", "site-replication/info")).json.sites).toContainEqual(
+    expect.objectContaining({
+      endpoint: moved,
+      defaultbandwidth: expect.objectContaining({ bandwidthLimitPerBucket: 20e6 }),
+    }),
+  );
+
+  await menuItem(page, "Actions for oslo", "Resync");
+  await leave();
+  await refuses(page, "resync-site", "XMinioSiteReplicationInvalidRequest");
+  await rejoin();
+  await accepts(page, "resync-site", isClosed(page));
+
+  await menuItem(page, "Actions for oslo", "Remove");
+  await leave();
+  await refuses(page, "remove-site", "XMinioSiteReplicationInvalidRequest");
+  await rejoin();
+  await button(page, "Cancel").click();
+}
+
 test("another server is added as a site, removed, and added as a tier", async () => {
   const start = (name: string, env = {}) => {
     mkdirSync(join(web.folder, name));
@@ -73,18 +114,22 @@ test("another server is added as a site, removed, and added as a tier", async ()
   await fill(page, {
     "Name of this site": "berlin",
     "Root user of this site": USER,
-    "Root password of this site": SECRET,
+    "Root password of this site": "not-the-secret",
   });
-  await button(page, "Add").click();
+  await refuses(page, "add-site", 'The site "berlin" cannot be added: the secret key is wrong.');
+  await isMarked(page, "Root password of this site");
+  await fill(page, { "Root password of this site": SECRET });
+  await accepts(page, "add-site", isClosed(page));
   await sees(page.getByRole("table", { name: "Sites" }), oslo.url);
   await inspect(page, "sites");
+  await editResyncAndRemove(page, berlin, oslo);
   await callAt({ host: "127.0.0.1", port: Number(new URL(berlin.url).port) }, "PUT", "/shared", {
     keys: { user: USER, secret: SECRET, region: "us-east-1" },
   });
   await page.goto(`${consoleUrlOf(berlin)}#/buckets/shared/?tab=replication`);
   await link(page, "See how far each site is behind").click();
   await menuItem(page, "Actions for oslo", "Remove");
-  await button(page, "Remove oslo").click();
+  await accepts(page, "remove-site", isClosed(page));
   await sees(page, "Sites share all buckets");
 
   const keys = { user: USER, secret: "another-secret", region: "us-east-1" };

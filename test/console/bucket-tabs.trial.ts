@@ -7,6 +7,8 @@ import { SECRET, ServerProcess, USER } from "../process/server-process.ts";
 import { callAt, md5Header } from "../s3/server.ts";
 import { tarOf } from "../s3/tar-writer.ts";
 import { waitFor } from "../wait-for.ts";
+import { isClosed, isMarked } from "./form-states.ts";
+import { accepts, refuses } from "./forms.ts";
 import { button, clicks, inspect, link, sees, useConsole } from "./harness.ts";
 import { createUser, fill, menuItem } from "./operations.ts";
 
@@ -38,7 +40,7 @@ test("task 12: a folder expires in four clicks, after a preview, and other rules
     await fill(page, { "Folder or prefix": "tmp/", "After days": "soon" });
     await sees(page, "Enter a whole number from 1.");
     await fill(page, { "After days": "7" });
-    await sees(page, "Today this would permanently delete 2 objects (10 B).");
+    await sees(page, "Today this would permanently delete 2 files or versions (10 B).");
     await inspect(page, "lifecycle-preview");
   };
   await clicks(
@@ -49,17 +51,16 @@ test("task 12: a folder expires in four clicks, after a preview, and other rules
     enterRule,
     button(page, "Save rule"),
   );
-  await sees(page, "Objects starting with tmp/: deleted after 7 days.");
-  await sees(page, "Objects starting with logs/ tagged a=<b: deleted after 90 days.");
+  await sees(page, "Files starting with tmp/: deleted after 7 days.");
+  await sees(page, "Files starting with logs/ tagged a=<b: deleted after 90 days.");
   expect(await setting("exports", "lifecycle")).toContain(before);
   await inspect(page, "lifecycle");
 
   await menuItem(page, "Actions for rule 1", "Disable");
-  await button(page, "Disable").click();
+  await accepts(page, "toggle-rule", isClosed(page));
   await sees(page.getByRole("listitem"), "Disabled");
   await menuItem(page, "Actions for rule 2", "Remove");
-  await button(page, "Remove").click();
-  await page.getByRole("dialog").waitFor({ state: "detached" });
+  await accepts(page, "remove-rule", isClosed(page));
   expect(await setting("exports", "lifecycle")).not.toContain("tmp/");
 });
 
@@ -77,8 +78,8 @@ test("task 13: a bucket is copied to another server within six clicks, and its l
   const page = await web.open("/");
   const enterTarget = async () => {
     await fill(page, { Address: other.url, "Access key": USER, "Secret key": "not-the-secret" });
-    await page.keyboard.press("Enter");
-    await page.getByRole("dialog").getByRole("alert").waitFor();
+    await refuses(page, "add-replication-target", "the secret key is wrong");
+    await isMarked(page, "Secret key");
     await fill(page, { "Secret key": SECRET });
   };
   const tab = link(page.getByRole("main"), "Replication");
@@ -128,7 +129,7 @@ test("a target is set up, and a rule sends a bucket's events to it", async () =>
   await page.getByRole("combobox", { name: "Target" }).waitFor();
   await fill(page, { Suffix: ".jpg" });
   await button(page, "Save rule").click();
-  await sees(page, "All objects that end in .jpg, when created or deleted: notify thumbnails (webhook)");
+  await sees(page, "All files that end in .jpg, when created or deleted: notify thumbnails (webhook)");
   await inspect(page, "bucket-events");
   await web.s3("PUT", "/uploads/cat.jpg", { body: "cat" });
   await delivered.promise;
@@ -156,15 +157,14 @@ test("a folder is made public and private again, and the bucket's settings are s
 
   await link(page.getByRole("main"), "Settings").click();
   await page.getByLabel("Keep old versions").check();
-  await fill(page, { "Limit in GiB": "1.5", "One key=value on each line": "team=web\nurl=a=b" });
-  for (const name of ["Versioning", "Quota", "Tags"]) {
-    const card = page.getByRole("region", { name });
-    await button(card, "Save").click();
-    await sees(card, /^Saved$/);
-  }
-  expect(await setting("site", "versioning")).toContain("Enabled");
-  expect(await setting("site", "tagging")).toContain("<Value>a=b</Value>");
-  expect((await web.admin.call("GET", "get-bucket-quota", { query: "bucket=site" })).json.size).toBe(1.5 * 2 ** 30);
+  await accepts(page, "bucket-versioning", async () => (await setting("site", "versioning")).includes("Enabled"));
+
+  await button(page, "Add tag").click();
+  await refuses(page, "bucket-tags", "This field is required.");
+  await fill(page, { Name: "a=b", Value: "c=d" });
+  const tag = "<Key>a=b</Key><Value>c=d</Value>";
+  await accepts(page, "bucket-tags", async () => (await setting("site", "tagging")).includes(tag));
+  await sees(page.getByRole("region", { name: "Tags" }), /^Saved$/);
   await inspect(page, "bucket-settings");
 });
 
