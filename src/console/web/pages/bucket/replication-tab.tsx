@@ -31,7 +31,7 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
   const [dialog, open] = useDialog();
   const query = useSetting(bucket, "replication");
   const rules = childrenOf(query.data ?? undefined, "Rule");
-  const { data: targets } = useQuery({
+  const { data: targets, dataUpdatedAt: listedMs } = useQuery({
     queryKey: ["targets", bucket],
     queryFn: () => listTargets(bucket),
     refetchInterval: 5_000,
@@ -40,14 +40,14 @@ export function ReplicationTab({ bucket }: { bucket: string }) {
   // The rules of site replication are not stored in the bucket.
   const hasSites = useSiteInfo().data?.enabled === true;
   const targetOf = (arn: string) => targets?.find((target) => target.arn === arn);
+  // A list that is older than the rules may lack a target that was just added.
+  const isGone = (arn: string) => listedMs >= query.dataUpdatedAt && targetOf(arn) === undefined;
   const nameOf = (arn: string) => targetName(arn, targetOf(arn));
   const describe = (rule: Element) => (
     <>
       <RuleScope rule={rule} /> are copied to <b>{nameOf(arnOf(rule))}</b>.{" "}
       {isEnabled(rule, "DeleteReplication") && "Versions that are deleted here are deleted there. "}
-      {targets !== undefined && targetOf(arnOf(rule)) === undefined && (
-        <span className="tag red">Its target is gone, nothing is copied</span>
-      )}
+      {isGone(arnOf(rule)) && <span className="tag red">Its target is gone, nothing is copied</span>}
     </>
   );
   // Without its last rule, the bucket has no targets either.
