@@ -62,7 +62,11 @@ test("a pool is drained, with its progress", async () => {
 /** Tries the forms of the site oslo, also after somebody else has removed it. The sites are joined again at the end. */
 async function editResyncAndRemove(page: Page, berlin: ServerProcess, oslo: ServerProcess): Promise<void> {
   const at = { host: "127.0.0.1", port: Number(new URL(berlin.url).port) };
-  const admin = new AdminClient({ call: (...request) => callAt(at, ...request) }, USER, SECRET);
+  const admin = new AdminClient(
+    { call: (method, path, options = {}) => callAt(at, method, path, options) },
+    USER,
+    SECRET,
+  );
   const sites = [
     { name: "berlin", endpoints: berlin.url, accessKey: USER, secretKey: SECRET },
     { name: "oslo", endpoints: oslo.url, accessKey: USER, secretKey: "another-secret" },

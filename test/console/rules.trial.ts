@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { SECRET, USER } from "../process/server-process.ts";
 import { md5Header } from "../s3/server.ts";
+import { waitFor } from "../wait-for.ts";
 import { isClosed, isMarked } from "./form-states.ts";
 import { accepts, refuses } from "./forms.ts";
 import { button, inspect, sees, useConsole } from "./harness.ts";
@@ -150,6 +151,34 @@ test("a replication rule and an event rule keep their IDs, tags and other events
   const events = await setting("source", "notification");
   for (const part of ["<Id>audit</Id>", "ObjectRemoved:Delete", "ObjectCreated:*", "<Value>.pdf</Value>"])
     expect(events).toContain(part);
+});
+
+test("a second target is not swallowed by the Role of an old document", async () => {
+  for (const bucket of ["legacy", "legacy-copy"]) {
+    await web.s3("PUT", `/${bucket}`);
+    await put(bucket, "versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>");
+  }
+  const target = { endpoint: new URL(web.server.url).host, credentials: { accessKey: USER, secretKey: SECRET } };
+  const { json: arn } = await web.admin.call("PUT", "set-remote-target", {
+    query: "bucket=legacy",
+    sealed: { ...target, targetbucket: "legacy-copy", type: "replication" },
+  });
+  const rule =
+    "<Rule><Status>Enabled</Status><Destination><Bucket>arn:aws:s3:::legacy-copy</Bucket></Destination></Rule>";
+  await put("legacy", "replication", `<ReplicationConfiguration><Role>${arn}</Role>${rule}</ReplicationConfiguration>`);
+  await web.s3("PUT", "/second-copy");
+
+  const page = await web.open("/buckets/legacy/?tab=replication");
+  await button(page, "Add target").click();
+  const address = web.server.url.replace("127.0.0.1", "localhost");
+  await fill(page, { Address: address, "Access key": USER, "Secret key": SECRET, "Bucket there": "second-copy" });
+  await refuses(page, "add-replication-target", "does not have versioning enabled");
+  await page.getByLabel("Turn versioning on there").check();
+  await accepts(page, "add-replication-target", isClosed(page));
+
+  await web.s3("PUT", "/legacy/a", { body: "text" });
+  for (const bucket of ["legacy-copy", "second-copy"])
+    await waitFor(`the replica in ${bucket}`, async () => (await web.s3("HEAD", `/${bucket}/a`)).status === 200);
 });
 
 test("rules whose target is gone are red, and can be removed or led to another target", async () => {
