@@ -407,8 +407,8 @@ function demandOther(call: AdminCall, bucket: Bucket, target: Target): void {
 }
 
 /**
- * Checks that both buckets are versioned and that the target suits the `rules` that name it. Returns what kind of server
- * it is. With `prepare=true`, the remote bucket is created and versioned first.
+ * Checks that both buckets are versioned and that the target suits the `rules` that name it. Returns what kind of
+ * server it is. With `prepare=true`, the remote bucket is created and versioned first.
  */
 async function probe(
   call: AdminCall,

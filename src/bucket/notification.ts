@@ -111,8 +111,8 @@ export function checkedFilter(
 }
 
 /**
- * Checks a client's document and returns it as it is stored, or empty if it names no queue. A rule of `current` may stay
- * although its target is gone. Otherwise two such rules could not be removed one by one, and would block every change.
+ * Checks a client's document and returns it as it is stored, or empty if it names no queue. A rule of `current` may
+ * stay although its target is gone. Otherwise two such rules would block every change, even the removal of one.
  */
 export function storedNotification(
   root: XmlElement,

@@ -47,8 +47,8 @@ const ROOTS = {
 const TRANSITION_MINIMUM = "x-amz-transition-default-minimum-object-size";
 
 /**
- * Replaces the rule `from` by `to`, both as XML. Without `from` it adds, and without `to` it removes. Throws if somebody
- * has changed that rule since the page was loaded. Their changes to other rules are kept.
+ * Replaces the rule `from` by `to`, both as XML. Without `from` it adds, and without `to` it removes. Throws if
+ * somebody has changed that rule since the page was loaded. Their changes to other rules are kept.
  */
 export function changeRule(
   bucket: string,
