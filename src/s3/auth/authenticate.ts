@@ -442,8 +442,9 @@ function signerV4(fields: Fields, policy: string, options: AuthOptions): Signer 
   const signedAtMs = parseIsoBasic(date);
   if (signedAtMs === null || !date.startsWith(scope.day))
     throw new WireError(code, "x-amz-date is not a valid date, or differs from the date of the credential.");
-  if (options.nowMs() - signedAtMs > EXPIRES_MAX_S * 1000)
-    // A signature is valid for a week at most, even if its policy expires later.
+  // A signature is valid for a week at most, even if its policy expires later. The key of a link expires by itself.
+  const isOld = options.nowMs() - signedAtMs > EXPIRES_MAX_S * 1000;
+  if (isOld && options.identities.find(scope.accessKey)?.isLink !== true)
     throw new WireError("AccessDenied", "Invalid according to Policy: Policy expired.");
   const signature = fieldOf(fields, "X-Amz-Signature");
   const found = identityOf(scope, options, code);

@@ -1,6 +1,7 @@
 /** PostObject over HTTP: forms, their policies in V2 and V4, limits, answers. Source: docs/s3.md §2.9. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { createHash, createHmac } from "node:crypto";
+import { AdminClient } from "../admin-client.ts";
 import { type Answer, KEYS, type S3Server, startServer, texts } from "../server.ts";
 import { amzDate, hmac, scopeOf, signingKey } from "../signer.ts";
 
@@ -41,15 +42,15 @@ function signedV2(fields: readonly Field[], policy: string): Field[] {
   const signature = createHmac("sha1", KEYS.secret).update(policy).digest("base64");
   return [...fields, ["AWSAccessKeyId", KEYS.user], ["signature", signature], ["policy", policy]];
 }
-function signedV4(fields: readonly Field[], conditions: readonly unknown[], ageMs = 0): Field[] {
+function signedV4(fields: readonly Field[], conditions: readonly unknown[], ageMs = 0, keys = KEYS): Field[] {
   const date = amzDate(Date.now() - ageMs);
   const own: Field[] = [
     ["x-amz-algorithm", "AWS4-HMAC-SHA256"],
-    ["x-amz-credential", `${KEYS.user}/${scopeOf(KEYS, date)}`],
+    ["x-amz-credential", `${keys.user}/${scopeOf(keys, date)}`],
     ["x-amz-date", date],
   ];
   const policy = policyOf([...conditions, ...own.map(([name, value]) => ({ [name]: value }))]);
-  const signature = hmac(signingKey(KEYS, date), policy).toString("hex");
+  const signature = hmac(signingKey(keys, date), policy).toString("hex");
   return [...fields, ...own, ["policy", policy], ["x-amz-signature", signature]];
 }
 const BASE = [{ bucket: "bucket" }, ["starts-with", "$key", ""]];
@@ -325,6 +326,16 @@ test("a signature older than seven days is refused, however long its policy is v
   expect({ status: old.status, code: old.code }).toEqual({ status: 403, code: "AccessDenied" });
   expect(old.text).toContain("Policy expired");
   expect((await s3.call("HEAD", "/bucket/older")).status).toBe(404);
+});
+
+test("the form of an upload link works for as long as its key, also after seven days", async () => {
+  const month = 30 * 24 * 3_600_000;
+  const keys = { ...KEYS, user: "of-link", secret: "secret-of-the-link" };
+  const expiration = new Date(Date.now() + month).toISOString();
+  const sealed = { accessKey: keys.user, secretKey: keys.secret, name: "link-abcd1234", expiration };
+  await new AdminClient(s3).call("PUT", "add-service-account", { sealed });
+
+  expect((await post(signedV4([["key", "by-link"]], BASE, month, keys), "x")).status).toBe(204);
 });
 
 test("the signature is checked before the policy, and the policy before the file", async () => {
