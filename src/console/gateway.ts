@@ -3,7 +3,8 @@
  * permissions. The real path and query travel in one query value, `-/s3?t=<base64url>`, because proxies and browsers
  * rewrite paths and would break the signature (ADR 0098).
  */
-import type { HeaderList, HttpResponder } from "../http/response.ts";
+import { ForwardingResponder } from "../http/derived-exchange.ts";
+import type { HeaderList } from "../http/response.ts";
 import type { HttpExchange, HttpHandler, HttpRequest } from "../http/server.ts";
 import type { LoginLimiter } from "../iam/login-limiter.ts";
 import { ORIGINAL_HEADER_PREFIX, SIGNED_HOST } from "./protocol.ts";
@@ -78,10 +79,8 @@ function innerRequest(outer: HttpRequest): HttpRequest {
 }
 
 /** Adds the headers that keep an uploaded page from running at the console's origin. */
-class InertResponder implements HttpResponder {
+class InertResponder extends ForwardingResponder {
   status = 0;
-
-  constructor(private readonly inner: HttpResponder) {}
 
   send(status: number, headers: HeaderList, body: Uint8Array | string): Promise<void> {
     this.status = status;
@@ -90,30 +89,6 @@ class InertResponder implements HttpResponder {
   start(status: number, headers: HeaderList, length: number | null) {
     this.status = status;
     return this.inner.start(status, inert(headers), length);
-  }
-  stream(send: Parameters<HttpResponder["stream"]>[0]): Promise<void> {
-    return this.inner.stream(send);
-  }
-  end(): Promise<void> {
-    return this.inner.end();
-  }
-  destroy(): void {
-    this.inner.destroy();
-  }
-  get headers(): HeaderList {
-    return this.inner.headers;
-  }
-  get headSent(): boolean {
-    return this.inner.headSent;
-  }
-  get bytesSent(): number {
-    return this.inner.bytesSent;
-  }
-  get firstByteMs(): number {
-    return this.inner.firstByteMs;
-  }
-  get clientLeft(): boolean {
-    return this.inner.clientLeft;
   }
 }
 
