@@ -67,6 +67,7 @@ import {
   listOpenIdAccessKeys,
   revokeProviderTokens,
 } from "./identities/provider-keys.ts";
+import { createShortLink } from "./identities/short-links.ts";
 import {
   addUser,
   changeGroupStatus,
@@ -185,6 +186,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "sherd/history", own, metricHistory),
   ofAccount("GET", "sherd/bucket-sizes", bucketSizes),
   ofAccount("GET", "sherd/key-uses", keyUses),
+  ofAccount("POST", "sherd/links", createShortLink),
   op("GET", "sherd/policy-history", "GetPolicy", policyHistory),
   op("GET", "sherd/takeover", "ServerInfo", takeoverReport),
   op("GET", "sherd/inspect", "InspectData", inspectKey),

@@ -2,10 +2,12 @@
  * The request handler of the console's port: the browser application, the gateway to the S3 and admin APIs, and the
  * endpoints for signing in. All its addresses are relative, so it works below any sub-path. Source: ADR 0098.
  */
+import { derivedExchange } from "../http/derived-exchange.ts";
 import type { HttpExchange, HttpHandler } from "../http/server.ts";
 import { IamError } from "../iam/iam-error.ts";
 import { LoginLimiter } from "../iam/login-limiter.ts";
 import type { Identities } from "../iam/principal.ts";
+import { LINK_PATH } from "../iam/shared-link.ts";
 import type { StsProviders } from "../iam/sts.ts";
 import type { Clock } from "../sys/clock.ts";
 import { Assets } from "./assets.ts";
@@ -39,6 +41,7 @@ export function consoleHandler(options: ConsoleOptions): HttpHandler {
   const route: HttpHandler = (exchange) => {
     const { method, rawPath, headers } = exchange.request;
     if (rawPath === "/-/s3") return serveGateway(exchange, options.api, limiter);
+    if (rawPath.startsWith(LINK_PATH)) return options.api(derivedExchange(exchange, { frontEnd: "console" }));
     if (rawPath === "/oauth_callback") return returnFromProvider(exchange);
     const endpoint = endpoints.get(`${method} ${rawPath}`);
     if (endpoint !== undefined) {

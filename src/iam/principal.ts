@@ -4,6 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import type { Policy } from "./policy/policy.ts";
+import type { ShortLink } from "./shared-link.ts";
 
 export type PrincipalKind = "anonymous" | "root" | "user" | "service-account" | "sts";
 
@@ -44,6 +45,8 @@ export interface FoundIdentity {
   readonly principal: Principal;
   /** Whether it is the expiring key of a shared link. Its presigned URLs may last as long as the key itself. */
   readonly isLink?: boolean;
+  /** What the key shares, if it is that of a short link. */
+  readonly shortLink?: ShortLink | undefined;
 }
 
 /** The name of a service account that belongs to a shared link. */

@@ -22,6 +22,7 @@ import {
 } from "./principal.ts";
 import { isLinkKey, isOfOldSecret } from "./secret-binding.ts";
 import { clientTokenOf, isSignedBy } from "./session-token.ts";
+import { sharedBy } from "./shared-link.ts";
 
 const KEPT_MAX = 10_000;
 const DENY_ALL = parsePolicy(
@@ -158,8 +159,10 @@ export class Principals implements Identities {
     if (principal === null) return null;
     const sessionToken = kind === "sts" ? clientTokenOf(identity) : null;
     const found = { secretKey: identity.secretKey, sessionToken, principal };
-    const isLink = kind === "service" && isLinkKey(identity);
-    return { found: isLink ? { ...found, isLink } : found, expiresMs };
+    if (kind !== "service" || expiresMs === null || !isLinkKey(identity)) return { found, expiresMs };
+
+    const shared = sharedBy({ ...tokenClaims(identity.sessionToken), ...identity.claims });
+    return { found: { ...found, isLink: true, shortLink: shared && { ...shared, expiresMs } }, expiresMs };
   }
 
   private user(accessKey: string): Principal {

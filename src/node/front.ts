@@ -1,4 +1,4 @@
-/** Builds the HTTP handler of a server: S3, STS, the admin API, metrics and health checks. */
+/** Builds the HTTP handler of a server: S3, STS, the admin API, short links, metrics and health checks. */
 import { type AdminOptions, adminApiOf, isAdminPath, serveAdmin } from "../admin/serve.ts";
 import { handleServiceRequests } from "../admin/service-operations.ts";
 import type { BatchJobs } from "../batch/batch-jobs.ts";
@@ -10,6 +10,8 @@ import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Notifier } from "../events/notifier.ts";
 import type { HttpHandler, HttpRequest } from "../http/server.ts";
 import { LoginLimiter } from "../iam/login-limiter.ts";
+import { LINK_PATH } from "../iam/shared-link.ts";
+import { type LinkOptions, serveLink } from "../links/handler.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Activity } from "../observe/history/activity.ts";
 import type { MetricHistory } from "../observe/history/metric-history.ts";
@@ -88,7 +90,8 @@ export function frontOf(parts: FrontOptions, port: number): HttpHandler {
 
   const { consoleAdmin, websiteDomains } = options;
   const isWebsite = ({ headers }: HttpRequest): boolean => siteOf(headers.get("host") ?? "", websiteDomains) !== "";
-  return routerOf(routesOf(shared, port), s3Handler(shared, port), { consoleAdmin, isWebsite });
+  const s3 = s3Handler(shared, port);
+  return routerOf([...routesOf(shared, port), linksRoute(shared, s3)], s3, { consoleAdmin, isWebsite });
 }
 
 interface Shared extends FrontOptions {
@@ -122,6 +125,29 @@ function routesOf(shared: Shared, port: number): Route[] {
     },
     { matches: isStsRequest, apiOf: () => "sts", handle: (exchange) => serveSts(exchange, sts) },
   ];
+}
+
+function linksRoute(shared: Shared, s3: HttpHandler): Route {
+  const { options, store, objects, identities, sites, serving, metrics } = shared;
+  const links: LinkOptions = {
+    ...serving,
+    counts: metrics.requests,
+    s3,
+    identities: identities.iam,
+    buckets: objects.buckets,
+    region: options.region,
+    deploymentId: store.pools.options.deploymentId,
+    hasSites: () => sites.group !== null,
+  };
+
+  // At the host name of a bucket, such a path is a key.
+  const isAtBucket = ({ frontEnd, headers }: HttpRequest): boolean =>
+    frontEnd !== "console" && siteOf(headers.get("host") ?? "", options.domains) !== "";
+  return {
+    matches: (request) => request.rawPath.startsWith(LINK_PATH) && !isAtBucket(request),
+    apiOf: () => "links",
+    handle: (exchange) => serveLink(exchange, links),
+  };
 }
 
 function endpointOf({ options, peerNodes }: Shared, port: number): string {

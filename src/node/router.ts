@@ -6,9 +6,9 @@ import type { HttpExchange, HttpHandler, HttpRequest } from "../http/server.ts";
 
 /**
  * The APIs besides S3, which every front end reaches. "account" is the part of the admin API with which users manage
- * their own keys and sessions, and "sites" the part that other sites call.
+ * their own keys and sessions, and "sites" the part that other sites call. "links" are the pages of short links.
  */
-export type Api = "sts" | "account" | "admin" | "sites" | "health" | "metrics";
+export type Api = "sts" | "account" | "admin" | "sites" | "health" | "metrics" | "links";
 
 export interface Route {
   /** Runs for every request, so it must be cheap and must not throw. */
@@ -30,8 +30,8 @@ type FrontEnd = NonNullable<HttpRequest["frontEnd"]> | "port" | "website";
 
 function reachOf({ consoleAdmin }: RouterOptions): Readonly<Record<FrontEnd, readonly Api[]>> {
   return {
-    port: ["sts", "account", "admin", "sites", "health", "metrics"],
-    console: consoleAdmin ? ["sts", "account", "admin"] : ["sts", "account"],
+    port: ["sts", "account", "admin", "sites", "health", "metrics", "links"],
+    console: consoleAdmin ? ["sts", "account", "admin", "links"] : ["sts", "account", "links"],
     loopback: [],
     website: ["health"],
   };

@@ -219,6 +219,22 @@ describe.each(Object.entries(TABLE).map(([name, policies], i) => [name, policies
       );
     });
 
+    test("a short link gets and lists what a GET gets and lists", async () => {
+      const json = { bucket, key: "", expiration: new Date(Date.now() + 3_600_000).toISOString() };
+      const made = await scene.admin("POST", "sherd/links", { plain: json });
+      // A restricted key cannot make a link that is wider than itself.
+      expect(made.status).toBe(policies.session === undefined ? 200 : 403);
+      if (made.status !== 200) return;
+
+      const isServed = async (path: string, headers: Record<string, string> = FROM_AFAR) =>
+        (await s3.call("GET", made.json.path + path, { anonymous: true, headers })).status === 200;
+      expect(await namesWith(isServed)).toEqual(readable);
+      expect(await isServed("")).toBe(mayList);
+
+      const fromHere = await namesWith(async (key) => isAccepted(await scene.user.s3("GET", `/${bucket}/${key}`)));
+      expect(await namesWith((key) => isServed(key, {}))).toEqual(fromHere);
+    });
+
     test("a zip download and a job that copies get what a GET gets", async () => {
       const { text } = await scene.zip(NAMES);
       expect(await namesWith((key) => text.includes(`content of ${key}`))).toEqual(readable);

@@ -54,6 +54,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   sites: ["core", "sys", "observe", "erasure", "bucket", "iam", "object", "remote", "replication"],
   events: ["core", "sys", "observe", "erasure", "jobs", "bucket", "object", "settings"],
   s3: ["core", "sys", "http", "observe", "codec", "bucket", "object", "select", "iam", "replication", "events"],
+  links: ["core", "http", "observe", "bucket", "iam"],
   admin: [
     "core",
     "sys",

@@ -14,6 +14,7 @@ import {
   updateServiceAccount,
 } from "../../iam/service-accounts.ts";
 import { removeSessions, sessionsOf } from "../../iam/sessions.ts";
+import { sharedBy } from "../../iam/shared-link.ts";
 import { type AdminCall, type AdminReply, emptyReply, textField } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonArrayOf, jsonObjectOf } from "../long-json.ts";
@@ -73,7 +74,11 @@ export async function createServiceAccount(
  * Returns the inline policy of a new key. A restricted key can only make keys with its own restriction or a narrower
  * one.
  */
-function restrictionOf(call: AdminCall, own: StoredIdentity | undefined, wanted: JsonObject | null): JsonObject | null {
+export function restrictionOf(
+  call: AdminCall,
+  own: StoredIdentity | undefined,
+  wanted: JsonObject | null,
+): JsonObject | null {
   if (own === undefined || call.principal.sessionPolicy === null) return wanted;
   if (wanted === null) return inlineDocument({ ...tokenClaims(own.sessionToken), ...own.claims });
   demandDocument(call, wanted);
@@ -84,7 +89,7 @@ function restrictionOf(call: AdminCall, own: StoredIdentity | undefined, wanted:
  * Returns the claims that connect a key with its provider's user. Restriction and lifetime of the calling key are left
  * out.
  */
-function providerClaims(own: StoredIdentity | undefined): JsonObject {
+export function providerClaims(own: StoredIdentity | undefined): JsonObject {
   if (own === undefined || own.parentUser === "") return {};
   const { exp, accessKey, sessionPolicy, parent, ...rest } = { ...tokenClaims(own.sessionToken), ...own.claims };
   delete (rest as Record<string, unknown>)["sa-policy"];
@@ -92,14 +97,14 @@ function providerClaims(own: StoredIdentity | undefined): JsonObject {
 }
 
 /** Adds `svc:DurationSeconds` to the condition values. */
-function withDuration(call: AdminCall, expiresNs: bigint | null): ConditionValues {
+export function withDuration(call: AdminCall, expiresNs: bigint | null): ConditionValues {
   const { values } = call;
   if (expiresNs === null) return values;
   const seconds = Math.max(0, Math.floor((Number(expiresNs / 1_000_000n) - call.context.clock.nowMs()) / 1000));
   return { get: (key) => (key === "svc:durationseconds" ? [String(seconds)] : values.get(key)) };
 }
 
-function expiryFrom(text: string): bigint | null {
+export function expiryFrom(text: string): bigint | null {
   if (text === "" || text === NEVER) return null;
   const time = parseRfc3339(text);
   if (time === null) throw new AdminError("XMinioAdminConfigBadJSON", "The expiration is not a time.");
@@ -217,6 +222,7 @@ export async function listServiceAccounts(call: AdminCall): Promise<AdminReply> 
     ...(account.name === "" ? {} : { name: account.name }),
     ...(account.description === "" ? {} : { description: account.description }),
     expiration: expirationText(account),
+    ...(sharedBy(account.claims)?.isFolder === true ? { sharesFolder: true } : {}),
   }));
   return await call.sealedText(`{"accounts":${found.length === 0 ? "null" : accounts}}`);
 }

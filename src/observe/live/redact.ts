@@ -13,6 +13,8 @@ const SECRET_NAME =
   /signature|token|secret|passw|cookie|authorization|customer-key$|api-?key|assertion|jwt|^(?:code|t)$/i;
 /** Pagination cursors. */
 const HARMLESS_NAME = /^(?:continuation-token|clientToken)$/;
+/** The id in the path of a short link. */
+const LINK_ID = /(?<=\/-\/s\/)[^/?]+/g;
 const SIGV4 = /^(AWS4-[\w-]+ Credential=[^,\s]*,\s*SignedHeaders=[^,\s]*,\s*Signature=)/;
 const SIGV2 = /^(AWS [^:\s]*:)/;
 
@@ -21,9 +23,10 @@ export function redactHeader(name: string, value: string): string {
   if (name.toLowerCase() === "authorization")
     return `${(SIGV4.exec(value) ?? SIGV2.exec(value))?.[1] ?? ""}${REDACTED}`;
   if (SECRET_NAME.test(name)) return REDACTED;
-  // Referer, Location and the headers in which proxies repeat the URL can hold a presigned one.
-  const question = value.indexOf("?");
-  return question < 0 ? value : `${value.slice(0, question + 1)}${redactQuery(value.slice(question + 1))}`;
+  // Referer, Location and the headers in which proxies repeat the URL can hold a presigned one, or a short link.
+  const url = value.replace(LINK_ID, REDACTED);
+  const question = url.indexOf("?");
+  return question < 0 ? url : `${url.slice(0, question + 1)}${redactQuery(url.slice(question + 1))}`;
 }
 
 /** Returns a raw query string without its secrets. */

@@ -4,7 +4,7 @@ import { adminApiOf } from "../../../src/admin/serve.ts";
 import type { HttpExchange, HttpRequest } from "../../../src/http/server.ts";
 import { type Api, type Route, routerOf } from "../../../src/node/router.ts";
 
-const APIS: Api[] = ["sts", "account", "admin", "sites", "health", "metrics"];
+const APIS: Api[] = ["sts", "account", "admin", "sites", "health", "metrics", "links"];
 
 async function reachedBy(frontEnd: HttpRequest["frontEnd"], { consoleAdmin = true, isWebsite = false } = {}) {
   const reached: Api[] = [];
@@ -24,8 +24,8 @@ async function reachedBy(frontEnd: HttpRequest["frontEnd"], { consoleAdmin = tru
 
 test("each front end reaches only the APIs that it names", async () => {
   expect(await reachedBy(undefined, { consoleAdmin: false })).toEqual(APIS);
-  expect(await reachedBy("console")).toEqual(["sts", "account", "admin"]);
-  expect(await reachedBy("console", { consoleAdmin: false })).toEqual(["sts", "account"]);
+  expect(await reachedBy("console")).toEqual(["sts", "account", "admin", "links"]);
+  expect(await reachedBy("console", { consoleAdmin: false })).toEqual(["sts", "account", "links"]);
   expect(await reachedBy("loopback")).toEqual([]);
   expect(await reachedBy(undefined, { isWebsite: true })).toEqual(["health"]);
 });
