@@ -5,9 +5,15 @@ import type { Page } from "playwright-core";
 import { texts } from "../s3/server.ts";
 import { accepts, refuses } from "./forms.ts";
 import { button, inspect, link, rowIsGone, sees, useConsole } from "./harness.ts";
+import { createUser } from "./operations.ts";
 
 const web = useConsole({ env: { MINIO_KMS_SECRET_KEY: `key:${btoa("k".repeat(32))}` } });
 const HOSTILE = `<img src=x onerror="document.title='ran'">`;
+const PDF = `%PDF-1.4
+1 0 obj <</Type/Catalog/Pages 2 0 R>> endobj
+2 0 obj <</Type/Pages/Kids[3 0 R]/Count 1>> endobj
+3 0 obj <</Type/Page/Parent 2 0 R/MediaBox[0 0 300 200]>> endobj
+trailer <</Root 1 0 R>>`;
 
 const pathOf = (path: string) =>
   `/${path.replace(/[^\w./-]+/g, (text) => Buffer.from(text).toString("hex").toUpperCase().replace(/../g, "%$&"))}`;
@@ -22,8 +28,12 @@ async function choose(page: Page, opener: string, files: Record<string, string |
 }
 
 async function createLink(page: Page, ...choices: string[]): Promise<string> {
+  await button(page, "Create and copy link").waitFor();
   for (const choice of choices) await page.getByRole("dialog").getByText(choice, { exact: true }).click();
-  await button(page, "Create and copy link").click();
+  const isMade = () => page.getByRole("textbox", { name: "Link" }).isVisible();
+  if (await page.getByRole("dialog", { name: "Request files" }).isVisible()) await accepts(page, "upload-link", isMade);
+  else await accepts(page, "share-link", isMade);
+
   const url = await page.getByRole("textbox", { name: "Link" }).inputValue();
   await button(page.getByRole("dialog"), "Close").click();
   return url;
@@ -69,10 +79,82 @@ test("a stranger adds files to one folder, replaces none, and is locked out when
 
   await link(owner, "Shared links").click();
   await button(owner, "End").click();
-  await button(owner, "End link").click();
-  await sees(owner, "No files are shared");
+  await accepts(owner, "end-link", () => owner.getByText("No files are shared").isVisible());
   await choose(stranger, "Choose files", { "late.txt": "late" });
   await sees(stranger, "This link no longer works.");
+});
+
+test("a stranger browses a shared folder, sees its files without running any, and is told when the link ends", async () => {
+  const script = "<script>document.title='ran'</script>";
+  const files = {
+    "plan.pdf": PDF,
+    "page.html": script,
+    "gone.txt": "soon",
+    [`pictures/${HOSTILE}.svg`]: `<svg xmlns="http://www.w3.org/2000/svg" width="320" height="200">${script}<circle cx="160" cy="100" r="80" fill="teal"/></svg>`,
+  };
+  await web.s3("PUT", "/shared");
+  for (const [name, body] of Object.entries(files)) await web.s3("PUT", pathOf(`shared/trip/${name}`), { body });
+
+  const owner = await web.open("/buckets/shared/trip/");
+  await button(owner, "Share gone.txt").click();
+  await web.s3("DELETE", "/shared/trip/gone.txt");
+  await refuses(owner, "share-link", "This file does not exist any more.");
+  await button(owner, "Cancel").click();
+  await link(owner, "shared").click();
+  await button(owner, "Share trip/").click();
+  const url = await createLink(owner);
+  expect(url).toMatch(/\/-\/s\/\w{25}\/trip\/$/);
+
+  const stranger = await web.open("", { url, as: null });
+  await inspect(stranger, "link-folder");
+  await link(stranger, "pictures/").click();
+  await link(stranger, `${HOSTILE}.svg`).click();
+  await stranger.locator("img").waitFor();
+  await stranger.evaluate(`document.querySelector("img").decode()`);
+  await inspect(stranger, "link-picture");
+
+  await link(stranger, "trip").click();
+  await link(stranger, "page.html").click();
+  await sees(stranger.locator("pre"), script);
+  const [download] = await Promise.all([stranger.waitForEvent("download"), link(stranger, "Download").click()]);
+  expect(download.suggestedFilename()).toBe("page.html");
+  expect(await stranger.title()).toBe("page.html");
+
+  await link(stranger, "trip").click();
+  const shown = stranger.waitForResponse(/plan\.pdf\?view$/);
+  await link(stranger, "plan.pdf").click();
+  expect((await shown).headers()["content-type"]).toBe("application/pdf");
+
+  await link(owner, "Shared links").click();
+  await owner.getByRole("row", { name: "shared/trip/" }).getByRole("button", { name: "End" }).click();
+  const { accounts } = (await web.admin.call("GET", "list-service-accounts")).json;
+  const { accessKey } = accounts.find(({ sharesFolder }: { sharesFolder?: boolean }) => sharesFolder);
+  await web.admin.call("DELETE", "delete-service-account", { query: `accessKey=${accessKey}` });
+  await refuses(owner, "end-link", "not found");
+  await stranger.reload();
+  await sees(stranger, "This link has ended");
+  await inspect(stranger, "link-ended");
+});
+
+test("who may not create keys shares a file until the session ends, and cannot request files", async () => {
+  await web.s3("PUT", "/keyless");
+  await web.s3("PUT", "/keyless/a.txt", { body: "a" });
+  await web.s3("PUT", "/keyless/in/b.txt", { body: "b" });
+  const Statement = [
+    { Effect: "Allow", Action: ["s3:*"], Resource: ["arn:aws:s3:::keyless*"] },
+    { Effect: "Deny", Action: ["admin:CreateServiceAccount"] },
+  ];
+  await web.admin.call("PUT", "add-canned-policy", {
+    query: "name=keyless",
+    plain: { Version: "2012-10-17", Statement },
+  });
+
+  const page = await web.open("/buckets/keyless/", { as: await createUser(web, "kim", "keyless") });
+  await button(page, "Share a.txt").click();
+  expect(await (await fetch(await createLink(page))).text()).toBe("a");
+  await button(page, "Actions for in/").click();
+  await page.getByRole("menuitem", { name: "Request files by link" }).click();
+  await refuses(page, "upload-link", "admin:CreateServiceAccount");
 });
 
 test("hostile files are shown without running, one after the other, and a link lasts a year", async () => {

@@ -11,6 +11,8 @@ export interface AccessKey {
   readonly name?: string;
   readonly description?: string;
   readonly expiration: string;
+  /** Set for the key of a short link to a folder. */
+  readonly sharesFolder?: boolean;
 }
 
 export interface NewAccessKey {

@@ -1,16 +1,18 @@
 /**
- * Shared links. Each is signed by an access key of its own that can do only what the link is for, so it outlives the
+ * Shared links. Each has an access key of its own that can do only what the link is for, so it outlives the
  * session, and deleting the key ends it. All functions throw ApiError.
  */
 import { arnOf, createAccessKey } from "./access-keys.ts";
+import { admin } from "./admin.ts";
 import { orElse } from "./errors.ts";
-import { pathOf } from "./s3.ts";
+import { listPage } from "./objects.ts";
+import { pathOf, s3 } from "./s3.ts";
 import { hello, serverNowMs } from "./server.ts";
 import { type Session, session } from "./session.ts";
 import { type Keys, presignedUrl, type Query, randomText, scopeOf, signatureOf } from "./sign.ts";
 
 const DESCRIPTION_MAX = 256;
-/** The limit of S3 for presigned URLs. The server exempts only the keys of links. */
+/** The limit of S3 for presigned URLs. */
 const PRESIGNED_SECONDS_MAX = 7 * 86_400;
 
 export interface SharedLink {
@@ -28,23 +30,49 @@ function createLinkKey(path: string, statement: object, expiresMs: number): Prom
   return createAccessKey({ name: `link-${randomText(8)}`, description, policy, expiresMs });
 }
 
-/** Makes a link that downloads one object. A person who may not create keys gets one that ends with the session. */
+/**
+ * Makes a short link to a file, or to a folder if `key` ends with "/". For a file, a person who may not create keys
+ * gets a presigned URL with `query` instead, which ends with the session.
+ */
 export async function createDownloadLink(
   bucket: string,
   key: string,
   query: Query,
   seconds: number,
 ): Promise<SharedLink> {
-  const path = `${bucket}/${key}`;
-  const statement = { Action: ["s3:GetObject"], Resource: [arnOf(path)] };
-  const own = await orElse(createLinkKey(path, statement, serverNowMs() + seconds * 1000), null, "AccessDenied");
-  const current = session.get() as Session;
-  const validSeconds = own === null ? Math.min(seconds, PRESIGNED_SECONDS_MAX) : seconds;
+  const isFolder = key.endsWith("/");
+  // The server would make the link in any case, and its recipient would be the first to see that it does not work.
+  if (isFolder) await listPage(bucket, { prefix: key, max: 1 });
+  else await demandFile(bucket, key);
+
+  const expiresMs = serverNowMs() + seconds * 1000;
+  const json = { bucket, key, expiration: new Date(expiresMs).toISOString() };
+  const creating = admin<{ path: string }>("POST", "sherd/links", { json });
+  const made = isFolder ? await creating : await orElse(creating, null, "AccessDenied");
+  if (made === null) return await createSessionLink(bucket, key, query, seconds);
+
+  // Relative, because the console may be below a proxy's sub-path.
+  const url = new URL(`.${made.path}`, publicOrigin() ?? location.href).href;
+  return { url, hasOwnKey: true, expiresMs };
+}
+
+async function demandFile(bucket: string, key: string): Promise<void> {
+  const found = await orElse(s3("HEAD", bucket, { key }), null, "NoSuchKey");
+  if (found === null) throw new Error("This file does not exist any more.");
+}
+
+async function createSessionLink(bucket: string, key: string, query: Query, seconds: number): Promise<SharedLink> {
+  const { keys, expiresMs: sessionEndMs } = session.get() as Session;
+  const validSeconds = Math.min(seconds, PRESIGNED_SECONDS_MAX);
   const request = { method: "GET", path: pathOf(bucket, key), query };
-  const origin = URL.parse(hello.get().s3Address ?? "")?.origin;
-  const url = new URL(await presignedUrl(own ?? current.keys, request, validSeconds, origin), location.href).href;
-  const expiresMs = serverNowMs() + validSeconds * 1000;
-  return { url, hasOwnKey: own !== null, expiresMs: own === null ? Math.min(expiresMs, current.expiresMs) : expiresMs };
+
+  const signed = await presignedUrl(keys, request, validSeconds, publicOrigin());
+  const expiresMs = Math.min(serverNowMs() + validSeconds * 1000, sessionEndMs);
+  return { url: new URL(signed, location.href).href, hasOwnKey: false, expiresMs };
+}
+
+function publicOrigin(): string | undefined {
+  return URL.parse(hello.get().s3Address ?? "")?.origin;
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Numbers, sizes, times and names as the console shows them. */
+import { withVisibleControls } from "../../../core/formats/visible-name.ts";
 
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
 const LOCALE = "en-GB";
@@ -59,8 +60,5 @@ export function formatDuration(ms: number): string {
 
 /** Makes control characters and direction marks visible, so that a name cannot pose as another one. */
 export function visibleName(name: string): string {
-  return name.replace(
-    /[\p{Cc}\p{Bidi_Control}\u200b]/gu,
-    (sign) => `⟨U+${sign.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0")}⟩`,
-  );
+  return withVisibleControls(name);
 }

@@ -1,5 +1,5 @@
 /** Shared links. Each is an access key whose description is the path of its object or folder (`api/links.ts`). */
-import { Inbox, Link } from "lucide-react";
+import { Folder, Inbox, Link } from "lucide-react";
 import { type AccessKey, deleteAccessKey, expiryOf, LINK_NAME } from "../../api/access-keys.ts";
 import { splitKey } from "../../api/objects.ts";
 import { Button, Icon, Name, SearchBox } from "../../ui/controls.tsx";
@@ -17,6 +17,7 @@ export function LinksPage() {
   const end = ({ accessKey, description = "" }: AccessKey) =>
     open((close) => (
       <ConfirmDialog
+        name="end-link"
         title="End this link?"
         action="End link"
         onSubmit={() => deleteAccessKey(accessKey)}
@@ -27,14 +28,16 @@ export function LinksPage() {
         </p>
       </ConfirmDialog>
     ));
-  const file = ({ description = "" }: AccessKey) => {
+  const file = ({ description = "", sharesFolder = false }: AccessKey) => {
     const [folder, name] = splitKey(description);
-    const isUpload = description.endsWith("/");
+    const isFolder = description.endsWith("/");
+    const isUpload = isFolder && !sharesFolder;
+    const icon = isFolder ? Folder : Link;
     return (
       <span className="name">
-        <Icon of={isUpload ? Inbox : Link} />
+        <Icon of={isUpload ? Inbox : icon} />
         <a
-          href={isUpload ? href(`/buckets/${description}`) : href(`/buckets/${folder}`, { open: name })}
+          href={isFolder ? href(`/buckets/${description}`) : href(`/buckets/${folder}`, { open: name })}
           aria-label={description}
         >
           <span className="optional soft">
@@ -81,7 +84,7 @@ export function LinksPage() {
             <Empty
               icon={Link}
               title={filter === "" ? "No files are shared" : "No link matches"}
-              text="Open a file and choose Share, or request files for a folder. Each link is listed here until it expires."
+              text="Choose Share on a file or a folder, or request files for a folder. Each link is listed here until it expires."
             >
               <a className="btn" href="#/buckets">
                 Go to the buckets

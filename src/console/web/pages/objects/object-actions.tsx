@@ -109,11 +109,11 @@ export function useObjectActions(bucket: string, prefix: string, started: () => 
           denied: denied("s3:GetObject"),
           run: () => background(download()),
         },
-      share: file !== undefined && {
+      share: one !== undefined && {
         label: "Share",
         icon: Link,
         denied: denied("s3:GetObject"),
-        run: () => open((close) => <ShareDialog bucket={bucket} objectKey={file.key} onClose={close} />),
+        run: () => open((close) => <ShareDialog bucket={bucket} objectKey={one.key} onClose={close} />),
       },
       request: one?.kind === "folder" && {
         label: "Request files by link",

@@ -1,4 +1,4 @@
-/** The dialogs that make a link to download an object, and a link to upload into a folder. */
+/** The dialogs that make a link to a file or a folder, and a link to upload into a folder. */
 import { CircleCheck } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { useRights } from "../../api/account.ts";
@@ -37,14 +37,19 @@ export function ShareDialog({
   objectKey: string;
   onClose: () => void;
 }) {
+  const effect = objectKey.endsWith("/")
+    ? "see and download everything in this folder, also what is added later"
+    : "see and download the file";
+
   return (
     <Dialog title={`Share ${visibleName(splitKey(objectKey)[1])}`} onClose={onClose}>
-      <p className="soft">Anyone who has the link can download the file, without an account.</p>
+      <p className="soft">Anyone who has the link can {effect}. They need no account.</p>
       <LinkForm
+        name="share-link"
         create={(seconds) => createDownloadLink(bucket, objectKey, asAttachment(objectKey), seconds)}
         onClose={onClose}
       >
-        <PublicHint bucket={bucket} purpose="share a whole folder, or a file for ever" />
+        <PublicHint bucket={bucket} purpose="share it for ever" />
       </LinkForm>
     </Dialog>
   );
@@ -59,6 +64,7 @@ export function UploadLinkDialog({ bucket, prefix, onClose }: { bucket: string; 
         download, replace or delete any.
       </p>
       <LinkForm
+        name="upload-link"
         create={(seconds) => createUploadLink(bucket, prefix, Number(mebibytes) * 2 ** 20, seconds)}
         onClose={onClose}
       >
@@ -79,6 +85,7 @@ function PublicHint({ bucket, purpose }: { bucket: string; purpose: string }) {
 }
 
 function LinkForm(props: {
+  name: string;
   create: (seconds: number) => Promise<SharedLink>;
   onClose: () => void;
   children: ReactNode;
@@ -93,7 +100,13 @@ function LinkForm(props: {
   };
   if (link === undefined)
     return (
-      <Form action="Create and copy link" needs="admin:CreateServiceAccount" onSubmit={create} onCancel={props.onClose}>
+      <Form
+        name={props.name}
+        action="Create and copy link"
+        needs="admin:CreateServiceAccount"
+        onSubmit={create}
+        onCancel={props.onClose}
+      >
         <Choice label="Works for" value={hours} onChange={setHours} options={DURATIONS} />
         {props.children}
       </Form>
