@@ -39,7 +39,7 @@ else
   lane latency
   lane kill &
   lane outage partition odd-requests &
-  lane freeze observe stuck-streams processes &
+  lane freeze observe alerts-and-links stuck-streams processes &
   lane known-losses
   wait
   # Each of these saturates two cores, and would make the others miss their time limits.

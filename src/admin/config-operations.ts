@@ -1,8 +1,8 @@
 /** Admin API: the configuration as keys and values. Source: docs/admin.md §3.2, §4. */
 import { formatRfc3339 } from "../core/formats/go-time.ts";
 import type { Confirm } from "../settings/config-store.ts";
-import { COMMENT_KEY, SUB_SYSTEMS } from "../settings/config-table.ts";
-import { subSystemNamed } from "../settings/config-text.ts";
+import { COMMENT_KEY, DEFAULT_TARGET, SUB_SYSTEMS } from "../settings/config-table.ts";
+import { subSystemNamed, variableOf } from "../settings/config-text.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
 import { demandEverything } from "./rights.ts";
@@ -92,7 +92,7 @@ export function helpConfig(call: AdminCall): Promise<AdminReply> {
   if (names.length === 0) throw new AdminError("XMinioConfigError", `unknown key ${wanted} of sub-system ${name}`);
   const isEnv = call.all("env").length > 0;
   const keysHelp = names.map((key) => ({
-    key: isEnv ? `MINIO_${name.toUpperCase()}_${key.toUpperCase()}` : key,
+    key: isEnv ? variableOf(name, key, DEFAULT_TARGET) : key,
     description: keys[key] === undefined || keys[key] === "" ? key : `${key}, by default ${keys[key]}`,
     optional: true,
     type: keys[key] === "on" || keys[key] === "off" ? "on|off" : "string",

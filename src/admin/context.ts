@@ -1,5 +1,6 @@
 /** AdminContext holds what the operations of the admin API work with. `node/server.ts` builds it once. */
 
+import type { Alerts } from "../alerts/alerts.ts";
 import type { HealReports } from "../background/heal/heal-report.ts";
 import type { HealSequences } from "../background/heal/heal-sequences.ts";
 import type { PoolMoves } from "../background/move/pool-moves.ts";
@@ -56,6 +57,7 @@ export interface AdminContext {
   readonly observers: Observers;
   readonly status: SharedResult<StatusSummary>;
   readonly activity: Activity;
+  readonly alerts: Alerts;
   readonly samples: NodeSamples;
   readonly speedTests: SpeedTests;
   readonly log: Log;

@@ -31,6 +31,7 @@ import {
   restoreConfigHistory,
   setConfig,
 } from "./config-operations.ts";
+import { listAlertReceivers, testAlertReceiver } from "./diagnostics/alert-operations.ts";
 import { bucketSizes, keyUses, policyHistory, takeoverReport } from "./diagnostics/console-operations.ts";
 import { bucketTraffic, metricHistory, storeEvents } from "./diagnostics/history-operation.ts";
 import { inspectKey } from "./diagnostics/inspect-operation.ts";
@@ -192,6 +193,8 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "sherd/inspect", "InspectData", inspectKey),
   op("GET", "sherd/bucket-traffic", own, bucketTraffic),
   op("GET", "sherd/events", "ConsoleLog", storeEvents),
+  op("GET", "sherd/alerts", "ConfigUpdate", listAlertReceivers),
+  op("POST", "sherd/alerts/test", "ConfigUpdate", testAlertReceiver),
   op("GET", "sherd/quarantine", "Heal", listQuarantine),
 
   op("PUT", "site-replication/add", "SiteReplicationAdd", addSiteReplication),

@@ -12,6 +12,9 @@ export const IDENTITY_VARIABLE = /^MINIO_IDENTITY_(?:OPENID|LDAP|TLS)_[A-Z0-9_]+
 /** Configuration of event, audit and log targets, which also takes precedence over the stored one. */
 export const TARGET_VARIABLE =
   /^MINIO_(?:NOTIFY_(?:WEBHOOK|KAFKA|AMQP|NATS|MQTT|REDIS|POSTGRES|MYSQL|ELASTICSEARCH)|AUDIT_(?:WEBHOOK|KAFKA)|LOGGER_WEBHOOK)_./;
+/** The keys of `alert_webhook` and `alert_mail`, with or without the name of a receiver. */
+export const ALERT_VARIABLE =
+  /^SHERD_ALERT_(?:(?:WEBHOOK|MAIL)_(?:ENABLE|DELAY)|WEBHOOK_(?:ENDPOINT|AUTH_TOKEN)|MAIL_(?:SERVER|SECURITY|USERNAME|PASSWORD|FROM|TO))(?:_\w+)?(?<!_FILE)$/;
 /** The keys of the stored `browser` settings. */
 export const BROWSER_VARIABLE = /^MINIO_BROWSER_(?:HSTS_(?:SECONDS|INCLUDE_SUBDOMAINS|PRELOAD)|REFERRER_POLICY)$/;
 
@@ -159,6 +162,7 @@ export function refuseUnknownVariables(env: Environment, options: readonly strin
   for (const name of Object.keys(env).sort()) {
     if (!name.startsWith("SHERD_") || known.includes(name) || OWN_SERVICE.test(name) || SERVICE_LINK.test(name))
       continue;
+    if (ALERT_VARIABLE.test(name)) continue;
     throw new UsageError(`unknown environment variable ${name}; ${nearestOrHelp(name, known)}`);
   }
 }

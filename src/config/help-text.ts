@@ -8,6 +8,11 @@ export const OTHER_VARIABLES = [
   ["SHERD_VOLUMES", "space-separated endpoints, used if the command line has none"],
   ["SHERD_…_FILE", "a file that contains the value; works for the credentials, keys and passwords above"],
   ["SHERD_CONFIG_ENV_FILE", "a file of KEY=value lines, which override the environment"],
+  ["SHERD_ALERT_WEBHOOK_ENDPOINT", "a URL that is told when the store's health changes; also _AUTH_TOKEN and _DELAY"],
+  [
+    "SHERD_ALERT_MAIL_SERVER",
+    "HOST:PORT for the same by mail; also _FROM, _TO, _SECURITY, _USERNAME, _PASSWORD, _DELAY",
+  ],
   ["NO_COLOR", "disable coloured output"],
 ] as const;
 

@@ -8,6 +8,7 @@ import { CLUSTER_OPTIONS } from "./cluster-options.ts";
 import { CONSOLE_OPTIONS } from "./console-options.ts";
 import { DIAGNOSTIC_OPTIONS } from "./diagnostic-options.ts";
 import {
+  ALERT_VARIABLE,
   BROWSER_VARIABLE,
   IDENTITY_VARIABLE,
   ignoredEnvironment,
@@ -407,7 +408,7 @@ export type ServerOptions = {
   readonly ignoredFlags: readonly string[];
   /** `MINIO_IDENTITY_…` variables, which take precedence over the stored configuration. */
   readonly identityEnvironment: ReadonlyMap<string, string>;
-  /** `MINIO_NOTIFY_…`, `MINIO_AUDIT_…` and `MINIO_LOGGER_…` variables, and those of the `browser` settings. */
+  /** `MINIO_NOTIFY_…`, `MINIO_AUDIT_…` and `MINIO_LOGGER_…` variables, and those of alerts and of `browser`. */
   readonly targetEnvironment: ReadonlyMap<string, string>;
 };
 
@@ -476,7 +477,9 @@ export function readOptions(given: GivenFlags, environment: Environment): Server
   const matching = (pattern: RegExp) =>
     new Map(Object.entries(env).filter(([name, value]) => pattern.test(name) && (value ?? "") !== ""));
   values["identityEnvironment"] = matching(IDENTITY_VARIABLE);
-  values["targetEnvironment"] = new Map([...matching(TARGET_VARIABLE), ...matching(BROWSER_VARIABLE)]);
+  values["targetEnvironment"] = new Map(
+    [TARGET_VARIABLE, ALERT_VARIABLE, BROWSER_VARIABLE].flatMap((one) => [...matching(one)]),
+  );
   // Each value was parsed by its row's schema, so it matches the mapped type.
   return values as ServerOptions;
 }

@@ -58,6 +58,8 @@ export const PEER_TOPIC = {
   recentEvents: 118,
   /** Fetches the last hour of the node's traffic by bucket. */
   recentBucketTraffic: 119,
+  /** Exchanges what the receivers of alerts have been told, and says whether the node sends the alerts. */
+  alerts: 140,
 } as const;
 export type PeerTopic = (typeof PEER_TOPIC)[keyof typeof PEER_TOPIC];
 

@@ -1,6 +1,8 @@
 /** Builds the HTTP handler of a server: S3, STS, the admin API, short links, metrics and health checks. */
+import { verdictForAlerts } from "../admin/diagnostics/alert-operations.ts";
 import { type AdminOptions, adminApiOf, isAdminPath, serveAdmin } from "../admin/serve.ts";
 import { handleServiceRequests } from "../admin/service-operations.ts";
+import type { Alerts } from "../alerts/alerts.ts";
 import type { BatchJobs } from "../batch/batch-jobs.ts";
 import { reachableHost } from "../config/option-values.ts";
 import type { ServerOptions } from "../config/options.ts";
@@ -61,6 +63,7 @@ export interface FrontOptions {
   readonly takeover: TakeoverReport;
   readonly observers: Observers;
   readonly activity: Activity;
+  readonly alerts: Alerts;
   readonly replicator: Replicator;
   readonly sites: SiteReplication;
   readonly runtime: Runtime;
@@ -108,6 +111,7 @@ function routesOf(shared: Shared, port: number): Route[] {
   const isCaughtUp = async (): Promise<boolean> =>
     worker === undefined ? await readiness.isCaughtUp() : (await worker.link.askAll("ready")) === true;
   const admin = adminOptions(shared, port);
+  shared.alerts.verdict = () => verdictForAlerts(admin.context);
   const loginLimiter = new LoginLimiter(() => clock.elapsedMs());
   const sts = { ...identities, ...serving, counts: metrics.adminRequests, loginLimiter, auth };
   return [
@@ -201,6 +205,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       takeover: shared.takeover,
       observers: shared.observers,
       activity: shared.activity,
+      alerts: shared.alerts,
       log: runtime.log,
       speedTests: speedTestsOf(store, objects, () => shared.observers.feeds.isStopped),
       ...diagnosticsOf({

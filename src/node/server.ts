@@ -45,6 +45,7 @@ import { memoryBudget } from "./memory-budget.ts";
 import { metricSources, storeFacts } from "./metric-sources.ts";
 import { openAccess } from "./open-access.ts";
 import { openActivity } from "./open-activity.ts";
+import { openAlerts } from "./open-alerts.ts";
 import { openEvents } from "./open-events.ts";
 import { openHistory } from "./open-history.ts";
 import { openIdentities } from "./open-identities.ts";
@@ -230,6 +231,7 @@ export async function assembleNode(options: ServerOptions, base: NodeBase) {
   const { config } = identities;
   await openLogTargets(observers, { config, codec, trust, clock, log, bytesMax: store.queueBudget.logBytes });
   const notifier = await openEvents(store, objects, { config, feeds: observers.feeds, trust, log });
+  const alerts = openAlerts(options, config, base);
   const clockOf = (job: string): Clock => namedWaits(clock, work, job);
   const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log, threadCpuMs });
   addLdapReview(maintenance.jobs, pools, identities, log);
@@ -240,7 +242,7 @@ export async function assembleNode(options: ServerOptions, base: NodeBase) {
   const jobs = openObjectJobs({ ...base, objects, maintenance, identities, access, log });
   const measured = { ...metricSources(store, maintenance, peerNodes, counted, replication), ...jobs, notifier, sftp };
   const queues = () => queueFacts({ store, tiers: jobs.tiers, notifier, observers });
-  const sources = { ...measured, observers, queues, store: () => storeFacts(store, identities.iam, peerNodes) };
+  const sources = { ...measured, observers, alerts, queues, store: () => storeFacts(store, identities.iam, peerNodes) };
   const server = `${reachableHost(options.address)}:${options.address.port}`;
   const metrics = openMetrics(
     { sources, clock, lag: maintenance.lag, turns, server, version: VERSION },
@@ -249,7 +251,7 @@ export async function assembleNode(options: ServerOptions, base: NodeBase) {
   );
 
   const parts = { store, maintenance, peerNodes, objects, identities, metrics, observers, ...jobs, ...replication };
-  return { parts: { ...parts, access, notifier, options, runtime, transport }, replication, standby };
+  return { parts: { ...parts, access, notifier, alerts, options, runtime, transport }, replication, standby };
 }
 
 /**
@@ -281,6 +283,7 @@ export async function startServer(
   const http = openPorts({ ...front, takeover: notice.report }, endpoints, open, sockets);
   maintenance.start();
   replication.start();
+  parts.alerts.start();
 
   return {
     url: origin(),
@@ -289,7 +292,7 @@ export async function startServer(
     inspectCertificates: http.inspectCertificates,
     async stop() {
       observers.feeds.stop();
-      await parts.batch.stop();
+      await Promise.all([parts.alerts.stop(), parts.batch.stop()]);
       const finished = await http.stop(options.drainTimeoutMs);
       await Promise.all([identities.iam.stop(), objects.buckets.stop(), notice.stop(), replication.stop()]);
       await Promise.all([maintenance.stop(), standby.stop()]);

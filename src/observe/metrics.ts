@@ -12,6 +12,7 @@ import {
   kmsFamilies,
   lastActivityFamilies,
 } from "./activity-families.ts";
+import { type AlertFacts, alertFamilies } from "./alert-families.ts";
 import { type BatchFacts, batchFamilies } from "./batch-families.ts";
 import { eventFamilies, type TargetFacts } from "./event-families.ts";
 import type { EventLoopLag } from "./event-loop-lag.ts";
@@ -111,6 +112,7 @@ export interface MetricSources {
   /** Null if no KMS is configured. */
   kms(): Promise<KmsFacts | null>;
   readonly sftp?: { facts(): SftpFacts } | null;
+  readonly alerts?: { facts(): AlertFacts };
   readonly batch?: { facts(): BatchFacts };
   readonly tiers?: { facts(): TierFacts };
   readonly observers?: { facts(): ObserverFacts };
@@ -234,6 +236,7 @@ export class Metrics {
       const lifecycle = this.options.sources.lifecycle?.facts();
       if (lifecycle !== undefined) lifecycleFamilies(families, lifecycle);
       if (this.options.sources.sftp) sftpFamilies(families, this.options.sources.sftp.facts());
+      alertFamilies(families, this.options.sources.alerts?.facts() ?? []);
       batchFamilies(families, this.options.sources.batch?.facts() ?? []);
       const tiers = this.options.sources.tiers?.facts();
       if (tiers !== undefined) tierFamilies(families, tiers);

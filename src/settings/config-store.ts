@@ -8,7 +8,7 @@ import { Emitter } from "../core/emitter.ts";
 import type { ConfigDocuments } from "../iam/config-documents.ts";
 import { isObject } from "../iam/documents.ts";
 import type { Rng } from "../sys/rng.ts";
-import { COMMENT_KEY, DEFAULT_TARGET, isSecret, SUB_SYSTEMS } from "./config-table.ts";
+import { COMMENT_KEY, DEFAULT_TARGET, isOwnSubSystem, isSecret, SUB_SYSTEMS } from "./config-table.ts";
 import {
   type ConfigLine,
   formatLine,
@@ -145,10 +145,10 @@ export class ConfigStore {
     const comments = Object.keys(keys).flatMap((key) => {
       const variable = variableOf(subSystem, key, target);
       const value = this.options.environment.get(variable);
-      return value === undefined || isOmitted(key, value) ? [] : [`# ${variable}=${value}\n`];
+      return value === undefined || isOmitted(key, value, subSystem) ? [] : [`# ${variable}=${value}\n`];
     });
     const values = new Map(Object.entries(keys).map(([key, fallback]) => [key, own?.get(key) ?? fallback]));
-    for (const [key, value] of values) if (isOmitted(key, value)) values.delete(key);
+    for (const [key, value] of values) if (isOmitted(key, value, subSystem)) values.delete(key);
     const comment = own?.get(COMMENT_KEY);
     if (comment !== undefined && comment !== "") values.set(COMMENT_KEY, comment);
     return comments.join("") + formatLine(subSystem, target, values);
@@ -158,9 +158,11 @@ export class ConfigStore {
   async exported(): Promise<string> {
     const stored = await this.load();
     const parts: string[] = [];
-    for (const name of SUB_SYSTEMS.keys())
-      for (const target of new Set([DEFAULT_TARGET, ...(stored.get(name)?.keys() ?? [])]))
+    for (const name of SUB_SYSTEMS.keys()) {
+      const defaults = isOwnSubSystem(name) ? [] : [DEFAULT_TARGET];
+      for (const target of new Set([...defaults, ...(stored.get(name)?.keys() ?? [])]))
         parts.push(this.lineOf(stored, name, target, () => false));
+    }
     return parts.join("");
   }
 

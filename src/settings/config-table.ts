@@ -124,6 +124,14 @@ export const SUB_SYSTEMS: ReadonlyMap<string, SubSystem> = new Map([
         "tls_skip_verify=off tls_client_auth=0 client_tls_cert client_tls_key version queue_dir queue_size=0",
     ),
   ],
+  ["alert_webhook", eventTarget("alerts about health by HTTP", "enable=on endpoint auth_token delay=30s")],
+  [
+    "alert_mail",
+    eventTarget(
+      "alerts about health by mail",
+      "enable=on server security=starttls username password from to delay=30s",
+    ),
+  ],
   ["lambda_webhook", kept("transforming objects by HTTP", WEBHOOK, true)],
   ["notify_webhook", eventTarget("events by HTTP", `${WEBHOOK} ${QUEUE}`)],
   [
@@ -181,12 +189,19 @@ export const SUB_SYSTEMS: ReadonlyMap<string, SubSystem> = new Map([
 export const COMMENT_KEY = "comment";
 export const DEFAULT_TARGET = "_";
 
+/** Whether MinIO lacks the sub-system. It ignores such a one in the stored document, but refuses it in an import. */
+export function isOwnSubSystem(name: string): boolean {
+  return name.startsWith("alert_");
+}
+
 const SECRET_KEY = /(?:^|_)(?:token|password|secret)$|^(?:api_key|license)$/;
 const ADDRESS_KEY = /(?:^|_)url$|^(?:endpoints?|broker|proxy|connection_string|dsn_string)$/;
 
 /** Whether a value is a secret, or an address that may contain one. */
-export function isSecret(key: string, value: string): boolean {
+export function isSecret(key: string, value: string, subSystem = ""): boolean {
   if (SECRET_KEY.test(key)) return value !== "";
+  // The address of a chat service's webhook is its password, whatever it looks like.
+  if (subSystem === "alert_webhook" && key === "endpoint") return value !== "";
   if (!ADDRESS_KEY.test(key)) return false;
   return /[@?#]|password\s*=/i.test(value) || (key === "endpoint" && redactWebhook(value) !== value);
 }

@@ -3,7 +3,7 @@
  * with blanks"`. Lines with `#` are comments. Throws SettingsError. Source: docs/admin.md §4.
  */
 
-import { COMMENT_KEY, DEFAULT_TARGET, isSecret, SUB_SYSTEMS, type SubSystem } from "./config-table.ts";
+import { COMMENT_KEY, DEFAULT_TARGET, isOwnSubSystem, isSecret, SUB_SYSTEMS, type SubSystem } from "./config-table.ts";
 import { SettingsError } from "./errors.ts";
 
 const TARGET = /^[A-Za-z0-9_.-]{1,64}$/;
@@ -101,7 +101,8 @@ function demandKey(subSystem: string, key: string): void {
 /** Returns the name of the variable that overrides a key. For the default target it has no suffix. */
 export function variableOf(subSystem: string, key: string, target: string): string {
   const suffix = target === DEFAULT_TARGET ? "" : `_${target}`;
-  return `MINIO_${subSystem.toUpperCase()}_${key.toUpperCase()}${suffix}`;
+  const prefix = isOwnSubSystem(subSystem) ? "SHERD" : "MINIO";
+  return `${prefix}_${subSystem.toUpperCase()}_${key.toUpperCase()}${suffix}`;
 }
 
 export function formatLine(subSystem: string, target: string, values: ReadonlyMap<string, string>): string {
@@ -115,9 +116,11 @@ export function withoutSecrets(text: string): string {
   const redactLine = (line: string): string => {
     try {
       const { subSystem, target, values } = parseLine(line);
-      if (![...values].some(([key, value]) => isSecret(key, value))) return line;
+      if (![...values].some(([key, value]) => isSecret(key, value, subSystem))) return line;
 
-      const shown = [...values].map(([key, value]) => [key, isSecret(key, value) ? "REDACTED" : value] as const);
+      const shown = [...values].map(
+        ([key, value]) => [key, isSecret(key, value, subSystem) ? "REDACTED" : value] as const,
+      );
       return formatLine(subSystem, target, new Map(shown)).trimEnd();
     } catch (error) {
       if (!(error instanceof SettingsError)) throw error;

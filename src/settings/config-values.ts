@@ -35,6 +35,10 @@ const HOSTS: Kind = {
   what: "hosts with their ports, separated by commas",
   takes: (value) => value.split(",").every((host) => isHost(host.trim(), true)),
 };
+const MAIL_ADDRESS: Kind = {
+  what: "a mail address",
+  takes: (value) => TEXT.takes(value) && /^[^\s@,;<>"]{1,64}@[^\s@,;<>"]{1,255}$/.test(value),
+};
 
 function whole(min: number, max = Number.POSITIVE_INFINITY): Kind {
   const what = `a whole number from ${min}${Number.isFinite(max) ? ` to ${max}` : ""}`;
@@ -136,6 +140,10 @@ const KINDS: Readonly<Record<string, Kind>> = {
     what: "a host with its port, after rediss:// for TLS",
     takes: (value) => HOST.takes(value.replace(/^rediss:\/\//, "")),
   },
+  "alert_mail.server": HOST,
+  "alert_mail.security": oneOf("starttls", "tls", "none"),
+  "alert_mail.from": MAIL_ADDRESS,
+  "alert_mail.to": listOf(MAIL_ADDRESS),
   "logger_webhook.queue_size": whole(1),
   "audit_webhook.queue_size": whole(1),
 };
@@ -148,6 +156,8 @@ const NEEDED: Readonly<Record<string, readonly string[]>> = {
   logger_webhook: ["endpoint"],
   audit_webhook: ["endpoint"],
   audit_kafka: ["brokers", "topic"],
+  alert_webhook: ["endpoint"],
+  alert_mail: ["server", "from", "to"],
   lambda_webhook: ["endpoint"],
   notify_webhook: ["endpoint"],
   notify_kafka: ["brokers"],

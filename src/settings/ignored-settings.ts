@@ -17,7 +17,7 @@ import { parseXmlDocument } from "../core/formats/xml.ts";
 import { isObject } from "../iam/documents.ts";
 import { parsePolicy } from "../iam/policy/policy.ts";
 import { PolicyError } from "../iam/policy/policy-error.ts";
-import { SUB_SYSTEMS } from "./config-table.ts";
+import { isOwnSubSystem, SUB_SYSTEMS } from "./config-table.ts";
 
 export const TIER_CONFIG_PATH = "config/tier-config.bin";
 
@@ -37,6 +37,7 @@ export function ignoredConfiguration(config: unknown): string[] {
   const ignored = new Set<string>();
   for (const [name, targets] of Object.entries(isObject(config) ? config : {})) {
     if (HONOURED.includes(name) || (name.startsWith("notify_") && name !== "notify_nsq")) continue;
+    if (isOwnSubSystem(name)) continue;
     for (const pairs of Object.values(isObject(targets) ? targets : {})) {
       const values = new Map<unknown, unknown>(
         (Array.isArray(pairs) ? pairs : []).filter(isObject).map((pair) => [pair["key"], pair["value"]]),

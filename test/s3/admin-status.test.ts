@@ -7,6 +7,7 @@ import type { StatusSummary } from "../../src/observe/status-summary.ts";
 import { PROGRAM } from "../process/program.ts";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
+import { Collector } from "./collector.ts";
 import { KEYS, type S3Server, startServer } from "./server.ts";
 import { WebhookReceiver } from "./webhook-receiver.ts";
 
@@ -108,16 +109,20 @@ test("inspect finds missing and corrupt shards, and repairs nothing", async () =
   expect(damaged).toEqual({ code: 1, text: expect.stringContaining("2 of 4 shards intact, 2 needed") });
 });
 
-test("status names the drives that are gone, and both commands work without a quorum", async () => {
+test("status names the drives that are gone, and both commands and alerts work without a quorum", async () => {
   const remove = (drive: string): void => renameSync(join(s3.root, drive), join(s3.root, `${drive}-gone`));
+  await using alerts = new Collector();
+  await root.call("PUT", "set-config-kv", { sealed: `alert_webhook:a endpoint=${alerts.url} delay=0` });
   remove("d1");
   const atRisk = await summaryWhen(({ drives }) =>
     drives.some(({ state, reason }) => state === "offline" && reason.includes("does not exist")),
   );
   expect(atRisk).toMatchObject({ state: "at-risk", sets: [{ online: 3, writeTolerance: 0 }] });
+  await alerts.find(({ state }) => state === "at-risk");
   remove("d2");
   remove("d3");
   await summaryWhen(({ state }) => state === "no-read");
+  await alerts.find(({ state }) => state === "no-read");
 
   // Each worker learns of the others' drives at its own time, and any of them may respond.
   const status = await waitFor("status to know all three", async () => {

@@ -54,6 +54,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   sites: ["core", "sys", "observe", "erasure", "bucket", "iam", "object", "remote", "replication"],
   events: ["core", "sys", "observe", "erasure", "jobs", "bucket", "object", "settings"],
   s3: ["core", "sys", "http", "observe", "codec", "bucket", "object", "select", "iam", "replication", "events"],
+  alerts: ["core", "sys", "observe", "jobs", "settings"],
   links: ["core", "http", "observe", "bucket", "iam"],
   admin: [
     "core",
@@ -74,6 +75,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     "batch",
     "sites",
     "events",
+    "alerts",
   ],
   console: ["core", "sys", "http", "observe", "iam"],
   /** Puts the parts together: it imports anything, and only `main.ts` imports it. */

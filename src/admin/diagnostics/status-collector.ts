@@ -41,7 +41,7 @@ async function shownSummary(call: AdminCall, summary: StatusSummary): Promise<St
   return { ...facts, ...evaluateStatus(facts) };
 }
 
-async function summarize(context: AdminContext): Promise<StatusSummary> {
+export async function summarize(context: AdminContext): Promise<StatusSummary> {
   const { pools, healReports, samples, moves, replicator, nodes, server } = context;
   const sets = pools.allSets;
   const [heal, sampled, spaces, lost, poolFacts, replication] = await Promise.all([

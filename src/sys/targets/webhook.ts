@@ -1,6 +1,7 @@
 /** Sends each event as an HTTP POST. */
 import {
   type Connect,
+  type ConnectOptions,
   envelopeOf,
   type Message,
   MessageRejected,
@@ -15,7 +16,23 @@ import { probe } from "./probe.ts";
 const PERMANENT_STATUSES: readonly number[] = [400, 413, 422];
 const OVERLOAD_STATUSES: readonly number[] = [429, 503];
 
-export const connectWebhook: Connect = async ({ setting, trust, signal }) => {
+export const connectWebhook: Connect = async (options) => {
+  const client = await openWebhook(options);
+  return {
+    sendsSingly: true,
+    async send([message]) {
+      const status = await client.post(envelopeOf(message as Message));
+      if (status >= 300) throw rejection(status);
+    },
+  };
+};
+
+/** Returns a client that posts JSON to the target's `endpoint`. Throws if that accepts no connection. */
+export async function openWebhook({
+  setting,
+  trust,
+  signal,
+}: Pick<ConnectOptions, "setting" | "trust" | "signal">): Promise<PostClient> {
   const { url, authorization: basic } = splitCredentials(setting("endpoint"));
   const files = { cert: setting("client_cert"), key: setting("client_key") };
   const tls = url.protocol === "https:" ? await tlsOptions(trust, files) : null;
@@ -27,15 +44,8 @@ export const connectWebhook: Connect = async ({ setting, trust, signal }) => {
     "Content-Type": "application/json",
     ...(authorization === "" ? {} : { Authorization: authorization }),
   };
-  const client = new PostClient(url, headers, tls, signal);
-  return {
-    sendsSingly: true,
-    async send([message]) {
-      const status = await client.post(envelopeOf(message as Message));
-      if (status >= 300) throw rejection(status);
-    },
-  };
-};
+  return new PostClient(url, headers, tls, signal);
+}
 
 /** Describes a status that is not 2xx. */
 export function rejection(status: number, permanent = PERMANENT_STATUSES): MessageRejected {

@@ -108,6 +108,7 @@ export const SOURCES: MetricSources = {
       },
     ],
   },
+  alerts: { facts: () => [{ name: "alert_mail", pending: 1, sent: 2, failures: 3 }] },
   queues: () => [{ kind: "events", target: "hook:webhook", ...QUEUE }],
   sites: () => [{ name: "paris", isOnline: true, sinceEqualMs: 4000, failures: 0 }],
   replication: () => {

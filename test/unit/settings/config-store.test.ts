@@ -38,6 +38,8 @@ test.each([
   "notify_postgres:a connection_string=host=db password=sesame table=events",
   "notify_mysql:a dsn_string=user:sesame@tcp(host:3306)/db table=events",
   "identity_ldap server_addr=host:389 lookup_bind_password=sesame",
+  "alert_webhook:a endpoint=https://host/sesame",
+  "alert_mail:a server=host:587 from=a@host to=b@host password=sesame",
 ])("only the export shows the secret, and setting what get shows keeps it: %s", async (line) => {
   const { config, set } = configWith();
   await config.set(`${line} enable=off`, () => undefined);
@@ -71,6 +73,7 @@ test("an export can be imported while variables override keys, but cannot change
     MINIO_SITE_REGION: "eu-west-1",
   });
   const exported = await config.exported();
+  expect(exported).not.toMatch(/^alert_/m); // MinIO would refuse it
   await set(exported);
   expect(await config.exported()).toBe(exported);
   await expect(set(exported.replace(" region= ", " region=other "))).rejects.toThrow("MINIO_SITE_REGION");

@@ -1,0 +1,107 @@
+/**
+ * Ledger holds, for each receiver, what it has been told and what still waits for it. Processes exchange their copies,
+ * so it survives the loss of the leader without a quorum. A document keeps it over a restart of all nodes.
+ */
+import { z } from "zod";
+import { OperatingError } from "../core/errors.ts";
+import { type HistoryDocuments, parsedDocument } from "../observe/history/archive.ts";
+import { STORE_STATES } from "../observe/status-summary.ts";
+import { ALERT } from "./alert.ts";
+import { NOTHING_ANNOUNCED } from "./damper.ts";
+
+const PATH = "config/sherd-alerts.json";
+
+export const ENTRIES = z.array(
+  z.object({
+    /** The name of the receiver. */
+    name: z.string(),
+    announced: z.object({ state: z.enum(STORE_STATES), recoveredMs: z.number(), relapses: z.number() }),
+    /** Oldest first. */
+    pending: z.array(ALERT),
+    /** Why the last attempt failed. Null after one that succeeded. */
+    failure: z.string().nullable(),
+    /** When the receiver last accepted an alert, and when the entry last changed, in ms since 1970. Both only grow. */
+    sentMs: z.number(),
+    changedMs: z.number(),
+  }),
+);
+export type Entry = z.infer<typeof ENTRIES>[number];
+
+export class Ledger {
+  private readonly entries = new Map<string, Entry>();
+  private isRead = false;
+  private isSaved = true;
+
+  constructor(
+    private readonly documents: HistoryDocuments,
+    private readonly nowMs: () => number,
+    /** Whether a receiver of this name may exist. */
+    private readonly isKept: (name: string) => boolean,
+  ) {}
+
+  get all(): Entry[] {
+    return [...this.entries.values()];
+  }
+
+  of(name: string): Entry {
+    const empty = { name, announced: NOTHING_ANNOUNCED, pending: [], failure: null, sentMs: 0, changedMs: 0 };
+    return this.entries.get(name) ?? empty;
+  }
+
+  update(name: string, change: Partial<Entry>): void {
+    const entry = this.of(name);
+    this.set({ ...entry, ...change, changedMs: Math.max(entry.changedMs + 1, this.nowMs()) });
+  }
+
+  /** Takes the entries that are newer than its own. */
+  merge(entries: readonly Entry[]): void {
+    for (const entry of entries) if (this.isKept(entry.name) && isNewer(entry, this.of(entry.name))) this.set(entry);
+  }
+
+  /** Otherwise a receiver that gets the name of an earlier one would get its alerts. */
+  forgetRemoved(): void {
+    for (const name of this.entries.keys()) {
+      if (this.isKept(name)) continue;
+      this.entries.delete(name);
+      this.isSaved = false;
+    }
+  }
+
+  /** Merges the document, unless that has been done. If the drives fail, it does nothing and may be called again. */
+  async read(): Promise<void> {
+    if (this.isRead) return;
+    try {
+      this.merge(parsedDocument(await this.documents.readDocument(PATH), ENTRIES) ?? []);
+      this.isRead = true;
+    } catch (error) {
+      if (!(error instanceof OperatingError)) throw error;
+    }
+  }
+
+  /** Writes the document if something has changed. If the drives fail, it does nothing and may be called again. */
+  async save(): Promise<void> {
+    if (this.isSaved || !this.isRead) return;
+
+    // Before the write, so that a change during it is saved next time.
+    this.isSaved = true;
+    try {
+      await this.documents.writeDocument(PATH, Buffer.from(JSON.stringify(this.all)));
+    } catch (error) {
+      this.isSaved = false;
+      if (!(error instanceof OperatingError)) throw error;
+    }
+  }
+
+  private set(entry: Entry): void {
+    this.entries.set(entry.name, entry);
+    this.isSaved = false;
+  }
+}
+
+/**
+ * After a partition, the side that has reached the receiver last wins, because its entry is what the receiver believes.
+ * Otherwise a node that was cut off would deliver its view, that nothing can be read, when it is back.
+ */
+function isNewer(entry: Entry, known: Entry): boolean {
+  return entry.sentMs === known.sentMs ? entry.changedMs > known.changedMs : entry.sentMs > known.sentMs;
+}

@@ -1,0 +1,13 @@
+/** Metrics of the alerts about the store's health. */
+import type { Families, Row } from "./families.ts";
+
+/** One for each enabled receiver. `sent` and `failures` count the attempts of this process since its start. */
+export type AlertFacts = readonly Readonly<{ name: string } & Record<"pending" | "sent" | "failures", number>>[];
+
+export function alertFamilies({ gauge, counter }: Families, facts: AlertFacts): void {
+  const rows = (of: "pending" | "sent" | "failures"): Row[] => facts.map((one) => [{ receiver: one.name }, one[of]]);
+
+  counter("sherd_alerts_sent_total", "Alerts that a receiver has accepted from this node", rows("sent"));
+  counter("sherd_alert_failures_total", "Failed attempts of this node to deliver an alert", rows("failures"));
+  gauge("sherd_alerts_pending", "Alerts that wait for a receiver, in the whole store", rows("pending"));
+}

@@ -1,0 +1,60 @@
+/** Four real nodes: alerts while nodes die and return, and short links on every node meanwhile. */
+import { afterAll, expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { NodeProcesses } from "../process/node-processes.ts";
+import { SECRET, USER } from "../process/server-process.ts";
+import { AdminClient } from "../s3/admin-client.ts";
+import { Collector } from "../s3/collector.ts";
+import { callAt } from "../s3/server.ts";
+import { SmtpServer } from "../s3/smtp-server.ts";
+import { waitFor } from "../wait-for.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "sherd-alerts-"));
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+test("each change is sent once, also without a quorum; a link works and ends on every node", async () => {
+  await using hook = new Collector();
+  using smtp = await SmtpServer.start();
+  const env = { SHERD_ALERT_WEBHOOK_ENDPOINT: hook.url, SHERD_ALERT_WEBHOOK_DELAY: "3s" };
+  await using nodes = await NodeProcesses.create(folder, { options: () => ({ env }) });
+  await nodes.start(...nodes.numbers);
+
+  const adminOf = (number: number) => {
+    const at = { host: nodes.hostOf(number), port: nodes.port };
+    return new AdminClient({ call: (method, path, options = {}) => callAt(at, method, path, options) }, USER, SECRET);
+  };
+  const mail = `alert_mail server=${smtp.address} security=none from=sherd@a.test to=ops@a.test delay=3s`;
+  expect((await adminOf(2).call("PUT", "set-config-kv", { sealed: mail })).status).toBe(200);
+
+  await adminOf(1).s3("PUT", "/shared");
+  await adminOf(1).s3("PUT", "/shared/a", { body: "a" });
+  const wanted = { bucket: "shared", key: "a", expiration: new Date(Date.now() + 3_600_000).toISOString() };
+  const link = (await adminOf(1).call("POST", "sherd/links", { plain: wanted })).json;
+  const statuses = (...numbers: number[]) =>
+    Promise.all(numbers.map(async (number) => (await fetch(nodes.urlOf(number) + link.path)).status));
+  expect(await statuses(1, 2, 3, 4)).toEqual([200, 200, 200, 200]);
+
+  const states = () => hook.received.map(({ entry }) => entry.state);
+  const told = (state: string, label: string) =>
+    waitFor(`the alert ${state}`, () => states().at(-1) === state && smtp.mails.at(-1)?.text.includes(label) === true);
+  await nodes.node(1).kill();
+  await told("at-risk", "[AT RISK]");
+  expect(await statuses(2, 3, 4)).toEqual([200, 200, 200]);
+
+  const sender = nodes.numbers.find((number) =>
+    hook.received.at(-1)?.entry.node.startsWith(`${nodes.hostOf(number)}:`),
+  );
+  await nodes.node(sender ?? 0).kill();
+  await told("no-write", "[NO WRITES]");
+  expect(states().slice(-2)).toEqual(["at-risk", "no-write"]);
+
+  await nodes.start(1, sender ?? 0);
+  await told("safe", "[HEALTHY]");
+  expect(states().filter((state, i, all) => state === all[i - 1])).toEqual([]);
+
+  expect(await statuses(1, 2, 3, 4)).toEqual([200, 200, 200, 200]);
+  await adminOf(3).call("DELETE", "delete-service-account", { query: `accessKey=${link.accessKey}` });
+  expect(await statuses(1, 2, 3, 4)).toEqual([403, 403, 403, 403]);
+}, 240_000);
