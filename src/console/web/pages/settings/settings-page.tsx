@@ -13,6 +13,7 @@ import { useChange } from "../../ui/queries.ts";
 import { useRoute } from "../../ui/route.ts";
 import { Failure, Loaded } from "../../ui/states.tsx";
 import { useStore } from "../../ui/use-store.ts";
+import { Alerts } from "./alerts.tsx";
 import { Backups } from "./backups.tsx";
 import { BatchJobs } from "./batch-jobs.tsx";
 import { MasterKeys } from "./master-keys.tsx";
@@ -60,6 +61,7 @@ export const SECTIONS: readonly { id: string; text: string; needs: readonly stri
       </>
     ),
   },
+  { id: "alerts", text: "Alerts", needs: ["admin:ConfigUpdate"], content: <Alerts /> },
   { id: "keys", text: "Encryption", needs: ["admin:KMSKeyStatus", "admin:ConfigUpdate"], content: <MasterKeys /> },
   { id: "tiers", text: "Tiers", needs: ["admin:ListTier"], content: <Tiers /> },
   { id: "jobs", text: "Batch jobs", needs: ["admin:ListBatchJobs"], content: <BatchJobs /> },
