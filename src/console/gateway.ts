@@ -72,6 +72,7 @@ function innerRequest(outer: HttpRequest): HttpRequest {
     isTls: outer.isTls,
     clientCertificate: null,
     frontEnd: "console",
+    sentHost: outer.headers.get("host"),
     needsSignedForm: true,
     body: outer.body,
     signal: outer.signal,

@@ -89,6 +89,8 @@ export interface HttpRequest {
    * SFTP does. Undefined for a client of the S3 port.
    */
   readonly frontEnd?: "console" | "loopback" | undefined;
+  /** The `Host` that the client sent, if a front end has replaced it in `headers`. Only for traces and audit logs. */
+  readonly sentHost?: string | undefined;
   /** Set for a form that must be refused unless it is signed, which only its body can tell. */
   readonly needsSignedForm?: boolean;
   /** Empty if the request has neither a Content-Length nor chunked encoding. */

@@ -23,6 +23,7 @@ test("an S3 request is traced with MinIO's fields", async () => {
     nodename: `127.0.0.1:${s3.port}`,
     funcname: "s3.PutObject",
     path: "/bucket/a b",
+    user: KEYS.user,
     http: {
       request: { method: "PUT", client: "127.0.0.1", headers: { "X-Amz-Meta-A": ["b"] } },
       response: { statuscode: 200, headers: { ETag: ['"5d41402abc4b2a76b9719d911017c592"'] } },

@@ -1,8 +1,9 @@
 /** The records that `mc admin trace` shows. Their fields are MinIO's. Source: docs/admin.md §3.10. */
 import { z } from "zod";
 import { formatRfc3339 } from "../../core/formats/go-time.ts";
+import type { HttpRequest } from "../../http/server.ts";
 import type { Clock } from "../../sys/clock.ts";
-import type { FinishedRequest } from "../served-request.ts";
+import type { Caller, FinishedRequest } from "../served-request.ts";
 import type { Feed, Feeds } from "./feed.ts";
 import { decodeLeniently, redactHeaders, redactQuery } from "./redact.ts";
 import type { NodeIdentity } from "./server-log.ts";
@@ -121,7 +122,7 @@ function recordOf(span: Span, node: string, clock: Clock): object {
       method: sent.method,
       path: sent.rawPath,
       rawquery: sent.rawQuery === "" ? undefined : redactQuery(sent.rawQuery),
-      headers: headersOf(sent.headers),
+      headers: headersOf(sentHeadersOf(sent)),
       client: sent.remoteAddress,
     },
     response: {
@@ -137,7 +138,23 @@ function recordOf(span: Span, node: string, clock: Clock): object {
       timetofirstbyte: nanoseconds(request.firstByteMs),
     },
   };
-  return { ...record, bytes: receivedBytes + response.bytesSent, http };
+  return { ...record, user: userNameOf(request.caller), bytes: receivedBytes + response.bytesSent, http };
+}
+
+/** The parent of a provider's user is a hash or a distinguished name, so these claims come first. */
+const NAME_CLAIMS = ["ldap:username", "jwt:preferred_username", "jwt:email"];
+
+/** The name by which people know the owner of a key. Undefined if the request was not authenticated. */
+function userNameOf(caller: Caller | null): string | undefined {
+  if (caller === null) return undefined;
+
+  const claimed = NAME_CLAIMS.map((name) => caller.claims.get(name)).find((value) => typeof value === "string");
+  return claimed || caller.parentUser || caller.accessKey || undefined;
+}
+
+/** The headers of a request, with the `Host` that its client sent. */
+export function sentHeadersOf({ headers, sentHost }: HttpRequest): ReadonlyMap<string, string> {
+  return sentHost === undefined ? headers : new Map(headers).set("host", sentHost);
 }
 
 function headersOf(headers: Iterable<readonly [string, string]>): Record<string, string[]> {

@@ -2,7 +2,7 @@
 import { statusText } from "../../http/response.ts";
 import { decodeLeniently, redactHeaders, redactQuery } from "../live/redact.ts";
 import type { NodeIdentity } from "../live/server-log.ts";
-import { minioNameOf, nanoseconds, type Span } from "../live/trace.ts";
+import { minioNameOf, nanoseconds, type Span, sentHeadersOf } from "../live/trace.ts";
 import type { FinishedRequest } from "../served-request.ts";
 
 /** No valid key or version id is longer. */
@@ -12,6 +12,7 @@ const NAME_LENGTH_MAX = 1024;
 export function auditOfRequest(finished: FinishedRequest, { node, deploymentId }: NodeIdentity, nowMs: number): object {
   const { exchange, caller, status, durationMs, firstByteMs } = finished;
   const { request, response } = exchange;
+  const headers = sentHeadersOf(request);
   const timing = (name: string, ms: number) =>
     Number.isNaN(ms) ? {} : { [name]: `${nanoseconds(ms)}ns`, [`${name}InNS`]: String(nanoseconds(ms)) };
   return {
@@ -39,12 +40,12 @@ export function auditOfRequest(finished: FinishedRequest, { node, deploymentId }
     requestID: finished.id,
     userAgent: request.headers.get("user-agent"),
     requestPath: decodeLeniently(request.rawPath),
-    requestHost: request.headers.get("host"),
+    requestHost: headers.get("host"),
     requestNode: node,
     requestClaims: caller === null || caller.claims.size === 0 ? undefined : Object.fromEntries(caller.claims),
     requestQuery:
       request.rawQuery === "" ? undefined : Object.fromEntries(new URLSearchParams(redactQuery(request.rawQuery))),
-    requestHeader: Object.fromEntries(redactHeaders(request.headers)),
+    requestHeader: Object.fromEntries(redactHeaders(headers)),
     responseHeader: Object.fromEntries(redactHeaders(response.headers)),
     accessKey: caller?.accessKey || undefined,
     parentUser: caller?.parentUser || undefined,
@@ -99,5 +100,18 @@ export function auditOfExpiry({ name, object, details }: Span, identity: NodeIde
     api: { name: "ILMExpiry", bucket: object?.bucket, object: object?.key, rx: 0, tx: 0 },
     requestNode: identity.node,
     tags: details,
+  };
+}
+
+/** Returns an entry that only tests a receiver. */
+export function auditOfTest(identity: NodeIdentity, nowMs: number): object {
+  return {
+    version: "1",
+    deploymentid: identity.deploymentId,
+    time: new Date(nowMs).toISOString(),
+    event: "TestEvent",
+    trigger: "test",
+    api: { name: "TestEvent", rx: 0, tx: 0 },
+    requestNode: identity.node,
   };
 }

@@ -26,6 +26,8 @@ interface TraceRecord {
   readonly funcname: string;
   readonly time: string;
   readonly path: string;
+  /** The owner of the key, if the request was authenticated. */
+  readonly user?: string;
   /** In nanoseconds. */
   readonly dur: number;
   readonly http: {
@@ -124,6 +126,11 @@ function accessKeyOf({ http: { request } }: TraceRecord): string {
   return /(?:Credential=|^AWS |AWSAccessKeyId=)([^/%:&]+)/.exec(signed ?? request.rawquery ?? "")?.[1] ?? ANONYMOUS;
 }
 
+/** A key that the server has not accepted belongs to nobody, so it is shown as it was sent. */
+function userOf(record: TraceRecord): string {
+  return record.user ?? accessKeyOf(record);
+}
+
 /** Returns "Code: message" of an error response, or "". */
 function errorOf({ http: { response } }: TraceRecord): string {
   return new TextDecoder().decode(Uint8Array.from(atob(response.body ?? ""), (sign) => sign.charCodeAt(0)));
@@ -139,7 +146,7 @@ const REQUEST_COLUMNS: readonly Column<TraceRecord>[] = [
   { title: "Status", width: 72, cell: Status },
   { title: "Operation", width: 190, className: "optional", cell: ({ funcname }) => funcname.replace("s3.", "") },
   { title: "Path", cell: ({ path }) => <Name>{path}</Name> },
-  { title: "Access key", width: 170, className: "wide", cell: (row) => <Name>{accessKeyOf(row)}</Name> },
+  { title: "User", width: 170, className: "wide", cell: (row) => <Name>{userOf(row)}</Name> },
   {
     title: "Size",
     width: 96,
@@ -151,7 +158,8 @@ const REQUEST_COLUMNS: readonly Column<TraceRecord>[] = [
 
 function textOfRequest(row: TraceRecord): string {
   const { request, response } = row.http;
-  return [row.path, row.funcname, accessKeyOf(row), response.statuscode, errorOf(row), request.client].join(" ");
+  const caller = `${userOf(row)} ${accessKeyOf(row)}`;
+  return [row.path, row.funcname, caller, response.statuscode, errorOf(row), request.client].join(" ");
 }
 
 function Requests() {
@@ -172,7 +180,7 @@ function Requests() {
       rows={records}
       note={skipped > 0 && `Sampled at ${REQUESTS_PER_SECOND_MAX} a second: ${formatCount(skipped)} left out`}
       columns={REQUEST_COLUMNS}
-      placeholder="Path, key, status or client"
+      placeholder="Path, user, key, status or client"
       textOf={textOfRequest}
       details={(row, close) => <RequestDialog record={row} onClose={close} />}
       failure={error !== null && <Failure error={error} needs="admin:ServerTrace" />}
@@ -212,6 +220,7 @@ function RequestDialog({ record, onClose }: { record: TraceRecord; onClose: () =
       )}
       <Facts
         of={{
+          User: record.user !== undefined && <Name>{record.user}</Name>,
           "Access key": <Name>{accessKeyOf(record)}</Name>,
           Client: request.client,
           Node: record.nodename,
