@@ -21,7 +21,7 @@ export function needsEverything(call: AdminCall): Confirm {
  * Decrypts a configuration change. Configuring an identity provider can grant any permission to anyone, so that
  * requires all permissions.
  */
-async function openedChange(call: AdminCall): Promise<[text: string, confirm: Confirm]> {
+export async function openedChange(call: AdminCall): Promise<[text: string, confirm: Confirm]> {
   const text = Buffer.from(await call.opened()).toString("utf8");
   const confirm = text.toLowerCase().includes("identity_") ? needsEverything(call) : () => call.confirm();
   confirm();

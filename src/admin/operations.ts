@@ -38,6 +38,7 @@ import { inspectKey } from "./diagnostics/inspect-operation.ts";
 import { listQuarantine } from "./diagnostics/quarantine-operation.ts";
 import { realtimeMetrics } from "./diagnostics/realtime-metrics.ts";
 import { statusSummary } from "./diagnostics/status-collector.ts";
+import { targetBuckets, testConfig } from "./diagnostics/target-operations.ts";
 import { AdminError } from "./errors.ts";
 import { heal } from "./heal-operations.ts";
 import {
@@ -189,6 +190,8 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   ofAccount("GET", "sherd/key-uses", keyUses),
   ofAccount("POST", "sherd/links", createShortLink),
   op("GET", "sherd/policy-history", "GetPolicy", policyHistory),
+  op("POST", "sherd/test-config", "ConfigUpdate", testConfig),
+  op("GET", "sherd/target-buckets", "ConfigUpdate", targetBuckets),
   op("GET", "sherd/takeover", "ServerInfo", takeoverReport),
   op("GET", "sherd/inspect", "InspectData", inspectKey),
   op("GET", "sherd/bucket-traffic", own, bucketTraffic),

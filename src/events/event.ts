@@ -63,6 +63,19 @@ export function bucketEventOf(event: ObjectEvent | Intent, origin: string, clock
   };
 }
 
+/** An event that only tests a target. Its bucket cannot exist, so that no consumer takes it for a real object. */
+export function testEventOf(origin: string, clock: Clock): BucketEvent {
+  return {
+    name: "s3:TestEvent",
+    bucket: "sherd_test",
+    key: "test-event",
+    timeMs: Math.floor(clock.nowMs()),
+    sequencer: clock.nowNs().toString(16).toUpperCase(),
+    origin,
+    agent: "Internal: [test]",
+  };
+}
+
 function metadataOf({ metadata, internal }: EventContent): Record<string, string> {
   const shown: Record<string, string> = {};
   for (const [name, value] of metadata) if (name !== "etag" && name !== TAGGING_KEY) shown[name] = value;

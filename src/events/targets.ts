@@ -1,4 +1,5 @@
 /** Targets follows the server's configuration, and keeps a TargetQueue for each event target in it. */
+import { assert } from "../core/assert.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 import { SettingsError } from "../settings/errors.ts";
@@ -95,6 +96,29 @@ export class Targets {
     return this.loading.then(found);
   }
 
+  /** The last field of the ARNs of a sub-system's targets. Undefined if it has no event targets. */
+  typeNameOf(subSystem: string): string | undefined {
+    return this.typeOf(subSystem)?.name;
+  }
+
+  /** Sends one event past the journal, on a connection of its own. Throws the reason of a failure. */
+  async sendOnce(subSystem: string, values: Values, event: BucketEvent): Promise<void> {
+    const type = this.typeOf(subSystem);
+    assert(type !== undefined, "the sub-system has event targets");
+
+    const link = this.linkTo(type, values);
+    try {
+      await link.connect();
+      await link.send([{ event }]);
+    } finally {
+      link.close();
+    }
+  }
+
+  private typeOf(subSystem: string): TargetType | undefined {
+    return this.deps.types.find((one) => one.subSystem === subSystem);
+  }
+
   private queueOf(name: string): TargetQueue {
     const share = (): number => this.deps.laneBytes / this.queues.size;
     const queue = this.queues.get(name) ?? new TargetQueue(name, this.deps, share);
@@ -139,11 +163,11 @@ export class Targets {
     });
   }
 
-  private linkTo(type: TargetType, values: Values): TargetLink<Entry> {
+  private linkTo(type: TargetType, values: Values): TargetLink<Pick<Entry, "event">> {
     const { trust, hash, clock } = this.deps;
     const setting = (key: string): string => values.get(key) ?? "";
 
-    const connect: Connector<Entry> = async (signal, onBroken) => {
+    const connect: Connector<Pick<Entry, "event">> = async (signal, onBroken) => {
       const connection = await type.connect({ setting, trust, hash, signal, onBroken });
       return {
         ...(connection.sendsSingly === true ? SINGLY : IN_BATCHES),
@@ -157,7 +181,7 @@ export class Targets {
   private async validate(subSystem: string, id: string, values: Values): Promise<void> {
     if (subSystem === "notify_nsq" && isEnabled(values))
       throw new SettingsError("XMinioAdminConfigBadJSON", `error (${id}:nsq): NSQ targets are not supported`);
-    const type = this.deps.types.find((one) => one.subSystem === subSystem);
+    const type = this.typeOf(subSystem);
     if (type === undefined || !isEnabled(values)) return;
     const link = this.linkTo(type, values);
     try {

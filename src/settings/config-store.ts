@@ -185,6 +185,21 @@ export class ConfigStore {
     return lines.every(({ subSystem }) => subSystemNamed(subSystem).isDynamic);
   }
 
+  /** Returns the effective values that a target would have with this line, if it were enabled. Stores nothing. */
+  async preview(line: ConfigLine): Promise<Values> {
+    const { subSystem, target } = line;
+    const stored = await this.load();
+    if (line.values.size > 0) this.apply(stored, line, false);
+
+    const effective = this.effectiveOf(stored, subSystem).get(target);
+    if (effective === undefined)
+      throw new SettingsError("XMinioAdminNoSuchConfigTarget", `no such target '${target}' of '${subSystem}'`);
+
+    const values = new Map(effective).set("enable", "on");
+    demandComplete(subSystem, target, values);
+    return values;
+  }
+
   private apply(stored: Stored, { subSystem, target, values, keys }: ConfigLine, isImport: boolean): void {
     const [bare] = keys;
     if (bare !== undefined) throw new SettingsError("XMinioConfigError", `key '${bare}', cannot have empty value`);

@@ -30,6 +30,17 @@ afterAll(async () => {
   await collector[Symbol.asyncDispose]();
 });
 
+test("audit and log receivers get a test entry, and its caller learns of a failure", async () => {
+  const tried = async (sealed: string) => (await root.call("POST", "sherd/test-config", { sealed })).json;
+  for (const type of ["audit_webhook", "logger_webhook"]) {
+    expect(await tried(`${type}:tried endpoint=${collector.url}/${type}`)).toMatchObject({ ok: true });
+    expect((await collector.find((_, path) => path === `/${type}`)).entry.event).toMatch(/test ?event/i);
+  }
+
+  const refused = await tried("audit_webhook:tried endpoint=http://127.0.0.1:1/HIDDEN");
+  expect(refused).toEqual({ ok: false, message: expect.not.stringContaining("HIDDEN") });
+});
+
 test("a request has an entry with MinIO's fields and without secrets", async () => {
   const answer = await s3.call("PUT", "/bucket/a%20b", {
     body: "hi",

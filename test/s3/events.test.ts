@@ -314,3 +314,21 @@ test("the events that MinIO has left in queue_dir are delivered, and their files
   await s3.logged(/queued events of MinIO imported/);
   expect(readdirSync(directory)).toEqual(["torn.event"]);
 });
+
+test("a test event reaches a target that is not stored, and a target names the buckets that use it", async () => {
+  await using other = new WebhookReceiver();
+  const tried = async (sealed: string) => (await root.call("POST", "sherd/test-config", { sealed })).json;
+  expect(await tried(`notify_webhook:tried endpoint=${other.url}`)).toMatchObject({ ok: true });
+  expect(other.events).toMatchObject([{ EventName: "s3:TestEvent", Key: "sherd_test/test-event" }]);
+  expect(await tried("notify_webhook:tried")).toMatchObject({ Code: "XMinioAdminNoSuchConfigTarget" });
+
+  other.respond = () => 500;
+  const refused = await tried(`notify_webhook:tried endpoint=${other.url}`);
+  expect(refused).toEqual({ ok: false, message: "the server responded with status 500" });
+
+  await makeBucket("of-env", {}, notificationRule("ENV:webhook", ["ObjectRestore:*"]));
+  const users = async (target: string) =>
+    (await root.call("GET", "sherd/target-buckets", { query: `target=${target}` })).json;
+  expect((await users("notify_webhook:ENV")).names).toContain("of-env");
+  expect(await users("notify_kafka:ENV")).toEqual({ count: 0, names: [], unreadable: 0 });
+});

@@ -94,6 +94,7 @@ describe("admin operations", () => {
     "PUT set-config-kv": { sealed: "scanner speed=slow" },
     "DELETE del-config-kv": { sealed: "scanner" },
     "PUT config": { sealed: "scanner speed=fast" },
+    "POST sherd/test-config": { sealed: "notify_webhook:tried endpoint=http://127.0.0.1:1/" },
     "PUT idp-config/*/*": { path: "idp-config/openid/one", sealed: OPENID },
     "POST idp-config/*/*": { path: "idp-config/openid/known", sealed: "client_id=b" },
     "PUT add-user": { query: "accessKey=berta", sealed: { secretKey: SECRET } },

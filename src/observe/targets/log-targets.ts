@@ -1,8 +1,10 @@
 /** LogTargets runs one LogTarget for each enabled `audit_webhook`, `audit_kafka` and `logger_webhook` setting. */
+import { assert } from "../../core/assert.ts";
 import { parseGoDuration } from "../../core/formats/go-time.ts";
 import { messageOf } from "../../core/message-of.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { TrustStore } from "../../sys/net/trust-store.ts";
+import { deliverOnce } from "../../sys/targets/deliver-once.ts";
 import { type OpenSink, openKafkaSink, openWebhookSink } from "../../sys/targets/log-sinks.ts";
 import { Spool } from "../../sys/targets/spool.ts";
 import type { Log } from "../log.ts";
@@ -14,6 +16,7 @@ const STOP_GRACE_MS = 5_000;
 const RELOAD_RETRY_MS = 5_000;
 const QUEUE_SIZE_DEFAULT = 100_000;
 const KAFKA_BATCH_SIZE = 100;
+const ONE_ATTEMPT = { attemptsMax: 1, retry: { firstMs: 1_000, maxMs: 1_000 }, timeoutMs: 15_000 };
 const DURATION_MS = { min: 10, max: 3_600_000 };
 
 type Values = ReadonlyMap<string, string>;
@@ -27,6 +30,11 @@ const SUB_SYSTEMS: readonly { readonly subSystem: string; readonly stream: Strea
   { subSystem: "logger_webhook", stream: "logger", open: openWebhookSink },
 ];
 type Kind = (typeof SUB_SYSTEMS)[number];
+
+/** The stream that the targets of a sub-system receive. Undefined if it has no such targets. */
+export function streamOf(subSystem: string): Stream | undefined {
+  return SUB_SYSTEMS.find((kind) => kind.subSystem === subSystem)?.stream;
+}
 
 export interface LogTargetsOptions {
   readonly settings: () => Promise<Settings>;
@@ -67,6 +75,22 @@ export class LogTargets {
   offer(stream: Stream, entry: object): void {
     const line = JSON.stringify(entry);
     for (const { kind, target } of this.running.values()) if (kind.stream === stream) target.offer(line);
+  }
+
+  /** Sends one entry past the queue, on a connection of its own. Throws the reason of a failure. */
+  async sendOnce(subSystem: string, values: Values, entry: object): Promise<void> {
+    const kind = SUB_SYSTEMS.find((one) => one.subSystem === subSystem);
+    assert(kind !== undefined, "the sub-system has log targets");
+
+    const { clock, trust, headers } = this.options;
+    const setting = (key: string): string => values.get(key) ?? "";
+    const send = async (signal: AbortSignal): Promise<void> => {
+      const sink = await kind.open({ setting, trust, signal, headers });
+      await sink([JSON.stringify(entry)]);
+    };
+
+    const failure = await deliverOnce(send, { ...ONE_ATTEMPT, clock, signal: new AbortController().signal });
+    if (failure !== null) throw new Error(failure);
   }
 
   /** Resolves when every reload that has been requested is over. */
