@@ -16,7 +16,8 @@ interface Pending {
   readonly hash: string;
 }
 
-const callbackUrl = (): string => new URL("oauth_callback", location.href).href;
+/** The redirect URI of this console. */
+export const callbackUrl = (): string => new URL("oauth_callback", location.href).href;
 
 /** Leaves the page for the provider's sign-in page. Throws ApiError if the provider is unreachable. */
 export async function goToProvider(provider: string): Promise<void> {

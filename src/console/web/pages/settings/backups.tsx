@@ -72,7 +72,10 @@ export function Backups() {
   return (
     <>
       <Card title="Export and import">
-        <p className="soft">These files contain secrets, and no objects. Keep them as safe as the root password.</p>
+        <p className="soft">
+          These files contain secrets, and no objects. Keep them as safe as the root password. Root's own access keys
+          are not exported. Import the server configuration first, because the rules of buckets name its targets.
+        </p>
         <ul className="rules">
           {BACKUPS.map((backup) => (
             <li key={backup.file}>
@@ -111,7 +114,14 @@ function Import({ backup, onClose }: { backup: Backup; onClose: () => void }) {
     notify(`Imported ${file?.name}.`);
   };
   return (
-    <FormDialog title={backup.title} action="Import" needs={backup.needs[1]} onSubmit={submit} onClose={onClose}>
+    <FormDialog
+      name="import-backup"
+      title={backup.title}
+      action="Import"
+      needs={backup.needs[1]}
+      onSubmit={submit}
+      onClose={onClose}
+    >
       <p className="soft">What is in the file replaces entries with the same name. Other entries stay.</p>
       <input type="file" aria-label="File" required onChange={(event) => setFile(event.target.files?.[0])} />
     </FormDialog>
@@ -132,7 +142,14 @@ function History() {
     };
     const ask = () =>
       open((close) => (
-        <FormDialog large title="Set these values again?" action="Apply" onSubmit={apply} onClose={close}>
+        <FormDialog
+          name="apply-change-again"
+          large
+          title="Set these values again?"
+          action="Apply"
+          onSubmit={apply}
+          onClose={close}
+        >
           <Snippet label="the change" text={data} />
         </FormDialog>
       ));

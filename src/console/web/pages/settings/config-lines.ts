@@ -40,6 +40,11 @@ export function lineOf(id: string, values: Readonly<Record<string, string>>): st
   return [id, ...Object.entries(values).map(([key, value]) => `${key}="${value.replace(/["\\]/g, "\\$&")}"`)].join(" ");
 }
 
+/** A provider is enabled unless it says otherwise. The other entries always say it. */
+export function isEnabled(values: ConfigEntry["values"]): boolean {
+  return !/^(?:off|false|0|disabled)$/i.test(values["enable"] ?? "");
+}
+
 /** Whether the value of a key is, or may contain, a secret. */
 export function isSecret(key: string): boolean {
   return /secret|password|token|_string$|^url$/.test(key);

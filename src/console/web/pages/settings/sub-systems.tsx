@@ -1,110 +1,73 @@
-/** Lists and edits parts of the server's configuration. The forms are made from the keys that the server reports. */
+/** Lists parts of the server's configuration: targets, receivers, providers and the console's headers. */
 import { useQuery } from "@tanstack/react-query";
 import { Pencil, PlugZap, Plus, Trash2 } from "lucide-react";
-import { useState } from "react";
 import { customPolicyOf } from "../../../browser-settings.ts";
-import { admin, adminResponse, adminText } from "../../api/admin.ts";
-import { uriEncode } from "../../api/sign.ts";
+import { adminText } from "../../api/admin.ts";
 import { Card, Facts, Table } from "../../ui/card.tsx";
 import { Button, Name } from "../../ui/controls.tsx";
-import { ConfirmDialog, FormDialog, useDialog } from "../../ui/dialog.tsx";
-import { Checkbox, Field, Select } from "../../ui/fields.tsx";
+import { useDialog } from "../../ui/dialog.tsx";
 import { formatDuration } from "../../ui/format.ts";
 import { ActionMenu } from "../../ui/menu.tsx";
 import { Loaded } from "../../ui/states.tsx";
-import { notify } from "../../ui/toasts.tsx";
-import { addressOf, type ConfigEntry, isSecret, lineOf, parseEntries } from "./config-lines.ts";
-import { needsRestart } from "./restart.ts";
+import { EntryDialog, formOf, nameOf, RemoveDialog, TestDialog, testLabelOf } from "./config-dialogs.tsx";
+import { CONFIG_FORMS } from "./config-forms.ts";
+import { addressOf, type ConfigEntry, isEnabled, parseEntries } from "./config-lines.ts";
 
-interface SubSystem {
-  readonly key: string;
-  readonly description: string;
-  readonly multipleTargets: boolean;
+function useEntries() {
+  return useQuery({ queryKey: ["config"], queryFn: async () => parseEntries(await adminText("GET", "config")) });
 }
 
-interface KeyHelp {
-  readonly key: string;
-  readonly type: string;
-  readonly description: string;
+/** The export has a line for each sub-system, also for those that nobody has set up. */
+function isSetUp(entry: ConfigEntry): boolean {
+  return entry.id.includes(":") || addressOf(entry) !== "" || entry.values["enable"] === "on";
 }
-
-/** The server marks the sub-systems that it only stores. A form for them would change nothing. */
-const UNUSED = "not used by sherd";
-
-async function readConfiguration() {
-  const [help, text] = await Promise.all([
-    admin<{ keysHelp: SubSystem[] }>("GET", "help-config-kv"),
-    adminText("GET", "config"),
-  ]);
-  return {
-    kinds: help.keysHelp.filter(({ description }) => !description.includes(UNUSED)),
-    entries: parseEntries(text),
-  };
-}
-
-async function change(method: string, path: string, line: string): Promise<void> {
-  const { headers } = await adminResponse(method, path, { sealed: line });
-  if (headers.has("x-minio-config-applied")) notify("Saved. The change is in effect.");
-  else needsRestart.set(true);
-}
-
-const capitalized = (text: string): string => text.replace(/^./, (first) => first.toUpperCase());
 
 /** `names` matches the sub-systems to show. `noun` is what one entry is called. */
-export function SubSystems({
-  title,
-  noun,
-  names,
-  empty,
-}: {
-  title: string;
-  noun: string;
-  names: RegExp;
-  empty: string;
-}) {
-  const query = useQuery({ queryKey: ["config"], queryFn: readConfiguration });
+export function SubSystems(props: { title: string; noun: string; names: RegExp; empty: string }) {
+  const { title, noun, names, empty } = props;
+  const query = useEntries();
   const [dialog, open] = useDialog();
-  const kinds = (query.data?.kinds ?? []).filter(({ key }) => names.test(key));
+  const entries = query.data ?? [];
+  const subSystems = Object.keys(CONFIG_FORMS).filter((one) => names.test(one));
+
   const edit = (entry?: ConfigEntry) =>
-    open((close) => <EntryDialog {...{ noun, kinds, entry }} entries={query.data?.entries ?? []} onClose={close} />);
-  const remove = ({ id }: ConfigEntry) =>
     open((close) => (
-      <ConfirmDialog
-        title={`Remove ${id}?`}
-        action="Remove"
-        onSubmit={() => change("DELETE", "del-config-kv", id)}
-        onClose={close}
-      >
-        <p>Its settings are deleted, and whatever uses this {noun} stops working.</p>
-      </ConfirmDialog>
+      <EntryDialog noun={noun} subSystems={subSystems} entries={entries} entry={entry} onClose={close} />
     ));
-  const rows = (query.data?.entries ?? []).flatMap((entry) => {
-    const kind = kinds.find(({ key }) => key === entry.subSystem);
-    const { id, values, variables } = entry;
-    if (kind === undefined || (addressOf(entry) === "" && values["enable"] !== "on")) return [];
-    const denied = Object.keys(variables).length > 0 ? "Environment variables set it." : undefined;
+
+  const rowOf = (entry: ConfigEntry) => {
+    const testLabel = testLabelOf(entry.subSystem);
     const actions = [
       { label: "Edit", icon: Pencil, run: () => edit(entry) },
-      /^identity_(openid|ldap)$/.test(entry.subSystem) && {
-        label: "Test",
+      testLabel !== null && {
+        label: testLabel,
         icon: PlugZap,
         run: () => open((close) => <TestDialog entry={entry} onClose={close} />),
       },
-      { label: "Remove", icon: Trash2, isDanger: true, denied, run: () => remove(entry) },
+      {
+        label: "Remove",
+        icon: Trash2,
+        isDanger: true,
+        denied: Object.keys(entry.variables).length > 0 ? "Environment variables set it." : undefined,
+        run: () => open((close) => <RemoveDialog entry={entry} onClose={close} />),
+      },
     ];
-    const state = values["enable"] === "off" && !denied ? "Disabled" : "Enabled";
-    const cells = [
+    return [
+      entry.id,
+      nameOf(entry),
+      formOf(entry.subSystem).title,
       <Name key="at">{addressOf(entry)}</Name>,
-      state,
-      <ActionMenu key="menu" label={`Actions for ${id}`} actions={actions} />,
-    ];
-    return [[id, id, capitalized(kind.description), ...cells] as const];
-  });
+      isEnabled(entry.values) ? "Enabled" : "Disabled",
+      <ActionMenu key="menu" label={`Actions for ${nameOf(entry)}`} actions={actions} />,
+    ] as const;
+  };
+
+  const rows = entries.filter((entry) => subSystems.includes(entry.subSystem) && isSetUp(entry)).map(rowOf);
   return (
     <Card
       title={title}
       aside={
-        <Button icon={Plus} disabled={kinds.length === 0} onClick={() => edit()}>
+        <Button icon={Plus} disabled={query.data === undefined} onClick={() => edit()}>
           Add {noun}
         </Button>
       }
@@ -125,14 +88,15 @@ export function SubSystems({
 
 /** The sub-system `browser`. It warns if the console's content security policy has been replaced. */
 export function SecurityHeaders() {
-  const query = useQuery({ queryKey: ["config"], queryFn: readConfiguration });
+  const entries = useEntries().data ?? [];
   const [dialog, open] = useDialog();
-  const { kinds = [], entries = [] } = query.data ?? {};
   const entry = entries.find(({ id }) => id === "browser");
   if (entry === undefined) return null;
+
   const isCustom = customPolicyOf(new Map(Object.entries(entry.values))) !== null;
   const seconds = Number(entry.values["hsts_seconds"]);
-  const edit = () => open((close) => <EntryDialog noun="setting" {...{ kinds, entries, entry }} onClose={close} />);
+  const edit = () =>
+    open((close) => <EntryDialog noun="setting" subSystems={[]} entries={entries} entry={entry} onClose={close} />);
   return (
     <Card
       title="Security headers of the console"
@@ -144,8 +108,8 @@ export function SecurityHeaders() {
     >
       {isCustom && (
         <p className="mending">
-          csp_policy replaces the console's own policy, which limits the harm of an injected script. Empty it unless you
-          need it.
+          A custom content security policy replaces the console's own, which limits the harm of an injected script.
+          Empty it unless you need it.
         </p>
       )}
       <Facts
@@ -156,128 +120,5 @@ export function SecurityHeaders() {
       />
       {dialog}
     </Card>
-  );
-}
-
-/** Lets the server contact a sign-in provider with the stored settings. That works before the restart. */
-function TestDialog({ entry, onClose }: { entry: ConfigEntry; onClose: () => void }) {
-  const [user, setUser] = useState("");
-  const [outcome, setOutcome] = useState("");
-  const [type, name = "_"] = entry.id.replace("identity_", "").split(":");
-  const test = async () => {
-    setOutcome("");
-    const path = `idp-config/${type}/${uriEncode(name)}/test`;
-    const { ok, message } = await admin<{ ok: boolean; message: string }>("POST", path, { query: { user } });
-    if (!ok) throw new Error(message);
-    setOutcome(message);
-  };
-  return (
-    <FormDialog staysOpen title={`Test ${entry.id}`} action="Test" onSubmit={test} onClose={onClose}>
-      <p className="soft">
-        The server contacts <Name>{addressOf(entry)}</Name> with the saved settings.
-      </p>
-      {type === "ldap" && <Field label="User to look up" hint="Optional." value={user} onChange={setUser} />}
-      {outcome !== "" && (
-        <p className="outcome" role="status">
-          <Name>{outcome}</Name>
-        </p>
-      )}
-    </FormDialog>
-  );
-}
-
-function EntryDialog(props: {
-  noun: string;
-  kinds: readonly SubSystem[];
-  entries: readonly ConfigEntry[];
-  /** Undefined for a new one. */
-  entry: ConfigEntry | undefined;
-  onClose: () => void;
-}) {
-  const { noun, kinds, entries, entry, onClose } = props;
-  const [subSys, setSubSys] = useState(entry?.subSystem ?? kinds[0]?.key ?? "");
-  const [name, setName] = useState("");
-  const [drafts, setDrafts] = useState<Record<string, Record<string, string>>>({});
-  const draft = drafts[subSys] ?? {};
-  const help = useQuery({
-    queryKey: ["config-help", subSys],
-    queryFn: () => admin<{ keysHelp: KeyHelp[] }>("GET", "help-config-kv", { query: { subSys } }),
-  });
-  const hasName = entry === undefined && kinds.some(({ key, multipleTargets }) => key === subSys && multipleTargets);
-  const id = entry?.id ?? (hasName ? `${subSys}:${name}` : subSys);
-  const stored = entry ?? (hasName ? undefined : entries.find((one) => one.id === id));
-  const defaultOf = ({ description }: KeyHelp) => /by default (.*)$/.exec(description)?.[1] ?? "";
-  const changed = { ...(entry === undefined && { enable: "on" }), ...draft };
-  const control = (one: KeyHelp) => {
-    const { key, type } = one;
-    const value = (changed as Record<string, string>)[key] ?? stored?.values[key] ?? defaultOf(one);
-    const variable = stored?.variables[key];
-    const hint = variable && `Set by ${variable}`;
-    const set = (text: string) => setDrafts({ ...drafts, [subSys]: { ...draft, [key]: text } });
-    if (type === "on|off" || key === "enable") {
-      const isOn = key === "enable" ? value !== "off" : value === "on";
-      return (
-        <Checkbox
-          key={key}
-          label={key}
-          hint={hint}
-          disabled={!!variable}
-          checked={isOn}
-          onChange={(on) => set(on ? "on" : "off")}
-        />
-      );
-    }
-    const secret = isSecret(key) && key !== "url" ? { type: "password", autoComplete: "new-password" } : {};
-    return <Field key={key} label={key} hint={hint} value={value} onChange={variable ? undefined : set} {...secret} />;
-  };
-  const save = async () =>
-    Object.keys(changed).length > 0 && (await change("PUT", "set-config-kv", lineOf(id, changed)));
-  const nameProblem = entries.some((one) => one.id === id)
-    ? "This name is in use."
-    : /^[\w.-]{1,64}$/.test(name)
-      ? null
-      : "Use letters, digits, dots and hyphens.";
-  return (
-    <FormDialog
-      large
-      title={entry ? `Edit ${id}` : `Add ${noun}`}
-      action="Save"
-      needs="admin:ConfigUpdate"
-      onSubmit={save}
-      onClose={onClose}
-    >
-      {entry === undefined && (
-        <div className="pair">
-          <Select
-            label="Type"
-            value={subSys}
-            onChange={setSubSys}
-            options={kinds.map((kind) => [kind.key, capitalized(kind.description)])}
-          />
-          {hasName && <Field label="Name" required autoFocus value={name} onChange={setName} problem={nameProblem} />}
-        </div>
-      )}
-      <Loaded query={help}>
-        {({ keysHelp }) => {
-          const controls = keysHelp.map(control);
-          return (
-            <>
-              <div className="pair">{controls.filter(({ type }) => type === Field)}</div>
-              <div className="pair">{controls.filter(({ type }) => type === Checkbox)}</div>
-            </>
-          );
-        }}
-      </Loaded>
-      {entry && Object.keys(draft).length > 0 && (
-        <div className="outcome">
-          {Object.entries(draft).map(([key, value]) => (
-            <span key={key}>
-              <b>{key}</b>{" "}
-              <Name>{isSecret(key) ? "changes" : `changes from "${entry.values[key] ?? ""}" to "${value}"`}</Name>
-            </span>
-          ))}
-        </div>
-      )}
-    </FormDialog>
   );
 }
