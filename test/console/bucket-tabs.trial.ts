@@ -120,10 +120,10 @@ test("a target is set up, and a rule sends a bucket's events to it", async () =>
   const page = await web.open("/buckets/uploads/?tab=events");
   await link(page, "Set up a target first").click();
   await button(page, "Add target").click();
-  await fill(page, { Name: "thumbnails", endpoint: hook.url.href });
+  await fill(page, { Name: "thumbnails", URL: hook.url.href });
   await inspect(page, "new-target");
   await button(page, "Save").click();
-  await sees(page, "notify_webhook:thumbnails");
+  await button(page, "Actions for thumbnails").waitFor();
   await page.goBack();
   await button(page, "Add rule").click();
   await page.getByRole("combobox", { name: "Target" }).waitFor();
@@ -143,8 +143,7 @@ test("a folder is made public and private again, and the bucket's settings are s
   const page = await web.open("/buckets/site/?tab=access");
   await button(page, "Make public").click();
   await fill(page, { Folder: "docs" });
-  await button(page.getByRole("dialog"), "Make public").click();
-  await button(page, "Make private").waitFor();
+  await accepts(page, "make-public", () => button(page, "Make private").isVisible());
   expect([await statusOf("docs/a"), await statusOf("docs-internal/a")]).toEqual([200, 403]);
   await sees(page.getByRole("row").filter({ hasText: "marta" }), "list, read, write, delete");
   await inspect(page, "bucket-access");

@@ -1,5 +1,6 @@
-/** Access keys (MinIO's service accounts), and the policies that confine one to a bucket or an object. */
+/** Access keys (MinIO's service accounts). */
 import { admin } from "./admin.ts";
+import { escaped, type Grant, grantsText } from "./grants.ts";
 import { type Keys, randomText } from "./sign.ts";
 
 export interface AccessKey {
@@ -23,7 +24,13 @@ export interface NewAccessKey {
   readonly expiresMs?: number;
   /** Default: the signed-in person. */
   readonly targetUser?: string;
+  /** Both or neither. Default: random ones. */
+  readonly accessKey?: string;
+  readonly secretKey?: string;
 }
+
+const NAME_MAX = 32;
+const DESCRIPTION_MAX = 256;
 
 /** Keys with such a name belong to shared links. */
 export const LINK_NAME = /^link-[A-Za-z0-9]{8}$/;
@@ -33,7 +40,7 @@ export function newSecretKey(): string {
   return randomText(40);
 }
 
-/** Creates an access key with a random name and secret. Throws ApiError. */
+/** Creates an access key. Throws ApiError. */
 export async function createAccessKey({ expiresMs, ...rest }: NewAccessKey): Promise<Keys> {
   const expiration = expiresMs === undefined ? undefined : new Date(expiresMs).toISOString();
   type Created = { credentials: { accessKey: string; secretKey: string } };
@@ -59,21 +66,18 @@ export function expiryOf({ expiration }: AccessKey): number {
 
 /** Returns the ARN of exactly this bucket or object: wildcards and variables in its name are escaped. */
 export function arnOf(path: string): string {
-  return `arn:aws:s3:::${path.replace(/[*?$]/g, (sign) => `\${${sign}}`)}`;
+  return `arn:aws:s3:::${escaped(path)}`;
 }
 
-/** Returns a policy for the objects of one bucket. It does not allow changing the bucket's settings. */
-export function bucketPolicy(bucket: string, access: "read" | "write") {
-  const onBucket = ["GetBucketLocation", "GetBucketVersioning", "ListBucket", "ListBucketVersions"];
-  const onObjects = ["GetObject", "GetObjectVersion", "GetObjectTagging", "GetObjectAttributes"];
-  if (access === "write") {
-    onBucket.push("ListBucketMultipartUploads");
-    onObjects.push("PutObject", "PutObjectTagging", "DeleteObject", "AbortMultipartUpload", "ListMultipartUploadParts");
-  }
-  const allow = (names: string[], arn: string) => ({
-    Effect: "Allow",
-    Action: names.map((name) => `s3:${name}`),
-    Resource: [arn],
-  });
-  return { Version: "2012-10-17", Statement: [allow(onBucket, arnOf(bucket)), allow(onObjects, `${arnOf(bucket)}/*`)] };
+/** Returns a name for a key of this bucket. The rules for the names of keys are stricter than those for buckets. */
+export function keyNameFor(bucket: string): string {
+  const name = bucket.replace(/[^\w-]/g, "-");
+  const needsWord = !/^[A-Za-z]/.test(name) || LINK_NAME.test(name);
+  return (needsWord ? `bucket ${name}` : name).slice(0, NAME_MAX);
+}
+
+/** Returns the description of a key with these grants, which the list of keys shows. */
+export function descriptionOf(grants: readonly Grant[]): string {
+  const text = grantsText(grants);
+  return text.length > DESCRIPTION_MAX ? `${text.slice(0, DESCRIPTION_MAX - 1).toWellFormed()}…` : text;
 }

@@ -2,6 +2,7 @@
 import { queryOptions, useQuery } from "@tanstack/react-query";
 import { useRights } from "./account.ts";
 import { admin } from "./admin.ts";
+import { type Grant, grantOfPolicy, policyNameOf, policyOf } from "./grants.ts";
 
 export interface User {
   readonly name: string;
@@ -74,23 +75,46 @@ export function groupQuery(group: string) {
   });
 }
 
-/** The name of each policy → its document. */
-export function usePolicies() {
-  return useIdentities("policies", "admin:ListUserPolicies", async () => {
-    const all = await admin<Record<string, unknown>>("GET", "list-canned-policies");
-    return new Map(Object.entries(all).sort(([a], [b]) => (a < b ? -1 : 1)));
-  });
+async function readPolicies(): Promise<Map<string, unknown>> {
+  const all = await admin<Record<string, unknown>>("GET", "list-canned-policies");
+  return new Map(Object.entries(all).sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** The name of each attached policy → those who hold it, including directory users and groups. */
+/** The name of each policy → its document. */
+export function usePolicies() {
+  return useIdentities("policies", "admin:ListUserPolicies", readPolicies);
+}
+
+/** Returns the name of the policy for a grant, and creates it if necessary. */
+export async function policyFor(grant: Grant): Promise<string> {
+  const documents = await readPolicies();
+  const usual = policyNameOf(grant);
+
+  // If a person has changed the policy of that name, it must neither be given out nor be overwritten.
+  for (let number = 1; ; number++) {
+    const name = number === 1 ? usual : `${usual}__${number}`;
+    if (!documents.has(name)) {
+      await admin("PUT", "add-canned-policy", { query: { name }, json: policyOf([grant]) });
+      return name;
+    }
+
+    const found = grantOfPolicy(name, documents.get(name));
+    if (found !== null && policyNameOf(found) === usual) return name;
+  }
+}
+
+/** Returns the name of each attached policy → those who hold it, including directory users and groups. */
+export async function readHolders(): Promise<Map<string, Holders>> {
+  type Mapping = { policy: string; users: string[] | null; groups: string[] | null };
+  const { policyMappings = [] } = await admin<{ policyMappings?: Mapping[] }>("GET", "idp/builtin/policy-entities");
+  return new Map(
+    policyMappings.map(({ policy, users, groups }) => [policy, { users: users ?? [], groups: groups ?? [] }]),
+  );
+}
+
+/** Queries `readHolders`. */
 export function useHolders() {
-  return useIdentities("holders", "admin:ListGroups", async () => {
-    type Mapping = { policy: string; users: string[] | null; groups: string[] | null };
-    const { policyMappings = [] } = await admin<{ policyMappings?: Mapping[] }>("GET", "idp/builtin/policy-entities");
-    return new Map<string, Holders>(
-      policyMappings.map(({ policy, users, groups }) => [policy, { users: users ?? [], groups: groups ?? [] }]),
-    );
-  });
+  return useIdentities("holders", "admin:ListGroups", readHolders);
 }
 
 /** Returns the policies that a user or a group holds directly. */

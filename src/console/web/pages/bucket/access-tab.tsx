@@ -1,31 +1,29 @@
 /** Who can reach a bucket: the public, the holders of policies, and its own policy and CORS rules. */
 import { useQuery } from "@tanstack/react-query";
 import { Globe } from "lucide-react";
-import { useMemo, useState } from "react";
+import { useState } from "react";
 import { useRights } from "../../api/account.ts";
 import { orElse } from "../../api/errors.ts";
-import { useHolders, usePolicies } from "../../api/identities.ts";
+import { folderOf } from "../../api/grants.ts";
 import { s3 } from "../../api/s3.ts";
 import { element } from "../../api/xml.ts";
-import { Card, Table } from "../../ui/card.tsx";
+import { Card } from "../../ui/card.tsx";
 import { Button, Name } from "../../ui/controls.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Checkbox, Field } from "../../ui/fields.tsx";
 import { JsonEditor } from "../../ui/json-editor.tsx";
 import { runChange } from "../../ui/queries.ts";
 import { Loaded } from "../../ui/states.tsx";
-import { NameTags } from "../identities/name-tags.tsx";
 import { Address, urlOf } from "../objects/addresses.tsx";
 import { mistakesIn, policyText } from "../policies/policy-text.ts";
-import { placesOf, rulesOf, simulate } from "../policies/simulation.ts";
+import { BucketHolders } from "./bucket-holders.tsx";
 import { CorsCard } from "./cors-card.tsx";
-import { findText, useSetting, writeSetting } from "./documents.ts";
+import { findText, readSetting, useSetting, writeSetting } from "./documents.ts";
 import { publicAccessOf, withPublic } from "./public-folders.ts";
 import { Scope } from "./rule-list.tsx";
 import { SettingCard } from "./setting-card.tsx";
 
 const BLOCKS = ["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"];
-const ABILITIES = { list: "s3:ListBucket", read: "s3:GetObject", write: "s3:PutObject", delete: "s3:DeleteObject" };
 
 async function readPolicy(bucket: string): Promise<string> {
   const response = await orElse(s3("GET", bucket, { query: { policy: "" } }), null, "NoSuchBucketPolicy");
@@ -44,9 +42,10 @@ export function AccessTab({ bucket }: { bucket: string }) {
       <Loaded query={query} needs={`s3:GetBucketPolicy on ${bucket}`}>
         {(policy) => <PublicAccess bucket={bucket} policy={policy} />}
       </Loaded>
-      {rights.may("admin:ListUserPolicies") && <Holders bucket={bucket} />}
+      {rights.may("admin:ListUserPolicies") && <BucketHolders bucket={bucket} />}
       <div className="cards">
         <SettingCard
+          name="public-access-block"
           title="Public access block"
           query={useSetting(bucket, "publicAccessBlock")}
           permission={["s3:PutBucketPublicAccessBlock", bucket]}
@@ -142,11 +141,27 @@ function PublishDialog(props: {
   onClose: () => void;
 }) {
   const [folder, setFolder] = useState("");
-  // Without the slash, "docs" would also publish "docs-internal/".
-  const prefix = folder === "" || folder.endsWith("/") ? folder : `${folder}/`;
-  const submit = () => props.change(`arn:aws:s3:::${props.bucket}/${prefix}*`, true);
+  const prefix = folderOf(folder);
+
+  const submit = async () => {
+    try {
+      await props.change(`arn:aws:s3:::${props.bucket}/${prefix}*`, true);
+    } catch (error) {
+      // The server says only "Access Denied", even to root.
+      const block = await orElse(readSetting(props.bucket, "publicAccessBlock"), null, "AccessDenied");
+      if (findText(block, "BlockPublicPolicy") !== "true") throw error;
+      throw new Error("This bucket blocks public access. Turn off “Block all public access” first.");
+    }
+  };
+
   return (
-    <FormDialog title="Make a folder public" action="Make public" onSubmit={submit} onClose={props.onClose}>
+    <FormDialog
+      name="make-public"
+      title="Make a folder public"
+      action="Make public"
+      onSubmit={submit}
+      onClose={props.onClose}
+    >
       <Field
         label="Folder"
         hint="Empty: the whole bucket."
@@ -169,6 +184,7 @@ function PolicyDialog({ bucket, policy, onClose }: { bucket: string; policy: str
   const [text, setText] = useState(policy === "" ? "" : policyText(JSON.parse(policy)));
   return (
     <FormDialog
+      name="bucket-policy"
       large
       title={`Policy of ${bucket}`}
       action="Save policy"
@@ -185,56 +201,5 @@ function PolicyDialog({ bucket, policy, onClose }: { bucket: string; policy: str
       </div>
       <p className="quiet">An empty text removes the policy.</p>
     </FormDialog>
-  );
-}
-
-/** Returns what a policy allows in the bucket, by place: "list, read", or "read in invoices/". */
-function abilitiesOf(text: string, bucket: string): string {
-  const rules = rulesOf("", text);
-  const allowedAt = (path: string) =>
-    Object.entries(ABILITIES)
-      .filter(([, action]) => simulate(rules, { user: "*", action, path }).verdict === "allow")
-      .map(([word]) => word);
-  const everywhere = allowedAt(`${bucket}/*`);
-  const folders = placesOf(rules)
-    .filter((place) => place.startsWith(`${bucket}/`))
-    .map(
-      (place) =>
-        [allowedAt(place.replace(/\$\{[^}]*\}/g, "*")).filter((word) => !everywhere.includes(word)), place] as const,
-    )
-    .filter(([words]) => words.length > 0)
-    .map(([words, place]) => `${words.join(", ")} in ${place.slice(bucket.length + 1)}`);
-  return [everywhere.join(", "), ...folders].filter(Boolean).join("; ");
-}
-
-function Holders({ bucket }: { bucket: string }) {
-  const [policies, holders] = [usePolicies(), useHolders()];
-  const rows = useMemo(
-    () =>
-      [...(holders.data ?? [])].flatMap(([name, { users, groups }]) => {
-        const abilities = abilitiesOf(policyText(policies.data?.get(name) ?? {}), bucket);
-        const names = (list: readonly string[]) => <NameTags names={list} />;
-        const cells = [<Name key="name">{name}</Name>, <Name key="may">{abilities}</Name>, names(users), names(groups)];
-        return abilities === "" ? [] : [[name, ...cells] as const];
-      }),
-    [policies.data, holders.data, bucket],
-  );
-  return (
-    <Card title="Users and groups" aside={<a href="#/policies">Policies</a>}>
-      <Loaded
-        query={policies.data === undefined ? { ...policies, data: undefined } : holders}
-        needs="admin:ListUserPolicies"
-      >
-        {() =>
-          rows.length === 0 ? (
-            <p className="soft">
-              No user or group has a policy for this bucket. Root and its access keys can reach it.
-            </p>
-          ) : (
-            <Table label="Policies for this bucket" titles={["Policy", "Allows", "Users", "Groups"]} rows={rows} />
-          )
-        }
-      </Loaded>
-    </Card>
   );
 }

@@ -1,8 +1,12 @@
 /** The folders that a person may open in buckets that they may not list as a whole. They are read from the policy. */
 import { Folder } from "lucide-react";
 import { useIdentity, useRights } from "../../api/account.ts";
+import { unescaped } from "../../api/grants.ts";
 import { Icon, Name } from "../../ui/controls.tsx";
 import { href } from "../../ui/route.ts";
+
+/** The bucket and the folders of an ARN, up to its first wildcard or variable. */
+const FIXED_PART = /^arn:aws:s3:::([^*?$/]+\/(?:(?:[^*?$]|\$\{[*?$]\})*\/)?)/;
 
 /** Returns paths like "media/interviews/". */
 export function usePlaces(): string[] {
@@ -12,7 +16,8 @@ export function usePlaces(): string[] {
     .filter(({ effect }) => effect === "Allow")
     .flatMap(({ resources }) => resources?.list ?? [])
     .map(({ source }) => source.replace(/\$\{aws:username\}/g, () => user))
-    .flatMap((arn) => /^arn:aws:s3:::([^*?$/]+\/(?:[^*?$]*\/)?)/.exec(arn)?.[1] ?? []);
+    .flatMap((arn) => FIXED_PART.exec(arn)?.[1] ?? [])
+    .map(unescaped);
   return [...new Set(paths)].sort().filter((path) => {
     const bucket = path.slice(0, path.indexOf("/"));
     return !rights.may("s3:ListBucket", bucket) && rights.may("s3:ListBucket", bucket, path.slice(bucket.length + 1));

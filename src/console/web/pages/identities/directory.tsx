@@ -1,13 +1,13 @@
 /** Users and groups of an LDAP directory. They are managed there; here they only get policies. */
 import { BookUser, User, Users } from "lucide-react";
 import { useState } from "react";
-import { changePolicies, difference, useHolders, usePolicies } from "../../api/identities.ts";
+import { changePolicies, difference, useHolders } from "../../api/identities.ts";
 import { Button, Icon, Name } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";
 import { FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Choice, Field } from "../../ui/fields.tsx";
-import { Picker } from "../../ui/picker.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
+import { usePermissionFields } from "./grant-fields.tsx";
 import { NameTags } from "./name-tags.tsx";
 
 interface Mapping {
@@ -83,15 +83,25 @@ export function DirectoryList() {
 export function DirectoryDialog({ mapping, onClose }: { mapping?: Mapping; onClose: () => void }) {
   const [kind, setKind] = useState(mapping?.kind ?? "group");
   const [dn, setDn] = useState(mapping?.dn ?? "");
-  const [policies, setPolicies] = useState(mapping?.policies ?? []);
-  const save = () =>
-    changePolicies(
-      kind === "user" ? { user: dn } : { group: dn },
-      difference(mapping?.policies ?? [], policies),
-      "ldap",
-    );
+  const [permissionFields, storePolicies] = usePermissionFields(mapping?.policies ?? []);
+
+  const save = async () => {
+    const policies = await storePolicies();
+    if (mapping === undefined && policies.length === 0) throw new Error("Add a bucket or folder, or choose a policy.");
+
+    const holder = kind === "user" ? { user: dn } : { group: dn };
+    await changePolicies(holder, difference(mapping?.policies ?? [], policies), "ldap");
+  };
+
   return (
-    <FormDialog title="Policies for the directory" action="Save" onSubmit={save} onClose={onClose}>
+    <FormDialog
+      name="directory-policies"
+      large
+      title="Policies for the directory"
+      action="Save"
+      onSubmit={save}
+      onClose={onClose}
+    >
       {mapping === undefined && (
         <Choice
           label="For"
@@ -110,12 +120,7 @@ export function DirectoryDialog({ mapping, onClose }: { mapping?: Mapping; onClo
         required
         autoFocus
       />
-      <Picker
-        label="Policies"
-        names={[...(usePolicies().data?.keys() ?? [])]}
-        chosen={policies}
-        onChange={setPolicies}
-      />
+      {permissionFields}
     </FormDialog>
   );
 }

@@ -11,7 +11,6 @@ import {
   type Group,
   groupQuery,
   useGroups,
-  usePolicies,
   useUsers,
 } from "../../api/identities.ts";
 import { Icon, Name, SearchBox } from "../../ui/controls.tsx";
@@ -24,6 +23,7 @@ import { Picker } from "../../ui/picker.tsx";
 import { runChange } from "../../ui/queries.ts";
 import { hrefWith, useParam } from "../../ui/route.ts";
 import { Empty, Failure, Loaded } from "../../ui/states.tsx";
+import { usePermissionFields } from "./grant-fields.tsx";
 import { NameTags, Status } from "./name-tags.tsx";
 
 /** The admin API describes groups one by one, so only those in view are read. */
@@ -34,6 +34,12 @@ function useGroup(name: string) {
 function GroupCell({ name, show }: { name: string; show: (group: Group) => ReactNode }) {
   const { data } = useGroup(name);
   return data && show(data);
+}
+
+function fateOfMembers(count: number): string {
+  if (count === 0) return "It has no members.";
+  if (count === 1) return "Its one member stays a user, and loses the group's rights.";
+  return `Its ${plural(count, "member")} stay users, and lose the group's rights.`;
 }
 
 export function GroupList() {
@@ -49,10 +55,14 @@ export function GroupList() {
       await changeMembers(name, [], "remove");
     };
     const confirm = (close: () => void) => (
-      <ConfirmDialog title={`Delete ${visibleName(name)}?`} action="Delete group" onSubmit={remove} onClose={close}>
-        <p className="soft">
-          Its {plural(members.length, "member")} keep their accounts, and lose the group's policies.
-        </p>
+      <ConfirmDialog
+        name="delete-group"
+        title={`Delete ${visibleName(name)}?`}
+        action="Delete group"
+        onSubmit={remove}
+        onClose={close}
+      >
+        <p className="soft">{fateOfMembers(members.length)}</p>
       </ConfirmDialog>
     );
     return (
@@ -133,7 +143,7 @@ export function GroupList() {
 
 function EditGroup({ name, onClose }: { name: string; onClose: () => void }) {
   return (
-    <Dialog title={`Edit ${visibleName(name)}`} onClose={onClose}>
+    <Dialog large title={`Edit ${visibleName(name)}`} onClose={onClose}>
       <Loaded query={useGroup(name)} needs="admin:GetGroup">
         {(group) => <GroupForm group={group} onClose={onClose} />}
       </Loaded>
@@ -143,20 +153,22 @@ function EditGroup({ name, onClose }: { name: string; onClose: () => void }) {
 
 export function GroupDialog({ onClose }: { onClose: () => void }) {
   return (
-    <Dialog title="Create a group" onClose={onClose}>
+    <Dialog large title="Create a group" onClose={onClose}>
       <GroupForm onClose={onClose} />
     </Dialog>
   );
 }
 
 function GroupForm({ group, onClose }: { group?: Group; onClose: () => void }) {
-  const [allGroups, allUsers, allPolicies] = [useGroups().data, useUsers().data ?? [], usePolicies().data];
+  const allGroups = useGroups().data;
+  const allUsers = useUsers().data ?? [];
   const [name, setName] = useState(group?.name ?? "");
   const [members, setMembers] = useState(group?.members ?? []);
-  const [policies, setPolicies] = useState(group?.policies ?? []);
+  const [permissionFields, storePolicies] = usePermissionFields(group?.policies ?? []);
   // What has been saved so far, so that a second attempt continues after a failed step.
   const [saved, setSaved] = useState(group && { members: group.members, policies: group.policies });
   const save = async () => {
+    const policies = await storePolicies();
     const before = saved ?? { members: [], policies: [] };
     const [joined, left] = difference(before.members, members);
     if (joined.length > 0 || saved === undefined) await changeMembers(name, joined, "add");
@@ -167,7 +179,7 @@ function GroupForm({ group, onClose }: { group?: Group; onClose: () => void }) {
   };
   const problem = saved === undefined && allGroups?.includes(name) ? "A group with this name exists." : null;
   return (
-    <Form action={group ? "Save" : "Create group"} onSubmit={save} onCancel={onClose}>
+    <Form name="group" action={group ? "Save" : "Create group"} onSubmit={save} onCancel={onClose}>
       {group === undefined && (
         <Field
           label="Group name"
@@ -179,7 +191,7 @@ function GroupForm({ group, onClose }: { group?: Group; onClose: () => void }) {
         />
       )}
       <Picker label="Members" names={allUsers.map((user) => user.name)} chosen={members} onChange={setMembers} />
-      <Picker label="Policies" names={[...(allPolicies?.keys() ?? [])]} chosen={policies} onChange={setPolicies} />
+      {permissionFields}
     </Form>
   );
 }

@@ -1,17 +1,19 @@
 /** The dialogs that create and edit an access key. */
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
-import { type AccessKey, bucketPolicy, createAccessKey } from "../../api/access-keys.ts";
-import { useAccount } from "../../api/account.ts";
+import { type AccessKey, createAccessKey, descriptionOf, keyNameFor } from "../../api/access-keys.ts";
 import { admin } from "../../api/admin.ts";
+import { grantsIn, policyOf } from "../../api/grants.ts";
 import { serverNowMs } from "../../api/server.ts";
-import type { Keys } from "../../api/sign.ts";
+import { type Keys, randomText } from "../../api/sign.ts";
 import { Dialog, Form } from "../../ui/dialog.tsx";
 import { Choice, Field, Select } from "../../ui/fields.tsx";
 import { JsonEditor } from "../../ui/json-editor.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { keyNameProblem, NewCredentials } from "../buckets/connect.tsx";
 import { lineAt, mistakesIn, policyText } from "../policies/policy-text.ts";
+import { type GrantDraft, GrantFields, useBucketNames } from "./grant-fields.tsx";
+import { SecretField } from "./secret-field.tsx";
 
 const DAYS = [
   ["", "Never"],
@@ -21,74 +23,125 @@ const DAYS = [
   ["364", "1 year"],
 ] as const;
 const SCOPES = [
-  ["write", "Read and write one bucket"],
-  ["read", "Read one bucket"],
-  ["all", "Everything that its user may do"],
-  ["policy", "What a policy allows"],
+  ["grants", "Use the buckets and folders below"],
+  ["all", "Do everything that its user may do"],
+  ["policy", "Do what a policy allows"],
 ] as const;
+/** The server's limit for the policy of a key. */
+const POLICY_BYTES_MAX = 4096;
+
+/** What a key may do. The choices that `scope` does not name are kept, in case the person goes back to them. */
+interface Permissions {
+  readonly scope: (typeof SCOPES)[number][0];
+  readonly grants: readonly GrantDraft[];
+  /** Until the person edits the policy, it is that of the grants. */
+  readonly text?: string;
+}
 
 const expiresMsOf = (days: string) => (days === "" ? undefined : serverNowMs() + Number(days) * 86_400_000);
 
-function documentOf(text: string): unknown {
-  const [mistake] = mistakesIn(text);
-  if (mistake !== undefined) throw new Error(`Line ${lineAt(text, mistake.from)} of the policy: ${mistake.message}`);
-  return JSON.parse(text);
+function textOf({ text, grants }: Permissions): string {
+  return text ?? policyText(policyOf(grants.length > 0 ? grants : [{ bucket: "example", folder: "", access: "read" }]));
 }
 
-function PolicyField({ text, onChange }: { text: string; onChange: (text: string) => void }) {
+/** Returns the key's policy, which is empty if it has all rights of its user. Throws for what the server would refuse. */
+function restrictionOf(permissions: Permissions): { policy: object; description?: string } {
+  const { scope, grants } = permissions;
+  if (scope === "all") return { policy: {} };
+
+  if (scope === "policy") {
+    const text = textOf(permissions);
+    const [mistake] = mistakesIn(text);
+    if (mistake !== undefined) throw new Error(`Line ${lineAt(text, mistake.from)} of the policy: ${mistake.message}`);
+
+    // The server takes an empty policy for no restriction.
+    const policy = JSON.parse(text);
+    if (!policy?.Statement) throw new Error("The policy has no statement.");
+    return { policy, description: "Restricted by a policy" };
+  }
+
+  if (grants.length === 0) throw new Error("Add a bucket or folder, or choose what else the key may do.");
+  const policy = policyOf(grants);
+  if (new Blob([JSON.stringify(policy)]).size > POLICY_BYTES_MAX)
+    throw new Error("These are too many places for one key. Give them to a user, and make a key for that user.");
+  return { policy, description: descriptionOf(grants) };
+}
+
+function PermissionFields({ value, onChange }: { value: Permissions; onChange: (value: Permissions) => void }) {
   return (
-    <JsonEditor
-      label="Policy of the key"
-      value={text}
-      onChange={onChange}
-      lint={(now) => mistakesIn(now).map((one) => ({ ...one, severity: "error" }))}
-    />
+    <>
+      <Select label="It may" value={value.scope} onChange={(scope) => onChange({ ...value, scope })} options={SCOPES} />
+      {value.scope === "grants" && (
+        <GrantFields grants={value.grants} onChange={(grants) => onChange({ ...value, grants })} />
+      )}
+      {value.scope === "policy" && (
+        <div className="boxed-editor">
+          <JsonEditor
+            label="Policy of the key"
+            value={textOf(value)}
+            onChange={(text) => onChange({ ...value, text })}
+            lint={(now) => mistakesIn(now).map((one) => ({ ...one, severity: "error" }))}
+          />
+        </div>
+      )}
+    </>
   );
 }
 
 /** `user` is "" for the signed-in person. */
 export function NewKeyDialog({ user, onClose }: { user: string; onClose: () => void }) {
-  const buckets = (useAccount().data?.Buckets ?? []).map(({ name }) => name);
+  const [bucket] = useBucketNames();
   const [name, setName] = useState("");
+  const [secretKey, setSecretKey] = useState("");
   const [days, setDays] = useState<(typeof DAYS)[number][0]>("");
-  // The buckets may still be loading. That must not make the widest scope the default.
-  const [scope, setScope] = useState<(typeof SCOPES)[number][0]>("write");
-  const [chosenBucket, setBucket] = useState("");
-  const bucket = chosenBucket || (buckets[0] ?? "");
-  const [text, setText] = useState(() => policyText(bucketPolicy(bucket || "example", "read")));
+  const [edited, setEdited] = useState<Permissions>();
   const [keys, setKeys] = useState<Keys>();
-  const isForBucket = scope === "read" || scope === "write";
+
+  // The buckets may still be loading. That must not make the widest scope the default.
+  const grants = bucket === undefined ? [] : [{ bucket, folder: "", access: "write" } as const];
+  const permissions = edited ?? { scope: "grants", grants };
+  const place = permissions.scope === "grants" ? permissions.grants[0] : undefined;
+
   const create = async () => {
-    if (isForBucket && bucket === "") throw new Error("There is no bucket to choose. Choose what else the key may do.");
-    const policy = isForBucket ? bucketPolicy(bucket, scope) : scope === "policy" ? documentOf(text) : undefined;
-    const description = isForBucket ? `${scope === "read" ? "Reads" : "Reads and writes"} ${bucket}` : undefined;
-    setKeys(await createAccessKey({ name, description, policy, expiresMs: expiresMsOf(days), targetUser: user }));
+    const restriction = restrictionOf(permissions);
+    // The server takes both keys or neither.
+    const chosenKeys = secretKey === "" ? {} : { accessKey: randomText(20).toUpperCase(), secretKey };
+    const created = await createAccessKey({
+      name: name || (place && keyNameFor(place.bucket)),
+      expiresMs: expiresMsOf(days),
+      targetUser: user,
+      ...restriction,
+      ...chosenKeys,
+    });
+    setKeys(created);
   };
+
   return (
-    <Dialog
-      title={user === "" ? "Create an access key" : `Create an access key for ${user}`}
-      large={keys !== undefined || scope === "policy"}
-      onClose={onClose}
-    >
+    <Dialog large title={user === "" ? "Create an access key" : `Create an access key for ${user}`} onClose={onClose}>
       {keys === undefined ? (
-        <Form action="Create key" onSubmit={create} onCancel={onClose} needs="admin:CreateServiceAccount">
-          <Field
-            label="Name"
-            value={name}
-            onChange={setName}
-            problem={keyNameProblem(name)}
-            hint="Optional. For example, the application that uses it."
-            autoFocus
-          />
-          <Select label="It may" value={scope} onChange={setScope} options={SCOPES} />
-          {isForBucket && (
-            <Select label="Bucket" value={bucket} onChange={setBucket} options={buckets.map((one) => [one, one])} />
-          )}
-          {scope === "policy" && <PolicyField text={text} onChange={setText} />}
+        <Form
+          name="new-key"
+          action="Create key"
+          onSubmit={create}
+          onCancel={onClose}
+          needs="admin:CreateServiceAccount"
+        >
+          <div className="halves">
+            <Field
+              label="Name"
+              value={name}
+              onChange={setName}
+              problem={keyNameProblem(name)}
+              hint="Optional. For example, the application that uses it."
+              autoFocus
+            />
+            <SecretField value={secretKey} onChange={setSecretKey} />
+          </div>
+          <PermissionFields value={permissions} onChange={setEdited} />
           <Choice label="Expires" value={days} onChange={setDays} options={DAYS} />
         </Form>
       ) : (
-        <NewCredentials keys={keys} bucket={isForBucket ? bucket : ""} onClose={onClose} />
+        <NewCredentials keys={keys} bucket={place?.bucket ?? ""} folder={place?.folder} onClose={onClose} />
       )}
     </Dialog>
   );
@@ -96,38 +149,52 @@ export function NewKeyDialog({ user, onClose }: { user: string; onClose: () => v
 
 export function EditKeyDialog({ of, onClose }: { of: AccessKey; onClose: () => void }) {
   const { accessKey } = of;
-  const info = useQuery({
+  const stored = useQuery({
     queryKey: ["key", accessKey],
-    queryFn: () => admin<{ policy: string }>("GET", "info-service-account", { query: { accessKey } }),
+    queryFn: () => readPermissions(accessKey),
     gcTime: 0,
   });
   return (
-    <Dialog title={`Edit ${of.name ?? accessKey}`} large={!of.impliedPolicy} onClose={onClose}>
-      <Loaded query={info}>
-        {({ policy }) => <EditKeyForm of={of} stored={policyText(JSON.parse(policy))} onClose={onClose} />}
-      </Loaded>
+    <Dialog large title={`Edit ${of.name ?? accessKey}`} onClose={onClose}>
+      <Loaded query={stored}>{(permissions) => <EditKeyForm of={of} stored={permissions} onClose={onClose} />}</Loaded>
     </Dialog>
   );
 }
 
-function EditKeyForm({ of, stored, onClose }: { of: AccessKey; stored: string; onClose: () => void }) {
+async function readPermissions(accessKey: string): Promise<Permissions> {
+  type Info = { policy: string; impliedPolicy: boolean };
+  const { policy, impliedPolicy } = await admin<Info>("GET", "info-service-account", { query: { accessKey } });
+  if (impliedPolicy) return { scope: "all", grants: [] };
+
+  const document = JSON.parse(policy);
+  const grants = grantsIn(document);
+  return grants === null ? { scope: "policy", grants: [], text: policyText(document) } : { scope: "grants", grants };
+}
+
+function EditKeyForm({ of, stored, onClose }: { of: AccessKey; stored: Permissions; onClose: () => void }) {
   const [name, setName] = useState(of.name ?? "");
   const [days, setDays] = useState("");
-  const [text, setText] = useState(stored);
+  const [edited, setEdited] = useState<Permissions>();
+
   const save = async () => {
     const expiresMs = expiresMsOf(days);
-    const newExpiration = expiresMs && new Date(expiresMs).toISOString();
-    const policy = text === stored ? {} : { newPolicy: documentOf(text), newDescription: "Restricted" };
+    const restriction = edited && restrictionOf(edited);
     await admin("POST", "update-service-account", {
       query: { accessKey: of.accessKey },
-      sealed: { newName: name, newExpiration, ...policy },
+      sealed: {
+        newName: name,
+        newExpiration: expiresMs && new Date(expiresMs).toISOString(),
+        newPolicy: restriction?.policy,
+        newDescription: restriction && (restriction.description ?? "All rights of its user"),
+      },
     });
     onClose();
   };
+
   return (
-    <Form action="Save" onSubmit={save} onCancel={onClose} needs="admin:UpdateServiceAccount">
+    <Form name="edit-key" action="Save" onSubmit={save} onCancel={onClose} needs="admin:UpdateServiceAccount">
       <Field label="Name" value={name} onChange={setName} problem={keyNameProblem(name)} autoFocus />
-      {!of.impliedPolicy && <PolicyField text={text} onChange={setText} />}
+      <PermissionFields value={edited ?? stored} onChange={setEdited} />
       <Choice<string> label="Expires" value={days} onChange={setDays} options={[["", "As before"], ...DAYS.slice(1)]} />
     </Form>
   );

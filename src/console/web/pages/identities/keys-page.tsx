@@ -92,6 +92,7 @@ export function KeysPage() {
       );
     const confirm = (close: () => void) => (
       <ConfirmDialog
+        name="delete-key"
         title={`Delete ${name}?`}
         action="Delete key"
         onSubmit={() => deleteAccessKey(accessKey)}
@@ -120,12 +121,16 @@ export function KeysPage() {
     {
       title: "Name",
       sortBy: ({ name }) => name ?? "",
-      cell: ({ name, accessKey }) => (
+      cell: ({ name }) => (
         <span className="name">
           <Icon of={KeyRound} />
-          <b>
-            <Name>{name ?? accessKey}</Name>
-          </b>
+          {name === undefined ? (
+            <span className="quiet">Unnamed</span>
+          ) : (
+            <b>
+              <Name>{name}</Name>
+            </b>
+          )}
         </span>
       ),
     },

@@ -1,8 +1,8 @@
 /** The routes below `#/policies`: the list, one policy, or with `?new=` a new one. */
 import { Copy, Plus, SearchX, ShieldCheck, Trash2 } from "lucide-react";
-import { bucketPolicy } from "../../api/access-keys.ts";
 import { useAccount, useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
+import { policyOf } from "../../api/grants.ts";
 import { useHolders, usePolicies } from "../../api/identities.ts";
 import { Button, Icon, Name, SearchBox } from "../../ui/controls.tsx";
 import { type Column, DataTable } from "../../ui/data-table.tsx";
@@ -19,7 +19,8 @@ import { placesOf, rulesOf } from "./simulation.ts";
 export function PoliciesPage() {
   const { segments, params } = useRoute();
   const name = segments.slice(1).join("/");
-  const example = bucketPolicy(useAccount().data?.Buckets?.[0]?.name ?? "example", "write");
+  const bucket = useAccount().data?.Buckets?.[0]?.name ?? "example";
+  const example = policyOf([{ bucket, folder: "", access: "write" }]);
   return (
     <Loaded query={usePolicies()} needs="admin:ListUserPolicies">
       {(all) => {
@@ -48,6 +49,7 @@ function PolicyList({ all }: { all: ReadonlyMap<string, unknown> }) {
   const remove = (name: string) =>
     open((close) => (
       <ConfirmDialog
+        name="delete-policy"
         title={`Delete ${name}?`}
         action="Delete policy"
         onSubmit={() => admin("DELETE", "remove-canned-policy", { query: { name } })}

@@ -247,6 +247,7 @@ function SaveDialog({
       : null;
   return (
     <FormDialog
+      name="save-policy"
       title={name === "" ? "Save the new policy" : `Save ${name}?`}
       large={name !== ""}
       action="Save policy"

@@ -10,7 +10,7 @@ import { s3 } from "../../api/s3.ts";
 import { Icon, Name } from "../../ui/controls.tsx";
 import { visibleName } from "../../ui/format.ts";
 import { policyText } from "./policy-text.ts";
-import { placesOf, type Rule, rulesOf, simulate } from "./simulation.ts";
+import { examplePathOf, placesOf, type Rule, rulesOf, simulate } from "./simulation.ts";
 
 const COLUMNS = { List: "s3:ListBucket", Read: "s3:GetObject", Write: "s3:PutObject", Delete: "s3:DeleteObject" };
 const PLACES_MAX = 30;
@@ -48,10 +48,7 @@ export function Reach({ rules, user }: { rules: readonly Rule[]; user: string })
   const [bucket = ""] = named[0]?.split("/") ?? [];
   const common = named.length > 0 && named.every((place) => place.startsWith(`${bucket}/`)) ? `${bucket}/` : "";
   const row = (place: string) => {
-    // Each place is tried with a name that no other pattern matches by accident.
-    const path = (place.includes("/") ? place : `${place}/*`)
-      .replace(/\$\{aws:username\}/g, () => user)
-      .replace(/[*?]/g, "\u2400");
+    const path = examplePathOf(place.includes("/") ? place : `${place}/*`, user);
     return Object.values(COLUMNS).map((action) => (
       <td key={action}>{MARKS[simulate(rules, { user, action, path }).verdict]}</td>
     ));
