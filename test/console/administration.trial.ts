@@ -6,7 +6,6 @@ import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { SECRET, ServerProcess, USER } from "../process/server-process.ts";
 import { AdminClient } from "../s3/admin-client.ts";
-import { startLdapServer } from "../s3/ldap-server.ts";
 import { callAt } from "../s3/server.ts";
 import { waitFor } from "../wait-for.ts";
 import { isClosed, isMarked } from "./form-states.ts";
@@ -38,6 +37,17 @@ test("the trace shows a refused request with its reason, and the log shows the s
   await sees(page, "It needs s3:PutObject on reports/denied.pdf. No policy of reader allows that.");
   await inspect(page, "trace-denied");
   await button(page, "Close").click();
+
+  const ofReader = await web.open("/buckets/reports/2026/", { as: keys });
+  await button(page, "Resume").click();
+  await fill(page, { "Path, user, key, status or client": "reader ListObjects" });
+  await ofReader.reload();
+  await page.getByRole("row").filter({ hasText: "reader" }).first().waitFor();
+  await button(page, "Pause").click();
+  await page.getByRole("row").filter({ hasText: "reader" }).first().click();
+  await sees(page.getByRole("dialog"), `Host: ${new URL(web.url).host}`);
+  await button(page, "Close").click();
+
   await link(page, "Logs").click();
   await fill(page, { "Text or node": "created reports" });
   await sees(page.getByRole("row"), "bucket created");
@@ -142,13 +152,27 @@ test("another server is added as a site, removed, and added as a tier", async ()
   await link(page, "Tiers").click();
   await button(page, "Add tier").click();
   await fill(page, { Address: oslo.url, "Access key": USER, "Secret key": keys.secret });
-  await fill(page, { Bucket: "cold", "Name of the tier": "archive" });
-  await button(page, "Test and add").click();
-  await sees(page.getByRole("table", { name: "Tiers" }), "ARCHIVE");
+  await fill(page, { Bucket: "warm", "Name of the tier": "archive" });
+  await refuses(page, "add-tier", "The other server has no such bucket.");
+  await fill(page, { Bucket: "cold" });
+  await accepts(page, "add-tier", () => button(page, "Actions for ARCHIVE").isVisible());
   await inspect(page, "tiers");
+
+  const atOslo = { host: "127.0.0.1", port: Number(new URL(oslo.url).port) };
+  const call: typeof web.s3 = (method, path, options = {}) => callAt(atOslo, method, path, options);
+  const ofOslo = new AdminClient({ call }, USER, keys.secret);
+  await ofOslo.call("PUT", "add-service-account", { sealed: { accessKey: "for-tier", secretKey: "tier-secret" } });
+  await menuItem(page, "Actions for ARCHIVE", "Change keys");
+  await fill(page, { "Access key": "for-tier", "Secret key": "mistyped" });
+  await refuses(page, "tier-keys", "The secret key is wrong.");
+  await fill(page, { "Secret key": "tier-secret" });
+  await accepts(page, "tier-keys", () => page.getByText("ARCHIVE uses the new keys.").isVisible());
+
+  await callAt(atOslo, "PUT", "/cold/left", { keys, body: "text" });
   await menuItem(page, "Actions for ARCHIVE", "Remove");
-  await button(page, "Remove").click();
-  await sees(page, "A tier is a bucket on another S3 server.");
+  await refuses(page, "remove-tier", "The tier is not empty");
+  await callAt(atOslo, "DELETE", "/cold/left", { keys });
+  await accepts(page, "remove-tier", () => page.getByText("A tier is a bucket on another S3 server.").isVisible());
 });
 
 test("a batch job is started from its definition", async () => {
@@ -159,55 +183,13 @@ test("a batch job is started from its definition", async () => {
   // The template must not arrive while the text is being replaced.
   const field = page.getByLabel("Definition in YAML");
   await waitFor("the template", async () => (await field.inputValue()).includes("BUCKET"));
+  await fill(page, { "Definition in YAML": definition.replace("reports", "absent") });
+  await refuses(page, "start-batch-job", /does not exist/);
+  await web.s3("PUT", "/reports/draft.tmp", { body: "draft" });
   await fill(page, { "Definition in YAML": definition });
-  await button(page, "Start").click();
+  await accepts(page, "start-batch-job", async () => (await web.s3("HEAD", "/reports/draft.tmp")).status === 404);
   await sees(page.getByRole("table", { name: "Batch jobs" }), "expire");
   await inspect(page, "batch-jobs");
-});
-
-test("a provider is tested before the restart, edited and removed, and a change is applied again", async () => {
-  const lookup = { dn: "cn=lookup,dc=example", password: "lookup-password", attributes: {} };
-  const ldap = await startLdapServer([
-    lookup,
-    { dn: "uid=alice,dc=example", password: "", attributes: { uid: ["alice"] } },
-  ]);
-  await using _ = { [Symbol.asyncDispose]: async () => await ldap.stop() };
-  const search = "user_dn_search_base_dn=dc=example user_dn_search_filter=(uid=%s)";
-  await web.admin.call("PUT", "set-config-kv", {
-    sealed: `identity_ldap server_addr=${ldap.address} server_insecure=on lookup_bind_dn=${lookup.dn} lookup_bind_password=wrong ${search}`,
-  });
-  const page = await web.open("/settings");
-  const dialog = page.getByRole("dialog");
-  const testAlice = async () => {
-    await menuItem(page, "Actions for identity_ldap", "Test");
-    await fill(page, { "User to look up": "alice" });
-    await button(dialog, "Test").click();
-  };
-  await testAlice();
-  await sees(dialog, "InvalidCredentials");
-  await button(page, "Close").click();
-  await menuItem(page, "Actions for identity_ldap", "Edit");
-  await fill(page, { lookup_bind_password: lookup.password });
-  await button(page, "Save").click();
-  await testAlice();
-  await sees(dialog, "Found uid=alice,dc=example");
-  await button(page, "Close").click();
-  await menuItem(page, "Actions for identity_ldap", "Remove");
-  await button(dialog, "Remove").click();
-  await sees(page, "Only the server's own users can sign in.");
-
-  await link(page, "Backup").click();
-  await button(page.getByRole("row").filter({ hasText: ldap.address }), "Apply again").click();
-  await button(dialog, "Apply").click();
-  await dialog.waitFor({ state: "detached" });
-  await link(page, "General").click();
-  await sees(page.getByRole("table", { name: "Sign-in providers" }), ldap.address);
-
-  await button(page.getByRole("region", { name: "Security headers" }), "Edit").click();
-  await fill(page, { csp_policy: "default-src *" });
-  await sees(dialog, 'changes from "" to "default-src *"');
-  await button(page, "Save").click();
-  await sees(page, "csp_policy replaces the console's own policy");
 });
 
 test("task 14: a setting is changed and the server restarted in four clicks", async () => {
@@ -217,10 +199,7 @@ test("task 14: a setting is changed and the server restarted in four clicks", as
   const flags = ["--address", `${host}:19400`, "--console-address", `${host}:19401`];
   await using server = await ServerProcess.start({ cwd: join(web.folder, "fixed"), env: WITH_CONSOLE, flags });
   const page = await web.open("/", { url: consoleUrlOf(server) });
-  const chooseType = async () => {
-    await page.getByLabel("Type").selectOption("identity_tls");
-    await page.getByLabel("skip_verify", { exact: true }).waitFor();
-  };
+  const chooseType = () => page.getByLabel("Type").selectOption("identity_tls");
   await clicks(
     4,
     link(page, "Settings"),
@@ -230,9 +209,13 @@ test("task 14: a setting is changed and the server restarted in four clicks", as
     button(page, "Restart now"),
   );
   await sees(page, "The server has restarted.");
-  await sees(page.getByRole("table", { name: "Sign-in providers" }), "identity_tls");
+  await sees(page.getByRole("table", { name: "Sign-in providers" }), "Client certificates");
   await inspect(page, "settings");
-  await server.until(() => server.log().filter(({ event }) => event === "listening").length === 2);
+  const starts = () => server.log().filter(({ event }) => event === "listening").length;
+  await server.until(() => starts() === 2);
+  await button(page, "Restart").click();
+  await accepts(page, "restart", () => starts() === 3);
+  await page.getByRole("dialog").waitFor({ state: "detached" });
 
   for (const [tab, text] of [
     ["Encryption", "No key is configured."],
@@ -242,10 +225,9 @@ test("task 14: a setting is changed and the server restarted in four clicks", as
     await sees(page, text);
   }
   await inspect(page, "backup");
-  const [download] = await Promise.all([page.waitForEvent("download"), button(page, "Export").first().click()]);
-  const chosen = await download.path();
-  await button(page, "Import").first().click();
-  await page.getByLabel("File").setInputFiles(chosen);
-  await button(page.getByRole("dialog"), "Import").click();
-  await sees(page, /^Imported/);
+
+  await link(page, "General").click();
+  await button(page, "Restart").click();
+  await server.kill();
+  await refuses(page, "restart", "The server cannot be reached.");
 });

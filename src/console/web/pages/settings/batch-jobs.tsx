@@ -97,6 +97,7 @@ function NewJob({ onClose }: { onClose: () => void }) {
   const body = drafts[jobType] ?? template.data ?? "";
   return (
     <FormDialog
+      name="start-batch-job"
       large
       title="Start a batch job"
       action="Start"

@@ -110,7 +110,7 @@ function About() {
   const [dialog, open] = useDialog();
   const ask = () =>
     open((close) => (
-      <FormDialog title="Restart all nodes?" action="Restart" onSubmit={restartServer} onClose={close}>
+      <FormDialog name="restart" title="Restart all nodes?" action="Restart" onSubmit={restartServer} onClose={close}>
         <p>Requests in flight are finished first. New ones fail until the nodes are back.</p>
       </FormDialog>
     ));
