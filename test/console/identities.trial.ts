@@ -1,7 +1,9 @@
 /** Users, groups, access keys and policies, and what a person with few permissions sees. */
 import { beforeAll, expect, test } from "bun:test";
 import type { Page } from "playwright-core";
+import { accepts, refuses } from "./forms.ts";
 import { button, clicks, inspect, link, rowIsGone, sees, useConsole } from "./harness.ts";
+import { createUser, fill } from "./operations.ts";
 
 const web = useConsole({ env: { MINIO_SITE_NAME: "atlas" } });
 const EDITORS = {
@@ -69,10 +71,10 @@ test("a person gets an account with a policy, joins a group, is disabled and del
 
   await page.getByRole("link", { name: /^Groups/ }).click();
   await button(page, "Create group").click();
+  await refuses(page, "group", "This field is required.");
   await page.getByLabel("Group name").fill("agency");
   for (const name of ["marta", "editors"]) await dialog.getByLabel(name).check();
-  await button(dialog, "Create group").click();
-  await dialog.waitFor({ state: "detached" });
+  await accepts(page, "group", () => dialog.isHidden());
   await sees(page.getByRole("grid"), "editors");
   await inspect(page, "groups");
   expect(await statusOf("PUT")).toBe(200);
@@ -88,8 +90,49 @@ test("a person gets an account with a policy, joins a group, is disabled and del
   await sees(page.getByRole("grid"), "Disabled");
   expect(await statusOf("GET")).toBe(403);
   await act(page, "marta", "Delete");
-  await button(page, "Delete user").click();
+  await accepts(page, "delete-user", () => dialog.isHidden());
   await rowIsGone(page, "marta");
+});
+
+test("a policy is created and deleted, and what somebody else has removed meanwhile is refused", async () => {
+  const hasPolicy = async () => "uploaders" in (await web.admin.call("GET", "list-canned-policies")).json;
+  const page = await web.open("/policies");
+  await button(page, "Create policy").click();
+  await button(page, "Save").click();
+  await fill(page, { "Policy name": "editors" });
+  await refuses(page, "save-policy", "A policy with this name exists.");
+  await fill(page, { "Policy name": "uploaders" });
+  await accepts(page, "save-policy", hasPolicy);
+  await sees(page, "Saved uploaders.");
+
+  await createUser(web, "paul", "uploaders");
+  const setGroup = (plain: object) => web.admin.call("PUT", "update-group-members", { plain });
+  for (const group of ["night", "day"]) await setGroup({ group, members: ["paul"] });
+  await link(page.getByLabel("Main"), "Policies").click();
+  await act(page, "uploaders", "Delete");
+  await refuses(page, "delete-policy", "it is in use");
+  await button(page, "Cancel").click();
+
+  await page.goto(`${web.url}#/users?tab=groups`);
+  await page.reload();
+  await act(page, "night", "Delete");
+  await sees(page, "Its one member stays a user");
+  await accepts(page, "delete-group", () => page.getByRole("dialog").isHidden());
+  await act(page, "day", "Delete");
+  await setGroup({ group: "day", members: ["jonas"] });
+  await refuses(page, "delete-group", "not empty");
+  await button(page, "Cancel").click();
+  await setGroup({ group: "day", members: ["jonas"], isRemove: true });
+
+  await page.getByRole("link", { name: /^Users\s*\d/ }).click();
+  await act(page, "paul", "Delete");
+  await web.admin.call("DELETE", "remove-user", { query: "accessKey=paul" });
+  await refuses(page, "delete-user", "does not exist");
+  await button(page, "Cancel").click();
+
+  await link(page.getByLabel("Main"), "Policies").click();
+  await act(page, "uploaders", "Delete");
+  await accepts(page, "delete-policy", async () => !(await hasPolicy()));
 });
 
 test("the editor finds a misspelt action, tries a request, and saves", async () => {
@@ -149,7 +192,10 @@ test("a denial is traced to the bucket's policy, or to a disabled group", async 
   await sees(page, "Denied by the bucket policy (NotLena");
   await button(page, "More actions").click();
   await page.getByRole("menuitem", { name: "New secret key" }).click();
-  await button(page, "Replace the secret key").click();
+  await fill(page, { "Own secret key": "short" });
+  await refuses(page, "new-secret", "Use at least 8 characters.");
+  await fill(page, { "Own secret key": "" });
+  await accepts(page, "new-secret", () => button(page, "Done").isVisible());
   const keys = await shownKeys(page, "User name");
   expect((await web.s3("GET", "/media/interviews/final/cut.txt", { keys })).status).toBe(200);
   await button(page, "Done").click();
@@ -167,7 +213,7 @@ test("an access key keeps its restriction when it is renamed, can sign in, and e
   const page = await web.open("/keys");
   await button(page, "Create key").click();
   await page.getByLabel("Name", { exact: true }).fill("backup");
-  await page.getByLabel("It may").selectOption("read");
+  await page.getByLabel("Access", { exact: true }).selectOption("read");
   await button(page.getByRole("dialog"), "Create key").click();
   const keys = await shownKeys(page, "Access key");
   await button(page, "Done").click();
@@ -180,8 +226,7 @@ test("an access key keeps its restriction when it is renamed, can sign in, and e
   expect((await web.s3("PUT", "/media/x", { keys })).status).toBe(403);
   await link(await web.open("/", { as: keys }), "media").waitFor();
   await act(page, "nightly", "Delete");
-  await button(page, "Delete key").click();
-  await sees(page, "There are no access keys yet");
+  await accepts(page, "delete-key", () => page.getByText("There are no access keys yet").isVisible());
   expect((await web.s3("GET", "/media", { keys })).status).toBe(403);
 });
 
@@ -206,10 +251,11 @@ test("a person with rights to one folder is offered it, and told what is missing
 
   await button(page, "Account and appearance").click();
   await page.getByRole("menuitem", { name: "Change secret key" }).click();
-  await page.getByLabel("Current secret key").fill("jonas-secret");
+  await page.getByLabel("Current secret key").fill("mistyped");
   for (const label of ["New secret key", "Repeat it"]) await page.getByLabel(label).fill("another-secret");
-  await button(page, "Change").click();
-  await sees(page, "Your secret key is changed.");
+  await refuses(page, "change-secret", "This is not your secret key.");
+  await page.getByLabel("Current secret key").fill("jonas-secret");
+  await accepts(page, "change-secret", () => page.getByText("Your secret key is changed.").isVisible());
   const keys = { user: "jonas", secret: "another-secret", region: "us-east-1" };
   expect((await web.s3("GET", "/media/interviews/final/cut.txt", { keys })).status).toBe(200);
 });

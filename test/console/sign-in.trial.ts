@@ -8,6 +8,8 @@ import type { Page } from "playwright-core";
 import { SECRET, ServerProcess, USER } from "../process/server-process.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import { startLdapServer } from "../s3/ldap-server.ts";
+import { callAt } from "../s3/server.ts";
+import { accepts, refuses } from "./forms.ts";
 import { button, consoleUrlOf, inspect, link, sees, signIn, useConsole, WITH_CONSOLE } from "./harness.ts";
 
 const ALICE = "uid=alice,ou=people,dc=example";
@@ -123,9 +125,10 @@ test("when the session ends, a form waits for the secret and then goes on", asyn
   await revokeSession(page);
   // Enter, because a refresh in the background may already have opened the dialog over the button.
   await page.evaluate(`document.querySelector(".first form").requestSubmit()`);
+  await page.getByLabel("Secret key").fill("mistyped");
+  await refuses(page, "sign-in-again", "The name or the secret is wrong.");
   await page.getByLabel("Secret key").fill(SECRET);
-  await button(page, "Continue").click();
-  await sees(page, "This bucket is empty");
+  await accepts(page, "sign-in-again", () => page.getByText("This bucket is empty").isVisible());
   expect((await web.s3("HEAD", "/typed-before")).status).toBe(200);
 });
 
@@ -172,12 +175,15 @@ test("a directory user gets a policy in the console, and signs in", async () => 
   const admin = await web.open("/users?tab=directory");
   await button(admin, "Attach policies").click();
   await admin.getByText("A user", { exact: true }).click();
-  await admin.getByLabel("Login name").fill("alice");
+  await admin.getByLabel("Login name").fill("nobody");
   await admin.getByLabel("readwrite").check();
-  await button(admin, "Save").click();
-  await sees(admin, ALICE);
+  await refuses(admin, "directory-policies", /does not exist|no such|not found/i);
+  await admin.getByLabel("Login name").fill("alice");
+  await accepts(admin, "directory-policies", () => admin.getByText(ALICE).isVisible());
   const page = await web.open("/", { as: null });
   await button(page, "Use a directory account (LDAP)").click();
+  await signIn(page, "alice", "mistyped");
+  await sees(page, "The name or the secret is wrong.");
   await signIn(page, "alice", "alice-password");
   await sees(page.locator(".me"), "Directory account");
 });
@@ -203,4 +209,50 @@ test("over TLS the cookie is Secure, and default credentials and a stopped serve
   await button(page, "Create bucket").click();
   await sees(page, "The server is not responding");
   expect(await page.getByLabel("Bucket name").inputValue()).toBe("late");
+});
+
+test("root's keys and links work and are listed after the default credentials have been replaced", async () => {
+  // The server must come back on the same ports, so they are fixed, on an address that no other test uses.
+  const host = `127.${1 + (process.pid % 250)}.${1 + (Math.floor(process.pid / 250) % 250)}.201`;
+  const flags = ["--address", `${host}:19400`, "--console-address", `${host}:19401`];
+  const start = (user?: string, secret?: string) => {
+    const env = { ...WITH_CONSOLE, SHERD_ROOT_USER: user, SHERD_ROOT_PASSWORD: secret };
+    return ServerProcess.start({ cwd: web.folder, endpoints: ["./renamed{1...4}"], flags, env });
+  };
+  const call: typeof web.s3 = (method, path, options = {}) => callAt({ host, port: 19400 }, method, path, options);
+  const first = new AdminClient({ call }, "minioadmin", "minioadmin");
+
+  await using before = await start();
+  await first.s3("PUT", "/photos");
+  await first.s3("PUT", "/photos/cat.txt", { body: "cat" });
+  const page = await web.open("/buckets/photos/", { as: first.keys, url: consoleUrlOf(before) });
+  await sees(page, "access keys and shared links keep working");
+  await button(page, "Connect").click();
+  await page.getByLabel("Name of the application").fill("7 dwarfs");
+  await refuses(page, "connect", "beginning with a letter");
+  await page.getByLabel("Name of the application").fill("");
+  await accepts(page, "connect", () => button(page, "Done").isVisible());
+  const value = (name: string) => page.getByRole("textbox", { name }).inputValue();
+  const ofApplication = { user: await value("Access key"), secret: await value("Secret key"), region: "us-east-1" };
+  await button(page, "Done").click();
+
+  const ofLink = { user: "key-of-a-link", secret: "secret-of-a-link", region: "us-east-1" };
+  const expiration = new Date(Date.now() + 86_400_000).toISOString();
+  const sealed = { accessKey: ofLink.user, secretKey: ofLink.secret, name: "link-abcd1234", expiration };
+  await first.call("PUT", "add-service-account", { sealed: { ...sealed, description: "photos/cat.txt" } });
+  await before.stop();
+
+  await using _ = await start("keeper", "a-new-password");
+  expect((await call("GET", "/photos/cat.txt", { keys: ofApplication })).status).toBe(200);
+  expect((await call("GET", "/photos/cat.txt", { keys: ofLink, presignSeconds: 60 })).status).toBe(200);
+
+  await page.evaluate(`location.hash = "#/keys"`);
+  await sees(page, "If you have given root a new name");
+  await button(page, "Sign out").click();
+  await signIn(page, "keeper", "a-new-password");
+  await link(page, "Access keys").click();
+  await button(page, "Actions for photos").waitFor();
+  await link(page, "Shared links").click();
+  await sees(page, "cat.txt");
+  expect(await page.getByText("default credentials").count()).toBe(0);
 });

@@ -40,8 +40,9 @@ export function Banners() {
       {current.usesDefaultCredentials && (
         <p className="banner">
           <span>
-            This server uses the well-known default credentials. Set <code>SHERD_ROOT_USER</code> and{" "}
-            <code>SHERD_ROOT_PASSWORD</code>, and restart it.
+            This server uses the well-known default credentials. Start it again with both <code>SHERD_ROOT_USER</code>{" "}
+            and <code>SHERD_ROOT_PASSWORD</code> (8 characters or more) set. Your files, access keys and shared links
+            keep working.
           </span>
         </p>
       )}
@@ -136,6 +137,7 @@ function SignInAgain({ current, onDone }: { current: Session; onDone: () => void
   };
   return (
     <FormDialog
+      name="sign-in-again"
       title={hasEnded ? "Your session has ended" : "Stay signed in"}
       action="Continue"
       onSubmit={submit}
@@ -147,6 +149,9 @@ function SignInAgain({ current, onDone }: { current: Session; onDone: () => void
           Sign out
         </button>
       </p>
+      {current.usesDefaultCredentials && hasEnded && (
+        <p>If you have given root a new name, sign out, and sign in with that name.</p>
+      )}
       {kind === "openid" ? (
         <a className="btn" href="./" target="_blank" rel="noreferrer">
           Sign in with your provider in a new tab

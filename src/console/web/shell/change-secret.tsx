@@ -2,9 +2,9 @@
 import { useState } from "react";
 import { adminWith } from "../api/admin.ts";
 import { signInWithKey } from "../api/session.ts";
-import { signInProblem } from "../sign-in/form.ts";
+import { isWrongSecret } from "../sign-in/form.ts";
 import { FormDialog } from "../ui/dialog.tsx";
-import { Field } from "../ui/fields.tsx";
+import { Field, FieldError } from "../ui/fields.tsx";
 import { notify } from "../ui/toasts.tsx";
 
 export function ChangeSecretDialog({ name, onClose }: { name: string; onClose: () => void }) {
@@ -17,14 +17,14 @@ export function ChangeSecretDialog({ name, onClose }: { name: string; onClose: (
         query: { accessKey: name },
         sealed: { secretKey },
       });
-    } catch (cause) {
-      throw new Error(signInProblem(cause), { cause });
+    } catch (error) {
+      throw isWrongSecret(error) ? new FieldError("Current secret key", "This is not your secret key.") : error;
     }
     await signInWithKey(name, secretKey); // the session has ended with the old secret
     notify("Your secret key is changed.");
   };
   return (
-    <FormDialog title="Change your secret key" action="Change" onSubmit={change} onClose={onClose}>
+    <FormDialog name="change-secret" title="Change your secret key" action="Change" onSubmit={change} onClose={onClose}>
       <p className="soft">Your other sessions and your shared links end. Your access keys go on working.</p>
       <Field
         label="Current secret key"

@@ -7,11 +7,14 @@ import { finishWithProvider, goToProvider, isBackFromProvider } from "./openid.t
 
 const byId = <T extends HTMLElement>(id: string): T => document.getElementById(id) as T;
 
+/** Whether the server has refused a name or its secret. */
+export function isWrongSecret(error: unknown): boolean {
+  return error instanceof ApiError && error.status === 403 && /signature|access key|no such user/i.test(error.message);
+}
+
 /** Returns a sign-in error in words. An unknown name and a wrong secret get the same text. */
 export function signInProblem(error: unknown): string {
-  const isWrong =
-    error instanceof ApiError && error.status === 403 && /signature|access key|no such user/i.test(error.message);
-  return isWrong ? "The name or the secret is wrong." : messageOf(error);
+  return isWrongSecret(error) ? "The name or the secret is wrong." : messageOf(error);
 }
 
 /** Shows the form. Resolves when the person has signed in. */
