@@ -116,7 +116,8 @@ function previewOf(name: string, preview: Preview): string {
       return `<div class="card"><img src="${escapeXml(preview.href)}" alt="${shown(name)}"></div>`;
     case "pdf":
       return `<div class="card"><iframe src="${escapeXml(preview.href)}" title="${shown(name)}"></iframe></div>`;
-    default: {
+    case "video":
+    case "audio": {
       const { kind, href } = preview;
       return `<div class="card"><${kind} src="${escapeXml(href)}" controls preload="metadata"></${kind}></div>`;
     }
