@@ -23,6 +23,7 @@ import {
 import { tarOf } from "../s3/tar-writer.ts";
 import { notificationRule, WebhookReceiver } from "../s3/webhook-receiver.ts";
 import { waitFor } from "../wait-for.ts";
+import { testShortLinks } from "./short-links.ts";
 
 const audit = new Collector();
 const hook = new WebhookReceiver();
@@ -39,6 +40,7 @@ beforeAll(async () => {
     MINIO_NOTIFY_WEBHOOK_ENDPOINT_MAIN: hook.url,
     SHERD_TRUSTED_PROXIES: "127.0.0.1",
     SHERD_ALLOWED_DESTINATIONS: "127.0.0.1",
+    SHERD_DOMAIN: "s3.test",
     SHERD_WEBSITE_DOMAIN: "site.test",
   });
   root = new AdminClient(s3);
@@ -504,6 +506,8 @@ test("jobs, targets and tiers name only allowed destinations, and follow no redi
   await scene.setTarget({ endpoint: redirecting.url.host });
   expect(requests).not.toContain("/followed");
 });
+
+describe("short links", () => testShortLinks(() => s3, audit));
 
 test("with SHERD_REPLICATION_WILDCARD=off only the name of the action lets a user replicate", async () => {
   await s3.restart(undefined, { SHERD_REPLICATION_WILDCARD: "off" });

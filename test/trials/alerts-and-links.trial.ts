@@ -1,4 +1,4 @@
-/** Four real nodes: alerts while nodes die and return, and short links on every node meanwhile. */
+/** Four real nodes: alerts while nodes die and return, and short links on every node and at another site. */
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,7 +7,7 @@ import { NodeProcesses } from "../process/node-processes.ts";
 import { SECRET, USER } from "../process/server-process.ts";
 import { AdminClient } from "../s3/admin-client.ts";
 import { Collector } from "../s3/collector.ts";
-import { callAt } from "../s3/server.ts";
+import { callAt, KEYS, startServer } from "../s3/server.ts";
 import { SmtpServer } from "../s3/smtp-server.ts";
 import { waitFor } from "../wait-for.ts";
 
@@ -57,4 +57,28 @@ test("each change is sent once, also without a quorum; a link works and ends on 
   expect(await statuses(1, 2, 3, 4)).toEqual([200, 200, 200, 200]);
   await adminOf(3).call("DELETE", "delete-service-account", { query: `accessKey=${link.accessKey}` });
   expect(await statuses(1, 2, 3, 4)).toEqual([403, 403, 403, 403]);
+}, 240_000);
+
+test("a link works at another site, and ends there with its bucket", async () => {
+  await using stack = new AsyncDisposableStack();
+  const one = stack.adopt(await startServer(), (server) => server.stop());
+  const two = stack.adopt(await startServer(), (server) => server.stop());
+  const root = new AdminClient(one);
+  await one.call("PUT", "/shared");
+  await one.call("PUT", "/shared/a", { body: "a" });
+  const wanted = { bucket: "shared", key: "a", expiration: new Date(Date.now() + 3_600_000).toISOString() };
+  const { path } = (await root.call("POST", "sherd/links", { plain: wanted })).json;
+
+  const sites = Object.entries({ one, two }).map(([name, { host, port }]) => {
+    return { name, endpoints: `http://${host}:${port}`, accessKey: KEYS.user, secretKey: KEYS.secret };
+  });
+  expect((await root.call("PUT", "site-replication/add", { sealed: sites })).status).toBe(200);
+  const visit = () => two.call("GET", path, { anonymous: true });
+  await waitFor("the link at the second site", async () => (await visit()).text === "a");
+
+  await one.call("DELETE", "/shared", { headers: { "x-minio-force-delete": "true" } });
+  await waitFor("the bucket to go", async () => (await two.call("HEAD", "/shared")).status === 404);
+  await two.call("PUT", "/shared");
+  expect((await two.call("PUT", "/shared/a", { body: "of the next owner" })).status).toBe(200);
+  expect((await visit()).status).toBe(403);
 }, 240_000);
