@@ -78,22 +78,6 @@ export interface S2Start {
 
 const INDEX_ENTRIES_MAX = 65_536;
 
-/**
- * Returns the last seek point in a stored index that is not after `offset`, or the start of the stream if the index is
- * missing or damaged.
- */
-export function startFor(index: Uint8Array | null, offset: number): S2Start {
-  const start = { storedOffset: 0, plainOffset: 0 };
-  if (index === null) return start;
-  const entries = readIndex(index);
-  let best = start;
-  for (const entry of entries ?? []) {
-    if (entry.plainOffset > offset) break;
-    best = entry;
-  }
-  return best;
-}
-
 /** Decodes a stored index. Returns null if it is damaged. */
 export function readIndex(index: Uint8Array): readonly S2Start[] | null {
   let at = 0;

@@ -6,7 +6,7 @@ import { defaultEncryption } from "../../src/bucket/encryption.ts";
 import { openStream, sealStream } from "../../src/codec/dare.ts";
 import { loadCodec } from "../../src/codec/native.ts";
 import { NativePool } from "../../src/codec/pool.ts";
-import { readIndex, S2_STREAM_START, startFor } from "../../src/codec/s2.ts";
+import { readIndex, S2_STREAM_START } from "../../src/codec/s2.ts";
 import { SlowSenders } from "../../src/core/memory/slow-senders.ts";
 import { DigestLanes } from "../../src/erasure/set/digest-lanes.ts";
 import { BuiltinKms } from "../../src/kms/builtin-kms.ts";
@@ -14,6 +14,7 @@ import { KmsError } from "../../src/kms/kms.ts";
 import { openDocument, sealDocument } from "../../src/kms/sealed-document.ts";
 import { DECOMPRESS_BYTES, DecompressSink } from "../../src/object/coding/decompress-sink.ts";
 import { DECRYPT_BYTES_MAX, DecryptSink } from "../../src/object/coding/decrypt-sink.ts";
+import { storedRange } from "../../src/object/coding/seek-points.ts";
 import { ObjectError } from "../../src/object/context/errors.ts";
 import { kmsContext, newObjectKey, openObjectKey } from "../../src/object/context/object-key.ts";
 import { newTransforms } from "../../src/object/context/transforms.ts";
@@ -106,7 +107,9 @@ fuzz("an index of a compressed stream", {
       expect(entry.plainOffset).toBeGreaterThan(entries?.[i - 1]?.plainOffset ?? -1);
     }
     const offset = chance.below(1 << 30);
-    expect(startFor(bytes, offset).plainOffset).toBeLessThanOrEqual(offset);
+    const { start, end } = storedRange(entries ?? [], 1 << 30, { offset, length: 1 });
+    expect(start.plainOffset).toBeLessThanOrEqual(offset);
+    expect(end).toBeGreaterThanOrEqual(start.storedOffset);
   },
 });
 

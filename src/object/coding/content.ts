@@ -5,7 +5,7 @@
  */
 
 import { PACKAGE_BYTES, plainSize, SEALED_PACKAGE_BYTES } from "../../codec/dare.ts";
-import { startFor } from "../../codec/s2.ts";
+import { readIndex, type S2Start } from "../../codec/s2.ts";
 import type { Block } from "../../core/memory/block-pool.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import type { StoredVersion, VersionReader } from "../../erasure/store.ts";
@@ -30,6 +30,7 @@ import type { EncryptionInfo, EncryptionKind, VersionInfo } from "../context/typ
 import { COMPRESSION_KEY, versionInfo } from "../context/version-info.ts";
 import { DECOMPRESS_BYTES, DecompressSink } from "./decompress-sink.ts";
 import { DECRYPT_BYTES_MAX, DecryptSink, sealedRange } from "./decrypt-sink.ts";
+import { PointFinder, SeekPoints, storedRange } from "./seek-points.ts";
 
 export interface Content {
   readonly info: VersionInfo;
@@ -72,11 +73,12 @@ async function codedContent(
     objectKey === null
       ? versionInfo(place.bucket, place.key, version)
       : infoWithKey(ctx, place, version, objectKey, customerKey);
+  const seekPoints = isCompressed ? new SeekPoints() : null;
   return {
     info,
     inline: null,
     stream: (sink, offset, length) =>
-      streamParts(transforms, reader, { objectKey, isCompressed, info }, { sink, offset, length }),
+      streamParts(transforms, reader, { objectKey, seekPoints, info }, { sink, offset, length }),
     close: () => objectKey?.fill(0),
   };
 }
@@ -134,7 +136,8 @@ function infoWithKey(
 
 interface Coding {
   readonly objectKey: Uint8Array | null;
-  readonly isCompressed: boolean;
+  /** null if the content is not compressed. */
+  readonly seekPoints: SeekPoints | null;
   readonly info: VersionInfo;
 }
 interface Wanted {
@@ -151,10 +154,11 @@ async function streamParts(
 ): Promise<void> {
   if (wanted.length === 0) return;
   const { version } = reader;
+  const { seekPoints } = coding;
   // Acquire all memory at once, before the erasure reader holds blocks. Otherwise concurrent reads could deadlock.
-  const packages = coding.isCompressed ? Number.POSITIVE_INFINITY : Math.ceil(wanted.length / PACKAGE_BYTES) + 1;
+  const packages = seekPoints !== null ? Number.POSITIVE_INFINITY : Math.ceil(wanted.length / PACKAGE_BYTES) + 1;
   const decrypting = coding.objectKey === null ? 0 : Math.min(DECRYPT_BYTES_MAX, packages * SEALED_PACKAGE_BYTES);
-  const bytes = decrypting + (coding.isCompressed ? DECOMPRESS_BYTES : 0);
+  const bytes = decrypting + (seekPoints === null ? 0 : DECOMPRESS_BYTES);
   using memory: Block = await transforms.readBlocks.acquire(bytes, wanted.sink.client);
   let storedStart = 0;
   let start = 0;
@@ -165,12 +169,14 @@ async function streamParts(
     const to = Math.min(bytes, wanted.offset + wanted.length - start);
     if (from < to) {
       const key = coding.objectKey === null || !isMultipart ? coding.objectKey : partKey(coding.objectKey, part.number);
-      await streamPart(
-        transforms,
-        reader,
-        { storedStart, storedBytes: part.sizeBytes, index: indexOf(transforms, coding, part.index ?? null), key },
-        { ...wanted, offset: from, length: to - from, memory: memory.bytes, isCompressed: coding.isCompressed },
-      );
+      const stored = { storedStart, storedBytes: part.sizeBytes, key };
+      const range = { sink: wanted.sink, offset: from, length: to - from, memory: memory.bytes };
+      if (seekPoints === null) await streamPart(transforms, reader, stored, range);
+      else {
+        const known = seekPoints.of(i) ?? indexOf(transforms, coding, part.index ?? null);
+        const found = await streamCompressedPart(transforms, reader, { ...stored, points: known }, range);
+        if (found !== null && to - from < bytes) seekPoints.remember(i, found);
+      }
     }
     storedStart += part.sizeBytes;
     start += bytes;
@@ -178,40 +184,60 @@ async function streamParts(
 }
 
 /** Returns the index into a part's compressed stream, or null. Without it the part is decompressed from its start. */
-function indexOf({ codec }: Transforms, { objectKey }: Coding, stored: Uint8Array | null): Uint8Array | null {
+function indexOf({ codec }: Transforms, { objectKey }: Coding, stored: Uint8Array | null): readonly S2Start[] | null {
   if (stored === null || stored.length === 0) return null;
-  return objectKey === null ? stored : openSide(codec, objectKey, "compression-index", stored);
+  const index = objectKey === null ? stored : openSide(codec, objectKey, "compression-index", stored);
+  return index === null ? null : readIndex(index);
 }
 
-async function streamPart(
+interface StoredPart {
+  readonly storedStart: number;
+  readonly storedBytes: number;
+  readonly key: Uint8Array | null;
+}
+
+/** The size of a part after decryption. */
+function innerBytesOf({ key, storedBytes }: StoredPart): number {
+  const innerBytes = key === null ? storedBytes : plainSize(storedBytes);
+  if (innerBytes === null) throw new ObjectError("ObjectTampered", "A part has a size that encryption cannot produce.");
+  return innerBytes;
+}
+
+/** Without `part.points` it reads the whole part, and returns the points that it has found. Otherwise null. */
+async function streamCompressedPart(
   transforms: Transforms,
   reader: VersionReader,
-  part: { storedStart: number; storedBytes: number; index: Uint8Array | null; key: Uint8Array | null },
-  wanted: Wanted & { memory: Uint8Array; isCompressed: boolean },
+  part: StoredPart & { readonly points: readonly S2Start[] | null },
+  wanted: Wanted & { memory: Uint8Array },
+): Promise<readonly S2Start[] | null> {
+  const { start, end } = storedRange(part.points ?? [], innerBytesOf(part), wanted);
+  const range = { skip: wanted.offset - start.plainOffset, left: wanted.length };
+  const decompress = new DecompressSink(transforms.jobs, wanted.sink, wanted.memory, range);
+  const finder = part.points === null ? new PointFinder(decompress) : null;
+
+  await streamPart(transforms, reader, part, {
+    sink: finder ?? decompress,
+    offset: start.storedOffset,
+    length: end - start.storedOffset,
+    memory: wanted.memory.subarray(DECOMPRESS_BYTES),
+  });
+  await decompress.end();
+  return finder?.pointsOf(end) ?? null;
+}
+
+/** Streams a range of a part, decrypted but not decompressed. */
+async function streamPart(
+  { jobs }: Transforms,
+  reader: VersionReader,
+  part: StoredPart,
+  { sink, offset, length, memory }: Wanted & { memory: Uint8Array },
 ): Promise<void> {
-  const { jobs } = transforms;
-  const innerBytes = part.key === null ? part.storedBytes : plainSize(part.storedBytes);
-  if (innerBytes === null) throw new ObjectError("ObjectTampered", "A part has a size that encryption cannot produce.");
-  let { sink, offset, length, memory } = wanted;
-  let decompress: DecompressSink | null = null;
-  if (wanted.isCompressed) {
-    const begin = startFor(part.index, offset);
-    const at = begin.storedOffset < innerBytes ? begin : { storedOffset: 0, plainOffset: 0 };
-    decompress = new DecompressSink(jobs, sink, memory, { skip: offset - at.plainOffset, left: length });
-    sink = decompress;
-    memory = memory.subarray(DECOMPRESS_BYTES);
-    offset = at.storedOffset;
-    length = innerBytes - at.storedOffset;
-  }
-  if (part.key === null) {
-    await reader.stream(sink, part.storedStart + offset, length);
-    await decompress?.end();
-    return;
-  }
+  if (part.key === null) return await reader.stream(sink, part.storedStart + offset, length);
+
+  const innerBytes = innerBytesOf(part);
   if (offset + length > innerBytes) throw new ObjectError("ObjectTampered", "A part is shorter than its object says.");
   using decrypt = new DecryptSink(jobs, sink, memory, { key: part.key, plainBytes: innerBytes, offset, length });
   const sealed = sealedRange(innerBytes, offset, length);
   await reader.stream(decrypt, part.storedStart + sealed.offset, sealed.length);
   await decrypt.end();
-  await decompress?.end();
 }

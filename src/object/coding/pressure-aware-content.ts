@@ -5,6 +5,7 @@
  */
 
 import type { Cancellation } from "../../core/cancellation.ts";
+import type { Client } from "../../core/client-queue.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import type { Transforms } from "../context/transforms.ts";
 import type { Content } from "./content.ts";
@@ -15,6 +16,24 @@ const COPY_BYTES = 1024 * 1024;
 class UnderPressure extends Error {}
 
 export type PressureAwareContent = Pick<Content, "info" | "inline" | "stream">;
+
+/** Fills `into` with the content from `offset` on. It holds no block afterwards. */
+export async function copyContent(
+  content: PressureAwareContent,
+  into: Uint8Array,
+  offset: number,
+  client: Client | undefined,
+): Promise<void> {
+  if (content.inline !== null) return into.set(content.inline.subarray(offset, offset + into.length));
+
+  let filled = 0;
+  const write = (bytes: Uint8Array): Promise<void> => {
+    into.set(bytes, filled);
+    filled += bytes.length;
+    return Promise.resolve();
+  };
+  if (into.length > 0) await content.stream({ client, write }, offset, into.length);
+}
 
 /** Wraps `content` so that it is streamed as copies under memory pressure. The copies count against `by.client`. */
 export function pressureAware(
@@ -40,13 +59,7 @@ export function pressureAware(
 
   const copy = async (offset: number, length: number): Promise<Uint8Array> => {
     const copied = new Uint8Array(length);
-    let filled = 0;
-    const write = (bytes: Uint8Array): Promise<void> => {
-      copied.set(bytes, filled);
-      filled += bytes.length;
-      return Promise.resolve();
-    };
-    await content.stream({ client, write }, offset, length);
+    await copyContent(content, copied, offset, client);
     by.holds?.(length);
     return copied;
   };
