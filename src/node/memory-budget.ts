@@ -20,9 +20,9 @@ export interface MemoryBudget {
   /** Blocks of shards that are being written and read. */
   readonly writeBytes: number;
   readonly readBytes: number;
-  /** Blocks for encryption, compression, archives and reads from tiers. */
+  /** Blocks for encryption, compression, archives, reads from tiers, and queries of Parquet files. */
   readonly transforms: Readonly<
-    Record<"readBytes" | "writeBytes" | "unpackBytes" | "tierReadBytes" | "tierWorkBytes", number>
+    Record<"readBytes" | "writeBytes" | "unpackBytes" | "tierReadBytes" | "tierWorkBytes" | "parquetBytes", number>
   >;
   /** Bodies of slow clients. */
   readonly gatheringBytes: number;
@@ -68,6 +68,7 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
       unpackBytes: share(16, 72),
       tierReadBytes: share(16, 192),
       tierWorkBytes: share(32, 48),
+      parquetBytes: share(8, 512),
     },
     gatheringBytes: share(32, 128),
     spareBytes: share(32, 32),

@@ -35,6 +35,7 @@ export class Aggregate {
 
   private compare(given: Value): void {
     const value = this.untyped && typeof given === "string" ? (parseNumber(given) ?? given) : given;
+    if (value instanceof Float && Number.isNaN(value.value)) return; // it has no order
     if (this.extreme === null) {
       this.extreme = value;
       return;

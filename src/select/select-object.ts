@@ -6,13 +6,15 @@
 import type { Cancellation } from "../core/cancellation.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { Packing } from "../object/archive/unpack-stream.ts";
-import { type PressureAwareContent, pressureAware } from "../object/coding/pressure-aware-content.ts";
+import { copyContent, type PressureAwareContent, pressureAware } from "../object/coding/pressure-aware-content.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { VersionInfo } from "../object/context/types.ts";
 import { openObject } from "../object/get-object.ts";
 import { gunzip, unpack } from "./formats/decompress.ts";
 import type { OutputFormat } from "./formats/output-format.ts";
 import { ScanRange } from "./formats/scan-range.ts";
+import { QueryMemory } from "./parquet/query-memory.ts";
+import type { Source } from "./parquet/source.ts";
 import { headerOf, type InputFormat, SelectRun } from "./select-run.ts";
 import { SelectError } from "./values/errors.ts";
 import type { Statement } from "./values/statement.ts";
@@ -41,6 +43,8 @@ export interface SelectProgress {
   readonly bytesProcessed: number;
 }
 
+type Counts = { -readonly [Name in keyof SelectProgress]: number };
+
 export interface SelectReceiver {
   /** Called before the object's content is read. */
   opened?(info: VersionInfo): void;
@@ -66,6 +70,7 @@ export async function selectObject(
   });
   receiver.opened?.(object.info);
   const opened = pressureAware(object, ctx.transforms, signal);
+  const count = { bytesScanned: 0, bytesProcessed: 0 };
   const yieldNow = async (): Promise<void> => {
     await ctx.clock.yieldNow();
     signal.throwIfAborted();
@@ -83,7 +88,11 @@ export async function selectObject(
     yieldNow,
     emit: (text) => receiver.records(text),
   });
-  const count = { bytesScanned: 0, bytesProcessed: 0 };
+  if (request.input.kind === "parquet") {
+    await readParquet(ctx, request, { opened, run, count, receiver });
+    await run.end();
+    return count;
+  }
   const consume = async (bytes: Uint8Array): Promise<void> => {
     await yieldNow();
     count.bytesProcessed += bytes.length;
@@ -102,6 +111,37 @@ export async function selectObject(
   }
   await run.end();
   return count;
+}
+
+async function readParquet(
+  ctx: ObjectContext,
+  { scanRange, signal }: SelectObjectRequest,
+  query: { opened: PressureAwareContent; run: SelectRun; count: Counts; receiver: SelectReceiver },
+): Promise<void> {
+  const { opened, run, count, receiver } = query;
+  const { sizeBytes } = opened.info;
+  const range = scanRange === null ? null : offsetsOf(scanRange, sizeBytes);
+  if (run.finished) return;
+
+  const { selectParquet } = await import("./select-parquet.ts");
+  using memory = new QueryMemory(ctx.transforms.parquetMemory, signal.client);
+  const source: Source = {
+    sizeBytes,
+    memory,
+    async read(into, offset) {
+      signal.throwIfAborted();
+      await copyContent(opened, into, offset, signal.client);
+      count.bytesScanned += into.length;
+    },
+    processed(bytes) {
+      count.bytesProcessed += bytes;
+    },
+    async pause() {
+      await run.pause();
+      await receiver.progress(count);
+    },
+  };
+  await selectParquet(source, { run, range });
 }
 
 /** Ends the reading early when nothing more is needed. */
@@ -148,21 +188,29 @@ async function readAll(
 
 function scanRangeOf(request: SelectObjectRequest, sizeBytes: number): ScanRange | null {
   const { scanRange, input, packing } = request;
-  if (scanRange === null) return null;
+  if (scanRange === null || input.kind === "parquet") return null;
   const isSupported =
     packing === null && (input.kind === "csv" ? !input.csv.allowQuotedRecordDelimiter : input.type === "LINES");
   if (!isSupported)
     throw new SelectError(
       "UnsupportedScanRangeInput",
-      "A scan range is possible for uncompressed CSV without quoted record delimiters and for JSON in lines.",
+      "A scan range is possible for uncompressed CSV without quoted record delimiters, JSON in lines, and Parquet.",
     );
-  const { first, last } = scanRange;
+  const { start, end } = offsetsOf(scanRange, sizeBytes);
+  const delimiter = input.kind === "csv" ? input.csv.recordDelimiter : "\n";
+  return new ScanRange(start, end, Buffer.from(delimiter));
+}
+
+/** Returns the offsets of the first and the last byte of a scan range. */
+function offsetsOf(
+  { first, last }: NonNullable<SelectObjectRequest["scanRange"]>,
+  sizeBytes: number,
+): { readonly start: number; readonly end: number } {
   const start = first ?? Math.max(0, sizeBytes - (last ?? 0));
   const end = first === null || last === null ? sizeBytes - 1 : Math.min(last, sizeBytes - 1);
   if (start > end || start >= sizeBytes)
     throw new SelectError("InvalidScanRange", "The scan range is not valid for the size of the object.");
-  const delimiter = input.kind === "csv" ? input.csv.recordDelimiter : "\n";
-  return new ScanRange(start, end, Buffer.from(delimiter));
+  return { start, end };
 }
 
 /**

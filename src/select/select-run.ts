@@ -21,7 +21,15 @@ export interface JsonSource {
   readonly kind: "json";
   readonly type: "LINES" | "DOCUMENT";
 }
-export type InputFormat = CsvSource | JsonSource;
+export interface ParquetSource {
+  readonly kind: "parquet";
+}
+export type InputFormat = CsvSource | JsonSource | ParquetSource;
+
+export interface RecordReader {
+  /** Puts the next record into `row`. Returns false if the piece of the input has no further one. */
+  next(row: Row): boolean;
+}
 
 export interface SelectRunOptions {
   readonly statement: Statement;
@@ -69,14 +77,27 @@ export class SelectRun {
   private sliceStarted = 0;
   private stepsLeft = STEPS_FREE;
 
-  constructor(private readonly options: SelectRunOptions) {
+  constructor(readonly options: SelectRunOptions) {
     const { input, statement } = options;
     this.csv = input.kind === "csv" ? new CsvReader(input.csv) : null;
     this.json = input.kind === "json" ? new JsonReader(statement.from) : null;
     this.write = recordWriter(options.output);
     this.headerDue = input.kind === "csv" && input.header !== "NONE" && options.header === null;
     if (statement.limit === 0) this.finished = true;
-    if (!this.headerDue) this.begin(options.header);
+    if (!this.headerDue && input.kind !== "parquet") this.begin(options.header);
+  }
+
+  /** Compiles the statement for these columns. For Parquet, call it once before `pushRecords`. */
+  useColumns(columns: Columns): Plan {
+    this.plan = compileStatement(this.options.statement, columns, this.options.nowMs);
+    this.columns = columns;
+    return this.plan;
+  }
+
+  /** Takes a piece of an input that is not text. Its records have about PIECE_BYTES characters together. */
+  async pushRecords(reader: RecordReader): Promise<void> {
+    this.stepsLeft += STEPS_PER_CHARACTER * PIECE_BYTES;
+    await this.takeAll(reader);
   }
 
   async push(bytes: Uint8Array): Promise<void> {
@@ -88,7 +109,7 @@ export class SelectRun {
   }
 
   async end(): Promise<void> {
-    if (!this.finished) {
+    if (!this.finished && this.options.input.kind !== "parquet") {
       const rest = this.decoded(new Uint8Array(0), false);
       this.csv?.end();
       this.json?.end();
@@ -117,19 +138,22 @@ export class SelectRun {
   }
 
   private begin(header: readonly string[] | null): void {
-    const { statement, input, nowMs } = this.options;
+    const { statement, input } = this.options;
     this.headerDue = false;
     const columns = input.kind === "csv" ? new CsvColumns(statement.alias, header) : jsonColumns(statement);
-    this.plan = compileStatement(statement, columns, nowMs);
-    this.columns = columns;
+    const plan = this.useColumns(columns);
     if (this.csv !== null && columns instanceof CsvColumns)
-      this.csv.fieldsNeeded = this.plan.columns === null ? Number.POSITIVE_INFINITY : Math.max(1, columns.fieldsNeeded);
+      this.csv.fieldsNeeded = plan.columns === null ? Number.POSITIVE_INFINITY : Math.max(1, columns.fieldsNeeded);
   }
 
   private async read(text: string): Promise<void> {
     const reader = this.csv ?? (this.json as JsonReader);
     if (text !== "") reader.push(text);
     this.stepsLeft += STEPS_PER_CHARACTER * text.length;
+    await this.takeAll(reader);
+  }
+
+  private async takeAll(reader: RecordReader): Promise<void> {
     for (let rowsRead = 1; !this.finished && reader.next(this.row); rowsRead++) {
       if (this.headerDue) this.begin((this.options.input as CsvSource).header === "USE" ? [...this.row.fields] : null);
       else this.take();
@@ -147,7 +171,8 @@ export class SelectRun {
     return true;
   }
 
-  private async pause(): Promise<void> {
+  /** Yields to other requests if the slice is over. */
+  async pause(): Promise<void> {
     if (this.options.elapsedMs() - this.sliceStarted <= SLICE_MS) return;
     await this.options.yieldNow();
     this.sliceStarted = this.options.elapsedMs();

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { fixturePath } from "../fixtures.ts";
 import { IS_LONG } from "../long-form.ts";
 import { PROGRAM } from "../process/program.ts";
+import { parquetFixture, parquetRequest } from "../unit/select/run-parquet.ts";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
 import {
@@ -294,4 +295,11 @@ test("while transitions fail, the status of lifecycle names the failure and the 
   await putRule();
   await waitFor("the end of the failure", async () => !(await isFailing()));
   expect((await s3.call("HEAD", "/stuck/k")).headers.get("x-amz-storage-class")).toBe("GONE");
+});
+
+test("a Parquet file is queried in its tier", async () => {
+  await movedObject("table", parquetFixture("rows-snappy"));
+
+  const answer = await s3.call("POST", "/table/key", parquetRequest("select name from s3object where id = 250"));
+  expect(answer.text).toContain("name 250\n");
 });

@@ -10,7 +10,7 @@ export const LAYERS: Readonly<Record<string, readonly string[]>> = {
   "src/storage": ["xl-meta", "drive", "files", "log", "space", "commit", "index", "local", "repair", "slot"],
   "src/erasure": [".", "set", "shards", "protocol", "read", "write", "repair", "list", "pools", "move"],
   "src/object": ["context", "coding", "archive", ".", "replica"],
-  "src/select": ["values", "syntax", "formats", "."],
+  "src/select": ["values", "syntax", "formats", "parquet", "."],
   "src/s3": ["wire", "auth", "call", "rights", "operations", "."],
 };
 

@@ -43,7 +43,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   bucket: ["core", "sys", "observe", "erasure"],
   iam: ["core", "sys", "http", "observe", "codec", "kms", "erasure"],
   object: ["core", "sys", "observe", "codec", "kms", "erasure", "bucket"],
-  select: ["core", "sys", "object"],
+  select: ["core", "sys", "codec", "object"],
   settings: ["core", "sys", "bucket", "iam"],
   jobs: ["core", "sys", "observe", "storage", "erasure"],
   background: ["core", "sys", "http", "observe", "storage", "erasure", "jobs", "bucket", "object"],

@@ -22,6 +22,7 @@ const POOL_SIZES = {
   unpackBytes: 72 * 1024 * 1024,
   tierReadBytes: 192 * 1024 * 1024,
   tierWorkBytes: 48 * 1024 * 1024,
+  parquetBytes: 512 * 1024 * 1024,
 };
 
 export interface CompressionRules {
@@ -58,6 +59,8 @@ export interface Transforms {
   readonly members: KnownMembers;
   /** Bytes for the directories of zip archives that are being downloaded. */
   readonly zipMemory: Semaphore;
+  /** Bytes for the footers and pages of Parquet files that are being queried. */
+  readonly parquetMemory: Semaphore;
   /** null if none is configured. */
   readonly kms: Kms | null;
   /** Whether new objects get SSE-S3 unless the request or the bucket asks for another encryption. */
@@ -94,6 +97,7 @@ export function newTransforms(
     etags: new KnownEtags(),
     members: new KnownMembers(),
     zipMemory: new Semaphore(sizes.readBytes),
+    parquetMemory: new Semaphore(sizes.parquetBytes),
     readBlocks,
     tierReadBlocks,
     tierWorkBlocks: new BlockPool(sizes.tierWorkBytes),

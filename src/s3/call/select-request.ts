@@ -31,7 +31,9 @@ export async function readSelectRequest(call: Call): Promise<ParsedSelect> {
   const inputElement = required(root, "InputSerialization");
   const packing = packingOf(inputElement);
   const input = inputOf(inputElement);
-  if (input.kind === "csv" && statement.from.length > 0 && !isWholeTable(statement))
+  if (input.kind === "parquet" && packing !== null)
+    throw new WireError("InvalidRequestParameter", "The CompressionType must be NONE for Parquet.");
+  if (input.kind !== "json" && statement.from.length > 0 && !isWholeTable(statement))
     throw new WireError("InvalidDataSource", "A path after S3Object is possible for JSON only.");
   const output = outputOf(required(root, "OutputSerialization"));
   const progress = child(root, "RequestProgress");
@@ -90,7 +92,7 @@ function inputOf(element: XmlElement): InputFormat {
   const [csv, json, parquet] = [child(element, "CSV"), child(element, "JSON"), child(element, "Parquet")];
   const given = [csv, json, parquet].filter((format) => format !== undefined);
   if (given.length > 1) throw conflict("CSV, JSON or Parquet");
-  if (parquet !== undefined) throw new WireError("NotImplemented", "Reading Parquet is not implemented.");
+  if (parquet !== undefined) return { kind: "parquet" };
   if (csv !== undefined) return csvInputOf(csv);
   if (json === undefined) throw missing("InputSerialization");
   const type = textOf(json, "Type").trim().toUpperCase();

@@ -85,7 +85,11 @@ export const SELECT_ERRORS = {
   InvalidDataType: row("The SQL expression uses a value of the wrong type."),
   JSONParsingError: row("The JSON file cannot be read."),
   MissingHeaders: row("A column of the SQL expression is not in the file."),
+  OverMaxParquetBlockSize: row("The Parquet file is too large to be queried."),
   OverMaxRecordSize: row("A record is longer than 1 MiB."),
+  ParquetParsingError: row("The Parquet file cannot be read."),
+  ParquetUnsupportedCompressionCodec: row("The compression of the Parquet file is not supported."),
   TruncatedInput: row("The object ends too early."),
+  UnsupportedParquetType: row("A type of the Parquet file is not supported."),
   ValueParseFailure: row("A value cannot be read as a time."),
 } as const satisfies Record<SelectErrorCode | RequestCode, { readonly status: number; readonly message: string }>;

@@ -62,8 +62,12 @@ export type SelectErrorCode =
   | "InvalidDataType"
   | "JSONParsingError"
   | "MissingHeaders"
+  | "OverMaxParquetBlockSize"
   | "OverMaxRecordSize"
+  | "ParquetParsingError"
+  | "ParquetUnsupportedCompressionCodec"
   | "TruncatedInput"
+  | "UnsupportedParquetType"
   | "ValueParseFailure";
 
 export class SelectError extends OperatingError<SelectErrorCode> {}

@@ -8,14 +8,14 @@ import { isStruct, type Value } from "./value.ts";
 /** Limit of the steps for one record. Other requests cannot run until all of its expressions are evaluated. */
 const STEPS_MAX = 4 * 1024 * 1024;
 
-/** The current record. The reader fills it again for each one: `fields` for CSV, `value` for JSON. */
+/** The current record. The reader fills it again for each one: `fields` for CSV, `value` for JSON and Parquet. */
 export class Row {
   /** Steps of the current record. */
   spent = 0;
 
   /** For CSV: the record's fields, up to the last one that is needed. */
   fields: string[] = [];
-  /** For JSON: the record. */
+  /** For JSON and Parquet: the record. */
   value: Value = undefined;
 
   /** Charges for characters that an expression will read. Throws if the record has taken too many steps. */
@@ -56,7 +56,7 @@ export function withoutRowName(steps: readonly PathStep[], alias: string | null)
 
 // ---- CSV
 
-const POSITION = /^_(\d{1,9})$/;
+export const POSITION = /^_(\d{1,9})$/;
 
 export class CsvColumns implements Columns {
   readonly untyped = true;
@@ -144,7 +144,8 @@ export class JsonColumns implements Columns {
   }
 }
 
-function walk(row: Row, value: Value, steps: readonly PathStep[], from: number): Value {
+/** Follows the steps from the one at `from` on. Returns undefined where they lead nowhere. */
+export function walk(row: Row, value: Value, steps: readonly PathStep[], from: number): Value {
   let at = value;
   for (let i = from; i < steps.length; i++) {
     const step = steps[i] as PathStep;

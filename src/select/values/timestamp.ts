@@ -47,7 +47,8 @@ function offsetOf(text: string | undefined): number | null {
   return (text.startsWith("-") ? -1 : 1) * (hours * 60 + minutes);
 }
 
-function inRange(timestamp: Timestamp): Timestamp | null {
+/** Returns null outside the years 1 to 9999. */
+export function inRange(timestamp: Timestamp): Timestamp | null {
   return timestamp.ms >= MS_MIN && timestamp.ms <= MS_MAX ? timestamp : null;
 }
 

@@ -9,6 +9,12 @@ import { Timestamp, timestampText } from "./timestamp.ts";
 export class Float {
   constructor(readonly value: number) {}
 }
+/** A decimal of a Parquet file. It is calculated with as a Float, and written with all its digits. */
+export class Decimal extends Float {
+  constructor(readonly text: string) {
+    super(Number(text));
+  }
+}
 export type Struct = ReadonlyMap<string, Value>;
 export type List = readonly Value[];
 export type Value = undefined | null | boolean | number | bigint | string | Float | Timestamp | List | Struct;
@@ -76,6 +82,7 @@ export function compareValues(a: Value, b: Value): number | null {
   if (typeof a === "string" && typeof b === "string") return a === b ? 0 : compareText(a, b);
   if (isNumeric(a) && isNumeric(b)) {
     const [x, y] = [a instanceof Float ? a.value : a, b instanceof Float ? b.value : b];
+    if (Number.isNaN(x) || Number.isNaN(y)) return null;
     return x < y ? -1 : x > y ? 1 : 0;
   }
   if (typeof a === "boolean" && typeof b === "boolean") return Number(a) - Number(b);
@@ -114,6 +121,7 @@ export function csvText(value: Value): string {
   if (typeof value === "string") return value;
   if (value === undefined || value === null) return "";
   if (typeof value !== "object") return String(value);
+  if (value instanceof Decimal) return value.text;
   if (value instanceof Float) return String(value.value);
   return value instanceof Timestamp ? timestampText(value) : jsonText(value);
 }
@@ -121,6 +129,7 @@ export function csvText(value: Value): string {
 export function jsonText(value: Value): string {
   if (typeof value === "string") return JSON.stringify(value);
   if (value === undefined || value === null) return "null";
+  if (value instanceof Decimal) return value.text;
   if (value instanceof Float) return Number.isFinite(value.value) ? String(value.value) : "null";
   if (value instanceof Timestamp) return `"${timestampText(value)}"`;
   if (Array.isArray(value)) return `[${value.map((member: Value) => jsonText(member)).join(",")}]`;

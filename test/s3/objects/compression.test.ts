@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { statSync } from "node:fs";
 import { IS_LONG } from "../../long-form.ts";
+import { craft, dataPage, parquetRequest, uint32 } from "../../unit/select/run-parquet.ts";
 import { shardFiles } from "../drive-files.ts";
 import { type S3Server, startServer } from "../server.ts";
 
@@ -101,6 +102,18 @@ describe.each([
     const copied = await server.call("PUT", path("copy.bin"), { headers: { "x-amz-copy-source": key } });
     expect(copied.status).toBe(200);
     expect((await server.call("GET", path("copy.bin"))).body.equals(content)).toBe(true);
+  });
+
+  test("a Parquet file is queried by ranges", async () => {
+    const pages = [1, 20, 300].map((value) => dataPage(1, Buffer.concat([uint32(value)], MIB + 5)));
+    await server.call("PUT", path("parquet.log"), { headers, body: craft({ pages, rows: 3 }) });
+
+    const answer = await server.call(
+      "POST",
+      path("parquet.log"),
+      parquetRequest("select sum(a), count(a) from s3object"),
+    );
+    expect(answer.text).toContain("321,3\n");
   });
 
   test("matching objects take a fraction of their size on the drives, and others all of it", async () => {

@@ -4,6 +4,7 @@
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { crc32, gzipSync, zstdCompressSync } from "node:zlib";
+import { craft, dataPage, parquetFixture, uint32 } from "../../unit/select/run-parquet.ts";
 import { ARCHIVE, COMPRESSED } from "../compressed-archives.ts";
 import { type Answer, type S3Server, startServer } from "../server.ts";
 
@@ -95,6 +96,33 @@ test("input and output may be JSON, or CSV with blanks as delimiters", async () 
   expect(await recordsOf("rows.json", "select sum(r.a) from s3object[*].rows[*] r", { input: json })).toBe("3\n");
 });
 
+test("Parquet is read by ranges, which the Stats count", async () => {
+  const file = parquetFixture("rows-snappy");
+  await s3.call("PUT", "/bucket/rows.parquet", { body: Buffer.from(file) });
+  const input = "<Parquet/>";
+  const sql = "select s.id, s.name from s3object s where s.id > 250 limit 2";
+
+  expect(await recordsOf("rows.parquet", sql, { input })).toBe("251,name 251\n252,\n");
+  expect(await recordsOf("rows.parquet", "select * from s3object limit 0", { input })).toBe("");
+  const more = "<ScanRange><Start>5</Start></ScanRange>";
+  expect(await recordsOf("rows.parquet", "select count(*) from s3object", { input, more })).toBe("200\n");
+  expect((await select("rows.parquet", "select * from s3object[*].a", { input })).code).toBe("InvalidDataSource");
+
+  const stats = framesOf((await select("rows.parquet", sql, { input })).body).at(-2)?.payload;
+  const scanned = Number(/<BytesScanned>(\d+)/.exec(String(stats))?.[1]);
+  expect(scanned).toBeWithin(1, file.length / 2);
+});
+
+test("Parquet of several blocks is read, and a damaged page ends the stream with an error", async () => {
+  const page = (value: number) => dataPage(200_000, Buffer.alloc(800_000, uint32(value)));
+  await s3.call("PUT", "/bucket/long.parquet", { body: craft({ pages: [page(1), page(2)], rows: 400_001 }) });
+  const input = "<Parquet/>";
+
+  expect(await recordsOf("long.parquet", "select a from s3object where a = 2 limit 1", { input })).toBe("2\n");
+  const frames = framesOf((await select("long.parquet", "select a from s3object where a = 2", { input })).body);
+  expect(frames.at(-1)?.headers[":error-code"]).toBe("ParquetParsingError");
+});
+
 test("gzip is read, and invalid or incomplete gzip is refused", async () => {
   const lines = Array.from({ length: 50_000 }, (_, i) => `${i},row ${i}\n`).join("");
   const packed = gzipSync(lines);
@@ -170,7 +198,8 @@ test("a scan range gives the records that begin in it, with the names of the hea
 
 test.each([
   [{ input: "<CompressionType>RAR</CompressionType><CSV/>" }, "InvalidCompressionFormat"],
-  [{ input: "<Parquet/>" }, "NotImplemented"],
+  [{ input: "<Parquet/>" }, "ParquetParsingError"],
+  [{ input: "<CompressionType>GZIP</CompressionType><Parquet/>" }, "InvalidRequestParameter"],
   [{ input: "" }, "MissingRequiredParameter"],
   [{ input: "<CSV/><JSON/>" }, "ObjectSerializationConflict"],
   [{ input: "<JSON><Type>OTHER</Type></JSON>" }, "InvalidJsonType"],
@@ -184,7 +213,7 @@ test.each([
   [{ headers: { range: "bytes=0-1" } }, "UnsupportedRangeHeader"],
 ] as const)("a request with %p is refused", async (parts, code) => {
   const answer = await select("people.csv", "select * from s3object", parts);
-  expect({ code: answer.code, status: answer.status }).toEqual({ code, status: code === "NotImplemented" ? 501 : 400 });
+  expect({ code: answer.code, status: answer.status }).toEqual({ code, status: 400 });
 });
 
 test("incomplete documents and missing objects have their own error codes", async () => {
