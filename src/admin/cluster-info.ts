@@ -9,7 +9,7 @@ import { quotaOf } from "../bucket/quota.ts";
 import { taggingOf } from "../bucket/tagging.ts";
 import { formatRfc3339, GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { bucketNames, totalUsage, usageOfEach } from "../erasure/list/bucket-usage.ts";
-import { spacesOf } from "../erasure/pools/set-space.ts";
+import { type Spaces, StoreSpace } from "../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
 import type { StoredUsage } from "../erasure/store.ts";
@@ -42,7 +42,9 @@ function shapeOf({ pools }: AdminContext): Shape {
 
 /** Returns an entry for every position of every set. */
 async function drivesOf({ pools, nodes }: AdminContext): Promise<JsonObject[]> {
-  const drives = (await Promise.all(pools.allSets.map(drivesOfSet))).flat();
+  const sets = pools.allSets;
+  const space = await StoreSpace.measure(sets);
+  const drives = sets.flatMap((set) => drivesOfSet(set, space.sharesOf(set)));
   return nodes === undefined
     ? drives
     : drives.map((drive) => ({ ...drive, path: nodes.placeOf(String(drive["endpoint"])).path }));
@@ -94,8 +96,8 @@ export async function backgroundHealStatus(call: AdminCall): Promise<AdminReply>
   return jsonReply(state, "text/plain; charset=utf-8");
 }
 
-async function drivesOfSet(set: ErasureSet): Promise<JsonObject[]> {
-  const spaces = await spacesOf(set);
+/** `spaces`: shares of the file systems, because `mc` adds them up. */
+function drivesOfSet(set: ErasureSet, spaces: Spaces): JsonObject[] {
   return set.drives.map((drive, position) => {
     const facts = spaces[position] ?? null;
     const isThere = drive !== null && isOnline(drive) && facts !== null;

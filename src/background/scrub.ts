@@ -2,6 +2,8 @@
  * ScrubJob reads every shard of a set and verifies its hash, once in each period. A flipped bit is thus found while
  * enough good shards are left. Damaged keys go to the heal queue.
  */
+import { countSharers } from "../core/shared-space.ts";
+import { sharesOf } from "../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Deadline, Entry, Job, Pass } from "../jobs/job.ts";
 import type { JobKind } from "../jobs/runner.ts";
@@ -49,7 +51,9 @@ export class ScrubJob implements Job {
   }
 
   async deadline(): Promise<Deadline> {
-    const used = (await this.set.each((drive) => drive.space())).flatMap((o) => (o.ok ? [o.value.usedBytes] : []));
+    const spaces = (await this.set.each((drive) => drive.space())).map((space) => (space.ok ? space.value : null));
+    const used = sharesOf(spaces, countSharers([spaces])).map((share) => share?.usedBytes ?? 0);
+
     return {
       withinMs: this.periodMs,
       bytes: used.reduce((sum, bytes) => sum + bytes, 0),

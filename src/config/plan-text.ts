@@ -4,6 +4,7 @@
  */
 
 import { bytesText } from "../core/formats/bytes-text.ts";
+import { addSpace, countSharers, type SharedSpace, type Space, shareOf, usableSpace } from "../core/shared-space.ts";
 import type { PoolLayout } from "./endpoints.ts";
 
 /** The result of inspecting a drive's path. */
@@ -35,26 +36,26 @@ export function planText(
   factsOf: (endpoint: string) => DriveFacts,
 ): string {
   const facts = new Map(layouts.flatMap((l) => l.endpoints).map((endpoint) => [endpoint, factsOf(endpoint)]));
-  const onDevice = new Map<number, number>();
-  for (const { device } of facts.values()) onDevice.set(device, (onDevice.get(device) ?? 0) + 1);
-  const share = (endpoint: string, what: "totalBytes" | "freeBytes"): number => {
-    const drive = facts.get(endpoint) as DriveFacts;
-    return drive[what] / (onDevice.get(drive.device) ?? 1);
+  const spaceOf = (endpoint: string): SharedSpace => {
+    const { device, totalBytes, freeBytes } = facts.get(endpoint) as DriveFacts;
+    return { fileSystem: String(device), totalBytes, freeBytes };
   };
+  const sharers = countSharers([[...facts.keys()].map(spaceOf)]);
+  const share = (endpoint: string): Space => shareOf(spaceOf(endpoint), sharers);
   const states = (endpoints: readonly string[]): string =>
     endpoints.map((endpoint) => `${endpoint} (${facts.get(endpoint)?.state})`).join(" ");
   const count: Deps["count"] = (set, what) => Math.max(...set.map((e) => facts.get(e)?.[what] ?? 0));
   const lines: string[] = [];
   for (const [i, layout] of layouts.entries())
     lines.push(...poolLines(i, layout, classes, { share, states, count }), "");
-  if ([...onDevice.values()].some((drives) => drives > 1))
+  if ([...sharers.values()].some((drives) => drives > 1))
     lines.push("note: some drives share a file system: they fail together, and share its space", "");
   return lines.join("\n");
 }
 
 interface Deps {
   /** Returns the drive's part of its file system, which other drives may share. */
-  readonly share: (endpoint: string, what: "totalBytes" | "freeBytes") => number;
+  readonly share: (endpoint: string) => Space;
   readonly states: (endpoints: readonly string[]) => string;
   /** Returns the number of escaped keys or tombstones in a set. */
   readonly count: (set: readonly string[], what: "escapedKeys" | "tombstones") => number;
@@ -64,15 +65,13 @@ function poolLines(index: number, layout: PoolLayout, classes: PlanClasses, { sh
   const { setSize, setCount } = layout;
   const data = setSize - classes.standardParity;
   const sets = Array.from({ length: setCount }, (_, s) => layout.endpoints.slice(s * setSize, (s + 1) * setSize));
-  // A set is full when its smallest drive is.
-  const usable = (what: "totalBytes" | "freeBytes"): number =>
-    sets.reduce((sum, set) => sum + data * Math.min(...set.map((endpoint) => share(endpoint, what))), 0);
-  const raw = layout.endpoints.reduce((sum, endpoint) => sum + share(endpoint, "totalBytes"), 0);
+  const usable = addSpace(sets.map((set) => usableSpace(set.map(share), data)));
+  const raw = addSpace(layout.endpoints.map(share)).totalBytes;
   return [
     `pool ${index + 1}: ${layout.argument}`,
     `  ${layout.endpoints.length} drives, ${setCount} erasure set${setCount === 1 ? "" : "s"} of ${setSize}`,
     ...protectionLines(layout, classes),
-    `  ${bytesText(usable("totalBytes"))} usable of ${bytesText(raw)}, ${bytesText(usable("freeBytes"))} of it free`,
+    `  ${bytesText(usable.totalBytes)} usable of ${bytesText(raw)}, ${bytesText(usable.freeBytes)} of it free`,
     ...sets.map((set, s) => `  set ${s + 1}: ${states(set)}`),
     ...escapedLines(sets.reduce((sum, set) => sum + count(set, "escapedKeys"), 0)),
     ...tombstoneLines(sets.reduce((sum, set) => sum + count(set, "tombstones"), 0)),

@@ -5,7 +5,7 @@
 
 import { healStatus } from "../background/heal/heal-status.ts";
 import { bucketNames, totalUsage, usageOfBuckets } from "../erasure/list/bucket-usage.ts";
-import { driveFactsOf } from "../erasure/pools/set-space.ts";
+import { StoreSpace } from "../erasure/pools/set-space.ts";
 import { type ErasureSet, isOnThisNode } from "../erasure/set/erasure-set.ts";
 import { clusterHealth, rebuildingIn } from "../erasure/set/health.ts";
 import type { IamStore } from "../iam/iam-store.ts";
@@ -28,10 +28,11 @@ export function metricSources(
   const { pools } = store;
   return {
     drives: async () => {
-      const ofSets = store.sets.map(async ({ set }) =>
-        (await driveFactsOf(set)).map((facts, i) => ({ ...facts, isRemote: !isOnThisNode(set.drives[i]) })),
+      const sets = store.sets.map(({ set }) => set);
+      const space = await StoreSpace.measure(sets);
+      return sets.flatMap((set) =>
+        space.driveFactsOf(set).map((facts, i) => ({ ...facts, isRemote: !isOnThisNode(set.drives[i]) })),
       );
-      return (await Promise.all(ofSets)).flat();
     },
     health: () => clusterHealth(pools.allSets, { isHealing: rebuildingIn(pools.allSets) }),
     process: () => readProcessUsage(store.native),

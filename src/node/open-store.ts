@@ -16,6 +16,7 @@ import type { Log } from "../observe/log.ts";
 import { namedWaits } from "../observe/long-turns.ts";
 import { LOG_DEFAULTS } from "../storage/commit/drive-log.ts";
 import { RowCache } from "../storage/index/row-cache.ts";
+import { identifyDrive } from "../storage/slot/drive-identity.ts";
 import { DriveOwners, type OwnerIdentity } from "../storage/slot/drive-owners.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { SystemTrust } from "../sys/net/trust-store.ts";
@@ -161,6 +162,7 @@ async function openOwned(
     spans,
     absolute: place,
     owners,
+    identify: identifyDrive,
     ...(peerNodes === null ? {} : clusterDeps(peerNodes)),
     time: keeper.time,
     async awaitQuorum(sets) {

@@ -61,7 +61,9 @@ export interface DriveFacts {
   readonly online: boolean;
   /** True if the drive is on another node. */
   readonly isRemote?: boolean;
-  /** Null if the drive is offline. */
+  /** The drives of its set that fail together with it, including itself. Default: 1. */
+  readonly drivesOnDisk?: number;
+  /** Its share of the file system. Null if the drive is offline. */
   readonly space: {
     readonly totalBytes: number;
     readonly freeBytes: number;
@@ -485,7 +487,7 @@ function driveFamilies({ gauge }: Families, all: readonly DriveFacts[], kind: Me
   gauge("minio_node_drive_offline_total", "Offline drives on this node", [[{}, drives.length - online]]);
   gauge(
     "minio_node_drive_total_bytes",
-    "Size of the drive",
+    "Size of the drive. Drives on one file system have equal shares of it",
     each((s) => s.totalBytes),
   );
   gauge(
@@ -502,6 +504,11 @@ function driveFamilies({ gauge }: Families, all: readonly DriveFacts[], kind: Me
     "minio_node_drive_free_inodes",
     "Free inodes of the drive",
     each((s) => s.freeInodes),
+  );
+  gauge(
+    "sherd_drive_set_drives_on_disk",
+    "Drives of the same set on this drive's disk, which fail together",
+    (kind === "cluster" ? all : drives).map((d) => [driveLabels(d), d.drivesOnDisk ?? 1]),
   );
 }
 

@@ -6,7 +6,7 @@ import { type HealingDrive, type HealStatus, healStatus } from "../../background
 import { recordNames } from "../../background/heal/lost-records.ts";
 import { isStuck } from "../../core/queue-state.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import { spacesOf } from "../../erasure/pools/set-space.ts";
+import { type Spaces, StoreSpace } from "../../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { isOnline, setHealth } from "../../erasure/set/health.ts";
 import type { PoolMoveFacts } from "../../observe/pool-families.ts";
@@ -21,7 +21,6 @@ import type { AdminContext } from "../context.ts";
 /** Callers who see only the state get a summary of up to this age, so that any user cannot keep the nodes busy. */
 const SHARED_MS = 5_000;
 
-type Spaces = Awaited<ReturnType<typeof spacesOf>>;
 type DriveRow = StatusFacts["drives"][number];
 
 export async function statusSummary(call: AdminCall): Promise<AdminReply> {
@@ -44,22 +43,23 @@ async function shownSummary(call: AdminCall, summary: StatusSummary): Promise<St
 export async function summarize(context: AdminContext): Promise<StatusSummary> {
   const { pools, healReports, samples, moves, replicator, nodes, server } = context;
   const sets = pools.allSets;
-  const [heal, sampled, spaces, lost, poolFacts, replication] = await Promise.all([
+  const [heal, sampled, space, lost, poolFacts, replication] = await Promise.all([
     unlessNoQuorum(healStatus(pools, healReports)),
     samples.collect(server.endpoint, ["faults", "stuckQueues"]),
-    Promise.all(sets.map(spacesOf)),
+    StoreSpace.measure(sets),
     Promise.all(sets.map((set) => unlessNoQuorum(recordNames(set)))),
     pools.options.pools.length === 1 ? null : unlessNoQuorum(moves.status()),
     unlessNoQuorum(replicator.status.facts(true)),
   ]);
   const faults = [...sampled.values()].flatMap((sample) => sample?.faults ?? []);
   const reasons = new Map(faults.map(({ driveId, reason }) => [driveId, reason]));
-  const drives = sets.map((set, i) => troubledDrives(context, set, { spaces: spaces[i] ?? [], heal, reasons }));
+  const drives = sets.map((set) => troubledDrives(context, set, { spaces: space.sharesOf(set), heal, reasons }));
   const others = nodes?.others() ?? [];
   const offline = others.filter(({ name, isConnected }) => !isConnected && heal?.silentNodes.includes(name) !== false);
   const online = 1 + others.filter(({ isConnected }) => isConnected).length;
   const ofNodes = [...sampled.values()].flatMap((sample) => sample?.stuckQueues ?? []);
   const outboxes = (replication?.targets ?? []).map(outboxFacts).filter(isStuck);
+  const usable = space.usable();
   const facts: StatusFacts = {
     sets: sets.map((set, i) => setRow(set, drives[i] ?? [])),
     drives: drives.flat(),
@@ -67,7 +67,8 @@ export async function summarize(context: AdminContext): Promise<StatusSummary> {
     belowFullRedundancy: heal?.belowFull ?? null,
     secondsLeft: heal?.secondsLeft ?? null,
     lostVersions: sum(lost, (records) => records?.names.length ?? 0),
-    ...capacityOf(sets, spaces),
+    usedBytes: usable.totalBytes - usable.freeBytes,
+    usableBytes: usable.totalBytes,
     moves: (poolFacts ?? []).flatMap(runningMoves),
     replication: [...Map.groupBy(replication?.targets ?? [], ({ host }) => host)].map(([host, targets]) =>
       targetRow(host, targets, replication?.isComplete === true),
@@ -135,16 +136,6 @@ function setRow(set: ErasureSet, troubled: readonly DriveRow[]): StatusFacts["se
     writeTolerance: online - writeQuorum,
     readTolerance: Math.min(intact - readQuorum, ofMissedWrites),
   };
-}
-
-/** Every drive of a set gets a shard, so the smallest one decides. */
-function capacityOf(sets: readonly ErasureSet[], spaces: readonly Spaces[]) {
-  const usable = (of: "totalBytes" | "freeBytes"): number =>
-    sum([...sets.entries()], ([i, set]) => {
-      const bytes = (spaces[i] ?? []).flatMap((space) => space?.[of] ?? []);
-      return bytes.length === 0 ? 0 : set.dataShards * Math.min(...bytes);
-    });
-  return { usedBytes: usable("totalBytes") - usable("freeBytes"), usableBytes: usable("totalBytes") };
 }
 
 function runningMoves(pool: PoolMoveFacts): StatusFacts["moves"] {

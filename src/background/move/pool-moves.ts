@@ -9,15 +9,16 @@ import {
   cancelDrain,
   type LayoutChange,
   leaveQuarantine,
+  type PoolSize,
   startDrain,
   startRebalance,
   stopRebalance,
 } from "../../erasure/move/layout-changes.ts";
-import { entryOf, type Layout, mayHoldKeys, type PoolState } from "../../erasure/pools/layout.ts";
+import { entryOf, isMoving, type Layout, mayHoldKeys, type PoolState } from "../../erasure/pools/layout.ts";
 import type { LayoutStore } from "../../erasure/pools/layout-store.ts";
 import type { Pool } from "../../erasure/pools/pool-layout.ts";
 import type { Pools } from "../../erasure/pools/pools.ts";
-import { usableSpaceOf } from "../../erasure/pools/set-space.ts";
+import { StoreSpace } from "../../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { bucketsOfSet } from "../../jobs/set-buckets.ts";
 import { hasPassed, type JobStatus } from "../../jobs/status.ts";
@@ -57,10 +58,15 @@ export class PoolMoves {
     return this.deps.layoutStore.current.bandwidth ?? this.deps.settings.moveBytesPerSecond;
   }
 
+  private get poolsInUse(): readonly Pool[] {
+    const { pools } = this.deps;
+    return pools.options.pools.filter((pool) => pools.layout.stateOf(pool) !== "drained");
+  }
+
   // ---- operator commands. They throw LayoutChangeError and QuorumError.
 
   async drain(some: readonly Pool[], confirm: Confirm, leavesQuarantine = false): Promise<void> {
-    const order = await this.order(true);
+    const order = await this.order(some);
     const ids = some.map(({ id }) => id);
     await this.change(confirm, (layout) => {
       const started = startDrain(layout, ids, order);
@@ -76,7 +82,7 @@ export class PoolMoves {
 
   /** Returns the id of the rebalance. */
   async rebalance(confirm: Confirm): Promise<string> {
-    const order = await this.order(false);
+    const order = await this.order([]);
     await this.change(confirm, (layout) => startRebalance(layout, order));
     return order.id;
   }
@@ -97,20 +103,46 @@ export class PoolMoves {
     });
   }
 
-  private async order(countsObjects: boolean): Promise<LayoutChange> {
-    const { pools, clock, rng } = this.deps;
-    const requested = pools.options.pools.filter((pool) => mayHoldKeys(pools.layout.stateOf(pool)));
-    const sizes = requested.map(async (pool) => {
-      const space = await usableSpaceOf(pool.sets);
-      const stored = countsObjects ? await this.storedIn(pool) : null;
-      const { dataShards } = pool.sets[0] as ErasureSet;
-      // Used space includes other programs' files, and the key index knows nothing of compression.
-      const counted =
-        stored === null ? Number.POSITIVE_INFINITY : stored.bytes + stored.versions * dataShards * VERSION_BYTES;
-      return [pool.id, { ...space, storedBytes: Math.min(counted, space.totalBytes - space.freeBytes) }] as const;
-    });
+  /** `drained`: the pools that the order is to drain. */
+  private async order(drained: readonly Pool[]): Promise<LayoutChange> {
+    const { clock, rng } = this.deps;
     const id = [...rng.fill(new Uint8Array(ID_LENGTH))].map((byte) => ID_DIGITS[byte % ID_DIGITS.length]).join("");
-    return { id, nowMs: clock.nowMs(), sizes: new Map(await Promise.all(sizes)) };
+    return { id, nowMs: clock.nowMs(), sizes: await this.sizes(drained) };
+  }
+
+  private async sizes(drained: readonly Pool[]): Promise<ReadonlyMap<string, PoolSize>> {
+    const { layout, options } = this.deps.pools;
+    const pools = options.pools.filter((pool) => mayHoldKeys(layout.stateOf(pool)));
+    const space = await StoreSpace.measure(pools.flatMap(({ sets }) => sets));
+
+    const isSource = (pool: Pool): boolean => drained.includes(pool) || isMoving(layout.stateOf(pool));
+    const stored = new Map<Pool, number>();
+    for (const pool of pools.filter(isSource)) stored.set(pool, await this.storedBytesOf(pool, space));
+
+    const targets = pools.filter((pool) => !isSource(pool) && layout.stateOf(pool) === "open");
+    const sources = [...stored].flatMap(([{ sets }, bytes]) => sets.map((set) => [set, bytes / sets.length] as const));
+    const roomOf = space.roomIn(
+      targets.flatMap(({ sets }) => sets),
+      new Map(sources),
+    );
+
+    const sizeOf = (pool: Pool): PoolSize => ({
+      ...space.usable(pool.sets),
+      storedBytes: stored.get(pool) ?? 0,
+      roomBytes: pool.sets.reduce((sum, set) => sum + roomOf(set), 0),
+    });
+    return new Map(pools.map((pool) => [pool.id, sizeOf(pool)]));
+  }
+
+  /** Used space includes other programs' files, and the key index knows nothing of compression. The lesser counts. */
+  private async storedBytesOf(pool: Pool, space: StoreSpace): Promise<number> {
+    // All that is used on its file systems may be this pool's, whoever else is on them.
+    const { totalBytes, freeBytes } = space.of(pool.sets).usable();
+    const stored = await this.storedIn(pool);
+    if (stored === null) return totalBytes - freeBytes;
+
+    const { dataShards } = pool.sets[0] as ErasureSet;
+    return Math.min(stored.bytes + stored.versions * dataShards * VERSION_BYTES, totalBytes - freeBytes);
   }
 
   /** Null: the key indexes are incomplete, or too few drives respond. */
@@ -132,24 +164,22 @@ export class PoolMoves {
     // "Drained" tells the operator to unplug the pool. A node that missed the state change must then find it in
     // pool.bin.
     const isReported = (await orNull(layoutStore.publish())) !== null;
+    const space = await StoreSpace.measure(this.poolsInUse.flatMap(({ sets }) => sets));
     return await Promise.all(
       pools.options.pools.map(async (pool, index) => {
         const entry = entryOf(layoutStore.current, pool);
         const known = pools.layout.stateOf(pool);
         const isUnseen = known === "drained" && !isReported && entry?.changedMs === lastChangeMs(layoutStore.current);
         const state: PoolState = isUnseen ? "sealed" : known;
-        const [space, drain, rebalance] = await Promise.all([
-          known === "drained" ? emptySpace(entry?.drain?.totalBytes ?? 0) : usableSpaceOf(pool.sets),
-          this.drainOf(pool, true),
-          this.rebalanceOf(pool),
-        ]);
+        const size = known === "drained" ? emptySpace(entry?.drain?.totalBytes ?? 0) : space.usable(pool.sets);
+        const [drain, rebalance] = await Promise.all([this.drainOf(pool, true), this.rebalanceOf(pool)]);
         const shown = isUnseen && drain !== null ? { ...drain, outcome: "running" as const, endedMs: null } : drain;
         return {
           index,
           argument: pool.argument,
           state,
           changedMs: entry?.changedMs ?? 0,
-          ...space,
+          ...size,
           drain: shown,
           rebalance,
         };

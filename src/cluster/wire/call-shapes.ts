@@ -7,6 +7,7 @@ import type {
   DriveCalls,
   DriveMaintenance,
   DriveOutcome,
+  DriveSpace,
   PartAttempts,
   QuarantinedVersion,
 } from "../../storage/drive/drive.ts";
@@ -64,6 +65,19 @@ const usage = record<BucketUsage>({
   sizes: mapOf(text, count),
   versionCounts: mapOf(text, count),
 });
+const space = record<DriveSpace>(
+  {
+    totalBytes: count,
+    freeBytes: count,
+    usedBytes: count,
+    freeInodes: count,
+    totalInodes: count,
+    fileSystem: optional(text),
+    disk: optional(text),
+    isOnRoot: optional(flag),
+  },
+  { fileSystem: undefined, disk: undefined, isOnRoot: undefined }, // an older node does not send them
+);
 const queueRange = record<QueueRange>({ name: text, after: text, limit: count });
 const partNumbers = record<{ readonly first: number; readonly last: number }>({ first: count, last: count });
 const attempts = record<PartAttempts>({ inPlace: nullable(bytes), aside: list(bytes) });
@@ -94,7 +108,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   space: {
     number: 10,
     args: [],
-    response: record({ totalBytes: count, freeBytes: count, usedBytes: count, freeInodes: count, totalInodes: count }),
+    response: space,
   },
   makeBucket: { number: 11, args: [name, optional(nanoseconds)], response: nothing },
   removeBucket: { number: 12, args: [name, optional(nanoseconds)], response: nothing },

@@ -17,6 +17,8 @@ export interface PoolSize {
   readonly freeBytes: number;
   /** The space that its objects would need in another pool. */
   readonly storedBytes: number;
+  /** What it can take in a drain. More than `freeBytes` if the drained pools are on the same file systems. */
+  readonly roomBytes: number;
 }
 
 export interface LayoutChange {
@@ -27,7 +29,7 @@ export interface LayoutChange {
   readonly sizes: ReadonlyMap<string, PoolSize>;
 }
 
-const NO_SIZE: PoolSize = { totalBytes: 0, freeBytes: 0, storedBytes: 0 };
+const NO_SIZE: PoolSize = { totalBytes: 0, freeBytes: 0, storedBytes: 0, roomBytes: 0 };
 
 function isDraining({ state }: PoolEntry): boolean {
   return state === "draining" || state === "sealed";
@@ -59,7 +61,7 @@ export function startDrain(layout: Layout, poolIds: readonly string[], { id, now
   const open = pools.filter(({ state }) => state === "open");
   if (open.length === 0) throw new LayoutChangeError("DrainRefused", "No open pool would be left to take the objects.");
   const needed = HEADROOM * sum(pools.filter(isDraining), sizes, "storedBytes");
-  const free = sum(open, sizes, "freeBytes");
+  const free = sum(open, sizes, "roomBytes");
   if (needed > free)
     throw new LayoutChangeError(
       "DrainRefused",

@@ -4,19 +4,21 @@
  * (docs/format.md §2.5) and a hash of the key picks one, so that two concurrent first writers usually agree.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
-import { type DriveSpace, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
+import { countSharers, type Sharers } from "../../core/shared-space.ts";
+import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { drawPool, hasRoomFor, isMeasured, type PoolSpace, poolWeights } from "../set/placement.ts";
 import type { PoolState } from "./layout.ts";
-import { spacesOf } from "./set-space.ts";
+import { type Spaces, sharesOf, spacesOf } from "./set-space.ts";
 
 const FRESH_MS = 5_000;
 const HASH_RANGE = 2 ** 32;
 const EXCLUDED: PoolSpace = { drives: [], setCount: 1, isExcluded: true };
 
 interface Measurement {
-  readonly drives: Promise<readonly (DriveSpace | null)[]>;
+  /** Shares of the file systems among the drives of the set. */
+  readonly drives: Promise<Spaces>;
   readonly atMs: number;
   /** Bytes of the objects that this node has sent to the set since. */
   placedBytes: number;
@@ -33,6 +35,10 @@ export interface NewData {
 
 export class PoolChooser {
   private readonly measured = new Map<ErasureSet, Measurement>();
+  /** The last result for each set, and what follows from all of them together. */
+  private readonly fileSystems = new Map<ErasureSet, Spaces>();
+  private readonly ownFractions = new Map<ErasureSet, number>();
+  private sharers: Sharers | null = null;
 
   constructor(private readonly poolOf: (set: ErasureSet) => { readonly state: PoolState; readonly setCount: number }) {}
 
@@ -61,7 +67,8 @@ export class PoolChooser {
     const isOpen = (set: ErasureSet): boolean => this.poolOf(set).state === "open" && excludes?.(set) !== true;
     const openHome = home !== undefined && (isOpen(home) || this.poolOf(home).state === "giving") ? home : undefined;
     if (openHome !== undefined && hasRoomFor(await this.spaceOf(openHome), sizeBytes)) return openHome;
-    const spaces = await Promise.all(sets.map(async (set) => (isOpen(set) ? await this.spaceOf(set) : EXCLUDED)));
+    const measured = await Promise.all(sets.map(async (set) => (isOpen(set) ? await this.spaceOf(set) : EXCLUDED)));
+    const spaces = measured.map((space, i) => ({ ...space, ownFraction: this.ownFractionOf(sets[i] as ErasureSet) }));
     const chance = Bun.hash.xxHash32(nameOf(key)) / HASH_RANGE;
     const drawn = (ignoresRoom: boolean): ErasureSet | undefined =>
       sets[drawPool(poolWeights(spaces, sizeBytes, ignoresRoom), chance)];
@@ -91,8 +98,36 @@ export class PoolChooser {
   }
 
   private measure(set: ErasureSet): Measurement {
-    const measurement = { drives: spacesOf(set), atMs: set.clock.elapsedMs(), placedBytes: 0 };
+    const measurement = { drives: this.sharesIn(set), atMs: set.clock.elapsedMs(), placedBytes: 0 };
     this.measured.set(set, measurement);
     return measurement;
   }
+
+  private async sharesIn(set: ErasureSet): Promise<Spaces> {
+    const spaces = await spacesOf(set);
+    this.fileSystems.set(set, spaces);
+    this.sharers = null;
+    this.ownFractions.clear();
+
+    return sharesOf(spaces, countSharers([spaces]));
+  }
+
+  /** A set counts from its first measurement on, so that no write waits for a set that it does not use. */
+  private ownFractionOf(set: ErasureSet): number {
+    const known = this.ownFractions.get(set);
+    if (known !== undefined) return known;
+
+    const open = [...this.fileSystems].filter(([other]) => this.poolOf(other).state === "open");
+    this.sharers ??= countSharers(open.map(([, spaces]) => spaces));
+
+    const spaces = this.fileSystems.get(set) ?? [];
+    const alone = totalBytesOf(sharesOf(spaces, countSharers([spaces])));
+    const fraction = alone === 0 ? 1 : totalBytesOf(sharesOf(spaces, this.sharers)) / alone;
+    this.ownFractions.set(set, fraction);
+    return fraction;
+  }
+}
+
+function totalBytesOf(spaces: Spaces): number {
+  return spaces.reduce((sum, space) => sum + (space?.totalBytes ?? 0), 0);
 }

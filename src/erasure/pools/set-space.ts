@@ -1,11 +1,27 @@
-/** The free and used space of a set's drives. A drive that times out counts as unknown. */
+/**
+ * The free and used space of erasure sets, with each file system counted once (ADR 0135). A drive that times out counts
+ * as unknown. Sizes are in bytes.
+ */
+import {
+  addSpace,
+  countSharers,
+  positionsBy,
+  type Sharers,
+  type Space,
+  shareOf,
+  sharersOf,
+  usableSpace,
+} from "../../core/shared-space.ts";
 import type { DriveFacts } from "../../observe/metrics.ts";
 import type { DriveOutcome, DriveSpace } from "../../storage/drive/drive.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { pollDrives } from "../set/query-drives.ts";
 
-/** Space by position; null = no drive, or it timed out. */
-export async function spacesOf(set: ErasureSet): Promise<readonly (DriveSpace | null)[]> {
+/** By position; null = no drive, or it timed out. */
+export type Spaces = readonly (DriveSpace | null)[];
+
+/** The space of each drive's whole file system. Sums need `StoreSpace`, because drives may share one. */
+export async function spacesOf(set: ErasureSet): Promise<Spaces> {
   const spaces = new Array<DriveSpace | null>(set.size).fill(null);
   const take = (position: number, outcome: DriveOutcome<DriveSpace>): void => {
     if (outcome.ok) spaces[position] = outcome.value;
@@ -14,30 +30,112 @@ export async function spacesOf(set: ErasureSet): Promise<readonly (DriveSpace | 
   return spaces;
 }
 
-/** The facts of every position for metrics, also of those without a drive. */
-export async function driveFactsOf(set: ErasureSet): Promise<DriveFacts[]> {
-  const { poolIndex, setIndex } = set;
-  const spaces = await spacesOf(set);
-  return set.drives.map((drive, driveIndex) => ({
-    endpoint: drive?.endpoint ?? `pool ${poolIndex} set ${setIndex} drive ${driveIndex}`,
-    poolIndex,
-    setIndex,
-    driveIndex,
-    online: drive !== null && drive.state !== "faulty",
-    space: spaces[driveIndex] ?? null,
-  }));
+/** Gives each drive its part of the bytes of its file system. */
+export function sharesOf(spaces: Spaces, sharers: Sharers): Spaces {
+  return spaces.map((space) => {
+    if (space === null || sharersOf(space, sharers) === 1) return space;
+
+    const { totalBytes, freeBytes } = shareOf(space, sharers);
+    return { ...space, totalBytes, freeBytes, usedBytes: totalBytes - freeBytes };
+  });
 }
 
-/** Bytes that the sets can hold without parity. Every drive gets a shard, so the smallest one of a set decides. */
-export async function usableSpaceOf(sets: readonly ErasureSet[]): Promise<{ totalBytes: number; freeBytes: number }> {
-  const sum = { totalBytes: 0, freeBytes: 0 };
-  const ofSets = await Promise.all(sets.map(async (set) => ({ set, all: await spacesOf(set) })));
-  for (const { set, all } of ofSets) {
-    const spaces = all.filter((space) => space !== null);
-    if (spaces.length === 0) continue;
-    const dataDrives = set.size - set.standardParity;
-    sum.totalBytes += dataDrives * Math.min(...spaces.map(({ totalBytes }) => totalBytes));
-    sum.freeBytes += dataDrives * Math.min(...spaces.map(({ freeBytes }) => freeBytes));
+/** One measurement of some sets. Their drives divide the file systems among themselves. */
+export class StoreSpace {
+  private readonly sharers: Sharers;
+
+  private constructor(private readonly measured: ReadonlyMap<ErasureSet, Spaces>) {
+    this.sharers = countSharers(measured.values());
   }
-  return sum;
+
+  /** Pass all sets of the store, also to learn about only some: the others may be on the same file systems. */
+  static async measure(sets: readonly ErasureSet[]): Promise<StoreSpace> {
+    const measured = await Promise.all(sets.map(async (set) => [set, await spacesOf(set)] as const));
+    return new StoreSpace(new Map(measured));
+  }
+
+  private get sets(): readonly ErasureSet[] {
+    return [...this.measured.keys()];
+  }
+
+  /** The measurement of these sets, as if no others were on their file systems. */
+  of(sets: readonly ErasureSet[]): StoreSpace {
+    return new StoreSpace(new Map(sets.map((set) => [set, this.fileSystemsOf(set)])));
+  }
+
+  /** The whole file system of each drive, as `df` shows it. */
+  fileSystemsOf(set: ErasureSet): Spaces {
+    return this.measured.get(set) ?? [];
+  }
+
+  /** Each drive's part of its file system. These may be added up. */
+  sharesOf(set: ErasureSet): Spaces {
+    return sharesOf(this.fileSystemsOf(set), this.sharers);
+  }
+
+  /** What the sets can hold without parity. */
+  usable(sets = this.sets): Space {
+    return addSpace(sets.map((set) => usableSpace(known(this.sharesOf(set)), set.dataShards)));
+  }
+
+  /** The size of the file systems. A drive that has not responded is taken to be like the others of its set. */
+  raw(): Space {
+    const ofSets = this.sets.map((set): Space => {
+      const shares = known(this.sharesOf(set));
+      const { totalBytes, freeBytes } = addSpace(shares);
+      const scale = set.size / Math.max(1, shares.length);
+      return { totalBytes: Math.round(scale * totalBytes), freeBytes: Math.round(scale * freeBytes) };
+    });
+    return addSpace(ofSets);
+  }
+
+  /** The positions of the set's drives on each disk that has several of them. The disk with the most comes first. */
+  sharedDisksOf(set: ErasureSet): { readonly disk: string; readonly positions: readonly number[] }[] {
+    return [...positionsBy(this.fileSystemsOf(set), ({ disk }) => disk)]
+      .map(([disk, positions]) => ({ disk, positions }))
+      .filter(({ positions }) => positions.length > 1)
+      .sort((a, b) => b.positions.length - a.positions.length);
+  }
+
+  /**
+   * The usable bytes that `targets` can take from sets that are being emptied. `sources` has the usable bytes that each
+   * of those holds. What they free on a file system of the targets counts as room.
+   */
+  roomIn(targets: readonly ErasureSet[], sources: ReadonlyMap<ErasureSet, number>): (set: ErasureSet) => number {
+    const freed = new Map<string | undefined, number>();
+    for (const [set, storedBytes] of sources)
+      for (const { fileSystem } of known(this.fileSystemsOf(set)))
+        if (fileSystem !== undefined)
+          freed.set(fileSystem, (freed.get(fileSystem) ?? 0) + storedBytes / set.dataShards);
+
+    const sharers = countSharers(targets.map((set) => this.fileSystemsOf(set)));
+    const shareAfter = (space: DriveSpace): Space =>
+      shareOf({ ...space, freeBytes: space.freeBytes + (freed.get(space.fileSystem) ?? 0) }, sharers);
+    return (set) => usableSpace(known(this.fileSystemsOf(set)).map(shareAfter), set.dataShards).freeBytes;
+  }
+
+  /** The facts of every position for metrics, also of those without a drive. */
+  driveFactsOf(set: ErasureSet): DriveFacts[] {
+    const { poolIndex, setIndex } = set;
+    const shares = this.sharesOf(set);
+    const disks = this.sharedDisksOf(set);
+    return set.drives.map((drive, driveIndex) => ({
+      endpoint: drive?.endpoint ?? `pool ${poolIndex} set ${setIndex} drive ${driveIndex}`,
+      poolIndex,
+      setIndex,
+      driveIndex,
+      online: drive !== null && drive.state !== "faulty",
+      space: shares[driveIndex] ?? null,
+      drivesOnDisk: disks.find(({ positions }) => positions.includes(driveIndex))?.positions.length ?? 1,
+    }));
+  }
+}
+
+/** Bytes that the sets can hold without parity. */
+export async function usableSpaceOf(sets: readonly ErasureSet[]): Promise<Space> {
+  return (await StoreSpace.measure(sets)).usable();
+}
+
+function known(spaces: Spaces): DriveSpace[] {
+  return spaces.filter((space) => space !== null);
 }

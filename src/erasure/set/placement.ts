@@ -139,8 +139,13 @@ function swap(v: Int32Array, at: number): void {
 // ---- pool choice
 
 export interface PoolSpace {
-  /** The drives of the set that would take the object; null = the drive's space is unknown. */
+  /**
+   * The drives of the set that would take the object; null = the drive's space is unknown. Drives of this set that are
+   * on one file system divide it. Other sets do not count here, because one object may take all that is free.
+   */
   readonly drives: readonly (DriveSpace | null)[];
+  /** The part of that space that is left to this set if all sets on the same file systems fill. Default: 1. */
+  readonly ownFraction?: number;
   readonly setCount: number;
   /** The pool is being drained or rebalanced and takes no new objects. */
   readonly isExcluded: boolean;
@@ -183,7 +188,7 @@ function knownDrives(pool: PoolSpace): DriveSpace[] {
 
 function available(pool: PoolSpace): number {
   const free = knownDrives(pool).reduce((sum, drive) => sum + Math.max(0, drive.totalBytes - drive.usedBytes), 0);
-  return free * pool.setCount;
+  return free * (pool.ownFraction ?? 1) * pool.setCount;
 }
 
 /** False if too few drives have reported their space to tell whether the pool has space. */

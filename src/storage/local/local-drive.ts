@@ -17,6 +17,7 @@ import {
   type DirectoryEntry,
   type Drive,
   DriveError,
+  type DriveLocation,
   type DriveOutcome,
   type DriveSpace,
   type DriveState,
@@ -61,6 +62,8 @@ export interface LocalDriveOptions {
   readonly groupSync: GroupSync;
   /** Shared likewise. Default: the drive has its file system to itself. */
   readonly ledger?: SpaceLedger;
+  /** Reported with its space. Default: unknown. */
+  readonly location?: DriveLocation | undefined;
   readonly log?: LogOptions;
   /** Steps around each write of the commit log. They fail with ESTALE if another process owns the drive. */
   readonly guard?: readonly Step[];
@@ -94,6 +97,7 @@ export class LocalDrive implements Drive {
   private readonly disk: Disk;
   private readonly groupSync: GroupSync;
   private readonly clock: Clock;
+  private readonly location: DriveLocation | undefined;
   private readonly staging: DriveStaging;
   private readonly uploads: DriveUploads;
   private readonly buckets = new BucketOrder();
@@ -122,6 +126,7 @@ export class LocalDrive implements Drive {
       reserve: log.reserve,
     });
     this.clock = options.clock;
+    this.location = options.location;
     this.staging = new DriveStaging(files, options.clock, log.reserve);
     this.uploads = new DriveUploads({ files, log, disk: options.disk, groupSync: options.groupSync });
   }
@@ -252,7 +257,10 @@ export class LocalDrive implements Drive {
   }
 
   space(): Promise<DriveOutcome<DriveSpace>> {
-    return (this.log.reserve ?? this.files).space();
+    const { location } = this;
+    const measuring = (this.log.reserve ?? this.files).space();
+    if (location === undefined) return measuring;
+    return measuring.then((space) => (space.ok ? good({ ...space.value, ...location }) : space));
   }
 
   // ---- buckets

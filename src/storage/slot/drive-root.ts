@@ -200,7 +200,7 @@ async function isTopOfMount(disk: DriveDisk, path: string): Promise<boolean> {
 }
 
 /** The kernel's id of the mount that contains a directory; "" = unknown. */
-async function mountOf(disk: DriveDisk, path: string): Promise<string> {
+export async function mountOf(disk: DriveDisk, path: string): Promise<string> {
   const opened = await disk.run([step.openRead(path), step.keep()]);
   if (opened.error !== 0) return "";
   const descriptor = opened.results[1] as number;

@@ -6,7 +6,7 @@
 import { assert } from "../../core/assert.ts";
 import type { SpanSink } from "../../observe/live/trace.ts";
 import type { Clock } from "../../sys/clock.ts";
-import { Ignore, type Step, step } from "../../sys/disk.ts";
+import { type DriveDisk, Ignore, type Step, step } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
 import type { LogOptions } from "../commit/drive-log.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
@@ -16,6 +16,7 @@ import { LocalDrive } from "../local/local-drive.ts";
 import { detachLog } from "../repair/detach-log.ts";
 import { isMarkedForRebuild, markRebuild, RebuildMarkError } from "../repair/rebuild-mark.ts";
 import { releaseStartSpace } from "../space/ballast.ts";
+import type { DriveIdentity } from "./drive-identity.ts";
 import { closeSystemFolder, hasOpenBuckets } from "./drive-modes.ts";
 import { type DriveOwners, inUse } from "./drive-owners.ts";
 import { inspectRoot, type RemoteSlot, type Root, whyNot } from "./drive-root.ts";
@@ -30,6 +31,8 @@ export interface DriveDeps {
   readonly syncs: GroupSyncs;
   /** null = no other process can reach the drives. */
   readonly owners: DriveOwners | null;
+  /** Finds out what a drive is on. Default: that stays unknown, and each drive counts as a disk of its own. */
+  readonly identify?: (disk: DriveDisk, path: string) => Promise<DriveIdentity>;
   readonly commitLog?: LogOptions;
   /** The deadline for one call of a drive, in milliseconds. */
   readonly deadlineMs?: number;
@@ -176,6 +179,7 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
   if (stillOpen !== null) warn(stillOpen);
   if (owners?.isTakeover(root.path) === true && (await detachLog(root.disk, root.path)) !== 0)
     return unused("its commit log, which another process may still write to, cannot be copied");
+  const identity = deps.identify === undefined ? null : await deps.identify(root.disk, root.path);
   const drive = await LocalDrive.open({
     guard,
     id: format.driveId,
@@ -186,6 +190,7 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
     clock,
     groupSync: syncs.of(root.device, root.path),
     ledger: syncs.ledgerOf(root.device),
+    location: identity?.location,
     index: index ?? null,
     ...(commitLog === undefined ? {} : { log: commitLog }),
     warn,

@@ -258,6 +258,45 @@ test("a drain is refused with the figures if the other pools lack space", async 
   expect(await lab.states()).toBe("open,open");
 });
 
+/** Puts the drives of a pool on file systems of 100 GiB with this much free. */
+function place(lab: Lab, pool: number, freeGib: number, fileSystemOf: (drive: Drive) => string): void {
+  const space = { totalBytes: 100 * 1024 * MIB, freeBytes: freeGib * 1024 * MIB, freeInodes: 1e6, totalInodes: 1e6 };
+  const usedBytes = space.totalBytes - space.freeBytes;
+  lab.wrap(pool, (drive) => ({
+    space: () => Promise.resolve(good({ ...space, usedBytes, fileSystem: fileSystemOf(drive) })),
+  }));
+}
+
+test("the room for a drain counts a file system once, and includes what the drain frees on it", async () => {
+  const lab = await Lab.start();
+  place(lab, 0, 40, () => "old");
+  place(lab, 1, 40, () => "new");
+  const refused = lab.do(lab.moves().drain([lab.pool(0)], ALLOWED));
+  await expect(refused).rejects.toThrow(/needs 33.0 GiB.* have 20.0 GiB free/);
+
+  place(lab, 1, 40, () => "old");
+  expect((await lab.do(lab.moves().status())).map(({ totalBytes }) => totalBytes / 1024 / MIB)).toEqual([25, 25]);
+  await lab.do(lab.moves().drain([lab.pool(0)], ALLOWED));
+  expect(await lab.states()).toBe("draining,open");
+});
+
+test("new keys go to pools by the space of their file systems, however many drives are on each", async () => {
+  const lab = await Lab.start({ drivesEach: 12, pools: 3 });
+  lab.spread();
+  place(lab, 0, 90, () => "shared");
+  place(lab, 1, 90, () => "shared");
+  place(lab, 2, 90, ({ endpoint }) => endpoint);
+  await lab.all.time.pass(6_000); // the measurements of the start expire
+
+  let onOwnDisks = 0;
+  for (let i = 0; i < 500; i++) {
+    const key = { bucket: "bucket", path: `k${i}` };
+    const set = await lab.do(lab.pools.chooser.choose(lab.pools.setsOf(key), key, { sizeBytes: 1, home: undefined }));
+    if (set.poolIndex === 2) onOwnDisks++;
+  }
+  expect(onOwnDisks).toBeWithin(370, 430); // four of five file systems
+});
+
 test("the bandwidth limit holds, and a new one applies at once", async () => {
   const lab = await Lab.start();
   await lab.fill(20, 100_000);
