@@ -1,4 +1,5 @@
 /** Admin API: decommission and rebalance, as `mc` and `sherd pool` use them. Source: docs/admin.md §3.9. */
+import type { Operator } from "../background/move/pool-moves.ts";
 import { formatRfc3339, GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { LayoutChangeError } from "../erasure/move/layout-changes.ts";
 import { entryOf } from "../erasure/pools/layout.ts";
@@ -71,12 +72,12 @@ async function shownObstacle(call: AdminCall, obstacle: string): Promise<string>
 /** `leave-quarantine` is sherd's own parameter, and may be given to a drain that is running. */
 export function startDecommission(call: AdminCall): Promise<AdminReply> {
   const leavesQuarantine = call.optional("leave-quarantine") === "true";
-  return order(call, (confirm) => call.context.moves.drain(poolsNamed(call), confirm, leavesQuarantine));
+  return order(call, (operator) => call.context.moves.drain(poolsNamed(call), operator, leavesQuarantine));
 }
 
 export function cancelDecommission(call: AdminCall): Promise<AdminReply> {
-  return order(call, async (confirm) => {
-    for (const pool of poolsNamed(call)) await call.context.moves.cancel(pool, confirm);
+  return order(call, async (operator) => {
+    for (const pool of poolsNamed(call)) await call.context.moves.cancel(pool, operator);
   });
 }
 
@@ -86,15 +87,15 @@ export function setMoveBandwidth(call: AdminCall): Promise<AdminReply> {
   const text = call.parameter("bytes");
   if (text !== "default" && !/^\d{1,15}$/.test(text))
     throw new AdminError("XMinioAdminInvalidArgument", 'bytes must be a whole number, or "default".');
-  return order(call, (confirm) => call.context.moves.limit(text === "default" ? null : Number(text), confirm));
+  return order(call, (operator) => call.context.moves.limit(text === "default" ? null : Number(text), operator));
 }
 
 export function startRebalance(call: AdminCall): Promise<AdminReply> {
-  return order(call, async (confirm) => ({ id: await call.context.moves.rebalance(confirm) }));
+  return order(call, async (operator) => ({ id: await call.context.moves.rebalance(operator) }));
 }
 
 export function stopRebalance(call: AdminCall): Promise<AdminReply> {
-  return order(call, (confirm) => call.context.moves.stopRebalance(confirm));
+  return order(call, (operator) => call.context.moves.stopRebalance(operator));
 }
 
 export async function rebalanceStatus(call: AdminCall): Promise<AdminReply> {
@@ -123,11 +124,11 @@ function nanoseconds(ms: number): number {
   return Math.min(2 ** 62, Math.max(0, Math.round(ms)) * NS_PER_MS);
 }
 
-async function order(call: AdminCall, give: (confirm: () => void) => Promise<unknown>): Promise<AdminReply> {
+async function order(call: AdminCall, give: (operator: Operator) => Promise<unknown>): Promise<AdminReply> {
   if (call.context.pools.options.pools.length === 1)
     throw new AdminError("NotImplemented", "This deployment has a single pool: add another one first.");
   try {
-    const result = await give(() => call.confirm());
+    const result = await give({ user: call.ownUser, confirm: () => call.confirm() });
     return result === undefined ? emptyReply() : jsonReply(result);
   } catch (error) {
     throw error instanceof LayoutChangeError ? new AdminError(ORDER_ERRORS[error.code], error.message) : error;

@@ -73,7 +73,7 @@ export class Maintenance {
       settings,
       moving: { pools, layoutStore, threadCpuMs },
     });
-    this.moves = new PoolMoves({ pools, layoutStore, settings, clock, rng: store.resources.rng });
+    this.moves = new PoolMoves({ pools, layoutStore, settings, clock, rng: store.resources.rng, log });
     const { jobs } = this;
     const readiness = (): Readiness["state"] => this.readiness.state;
     this.reports = new HealReports({ pools, sets, nodesOf: store.nodesOf, queue, jobs, readiness, peers, clock });

@@ -123,6 +123,13 @@ test("a drain moves every kind of version and waits for an upload; then the pool
   expect(await pool(both, "drain", "1")).toEqual([0, expect.stringContaining(`pool 1  ${OLD}  drained`)]);
   expect((await json(admin(both, "GET", "pools/list")))[0].decommissionInfo.complete).toBe(true);
   expect((await admin(both, "POST", "pools/cancel", FIRST)).status).toBe(400);
+  await both.until(({ event }) => event === "a pool is drained");
+  expect(both.log().filter(({ event }) => /^drain |is drained$/.test(event))).toMatchObject([
+    { event: "drain started", pool: 1, user: USER },
+    { event: "drain stopped", pool: 1, user: USER },
+    { event: "drain started", pool: 1, user: USER },
+    { event: "a pool is drained", pool: 1 },
+  ]);
   await both.kill();
 
   for (const drive of [1, 2, 3, 4]) rmSync(join(cwd, `d${drive}`), { recursive: true });

@@ -59,8 +59,9 @@ async function conclude(pool: Pool, first: JobStatus, { pools, layoutStore, log 
     moved.bytes += bytes;
   }
   if (isRebalanceSource) {
-    await layoutStore.change((layout) => finishRebalanceSource(layout, pool.id, id, clock.nowMs()));
-    log.info("a pool has reached its rebalance target", { pool: poolIndex, ...moved });
+    const after = await layoutStore.change((layout) => finishRebalanceSource(layout, pool.id, id, clock.nowMs()));
+    log.info("a pool has reached its rebalance target", { pool: poolIndex + 1, ...moved });
+    if (after.rebalance?.givers.every(({ endedMs }) => endedMs !== null) === true) log.info("rebalance finished");
     return NO_OBSTACLE;
   }
   // Before the seal, so that the operator can still cancel the drain and restore them.
@@ -76,7 +77,7 @@ async function conclude(pool: Pool, first: JobStatus, { pools, layoutStore, log 
   const quarantinedSince = await quarantineOf(pool, pools, recordIn(first, id).obstacle);
   if (quarantinedSince !== null) return quarantinedSince;
   await layoutStore.change((layout) => finishDrain(layout, pool.id, moved, clock.nowMs()));
-  log.info("a pool is drained", { pool: poolIndex, argument: pool.argument, ...moved });
+  log.info("a pool is drained", { pool: poolIndex + 1, argument: pool.argument, ...moved });
   return NO_OBSTACLE;
 }
 

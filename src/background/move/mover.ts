@@ -286,8 +286,8 @@ export class MoveJob implements Job {
     const record = this.recordOf(status);
     if (this.uploadCount > 0 && record.uploads === 0)
       this.deps.log.info("a drain waits for uploads", {
-        pool,
-        set,
+        pool: pool + 1,
+        set: set + 1,
         count: this.uploadCount,
         keys: this.uploads.join(),
       });

@@ -22,6 +22,7 @@ import { StoreSpace } from "../../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { bucketsOfSet } from "../../jobs/set-buckets.ts";
 import { hasPassed, type JobStatus } from "../../jobs/status.ts";
+import type { Log } from "../../observe/log.ts";
 import type { MoveFacts, PoolMoveFacts } from "../../observe/pool-families.ts";
 import { decodeKey } from "../../storage/drive/key-path.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -35,6 +36,8 @@ const VERSION_BYTES = 8192;
 const RATE_FRESH_MS = 20_000;
 /** A drain counts as failed when it has had only failing keys for this long. A node's restart must not cause that. */
 const STUCK_MS = 120_000;
+/** A move begins with small documents, whose rate says nothing about the rest. */
+const ESTIMATE_AFTER_MS = 30_000;
 const NAMED_MAX = 100;
 const ID_DIGITS = "23456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
 const ID_LENGTH = 22;
@@ -45,10 +48,16 @@ export interface PoolMovesDeps {
   readonly settings: MoveSettings;
   readonly clock: Clock;
   readonly rng: Rng;
+  readonly log: Log;
 }
 
-/** Called inside of a change of the layout. It may throw, and then nothing changes. */
-type Confirm = () => void;
+/** Who gives an order. */
+export interface Operator {
+  /** The name for the log. */
+  readonly user: string;
+  /** Called inside of a change of the layout. It may throw, and then nothing changes. */
+  confirm(): void;
+}
 
 export class PoolMoves {
   constructor(private readonly deps: PoolMovesDeps) {}
@@ -65,42 +74,69 @@ export class PoolMoves {
 
   // ---- operator commands. They throw LayoutChangeError and QuorumError.
 
-  async drain(some: readonly Pool[], confirm: Confirm, leavesQuarantine = false): Promise<void> {
+  async drain(some: readonly Pool[], operator: Operator, leavesQuarantine = false): Promise<void> {
     const order = await this.order(some);
     const ids = some.map(({ id }) => id);
-    await this.change(confirm, (layout) => {
+    const { after } = await this.change(operator, (layout) => {
       const started = startDrain(layout, ids, order);
       return leavesQuarantine ? ids.reduce(leaveQuarantine, started) : started;
     });
+
+    for (const pool of some)
+      if (entryOf(after, pool)?.drain?.id === order.id)
+        this.deps.log.info("drain started", { ...this.fieldsOf(pool), user: operator.user });
   }
 
-  async cancel(pool: Pool, confirm: Confirm): Promise<void> {
-    await this.deps.layoutStore.refresh();
+  async cancel(pool: Pool, operator: Operator): Promise<void> {
+    const { layoutStore, clock, log } = this.deps;
+    await layoutStore.refresh();
     const { versions = 0, bytes = 0 } = (await this.drainOf(pool, false)) ?? {};
-    await this.change(confirm, (layout) => cancelDrain(layout, pool.id, { versions, bytes }, this.deps.clock.nowMs()));
+    const moved = { versions, bytes };
+
+    const { isChanged } = await this.change(operator, (layout) => cancelDrain(layout, pool.id, moved, clock.nowMs()));
+    if (isChanged) log.info("drain stopped", { ...this.fieldsOf(pool), user: operator.user, ...moved });
   }
 
   /** Returns the id of the rebalance. */
-  async rebalance(confirm: Confirm): Promise<string> {
+  async rebalance(operator: Operator): Promise<string> {
+    const { pools, log } = this.deps;
     const order = await this.order([]);
-    await this.change(confirm, (layout) => startRebalance(layout, order));
+    const { after } = await this.change(operator, (layout) => startRebalance(layout, order));
+
+    const givers = pools.options.pools.filter((pool) => entryOf(after, pool)?.state === "giving");
+    const fromPools = givers.map((pool) => this.fieldsOf(pool).pool).join();
+    log.info("rebalance started", { fromPools: fromPools || "none", user: operator.user });
+    if (givers.length === 0) log.info("rebalance finished");
     return order.id;
   }
 
-  async stopRebalance(confirm: Confirm): Promise<void> {
-    await this.change(confirm, (layout) => stopRebalance(layout, this.deps.clock.nowMs()));
+  async stopRebalance(operator: Operator): Promise<void> {
+    const { isChanged } = await this.change(operator, (layout) => stopRebalance(layout, this.deps.clock.nowMs()));
+    if (isChanged) this.deps.log.info("rebalance stopped", { user: operator.user });
   }
 
   /** `bandwidth`: bytes per second for each set; 0 = no limit; null = as each node is configured. */
-  async limit(bandwidth: number | null, confirm: Confirm): Promise<void> {
-    await this.change(confirm, (layout) => ({ ...layout, bandwidth }));
+  async limit(bandwidth: number | null, operator: Operator): Promise<void> {
+    await this.change(operator, (layout) => ({ ...layout, bandwidth }));
   }
 
-  private async change(confirm: Confirm, change: (layout: Layout) => Layout): Promise<void> {
-    await this.deps.layoutStore.change((layout) => {
-      confirm();
-      return change(layout);
+  private async change(
+    operator: Operator,
+    change: (layout: Layout) => Layout,
+  ): Promise<{ readonly after: Layout; readonly isChanged: boolean }> {
+    let isChanged = false;
+    const after = await this.deps.layoutStore.change((layout) => {
+      operator.confirm();
+      const next = change(layout);
+      isChanged = next !== layout;
+      return next;
     });
+    return { after, isChanged };
+  }
+
+  /** The log counts pools from 1, as the screens do. */
+  private fieldsOf(pool: Pool): { readonly pool: number; readonly argument: string } {
+    return { pool: this.deps.pools.options.pools.indexOf(pool) + 1, argument: pool.argument };
   }
 
   /** `drained`: the pools that the order is to drain. */
@@ -197,7 +233,7 @@ export class PoolMoves {
     }
     const [progress, left] = await Promise.all([this.progressOf(pool, id), countsLeft ? this.storedIn(pool) : null]);
     const facts = { ...progress, versionsLeft: left?.versions ?? null, bytesLeft: left?.bytes ?? null };
-    return { ...facts, secondsLeft: secondsLeft(facts), startedMs, endedMs, outcome: "running" };
+    return { ...facts, secondsLeft: this.estimate(facts, startedMs), startedMs, endedMs, outcome: "running" };
   }
 
   private async rebalanceOf(pool: Pool): Promise<MoveFacts | null> {
@@ -213,7 +249,11 @@ export class PoolMoves {
       return { ...NO_PROGRESS, versions: progress.versions, bytes: progress.bytes, startedMs, endedMs, outcome };
     }
     const facts = { ...progress, bytesLeft: Math.max(0, source.bytesToGive - progress.bytes) };
-    return { ...facts, secondsLeft: secondsLeft(facts), startedMs, endedMs, outcome: "running" };
+    return { ...facts, secondsLeft: this.estimate(facts, startedMs), startedMs, endedMs, outcome: "running" };
+  }
+
+  private estimate(progress: Progress, startedMs: number): number | null {
+    return hasPassed(ESTIMATE_AFTER_MS, startedMs, this.deps.clock.nowMs()) ? secondsLeft(progress) : null;
   }
 
   private async progressOf(pool: Pool, id: string): Promise<Progress> {

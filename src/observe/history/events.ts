@@ -23,7 +23,11 @@ const DRIVE_STATES: Readonly<Record<string, string>> = {
 
 /** Leaves out the advice that follows a drive's problem. The status summary gives it while the problem lasts. */
 function factOf(message: string): string {
-  return message.replace(/^(\S+) is back online$/, "Drive $1 is online").replace(/(: is the drive|\. ).*/s, "");
+  return message
+    .replace(/^(\S+) is back online$/, "Drive $1 is online")
+    .replace(/^(\S+) is not used:/, "Drive $1 is offline:")
+    .replace(/^\S+ is online and/, "Drive $&")
+    .replace(/(: is the drive|\. ).*/s, "");
 }
 
 /** Returns the drive or the node that a log entry is about, or "". */
@@ -47,6 +51,11 @@ export const EVENT_TEXTS: ReadonlyMap<string, (fields: LogFields) => string> = n
     "node not connected": ({ node }) => `Node ${node} is offline`,
     "node configuration mismatch": ({ node }) => `Node ${node} has different settings`,
     "pool joined": ({ pool }) => `Pool ${pool} has joined`,
+    "drain started": ({ pool, user }) => `${user} started to drain pool ${pool}`,
+    "drain stopped": ({ pool, user }) => `${user} stopped the drain of pool ${pool}`,
+    "rebalance started": ({ user }) => `${user} started a rebalance`,
+    "rebalance stopped": ({ user }) => `${user} stopped the rebalance`,
+    "rebalance finished": () => "The rebalance has finished",
     "a pool is drained": ({ argument }) => `Pool ${argument} is drained`,
     "replication target offline": ({ bucket }) => `A replication target of ${bucket} is offline`,
     "replication target online": ({ bucket }) => `A replication target of ${bucket} is online`,

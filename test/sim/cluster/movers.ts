@@ -13,7 +13,7 @@ import type { NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 /** Keys that are written before the run and never again. Every listing must show them as they were. */
 const STILL = ["still/a", "still/b"] as const;
 const DRAINED_MS = 600_000;
-const ALLOWED = (): void => undefined;
+const ALLOWED = { user: "operator", confirm: (): void => undefined };
 
 export class Movers {
   /** Commits of `mover`. */

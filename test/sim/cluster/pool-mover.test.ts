@@ -21,7 +21,7 @@ import { drain } from "./movers.ts";
 import { type ClusterShape, SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec();
-const ALLOWED = (): void => undefined;
+const ALLOWED = { user: "operator", confirm: (): void => undefined };
 const MIB = 1024 * 1024;
 const ID = "11111111-1111-4111-8111-111111111111";
 
@@ -303,7 +303,9 @@ test("the bandwidth limit holds, and a new one applies at once", async () => {
   await lab.do(lab.moves().limit(50_000, ALLOWED));
   await lab.do(drain(lab.all.store(1), lab.pool(0), "drain"));
   await lab.all.time.pass(20_000);
-  expect((await lab.do(lab.moves().status()))[0]?.drain?.bytes).toBeWithin(700_000, 1_100_000);
+  const [early] = await lab.do(lab.moves().status());
+  expect(early?.drain?.bytes).toBeWithin(700_000, 1_100_000);
+  expect(early?.drain?.secondsLeft).toBeNull();
   await lab.do(lab.moves().limit(0, ALLOWED));
   await lab.all.time.pass(5_000);
   expect(await lab.states()).toBe("drained,open");
