@@ -33,6 +33,7 @@ import type { Transport } from "../sys/net/transport.ts";
 import type { Rng } from "../sys/rng.ts";
 import type { Tiers } from "../tiers/tiers.ts";
 import type { NodeSamples } from "./diagnostics/node-samples.ts";
+import type { ObjectBytes } from "./diagnostics/object-bytes.ts";
 import type { SpeedTests } from "./speed/speed-tests.ts";
 
 export interface AdminContext {
@@ -59,6 +60,7 @@ export interface AdminContext {
   readonly activity: Activity;
   readonly alerts: Alerts;
   readonly samples: NodeSamples;
+  readonly objectBytes: ObjectBytes;
   readonly speedTests: SpeedTests;
   readonly log: Log;
   readonly nodeLocks: NodeLocks;

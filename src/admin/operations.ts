@@ -33,6 +33,7 @@ import {
 } from "./config-operations.ts";
 import { listAlertReceivers, testAlertReceiver } from "./diagnostics/alert-operations.ts";
 import { bucketSizes, keyUses, policyHistory, takeoverReport } from "./diagnostics/console-operations.ts";
+import { driveTable } from "./diagnostics/drive-table.ts";
 import { bucketTraffic, metricHistory, storeEvents } from "./diagnostics/history-operation.ts";
 import { inspectKey } from "./diagnostics/inspect-operation.ts";
 import { listQuarantine } from "./diagnostics/quarantine-operation.ts";
@@ -185,6 +186,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "trace", "ServerTrace", trace),
   op("GET", "log", "ConsoleLog", followLog),
   ofAccount("GET", "sherd/summary", statusSummary),
+  op("GET", "sherd/drives", "ServerInfo", driveTable),
   op("GET", "sherd/history", own, metricHistory),
   ofAccount("GET", "sherd/bucket-sizes", bucketSizes),
   ofAccount("GET", "sherd/key-uses", keyUses),

@@ -1,7 +1,7 @@
 /**
  * DriveWatch polls every drive slot once a second. A drive that disappears is closed. A drive that appears is opened
  * and serves within seconds; before that, ManagedSet records what it may have missed. Its in-doubt operations are then
- * resolved, and an empty drive is rebuilt.
+ * resolved, and an empty drive is rebuilt. The records of what the drives are on are kept up to date.
  */
 import type { Locks } from "../core/locks.ts";
 import { messageOf } from "../core/message-of.ts";
@@ -33,6 +33,7 @@ export class DriveWatch {
   }
 
   start(): void {
+    for (const { records } of this.options.sets) records.save();
     this.stopTimer = this.options.clock.after(untilNextTick(this.options.clock, POLL_MS), () => {
       this.poll();
       this.start();

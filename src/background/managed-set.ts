@@ -4,14 +4,17 @@
  * vote until it is rebuilt.
  */
 import { Emitter } from "../core/emitter.ts";
+import { spacesOf } from "../erasure/pools/set-space.ts";
 import { HintStore } from "../erasure/repair/hint-store.ts";
 import type { BackgroundWork } from "../erasure/set/background-work.ts";
 import { ErasureSet, type SetLinks, type SetResources } from "../erasure/set/erasure-set.ts";
 import type { Log } from "../observe/log.ts";
 import type { Drive } from "../storage/drive/drive.ts";
 import { unmarkRebuild } from "../storage/repair/rebuild-mark.ts";
+import type { DriveRecord } from "../storage/slot/drive-identity.ts";
 import { type Arrival, DriveSlot, type DriveSlotOptions, type SetOfSlot } from "../storage/slot/drive-slot.ts";
 import { canRebuild } from "../storage/slot/use-drive.ts";
+import { DriveRecords } from "./drive-records.ts";
 
 export interface ManagedSetOptions {
   readonly poolIndex: number;
@@ -34,6 +37,7 @@ export class ManagedSet implements SetOfSlot {
   readonly slots: readonly DriveSlot[];
   readonly set: ErasureSet;
   readonly hintStore: HintStore;
+  readonly records: DriveRecords;
   /** Emits when a drive has joined the set. */
   readonly arrivals = new Emitter<Arrival>();
   private readonly log: Log;
@@ -50,6 +54,7 @@ export class ManagedSet implements SetOfSlot {
       hintsOf,
     });
     this.hintStore = this.set.hints as HintStore;
+    this.records = new DriveRecords(this.set, this.slots);
     // Before any operation is resolved: a drive that lacks keys must not vote on them.
     for (const [position, slot] of this.slots.entries()) if (slot.isIncomplete) this.set.rebuilding.add(position);
   }
@@ -58,6 +63,15 @@ export class ManagedSet implements SetOfSlot {
     const others = this.slots.filter((slot) => slot !== place);
     const whole = others.filter((slot) => slot.remote !== null || (slot.drive !== null && !slot.isIncomplete));
     return canRebuild(whole.length, this.set.size);
+  }
+
+  recall(slot: DriveSlot): Promise<DriveRecord | null> {
+    return this.records.recall(this.slots.indexOf(slot));
+  }
+
+  async isOnRoot(): Promise<boolean> {
+    const spaces = (await spacesOf(this.set)).filter((space) => space !== null);
+    return spaces.length > 0 && spaces.every(({ isOnRoot }) => isOnRoot === true);
   }
 
   async arrives(place: DriveSlot, { drive, isReplaced }: Arrival): Promise<void> {

@@ -1,12 +1,15 @@
 /** Builds what the diagnostic operations of the admin API need of this node, and registers their RPC handlers. */
 import type { AdminContext } from "../admin/context.ts";
 import { type NodeSample, NodeSamples, type Samplers } from "../admin/diagnostics/node-samples.ts";
+import { ObjectBytes } from "../admin/diagnostics/object-bytes.ts";
 import type { MaintenanceJobs } from "../background/maintenance-jobs.ts";
 import { isStuck } from "../core/queue-state.ts";
 import { SharedResult } from "../core/shared-result.ts";
 import { busiestInterface, deviceCounters, readProcFile } from "../observe/kernel-counters.ts";
 import type { TimedCount } from "../observe/last-minute.ts";
 import type { QueueFacts } from "../observe/queue-families.ts";
+import type { Disk } from "../observe/status-summary.ts";
+import type { DriveSlot } from "../storage/slot/drive-slot.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { OpenedStore } from "./open-store.ts";
 
@@ -25,10 +28,11 @@ export function diagnosticsOf({
   host,
   clock,
   queues,
-}: DiagnosticsParts): Pick<AdminContext, "status" | "samples"> {
+}: DiagnosticsParts): Pick<AdminContext, "status" | "samples" | "objectBytes"> {
   const slots = store.sets.flatMap((set) => set.slots).filter(({ remote }) => remote === null);
   const samplers: Samplers = {
-    faults: () => slots.flatMap(({ guard, fault }) => (fault === null ? [] : [{ driveId: guard.id, reason: fault }])),
+    faults: () => Promise.all(slots.filter(({ guard }) => guard.state !== "ok").map(faultSample)),
+    details: () => slots.map(detailSample),
     stuckQueues: () => queues().filter(isStuck),
     async drives() {
       const diskstats = await readProcFile(store.native, "/proc/diskstats");
@@ -38,7 +42,27 @@ export function diagnosticsOf({
       busiestInterface(await readProcFile(store.native, "/proc/net/dev"), /^(?:127\.|::1$|localhost$)/.test(host)),
     scanner: () => scannerSample(jobs, clock.elapsedMs()),
   };
-  return { status: new SharedResult(() => clock.elapsedMs()), samples: new NodeSamples(store.peers, clock, samplers) };
+  return {
+    status: new SharedResult(() => clock.elapsedMs()),
+    samples: new NodeSamples(store.peers, clock, samplers),
+    objectBytes: new ObjectBytes(store.pools, clock),
+  };
+}
+
+async function faultSample(slot: DriveSlot): Promise<NonNullable<NodeSample["faults"]>[number]> {
+  const { reason = "", advice = "" } = (await slot.fault()) ?? {};
+  return { driveId: slot.guard.id, reason, advice, disk: diskOf(slot) };
+}
+
+function detailSample(slot: DriveSlot): NonNullable<NodeSample["details"]>[number] {
+  const { ioErrors, timeouts, meanMs } = slot.guard.stats();
+  const times = [...meanMs.values()];
+  const latencyMs = times.length === 0 ? null : times.reduce((sum, ms) => sum + ms, 0) / times.length;
+  return { driveId: slot.guard.id, disk: diskOf(slot), errors: ioErrors + timeouts, latencyMs };
+}
+
+function diskOf({ record }: DriveSlot): Disk | undefined {
+  return record === null ? undefined : { device: record.device, model: record.model, serial: record.serial };
 }
 
 function scannerSample({ scanner, scanned }: MaintenanceJobs, elapsedMs: number): NodeSample["scanner"] {

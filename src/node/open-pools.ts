@@ -385,13 +385,10 @@ function setsOf(
   const { endpoints, setSize, setCount } = layout;
   const { driveDeps, resources, background, reconnects, settings, deps, contendedOf, otherPoolsOf } = opening;
   const { format, replaced } = pool;
-  const onState = (endpoint: string, state: string): void => {
-    deps.log.warn("drive state", { endpoint, state });
-    if (state === "ok") reconnects.emit();
-  };
+  const onOnline = (): void => reconnects.emit();
   const places = pool.places.map((place, position) => {
     const isReplaced = replaced.includes(position);
-    return { place, position, endpoints, format, isReplaced, deps: driveDeps, onState };
+    return { place, position, endpoints, format, isReplaced, deps: driveDeps, log: deps.log, onOnline };
   });
   const { standardParity, reducedParity, hintBytesMax } = settings;
   const { log, seenAs } = deps;

@@ -22,7 +22,41 @@ const SET = z.object({
   /** How many more drives may fail before writes stop, and before reads stop. Negative: they have stopped. */
   writeTolerance: count,
   readTolerance: count,
+  /** Only if some of its drives share a disk: how many disks may fail before reads stop. */
+  diskTolerance: count.optional(),
 });
+
+/** The disk that a drive is on, or was on when it was last seen. Texts are "" if they are unknown. */
+export const DISK = z.object({ device: text, model: text, serial: text });
+export type Disk = z.infer<typeof DISK>;
+
+/** A disk with several drives of one set. */
+const SHARED_DISK = z.object({
+  /** The endpoints of those drives, of all such sets. */
+  drives: z.array(text),
+  /** What its failure would cost. */
+  loses: z.enum(["all data", "some data", "redundancy"]),
+});
+
+/** The bytes on the drives' file systems, each counted once. Objects and their parity are estimates. */
+const SPACE = z.object({ objectBytes: count, parityBytes: count, otherBytes: count, freeBytes: count });
+
+/** A row of the admin call `sherd/drives`. What its node or the drive does not report is null. */
+export interface DriveDetails {
+  readonly endpoint: string;
+  readonly node: string;
+  readonly path: string;
+  readonly pool: number;
+  readonly set: number;
+  readonly position: number;
+  readonly disk: Disk | null;
+  /** Of its whole file system. */
+  readonly space: Readonly<Record<"totalBytes" | "usedBytes" | "totalInodes" | "freeInodes", number>> | null;
+  /** I/O errors and timeouts since its node started. */
+  readonly errors: number | null;
+  /** The mean time of its calls in the last minute, in ms. */
+  readonly latencyMs: number | null;
+}
 
 /** A drive that is not in order. */
 const DRIVE = z.object({
@@ -36,6 +70,9 @@ const DRIVE = z.object({
   state: z.enum(["unreachable", "offline", "failing", "full", "rebuilding", "catching-up"]),
   /** Why it is offline, according to its node, or "". */
   reason: text,
+  /** What to do about that, or "" if the reason says it. */
+  advice: text.optional(),
+  disk: DISK.optional(),
   /** Keys, while it is rebuilding or catching up. */
   progress: z
     .object({ done: count, total: estimate, failed: count, bytesPerSecond: count, secondsLeft: estimate })
@@ -97,6 +134,8 @@ export const STATUS_SUMMARY = z.object({
   state: z.enum(STORE_STATES),
   /** The state in one or two sentences. */
   headline: text,
+  /** What else to know about the safety of the data, in whole sentences. It needs no action. */
+  notes: z.array(text).default([]),
   /** What needs an operator, most urgent first. `action` says what to do. */
   problems: z.array(z.object({ text, action: text })),
   sets: z.array(SET),
@@ -106,9 +145,13 @@ export const STATUS_SUMMARY = z.object({
   belowFullRedundancy: estimate,
   secondsLeft: estimate,
   lostVersions: count,
-  /** Without parity. */
+  /** Without parity. `usedBytes` includes the files of other programs. */
   usedBytes: count,
   usableBytes: count,
+  /** Absent while the objects cannot be counted. */
+  space: SPACE.optional(),
+  /** The worst first. */
+  sharedDisks: z.array(SHARED_DISK).optional(),
   /** Running drains and rebalances. */
   moves: z.array(MOVE),
   replication: z.array(TARGET),
@@ -117,4 +160,4 @@ export const STATUS_SUMMARY = z.object({
 });
 export type StatusSummary = z.infer<typeof STATUS_SUMMARY>;
 /** The part of a summary that is measured. The rest is derived from it. */
-export type StatusFacts = Omit<StatusSummary, "state" | "headline" | "problems">;
+export type StatusFacts = Omit<StatusSummary, "state" | "headline" | "notes" | "problems">;

@@ -1,9 +1,9 @@
 /** `sherd status` and `sherd inspect` against a server whose drives are damaged one after the other. */
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { mkdirSync, readFileSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, renameSync, rmSync, statfsSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KeyReport } from "../../src/observe/key-report-shape.ts";
-import type { StatusSummary } from "../../src/observe/status-summary.ts";
+import type { DriveDetails, StatusSummary } from "../../src/observe/status-summary.ts";
 import { PROGRAM } from "../process/program.ts";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";
@@ -58,6 +58,22 @@ test("a healthy store is safe, and a user without permissions sees only that", a
   expect((await ann.call("GET", "sherd/inspect", { query: "bucket=bucket&key=large" })).status).toBe(403);
 });
 
+test("drives on one file system count it once, and are said to fail together", async () => {
+  const { blocks, bsize } = statfsSync(s3.root);
+  const summary = await summaryWhen(
+    ({ space, state, notes }) => space?.objectBytes === 1_000_000 && state === "safe" && notes.length > 0,
+  );
+  expect(summary.usableBytes).toBeLessThanOrEqual((blocks * bsize) / 2);
+  expect(summary.sets[0]?.diskTolerance).toBe(0);
+  expect(summary.notes[0]).toBe("These 4 drives are one disk: if it fails, all data is lost.");
+
+  const { pools } = (await root.call("GET", "info")).json;
+  expect(pools[0][0].rawCapacity).toBeLessThanOrEqual(blocks * bsize);
+
+  const drives: DriveDetails[] = (await root.call("GET", "sherd/drives")).json;
+  expect(drives.map(({ position }) => position)).toEqual([0, 1, 2, 3]);
+});
+
 test("a stuck queue is shown with the age of its oldest item, and makes the exit code 1", async () => {
   await using hook = new WebhookReceiver();
   hook.respond = (entry) => (entry.isPoison === true ? 500 : 200);
@@ -87,7 +103,7 @@ test("events, the quarantine and the traffic by bucket need permissions, and ref
     sealed: { secretKey: "bob-secret-key", status: "enabled" },
   });
   const bob = new AdminClient(s3, "bob", "bob-secret-key");
-  for (const path of ["sherd/events", "sherd/quarantine", "sherd/bucket-traffic"])
+  for (const path of ["sherd/drives", "sherd/events", "sherd/quarantine", "sherd/bucket-traffic"])
     expect([(await bob.call("GET", path)).status, (await root.call("GET", path)).status]).toEqual([403, 200]);
   expect((await root.call("GET", "sherd/events", { query: "limit=1001" })).status).toBe(400);
   expect((await root.call("GET", "sherd/bucket-traffic", { query: "seconds=700000" })).status).toBe(400);
@@ -119,6 +135,7 @@ test("status names the drives that are gone, and both commands and alerts work w
   );
   expect(atRisk).toMatchObject({ state: "at-risk", sets: [{ online: 3, writeTolerance: 0 }] });
   await alerts.find(({ state }) => state === "at-risk");
+  await summaryWhen(({ problems }) => problems.some(({ action }) => /^Run `mkdir -p \S+\/d1` and/.test(action)));
   remove("d2");
   remove("d3");
   await summaryWhen(({ state }) => state === "no-read");

@@ -47,6 +47,7 @@ export interface StoreShape {
   readonly deadlineMs?: number;
   /** The options of each commit log. The default log is small, so that it is applied often. */
   readonly commitLog?: LogOptions;
+  readonly drives?: Partial<Pick<StoreDeps, "allowRootDrive" | "identify">>;
 }
 export interface SimulatedStore extends Pick<AssembledStore, "pools" | "background" | "close"> {
   /** The set of the first pool. */
@@ -59,6 +60,8 @@ export interface SimulatedStore extends Pick<AssembledStore, "pools" | "backgrou
   readonly damage: DamageReport[];
   /** The changes of drive states: "/d1 faulty". */
   readonly states: readonly string[];
+  /** The lines of the log that are warnings. */
+  readonly warnings: readonly string[];
 }
 
 export function mounts(count: number, prefix = "d"): string[] {
@@ -78,9 +81,11 @@ export async function simulatedStore(
   const { clock, rng, index } = outside;
   const damage: DamageReport[] = [];
   const states: string[] = [];
+  const warnings: string[] = [];
   const write = (line: string): void => {
-    const { event, endpoint, state } = JSON.parse(line) as Record<string, string>;
+    const { level, event, endpoint, state } = JSON.parse(line) as Record<string, string>;
     if (event === "drive state") states.push(`${endpoint} ${state}`);
+    if (level === "warn") warnings.push(line);
   };
   const deps: StoreDeps = {
     codec,
@@ -92,6 +97,7 @@ export async function simulatedStore(
     owners: null,
     allowRootDrive: true,
     acceptLoss: true,
+    ...shape.drives,
     commitLog: shape.commitLog ?? { segmentBytes: 65_536, totalBytes: 262_144, retryMs: 0 },
     index: index ?? null,
     ...(shape.deadlineMs === undefined ? {} : { deadlineMs: shape.deadlineMs }),
@@ -120,6 +126,7 @@ export async function simulatedStore(
     drives: store.sets.flatMap(({ slots }) => slots.map(({ drive }) => drive)),
     damage,
     states,
+    warnings,
   };
 }
 

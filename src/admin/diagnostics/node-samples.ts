@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
-import { QUEUE_KIND } from "../../observe/status-summary.ts";
+import { DISK, QUEUE_KIND } from "../../observe/status-summary.ts";
 import type { Clock } from "../../sys/clock.ts";
 
 const [count, text] = [z.number(), z.string()];
@@ -10,8 +10,9 @@ const COUNTERS = z.record(text, count);
 const TIMED = z.object({ count, ms: count });
 
 const PARTS = {
-  /** Why drives are not in use. */
-  faults: z.array(z.object({ driveId: text, reason: text })),
+  /** Drives that are not in order. `advice` is "" if the reason includes it. An older node sends only the reason. */
+  faults: z.array(z.object({ driveId: text, reason: text, advice: text.optional(), disk: DISK.optional() })),
+  details: z.array(z.object({ driveId: text, disk: DISK.optional(), errors: count, latencyMs: count.nullable() })),
   stuckQueues: z.array(
     z.object({
       kind: QUEUE_KIND,
@@ -76,6 +77,7 @@ function merged(a: NodeSample | null = null, b: NodeSample | null = null): NodeS
   return {
     ...((b.scanner?.sets.length ?? 0) > 0 ? b : a),
     faults: a.faults?.concat(b.faults ?? []),
+    details: a.details?.concat(b.details ?? []),
     stuckQueues: a.stuckQueues?.concat(b.stuckQueues ?? []),
     drives: a.drives?.concat(b.drives ?? []),
   };

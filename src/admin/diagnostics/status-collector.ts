@@ -17,10 +17,13 @@ import { evaluateStatus } from "../../observe/status-verdict.ts";
 import { sumOfVerdicts } from "../../replication/comparison/comparison-state.ts";
 import { type AdminCall, type AdminReply, HIDDEN_KEY, jsonReply } from "../call.ts";
 import type { AdminContext } from "../context.ts";
+import type { NodeSample } from "./node-samples.ts";
+import { contentsOf, diskToleranceOf, sharedDisksOf } from "./space-facts.ts";
 
 /** Callers who see only the state get a summary of up to this age, so that any user cannot keep the nodes busy. */
 const SHARED_MS = 5_000;
 
+type Fault = NonNullable<NodeSample["faults"]>[number];
 type DriveRow = StatusFacts["drives"][number];
 
 export async function statusSummary(call: AdminCall): Promise<AdminReply> {
@@ -41,19 +44,19 @@ async function shownSummary(call: AdminCall, summary: StatusSummary): Promise<St
 }
 
 export async function summarize(context: AdminContext): Promise<StatusSummary> {
-  const { pools, healReports, samples, moves, replicator, nodes, server } = context;
+  const { pools, healReports, moves, replicator, nodes } = context;
   const sets = pools.allSets;
-  const [heal, sampled, space, lost, poolFacts, replication] = await Promise.all([
+  const [heal, { space, sampled }, objectBytes, lost, poolFacts, replication] = await Promise.all([
     unlessNoQuorum(healStatus(pools, healReports)),
-    samples.collect(server.endpoint, ["faults", "stuckQueues"]),
-    StoreSpace.measure(sets),
+    measureDrives(context, sets),
+    context.objectBytes.get(),
     Promise.all(sets.map((set) => unlessNoQuorum(recordNames(set)))),
     pools.options.pools.length === 1 ? null : unlessNoQuorum(moves.status()),
     unlessNoQuorum(replicator.status.facts(true)),
   ]);
-  const faults = [...sampled.values()].flatMap((sample) => sample?.faults ?? []);
-  const reasons = new Map(faults.map(({ driveId, reason }) => [driveId, reason]));
-  const drives = sets.map((set) => troubledDrives(context, set, { spaces: space.sharesOf(set), heal, reasons }));
+  const reported = [...sampled.values()].flatMap((sample) => sample?.faults ?? []);
+  const faults = new Map(reported.map((fault) => [fault.driveId, fault]));
+  const drives = sets.map((set) => troubledDrives(context, set, { spaces: space.sharesOf(set), heal, faults }));
   const others = nodes?.others() ?? [];
   const offline = others.filter(({ name, isConnected }) => !isConnected && heal?.silentNodes.includes(name) !== false);
   const online = 1 + others.filter(({ isConnected }) => isConnected).length;
@@ -61,7 +64,7 @@ export async function summarize(context: AdminContext): Promise<StatusSummary> {
   const outboxes = (replication?.targets ?? []).map(outboxFacts).filter(isStuck);
   const usable = space.usable();
   const facts: StatusFacts = {
-    sets: sets.map((set, i) => setRow(set, drives[i] ?? [])),
+    sets: sets.map((set, i) => setRow(set, drives[i] ?? [], space)),
     drives: drives.flat(),
     nodes: { online, all: online + offline.length, offline: offline.map(({ name }) => name) },
     belowFullRedundancy: heal?.belowFull ?? null,
@@ -69,6 +72,8 @@ export async function summarize(context: AdminContext): Promise<StatusSummary> {
     lostVersions: sum(lost, (records) => records?.names.length ?? 0),
     usedBytes: usable.totalBytes - usable.freeBytes,
     usableBytes: usable.totalBytes,
+    space: objectBytes === null ? undefined : contentsOf(space, objectBytes),
+    sharedDisks: sharedDisksOf(sets, space),
     moves: (poolFacts ?? []).flatMap(runningMoves),
     replication: [...Map.groupBy(replication?.targets ?? [], ({ host }) => host)].map(([host, targets]) =>
       targetRow(host, targets, replication?.isComplete === true),
@@ -76,6 +81,12 @@ export async function summarize(context: AdminContext): Promise<StatusSummary> {
     stuckQueues: partsOfQueues([...ofNodes, ...outboxes]).map(queueRow),
   };
   return { ...evaluateStatus(facts), ...facts };
+}
+
+/** Measuring finds the drives that have just gone, so the nodes are asked for the causes after it. */
+async function measureDrives({ samples, server }: AdminContext, sets: readonly ErasureSet[]) {
+  const space = await StoreSpace.measure(sets);
+  return { space, sampled: await samples.collect(server.endpoint, ["faults", "stuckQueues"]) };
 }
 
 function unlessNoQuorum<T>(work: Promise<T>): Promise<T | null> {
@@ -92,7 +103,7 @@ function sum<T>(items: readonly T[], of: (item: T) => number): number {
 function troubledDrives(
   { nodes, server }: AdminContext,
   set: ErasureSet,
-  known: { readonly spaces: Spaces; readonly heal: HealStatus | null; readonly reasons: ReadonlyMap<string, string> },
+  known: { readonly spaces: Spaces; readonly heal: HealStatus | null; readonly faults: ReadonlyMap<string, Fault> },
 ): DriveRow[] {
   return set.drives.flatMap((drive, position): DriveRow[] => {
     const endpoint = drive?.endpoint ?? "";
@@ -111,9 +122,11 @@ function troubledDrives(
     };
     const state = stateOf();
     if (state === null) return [];
-    const reason = known.reasons.get(drive?.id ?? "") ?? "";
+    const { reason = "", advice, disk } = known.faults.get(drive?.id ?? "") ?? {};
     const progress = healing === undefined ? null : progressOf(healing);
-    return [{ endpoint, ...place, pool: set.poolIndex, set: set.setIndex, position, state, reason, progress }];
+    return [
+      { endpoint, ...place, pool: set.poolIndex, set: set.setIndex, position, state, reason, advice, disk, progress },
+    ];
   });
 }
 
@@ -122,7 +135,7 @@ function progressOf({ done, total, failed, bytes, ms, secondsLeft }: HealingDriv
   return { done, total: total === 0 ? null : total, failed, bytesPerSecond, secondsLeft };
 }
 
-function setRow(set: ErasureSet, troubled: readonly DriveRow[]): StatusFacts["sets"][number] {
+function setRow(set: ErasureSet, troubled: readonly DriveRow[], space: StoreSpace): StatusFacts["sets"][number] {
   const count = (...states: DriveRow["state"][]): number =>
     sum(troubled, ({ state }) => Number(states.includes(state)));
   const { writeQuorum, readQuorum } = setHealth(set);
@@ -131,10 +144,12 @@ function setRow(set: ErasureSet, troubled: readonly DriveRow[]): StatusFacts["se
   const intact = online - rebuilding;
   // A write that a drive missed has fewer shards, but it was acknowledged with at least one to spare (ADR 0057).
   const ofMissedWrites = Math.max(intact - count("catching-up") - readQuorum, intact === set.size ? 1 : 0);
+  const readTolerance = Math.min(intact - readQuorum, ofMissedWrites);
   return {
     ...{ pool: set.poolIndex, set: set.setIndex, drives: set.size, parity: set.standardParity, online, rebuilding },
     writeTolerance: online - writeQuorum,
-    readTolerance: Math.min(intact - readQuorum, ofMissedWrites),
+    readTolerance,
+    diskTolerance: diskToleranceOf(space.sharedDisksOf(set), readTolerance),
   };
 }
 

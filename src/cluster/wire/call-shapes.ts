@@ -7,10 +7,10 @@ import type {
   DriveCalls,
   DriveMaintenance,
   DriveOutcome,
-  DriveSpace,
   PartAttempts,
   QuarantinedVersion,
 } from "../../storage/drive/drive.ts";
+import type { DriveSpace } from "../../storage/drive/drive-space.ts";
 import type { BucketUsage } from "../../storage/drive/usage.ts";
 import type { QueueRange } from "../../storage/xl-meta/outbox-queue.ts";
 import { change, commitResponse, fenceResponse, keyState, terms } from "./commit-shapes.ts";

@@ -13,7 +13,8 @@ import {
   usableSpace,
 } from "../../core/shared-space.ts";
 import type { DriveFacts } from "../../observe/metrics.ts";
-import type { DriveOutcome, DriveSpace } from "../../storage/drive/drive.ts";
+import type { DriveOutcome } from "../../storage/drive/drive.ts";
+import type { DriveSpace } from "../../storage/drive/drive-space.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { pollDrives } from "../set/query-drives.ts";
 
@@ -87,6 +88,12 @@ export class StoreSpace {
       return { totalBytes: Math.round(scale * totalBytes), freeBytes: Math.round(scale * freeBytes) };
     });
     return addSpace(ofSets);
+  }
+
+  /** The part of what is written that is data and not parity, over all drives. */
+  dataFraction(): number {
+    const dataShards = this.sets.reduce((sum, set) => sum + set.dataShards, 0);
+    return dataShards / this.sets.reduce((sum, set) => sum + set.size, 0);
   }
 
   /** The positions of the set's drives on each disk that has several of them. The disk with the most comes first. */

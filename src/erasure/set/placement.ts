@@ -4,7 +4,7 @@
  * way. `path` is the encoded path (storage/drive/paths.ts). Source: docs/format.md §2.3 to §2.5.
  */
 import { assert } from "../../core/assert.ts";
-import type { DriveSpace } from "../../storage/drive/drive.ts";
+import type { DriveSpace } from "../../storage/drive/drive-space.ts";
 import { uuidBytes } from "../../storage/xl-meta/uuid.ts";
 
 /** `distributionAlgo` of format.json. */

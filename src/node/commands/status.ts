@@ -57,21 +57,20 @@ export function exitCodeOf({ state, problems }: StatusSummary): number {
 }
 
 export function statusText(summary: StatusSummary): string {
-  const { headline, nodes, sets, usedBytes, usableBytes, problems } = summary;
+  const { headline, notes, nodes, sets, problems } = summary;
   const sum = (field: "online" | "drives"): number => sets.reduce((total, set) => total + set[field], 0);
-  const share = usableBytes === 0 ? "" : ` (${Math.round((100 * usedBytes) / usableBytes)} %)`;
   const rows: [label: string, lines: string[]][] = [
     ["Nodes", nodes.all > 1 ? [`${nodes.online} of ${nodes.all} online`] : []],
     ["Drives", [`${sum("online")} of ${sum("drives")} online, in ${counted(sets.length, "set")}`]],
-    ["May fail", toleranceLines(sets)],
-    ["Space", [`${bytesText(usedBytes)} of ${bytesText(usableBytes)} used${share}`]],
+    ["May fail", [...toleranceLines(sets), ...diskToleranceLines(sets)]],
+    ["Space", spaceLines(summary)],
     ["Healing", healingLines(summary)],
     ["Pools", summary.moves.map(moveLine)],
     ["Replication", summary.replication.map(targetLine)],
   ];
   const table = rows.flatMap(([label, lines]) => cut(lines).map((line, i) => (i === 0 ? label : "").padEnd(13) + line));
   const todo = cut(problems.map(({ text, action }) => `* ${text}\n  ${action}`));
-  return [headline, "", ...table, ...(todo.length === 0 ? [] : ["", ...todo])].join("\n");
+  return [headline, ...notes, "", ...table, ...(todo.length === 0 ? [] : ["", ...todo])].join("\n");
 }
 
 function cut(lines: readonly string[]): readonly string[] {
@@ -96,6 +95,26 @@ function toleranceLines(sets: StatusSummary["sets"]): string[] {
   const least = (field: "writeTolerance" | "readTolerance"): number => Math.min(...others.map((set) => set[field]));
   const where = sets.length === 1 ? "" : short.length === 0 ? "each set: " : "each other set: ";
   return [...lines, `${where}${text(least("writeTolerance"), least("readTolerance"))}`];
+}
+
+function diskToleranceLines(sets: StatusSummary["sets"]): string[] {
+  const least = Math.min(...sets.map(({ diskTolerance = Number.POSITIVE_INFINITY }) => diskTolerance));
+  if (least === Number.POSITIVE_INFINITY) return [];
+  return [
+    least === 0 ? "but not a disk that drives share" : `${counted(least, "disk")} for reads, as drives share disks`,
+  ];
+}
+
+function spaceLines({ usedBytes, usableBytes, space }: StatusSummary): string[] {
+  const room = `room for ${bytesText(usableBytes - usedBytes)}`;
+  if (space === undefined) return [`${room} of ${bytesText(usableBytes)}`];
+
+  const { objectBytes, parityBytes, otherBytes, freeBytes } = space;
+  const rest = `parity ${bytesText(parityBytes)}, other files ${bytesText(otherBytes)}, free ${bytesText(freeBytes)}`;
+  return [
+    `${bytesText(objectBytes)} stored, ${room} more`,
+    `on the drives: objects ${bytesText(objectBytes)}, ${rest}`,
+  ];
 }
 
 function left(seconds: number | null): string {

@@ -258,15 +258,14 @@ export class ApplyLog {
     const unnoted = await this.checkpoint();
     const reached = this.checkpointSequence;
     const failed = unnoted ?? (await this.relocateDoubts(limit));
-    if (failed !== null && isAbsence(failed)) this.onMissing(failed);
+    if (failed !== null && isAbsence(failed)) this.onMissing();
     else if (failed?.code === "NoSpace") this.becomeFull(failed);
     else if (failed !== null) this.parts.health.end(untilStart(failed));
     return reached;
   }
 
-  /** Handles a drive whose directory has disappeared: nothing was applied, and the log waits for it to return. */
-  private onMissing(failure: DriveError): void {
-    if (!this.isMissing) this.parts.warn(`${failure.message}: is the drive mounted? Applying its commit log is paused`);
+  /** The drive's directory has disappeared. Nothing was applied, and the log waits. Its slot warns about it. */
+  private onMissing(): void {
     this.isMissing = true;
   }
 
@@ -277,7 +276,7 @@ export class ApplyLog {
   private fail(failure: DriveError): void {
     const { health, log } = this.parts;
     if (isAbsence(failure)) {
-      this.onMissing(failure);
+      this.onMissing();
       return;
     }
     if (failure.code !== "ReadOnly") {

@@ -12,6 +12,7 @@ import type { KeptFile } from "../../sys/kept-file.ts";
 import type { QueueEntry, QueueRange, QueueSummary } from "../xl-meta/outbox-queue.ts";
 import type { XlMeta } from "../xl-meta/xl-meta.ts";
 import type { XlHeader } from "../xl-meta/xl-meta-header.ts";
+import type { DriveSpace } from "./drive-space.ts";
 import type { IndexListRequest, IndexPage } from "./index-page.ts";
 import type { WriteProgress } from "./stall-detector.ts";
 import type { BucketUsage } from "./usage.ts";
@@ -237,23 +238,6 @@ export interface ShardReader {
 export interface DirectoryEntry {
   readonly name: string;
   readonly isDirectory: boolean;
-}
-/** What a drive is on (ADR 0135). The names mean nothing, but can be compared across nodes. Undefined = unknown. */
-export interface DriveLocation {
-  /** Equal for drives that use up the same space. */
-  readonly fileSystem?: string | undefined;
-  /** Equal for drives that fail together. */
-  readonly disk?: string | undefined;
-  /** It is on the root file system of its machine. */
-  readonly isOnRoot?: boolean | undefined;
-}
-/** The space of the drive's whole file system. */
-export interface DriveSpace extends DriveLocation {
-  readonly totalBytes: number;
-  readonly freeBytes: number;
-  readonly usedBytes: number;
-  readonly freeInodes: number;
-  readonly totalInodes: number;
 }
 /** A range of part numbers, both ends included. */
 export interface PartNumbers {

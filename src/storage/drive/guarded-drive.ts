@@ -73,7 +73,8 @@ export interface GuardOptions {
   readonly deadlineMs?: number;
   readonly probeMs?: number;
   readonly inFlightMax?: number;
-  readonly onState: (endpoint: string, state: DriveState) => void;
+  /** `cause`: the error with which the drive itself has said that it is not there. */
+  readonly onState: (endpoint: string, state: DriveState, cause: DriveError | null) => void;
   /** Whether the drive may be missing keys that it should have. Reported with every key state. */
   readonly isIncomplete?: () => boolean;
   /** The id and endpoint of the drive that belongs here, used while none is attached. */
@@ -455,7 +456,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     if (error?.code === "NoSpace") this.noSpaceMs = this.options.clock.elapsedMs();
     if (error?.code === "Faulty" || error?.code === "Io" || error?.code === "Timeout") this.errorCount++;
     if (error?.code === "Faulty") {
-      this.setState("faulty"); // there is no drive behind it
+      this.setState("faulty", error); // there is no drive behind it
       return;
     }
     if (error === null || (error.code !== "Io" && error.code !== "Timeout")) {
@@ -468,11 +469,11 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     else if (this.failures >= SUSPECT_AFTER && this.health === "ok") this.setState("suspect");
   }
 
-  private setState(state: DriveState): void {
+  private setState(state: DriveState, cause: DriveError | null = null): void {
     if (this.health === state) return;
     if (state === "faulty") this.errorCount++;
     this.health = state;
-    this.options.onState(this.endpoint, state);
+    this.options.onState(this.endpoint, state, cause);
     if (state === "faulty") this.probeLater();
   }
 

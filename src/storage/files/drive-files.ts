@@ -10,11 +10,11 @@ import {
   type DirectoryEntry,
   DriveError,
   type DriveOutcome,
-  type DriveSpace,
   type NewDirectory,
   type ObjectPath,
 } from "../drive/drive.ts";
 import { driveError } from "../drive/drive-errors.ts";
+import type { DriveSpace } from "../drive/drive-space.ts";
 import { errnoText } from "../drive/errno-text.ts";
 import { ESCAPED, ESCAPED_FOLDER, escapedFolder, isEscaped, storedAs } from "../drive/key-path.ts";
 import { SYSTEM_BUCKET, SYSTEM_PATHS, stagedFolder } from "../drive/paths.ts";
@@ -64,7 +64,7 @@ export class DriveFiles {
     if (this.folder === null || folder === this.folder) return null;
     const isSameDevice = folder.split(":")[0] === this.folder.split(":")[0];
     const explanation = `${this.endpoint}: another drive is in its place: was it replaced?`;
-    return new DriveError("Faulty", explanation, { endpoint: this.endpoint, isSameDevice });
+    return new DriveError("Faulty", explanation, { endpoint: this.endpoint, isMissing: true, isSameDevice });
   }
 
   outcome(what: string, errno: number): DriveOutcome<void> {
@@ -201,7 +201,7 @@ export class DriveFiles {
 
   unmounted(errno: number): DriveError {
     const explanation = `${this.endpoint}: ${SYSTEM_BUCKET}: ${errnoText(errno)}: is the drive mounted?`;
-    return new DriveError("Faulty", explanation, { endpoint: this.endpoint, errno });
+    return new DriveError("Faulty", explanation, { endpoint: this.endpoint, isMissing: true, errno });
   }
 
   private async readLarge(path: string, capacity: number): Promise<DriveOutcome<Uint8Array | null>> {

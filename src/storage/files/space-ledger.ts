@@ -2,7 +2,8 @@
  * SpaceLedger: a lower bound of a file system's free space between two measurements. It subtracts what statvfs cannot
  * know yet: the backlog of each drive's log, and the claims of writes in flight. Sizes are in bytes.
  */
-import type { DriveOutcome, DriveSpace } from "../drive/drive.ts";
+import type { DriveOutcome } from "../drive/drive.ts";
+import type { DriveSpace } from "../drive/drive-space.ts";
 
 /** What one claim may create: a staging directory, a shard file, the key's directory and its xl.meta. */
 const INODES_PER_CLAIM = 4;

@@ -17,9 +17,7 @@ import {
   type DirectoryEntry,
   type Drive,
   DriveError,
-  type DriveLocation,
   type DriveOutcome,
-  type DriveSpace,
   type DriveState,
   type FenceResponse,
   type Frame,
@@ -34,6 +32,7 @@ import {
   type ShardWriter,
   type Stamp,
 } from "../drive/drive.ts";
+import type { DriveLocation, DriveSpace } from "../drive/drive-space.ts";
 import type { IndexListRequest, IndexPage } from "../drive/index-page.ts";
 import { decodeKey } from "../drive/key-path.ts";
 import { isBucketDirectory, SYSTEM_BUCKET } from "../drive/paths.ts";

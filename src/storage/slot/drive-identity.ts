@@ -4,7 +4,7 @@
  */
 import { readProcFile } from "../../observe/kernel-counters.ts";
 import { type DriveDisk, step } from "../../sys/disk.ts";
-import type { DriveLocation } from "../drive/drive.ts";
+import type { DriveLocation } from "../drive/drive-space.ts";
 import { mountKindOf, mountOf, namesIn } from "./drive-root.ts";
 
 /** The largest attribute of sysfs is one page. */

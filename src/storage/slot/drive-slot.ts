@@ -5,18 +5,21 @@
  * A detached drive is abandoned as if the process had been killed, and an attached one goes through crash recovery. The
  * erasure set is notified before the drive serves requests, so that it can replay the writes that the drive missed.
  */
+import type { Log } from "../../observe/log.ts";
 import type { Clock } from "../../sys/clock.ts";
-import type { Drive, DriveState } from "../drive/drive.ts";
+import type { Drive, DriveError, DriveState } from "../drive/drive.ts";
 import { GuardedDrive } from "../drive/guarded-drive.ts";
 import { boxed, type GroupSyncs } from "../files/group-syncs.ts";
 import { SILENT_MS, whileResponsive } from "../files/while-responsive.ts";
 import type { LocalDrive } from "../local/local-drive.ts";
 import { closeDrives, type OpenedDrive } from "./close-drives.ts";
+import type { DriveRecord } from "./drive-identity.ts";
 import { inUse } from "./drive-owners.ts";
 import { inspectRoot } from "./drive-root.ts";
-import { classifyDrive, type DriveFormat, formatAt } from "./format.ts";
+import { type Fault, faultText } from "./empty-slot.ts";
+import { classifyDrive, type DriveFormat, type DriveVerdict, formatAt } from "./format.ts";
 import type { OpenedPlace } from "./open-pool.ts";
-import { type DriveDeps, type Used, useDrive } from "./use-drive.ts";
+import { type DriveDeps, faultOf, type Pool, type Used, useDrive } from "./use-drive.ts";
 
 /** Exponential backoff after a formatted drive failed to open. An attempt may read the whole commit log. */
 const BACKOFF_MS_MIN = 1_000;
@@ -28,6 +31,9 @@ const BACKOFF_MS_MAX = 8_000;
 const REOPEN_MS_MIN = 2_000;
 const REOPEN_MS_MAX = 600_000;
 
+/** For a drive whose place has been taken by one that can be used. */
+const EXCHANGED: Fault = { reason: "it was removed or replaced", advice: "What is there now is used in a moment." };
+
 export interface DriveSlotOptions {
   readonly place: OpenedPlace;
   /** The position in its pool, whose drives have these endpoints and this format. */
@@ -36,7 +42,9 @@ export interface DriveSlotOptions {
   readonly format: DriveFormat;
   readonly isReplaced: boolean;
   readonly deps: DriveDeps;
-  readonly onState: (endpoint: string, state: DriveState) => void;
+  readonly log: Pick<Log, "info" | "warn">;
+  /** Called when the drive serves again. */
+  readonly onOnline: () => void;
   readonly set: SetOfSlot;
 }
 
@@ -44,6 +52,10 @@ export interface DriveSlotOptions {
 export interface SetOfSlot {
   /** True if the set has enough intact drives to rebuild an empty drive in this slot. */
   canRebuild(slot: DriveSlot): boolean;
+  /** What the other drives remember of the drive in this slot; null = nothing. */
+  recall(slot: DriveSlot): Promise<DriveRecord | null>;
+  /** True if some drives of the set respond, and all of those are on the root file systems of their machines. */
+  isOnRoot(): Promise<boolean>;
   /** Called when a drive is attached. The drive serves requests once this resolves. */
   arrives(slot: DriveSlot, arrival: Arrival): Promise<void>;
   /** Called once the drive serves requests. */
@@ -63,11 +75,16 @@ export class DriveSlot implements OpenedDrive {
   readonly remote: Drive | null;
   drive: LocalDrive | null;
   device: number;
+  /** What the drive is on, or was when it was last seen. Null = unknown. */
+  record: DriveRecord | null;
   /** The drive was empty and its rebuild has not finished. */
   isReplaced: boolean;
   private polling: Promise<void> | null;
   private polledMs = 0;
-  private why: string | null;
+  private why: Fault | null;
+  /** A call has found that the path no longer leads to the open drive. */
+  private isMissing = false;
+  private isAttaching = false;
   private isDetaching = false;
   private isClosed = false;
   private triedMs = 0;
@@ -78,18 +95,19 @@ export class DriveSlot implements OpenedDrive {
   private wasEmpty = false;
 
   constructor(private readonly options: DriveSlotOptions) {
-    const { place, deps, format, position, onState } = options;
+    const { place, deps, format, position } = options;
     const { clock, deadlineMs } = deps;
     this.drive = place.drive;
     this.device = place.device;
     this.isReplaced = options.isReplaced;
-    this.why = place.why;
+    this.why = place.fault;
+    this.record = place.record;
     this.attachedMs = clock.elapsedMs();
     const { driveId } = formatAt(format, position);
     this.remote = place.remote?.drive(driveId) ?? null;
     this.guard = new GuardedDrive(place.drive, {
       clock,
-      onState,
+      onState: (_, state, cause) => this.stateChanged(state, cause),
       spans: this.remote === null ? deps.spans : undefined,
       isIncomplete: () => this.isIncomplete,
       ...(deadlineMs === undefined ? {} : { deadlineMs }),
@@ -105,10 +123,6 @@ export class DriveSlot implements OpenedDrive {
   get isIncomplete(): boolean {
     return this.isReplaced || this.drive?.hasGap === true;
   }
-  /** Why the drive is not in use, or null. */
-  get fault(): string | null {
-    return this.why ?? this.drive?.writeFailure?.message ?? null;
-  }
   get endpoint(): string {
     return this.options.place.endpoint;
   }
@@ -117,6 +131,16 @@ export class DriveSlot implements OpenedDrive {
   }
   get disk(): OpenedPlace["disk"] {
     return this.options.place.disk;
+  }
+
+  /** Why the drive is not in use or rejects writes; null = no cause is known. */
+  async fault(): Promise<Fault | null> {
+    // A call may notice the loss up to a second before the next poll explains it.
+    if (this.isMissing && this.why === null)
+      await whileResponsive(this.disk, this.options.deps.clock, this.explainLoss().then(boxed));
+
+    const failure = this.drive?.writeFailure ?? null;
+    return this.why ?? (failure === null ? null : { reason: failure.message, advice: "" });
   }
 
   /** Polls the drive, unless the previous poll is still running, so that calls do not pile up on a hung drive. */
@@ -148,9 +172,10 @@ export class DriveSlot implements OpenedDrive {
   private async mustDetach(drive: LocalDrive): Promise<boolean> {
     // The server writes nothing to this drive, so `sherd drive repair` may take it.
     if (drive.hasGap) await this.options.deps.owners?.release(this.path);
-    const missing = await drive.missing();
-    if (missing !== null) {
-      this.warn(`${missing.message} It will be brought online as soon as it is back`);
+    if ((await drive.missing()) !== null) {
+      this.isMissing = true;
+      this.takeOffline(); // first, so that nothing is written to what is in its place
+      await this.explainLoss();
       return true;
     }
     if (!(await drive.wantsReopening())) return false;
@@ -161,10 +186,25 @@ export class DriveSlot implements OpenedDrive {
     return true;
   }
 
+  /** Finds out what is at the path instead of the open drive, and logs that. */
+  private async explainLoss(): Promise<void> {
+    const { deps, place, format, position } = this.options;
+    const root = await inspectRoot(place);
+    const verdict = classifyDrive(root.reading, format, position);
+    const fault = await faultOf(deps, root, verdict, await this.poolFor(verdict));
+
+    // Meanwhile the drive may have come back, or a poll may have found a newer cause.
+    if (this.isMissing && this.why === null) this.refuse(fault ?? EXCHANGED);
+  }
+
+  private takeOffline(): void {
+    this.isDetaching = true;
+    this.guard.takeOffline();
+  }
+
   /** Detaches the drive if no call is in flight. Otherwise the next poll retries. */
   private async detach(drive: LocalDrive): Promise<void> {
-    if (!this.isDetaching) this.guard.takeOffline();
-    this.isDetaching = true;
+    this.takeOffline();
     if (!this.guard.isIdle) return;
     await drive.abandon();
     await this.options.deps.owners?.release(this.path);
@@ -183,7 +223,7 @@ export class DriveSlot implements OpenedDrive {
     await owners?.release(place.path); // the lock may be on the directory underneath a newer mount
     const claim = (await owners?.take(place.path)) ?? "ours";
     if (typeof claim === "object") {
-      this.refuse(inUse(["it"], claim.heldBy));
+      this.refuse({ reason: inUse(["it"], claim.heldBy), advice: "" });
       return;
     }
     const root = await inspectRoot(place);
@@ -194,36 +234,45 @@ export class DriveSlot implements OpenedDrive {
       await owners?.release(place.path);
       return; // wait one more poll, because a mount may be in progress
     }
-    const used = await useDrive(deps, root, verdict, {
-      endpoints: this.options.endpoints,
-      isStarting: false,
-      canRebuild: this.options.set.canRebuild(this),
-    });
+    const used = await useDrive(deps, root, verdict, await this.poolFor(verdict));
     this.triedMs = clock.elapsedMs();
     if (used.drive === null) {
       this.backoffMs =
         verdict.kind === "accepted" ? Math.min(BACKOFF_MS_MAX, Math.max(BACKOFF_MS_MIN, 2 * this.backoffMs)) : 0;
       await owners?.release(place.path);
-      this.refuse(used.why);
+      this.refuse(used.fault);
       return;
     }
     await this.attach(used, used.drive);
   }
 
-  private refuse(why: string | null): void {
-    if (why !== this.why) this.warn(`${this.endpoint} is not used: ${why}`);
-    this.why = why;
+  private async poolFor(verdict: DriveVerdict): Promise<Pool> {
+    const { deps, endpoints, set } = this.options;
+    if (deps.identify !== undefined) this.record ??= await set.recall(this);
+
+    // Drives that were copied to disks while the server was stopped still have the records of their directories.
+    const last = this.record?.path === this.path ? this.record : null;
+    const belongsOnRoot = verdict.kind === "heal" && last?.isOnRoot === true && (await set.isOnRoot());
+    return { endpoints, isStarting: false, canRebuild: set.canRebuild(this), last, belongsOnRoot };
   }
 
-  private async attach({ isReplaced, device }: Used, drive: LocalDrive): Promise<void> {
+  /** Each cause is logged once, although its advice may change with the rest of the set. */
+  private refuse(fault: Fault | null): void {
+    if (fault !== null && fault.reason !== this.why?.reason) this.warn(faultText(this.endpoint, fault));
+    this.why = fault;
+  }
+
+  private async attach({ isReplaced, device, record }: Used, drive: LocalDrive): Promise<void> {
     if (this.isClosed) {
       await drive.close();
       return;
     }
     this.drive = drive;
     this.device = device;
+    this.record = record;
     this.isReplaced = isReplaced;
     this.why = null;
+    this.isMissing = false;
     this.backoffMs = 0;
     this.attachedMs = this.options.deps.clock.elapsedMs();
     try {
@@ -233,13 +282,28 @@ export class DriveSlot implements OpenedDrive {
       await drive.abandon();
       throw error;
     }
+    this.isAttaching = true;
     this.guard.attach(drive);
-    this.warn(
-      isReplaced
-        ? `${this.endpoint} is online and is being rebuilt from the other drives`
-        : `${this.endpoint} is back online`,
-    );
+    this.isAttaching = false;
+    const news = isReplaced ? "is online and is being rebuilt from the other drives" : "is back online";
+    this.options.log.info("drive", { message: `${this.endpoint} ${news}` });
     await this.options.set.arrived(this, { drive, isReplaced });
+  }
+
+  // ---- the log
+
+  /** Attaching, detaching and a missing directory have lines of their own, which give the cause. */
+  private stateChanged(state: DriveState, cause: DriveError | null): void {
+    const { log, onOnline } = this.options;
+    const fields = { endpoint: this.endpoint, state };
+
+    if (state === "ok") {
+      this.isMissing = false;
+      this.why = null;
+      if (!this.isAttaching) log.info("drive state", fields);
+      onOnline();
+    } else if (cause?.detail["isMissing"] === true) this.isMissing = true;
+    else if (!this.isDetaching) log.warn("drive state", fields);
   }
 
   private warn(message: string): void {

@@ -11,10 +11,22 @@ import { boxed } from "../files/group-syncs.ts";
 import { whileResponsive } from "../files/while-responsive.ts";
 import type { LocalDrive } from "../local/local-drive.ts";
 import { isMarkedForRebuild } from "../repair/rebuild-mark.ts";
+import type { DriveRecord } from "./drive-identity.ts";
 import { inspectRoot, mountKindOf, type Place, type Root, unreadable, whyNot } from "./drive-root.ts";
+import { type Fault, faultText } from "./empty-slot.ts";
 import { classifyFormats, type DriveFormat, type DriveVerdict, type PoolVerdict } from "./format.ts";
 import { type Fresh, finishFormats, formatRefusal, prepareFormats } from "./fresh-pool.ts";
-import { canRebuild, type DriveDeps, open, refusalText, takeFormat, type Used, unused, useDrive } from "./use-drive.ts";
+import {
+  canRebuild,
+  type DriveDeps,
+  open,
+  refusalText,
+  takeFormat,
+  UNRESPONSIVE,
+  type Used,
+  unused,
+  useDrive,
+} from "./use-drive.ts";
 
 export class StartError extends OperatingError<
   "SameDriveTwice" | "WrongDrive" | "NoQuorum" | "BadFormat" | "NoAccess" | "NotMounted" | "PoolAway"
@@ -36,7 +48,9 @@ export interface OpenedPlace extends Place {
   /** The device number of its file system; -1 = unknown. */
   readonly device: number;
   /** Why the drive is not used; null = it is. */
-  readonly why: string | null;
+  readonly fault: Fault | null;
+  /** What it is on; null = unknown. */
+  readonly record: DriveRecord | null;
   /** Set if opening timed out but may still complete. A drive that opens late is closed again before this resolves. */
   readonly opening: Promise<void> | null;
 }
@@ -167,8 +181,8 @@ function opened(
   const open = roots.filter((_, i) => used[i]?.hasOpenBuckets === true);
   if (open.length > 0) warn(openDrivesText(open.map(({ path }) => path)));
   const places = roots.map(({ endpoint, path, disk, remote = null }, i): OpenedPlace => {
-    const { drive, device, why, opening } = used[i] as Opening;
-    return { endpoint, path, disk, remote, drive, device, why, opening };
+    const { drive, device, fault, record, opening } = used[i] as Opening;
+    return { endpoint, path, disk, remote, drive, device, fault, record, opening };
   });
   const replaced = [...used.keys()].filter((i) => used[i]?.drive !== null && used[i]?.isReplaced === true);
   return { format, drives: places.map(({ drive }) => drive), places, replaced };
@@ -191,13 +205,12 @@ async function use(
     ? null
     : useDrive(options, root, verdict, { endpoints: options.endpoints, isStarting: true, canRebuild: isRebuildable });
   const used = opening === null ? null : await whileResponsive(root.disk, options.clock, opening);
-  const { why } = used ?? { why: UNRESPONSIVE };
-  if (why !== null) options.warn(`${root.endpoint} is not used: ${why}`);
+  const fault = used === null ? UNRESPONSIVE : used.fault;
+  if (fault !== null) options.warn(faultText(root.endpoint, fault));
   if (used !== null) return { ...used, opening: null };
   const end = opening?.then(({ drive }) => drive?.close()) ?? null;
   return { ...unused(UNRESPONSIVE), opening: end };
 }
-const UNRESPONSIVE = "it is not responding. It will be used as soon as it does";
 
 /** Lists why drives could not be read, for the end of a message. */
 function problemsOf(roots: readonly Root[]): string {
@@ -259,7 +272,7 @@ async function openFresh(options: OpenPoolOptions, { root, format, tmp }: Fresh)
     return there.device < 0 ? unused(there.problem ?? "it is gone") : await open(options, there, format, false);
   })();
   const opened = await whileResponsive(root.disk, options.clock, opening.then(boxed));
-  const why = opened === null ? "it is not responding" : opened.value.why;
+  const why = opened === null ? "it is not responding" : (opened.value.fault?.reason ?? null);
   if (opened === null || why !== null) throw new StartError("NoAccess", `${root.endpoint} cannot be formatted: ${why}`);
   return { ...opened.value, opening: null };
 }

@@ -16,16 +16,14 @@ import { LocalDrive } from "../local/local-drive.ts";
 import { detachLog } from "../repair/detach-log.ts";
 import { isMarkedForRebuild, markRebuild, RebuildMarkError } from "../repair/rebuild-mark.ts";
 import { releaseStartSpace } from "../space/ballast.ts";
-import type { DriveIdentity } from "./drive-identity.ts";
+import type { DriveIdentity, DriveRecord } from "./drive-identity.ts";
 import { closeSystemFolder, hasOpenBuckets } from "./drive-modes.ts";
 import { type DriveOwners, inUse } from "./drive-owners.ts";
 import { inspectRoot, type RemoteSlot, type Root, whyNot } from "./drive-root.ts";
+import { emptyFault, type Fault, type Permissions, type SlotFacts } from "./empty-slot.ts";
 import { type DriveFormat, type DriveVerdict, serializeFormat } from "./format.ts";
 
-export interface DriveDeps {
-  readonly allowRootDrive: boolean;
-  /** Accepts an empty drive even if the others cannot rebuild it. */
-  readonly acceptLoss?: boolean;
+export interface DriveDeps extends Permissions {
   readonly rng: Rng;
   readonly clock: Clock;
   readonly syncs: GroupSyncs;
@@ -58,23 +56,23 @@ export interface Used {
   readonly drive: LocalDrive | null;
   /** The drive was replaced and its rebuild has not finished. Until then it does not vote. */
   readonly isReplaced: boolean;
-  /** Why the drive is not used, and what to do. */
-  readonly why: string | null;
+  /** Null = the drive is used, or is on another node. */
+  readonly fault: Fault | null;
+  /** Null = unknown. */
+  readonly record: DriveRecord | null;
   readonly device: number;
   /** Other users of the machine have access to its buckets. */
   readonly hasOpenBuckets: boolean;
 }
 
-export function unused(why: string | null): Used {
-  return { drive: null, isReplaced: false, why, device: -1, hasOpenBuckets: false };
+/** `why`: a fault, or a reason that includes what to do. */
+export function unused(why: Fault | string | null): Used {
+  const fault = typeof why === "string" ? { reason: why, advice: "" } : why;
+  return { drive: null, isReplaced: false, fault, record: null, device: -1, hasOpenBuckets: false };
 }
 
-export interface Pool {
+export interface Pool extends SlotFacts {
   readonly endpoints: readonly string[];
-  /** True at startup. At run time a missing directory may just have been moved, so it is not recreated. */
-  readonly isStarting: boolean;
-  /** Enough drives of the set are intact to rebuild an empty one. */
-  readonly canRebuild: boolean;
 }
 
 /** True if `whole` intact drives in a set of `size` are enough to determine what an empty drive must hold. */
@@ -82,7 +80,7 @@ export function canRebuild(whole: number, size: number): boolean {
   return whole >= Math.ceil(size / 2);
 }
 
-/** Opens, adopts or refuses a drive according to its verdict. A refusal is reported in `Used.why`, not thrown. */
+/** Opens, adopts or refuses a drive according to its verdict. A refusal is reported in `Used.fault`, not thrown. */
 export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdict, pool: Pool): Promise<Used> {
   switch (verdict.kind) {
     case "accepted":
@@ -90,11 +88,29 @@ export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdic
     case "heal":
       return await takeReplacement(deps, root, verdict.format, pool);
     case "offline":
-      return unused(root.problem ?? "it is not responding");
     case "refused":
-      return unused(refusalText(root, verdict, pool));
+      return unused(await faultOf(deps, root, verdict, pool));
   }
 }
+
+/** Why what is at a drive's path would not be used; null = it would be tried. Writes nothing. */
+export async function faultOf(deps: DriveDeps, root: Root, verdict: DriveVerdict, pool: Pool): Promise<Fault | null> {
+  switch (verdict.kind) {
+    case "accepted":
+      return null;
+    case "heal":
+      return await emptyFault(deps, root, pool);
+    case "offline":
+      return root.problem === null ? UNRESPONSIVE : { reason: root.problem, advice: "" };
+    case "refused":
+      return { reason: refusalText(root, verdict, pool), advice: "" };
+  }
+}
+
+export const UNRESPONSIVE: Fault = {
+  reason: "it is not responding",
+  advice: "It will be used as soon as it does. Check its cables and dmesg.",
+};
 
 /** Why a drive is not used, and what to do. */
 export function refusalText(
@@ -108,28 +124,10 @@ export function refusalText(
 }
 
 /**
- * Why an empty drive among formatted ones is not used. It may be a replacement, the wrong disk, or a mount point
- * without its drive. Null = it is used.
- */
-function refusalFor(deps: DriveDeps, root: Root, pool: Pool): string | null {
-  const unmounted = unmountedIn(deps, root, pool);
-  if (unmounted !== null || pool.canRebuild || deps.acceptLoss === true) return unmounted;
-  return "it is empty, and too few drives of its set are intact to rebuild it: mount the drive that belongs there, or bring the others back. If they are permanently lost, start with --accept-loss";
-}
-
-function unmountedIn({ allowRootDrive }: DriveDeps, { mount, path }: Root, { isStarting }: Pool): string | null {
-  if (mount === "mounted" || mount === "below new mount") return null;
-  if (allowRootDrive && (mount === "root" || isStarting)) return null;
-  if (mount !== "root")
-    return `the directory ${path} does not exist: is the drive mounted? Mount it. If it is mounted, create the directory, and the drive is rebuilt there`;
-  return "it is empty and on the root file system while the other drives are formatted: is the drive mounted? Mount it; if it is meant to be there, start with --allow-root-drive";
-}
-
-/**
  * Adopts an empty drive. The rebuild mark is written first, because a formatted drive without it would count as intact.
  */
 async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat, pool: Pool): Promise<Used> {
-  const refusal = refusalFor(deps, found, pool);
+  const refusal = await emptyFault(deps, found, pool);
   if (refusal !== null) return unused(refusal);
   const isAbsent = found.device < 0;
   if (isAbsent) await found.disk.run([step.mkdirPath(found.path, found.above)]);
@@ -198,7 +196,8 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
   if (drive.ok) {
     await drive.value.remember();
     const isOpen = await hasOpenBuckets(root.disk, root.path);
-    return { drive: drive.value, isReplaced, why: null, device: root.device, hasOpenBuckets: isOpen };
+    const record = identity?.record ?? null;
+    return { drive: drive.value, isReplaced, fault: null, record, device: root.device, hasOpenBuckets: isOpen };
   }
   const errno = drive.error.detail["errno"];
   return unused(`${drive.error.message}${typeof errno === "number" ? `: ${await whyNot(root, errno)}` : ""}`);

@@ -6,7 +6,8 @@
 import { bad, good } from "../../core/fan-out.ts";
 import { processLocks } from "../../core/process-locks.ts";
 import type { Clock } from "../../sys/clock.ts";
-import { DriveError, type DriveOutcome, type DriveSpace, type ObjectPath } from "../drive/drive.ts";
+import { DriveError, type DriveOutcome, type ObjectPath } from "../drive/drive.ts";
+import type { DriveSpace } from "../drive/drive-space.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { Amount, LedgerDrive, SpaceLedger } from "../files/space-ledger.ts";
 import { BUSY_AFTER_MS } from "../log/commit-log.ts";

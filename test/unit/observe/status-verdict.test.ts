@@ -23,6 +23,20 @@ const TARGET = {
 const STUCK = { kind: "events", target: "t:webhook", length: 24, oldestSeconds: 300, failure: "status 500" };
 const BACKLOG = { pending: 3, pendingBytes: 2048, lagSeconds: 70, secondsLeft: 5 };
 
+const DISK = { device: "/dev/sdb", model: "", serial: "ZL2K9" };
+const SPACE = { objectBytes: 0, parityBytes: 0, otherBytes: 2 * 2 ** 30, freeBytes: 6 * 2 ** 30 };
+const NODE_OFFLINE: Partial<StatusFacts> = {
+  nodes: { online: 3, all: 4, offline: ["b:9000"] },
+  drives: [
+    { ...DRIVE, state: "unreachable" },
+    { ...DRIVE, state: "failing" },
+  ],
+};
+
+function onOneDisk(count: number, loses: "all data" | "redundancy"): Partial<StatusFacts> {
+  return { sharedDisks: [{ drives: Array.from({ length: count }, (_, i) => `/d${i + 1}`), loses }] };
+}
+
 function summaryOf(facts: Partial<StatusFacts>): StatusSummary {
   const all: StatusFacts = {
     ...{ sets: [SET], drives: [], nodes: { online: 4, all: 4, offline: [] }, moves: [], replication: [] },
@@ -60,7 +74,37 @@ test.each([
   [{ belowFullRedundancy: 1 }, "degraded", 1, "1 object below full redundancy"],
   [{ belowFullRedundancy: null }, "degraded", 1, "may still need healing"],
   [without(1), "degraded", 1, "Drive /d2 on b:9000 (pool 1, set 2) is offline: it is not responding."],
-  [without(3), "at-risk", 1, "One more drive failure stops writes on pool 1, set 2."],
+  [
+    without(3),
+    "at-risk",
+    1,
+    "All data is readable. 3 drives are offline.\nThe next failure stops writes on pool 1, set 2.",
+  ],
+  [
+    { ...without(2), ...NODE_OFFLINE },
+    "degraded",
+    1,
+    "All data is readable. 1 node is offline and 1 drive is failing.",
+  ],
+  [
+    { ...without(1), drives: [{ ...DRIVE, disk: DISK }] },
+    "degraded",
+    1,
+    "(pool 1, set 2, serial number ZL2K9) is offline",
+  ],
+  [
+    onOneDisk(8, "all data"),
+    "safe",
+    0,
+    "All drives are healthy.\nThese 8 drives are one disk: if it fails, all data is lost.",
+  ],
+  [
+    onOneDisk(2, "redundancy"),
+    "safe",
+    0,
+    "All data is safe.\nThe drives /d1 and /d2 are one disk: they fail together.",
+  ],
+  [{ space: SPACE }, "safe", 0, "objects 0 B, parity 0 B, other files 2.0 GiB, free 6.0 GiB"],
   [without(4), "no-write", 4, "writes need 1 more drive, 0 drives for reads"],
   [without(6), "no-read", 4, "reads need 2 more drives"],
   [{ lostVersions: 2 }, "data-lost", 4, "sherd lost lists them"],

@@ -167,7 +167,7 @@ test("beside formatted drives an empty one on the root file system is used only 
   await disk.run([step.mkdir("/mnt4")]);
   const opening = await open(disk, { paths });
   expect(used(opening)).toEqual([true, true, true, false]);
-  expect(opening.words).toContain("is the drive mounted?");
+  expect(opening.words).toContain("Mount the drive.");
   expect(opening.words).toContain("--allow-root-drive");
   expect(disk.tree("/mnt4")).toEqual([]);
   const allowed = await open(disk, { paths, allowRootDrive: true });
@@ -281,7 +281,7 @@ test("a drive that does not answer delays a start only briefly, and is closed if
     expect({ ops, used: used(start), words: start.words }).toEqual({
       ops,
       used: [true, false, true, true],
-      words: "/d2 is not used: it is not responding. It will be used as soon as it does",
+      words: "/d2 is not used: it is not responding. It will be used as soon as it does. Check its cables and dmesg.",
     });
     expect(ms).toBeLessThanOrEqual(SILENT_MS + 2_000);
     lift();
