@@ -1,6 +1,5 @@
-/** Trace and logs, pools, sites and the server's settings. */
+/** Trace and logs, sites and the server's settings. */
 import { expect, test } from "bun:test";
-import { randomBytes } from "node:crypto";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
@@ -13,7 +12,7 @@ import { accepts, refuses } from "./forms.ts";
 import { button, clicks, consoleUrlOf, inspect, link, sees, useConsole, WITH_CONSOLE } from "./harness.ts";
 import { createUser, fill, menuItem } from "./operations.ts";
 
-const web = useConsole({ endpoints: ["./old{1...4}", "./new{1...4}"], env: { MINIO_DEFAULT_BUCKETS: "reports" } });
+const web = useConsole({ env: { MINIO_DEFAULT_BUCKETS: "reports" } });
 
 test("the trace shows a refused request with its reason, and the log shows the start", async () => {
   const keys = { ...(await createUser(web, "reader", "readonly")), region: "us-east-1" };
@@ -52,21 +51,6 @@ test("the trace shows a refused request with its reason, and the log shows the s
   await fill(page, { "Text or node": "created reports" });
   await sees(page.getByRole("row"), "bucket created");
   await inspect(page, "logs");
-});
-
-test("a pool is drained, with its progress", async () => {
-  await web.s3("PUT", "/videos");
-  const body = randomBytes(200_000);
-  await Promise.all(Array.from({ length: 40 }, (_, i) => web.s3("PUT", `/videos/${i}`, { body })));
-  await web.admin.call("POST", "pools/bandwidth", { query: "bytes=10000" });
-  const page = await web.open("/pools");
-  await button(page.getByRole("region", { name: "Pool 1" }), "Drain").click();
-  await button(page.getByRole("dialog"), "Drain").click();
-  await page.getByRole("progressbar", { name: "Drain of pool 1" }).or(page.getByText("This pool is empty")).waitFor();
-  await inspect(page, "pools");
-  await page.getByLabel("Speed limit for each set").selectOption("None");
-  await sees(page, "This pool is empty");
-  expect((await web.s3("GET", "/videos/7")).body.equals(body)).toBe(true);
 });
 
 /** Tries the forms of the site oslo, also after somebody else has removed it. The sites are joined again at the end. */

@@ -8,8 +8,9 @@ import { type History, type Sample, SERIES_NAMES } from "../../src/observe/histo
 import type { StatusSummary } from "../../src/observe/status-summary.ts";
 import { evaluateStatus } from "../../src/observe/status-verdict.ts";
 import { NodeProcesses } from "../process/node-processes.ts";
-import { SECRET, USER } from "../process/server-process.ts";
+import { SECRET, ServerProcess, USER } from "../process/server-process.ts";
 import { waitFor } from "../wait-for.ts";
+import { accepts, form, refuses } from "./forms.ts";
 import { button, consoleUrlOf, inspect, link, sees, signIn, useConsole, WITH_CONSOLE } from "./harness.ts";
 import { createUser, fill, replaceResponse } from "./operations.ts";
 
@@ -23,6 +24,7 @@ async function pretendMonthsOfUse(page: Page): Promise<void> {
   await replaceResponse(page, "sherd/summary", (real) => ({
     ...real,
     ...{ usedBytes: 243 * TIB, usableBytes: 350 * TIB, drives: [{ ...drive, state: "rebuilding" }] },
+    space: { objectBytes: 240 * TIB, parityBytes: 240 * TIB, otherBytes: 6 * TIB, freeBytes: 214 * TIB },
   }));
   await replaceResponse<History>(page, "sherd/history", (real) => {
     const samples = real.series.requests.map((_, i): Sample => {
@@ -48,20 +50,49 @@ test("tasks 1 and 10: the state needs no click, and the drive to replace needs o
   await web.s3("PUT", "/photos");
   for (let i = 0; i < 20; i++) await web.s3("PUT", `/photos/${i}.jpg`, { body: "picture" });
   const page = await web.open("/");
-  await sees(page, "All data is safe");
+  await sees(page, "All drives are healthy");
 
   renameSync(join(web.folder, "d3"), join(web.folder, "d3-broken"));
   await page.getByRole("link", { name: "1 drive offline" }).click();
   await sees(page.getByRole("region", { name: "What to do" }), /Drive \S*d3 .* is offline/);
-  await sees(page, "Set 1 can lose 3 more drives");
+  await sees(page, "All data is readable. 1 drive is offline.");
   await page.getByRole("link", { name: /d3: Offline/ }).click();
   await sees(page.getByRole("dialog"), "Set 1, drive 3");
   await button(page, "Close").click();
 
   renameSync(join(web.folder, "d3-broken"), join(web.folder, "d3"));
-  await page.getByRole("heading", { name: "All data is safe." }).waitFor();
-  await sees(page, "The forecast needs seven days of history.");
+  await page.getByRole("heading", { name: "All drives are healthy." }).waitFor();
   await sees(page.getByRole("region", { name: "Recent events" }), /d3/);
+});
+
+test("a directory of a trial is lost, downloads go on, and following the advice rebuilds it", async () => {
+  const cwd = join(web.folder, "trial");
+  mkdirSync(cwd);
+  await using server = await ServerProcess.start({ cwd, endpoints: ["./data{1...4}"], env: WITH_CONSOLE });
+  const page = await web.open("/health", { url: consoleUrlOf(server) });
+  await sees(page, "These 4 drives are one disk: if it fails, all data is lost.");
+  await sees(page.getByRole("region", { name: "Capacity" }), "Objects 0 B");
+  await inspect(page, "health-one-disk");
+
+  const body = randomBytes(2 ** 20);
+  await server.client.put("/photos", "");
+  await server.client.put("/photos/a.jpg", body);
+  renameSync(join(cwd, "data3"), join(cwd, "gone"));
+  const row = page.getByRole("table", { name: "Drives" }).getByRole("row").filter({ hasText: "./data3" });
+  await sees(row, "Offline");
+  await sees(page, "The next failure stops writes.");
+  await sees(page.getByRole("region", { name: "What to do" }), /^mkdir -p \S+\/data3$/);
+  expect((await server.client.get("/photos/a.jpg")).bytes.equals(body)).toBe(true);
+  await inspect(page, "health-drive-lost");
+
+  mkdirSync(join(cwd, "data3"));
+  await page.getByRole("progressbar", { name: "Finished rebuild" }).waitFor();
+  await sees(row, "Healthy");
+  expect(server.log().filter((line) => line.level === "warn" && /data3/.test(JSON.stringify(line)))).toHaveLength(1);
+
+  for (const drive of ["data1", "data2"]) renameSync(join(cwd, drive), join(cwd, `${drive}-gone`));
+  expect((await server.client.get("/photos/a.jpg")).bytes.equals(body)).toBe(true);
+  await page.close();
 });
 
 test("task 11: the forecast needs one click, and a rebuild shows its progress", async () => {
@@ -78,6 +109,7 @@ test("task 11: the forecast needs one click, and a rebuild shows its progress", 
   await link(page, "Metrics").click();
   await button(page, "7 days").click();
   await sees(page, "Each point is the mean of 30 minutes");
+  expect(await page.getByRole("region", { name: "Requests" }).locator("path.c").getAttribute("d")).toBe("");
   await inspect(page, "metrics");
   await button(page, "Memory as a table").click();
   await sees(page.getByRole("dialog"), "minio_node_process_resident_memory_bytes");
@@ -99,10 +131,13 @@ test("a node that is taken away is named, and the others go on reporting", async
   });
   await nodes.start(...nodes.numbers);
   const page = await web.open("/health", { url: consoleUrlOf(nodes.node(1)) });
-  const rowOf = (number: number) => page.getByRole("row").filter({ hasText: `${nodes.hostOf(number)}:` });
+  const table = page.getByRole("table", { name: "Nodes" });
+  const rowOf = (number: number) => table.getByRole("row").filter({ hasText: `${nodes.hostOf(number)}:` });
   await sees(rowOf(3), "2 of 2");
 
   await nodes.node(3).kill();
+  await sees(page, "All data is readable. 1 node is offline.");
+  await sees(page, "These 8 drives are one disk");
   await sees(page, `Node ${nodes.hostOf(3)}:${nodes.port} is offline, with 2 drives.`);
   await sees(rowOf(3), /Offline since \w+ at/);
   await page
@@ -140,7 +175,7 @@ test("of 64 sets, those in trouble come first, and the others are folded by pool
       ...{ pool, set, position: 3, endpoint: `/mnt/d${set}`, path: `/mnt/d${set}`, node: "" },
       ...{ state: "offline" as const, reason: "", progress: null },
     }));
-    const facts = { ...real, sets, drives, usedBytes: 0 };
+    const facts = { ...real, sets, drives, usedBytes: 0, sharedDisks: [] };
     return { ...facts, ...evaluateStatus(facts) };
   });
   await link(page, "Health").click();
@@ -177,26 +212,26 @@ test("a speed test runs, damage is healed by hand, and what cannot be healed is 
 
   const page = await web.open("/health");
   await button(page, "Speed test").click();
+  await page.evaluate(`document.querySelector("form select").add(new Option("Too large", 2 ** 40))`);
+  await page.getByLabel("Object size").selectOption("Too large");
+  await refuses(page, "speed-test", /size must be/);
   await page.getByLabel("Object size").selectOption("4.00 KiB");
   await page.getByLabel("Duration").selectOption("1 second");
-  await button(page, "Start").click();
-  await sees(page.getByRole("table", { name: "Results" }), "Read");
+  await accepts(page, "speed-test", () => page.getByRole("table", { name: "Results" }).getByText("Read").isVisible());
   await inspect(page, "speed-test");
-  await button(page, "Close").click();
+  await button(form(page, "speed-test"), "Close").click();
 
   await button(page, "Check and heal").click();
   await fill(page, { "Bucket, folder or object": "no-such-bucket" });
-  await button(page, "Start").click();
-  await sees(page.getByRole("dialog"), "does not exist");
+  await refuses(page, "check-and-heal", "does not exist");
   await fill(page, { "Bucket, folder or object": "scans" });
-  await button(page, "Start").click();
-  await sees(page.getByRole("dialog"), /^Finished$/);
+  await accepts(page, "check-and-heal", () => page.getByText("Finished", { exact: true }).isVisible());
   await sees(page.getByRole("table", { name: "Findings" }), "scans/lost.tif");
   const { sets } = (await web.admin.call("GET", "sherd/inspect", { query: "bucket=scans&key=a%20b.tif&deep=true" }))
     .json;
   expect(sets[0].versions[0].copies).toMatchObject(Array(8).fill({ state: "ok" }));
   await inspect(page, "heal");
-  await button(page, "Close").click();
+  await button(form(page, "check-and-heal"), "Close").click();
 
   await button(page, "Show lost versions").click();
   await link(page, "scans/lost.tif").waitFor();

@@ -8,8 +8,6 @@ export interface DriveInfo {
   readonly endpoint: string;
   readonly path: string;
   readonly state: string;
-  readonly totalspace?: number;
-  readonly usedspace?: number;
   readonly pool_index: number;
   readonly set_index: number;
   readonly disk_index: number;
@@ -35,12 +33,18 @@ export interface ServerInfo {
   readonly services: { readonly notifications?: readonly Record<string, Record<string, { status: string }>[]>[] };
 }
 
-/** Queries the summary every five seconds. Without admin:ServerInfo, the server sends only the state. */
+/** A store of one set can be rebuilt within seconds, so its troubles are followed closely. */
+function summaryIntervalMs(summary: StatusSummary | Pick<StatusSummary, "state"> | undefined): number {
+  const isFollowed = summary !== undefined && "sets" in summary && summary.sets.length === 1;
+  return isFollowed && summary.drives.length > 0 ? 1_000 : 5_000;
+}
+
+/** Queries the summary every few seconds. Without admin:ServerInfo, the server sends only the state. */
 export function useSummary() {
   return useQuery({
     queryKey: ["summary"],
     queryFn: () => admin<StatusSummary | Pick<StatusSummary, "state">>("GET", "sherd/summary"),
-    refetchInterval: 5_000,
+    refetchInterval: ({ state }) => summaryIntervalMs(state.data),
     staleTime: 2_000,
   });
 }

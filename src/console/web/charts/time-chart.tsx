@@ -1,6 +1,6 @@
 /** A chart of the metric history. Its legend shows the values under the crosshair, or else the latest ones. */
 import type { ReactNode } from "react";
-import type { History } from "../../../observe/history/series.ts";
+import type { History, Values } from "../../../observe/history/series.ts";
 import { Card } from "../ui/card.tsx";
 import { formatTime } from "../ui/format.ts";
 import type { Chart } from "./charts.ts";
@@ -13,6 +13,11 @@ const MONTH = new Intl.DateTimeFormat("en-GB", { month: "short", year: "numeric"
 
 /** The step under the pointer, which the charts of a page share. */
 export type Crosshair = readonly [step: number | null, set: (step: number | null) => void];
+
+/** Leaves out the zeros of a red curve, except at the feet of its peaks. An idle store must not look failing. */
+function withoutCalm(values: Values): Values {
+  return values.map((value, i) => (value || values[i - 1] || values[i + 1] ? value : null));
+}
 
 export function TimeChart(props: {
   chart: Chart;
@@ -29,9 +34,10 @@ export function TimeChart(props: {
   const peak = Math.max(chart.scaleMin, ...curves.flatMap(({ values }) => values.map((value) => value ?? 0)));
   const scale = roundUp(peak, chart.isBytes ? 1024 : 1000);
   const x = (i: number) => (i / Math.max(1, last)) * width;
-  const runs = curves.map(({ values }) =>
-    runsOf(values.map((value, i) => (value === null ? null : [x(i), TOP + height * (1 - value / scale)]))),
-  );
+  const runs = curves.map(({ colour, values }) => {
+    const drawn = colour === "c" ? withoutCalm(values) : values;
+    return runsOf(drawn.map((value, i) => (value === null ? null : [x(i), TOP + height * (1 - value / scale)])));
+  });
   const timeAt = (i: number) => history.fromMs + i * history.stepMs;
   const days = (last * history.stepMs) / 86_400_000;
   const axis = days <= 1 ? CLOCK : days <= 100 ? DAY : MONTH;

@@ -14,6 +14,15 @@ const TITLES: Readonly<Record<StoreState, string>> = {
   "no-read": "Reads fail",
 };
 
+/** Healthy drives make the data safe only if a disk may fail, which the state alone does not tell. */
+function titleOf(state: StoreState, summary: StatusSummary | undefined): string {
+  if (state !== "safe") return TITLES[state];
+  if (summary === undefined) return TITLES.degraded;
+
+  const mayLoseDisk = summary.sets.every(({ readTolerance, diskTolerance = readTolerance }) => diskTolerance > 0);
+  return mayLoseDisk ? TITLES.safe : "All drives are healthy";
+}
+
 /** Returns the class that colours a state, if it needs one. */
 export function toneOf(state: StoreState): "bad" | undefined {
   return state === "safe" || state === "degraded" ? undefined : "bad";
@@ -36,7 +45,7 @@ export function StateCard() {
       </a>
     );
   if (data === undefined) return null;
-  const title = <strong className={toneOf(data.state)}>{TITLES[data.state]}</strong>;
+  const title = <strong className={toneOf(data.state)}>{titleOf(data.state, summary)}</strong>;
   if (summary === undefined) return <p className="state">{title}</p>;
   const [weakest] = weakestFirst(summary.sets);
   return (

@@ -39,6 +39,8 @@ export interface FormProps {
   /** If it throws, the error is shown and the input stays. */
   onSubmit: () => Promise<unknown>;
   onCancel?: () => void;
+  /** The work is done and its result is shown, so there is nothing to cancel. */
+  isDone?: boolean;
   isDanger?: boolean;
   /** The permission that the change needs. */
   needs?: string;
@@ -48,7 +50,7 @@ export interface FormProps {
 }
 
 /** A form that makes a change on the server, and then reads the page again. */
-export function Form({ name, action, onSubmit, onCancel, isDanger, needs, denied, children }: FormProps) {
+export function Form({ name, action, onSubmit, onCancel, isDone, isDanger, needs, denied, children }: FormProps) {
   const change = useChange(onSubmit);
   const refused = change.error instanceof FieldError ? change.error : null;
 
@@ -65,7 +67,7 @@ export function Form({ name, action, onSubmit, onCancel, isDanger, needs, denied
       <RefusedField value={refused}>{children}</RefusedField>
       {change.error && !refused && <Failure error={change.error} needs={needs} />}
       <footer className="row">
-        {onCancel && <Button onClick={onCancel}>Cancel</Button>}
+        {onCancel && <Button onClick={onCancel}>{isDone ? "Close" : "Cancel"}</Button>}
         <Button type="submit" kind={isDanger ? "danger" : "primary"} denied={denied} disabled={change.isPending}>
           {action}
         </Button>

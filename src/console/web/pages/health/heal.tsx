@@ -2,16 +2,18 @@
 import { useEffect, useRef, useState } from "react";
 import { admin } from "../../api/admin.ts";
 import { background } from "../../api/background.ts";
+import { ApiError } from "../../api/errors.ts";
 import { uriEncode } from "../../api/sign.ts";
 import { Facts, Table } from "../../ui/card.tsx";
 import { Name } from "../../ui/controls.tsx";
 import { FormDialog } from "../../ui/dialog.tsx";
-import { Checkbox, Field } from "../../ui/fields.tsx";
+import { Checkbox, Field, FieldError } from "../../ui/fields.tsx";
 import { formatCount } from "../../ui/format.ts";
 
 const POLL_MS = 250;
 const FINDINGS_SHOWN = 100;
 const DEEP_SCAN = 2;
+const PLACE = "Bucket, folder or object";
 
 type Drives = { readonly drives: readonly { readonly state: string }[] };
 type Item = {
@@ -61,6 +63,12 @@ function outcomeOf(item: Item): string {
   return item.detail || [...states].map(([state, { length }]) => `${length} ${state}`).join(", ") || "Healed";
 }
 
+/** Shows a refusal of the place beside its field. */
+function atPlace(error: unknown): never {
+  const isOfPlace = error instanceof ApiError && /Bucket|ObjectName/.test(error.code);
+  throw isOfPlace ? new FieldError(PLACE, error.message) : error;
+}
+
 export function HealDialog({ onClose }: { onClose: () => void }) {
   const [place, setPlace] = useState("");
   const [isDeep, setDeep] = useState(true);
@@ -77,7 +85,8 @@ export function HealDialog({ onClose }: { onClose: () => void }) {
       .map(uriEncode)
       .join("/")}`;
     const json = { recursive: true, dryRun, scanMode: isDeep ? DEEP_SCAN : 1 };
-    const { clientToken } = await admin<{ clientToken: string }>("POST", path, { json });
+    setTally(null);
+    const { clientToken } = await admin<{ clientToken: string }>("POST", path, { json }).catch(atPlace);
     let sum: Tally = { state: "Running", checked: 0, healed: 0, incomplete: 0, findings: [] };
     try {
       while (!signal.aborted) {
@@ -94,12 +103,15 @@ export function HealDialog({ onClose }: { onClose: () => void }) {
       throw error;
     }
   };
+  const isDone = tally !== null && tally.state !== "Running";
   return (
     <FormDialog
+      name="check-and-heal"
       large
       staysOpen
       title="Check and heal"
-      action="Start"
+      action={isDone ? "Start again" : "Start"}
+      isDone={isDone}
       needs="admin:Heal"
       onSubmit={run}
       onClose={onClose}
@@ -108,7 +120,7 @@ export function HealDialog({ onClose }: { onClose: () => void }) {
         The server heals by itself. Use this to verify some objects now. Closing this dialog stops the check.
       </p>
       <Field
-        label="Bucket, folder or object"
+        label={PLACE}
         placeholder="photos/2026/"
         hint="Empty: everything."
         mono

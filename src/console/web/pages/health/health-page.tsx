@@ -12,13 +12,14 @@ import { TimeChart } from "../../charts/time-chart.tsx";
 import { toneOf, weakestFirst } from "../../shell/state-card.tsx";
 import { saveFile } from "../../ui/browser.ts";
 import { Card, Facts, OnlineTag, Progress, Table } from "../../ui/card.tsx";
-import { Button, Icon, Name, Time } from "../../ui/controls.tsx";
+import { Button, CopyButton, Icon, Name, Time } from "../../ui/controls.tsx";
 import { useDialog } from "../../ui/dialog.tsx";
 import { formatBytes, formatCount, formatDuration, formatMoment, plural } from "../../ui/format.ts";
 import { useTitle } from "../../ui/page.tsx";
 import { href } from "../../ui/route.ts";
 import { Empty, Failure, Loaded } from "../../ui/states.tsx";
 import { Capacity } from "./capacity.tsx";
+import { Drives } from "./drives.tsx";
 import { offlineSinceMs, RecentEvents, useEvents } from "./events.tsx";
 import { HealDialog } from "./heal.tsx";
 import { Sets, setTitle } from "./sets.tsx";
@@ -28,6 +29,7 @@ import { Unreadable } from "./unreadable.tsx";
 const PROBLEMS_SHOWN = 3;
 /** More drives than this are listed in a table while they are healed. */
 const HEALING_CARDS_MAX = 2;
+const REBUILT_SHOWN_MS = 5 * 60_000;
 
 export function HealthPage() {
   useTitle("Health");
@@ -77,7 +79,9 @@ function Health({ summary, staleSinceMs }: { summary: StatusSummary; staleSinceM
             {summary.headline}
           </h1>
           <p>
-            {staleSinceMs === null ? marginOf(summary) : "This may be out of date. Last response: "}
+            {staleSinceMs === null
+              ? [marginOf(summary), ...summary.notes].join(" ")
+              : "This may be out of date. Last response: "}
             {staleSinceMs !== null && <Time ms={staleSinceMs} />}
           </p>
         </div>
@@ -110,11 +114,13 @@ function Health({ summary, staleSinceMs }: { summary: StatusSummary; staleSinceM
       ) : (
         healing.map((drive) => <Healing key={drive.endpoint} drive={drive} summary={summary} />)
       )}
+      {summary.state === "safe" && <Rebuilt />}
       {summary.moves.map(({ pool, kind, bytes, bytesLeft, secondsLeft }) => (
         <Card key={pool} title={`The ${kind} of pool ${pool + 1}`} aside={<a href="#/pools">Pools</a>}>
           <Progress label="Moved" share={movedShare(bytes, bytesLeft)} note={timeLeft(secondsLeft)} />
         </Card>
       ))}
+      <Drives summary={summary} />
       <Loaded query={history}>
         {(data) => (
           <div className="thirds">
@@ -135,7 +141,7 @@ function Health({ summary, staleSinceMs }: { summary: StatusSummary; staleSinceM
   );
 }
 
-/** Says how many more failures the weakest set survives. */
+/** Says how many more failures the weakest set survives, unless the notes of the summary do. */
 function marginOf(summary: StatusSummary): string {
   const [set] = weakestFirst(summary.sets);
   if (set === undefined) return "";
@@ -145,12 +151,13 @@ function marginOf(summary: StatusSummary): string {
   if (set.readTolerance < 0) return needed(set.readTolerance, "read");
   if (set.writeTolerance < 0) return needed(set.writeTolerance, "written");
   if (set.parity === 0) return "A drive that fails takes its data with it. Keep a copy elsewhere.";
+  const healed = summary.secondsLeft ? `Healing ends in about ${formatDuration(1000 * summary.secondsLeft)}.` : "";
+  if (summary.state === "at-risk" || summary.sets.some(({ diskTolerance }) => diskTolerance === 0)) return healed;
   if (summary.drives.length === 0) {
     const least = Math.min(...summary.sets.map(({ readTolerance }) => readTolerance));
     return `${summary.sets.length > 1 ? "Every" : "The"} set can lose ${plural(least, "drive")} without losing data.`;
   }
-  const healed = summary.secondsLeft ? ` Healing ends in about ${formatDuration(1000 * summary.secondsLeft)}.` : "";
-  return `${name} can lose ${plural(set.readTolerance, "more drive")} before data becomes unreadable.${healed}`;
+  return `${name} can lose ${plural(set.readTolerance, "more drive")} before data becomes unreadable. ${healed}`;
 }
 
 function Problems({ problems }: Pick<StatusSummary, "problems">) {
@@ -167,11 +174,42 @@ function Problems({ problems }: Pick<StatusSummary, "problems">) {
           <li key={text}>
             <Icon of={TriangleAlert} />
             <p>
-              <b>{text}</b> {action}
+              <b>{text}</b> <Advice text={action} />
             </p>
           </li>
         ))}
       </ul>
+    </Card>
+  );
+}
+
+/** Shows the command of a piece of advice, which stands in backticks, ready to copy. */
+function Advice({ text }: { text: string }) {
+  const [, before, command, after] = /^(.*?)`(.+)`(.*)$/.exec(text) ?? [];
+  if (command === undefined) return text;
+
+  return (
+    <>
+      {before}
+      <code>{command}</code>
+      <CopyButton kind="plain" small text={command} label="Copy the command" />
+      {after}
+    </>
+  );
+}
+
+/** A small drive is rebuilt between two looks at it, so the end of a rebuild stays on the page for a while. */
+function Rebuilt() {
+  const finished = useEvents().data?.find(({ kind }) => kind === "rebuild finished");
+  if (finished === undefined || Date.now() - finished.timeMs > REBUILT_SHOWN_MS) return null;
+
+  return (
+    <Card title="Rebuild finished" aside={<Time ms={finished.timeMs} />}>
+      <div className="mend-row">
+        <b>100 %</b>
+        <progress aria-label="Finished rebuild" value={1} />
+        <span className="soft">The drive has its shards again</span>
+      </div>
     </Card>
   );
 }

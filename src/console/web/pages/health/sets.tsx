@@ -6,8 +6,9 @@ import { Band, DRIVE_STATES, type SetRow, shardsOf } from "../../charts/band.tsx
 import { weakestFirst } from "../../shell/state-card.tsx";
 import { Facts } from "../../ui/card.tsx";
 import { Dialog } from "../../ui/dialog.tsx";
-import { formatBytes, plural } from "../../ui/format.ts";
+import { formatBytes, formatCount, plural } from "../../ui/format.ts";
 import { hrefWith, useParam } from "../../ui/route.ts";
+import { driveIdOf, useDrives } from "./drives.tsx";
 import { EventList, useEvents } from "./events.tsx";
 
 const SETS_SHOWN = 4;
@@ -46,7 +47,7 @@ export function Sets({ summary, info }: Props) {
   const hostOf = (node: string) => (hasOnePort ? node.slice(0, -portOf(node).length) : node);
   const bandOf = (set: SetRow) => {
     const shards = shardsOf(summary, set).map((shard) => {
-      const id = `${set.pool}-${set.set}-${shard.position}`;
+      const id = driveIdOf({ ...set, position: shard.position });
       const { node = "", path = `Drive ${shard.position + 1}` } = shard.trouble ?? drives.get(id) ?? {};
       const state = shard.trouble ? DRIVE_STATES[shard.trouble.state][1] : "Healthy";
       const label = `${path}${isCluster ? ` on ${node}` : ""}: ${state}`;
@@ -73,11 +74,7 @@ export function Sets({ summary, info }: Props) {
         </span>
         <Tolerance set={set} />
       </header>
-      <Band
-        shards={bandOf(set)}
-        seed={set.pool * 31 + set.set}
-        height={sets.length === 1 ? 148 : sets.length === 2 ? 52 : 32}
-      />
+      <Band shards={bandOf(set)} seed={set.pool * 31 + set.set} height={sets.length <= 2 ? 42 : 32} />
     </div>
   );
   return (
@@ -98,7 +95,7 @@ export function Sets({ summary, info }: Props) {
           ),
         )}
       </div>
-      <DriveDialog summary={summary} info={info} />
+      <DriveDialog summary={summary} />
     </section>
   );
 }
@@ -123,29 +120,41 @@ function Tolerance({ set }: { set: SetRow }) {
     return <span className="push bad">cannot be {set.readTolerance < 0 ? "read" : "written"}</span>;
   const isWhole = set.online - set.rebuilding === set.drives;
   const tolerance = Math.min(set.readTolerance, set.writeTolerance);
+  const tone = isWhole ? "quiet" : tolerance > 0 ? "mending" : "bad";
+  if (tolerance === 0)
+    return (
+      <span className={`push ${tone}`}>the next failure stops {set.readTolerance === 0 ? "reads" : "writes"}</span>
+    );
+
   return (
-    <span className={`push ${isWhole ? "quiet" : tolerance > 0 ? "mending" : "bad"}`}>
-      can lose {Math.max(0, tolerance)}
+    <span className={`push ${tone}`}>
+      can lose {tolerance}
       {set.readTolerance > tolerance && ` and stay writable, ${set.readTolerance} and stay readable`}
+      {set.diskTolerance === 0 && ", but not their disk"}
     </span>
   );
 }
 
-function DriveDialog({ summary, info }: Props) {
+function DriveDialog({ summary }: Pick<Props, "summary">) {
   const [id, setId] = useParam("drive");
-  const drive = drivesOf(info).get(id);
+  const drive = useDrives(summary).data?.find((one) => driveIdOf(one) === id);
   const events = (useEvents().data ?? []).filter(({ subject }) => subject === drive?.endpoint);
   if (drive === undefined) return null;
-  const trouble = summary.drives.find(({ pool, set, position }) => `${pool}-${set}-${position}` === id);
-  const { totalspace, usedspace = 0 } = drive;
+
+  const trouble = summary.drives.find((one) => driveIdOf(one) === id);
+  const { disk, space, errors } = drive;
   return (
     <Dialog title={drive.path} onClose={() => setId("")}>
       <Facts
         of={{
           State: trouble ? DRIVE_STATES[trouble.state][1] : "Healthy",
           Node: drive.node,
-          Place: `${setTitle(summary, { pool: drive.pool_index, set: drive.set_index })}, drive ${drive.disk_index + 1}`,
-          Used: totalspace !== undefined && `${formatBytes(usedspace)} of ${formatBytes(totalspace)}`,
+          Place: `${setTitle(summary, drive)}, drive ${drive.position + 1}`,
+          Device: disk?.device || null,
+          Model: disk?.model || null,
+          "Serial number": disk?.serial || null,
+          Used: space && `${formatBytes(space.usedBytes)} of ${formatBytes(space.totalBytes)}`,
+          Errors: errors !== null && formatCount(errors),
           Reason: trouble?.reason || null,
         }}
       />

@@ -111,12 +111,15 @@ export function SpeedTestDialog({ isCluster, onClose }: { isCluster: boolean; on
     ["drive", "Drives"],
     ["net", "Network"],
   ] as const;
+  const isDone = result !== null && result !== "running";
   return (
     <FormDialog
+      name="speed-test"
       large
       staysOpen
       title="Speed test"
-      action="Start"
+      action={isDone ? "Start again" : "Start"}
+      isDone={isDone}
       needs="admin:OBDInfo"
       onSubmit={run}
       onClose={onClose}
@@ -150,7 +153,7 @@ export function SpeedTestDialog({ isCluster, onClose }: { isCluster: boolean; on
           Measuring. Closing this dialog cancels the test.
         </p>
       )}
-      {result !== null && result !== "running" && (
+      {isDone && (
         <>
           <Table label="Results" titles={TESTS[result.kind].titles} rows={rowsOf(result.lines)} />
           {errorsOf(result.lines).map((text) => (

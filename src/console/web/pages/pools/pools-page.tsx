@@ -10,26 +10,48 @@ import { Card, Facts, formatShare, Progress } from "../../ui/card.tsx";
 import { Button, Name, Time } from "../../ui/controls.tsx";
 import { ConfirmDialog, FormDialog, useDialog } from "../../ui/dialog.tsx";
 import { Select } from "../../ui/fields.tsx";
-import { formatBytes, formatCount } from "../../ui/format.ts";
+import { formatBytes, formatCount, plural } from "../../ui/format.ts";
 import { PageHead } from "../../ui/page.tsx";
 import { runChange } from "../../ui/queries.ts";
 import { Loaded } from "../../ui/states.tsx";
 
-const SPEEDS = [1, 10, 50, 200, 1000].map((mebibytes) => mebibytes * 2 ** 20);
+const SPEEDS = [1, 10, 50, 100, 200, 500, 1024].map((mebibytes) => mebibytes * 2 ** 20);
+
+/** The usual limits and the current one, from the slowest to none. */
+function speedOptions(current: number): [string, string][] {
+  const rates = [...new Set([...SPEEDS, current])].filter((rate) => rate > 0).sort((a, b) => a - b);
+  return [
+    ...rates.map((rate): [string, string] => [String(rate), formatRate(rate).replace(/\.0+ /, " ")]),
+    ["0", "None"],
+  ];
+}
+
+/** The server accepts a rebalance that has nothing to move, and ends it at once. The page would show no trace of it. */
+async function startRebalance(): Promise<void> {
+  await admin("POST", "rebalance/start");
+
+  const { pools } = await readPools();
+  if (pools.every(({ rebalance }) => rebalance === null))
+    throw new Error("Nothing needs to move: no pool is more than five percentage points fuller than all together.");
+}
+
+function readPools() {
+  return admin<{ pools: PoolMoveFacts[]; bandwidth: number }>("GET", "pools/moves");
+}
 
 export function PoolsPage() {
   const rights = useRights();
   const [dialog, open] = useDialog();
   const query = useQuery({
     queryKey: ["pools"],
-    queryFn: () => admin<{ pools: PoolMoveFacts[]; bandwidth: number }>("GET", "pools/moves"),
+    queryFn: readPools,
     refetchInterval: 2_000,
   });
   const { pools = [], bandwidth = 0 } = query.data ?? {};
   const isRebalancing = pools.some(({ rebalance }) => rebalance?.outcome === "running");
   const rebalance = () =>
     open((close) => (
-      <FormDialog title="Rebalance" action="Start" onSubmit={() => admin("POST", "rebalance/start")} onClose={close}>
+      <FormDialog name="rebalance" title="Rebalance" action="Start" onSubmit={startRebalance} onClose={close}>
         <p>Objects move from fuller pools to emptier ones until all are equally full. Clients are not interrupted.</p>
       </FormDialog>
     ));
@@ -52,10 +74,7 @@ export function PoolsPage() {
             label="Speed limit for each set"
             value={String(bandwidth)}
             onChange={(bytes) => runChange(admin("POST", "pools/bandwidth", { query: { bytes } }))}
-            options={[...new Set([0, ...SPEEDS, bandwidth])].map((rate) => [
-              String(rate),
-              rate ? formatRate(rate) : "None",
-            ])}
+            options={speedOptions(bandwidth)}
           />
         </div>
       )}
@@ -84,7 +103,13 @@ function Pool({ pool, isOnly }: { pool: PoolMoveFacts; isOnly: boolean }) {
   const order = (verb: string) => admin("POST", `pools/${verb}`, { query: { pool: argument } });
   const confirm = () =>
     open((close) => (
-      <ConfirmDialog title={`Drain ${name}`} action="Drain" onSubmit={() => order("decommission")} onClose={close}>
+      <ConfirmDialog
+        name="drain-pool"
+        title={`Drain ${name}`}
+        action="Drain"
+        onSubmit={() => order("decommission")}
+        onClose={close}
+      >
         <p>
           Everything in <code>{argument}</code> moves to the other pools, and it takes no new objects. Clients are not
           interrupted, and you can stop the drain.
@@ -100,7 +125,7 @@ function Pool({ pool, isOnly }: { pool: PoolMoveFacts; isOnly: boolean }) {
       aside={
         <>
           <span className={isDraining ? "tag gold" : "tag"}>{state}</span>
-          {!isOnly && drain?.outcome !== "complete" && (
+          {!isOnly && state !== "sealed" && drain?.outcome !== "complete" && (
             <Button small denied={denied} onClick={isDraining ? () => runChange(order("cancel")) : confirm}>
               {isDraining ? "Stop draining" : "Drain"}
             </Button>
@@ -114,22 +139,30 @@ function Pool({ pool, isOnly }: { pool: PoolMoveFacts; isOnly: boolean }) {
             <b>{formatShare(share)}</b>
             <progress aria-label={`Used space of ${name}`} value={share} />
             <span className="soft">
-              {formatBytes(totalBytes - freeBytes)} of {formatBytes(totalBytes)}
+              {formatBytes(totalBytes - freeBytes)} of {formatBytes(totalBytes)}, with other files
             </span>
           </div>
         )}
         {isDraining && <Move label={`Drain of ${name}`} move={drain} />}
         {rebalance?.outcome === "running" && <Move label={`Rebalance of ${name}`} move={rebalance} />}
+        {rebalance?.outcome === "complete" && state === "open" && (
+          <p>The rebalance has finished: {amountOf(rebalance.versions, rebalance.bytes)} moved to other pools.</p>
+        )}
         {drain?.outcome === "complete" && (
           <p>
-            This pool is empty: {formatBytes(drain.bytes)} have moved. Remove it from the command line of every node,
-            and restart them.
+            This pool is empty: {amountOf(drain.versions, drain.bytes)} moved. Remove it from the command line of every
+            node, and restart them.
           </p>
         )}
       </div>
       {dialog}
     </Card>
   );
+}
+
+/** "1,200 versions (3.10 GiB)". */
+function amountOf(versions: number | null, bytes: number): string {
+  return versions === null ? formatBytes(bytes) : `${plural(versions, "version")} (${formatBytes(bytes)})`;
 }
 
 function Move({ label, move }: { label: string; move: MoveFacts }) {
@@ -144,8 +177,8 @@ function Move({ label, move }: { label: string; move: MoveFacts }) {
       />
       <Facts
         of={{
-          Moved: formatBytes(bytes),
-          Left: bytesLeft === null ? null : formatBytes(bytesLeft),
+          Moved: amountOf(move.versions, bytes),
+          Left: bytesLeft === null ? null : amountOf(move.versionsLeft, bytesLeft),
           Speed: formatRate(move.bytesPerSecond),
           Started: <Time ms={move.startedMs} />,
           "Open uploads to wait for": uploads > 0 && formatCount(uploads),
