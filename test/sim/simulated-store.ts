@@ -83,8 +83,9 @@ export async function simulatedStore(
   const states: string[] = [];
   const warnings: string[] = [];
   const write = (line: string): void => {
-    const { level, event, endpoint, state } = JSON.parse(line) as Record<string, string>;
+    const { level, event, endpoint, state, message } = JSON.parse(line) as Record<string, string>;
     if (event === "drive state") states.push(`${endpoint} ${state}`);
+    if (event === "drive online") states.push(`${message?.split(" ", 1)[0]} ok`);
     if (level === "warn") warnings.push(line);
   };
   const deps: StoreDeps = {

@@ -32,13 +32,15 @@ function factOf(message: string): string {
 
 /** Returns the drive or the node that a log entry is about, or "". */
 export function subjectOf(kind: string, { endpoint, node, message }: LogFields): string {
-  return String(kind === "drive" ? String(message).split(" ", 1)[0] : (endpoint ?? node ?? ""));
+  const isInMessage = kind === "drive" || kind === "drive online";
+  return String(isInMessage ? String(message).split(" ", 1)[0] : (endpoint ?? node ?? ""));
 }
 
 /** The message of a log entry → its sentence. */
 export const EVENT_TEXTS: ReadonlyMap<string, (fields: LogFields) => string> = new Map(
   Object.entries<(fields: LogFields) => string>({
     drive: ({ message }) => factOf(String(message)),
+    "drive online": ({ message }) => factOf(String(message)),
     "drive state": ({ endpoint, state }) => `Drive ${endpoint} ${DRIVE_STATES[String(state)] ?? `is ${state}`}`,
     "rebuild started": (fields) => `Rebuild started in ${setOf(fields)}`,
     "rebuild finished": (fields) => `Rebuild finished in ${setOf(fields)}`,

@@ -286,7 +286,7 @@ export class DriveSlot implements OpenedDrive {
     this.guard.attach(drive);
     this.isAttaching = false;
     const news = isReplaced ? "is online and is being rebuilt from the other drives" : "is back online";
-    this.options.log.info("drive", { message: `${this.endpoint} ${news}` });
+    this.options.log.info("drive online", { message: `${this.endpoint} ${news}` });
     await this.options.set.arrived(this, { drive, isReplaced });
   }
 
@@ -295,15 +295,14 @@ export class DriveSlot implements OpenedDrive {
   /** Attaching, detaching and a missing directory have lines of their own, which give the cause. */
   private stateChanged(state: DriveState, cause: DriveError | null): void {
     const { log, onOnline } = this.options;
-    const fields = { endpoint: this.endpoint, state };
 
     if (state === "ok") {
       this.isMissing = false;
       this.why = null;
-      if (!this.isAttaching) log.info("drive state", fields);
+      if (!this.isAttaching) log.info("drive online", { message: `${this.endpoint} is back online` });
       onOnline();
     } else if (cause?.detail["isMissing"] === true) this.isMissing = true;
-    else if (!this.isDetaching) log.warn("drive state", fields);
+    else if (!this.isDetaching) log.warn("drive state", { endpoint: this.endpoint, state });
   }
 
   private warn(message: string): void {
