@@ -19,17 +19,10 @@ import type { CommandRuntime, OnDrives } from "./node/commands/command.ts";
 import { flush } from "./node/commands/flush.ts";
 import { heal } from "./node/commands/heal.ts";
 import { importOrVerify } from "./node/commands/import.ts";
-import { inspect } from "./node/commands/inspect.ts";
-import { lifecycle } from "./node/commands/lifecycle.ts";
-import { lost } from "./node/commands/lost.ts";
 import { plan } from "./node/commands/plan.ts";
-import { pool } from "./node/commands/pool.ts";
 import { quarantine } from "./node/commands/quarantine.ts";
 import { repair } from "./node/commands/repair.ts";
-import { failedOrRetry } from "./node/commands/replicate.ts";
-import { replicateStatus } from "./node/commands/replicate-status.ts";
-import { status } from "./node/commands/status.ts";
-import { tier } from "./node/commands/tier.ts";
+import { runClient } from "./node/commands/run-client.ts";
 import { codecOf } from "./node/open-store.ts";
 import { type Assignment, WORKER_COMMAND } from "./node/processes/messages.ts";
 import { memoryShare, processCount } from "./node/processes/process-count.ts";
@@ -78,37 +71,16 @@ async function main(): Promise<void> {
       else refuse(command.otherDrives);
       return;
     case "status":
-      holdProcess();
-      exitFlushed(await status(command, runtimeOf(command), print));
-      return;
     case "inspect":
-      holdProcess();
-      exitFlushed(await inspect(command, runtimeOf(command), print));
-      return;
     case "pool":
-      holdProcess();
-      exitFlushed(await pool(command, runtimeOf(command), print));
-      return;
     case "lifecycle":
-      holdProcess();
-      exitFlushed(await lifecycle(command, runtimeOf(command), print));
-      return;
     case "tier":
-      holdProcess();
-      exitFlushed(await tier(command, runtimeOf(command), print));
-      return;
     case "lost":
-      holdProcess();
-      exitFlushed(await lost(command, runtimeOf(command), print));
-      return;
     case "replicate status":
-      holdProcess();
-      exitFlushed(await replicateStatus(command, runtimeOf(command), print));
-      return;
     case "replicate failed":
     case "replicate retry":
       holdProcess();
-      exitFlushed(await failedOrRetry(command, runtimeOf(command), print));
+      exitFlushed(await runClient(command, runtimeOf(command), print));
       return;
     case "import":
     case "replicate verify":

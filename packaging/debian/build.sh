@@ -37,11 +37,11 @@ printf 'sherd (%s) stable; urgency=medium\n\n  * NEWS.gz says what changed.\n\n 
 # The usage texts are generated from the sources, so this works on another architecture too.
 {
   printf '.TH SHERD 1\n.SH NAME\nsherd \\- S3-compatible object storage on MinIO'"'"'s drive format\n'
-  for section in '' server; do
+  for section in '' settings; do
     printf '.SH %s\n.nf\n' "$([ -z "$section" ] && echo DESCRIPTION || echo SETTINGS)"
     # An empty word would be an argument.
     # shellcheck disable=SC2086
-    bun src/main.ts $section --help | sed 's/\\/\\e/g; s/-/\\-/g; s/^[.'"'"']/\\\&&/'
+    bun src/main.ts help $section | sed 's/\\/\\e/g; s/-/\\-/g; s/^[.'"'"']/\\\&&/'
     printf '.fi\n'
   done
 } | gzip -9n > "$tree/usr/share/man/man1/sherd.1.gz"

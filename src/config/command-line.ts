@@ -3,7 +3,7 @@ import { COMMANDS, type CommandName } from "./commands.ts";
 import { completionFor, SHELLS } from "./completion.ts";
 import { endpointsOf, otherDrives, refuseQuotedVariables } from "./endpoint-arguments.ts";
 import { type Environment, type ReadSettingFile, withSettingFiles } from "./environment-files.ts";
-import { commandHelp, shortHelp } from "./help-text.ts";
+import { commandHelp, GROUPS, groupHelp, settingsHelp, shortHelp } from "./help-text.ts";
 import { twoOperandsOf } from "./import-options.ts";
 import { flagWithoutEffect, isSizeOfLogFile } from "./minio-flags.ts";
 import { nearestOrHelp } from "./nearest-name.ts";
@@ -11,7 +11,7 @@ import {
   type InspectCommand,
   inspectCommandOf,
   type StatusCommand,
-  statusCommandOf,
+  serverOperandOf,
 } from "./operands/diagnostic-commands.ts";
 import {
   type LifecycleOperands,
@@ -35,7 +35,7 @@ export type Command =
   /** `otherDrives` is a warning that MinIO would serve other drives, or null. */
   | ({ readonly name: "server"; readonly otherDrives: string | null } & OnDrives)
   | ({ readonly name: "plan" | "heal" | "quarantine" | "drive flush" | "drive repair" } & OnDrives)
-  | { readonly name: "lost"; readonly options: ServerOptions; readonly url: URL }
+  | { readonly name: "lost"; readonly options: ServerOptions; readonly server: RemoteOperand }
   | {
       readonly name: "import" | "replicate verify";
       readonly options: ServerOptions;
@@ -120,14 +120,37 @@ function readArguments(argv: readonly string[]): Arguments {
 
 const ROWS = OPTION_ROWS.map(([, option]) => option);
 
-/** Returns the help for the named command (`sherd heal --help`, `sherd help heal`), or the short help. */
+/** Returns the command that the first one or two words name. */
+function commandNameOf([first, second]: readonly string[]): CommandName | undefined {
+  const names = Object.keys(COMMANDS) as CommandName[];
+  return names.find((name) => name === first || name === `${first} ${second}`);
+}
+
+/** Returns the help for the named command or group (`sherd heal --help`, `sherd help pool`), or the short help. */
 function helpFor(positional: readonly string[]): string {
-  const [first, second] = positional[0] === "help" ? positional.slice(1) : positional;
-  const name = [`${first} ${second}`, first].find((typed) => typed !== undefined && Object.hasOwn(COMMANDS, typed));
-  const isGroup = Object.keys(COMMANDS).some((command) => command.startsWith(`${first} `));
-  if (name === undefined && first !== undefined && !isGroup && positional[0] === "help")
-    throw unknownCommand(first, [first]);
-  return name === undefined ? shortHelp() : commandHelp(name as CommandName, ROWS);
+  const isHelpCommand = positional[0] === "help";
+  const words = isHelpCommand ? positional.slice(1) : positional;
+  const [first] = words;
+  const name = commandNameOf(words);
+
+  if (name !== undefined) return commandHelp(name, ROWS);
+  if (first === undefined) return shortHelp();
+  if (first === "settings") return settingsHelp(ROWS);
+  if (Object.hasOwn(GROUPS, first)) return groupHelp(first);
+  if (isHelpCommand) throw unknownCommand(first, [first]);
+  return shortHelp();
+}
+
+/** A command that ignored the flag of another would do what was not asked: `sherd pool drain --dry-run` would drain. */
+function refuseForeignFlags({ positional, flags }: Arguments): void {
+  const name = commandNameOf(positional);
+  if (name === undefined) return;
+
+  const own: readonly string[] = COMMANDS[name].flags;
+  for (const [key, { flag, isForCommand }] of OPTION_ROWS) {
+    if (isForCommand === true && flags.has(key) && !own.includes(flag ?? ""))
+      throw new UsageError(`sherd ${name} has no flag --${flag}; see sherd ${name} --help`);
+  }
 }
 
 function readCommand(argv: readonly string[], ofProcess: Environment, read: ReadSettingFile): Command {
@@ -135,6 +158,8 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
   const [name, ...rest] = given.positional;
   if (given.version) return { name: "version" };
   if (given.help || name === undefined || name === "help") return { name: "text", text: helpFor(given.positional) };
+  refuseForeignFlags(given);
+
   const env = withSettingFiles(ofProcess, read);
   switch (name) {
     case "server": {
@@ -156,11 +181,10 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
         throw new UsageError("sherd drive repair needs the damaged drives: for example sherd drive repair ./data3");
       return { name: command, options: readOptions(given, env), endpoints: endpointsOf(command, drives, env) };
     }
+    case "status":
     case "lost": {
-      const url = rest.length === 1 ? URL.parse(rest[0] as string) : null;
-      if (url === null || !["http:", "https:"].includes(url.protocol))
-        throw new UsageError("sherd lost needs the address of one node: for example sherd lost http://127.0.0.1:9000");
-      return { name, options: readOptions(given, env), url };
+      const options = readOptions(given, env);
+      return { name, options, server: serverOperandOf(name, rest, options, { env, read }) };
     }
     case "import": {
       const options = readOptions(given, env);
@@ -168,8 +192,6 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
     }
     case "replicate":
       return replicateCommand(rest, readOptions(given, env), { env, read });
-    case "status":
-      return statusCommandOf(rest, readOptions(given, env), { env, read });
     case "inspect":
       return inspectCommandOf(rest, readOptions(given, env), { env, read });
     case "pool":
@@ -222,7 +244,8 @@ function replicateCommand(
     throw new UsageError(
       "usage: sherd replicate verify A B, sherd replicate status SERVER[/BUCKET], or sherd replicate failed|retry BUCKET",
     );
-  const keys = { accessKey: options.rootUser, secretKey: options.rootPassword, from: "the root credentials" };
+  const from = "SHERD_ROOT_USER and SHERD_ROOT_PASSWORD";
+  const keys = { accessKey: options.rootUser, secretKey: options.rootPassword, from };
   const bucket =
     operands.length === 1 ? remoteOperandOf(operands[0] as string, keys, settings.env, settings.read) : null;
   if (verb === "status") {

@@ -4,7 +4,7 @@ export interface CommandRow {
   readonly purpose: string;
   /** The operands as shown in the usage line. Empty if the command takes none. */
   readonly operands: string;
-  /** The flags shown in this command's help. `server` shows all flags. */
+  /** The flags shown in this command's help. `sherd help settings` has the other flags of `server`. */
   readonly flags: readonly string[];
   readonly examples: readonly string[];
   /** The meaning of exit code 1 for this command. */
@@ -17,7 +17,7 @@ export const COMMANDS = {
   server: {
     purpose: "serve S3 on these drives",
     operands: "ENDPOINT…",
-    flags: [],
+    flags: ["address", "console-address", "certs-dir", "processes", "memlimit", "allow-root-drive", "json", "quiet"],
     examples: [
       "sherd server ./data{1...4}",
       "sherd server --address :9100 --certs-dir /etc/sherd/certs /mnt/disk{1...4}",
@@ -41,7 +41,7 @@ export const COMMANDS = {
   },
   status: {
     purpose: "show whether all data is safe, what is being repaired, and what needs attention",
-    operands: "[ALIAS | URL]",
+    operands: "[SERVER]",
     flags: ["watch", "json", "certs-dir"],
     examples: ["sherd status", "sherd status --watch one", "sherd status --json https://node1:9000"],
     failure: "redundancy is reduced or something needs attention, or the server could not be queried",
@@ -49,16 +49,16 @@ export const COMMANDS = {
   },
   inspect: {
     purpose: "show what each drive has of a key; changes nothing",
-    operands: "[ALIAS/]BUCKET/KEY",
+    operands: "[SERVER/]BUCKET/KEY",
     flags: ["deep", "version-id", "json", "certs-dir"],
     examples: ["sherd inspect photos/2024/beach.jpg", "sherd inspect --deep one/photos/2024/beach.jpg"],
     failure: "the key does not exist, a drive lacks a part of it, or the server could not be queried",
   },
   lost: {
     purpose: "ask a running server for the versions that have too few shards to be read",
-    operands: "URL",
+    operands: "[SERVER]",
     flags: ["json", "certs-dir"],
-    examples: ["sherd lost http://127.0.0.1:9000", "sherd lost --json https://node1:9000"],
+    examples: ["sherd lost", "sherd lost one", "sherd lost --json https://node1:9000"],
     failure: "versions are lost, or the server or one of its sets could not be queried",
   },
   import: {
@@ -89,14 +89,14 @@ export const COMMANDS = {
   },
   "replicate failed": {
     purpose: "list the versions of a bucket that a replication target has refused, with the reasons",
-    operands: "ALIAS/BUCKET[/PREFIX]",
+    operands: "SERVER/BUCKET[/PREFIX]",
     flags: ["json", "certs-dir"],
     examples: ["sherd replicate failed one/photos"],
     failure: "there are failed versions, or the server could not be queried",
   },
   "replicate retry": {
     purpose: "send the refused versions of a bucket again now, instead of within the hour",
-    operands: "ALIAS/BUCKET[/PREFIX]",
+    operands: "SERVER/BUCKET[/PREFIX]",
     flags: ["json", "certs-dir"],
     examples: ["sherd replicate retry one/photos"],
     failure: "the server could not be queried",

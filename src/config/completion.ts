@@ -16,12 +16,12 @@ interface Completed {
 
 /** Returns the completion script for `shell`. `rows` is the full option table. */
 export function completionFor(shell: Shell, rows: readonly OptionRow[]): string {
-  const flags = rows.flatMap(({ flag, help, value }) =>
-    flag === null ? [] : [{ flag, help, hasValue: value !== null }],
+  const flags = rows.flatMap(({ flag, help, value, isForCommand }) =>
+    flag === null ? [] : [{ flag, help, hasValue: value !== null, isOfServer: isForCommand !== true }],
   );
   const commands = Object.entries<CommandRow>(COMMANDS).map(([name, command]): Completed => {
-    const own = name === "server" ? flags : flags.filter(({ flag }) => command.flags.includes(flag));
-    const words = /^[A-Z]/.test(command.operands) ? null : command.operands.split("|").filter((word) => word !== "");
+    const own = flags.filter(({ flag, isOfServer }) => (name === "server" ? isOfServer : command.flags.includes(flag)));
+    const words = /^\[?[A-Z]/.test(command.operands) ? null : command.operands.split("|").filter((word) => word !== "");
     return { name, purpose: command.purpose, flags: own, words };
   });
   return { bash, zsh, fish }[shell](commands);

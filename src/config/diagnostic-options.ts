@@ -4,7 +4,7 @@ import { row } from "./option-row.ts";
 import { anyText } from "./option-values.ts";
 
 export const DIAGNOSTIC_OPTIONS = {
-  watch: switchRow("watch", "for `sherd status`: refresh every two seconds until interrupted"),
+  watch: switchRow("watch", "refresh every two seconds until interrupted"),
   versionId: row({
     flag: "version-id",
     env: "VERSION_ID",
@@ -12,6 +12,7 @@ export const DIAGNOSTIC_OPTIONS = {
     schema: anyText,
     fallback: "",
     value: "ID",
-    help: "for `sherd inspect`: show only this version",
+    isForCommand: true,
+    help: "show only this version",
   }),
 } as const;

@@ -1,7 +1,11 @@
-/** The output of `sherd`, `sherd --help` and `sherd COMMAND --help`, generated from the option and command tables. */
+/** The output of `sherd --help`, `sherd COMMAND --help` and `sherd help settings`, generated from the tables. */
 import { COMMANDS, type CommandName, type CommandRow, EXIT_CODES } from "./commands.ts";
 import type { OptionRow } from "./option-row.ts";
 import { VERSION } from "./version.ts";
+
+const COLUMNS_MAX = 100;
+
+type Row = readonly [left: string, right: string];
 
 /** Environment variables that are not options, with their help texts. */
 export const OTHER_VARIABLES = [
@@ -16,32 +20,31 @@ export const OTHER_VARIABLES = [
   ["NO_COLOR", "disable coloured output"],
 ] as const;
 
-const SERVER_OPERANDS = [
-  "Each operand is ALIAS[/BUCKET[/PREFIX]] with an alias of mc (its configuration or MC_HOST_ALIAS), or a URL with",
-  "such a path. For URLs set SHERD_FROM_ACCESS_KEY and SHERD_FROM_SECRET_KEY, and the same with TO for the second.",
+const ENDPOINTS =
+  "An endpoint is a drive's directory, or its URL in a cluster. {1...4} expands to 1 2 3 4. " +
+  "With ellipses, each argument is a pool.";
+
+const ONE_SERVER =
+  "A server is an alias of mc, HOST:PORT or a URL. " +
+  "Without an alias, the credentials are those in SHERD_ROOT_USER and SHERD_ROOT_PASSWORD.";
+
+const TWO_SERVERS =
+  "Each operand is ALIAS[/BUCKET[/PREFIX]] with an alias of mc (its configuration or MC_HOST_ALIAS), or a URL with " +
+  "such a path. For URLs set SHERD_FROM_ACCESS_KEY and SHERD_FROM_SECRET_KEY, and the same with TO for the second.";
+
+const CREDENTIALS: readonly Row[] = [
+  ["SHERD_ROOT_USER", "access key of the administrator (default minioadmin)"],
+  ["SHERD_ROOT_PASSWORD", "its secret key, at least 8 characters (default minioadmin)"],
 ];
 
-const ENDPOINTS =
-  "An endpoint is a drive's directory; {1...4} expands to 1 2 3 4. With ellipses, each argument is a pool.";
-
-/** Returns the one-screen overview. */
-export function shortHelp(): string {
-  return [
-    `sherd ${VERSION}: S3-compatible, erasure-coded object storage on MinIO's drive format`,
-    "",
-    "  sherd server ./data{1...4}          run a test server on four directories",
-    "  sherd plan /mnt/disk{1...4}         check whether MinIO's drives can be taken over; writes nothing",
-    "",
-    "Commands:",
-    table(commandRows()),
-    "",
-    "Run sherd COMMAND --help for a command's flags and exit codes, or sherd server --help for all settings.",
-    "",
-  ].join("\n");
-}
+/** What flags of the server mean for a command that is a client. */
+const CLIENT_HELP: Readonly<Record<string, string>> = {
+  json: "print JSON",
+  "certs-dir": "also trust the certificate authorities in DIR/CAs",
+};
 
 /** The commands of each of these groups share a row, so that the list fits a screen. */
-const GROUPS: Readonly<Record<string, string>> = {
+export const GROUPS: Readonly<Record<string, string>> = {
   pool: "drain or rebalance the pools of a running server",
   replicate: "compare sites, and see or retry failed replication",
   tier: "check or empty a remote tier",
@@ -49,76 +52,134 @@ const GROUPS: Readonly<Record<string, string>> = {
   lifecycle: "see what lifecycle rules remove",
 };
 
-function commandRows(): [string, string][] {
-  const groupOf = ([name]: [string, CommandRow]): string =>
-    Object.keys(GROUPS).find((group) => name.startsWith(`${group} `)) ?? name;
-  return [...Map.groupBy(Object.entries<CommandRow>(COMMANDS), groupOf)].map(([group, rows]) => {
-    const verbs = rows.map(([name]) => name.slice(group.length + 1)).join(", ");
-    return group in GROUPS ? [`${group} …`, `${GROUPS[group]}: ${verbs}`] : [group, rows[0]?.[1].purpose ?? ""];
-  });
-}
-
-export function commandHelp(name: CommandName, rows: readonly OptionRow[]): string {
-  const command: CommandRow = COMMANDS[name];
-  const { purpose, operands, examples, failure } = command;
-  const own = name === "server" ? rows : rows.filter(({ flag }) => flag !== null && command.flags.includes(flag));
-  const flags: [string, string][] = [...flagRows(own), ["--help", "show this help"]];
-  return [
-    `sherd ${name}: ${purpose}`,
-    "",
-    `Usage: sherd ${name} [FLAGS]${operands === "" ? "" : ` ${operands}`}`,
-    ...(operands.includes("ENDPOINT") ? ["", ENDPOINTS] : []),
-    ...(command.flags.includes("workers") ? ["", ...SERVER_OPERANDS] : []),
-    "",
-    "Examples:",
-    ...examples.map((example) => `  ${example}`),
-    "",
-    "Flags:",
-    table(flags),
-    "",
-    ...(name === "server" ? environmentLines(rows) : []),
-    ...(/ENDPOINT|DRIVE/.test(operands) && name !== "server"
-      ? ["Run it with the same environment and flags as the server.", ""]
-      : []),
-    "Exit codes:",
-    exitCodes({ 1: failure, 4: command.critical ?? "" }),
-    "",
-  ].join("\n");
-}
-
-function environmentLines(rows: readonly OptionRow[]): string[] {
-  const names = rows.map((option): [string, string] => [
-    `SHERD_${option.env}`,
-    option.flag === null ? `${option.help}${defaultOf(option)}` : `same as --${option.flag}`,
+/** Returns the overview of all commands. */
+export function shortHelp(): string {
+  return page([
+    `sherd ${VERSION}: S3-compatible, erasure-coded object storage on MinIO's drive format`,
+    table([
+      ["sherd server ./data{1...4}", "run a test server on four directories"],
+      ["sherd plan /mnt/disk{1...4}", "check whether MinIO's drives can be taken over; writes nothing"],
+    ]),
+    `Commands:\n${table(commandRows())}`,
+    "Run sherd COMMAND --help for a command's flags, or sherd help settings for all settings.",
   ]);
-  return [
-    "Environment (every SHERD_ name also works as MINIO_; precedence is flags, then SHERD_, then MINIO_):",
-    table([...names, ...OTHER_VARIABLES]),
-    "",
-  ];
 }
 
-function defaultOf({ value, fallback, secret }: OptionRow): string {
-  const choice = value?.includes("|") === true ? `${value}, ` : "";
-  return fallback === "" || secret === true ? "" : ` (${choice}default ${fallback})`;
-}
-
-function flagRows(rows: readonly OptionRow[]): [string, string][] {
-  return rows.flatMap(({ flag, value, fallback, help }): [string, string][] => {
-    if (flag === null) return [];
-    const shown = value !== null && fallback !== "" ? ` (default ${fallback})` : "";
-    return [[`--${flag}${value === null ? "" : ` ${value}`}`, `${help}${shown}`]];
+function commandRows(): Row[] {
+  const byFirstWord = Map.groupBy(Object.entries<CommandRow>(COMMANDS), ([name]) => name.split(" ")[0] as string);
+  return [...byFirstWord].map(([word, rows]) => {
+    const verbs = rows.map(([name]) => name.slice(word.length + 1)).join(", ");
+    return word in GROUPS ? [`${word} …`, `${GROUPS[word]}: ${verbs}`] : [word, rows[0]?.[1].purpose ?? ""];
   });
 }
 
-function exitCodes(other: Readonly<Record<number, string>>): string {
-  const rows = Object.entries(EXIT_CODES).map(
-    ([code, explanation]) => [code, other[Number(code)] ?? explanation] as const,
-  );
-  return table(rows.filter(([, words]) => words !== ""));
+/** Returns the list of the commands that begin with `group`, a key of GROUPS. */
+export function groupHelp(group: string): string {
+  const commands = Object.entries<CommandRow>(COMMANDS).filter(([name]) => name.startsWith(`${group} `));
+  const rows = commands.map(([name, { purpose }]): Row => [name.slice(group.length + 1), purpose]);
+  const examples = commands.map(([, command]) => `  ${command.examples[0]}`);
+
+  return page([
+    `sherd ${group}: ${GROUPS[group]}`,
+    `Usage: sherd ${group} COMMAND [FLAGS] …`,
+    `Commands:\n${table(rows)}`,
+    `Examples:\n${examples.join("\n")}`,
+    `Run sherd ${group} COMMAND --help for a command's flags and exit codes.`,
+  ]);
 }
 
-function table(rows: readonly (readonly [string, string])[]): string {
-  const width = Math.max(...rows.map(([left]) => left.length)) + 2;
-  return rows.map(([left, right]) => `  ${left.padEnd(width)}${right}`).join("\n");
+/** `options`: the whole table of options. */
+export function commandHelp(name: CommandName, options: readonly OptionRow[]): string {
+  const command: CommandRow = COMMANDS[name];
+  const { purpose, operands, examples } = command;
+  const opensDrives = /ENDPOINT|DRIVE/.test(operands);
+  const flags = command.flags.map((flag) => flagRow(flag, options, opensDrives ? {} : CLIENT_HELP));
+
+  return page([
+    paragraph(`sherd ${name}: ${purpose}`),
+    `Usage: sherd ${name} [FLAGS] ${operands}`.trimEnd(),
+    paragraph(aboutOperands(command)),
+    `Examples:\n${examples.map((example) => `  ${example}`).join("\n")}`,
+    flags.length === 0 ? "" : `Flags:\n${table(flags)}`,
+    name === "server" ? `Environment:\n${table(CREDENTIALS)}` : "",
+    name === "server" ? "Run sherd help settings for all flags and variables." : "",
+    opensDrives && name !== "server" ? "Run it with the same environment and flags as the server." : "",
+    `Exit codes:\n${table(exitCodeRows(name))}`,
+  ]);
+}
+
+function aboutOperands({ operands, flags }: CommandRow): string {
+  if (operands.includes("ENDPOINT")) return ENDPOINTS;
+  if (flags.includes("workers")) return TWO_SERVERS;
+  return flags.includes("certs-dir") ? ONE_SERVER : "";
+}
+
+function flagRow(flag: string, options: readonly OptionRow[], otherHelp: Readonly<Record<string, string>>): Row {
+  const option = options.find((one) => one.flag === flag) as OptionRow;
+  const shownDefault = option.value === null ? "" : defaultOf(option);
+  return [flagText(option), `${otherHelp[flag] ?? option.help}${shownDefault}`];
+}
+
+function exitCodeRows(name: CommandName): Row[] {
+  const { failure, critical, flags }: CommandRow = COMMANDS[name];
+  const rows: Row[] = [
+    ["0", EXIT_CODES[0]],
+    ["1", failure],
+    ["2", EXIT_CODES[2]],
+  ];
+  if (name === "server" || flags.includes("drive-wait")) rows.push(["3", EXIT_CODES[3]]);
+  if (critical !== undefined) rows.push(["4", critical]);
+  return rows;
+}
+
+/** Returns all flags and variables of the server. `options`: the whole table of options. */
+export function settingsHelp(options: readonly OptionRow[]): string {
+  const ofServer = options.filter(({ isForCommand }) => isForCommand !== true);
+  const rows = ofServer.map((option): Row => {
+    const variable = `SHERD_${option.env}`;
+    const name = option.flag === null ? `${variable}=${option.value ?? "on|off"}` : `${flagText(option)}, ${variable}`;
+    return [name, `${option.help}${defaultOf(option)}`];
+  });
+  const entries = [...rows, ...OTHER_VARIABLES].map(([name, help]) => `  ${name}\n${paragraph(help, "      ")}`);
+
+  return page([
+    "The settings of sherd server",
+    paragraph(
+      "A flag takes precedence over its variable. The settings that MinIO has too are also read with MINIO_ in " +
+        "place of SHERD_. Durations are 90s, 5m or 1h30m, sizes 64KiB or 1GiB, and switches on or off.",
+    ),
+    entries.join("\n"),
+  ]);
+}
+
+function flagText({ flag, value }: OptionRow): string {
+  return value === null ? `--${flag}` : `--${flag} ${value}`;
+}
+
+function defaultOf({ fallback, secret }: OptionRow): string {
+  return fallback === "" || secret === true ? "" : ` (default ${fallback})`;
+}
+
+/** Joins the sections that are not empty. */
+function page(sections: readonly string[]): string {
+  return `${sections.filter((section) => section !== "").join("\n\n")}\n`;
+}
+
+function table(rows: readonly Row[]): string {
+  const width = Math.max(...rows.map(([left]) => left.length)) + 4;
+  const indent = " ".repeat(width);
+  return rows.map(([left, right]) => `  ${left}`.padEnd(width) + paragraph(right, indent).trimStart()).join("\n");
+}
+
+/** Wraps the text at spaces, and indents each line. */
+function paragraph(text: string, indent = ""): string {
+  const lines: string[] = [];
+  let line = "";
+  for (const word of text.split(" ")) {
+    const longer = line === "" ? word : `${line} ${word}`;
+    const fits = line === "" || indent.length + longer.length <= COLUMNS_MAX;
+    if (!fits) lines.push(line);
+    line = fits ? longer : word;
+  }
+  return [...lines, line].map((one) => indent + one).join("\n");
 }

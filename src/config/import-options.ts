@@ -13,17 +13,33 @@ const optionalTimeMs = z
   .transform((text) => (text === "" ? null : Date.parse(text)));
 
 export const switchRow = (flag: string, help: string) =>
-  row({ flag, env: flag.toUpperCase(), isOurs: true, schema: onOff, fallback: "off", value: null, help });
+  row({
+    flag,
+    env: flag.toUpperCase(),
+    isOurs: true,
+    isForCommand: true,
+    schema: onOff,
+    fallback: "off",
+    value: null,
+    help,
+  });
 
 const keyRow = (env: string, help: string) =>
-  row({ flag: null, env, isOurs: true, schema: anyText, fallback: "", value: "KEY", help, secret: true });
+  row({
+    flag: null,
+    env,
+    isOurs: true,
+    isForCommand: true,
+    schema: anyText,
+    fallback: "",
+    value: "KEY",
+    help,
+    secret: true,
+  });
 
 export const IMPORT_OPTIONS = {
-  follow: switchRow("follow", "for `sherd import`: keep copying changes, deletes too, until interrupted"),
-  final: switchRow(
-    "final",
-    "for `sherd import`: copy and delete until both sides are equal, then apply lifecycle rules and quotas",
-  ),
+  follow: switchRow("follow", "keep copying changes, deletes too, until interrupted"),
+  final: switchRow("final", "copy and delete until both sides are equal, then apply lifecycle rules and quotas"),
   sinceMs: row({
     flag: "since",
     env: "SINCE",
@@ -31,9 +47,10 @@ export const IMPORT_OPTIONS = {
     schema: optionalTimeMs,
     fallback: "",
     value: "TIME",
-    help: "for `sherd import --final` after clients have switched: copy only versions written from this time on",
+    isForCommand: true,
+    help: "with --final, after clients have switched: copy only versions written from this time on",
   }),
-  deep: switchRow("deep", "for `sherd replicate verify` and `sherd inspect`: also read and verify the content"),
+  deep: switchRow("deep", "also read and verify the content"),
   workers: row({
     flag: "workers",
     env: "WORKERS",
@@ -41,17 +58,18 @@ export const IMPORT_OPTIONS = {
     schema: integerBetween(1, 64),
     fallback: "16",
     value: "N",
-    help: "for `sherd import` and `sherd replicate verify`: keys that are processed at once",
+    isForCommand: true,
+    help: "keys that are processed at once",
   }),
   fromAccessKey: keyRow(
     "FROM_ACCESS_KEY",
-    "for `sherd import` and `sherd replicate verify`: access key of the first URL",
+    "access key of the first URL of `sherd import` and `sherd replicate verify`",
   ),
   fromSecretKey: keyRow(
     "FROM_SECRET_KEY",
     "secret key of the first URL; without the pair, the root credentials are used",
   ),
-  toAccessKey: keyRow("TO_ACCESS_KEY", "for `sherd import` and `sherd replicate verify`: access key of the second URL"),
+  toAccessKey: keyRow("TO_ACCESS_KEY", "access key of the second URL of `sherd import` and `sherd replicate verify`"),
   toSecretKey: keyRow("TO_SECRET_KEY", "secret key of the second URL; without the pair, the root credentials are used"),
 } as const;
 

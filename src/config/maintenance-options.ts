@@ -58,7 +58,8 @@ export const MAINTENANCE_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "for `sherd pool drain`: let it end although versions in quarantine stay on the pool's drives",
+    isForCommand: true,
+    help: "let it end although versions in quarantine stay on the pool's drives",
   }),
   detaches: row({
     flag: "detach",
@@ -67,7 +68,8 @@ export const MAINTENANCE_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "for `sherd pool drain` and `sherd pool rebalance`: start it, and do not wait for it to finish",
+    isForCommand: true,
+    help: "start it, and do not wait for it to finish",
   }),
   staleUploadMs: row({
     flag: null,

@@ -13,7 +13,7 @@ export function nearestName(typed: string, known: readonly string[]): string | n
 }
 
 /** Returns a suggestion such as "the closest match is --address", or a pointer to the help if no name is similar. */
-export function nearestOrHelp(typed: string, known: readonly string[], help = "sherd server --help"): string {
+export function nearestOrHelp(typed: string, known: readonly string[], help = "sherd help settings"): string {
   const nearest = nearestName(typed, known);
   return nearest === null ? `see ${help}` : `the closest match is ${nearest}`;
 }

@@ -83,7 +83,7 @@ const OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "log each refused write, fence and rollback, with key and stamp",
+    help: "also log each refused write, fence and rollback, and background passes that find nothing",
   }),
   allowRootDrive: row({
     flag: "allow-root-drive",
@@ -277,7 +277,8 @@ const OPTIONS = {
     schema: optionalText,
     fallback: "",
     value: "ID",
-    help: "for `sherd quarantine`: restore this version",
+    isForCommand: true,
+    help: "restore this version",
   }),
   drop: row({
     flag: "drop",
@@ -285,7 +286,8 @@ const OPTIONS = {
     schema: optionalText,
     fallback: "",
     value: "ID",
-    help: "for `sherd quarantine`: delete this version permanently",
+    isForCommand: true,
+    help: "delete this version permanently",
   }),
   ...IMPORT_OPTIONS,
   ...DIAGNOSTIC_OPTIONS,
@@ -391,7 +393,8 @@ const OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "for `sherd drive repair`: show the damage and what would be kept, and change nothing",
+    isForCommand: true,
+    help: "show the damage and what would be kept, and change nothing",
   }),
 } as const;
 

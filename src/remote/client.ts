@@ -8,7 +8,6 @@ import { assert } from "../core/assert.ts";
 import { FormatError } from "../core/format-error.ts";
 import { textOf, type XmlElement } from "../core/formats/xml.ts";
 import { readXml, readXmlInPieces } from "../core/formats/xml-reader.ts";
-import { messageOf } from "../core/message-of.ts";
 import { Pace } from "../core/pace.ts";
 import {
   canonicalQuery,
@@ -25,6 +24,7 @@ import {
 import type { ByteSink, ByteSource } from "../core/streams/byte-stream.ts";
 import { readWhole } from "../core/streams/read-whole.ts";
 import type { Clock } from "../sys/clock.ts";
+import { connectionFailureOf } from "../sys/net/connection-failure.ts";
 import type { StreamedBody, Transport, TransportResponse } from "../sys/net/transport.ts";
 import { RemoteError } from "./errors.ts";
 
@@ -251,14 +251,19 @@ class Attempt {
     try {
       return await step();
     } catch (cause) {
-      const error: unknown = this.signal.aborted
-        ? this.signal.reason
-        : new RemoteError("Unreachable", `cannot reach ${this.client.host}: ${messageOf(cause)}`, { cause });
+      const error: unknown = this.signal.aborted ? this.signal.reason : this.unreachable(cause);
       this.end(true);
       throw error;
     } finally {
       this.stopTimer();
     }
+  }
+
+  /** A transport may have explained the failure already. */
+  private unreachable(cause: unknown): RemoteError {
+    if (cause instanceof RemoteError) return cause;
+    const { text } = connectionFailureOf(cause);
+    return new RemoteError("Unreachable", `cannot reach ${this.client.host}: ${text}`, { cause });
   }
 
   watchBody(body: StreamedBody): StreamedBody {

@@ -168,7 +168,7 @@ test("a lost object is logged, counted, and listed by sherd lost until it is del
   expect(await server.until((line) => line.event === "object version lost")).toMatchObject({ key: "dir/big" });
   expect(await metric(server, "sherd_lost_versions")).toBe(1);
   expect(await lost()).toEqual([1, expect.stringMatching(/^"bucket\/dir\/big" {2}version null {2}written .*\n$/)]);
-  expect(await lost("not-the-secret")).toEqual([1, expect.stringContaining("returned 403")]);
+  expect(await lost("not-the-secret")).toEqual([1, expect.stringContaining("the credentials are from SHERD_ROOT_USER")]);
   expect((await server.client.delete("/bucket/dir/big")).status).toBe(204);
   expect(await lost()).toEqual([0, "no version is known to be lost\n"]);
   expect(await server.stop()).toBe(0);

@@ -1,4 +1,4 @@
-/** The operands of `sherd status` and `sherd inspect`. */
+/** The operands of `sherd status`, `sherd lost` and `sherd inspect`. */
 import type { Environment, ReadSettingFile } from "../environment-files.ts";
 import { reachableHost } from "../option-values.ts";
 import type { ServerOptions } from "../options.ts";
@@ -24,11 +24,16 @@ interface Settings {
 }
 
 /** Without an operand, the server on this machine is meant. Throws UsageError. */
-export function statusCommandOf(words: readonly string[], options: ServerOptions, settings: Settings): StatusCommand {
+export function serverOperandOf(
+  command: "status" | "lost",
+  words: readonly string[],
+  options: ServerOptions,
+  settings: Settings,
+): RemoteOperand {
   const server = words.length > 1 ? null : operandOf(words[0] ?? localOrigin(options), options, settings);
   if (server === null || server.bucket !== "")
-    throw new UsageError("sherd status takes one alias of mc or the address of a node, such as http://node1:9000");
-  return { name: "status", options, server };
+    throw new UsageError(`sherd ${command} takes one alias of mc or the address of a node, such as http://node1:9000`);
+  return server;
 }
 
 /** An operand that starts with neither a URL nor an alias is BUCKET/KEY on this machine's server. Throws UsageError. */

@@ -23,7 +23,8 @@ export const LIFECYCLE_OPTIONS = {
     schema: anyText,
     fallback: "",
     value: "FILE",
-    help: "for `sherd lifecycle preview`: try these rules, in S3's XML or the JSON of `mc` or the AWS CLI",
+    isForCommand: true,
+    help: "try these rules, in S3's XML or the JSON of `mc` or the AWS CLI",
   }),
   tierContent: row({
     flag: "content",
@@ -32,7 +33,8 @@ export const LIFECYCLE_OPTIONS = {
     schema: onOff,
     fallback: "off",
     value: null,
-    help: "for `sherd tier verify`: also download every object, and check it against its hashes",
+    isForCommand: true,
+    help: "also download every object, and check it against its hashes",
   }),
   previewAt: row({
     flag: "at",
@@ -41,7 +43,8 @@ export const LIFECYCLE_OPTIONS = {
     schema: optionalDate,
     fallback: "",
     value: "DATE",
-    help: "for `sherd lifecycle preview`: show what is due on this date instead of now",
+    isForCommand: true,
+    help: "show what is due on this date instead of now",
   }),
 } as const;
 

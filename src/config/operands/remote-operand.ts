@@ -1,6 +1,7 @@
 /**
- * Reads an operand that names a running server: `ALIAS[/BUCKET[/PREFIX]]` with an alias of `mc`, or a URL with such a
- * path. Secrets come from the alias or the environment, never from the argument, which every user of the machine sees.
+ * Reads an operand that names a running server: `ALIAS[/BUCKET[/PREFIX]]` with an alias of `mc`, or a URL or
+ * `HOST:PORT` with such a path. Secrets come from the alias or the environment, never from the argument, which every
+ * user of the machine sees.
  */
 import { z } from "zod";
 import type { Environment, ReadSettingFile } from "../environment-files.ts";
@@ -47,11 +48,12 @@ const MC_HOST = /^(https?:\/\/)([^:]*):([^:]*)(?::([\s\S]*))?@([^@]+)$/;
 
 /** Throws UsageError. No message repeats a secret. */
 export function remoteOperandOf(
-  text: string,
+  typed: string,
   urlKeys: UrlKeys,
   env: Environment,
   read: ReadSettingFile,
 ): RemoteOperand {
+  const text = withScheme(typed);
   if (/^https?:\/\/(?:[^/]*@|[^/:]*:(?!\d+(?:\/|$))[\s\S]*@)/.test(text))
     throw new UsageError(
       `credentials in an argument are visible to other users: use an alias of mc, or ${urlKeys.from}`,
@@ -71,6 +73,12 @@ export function remoteOperandOf(
     credentials: { accessKey, secretKey, sessionToken: "" },
     credentialsFrom: from,
   };
+}
+
+/** No alias has a port or an `@`. `:PORT` is this machine, as in `--address`. */
+function withScheme(typed: string): string {
+  if (/^:\d+(?:\/|$)/.test(typed)) return `http://127.0.0.1${typed}`;
+  return /^[^/]*(?::\d+(?:\/|$)|@)/.test(typed) ? `http://${typed}` : typed;
 }
 
 function mcFolders(env: Environment): string[] {
@@ -102,9 +110,7 @@ function aliasOf(
     const credentialsFrom = `the alias "${alias}" in ${path}`;
     return { origin: originOf(url, credentialsFrom), credentials, credentialsFrom };
   }
-  throw new UnknownAlias(
-    `unknown alias "${alias}": run "mc alias set", set ${variable}, or give a URL with http:// or https://`,
-  );
+  throw new UnknownAlias(`unknown alias "${alias}": run "mc alias set", set ${variable}, or give HOST:PORT or a URL`);
 }
 
 function aliasesIn(path: string, text: string): ReadonlyMap<string, z.infer<typeof MC_CONFIG>["aliases"][string]> {

@@ -34,7 +34,7 @@ export async function importOrVerify(
   const open = async (operand: RemoteOperand): Promise<Place> => {
     const { bucket, prefix } = operand;
     return {
-      ...(await connect({ ...operand, client: clientOf(operand, options, runtime), signal: stop })),
+      ...(await connect({ ...operand, client: clientOf(operand, options, runtime, "S3 server"), signal: stop })),
       bucket,
       prefix,
     };

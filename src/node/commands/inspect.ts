@@ -4,7 +4,7 @@ import { bytesText } from "../../core/formats/bytes-text.ts";
 import { type DriveCopy, KEY_REPORT, type SetReport, type VersionReport } from "../../observe/key-report-shape.ts";
 import { counted, setName } from "../../observe/status-verdict.ts";
 import type { CommandRuntime } from "./command.ts";
-import { clientOf, explainRefusal } from "./endpoint.ts";
+import { clientOf } from "./endpoint.ts";
 
 const COPY_TEXT: Readonly<Record<DriveCopy["state"], string>> = {
   ok: "ok",
@@ -22,9 +22,8 @@ export async function inspect(
   print: (text: string) => void,
 ): Promise<number> {
   const query = { bucket: object.bucket, key: object.prefix, deep: String(options.deep), versionId: options.versionId };
-  const { body } = await clientOf(object, options, runtime)
-    .call({ method: "GET", path: "/minio/admin/v3/sherd/inspect", query })
-    .catch(explainRefusal(object));
+  const client = clientOf(object, options, runtime);
+  const { body } = await client.call({ method: "GET", path: "/minio/admin/v3/sherd/inspect", query });
   const report = KEY_REPORT.parse(JSON.parse(body.toString()));
   const versions = report.sets.flatMap((set) => set.versions);
   const isIntact =

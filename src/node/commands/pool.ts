@@ -32,7 +32,7 @@ const STATUS = z.object({ pools: z.array(POOL), bandwidth: count });
 type Status = z.infer<typeof STATUS>;
 type Kind = "drain" | "rebalance";
 
-class PoolError extends OperatingError<"NoSuchPool" | "Refused"> {}
+class PoolError extends OperatingError<"NoSuchPool"> {}
 
 /** Returns the exit code: 1 if a move is stuck, or was canceled while it was followed. */
 export async function pool(
@@ -41,12 +41,7 @@ export async function pool(
   print: (text: string) => void,
 ): Promise<number> {
   const session = new Session(clientOf(command.server, command.options, runtime), command, runtime, print);
-  try {
-    return await session[command.verb]();
-  } catch (error) {
-    if (!(error instanceof RemoteError) || error.status !== 403) throw error;
-    throw new PoolError("Refused", `${error.message} (the credentials are from ${command.server.credentialsFrom})`);
-  }
+  return await session[command.verb]();
 }
 
 class Session {

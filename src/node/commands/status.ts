@@ -6,7 +6,7 @@ import { STATUS_SUMMARY, type StatusSummary, type StoreState } from "../../obser
 import { counted, setName } from "../../observe/status-verdict.ts";
 import { RemoteError } from "../../remote/errors.ts";
 import type { CommandRuntime } from "./command.ts";
-import { clientOf, explainRefusal } from "./endpoint.ts";
+import { clientOf } from "./endpoint.ts";
 import { timeText } from "./time-text.ts";
 
 const WATCH_MS = 2_000;
@@ -33,12 +33,12 @@ export async function status(
   };
   const textOf = (summary: StatusSummary): string => (options.json ? JSON.stringify(summary) : statusText(summary));
   if (!options.watch) {
-    const summary = await read().catch(explainRefusal(server));
+    const summary = await read();
     print(`${textOf(summary)}\n`);
     return exitCodeOf(summary);
   }
   const whileOffline = (error: unknown): string => {
-    if (!(error instanceof RemoteError) || !error.isRetryable) return explainRefusal(server)(error);
+    if (!(error instanceof RemoteError) || !error.isRetryable) throw error;
     return options.json ? JSON.stringify({ error: error.message }) : `No status: ${error.message}`;
   };
   for (let shown = ""; ; await runtime.clock.sleep(WATCH_MS)) {

@@ -2,8 +2,9 @@
 import { describe, expect, test } from "bun:test";
 import { type Command, parseCommandLine } from "../../../src/config/command-line.ts";
 import { COMMANDS } from "../../../src/config/commands.ts";
+import { GROUPS } from "../../../src/config/help-text.ts";
 import { editDistance, nearestName } from "../../../src/config/nearest-name.ts";
-import type { ServerOptions } from "../../../src/config/options.ts";
+import { OPTION_ROWS, type ServerOptions } from "../../../src/config/options.ts";
 
 function serverOptions(flags: readonly string[], env: Record<string, string | undefined> = {}): ServerOptions {
   const command = parseCommandLine(["server", ...flags, "./d1"], env);
@@ -389,32 +390,65 @@ describe("help", () => {
     return command.name === "text" ? command.text : "";
   };
 
-  test("without a command fits a screen and names every command", () => {
-    const text = helpOf();
-    for (const name of Object.keys(COMMANDS))
-      expect(text).toMatch(new RegExp(`\n  ${name.replace(" ", " (?:….* )?")}[ ,\n]`));
-    expect(text.split("\n").length).toBeLessThan(30);
-    for (const same of [["--help"], ["help"], ["drive", "--help"]]) expect(helpOf(...same)).toBe(text);
+  const flagsIn = (text: string): string[] => [...text.matchAll(/^ {2}--([\w-]+)/gm)].map(([, flag]) => flag ?? "");
+
+  test("of every command and group fits a screen of 40 lines and 100 columns", () => {
+    for (const name of ["", ...Object.keys(GROUPS), ...Object.keys(COMMANDS)]) {
+      const lines = helpOf(...name.split(" ").filter(Boolean), "--help").split("\n");
+      expect(lines.length, name).toBeWithin(5, 41);
+      expect(lines.filter((line) => line.length > 100)).toEqual([]);
+    }
   });
 
-  test("of the server has every flag and every variable", () => {
-    const text = helpOf("server", "--help");
-    for (const word of ["--address HOST:PORT", "SHERD_ROOT_USER", "SHERD_DOMAIN", "(keep|drop, default keep)"])
+  test("without a command names every command, and that of a group its own", () => {
+    const text = helpOf();
+    for (const name of Object.keys(COMMANDS)) {
+      const [first = "", second] = name.split(" ");
+      expect(text).toContain(`\n  ${first} `);
+      if (second !== undefined) expect(helpOf(first, "--help")).toContain(`\n  ${second} `);
+    }
+    for (const same of ["--help", "help"]) expect(helpOf(same)).toBe(text);
+    expect(helpOf("pool", "--help")).not.toContain("repair");
+  });
+
+  test("of the settings has every flag and variable of the server, and none of other commands", () => {
+    const text = helpOf("help", "settings");
+    for (const word of ["--address HOST:PORT, SHERD_ADDRESS", "SHERD_ROOT_USER", "SHERD_LEADING_SLASHES=keep|drop"])
       expect(text).toContain(word);
-    expect(text.split("\n").filter((line) => line.length > 160)).toEqual([]);
+    expect(text).not.toMatch(/--detach|--drop|--follow|--watch|SHERD_AT\b|SHERD_FROM_/);
+    expect(text.split("\n").filter((line) => line.length > 100)).toEqual([]);
   });
 
   test("of each command has its usage, its own flags and what its exit codes mean", () => {
-    for (const [name, { failure }] of Object.entries(COMMANDS)) {
+    for (const [name, { failure, flags }] of Object.entries(COMMANDS)) {
       const text = helpOf(...name.split(" "), "--help");
       expect(helpOf("help", ...name.split(" "))).toBe(text);
       expect(text).toMatch(new RegExp(`^Usage: sherd ${name} \\[FLAGS\\]`, "m"));
-      expect(text).toContain(`\n  1  ${failure}\n`);
+      expect(text.replace(/\s+/g, " ")).toContain(` 1 ${failure} 2 `);
+      expect(flagsIn(text)).toEqual([...flags]);
+      expect(text).not.toContain("for `sherd");
     }
-    const text = helpOf("drive", "repair", "--help");
-    expect(text).toContain("--dry-run");
-    expect(text).not.toContain("--address");
+    expect(helpOf("server", "--help")).toContain("SHERD_ROOT_PASSWORD");
   });
+
+  test("of a client says nothing of logs or drives", () => {
+    const text = helpOf("status", "--help");
+    expect(text).toMatch(/--json +print JSON/);
+    expect(text).not.toContain("using the drives");
+  });
+
+  test("names every flag that is no setting of the server", () => {
+    const named: readonly string[] = Object.values(COMMANDS).flatMap(({ flags }) => flags);
+    const ofCommands = OPTION_ROWS.flatMap(([, { flag, isForCommand }]) => (isForCommand === true ? (flag ?? []) : []));
+    expect(ofCommands.filter((flag) => !named.includes(flag))).toEqual([]);
+  });
+});
+
+test("a command refuses the flags of other commands", () => {
+  expect(refusal(["pool", "drain", "--dry-run", "http://one", "1"])).toBe(
+    "sherd pool drain has no flag --dry-run; see sherd pool drain --help",
+  );
+  expect(refusal(["server", "--detach", "./d1"])).toStartWith("sherd server has no flag --detach");
 });
 
 describe("the nearest name", () => {

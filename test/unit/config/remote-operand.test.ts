@@ -34,6 +34,8 @@ test("operands are aliases of mc or URLs, and the bucket and the prefix carry ov
 test.each([
   ["import http://a:hunter2@x:1 new", "credentials in an argument"],
   ["import http://a:hunter2/x@x:1 new", "credentials in an argument"],
+  ["status a:hunter2@x:1", "credentials in an argument"],
+  ["status a:hunter2@x", "credentials in an argument"],
   ["import nobody new", 'unknown alias "nobody"'],
   ["import old", "needs two"],
   ["import old new/b", "name a bucket on both sides"],
@@ -45,4 +47,15 @@ test.each([
   const command = parse(line);
   expect(command).toEqual({ name: "error", message: expect.stringContaining(message) });
   expect(JSON.stringify(command)).not.toContain("hunter2");
+});
+
+test.each([
+  ["status node1:9000", "http://node1:9000"],
+  ["lost [::1]:9300", "http://[::1]:9300"],
+  ["lost", "http://127.0.0.1:9000"],
+  ["lost old", "https://old:9000"],
+  ["pool status :9300", "http://127.0.0.1:9300"],
+  ["lifecycle status 10.0.0.1:9000/logs", "http://10.0.0.1:9000"],
+])("%s asks %s", (line, origin) => {
+  expect(parse(line)).toMatchObject({ server: { origin } });
 });

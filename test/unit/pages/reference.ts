@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseCommandLine } from "../../../src/config/command-line.ts";
-import { COMMANDS, EXIT_CODES } from "../../../src/config/commands.ts";
+import { COMMANDS, type CommandRow, EXIT_CODES } from "../../../src/config/commands.ts";
 import { OTHER_VARIABLES } from "../../../src/config/help-text.ts";
 import type { OptionRow } from "../../../src/config/option-row.ts";
 import { namesOf, OPTION_ROWS } from "../../../src/config/options.ts";
@@ -42,7 +42,6 @@ function commandsPage(): string {
     const command = parseCommandLine([...name.split(" "), "--help"], {});
     return command.name === "text" ? command.text.trimEnd() : "";
   };
-  const others = Object.keys(COMMANDS).filter((name) => name !== "server");
   return [
     "# Commands",
     "",
@@ -55,11 +54,9 @@ function commandsPage(): string {
     "|---|---|",
     ...Object.entries(EXIT_CODES).map(([code, words]) => `| ${code} | ${words} |`),
     "",
-    "## sherd server",
+    "`sherd server` also accepts the flags in [settings](settings.md), which `sherd help settings` prints.",
     "",
-    `${COMMANDS.server.purpose[0]?.toUpperCase()}${COMMANDS.server.purpose.slice(1)}: \`sherd server [FLAGS] ${COMMANDS.server.operands}\`. It accepts every flag in [settings](settings.md).`,
-    "",
-    ...others.flatMap((name) => [`## sherd ${name}`, "", "```text", help(name), "```", ""]),
+    ...Object.keys(COMMANDS).flatMap((name) => [`## sherd ${name}`, "", "```text", help(name), "```", ""]),
   ].join("\n");
 }
 
@@ -89,7 +86,10 @@ function settingsPage(): string {
 function settingLine(option: OptionRow): string {
   const { env, flag, value, fallback, help, isOurs } = option;
   const others = namesOf(option).filter((name) => name !== `SHERD_${env}` && name !== `MINIO_${env}`);
+  const commands = Object.entries<CommandRow>(COMMANDS).filter(([, { flags }]) => flags.includes(flag ?? ""));
+  const users = option.isForCommand === true ? commands.map(([name]) => `\`sherd ${name}\``) : [];
   const also = [
+    ...(users.length > 0 ? [`only for ${users.join(" and ")}`] : []),
     ...(isOurs === true ? ["no `MINIO_` name"] : []),
     ...(others.length > 0 ? [`also ${others.map((name) => `\`${name}\``).join(", ")}`] : []),
   ];
