@@ -15,6 +15,7 @@ import { StorageClassError } from "./config/storage-class.ts";
 import { VERSION } from "./config/version.ts";
 import { OperatingError } from "./core/errors.ts";
 import { KmsError } from "./kms/kms.ts";
+import { bannerText, hasBanner } from "./node/banner.ts";
 import type { CommandRuntime, OnDrives } from "./node/commands/command.ts";
 import { flush } from "./node/commands/flush.ts";
 import { heal } from "./node/commands/heal.ts";
@@ -217,8 +218,8 @@ async function serve(command: OnDrives, files: Assignment["files"]): Promise<voi
   supervisor?.serving(server.url);
   const listening = { event: "listening", address: server.url, console: server.consoleUrl ?? undefined };
   if (options.json) process.stdout.write(`${JSON.stringify(listening)}\n`);
-  else if (!options.quiet) process.stdout.write(greeting(server, options));
-  if (options.rootIsDefault && (options.json || options.quiet))
+  if (hasBanner(options)) process.stdout.write(bannerText(server, await server.describe(), options));
+  if (options.rootIsDefault && !hasBanner(options))
     runtime.log.warn("default credentials in use: set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD");
   if (options.ignoredEnvironment.length > 0)
     runtime.log.info("ignored environment variables", { names: options.ignoredEnvironment.join(" ") });
@@ -264,30 +265,6 @@ function supervisorOf(socket: string, log: Log): Supervisor | null {
     const error = -codec.notify(socket, state);
     if (error !== 0) log.warn("sd_notify failed", { socket, errno: error });
   });
-}
-
-function greeting({ url, consoleUrl }: RunningSherd, options: ServerOptions): string {
-  const secret = options.rootIsDefault ? options.rootPassword : "(as given)";
-  const typed = options.rootIsDefault ? options.rootPassword : "…";
-  const environment = `AWS_ACCESS_KEY_ID=${options.rootUser} AWS_SECRET_ACCESS_KEY=${typed}`;
-  return [
-    `sherd ${VERSION}`,
-    `S3:          ${url}`,
-    ...(consoleUrl === null ? [] : [`Console:     ${consoleUrl}`]),
-    `Access key:  ${options.rootUser}`,
-    `Secret key:  ${secret}`,
-    ...(options.rootIsDefault
-      ? [
-          "These are the well-known default credentials: set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD before you store data.",
-        ]
-      : []),
-    "",
-    "First steps:",
-    `  ${environment} aws --endpoint-url ${url} s3 mb s3://first`,
-    `  mc alias set first ${url} ${options.rootUser} ${typed} && mc mb first/bucket`,
-    "",
-    "",
-  ].join("\n");
 }
 
 function showCodec(options: ServerOptions): void {

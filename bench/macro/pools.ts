@@ -80,7 +80,7 @@ class Deployment implements AsyncDisposable {
   async marked(): Promise<void> {
     const logs = (): Promise<string[]> =>
       Promise.all(this.children.map((_, node) => Bun.file(`${this.folder}/n${node}/log`).text()));
-    while (!this.isMinio && !(await logs()).join().includes('"keys marked","pool":0')) await Bun.sleep(200);
+    while (!this.isMinio && !(await logs()).join().includes('"keys marked","pool":1')) await Bun.sleep(200);
   }
 
   async send(method: string, path: string, turn = 0): Promise<void> {

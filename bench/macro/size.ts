@@ -148,7 +148,7 @@ async function measureAt(store: Store, folder: string, keys: number): Promise<vo
   await store.measure("full listing", () => store.list());
   await store.stop("stop");
 
-  await store.start(["--scanner-speed", "fastest", "--scanner-interval", "1s"]);
+  await store.start(["--scanner-speed", "fastest", "--scanner-interval", "1s", "--debug"]);
   await store.measure("scanner round", () => store.scanned());
   await store.stop("stop");
 

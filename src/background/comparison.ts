@@ -60,7 +60,11 @@ export class ComparisonJob implements Job {
   }
 
   async begin(): Promise<void> {
-    this.deps.log.info("drive comparison started", { pool: this.set.poolIndex, set: this.set.setIndex });
+    const { log } = this.deps;
+    // After a takeover, operators wait for the comparison. Otherwise it follows any return of a drive.
+    if (this.hintStore.hasForeignWrites) log.info("drive comparison started", this.set.logFields);
+    else log.debug("drive comparison started", this.set.logFields);
+
     await this.hintStore.flush(); // frees the space of dropped hints for new ones
     this.hintStore.comparisonBegins();
     this.positions = this.online();
@@ -114,16 +118,19 @@ export class ComparisonJob implements Job {
     hintStore.compared(this.positions);
     deps.left?.compared(set);
     await hintStore.flush();
+    const isTakeover = hintStore.hasForeignWrites;
     await hintStore.unmarkForeign();
-    deps.log.info("drive comparison finished", {
-      pool: set.poolIndex,
-      set: set.setIndex,
+
+    const fields = {
+      ...set.logFields,
       ranges: this.ranges?.ranges ?? 0,
       different: this.ranges?.different ?? 0,
       keysHealed: status.found,
       keysFailed: status.failed.length + status.dropped,
       drives: this.positions.length,
-    });
+    };
+    if (isTakeover || fields.keysHealed + fields.keysFailed > 0) deps.log.info("drive comparison finished", fields);
+    else deps.log.debug("drive comparison finished", fields);
   }
 
   private addHint(key: ObjectPath, positions: readonly number[]): void {

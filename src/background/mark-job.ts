@@ -75,7 +75,6 @@ export class MarkJob implements Job {
   }
 
   end({ status: { keys, found } }: Pass): void {
-    const { poolIndex: pool, setIndex: set } = this.set;
-    if (this.isWanted) this.deps.log.info("keys marked", { pool, set, keys, inSeveralPools: found });
+    if (this.isWanted) this.deps.log.info("keys marked", { ...this.set.logFields, keys, inSeveralPools: found });
   }
 }

@@ -158,10 +158,9 @@ export class Readiness {
     this.lastHintCount = hintCount;
     const seconds = Math.round((nowMs - this.startedMs) / 1000);
     const isTakeover = nowMs - this.startedMs < TAKEOVER_MS && sets.some(({ hintStore }) => hintStore.hasForeignWrites);
-    if (lagging.length + awaited === 0)
-      log.info("node ready", { message: "all writable local drives have caught up", seconds });
-    else if (!isTakeover && 2 * ready <= nodes.length)
-      log.info("node ready", { message: "fewer than half of the nodes are ready, so this one does not wait", seconds });
+    // Nodes that start together cannot wait for each other.
+    const isAmongTheFirst = !isTakeover && 2 * ready <= nodes.length;
+    if (lagging.length + awaited === 0 || isAmongTheFirst) log.info("node ready", { seconds });
     else if (nowMs - this.progressMs > STALLED_MS) log.warn("node ready with lagging drives", { hintCount, seconds });
     else {
       if (!this.isLogged && lagging.length > 0) log.info("local drives catching up", { hintCount });

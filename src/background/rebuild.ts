@@ -129,8 +129,8 @@ export class RebuildJob extends DriveHeal implements Job {
   }
 
   private newLines(): RebuildLog {
-    const { poolIndex: pool, setIndex: set, clock } = this.set;
-    return new RebuildLog(this.deps.log, clock, { what: "replaced drive", pool, set });
+    const { logFields, clock } = this.set;
+    return new RebuildLog(this.deps.log, clock, { what: "replaced drive", ...logFields });
   }
 
   private get id(): string {

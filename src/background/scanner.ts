@@ -98,7 +98,7 @@ export class ScanJob implements Job {
         });
     this.totals.damaged += keysHealed;
     if (keysHealed > 0)
-      deps.log.info("inconsistent keys healed", { set: set.setIndex, ranges: ranges.different, keysHealed });
+      deps.log.info("inconsistent keys healed", { ...set.logFields, ranges: ranges.different, keysHealed });
   }
 
   entries(pass: Pass): AsyncIterable<Entry> {
@@ -152,7 +152,9 @@ export class ScanJob implements Job {
     status.found += staged + uploads + damaged;
     const { round, keys, found, startedMs } = status;
     const seconds = Math.round((set.clock.nowMs() - startedMs) / 1000);
-    deps.log.info("scan finished", { pool: set.poolIndex, set: set.setIndex, round, keys, found, seconds });
+    const fields = { ...set.logFields, round, keys, found, seconds };
+    if (found > 0) deps.log.info("scan finished", fields);
+    else deps.log.debug("scan finished", fields);
   }
 
   /**

@@ -77,14 +77,17 @@ export class ScrubJob implements Job {
     if (lacking.length === 0) return;
     this.totals.damaged++;
     pass.status.found++;
-    this.deps.log.warn("scrub found damage", { bucket: key.bucket, key: key.path, drives: lacking.join(" ") });
+    const drives = lacking.map((position) => this.set.drives[position]?.endpoint).join(" ");
+    this.deps.log.warn("scrub found damage", { bucket: key.bucket, key: key.path, drives });
     this.set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "shard" });
   }
 
   end({ status: { round, keys, bytes, found, startedMs } }: Pass): void {
-    const { poolIndex: pool, setIndex: set, clock } = this.set;
+    const { logFields, clock } = this.set;
     this.totals.rounds++;
     const hours = Math.round((clock.nowMs() - startedMs) / 36_000) / 100;
-    this.deps.log.info("scrub finished", { pool, set, round, keys, bytes, damaged: found, hours });
+    const fields = { ...logFields, round, keys, bytes, damaged: found, hours };
+    if (found > 0) this.deps.log.info("scrub finished", fields);
+    else this.deps.log.debug("scrub finished", fields);
   }
 }

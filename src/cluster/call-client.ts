@@ -58,7 +58,7 @@ export interface ClientOptions extends LinkOptions {
   readonly deadlineMs?: number;
   /** Called for each hello from the peer. Returns why the peer is refused, or null. */
   readonly evaluate?: (message: Hello) => string | null;
-  /** Called for each heartbeat response. `sentMs`: when the ping was sent, by the monotonic clock. */
+  /** Called for each heartbeat response. `sentMs`: when its ping was sent, by the wall clock. */
   readonly onHeartbeat?: (heartbeat: Heartbeat, sentMs: number) => void;
   /** Called when the peer has missed so many heartbeats that another route is worth trying. */
   readonly stalled?: () => void;
@@ -80,6 +80,8 @@ export class CallClient implements LinkUser {
   private isIdle = false;
   private missedHeartbeats = 0;
   private pingedMs = 0;
+  /** When each unanswered ping was sent, by the wall clock. Pongs come in order; a slow link has several due. */
+  private readonly pings: number[] = [];
   /**
    * No call was pending at the last heartbeat. Responses then replace a pong, so an idle link is pinged once a second.
    */
@@ -231,7 +233,8 @@ export class CallClient implements LinkUser {
   private onPong(message: Heartbeat): void {
     this.states = message.states;
     this.progress = message.progress;
-    this.options.onHeartbeat?.(message, this.pingedMs);
+    const sentMs = this.pings.shift();
+    if (sentMs !== undefined) this.options.onHeartbeat?.(message, sentMs);
   }
 
   private onHello(message: Hello): void {
@@ -264,6 +267,7 @@ export class CallClient implements LinkUser {
       if (this.isDrained) this.recentCalls = 0;
       else {
         this.pingedMs = clock.elapsedMs();
+        this.pings.push(clock.nowMs());
         this.link.writer.send({ ...NO_HEAD, kind: FRAME.ping }, null);
       }
       this.scheduleHeartbeat();

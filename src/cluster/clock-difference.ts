@@ -1,11 +1,18 @@
 /** Clock skew: how far a peer's clock is ahead of this node's, in milliseconds; negative = it is behind. */
 import type { Clock } from "../sys/clock.ts";
 
-/** A busy machine delays responses, so a single sample can be arbitrarily wrong. */
+/** A warning needs this many samples that agree. */
 const SAMPLES = 8;
 const WARNED_MS = 500;
 /** Objects written this far in the future would hide other nodes' writes for as long. */
 const REFUSED_MS = 30_000;
+
+/** Three readings of wall clocks in ms. The peer has read its own between this node's two. */
+export interface RoundTrip {
+  readonly sentMs: number;
+  readonly peerMs: number;
+  readonly receivedMs: number;
+}
 
 export class ClockDifference {
   private readonly samples: number[] = [];
@@ -17,14 +24,23 @@ export class ClockDifference {
     return this.samples.reduce((least, sample) => (Math.abs(sample) < Math.abs(least) ? sample : least));
   }
 
-  /** Adds a sample. Returns true if a warning should be logged now. */
-  sample(aheadMs: number): boolean {
-    this.samples.push(aheadMs);
+  /**
+   * Adds a sample. Returns true if a warning should be logged now.
+   *
+   * Only the distance of the peer's time from the round trip counts. A delay in either direction lengthens the round
+   * trip, so it can hide a skew but never feign one.
+   */
+  sample({ sentMs, peerMs, receivedMs }: RoundTrip): boolean {
+    const nearestMs = Math.min(Math.max(peerMs, sentMs), receivedMs);
+    this.samples.push(Math.round(peerMs - nearestMs));
     if (this.samples.length > SAMPLES) this.samples.shift();
-    const isSkewed = Math.abs(this.aheadMs ?? 0) > WARNED_MS;
-    const shouldLog = isSkewed && !this.isLogged;
-    this.isLogged = isSkewed;
-    return shouldLog;
+
+    // Only a round trip that is short and free of skew proves that the clocks agree again.
+    if (Math.max(Math.abs(peerMs - sentMs), Math.abs(peerMs - receivedMs)) < WARNED_MS / 2) this.isLogged = false;
+    if (this.isLogged || Math.abs(this.aheadMs ?? 0) <= WARNED_MS) return false;
+
+    this.isLogged = true;
+    return true;
   }
 
   forget(): void {

@@ -139,13 +139,14 @@ export class Cluster implements Peers {
       ...options,
       ...{ name, process, number: peerNumber(node, process), host: drives },
       processes: 1 + process,
-      log: process === 0 && this.process === 0 ? options.log : linkLog(options.log, process, () => this.node(name)),
+      log: process === 0 && this.process === 0 ? options.log : furtherLog(options.log, process, () => this.node(name)),
       time: this.time,
       target: { host, port, trust: options.trust },
       ownName: () => this.name,
       refused: this.refused,
       reached: (id) => this.dialBack.reached(`${name} ${process}`, id),
       evaluate: (hello) => this.evaluate(hello, name),
+      isStopping: () => this.self.facts.isStopping,
       isInDoubt: () => !this.isConfirmed(name),
       findRelay: () => this.findRelay(name),
       dialled: () => this.reconsider(),
@@ -175,7 +176,7 @@ export class Cluster implements Peers {
         ...this.peerOptions({ name, host: "127.0.0.1", port }, number, process),
         ...localLink(own),
         ...{ host, target: { host: "127.0.0.1", port, trust: null } },
-        log: linkLog(log, process, () => null), // the supervisor logs why a process has ended
+        log: furtherLog(log, process, () => null), // the supervisor logs why a process has ended
         time: new CommonTime(clock), // its clock is this one, and must not outvote other nodes
         reached: (id) => this.dialBack.reached(`${process}`, id),
         evaluate: () => ({ isSelf: false, refusal: null }),
@@ -222,6 +223,20 @@ export class Cluster implements Peers {
     if (this.options.own !== undefined) this.connectSiblings(this.options.own);
     if (this.process === 0 && (this.nodes.length > 1 || this.options.own === undefined))
       log.info("local node identified", { names });
+  }
+
+  /** Tells the peers that this node is about to stop. From now on it reports no lost connection either. */
+  async announceStop(): Promise<void> {
+    this.self.facts = { ...this.self.facts, isStopping: true };
+    this.greet();
+
+    // Frames are written at the end of the turn, and closing a connection discards those that wait.
+    await this.options.clock.yieldNow();
+  }
+
+  /** Whether this node stops, or lacks a peer for a reason that needs no warning so far. */
+  get isSettling(): boolean {
+    return this.self.facts.isStopping || this.everyPeer.some((peer) => peer.isSettling);
   }
 
   stop(): void {
@@ -408,7 +423,7 @@ function localLink({ keys }: OwnProcesses): Pick<PeerOptions, "keys" | "isLocal"
  * The log of a link that has a further process at one end. The link between the first processes of two nodes reports
  * what happens to the whole node, so this one only warns while that is connected.
  */
-function linkLog(log: Log, process: number, first: () => PeerNode | null): Log {
+function furtherLog(log: Log, process: number, first: () => PeerNode | null): Log {
   const at =
     (level: () => keyof Log): Log["warn"] =>
     (event, fields) =>

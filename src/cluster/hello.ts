@@ -5,7 +5,7 @@
 import type { DriveState } from "../storage/drive/drive.ts";
 import { WRITE_PROGRESS, type WriteProgress } from "../storage/drive/stall-detector.ts";
 import { DRIVE_STATES } from "./wire/drive-error-shape.ts";
-import { count, list, mapOf, oneOf, record, type Shape, text } from "./wire/shape.ts";
+import { count, flag, list, mapOf, oneOf, record, type Shape, text } from "./wire/shape.ts";
 
 export const PROTOCOL_VERSION = 8;
 
@@ -43,8 +43,11 @@ export interface NodeFacts {
   readonly processes: number;
   /** Random for each start of a node with several processes, and the same in all of them. Otherwise "". */
   readonly group: string;
+  /** The node is shutting down in order, so the loss of its connections is no fault. */
+  readonly isStopping: boolean;
 }
-const ONE_PROCESS = { processes: 1, group: "" };
+/** For the facts that older releases do not send. */
+const DEFAULT_FACTS = { processes: 1, group: "", isStopping: false };
 export const NO_FACTS: NodeFacts = {
   start: "",
   deployment: "",
@@ -53,7 +56,7 @@ export const NO_FACTS: NodeFacts = {
   version: "",
   startedMs: 0,
   hosts: [],
-  ...ONE_PROCESS,
+  ...DEFAULT_FACTS,
 };
 
 export interface Hello {
@@ -102,7 +105,8 @@ export const hello: Shape<Hello> = record<Hello>({
       hosts: list(count),
       processes: count,
       group: text,
+      isStopping: flag,
     },
-    ONE_PROCESS,
+    DEFAULT_FACTS,
   ),
 });

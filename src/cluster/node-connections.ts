@@ -3,13 +3,22 @@
  * The dialler is the RPC client and the acceptor the server, so any two nodes dial each other.
  */
 import { bad, good, type Outcome } from "../core/fan-out.ts";
+import { HttpError } from "../http/error.ts";
 import type { SocketConnection } from "../http/socket-connection.ts";
 import { dialUpgrade, type Upgrade, type UpgradeTarget } from "../http/upgrade.ts";
 import { DriveError } from "../storage/drive/drive.ts";
 import type { Connection } from "../sys/connection.ts";
 import type { Rng } from "../sys/rng.ts";
 import { DriveService, type ServedSelf } from "./drive-service.ts";
-import { type Credentials, FIRST_BYTE, OTHER_PROCESS, type ProvedPeer, proved, type Route } from "./proof.ts";
+import {
+  type Credentials,
+  FIRST_BYTE,
+  NO_RESPONSE,
+  OTHER_PROCESS,
+  type ProvedPeer,
+  proved,
+  type Route,
+} from "./proof.ts";
 import { type OpenHost, Tunnel, tunnelRequest } from "./relay.ts";
 import type { RemoteNode } from "./remote-node.ts";
 import type { LinkOptions } from "./wire/frame-link.ts";
@@ -58,7 +67,7 @@ export class NodeListener implements Upgrade {
   accept(socket: SocketConnection, exempt: () => void): void {
     this.admit(socket).then((peer) => {
       if (!peer.ok) {
-        if (peer.error.message !== OTHER_PROCESS) this.options.refused(socket.remoteAddress, peer.error.message);
+        if (!isSilence(peer.error)) this.options.refused(socket.remoteAddress, peer.error.message);
         return;
       }
       exempt();
@@ -108,6 +117,12 @@ export interface DialOptions extends PeerOptions {
   readonly reached?: (id: string) => void;
 }
 
+/** Whether a connection has failed only because the other end is absent or busy, as when it starts or stops. */
+export function isSilence(error: Error): boolean {
+  if (error instanceof HttpError) return error.code === "Unreachable";
+  return error.message === NO_RESPONSE || error.message === OTHER_PROCESS;
+}
+
 /** The two connections to a node, after their handshakes. */
 export type ConnectionPair = readonly [calls: Connection, data: Connection];
 
@@ -128,7 +143,7 @@ export async function dialPair(
   const dialOne = async (): Promise<Outcome<Connection>> => {
     let peer = await dial();
     for (let dials = 1; dials < DIALS_PER_PROCESS * Math.max(PROCESSES_ASSUMED, options.processes ?? 1); dials++) {
-      if (peer.ok || !peer.error.message.endsWith(OTHER_PROCESS)) break;
+      if (peer.ok || peer.error.message !== OTHER_PROCESS) break;
       peer = await dial();
     }
     if (peer.ok) options.reached?.(peer.value.id);
@@ -149,7 +164,7 @@ async function dialProved(target: UpgradeTarget, route: Route, options: PeerOpti
   const socket = await dialHost(target, options);
   if (!socket.ok) return socket;
   const peer = await handshake(socket.value, "dialler", options, route);
-  return peer.ok ? peer : bad(new DriveError("Denied", `${target.host}:${target.port}: ${peer.error.message}`));
+  return peer.ok ? peer : bad(new DriveError("Denied", peer.error.message));
 }
 
 async function dialThrough(relay: UpgradeTarget, name: string, options: PeerOptions): Promise<Outcome<ProvedPeer>> {

@@ -10,6 +10,7 @@ import type { Log } from "../observe/log.ts";
 import { DriveError } from "../storage/drive/drive.ts";
 import { ClockDifference, type CommonTime } from "./clock-difference.ts";
 import type { Heartbeat, Hello } from "./hello.ts";
+import { LinkLog } from "./link-log.ts";
 import { type ConnectionPair, type DialOptions, dialPair } from "./node-connections.ts";
 import { type RemoteHost, RemoteNode } from "./remote-node.ts";
 
@@ -49,6 +50,8 @@ export interface PeerNodeOptions extends DialOptions {
   /** The name of this node; "" = not known yet. */
   readonly ownName: () => string;
   readonly evaluate: (hello: Hello, name: string) => HostVerdict;
+  /** Whether this node is shutting down. */
+  readonly isStopping: () => boolean;
   /** Whether a host that led to this node has to be dialled again. */
   readonly isInDoubt: () => boolean;
   /** Finds a node that has a working direct link to this host; null = there is none. */
@@ -70,7 +73,7 @@ export class PeerNode implements Peer {
   private readonly first = Promise.withResolvers<void>();
   private isStopped = false;
   private wake: () => void = () => undefined;
-  private reported = "";
+  private readonly linkLog: LinkLog;
   /** The node that relays the present connections; null = they are direct. */
   private via: string | null = null;
   private onStall: () => void = () => undefined;
@@ -78,6 +81,7 @@ export class PeerNode implements Peer {
 
   constructor(private readonly options: PeerNodeOptions) {
     this.number = options.number;
+    this.linkLog = new LinkLog(options);
     const evaluate = (hello: Hello): string | null => {
       const { isSelf, refusal } = options.evaluate(hello, options.name);
       this.metSelf ||= isSelf;
@@ -101,6 +105,12 @@ export class PeerNode implements Peer {
   /** Whether the host responds over a direct link. */
   get isDirect(): boolean {
     return this.via === null && this.remote.calls?.isUnresponsive === false;
+  }
+  /** Whether the host is starting or stopping, or has not been away for long enough to be reported. */
+  get isSettling(): boolean {
+    if (this.isSelf) return false;
+    if (!this.isConnected) return !this.linkLog.isReported;
+    return this.remote.isStopping || this.remote.drives.length === 0;
   }
   /** Resolves when the host was dialled once. */
   get tried(): Promise<void> {
@@ -143,15 +153,14 @@ export class PeerNode implements Peer {
         continue;
       }
       if (dialled.ok) {
-        this.reported = "";
         this.pauseMs = REDIAL_MS.min;
         connected();
         const reason = await this.followRoutes();
         this.remote.close(reason); // the other connection, too
         this.clock.forget();
         this.options.time.forget(this.name);
-        this.report(reason);
-      } else if (this.pauseMs === REDIAL_MS.max) this.report(dialled.error.message);
+        if (!this.isStopped) this.linkLog.lost(reason, this.remote.isStopping);
+      } else this.linkLog.dialFailed(dialled.error);
       await this.pause(this.pauseMs);
       this.pauseMs = Math.min(REDIAL_MS.max, 2 * this.pauseMs);
     }
@@ -193,8 +202,7 @@ export class PeerNode implements Peer {
     if (this.isStopped) this.remote.close();
     if (!attached.ok || this.isStopped) return attached;
     this.via = via;
-    if (via === null) this.options.log.info("node connected", { node: this.name });
-    else this.options.log.warn("node reached through a relay", { node: this.name, relay: via });
+    this.linkLog.connected(via);
     return attached;
   }
 
@@ -231,6 +239,7 @@ export class PeerNode implements Peer {
       const path = await (isRelayed ? this.dialDirectly() : this.dialRelayed());
       // A host that merely paused responds on the direct link again before a new handshake completes.
       if (path.ok && (isRelayed || !this.isDirect)) return path.value;
+      if (this.via !== null && !isLost() && !this.remote.isStopping) this.linkLog.directDialFailed(this.via);
       discard(path);
     }
     return null;
@@ -247,19 +256,15 @@ export class PeerNode implements Peer {
     });
   }
 
-  /** Logs each reason once. */
-  private report(message: string): void {
-    if (!this.isStopped && message !== this.reported)
-      this.options.log.warn("node not connected", { node: this.name, message });
-    this.reported = message;
-  }
-
   /** The peer's clock was read between `sentMs` and now. */
   private compareClocks({ nowMs }: Heartbeat, sentMs: number): void {
-    const { clock, log, time } = this.options;
+    const { clock, log, time, process = 0 } = this.options;
     if (this.isConnected) time.sample(this.name, nowMs);
-    const halfWayMs = (clock.elapsedMs() - sentMs) / 2;
-    if (!this.clock.sample(Math.round(nowMs + halfWayMs - clock.nowMs()))) return;
+
+    // All processes of a node have one clock.
+    const isNews = this.clock.sample({ sentMs, peerMs: nowMs, receivedMs: clock.nowMs() });
+    if (!isNews || process > 0) return;
+
     const message = "synchronize the clocks of both nodes: a later write may be ordered before an earlier one";
     log.warn("clock skew detected", { node: this.name, aheadMs: this.clock.aheadMs, message });
   }

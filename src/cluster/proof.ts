@@ -44,6 +44,8 @@ const HARD = { N: 65_536, r: 8, p: 1, maxmem: 128 * 1024 * 1024 } as const;
 
 const OTHER_PROTOCOL = "it does not speak this protocol: it is a proxy, a single server or another version of sherd";
 const OTHER_SECRET = "cluster secret mismatch";
+/** The peer is busy, or has stopped. That says nothing about its secret. */
+export const NO_RESPONSE = "no response to the handshake";
 /** Neither is a fault of the peer. The kernel picks the process that accepts a connection to a shared port. */
 export const OTHER_PROCESS = "other processes of the node respond, but not this one";
 export const NO_SUCH_PROCESS = "the node no longer runs this process";
@@ -138,7 +140,7 @@ export async function proved(connection: Connection, options: ProofOptions): Pro
   cancel();
   if (typeof agreed === "string") {
     connection.close();
-    return bad(new Error(agreed));
+    return bad(new Error(wire.isAborted ? NO_RESPONSE : agreed));
   }
   const id = Buffer.from(publicKeyIn(agreed.offer)).toString("hex");
   const { key, route } = agreed;
@@ -164,7 +166,7 @@ async function dial(wire: HandshakeWire, options: ProofOptions): Promise<Agreeme
   const opening = Buffer.concat([greetingOf(purpose), options.rng.fill(new Uint8Array(BYTES))]);
   wire.write(opening);
   const greeting = await wire.read(GREETING.length);
-  if (greeting === null) return "no response to the handshake";
+  if (greeting === null) return NO_RESPONSE;
   if (isSame(greeting, DIAL_AGAIN)) return OTHER_PROCESS;
   if (isSame(greeting, DO_NOT_DIAL_AGAIN)) return NO_SUCH_PROCESS;
   const response = isSame(greeting, GREETING) ? await wire.read(BYTES + OFFER_BYTES) : null;
@@ -188,6 +190,7 @@ async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agree
   const opening = await wire.read(GREETING.length + BYTES);
   const purpose = opening?.[PURPOSE_AT] ?? 0;
   const route = ROUTES[purpose % 2 ** ROUTE_BITS];
+  if (opening === null && !wire.hasMore) return NO_RESPONSE;
   if (opening === null || wire.hasMore || route === undefined) return OTHER_PROTOCOL;
   if (!isSame(opening.subarray(0, GREETING.length), greetingOf(purpose))) return OTHER_PROTOCOL;
   if (route !== "tunnel" && purpose >> ROUTE_BITS !== (options.process ?? 0)) {
@@ -198,6 +201,7 @@ async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agree
   const response = Buffer.concat([options.rng.fill(new Uint8Array(BYTES)), offerOf(options)]);
   wire.write(Buffer.concat([GREETING, response]));
   const message = await wire.read(OFFER_BYTES + (SECRETS_MAX + 1) * BYTES);
+  if (message === null && !wire.hasMore) return NO_RESPONSE;
   if (message === null || wire.hasMore) return "it did not authenticate";
 
   const offer = message.subarray(0, OFFER_BYTES);
@@ -249,6 +253,7 @@ function isSame(a: Uint8Array | null, b: Uint8Array): boolean {
  * which bounds the memory that an unauthenticated peer can use.
  */
 export class HandshakeWire implements Connection, ConnectionEnd {
+  isAborted = false;
   private end: ConnectionEnd | null = null;
   private isClosed = false;
   private gathered: Uint8Array = new Uint8Array(0);
@@ -274,6 +279,7 @@ export class HandshakeWire implements Connection, ConnectionEnd {
     return this.gathered.length > 0;
   }
   abort(): void {
+    this.isAborted = true;
     this.connection.close();
     this.closed();
   }

@@ -22,6 +22,8 @@ export class RemoteHost {
 export class RemoteNode implements Lanes {
   calls: CallClient | null = null;
   data: CallClient | null = null;
+  /** The node has announced its shutdown. Either connection may close before the other has delivered that. */
+  isStopping = false;
   /** By id: the numbers that the node gives its drives. */
   private numbers: ReadonlyMap<string, number> = new Map();
   private hello: Hello | null = null;
@@ -67,14 +69,19 @@ export class RemoteNode implements Lanes {
   async attach(calls: Connection, data: Connection): Promise<DriveOutcome<void>> {
     const lost = Promise.withResolvers<string>();
     const ended = (reason: string): void => lost.resolve(reason);
+    const noteStop = (hello: Hello): null => {
+      this.isStopping = hello.facts.isStopping;
+      return null;
+    };
     const evaluate = (hello: Hello): string | null => {
+      noteStop(hello);
       const refused = this.options.evaluate?.(hello) ?? null;
       if (refused === null) this.learn(hello);
       return refused;
     };
     const lanes = [
       new CallClient(calls, { ...this.options, evaluate, ended }),
-      new CallClient(data, { ...this.options, evaluate: () => null, ended }),
+      new CallClient(data, { ...this.options, evaluate: noteStop, ended }),
     ] as const;
     const [own, other] = await Promise.all(lanes.map((lane) => lane.hello));
     const isSame = own?.ok === true && other?.ok === true && own.value.facts.start === other.value.facts.start;

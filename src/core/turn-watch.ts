@@ -32,10 +32,10 @@ export class TurnWatch {
   private idleTicks = 0;
   private stopTimer: (() => void) | null = null;
 
-  /** `report` is called for each long turn. */
+  /** `report` is called for each long turn, with its duration and the CPU time that the thread has used in it. */
   constructor(
     private readonly deps: WatchDeps,
-    private readonly report: (operation: string, ms: number) => void,
+    private readonly report: (operation: string, ms: number, ranMs: number) => void,
   ) {}
 
   /** Names the work that the thread does from now on. */
@@ -58,7 +58,7 @@ export class TurnWatch {
     this.lastMs = now;
     if (!(ms > LONG_MS)) return;
     const ranMs = this.deps.cpuMs() - this.lastCpuMs;
-    this.report(ranMs < Math.min(ms / 2, LONG_MS) ? MACHINE : this.working, ms);
+    this.report(ranMs < Math.min(ms / 2, LONG_MS) ? MACHINE : this.working, ms, Math.min(ms, ranMs));
   }
 
   private scheduleTick(): void {

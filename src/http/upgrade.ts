@@ -5,7 +5,7 @@
 import { isIP } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { bad, good, type Outcome } from "../core/fan-out.ts";
-import { messageOf } from "../core/message-of.ts";
+import { connectionFailureOf } from "../sys/net/connection-failure.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import { HttpError } from "./error.ts";
 import type { Socket } from "./socket.ts";
@@ -35,8 +35,8 @@ export function dialUpgrade(
   const { host, port, trust } = target;
   const { promise, resolve } = Promise.withResolvers<Outcome<SocketConnection, HttpError>>();
   const ending = new AbortController();
-  const fail = (why: string): void => {
-    resolve(bad(new HttpError("Unreachable", `${host}:${port}: ${why}`, { host, port })));
+  const fail = (why: string, code: HttpError["code"] = "Unreachable"): void => {
+    resolve(bad(new HttpError(code, why, { host, port })));
     ending.abort();
   };
   const stop = after(() => fail("it is not responding"));
@@ -45,7 +45,10 @@ export function dialUpgrade(
     else resolve(good(new SocketConnection(socket, [])));
   };
   const dialled = trust === null ? dialTcp(host, port) : dialTls(target, trust, ending.signal);
-  dialled.then(connected, (error: unknown) => fail(messageOf(error)));
+  dialled.then(connected, (error: unknown) => {
+    const { kind, text } = connectionFailureOf(error);
+    fail(text, kind === "untrusted" || kind === "tls" ? "Untrusted" : "Unreachable");
+  });
   return promise.finally(stop);
 }
 

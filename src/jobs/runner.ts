@@ -197,7 +197,7 @@ export class SetLoop<J extends Job> {
   }
 
   private get place(): { readonly job: string; readonly pool: number; readonly set: number } {
-    return { job: this.kind.name, pool: this.job.set.poolIndex, set: this.job.set.setIndex };
+    return { job: this.kind.name, ...this.job.set.logFields };
   }
 }
 

@@ -15,13 +15,17 @@ function possibleConnections(descriptors: number): number {
   return descriptors - Math.min(Math.ceil(descriptors / 2), RESERVED);
 }
 
-/** Returns the connection limit, reduced to fit the file descriptor limit. Warns if that limit is low. */
-export function connectionsMaxOf({ connectionsMax }: Limit, log: Log): number {
+/** Returns the connection limit, reduced to fit the file descriptor limit. */
+export function connectionsMaxOf({ connectionsMax }: Limit): number {
+  return Math.min(possibleConnections(descriptorsMax()), connectionsMax);
+}
+
+/** Warns if the file descriptor limit allows few connections. */
+export function checkDescriptorLimit({ connectionsMax }: Limit, log: Log): void {
   const descriptors = descriptorsMax();
   const possible = possibleConnections(descriptors);
   if (possible < Math.min(connectionsMax, RESERVED))
     log.warn("file descriptor limit is low", { descriptors, connections: possible });
-  return Math.min(possible, connectionsMax);
 }
 
 /** Returns how many shard files transfers may keep open: a quarter of the descriptors not used for connections. */

@@ -56,6 +56,8 @@ export interface Runtime {
   readonly driveWaitMs: number;
   /** Whether drives without a deployment are refused, and not formatted. Only the server formats drives. */
   readonly refusesNew: boolean;
+  /** Called when the drives are locked, before any is read or formatted. It is awaited, and may throw. */
+  readonly onLocked?: () => unknown;
   /** Ends the wait for locked drives. */
   readonly stop?: AbortSignal;
   /** Measures event loop stalls. Set only in the server. */
@@ -119,6 +121,7 @@ export async function openStore(
     runtime.stop,
   );
   try {
+    await runtime.onLocked?.();
     return await openOwned(options, layouts, { codec, native, owners, peerNodes }, runtime);
   } catch (error) {
     await owners.releaseAll();
@@ -137,14 +140,15 @@ async function openOwned(
   }: Pick<OpenedStore, "codec" | "native" | "owners"> & {
     readonly peerNodes: PeerNodes | null;
   },
-  { clock, rng, log, spans, absolute, work, refusesNew, memoryLimitBytes = Number.POSITIVE_INFINITY }: Runtime,
+  { clock, rng, log, spans, absolute, work, worker, refusesNew, memoryLimitBytes = Number.POSITIVE_INFINITY }: Runtime,
 ): Promise<OpenedStore> {
   const classes = storageClassesOf(
     layouts.map((l) => l.setSize),
     { standard: options.standardClass, reduced: options.reducedClass },
   );
   const drives = layouts.flatMap(({ endpoints }) => endpoints).filter((one) => peerNodes?.isOwn(one) ?? true).length;
-  checkMemoryLimit(memoryLimitBytes, { drives, isClustered: peerNodes !== null }, log);
+  const isFirstProcess = (worker?.place.index ?? 0) === 0;
+  if (isFirstProcess) checkMemoryLimit(memoryLimitBytes, { drives, isClustered: peerNodes !== null }, log);
   const budget = memoryBudget(memoryLimitBytes);
   const keysMax = loggedKeysOfDrive(budget, drives);
   const tables = new SqliteTables(new CachedReads(codec), budget.indexCacheBytes / drives);

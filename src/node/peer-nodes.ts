@@ -21,6 +21,8 @@ import type { SharedDisk } from "../sys/disk.ts";
 const POLL_MS = { format: 250, drives: 50 } as const;
 /** A wait at startup is logged only after this many ms. */
 const LOG_AFTER_MS = 2_000;
+/** While nodes are missing, what else the start waits for is logged only after this many ms. */
+const REASON_AFTER_MS = 30_000;
 /** Once there is a read quorum, how long to keep waiting for connected peers that are still starting. */
 const GRACE_MS = 5_000;
 /** How long to wait for a set without a read quorum if another set has one (ADR 0070). */
@@ -48,6 +50,8 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   private logged = "";
   private waitsFor = "";
   private sinceMs = 0;
+  private waitingSinceMs: number | null = null;
+  private loggedMissing = 0;
   private identityMismatch: string | null = null;
 
   constructor(private readonly options: PeerNodesOptions) {
@@ -214,6 +218,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
         const knowsTime = this.cluster.time.isKnown || !this.others().some(({ isConnected }) => isConnected);
         const isEnough = isWhole || (sets.every((set) => setHealth(set).writable) && !this.isPeerStarting());
         if ((knowsTime && isEnough) || clock.elapsedMs() - readableMs > GRACE_MS) return;
+        this.logMissingNodes();
       } else {
         this.logWait(describeOffline(lacking));
         if (sets.some((set) => setHealth(set).readable)) partlyReadableMs ??= clock.elapsedMs();
@@ -229,13 +234,40 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     return others.some(({ name, remote, isConnected }) => (isConnected || name === own) && remote.drives.length === 0);
   }
 
+  /** Says how many nodes are there, since that is what a start mostly waits for. Other reasons follow later. */
   private logWait(why: string): void {
     const { clock, log } = this.options;
     if (why !== this.waitsFor) this.sinceMs = clock.elapsedMs();
     this.waitsFor = why;
-    if (why === this.logged || clock.elapsedMs() - this.sinceMs < LOG_AFTER_MS) return;
+    this.logMissingNodes();
+
+    const delayMs = this.missingNodes().length > 0 ? REASON_AFTER_MS : LOG_AFTER_MS;
+    if (!this.isFirstProcess || why === this.logged || clock.elapsedMs() - this.sinceMs < delayMs) return;
     this.logged = why;
     log.info("waiting for peers", { message: why });
+  }
+
+  private logMissingNodes(): void {
+    const { clock, log } = this.options;
+    this.waitingSinceMs ??= clock.elapsedMs();
+    if (!this.isFirstProcess || clock.elapsedMs() - this.waitingSinceMs < LOG_AFTER_MS) return;
+
+    const missing = this.missingNodes();
+    if (missing.length === 0 || missing.length === this.loggedMissing) return;
+    this.loggedMissing = missing.length;
+
+    const all = this.others().length + 1;
+    log.info("waiting for nodes", { message: `${all - missing.length} of ${all}`, missing: missing.join(",") });
+  }
+
+  /** Empty until this node knows which host it is. */
+  private missingNodes(): string[] {
+    const others = this.cluster.nodeNumber < 0 ? [] : this.others();
+    return others.filter(({ isConnected }) => !isConnected).map(({ name }) => name);
+  }
+
+  private get isFirstProcess(): boolean {
+    return (this.options.own?.index ?? 0) === 0;
   }
 
   private async unlessStopped(work: Promise<void>): Promise<void> {

@@ -9,6 +9,7 @@ import type { PlanClasses } from "../config/plan-text.ts";
 import { FormatError } from "../core/format-error.ts";
 import { classifyFormats, type FormatReading, parseFormat } from "../storage/slot/format.ts";
 import { driveFiles, inspectDrive } from "../sys/drive-facts.ts";
+import { onRootOf } from "./takeover/plan-advice.ts";
 
 const FORMAT = ".minio.sys/format.json";
 
@@ -31,7 +32,9 @@ export function planOfNode(
   const verdict = obstacles.length === 0 ? `the drives of ${ownName} can be served` : obstacles.join("\n");
   // The states of the pools are erasure-coded over all nodes, so one node's drives cannot tell.
   const note = layouts.length > 1 ? "`sherd pool status` says whether the pools allow a return to MinIO\n" : "";
-  return { text: `${text}${note}${verdict}\n`, isPossible: obstacles.length === 0 };
+  const ownPaths = layouts.flatMap(({ endpoints }) => endpoints.filter(isOwn)).map(nodes.pathOf);
+  const onRoot = onRootOf(ownPaths.map((path) => ({ path, ...inspectDrive(path) })));
+  return { text: `${text}${note}${[...onRoot, verdict].join("\n")}\n`, isPossible: obstacles.length === 0 };
 }
 
 function obstaclesIn(

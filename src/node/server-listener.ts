@@ -1,12 +1,13 @@
 /**
- * Decides when the server starts listening. A single node listens once its store is open. Cluster nodes connect to each
- * other on the same port, so they listen earlier. The workers of a node inherit sockets that are listening already.
+ * Decides when the server starts listening. A single node binds its port before it opens its drives, and accepts
+ * connections once its store is open. Cluster nodes connect to each other on the same port, so they accept earlier. The
+ * workers of a node inherit sockets that are listening already.
  */
 import type { NodeListener } from "../cluster/node-connections.ts";
 import type { Codec } from "../codec/native.ts";
 import type { ServerOptions } from "../config/options.ts";
 import type { Emitter } from "../core/emitter.ts";
-import { Listener } from "../http/listener.ts";
+import { Listener, type ListeningSocket, listeningSocket } from "../http/listener.ts";
 import type { HttpHandler, HttpServerOptions, RunningServer } from "../http/server.ts";
 import { SocketConnection } from "../http/socket-connection.ts";
 import type { CertificateFolder } from "../http/tls.ts";
@@ -17,7 +18,10 @@ import type { PeerNodes } from "./peer-nodes.ts";
 import { INHERITED } from "./processes/messages.ts";
 import { StartupGate } from "./startup-gate.ts";
 
-type Listening = Pick<HttpServerOptions, "handlerAt" | "requestsCertificates" | "upgrade" | "descriptor">;
+type Listening = Pick<HttpServerOptions, "handlerAt" | "requestsCertificates" | "upgrade" | "descriptor"> & {
+  /** The port of `descriptor`. Default: that of `--address`. */
+  readonly port?: number;
+};
 
 export interface ServerListenerDeps extends Runtime {
   readonly certificates: CertificateFolder | null;
@@ -31,6 +35,11 @@ export interface ServerListenerDeps extends Runtime {
 export interface ServerListener {
   /** Null if this process owns all drives. */
   readonly peerNodes: PeerNodes | null;
+  /**
+   * Binds the port unless that is done. Call it once the drives are locked: a predecessor has then freed the port, and
+   * a start that fails here has formatted nothing. Throws HttpError CannotListen.
+   */
+  readonly bind: () => void;
   /** Starts serving clients. `knowsCertificates`: whether to request TLS client certificates. */
   open(handlerAt: (port: number) => HttpHandler, knowsCertificates: boolean): RunningServer;
 }
@@ -43,11 +52,8 @@ export async function serverListenerOf(
   const isWorker = deps.worker !== undefined;
   const gate = new StartupGate(() => peerNodes?.cluster.refusesWrites() ?? null, isWorker ? deps.clock : null);
   const peerNodes = await peerNodesOf(options, endpoints, { ...deps, connected: () => deps.reconnects.emit() });
-  if (peerNodes === null)
-    return {
-      peerNodes,
-      open: (handlerAt, knowsCertificates) => deps.listen({ handlerAt, requestsCertificates: knowsCertificates }),
-    };
+  if (peerNodes === null) return soleListener(options, deps);
+
   const { listener: upgrade, localListener } = peerNodes.cluster;
   if (localListener !== null) acceptSiblings(localListener, deps.codec);
   const descriptor = isWorker ? INHERITED.s3 : undefined;
@@ -56,6 +62,7 @@ export async function serverListenerOf(
     // Clients wait in the queue of the socket until then.
     return {
       peerNodes,
+      bind: () => undefined,
       open: (handlerAt, requestsCertificates) => deps.listen({ handlerAt, requestsCertificates, descriptor }),
     };
   }
@@ -63,10 +70,23 @@ export async function serverListenerOf(
   await peerNodes.find();
   return {
     peerNodes,
+    bind: () => undefined,
     open: (handlerAt) => {
       gate.open(handlerAt(http.port));
       return http;
     },
+  };
+}
+
+/** For a process that owns all drives. Clients wait in the queue of the socket until the store is open. */
+function soleListener({ address }: ServerOptions, deps: ServerListenerDeps): ServerListener {
+  let socket: ListeningSocket | null = null;
+  return {
+    peerNodes: null,
+    bind() {
+      socket = listeningSocket(address, deps.codec);
+    },
+    open: (handlerAt, requestsCertificates) => deps.listen({ ...socket, handlerAt, requestsCertificates }),
   };
 }
 

@@ -27,6 +27,7 @@ import type { Log } from "../observe/log.ts";
 import { LongTurns, namedWaits } from "../observe/long-turns.ts";
 import { RECORDED_FAMILIES } from "../observe/metric-totals.ts";
 import { Metrics, type MetricsOptions } from "../observe/metrics.ts";
+import { RetryLog } from "../observe/retry-log.ts";
 import { addComparisons } from "../replication/comparison/comparison-job.ts";
 import { validateIdentityEnvironment } from "../settings/identity-environment.ts";
 import type { SftpService } from "../sftp/service.ts";
@@ -35,8 +36,9 @@ import { threadCpuMs } from "../sys/machine.ts";
 import { fetchTransport, type Transport } from "../sys/net/transport.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import { withSharedTurns } from "../sys/shared-turns.ts";
+import { servedStoreOf } from "./banner.ts";
 import { ConsoleListener } from "./console-listener.ts";
-import { connectionsMaxOf } from "./descriptors.ts";
+import { checkDescriptorLimit, connectionsMaxOf } from "./descriptors.ts";
 import { type FrontOptions, frontOf } from "./front.ts";
 import { makeInitialBuckets } from "./initial-buckets.ts";
 import { addLdapReview } from "./ldap-review-job.ts";
@@ -55,8 +57,10 @@ import { openReplication } from "./open-replication.ts";
 import { gatewayTokenOf, openSftp } from "./open-sftp.ts";
 import { type OpenedStore, openStore, type Runtime, startCodec } from "./open-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
+import { freePort } from "./processes/free-port.ts";
 import { adoptRetiredHints } from "./processes/retired-hints.ts";
 import { queueFacts } from "./queue-facts.ts";
+import type { ServedStore } from "./served-store.ts";
 import { type ServerListener, serverListenerOf } from "./server-listener.ts";
 import { startStandby } from "./start-standby.ts";
 import { hasTiers, startTakeoverNotice } from "./takeover/takeover-notice.ts";
@@ -114,7 +118,7 @@ async function masterKeysOf(
 /** Returns a runtime whose log, traces and event loop stalls can be observed. */
 function instrument(given: Runtime) {
   const observers = new Observers(given.clock);
-  const log = observers.logTo(given.log);
+  const log = new RetryLog(observers.logTo(given.log), given.clock);
   const turns = new LongTurns(given.clock, log, threadCpuMs);
   return { observers, turns, runtime: { ...given, log, work: turns.watch, spans: observers, audit: observers } };
 }
@@ -138,19 +142,20 @@ async function prepare(options: ServerOptions, runtime: Runtime) {
 async function joinStore(
   options: ServerOptions,
   endpoints: readonly string[],
-  runtime: Runtime,
+  runtime: Runtime & { readonly log: RetryLog },
   { certificates, trust, codec, native, gatewayToken, sftp }: Awaited<ReturnType<typeof prepare>>,
 ) {
   const slowClients = new SlowClients([]);
   const sendBulk = threadSender(codec, native);
   const reconnects = new Emitter();
   const sockets = { ...runtime, sftp, gatewayToken, tls: certificates, calls: codec, sendBulk, slowClients };
-  const { peerNodes, open } = await serverListenerOf(options, endpoints, {
+  const { peerNodes, bind, open } = await serverListenerOf(options, endpoints, {
     ...runtime,
     ...{ certificates, trust, codec, reconnects },
     listen: (by) => listen(options, { ...sockets, ...by }),
   });
-  const store = await openStore(options, endpoints, runtime, { codec, native }, peerNodes);
+  runtime.log.isSettling = () => peerNodes?.cluster.isSettling === true;
+  const store = await openStore(options, endpoints, { ...runtime, onLocked: bind }, { codec, native }, peerNodes);
   reconnects.listen(() => store.reconnects.emit());
   await adoptRetiredHints(store);
   return { store, peerNodes, open, sockets };
@@ -162,7 +167,9 @@ export async function checkStore(
   endpoints: readonly string[],
   runtime: Runtime,
 ): Promise<void> {
-  const store = await openStore(options, endpoints, runtime, await prepare({ ...options, sftp: null }, runtime));
+  const prepared = await prepare({ ...options, sftp: null }, runtime);
+  const onLocked = () => freePort(options.address, prepared.codec, runtime.clock);
+  const store = await openStore(options, endpoints, { ...runtime, onLocked }, prepared);
   await store.close();
 }
 
@@ -188,6 +195,8 @@ export interface RunningSherd {
   stop(): Promise<boolean>;
   /** Checks for renewed certificates immediately. */
   inspectCertificates(): void;
+  /** Returns the facts for the banner. Call it only for a server that has one. */
+  describe(): Promise<ServedStore>;
 }
 
 /** What a node is built on: its open store, and all that reaches outside of the process. */
@@ -266,6 +275,7 @@ export async function startServer(
   const { runtime, observers, turns } = instrument(given);
   const { log, work } = runtime;
   const prepared = await prepare(options, runtime);
+  if ((given.worker?.place.index ?? 0) === 0) checkDescriptorLimit(options, log);
   const { store, peerNodes, open, sockets } = await joinStore(options, endpoints, runtime, prepared);
 
   const scheme: "http" | "https" = prepared.certificates === null ? "http" : "https";
@@ -290,7 +300,9 @@ export async function startServer(
     consoleUrl: http.consoleUrl,
     serviceRequested: firstReasonToStop(serviceRequested.promise, front),
     inspectCertificates: http.inspectCertificates,
+    describe: () => servedStoreOf(store, peerNodes, runtime.clock),
     async stop() {
+      await peerNodes?.cluster.announceStop();
       observers.feeds.stop();
       await Promise.all([parts.alerts.stop(), parts.batch.stop()]);
       const finished = await http.stop(options.drainTimeoutMs);
@@ -377,11 +389,14 @@ function openPorts(
 
 function listen(
   options: ServerOptions,
-  by: Sockets & Pick<HttpServerOptions, "requestsCertificates" | "handlerAt" | "upgrade" | "descriptor">,
+  by: Sockets &
+    Pick<HttpServerOptions, "requestsCertificates" | "handlerAt" | "upgrade" | "descriptor"> & {
+      readonly port?: number;
+    },
 ): RunningServer {
   return startHttpServer({
     host: options.address.host,
-    port: options.address.port,
+    port: by.port ?? options.address.port,
     descriptor: by.descriptor,
     tls: by.tls,
     calls: by.calls,
@@ -392,7 +407,7 @@ function listen(
     bodyIdleMs: options.bodyIdleMs,
     headerMs: options.headerMs,
     idleMs: options.idleMs,
-    connectionsMax: connectionsMaxOf(options, by.log),
+    connectionsMax: connectionsMaxOf(options),
     elapsedMs: () => by.clock.elapsedMs(),
     trustedProxies: options.trustedProxies,
     proxyHeader: options.proxyHeader,

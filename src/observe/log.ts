@@ -55,13 +55,14 @@ function human(time: string, mark: string, event: string, fields: LogFields): st
   return `${time.slice(11, 19)} ${mark}${entryText(event, fields)}`;
 }
 
-/** Returns an event with its fields as one line. */
-export function entryText(event: string, fields: LogFields): string {
-  const rest = Object.entries(fields).filter(([, value]) => value !== undefined);
-  const words = rest
-    .map(([name, value]) => (name === "message" ? onOneLine(String(value)) : `${name}=${printable(String(value))}`))
-    .join(" ");
-  return `${event}${words === "" ? "" : ` ${words}`}`;
+/** Returns one line: `event name=value`, or `event: message (name=value)` if there is a field `message`. */
+export function entryText(event: string, { message, ...fields }: LogFields): string {
+  const given = Object.entries(fields).filter(([, value]) => value !== undefined);
+  const pairs = given.map(([name, value]) => `${name}=${printable(String(value))}`).join(" ");
+
+  if (message === undefined) return pairs === "" ? event : `${event} ${pairs}`;
+  const sentence = `${event}: ${onOneLine(String(message))}`;
+  return pairs === "" ? sentence : `${sentence} (${pairs})`;
 }
 
 /** Returns the text, in quotes if it has spaces or quotes. */

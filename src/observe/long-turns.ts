@@ -1,12 +1,15 @@
 /**
  * LongTurns counts event loop iterations ("turns") that took over 50 ms, by the operation that caused them. No other
- * request is served during such a stall. It feeds the metrics, and logs each operation at most once a minute.
+ * request is served during such a stall. It feeds the metrics. Only a turn that has computed for a second is logged, at
+ * most once a minute for each operation.
  */
-import { MACHINE, TurnWatch } from "../core/turn-watch.ts";
+import { TurnWatch } from "../core/turn-watch.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Families, Row } from "./families.ts";
 import type { Log } from "./log.ts";
 
+/** CPU time, so that a thread that waits for a busy machine is never blamed. */
+const LOGGED_FROM_MS = 1_000;
 const LOG_EVERY_MS = 60_000;
 /** Turns without a named operation, such as background storage work and garbage collection. */
 const UNNAMED = "other";
@@ -16,7 +19,7 @@ interface Turns {
   seconds: number;
   /** When the operation was last logged. */
   loggedMs: number;
-  /** Long turns since then. */
+  /** Turns since then that were long enough for the log. */
   unlogged: number;
 }
 
@@ -32,7 +35,7 @@ export class LongTurns {
     cpuMs: () => number,
   ) {
     const deps = { elapsedMs: () => clock.elapsedMs(), after: clock.after.bind(clock), cpuMs };
-    this.watch = new TurnWatch(deps, (operation, ms) => this.add(operation === "" ? UNNAMED : operation, ms));
+    this.watch = new TurnWatch(deps, (operation, ms, ranMs) => this.add(operation || UNNAMED, ms, ranMs));
   }
 
   families({ counter }: Families): void {
@@ -50,7 +53,7 @@ export class LongTurns {
     );
   }
 
-  private add(operation: string, ms: number): void {
+  private add(operation: string, ms: number, ranMs: number): void {
     const now = this.clock.elapsedMs();
     let turns = this.byOperation.get(operation);
     if (turns === undefined) {
@@ -59,9 +62,10 @@ export class LongTurns {
     }
     turns.count++;
     turns.seconds += ms / 1000;
+    if (ranMs < LOGGED_FROM_MS) return;
+
     turns.unlogged++;
-    // Stalls caused by CPU contention on the host appear only in the metrics, because no operation of ours is at fault.
-    if (operation === MACHINE || now - turns.loggedMs < LOG_EVERY_MS) return;
+    if (now - turns.loggedMs < LOG_EVERY_MS) return;
     this.log.warn("event loop blocked", { operation, ms: Math.round(ms), turns: turns.unlogged });
     turns.loggedMs = now;
     turns.unlogged = 0;

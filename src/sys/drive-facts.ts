@@ -17,6 +17,8 @@ export interface FoundDrive {
   readonly hasOpenKeys: boolean;
   /** Whether other users of the machine can read or replace buckets. */
   readonly hasOpenBuckets: boolean;
+  /** Whether the directory is on the root file system, or would be created there. */
+  readonly isOnRoot: boolean;
   readonly device: number;
   readonly totalBytes: number;
   readonly freeBytes: number;
@@ -31,7 +33,8 @@ export function inspectDrive(path: string): FoundDrive {
   while (codeOf(() => statSync(existing)) !== null && existing !== "/") existing = dirname(existing);
   const { bsize, blocks, bfree, bavail } = statfsSync(existing);
   const { uid, gid, dev } = statSync(existing);
-  const space = { device: dev, totalBytes: (blocks - (bfree - bavail)) * bsize, freeBytes: bavail * bsize };
+  const isOnRoot = dev === statSync("/").dev;
+  const space = { device: dev, isOnRoot, totalBytes: (blocks - (bfree - bavail)) * bsize, freeBytes: bavail * bsize };
   const modes = { hasOpenKeys: isOpenToAny(modeOf(join(path, ".minio.sys"))), hasOpenBuckets: hasOpenBuckets(path) };
   const owner = existing === path ? `${uid}:${gid}` : null;
   const problem = driveProblem(path);

@@ -2,7 +2,7 @@
  * The command line from a user's view: `plan` writes nothing, and bad arguments and a port in use give clear errors.
  */
 import { afterAll, expect, test } from "bun:test";
-import { mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { waitFor } from "../wait-for.ts";
@@ -23,14 +23,15 @@ function run(
   return { code: ran.exitCode, out: ran.stdout.toString(), error: ran.stderr.toString() };
 }
 
-test("plan shows usable bytes and tolerated failures for absent and existing drives, and writes nothing", async () => {
+test("plan shows usable bytes and tolerated failures for absent and existing drives, and writes nothing; a healthy server logs no warning", async () => {
   const before = run(["plan", "./d{1...4}"]);
   expect(before.code).toBe(0);
   expect(before.out).toMatch(/[\d.]+ [KMGTP]iB usable of [\d.]+ [KMGTP]iB, [\d.]+ [KMGTP]iB of it free/);
   expect(before.out).toContain("./d1 (not there)");
   expect(readdirSync(root)).toEqual([]);
   await using server = await ServerProcess.start({ cwd: root });
-  expect(await server.stop()).toBe(0);
+  expect(await server.stopForWarnings()).toEqual([]);
+  expect(server.exitCode).toBe(0);
   const state = (): string[] => readdirSync(root, { recursive: true }).map(String).sort();
   const formatted = state();
   expect(run(["plan", "./d{1...4}"]).out).toContain("./d1 (formatted)");
@@ -74,12 +75,13 @@ test("exit code 2 says that the arguments are wrong", () => {
   }
 });
 
-test("a port in use gives one line of text and exit code 1", async () => {
+test("a port in use gives one line of text and exit code 1, and nothing is formatted", async () => {
   await using server = await ServerProcess.start({ cwd: root });
   const { code, error } = run(["server", "--address", new URL(server.url).host, "./e{1...4}"]);
   expect([code, error.trim().split("\n").length]).toEqual([1, 1]);
   expect(error).toContain("cannot listen on");
   expect(error).toContain("choose another port");
+  expect(existsSync(join(root, "e1"))).toBe(false);
 });
 
 test("a plan counts buckets without settings, also those that were just made", async () => {

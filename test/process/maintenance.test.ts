@@ -25,6 +25,7 @@ const BIG = Buffer.alloc(900_000, "big ");
 const SMALL = Buffer.alloc(3_000, "small ");
 const UUID = "77777777-7777-4777-8777-777777777777";
 const EAGER = {
+  SHERD_DEBUG: "on", // logs the passes that find nothing
   SHERD_SCANNER_SPEED: "fastest",
   SHERD_SCANNER_INTERVAL: "500ms",
   SHERD_SCANNER_GRACE: "2s",
@@ -80,7 +81,7 @@ test("a running server repairs a flipped bit, a lost data directory and a lost k
       key,
       null,
     ]);
-  expect(await server.until((line) => line.event === "scan finished")).toMatchObject({ set: 0 });
+  expect(await server.until((line) => line.event === "scan finished")).toMatchObject({ pool: 1, set: 1 });
   expect(await metric(server, "sherd_scrub_damaged_total")).toBeGreaterThan(0);
   // A key that was reported again during its heal counts until its cooldown has passed and it was rechecked.
   expect(await metric(server, "sherd_objects_below_full_redundancy")).toBeLessThanOrEqual(2);
@@ -168,7 +169,10 @@ test("a lost object is logged, counted, and listed by sherd lost until it is del
   expect(await server.until((line) => line.event === "object version lost")).toMatchObject({ key: "dir/big" });
   expect(await metric(server, "sherd_lost_versions")).toBe(1);
   expect(await lost()).toEqual([1, expect.stringMatching(/^"bucket\/dir\/big" {2}version null {2}written .*\n$/)]);
-  expect(await lost("not-the-secret")).toEqual([1, expect.stringContaining("the credentials are from SHERD_ROOT_USER")]);
+  expect(await lost("not-the-secret")).toEqual([
+    1,
+    expect.stringContaining("the credentials are from SHERD_ROOT_USER"),
+  ]);
   expect((await server.client.delete("/bucket/dir/big")).status).toBe(204);
   expect(await lost()).toEqual([0, "no version is known to be lost\n"]);
   expect(await server.stop()).toBe(0);

@@ -36,7 +36,10 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
   expect((await nodes.client(4).get("/bucket/small")).text).toBe("small");
   expect(LARGE.equals((await nodes.client(1).get("/bucket/large")).bytes)).toBe(true);
 
+  expect(nodes.numbers.flatMap((number) => nodes.node(number).warnings())).toEqual([]);
+
   await nodes.node(3).kill();
+  expect(await nodes.said(1, "node not connected", nodes.hostOf(3))).toMatchObject({ level: "warn" });
   expect((await nodes.client(4).get("/bucket/small")).text).toBe("small");
   expect(LARGE.equals((await nodes.client(2).get("/bucket/large")).bytes)).toBe(true);
   expect((await nodes.client(1).put("/bucket/missed", "missed")).status).toBe(200);
@@ -87,6 +90,12 @@ test("four nodes: one dies and returns, all stop and start, one has another secr
   await nodes.start(3);
   expect(await nodes.said(3, "drive", "it belongs to another deployment")).not.toBeNull();
   expect((await nodes.client(3).get("/bucket/taken")).status).toBe(200);
+
+  // Node 1 has started after others and before one. That and the orderly stops are worth no warning.
+  await nodes.node(4).stop();
+  expect(await nodes.said(1, "node stopped", nodes.hostOf(4))).not.toBeNull();
+  const warnings = await nodes.node(1).stopForWarnings();
+  expect(warnings.filter(({ event }) => !/drive|not flushed/.test(event))).toEqual([]);
 });
 
 test("a node warns if only its peer sets SHERD_STORAGE_CLASS_RRS, even to the default's value", async () => {

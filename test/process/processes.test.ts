@@ -145,5 +145,6 @@ test.if(HAS_MEMORY_FOR_FOUR)("with 16 cores, a node is four processes by default
   expect((await client.put("/bucket/key", "body")).status).toBe(200);
   expect((await client.get("/bucket/key")).text).toBe("body");
 
-  expect(await server.stop()).toBe(0);
+  expect(await server.stopForWarnings()).toEqual([]);
+  expect(server.exitCode).toBe(0);
 });

@@ -111,6 +111,11 @@ export class ServerProcess implements AsyncDisposable {
     return this.lines.flatMap((line) => (line.startsWith("{") ? [JSON.parse(line) as LogLine] : []));
   }
 
+  /** The lines of the levels "warn" and "error". */
+  warnings(): LogLine[] {
+    return this.log().filter(({ level }) => level === "warn" || level === "error");
+  }
+
   /** Returns the first matching log line, past or future; null = the process exited or the wait timed out. */
   async until(matches: (line: LogLine) => boolean, timeoutMs = SILENT_MS): Promise<LogLine | null> {
     const { promise: late, resolve: giveUp } = Promise.withResolvers<"late">();
@@ -153,6 +158,13 @@ export class ServerProcess implements AsyncDisposable {
   async kill(): Promise<void> {
     this.child.kill("SIGKILL");
     await this.child.exited;
+  }
+
+  /** SIGTERM; all warnings and errors of its life. */
+  async stopForWarnings(): Promise<LogLine[]> {
+    await this.stop();
+    await this.until(() => false);
+    return this.warnings();
   }
 
   /** Returns the exit code, once `errorText` is complete. */

@@ -16,7 +16,7 @@ interface Item extends Readonly<Record<"before" | "after", { readonly drives: re
 let s3: S3Server;
 let root: AdminClient;
 beforeAll(async () => {
-  s3 = await startServer();
+  s3 = await startServer({ SHERD_DEBUG: "on" });
   root = new AdminClient(s3);
   await s3.logged(/scrub finished/); // its next round is days away, so it does not heal what a test damages
   for (const bucket of ["damaged", "names"]) await s3.call("PUT", `/${bucket}`);

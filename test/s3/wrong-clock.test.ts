@@ -9,7 +9,12 @@ const RULE = "<Rule><Status>Enabled</Status><Filter/><Expiration><Days>30</Days>
 
 test("a clock that is ten years ahead is not followed", async () => {
   const preload = `--preload ${join(import.meta.dir, "shifted-clock.ts")}`;
-  const s3 = await startServer({ BUN_OPTIONS: preload, SHERD_SCANNER_SPEED: "fastest", SHERD_SCANNER_INTERVAL: "1s" });
+  const s3 = await startServer({
+    BUN_OPTIONS: preload,
+    SHERD_DEBUG: "on",
+    SHERD_SCANNER_SPEED: "fastest",
+    SHERD_SCANNER_INTERVAL: "1s",
+  });
   let aheadMs = 0;
   const call = (method: string, path: string, options: Options = {}): Promise<Answer> =>
     s3.call(method, path, { ...options, dateMs: Date.now() + aheadMs });

@@ -68,7 +68,7 @@ afterAll(async () => {
 
 test("T18: a starting node reveals no hosts or paths to unauthenticated peers", async () => {
   nodes.spawn(1);
-  await nodes.said(1, "waiting for peers", "");
+  expect(await nodes.said(1, "waiting for nodes", "")).toMatchObject({ message: "1 of 4" });
   const answer = await fetch(nodes.urlOf(1));
   expect(answer.status).toBe(503);
   expect(await answer.text()).not.toMatch(/127\.|cwd/);

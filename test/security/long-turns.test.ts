@@ -1,4 +1,4 @@
-/** A turn that blocks the event loop is attributed to its operation, in the metrics and in the log. */
+/** A turn that blocks the event loop is attributed to its operation in the metrics. */
 
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
@@ -39,10 +39,8 @@ test.each([
         body: `Action=AssumeRole&Version=2011-06-15&Policy=${encodeURIComponent(POLICY)}`,
       }),
   ],
-])("a long turn of %s has its name in the metrics and in the log", async (operation, ask) => {
+])("a long turn of %s has its name in the metrics", async (operation, ask) => {
   await ask();
-  // On a busy machine an earlier turn of the operation may be long too, and only the first one is logged.
-  await s3.logged(new RegExp(`"event":"event loop blocked".*"operation":"${operation}","ms":\\d+`));
-  expect(await figure("total", operation)).toBeGreaterThanOrEqual(1);
   await waitFor("the planted turn in the metrics", async () => (await figure("seconds_total", operation)) >= 0.15);
+  expect(await figure("total", operation)).toBeGreaterThanOrEqual(1);
 });

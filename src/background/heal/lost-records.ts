@@ -56,7 +56,7 @@ export async function recordLost(
       const toHeal = set.drives.filter((_, i) => record === null || byDrive[i]?.includes(name) !== true);
       await Promise.all(toHeal.map(async (drive) => await drive?.maintenance.writeNote(pathOf(name), bytes, true)));
     }
-    const place = { bucket, key: fresh.key, version: versionId, pool: set.poolIndex, set: set.setIndex };
+    const place = { bucket, key: fresh.key, version: versionId, ...set.logFields };
     if (record === null) log.error("object version lost", { ...place, message: reason });
   }
 }

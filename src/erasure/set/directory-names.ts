@@ -19,7 +19,9 @@ export async function namesOnAll(set: ErasureSet, bucket: string, path: string):
   const outcomes = await set.each((drive) => drive.readDirectory(bucket, path));
   const responses = outcomes.flatMap((outcome) => entriesIn(outcome) ?? []);
   if (outcomes.every((outcome) => entriesIn(outcome) === null))
-    throw new QuorumError("ReadQuorum", `no drive of set ${set.setIndex} lists ${bucket}/${path}`, { responses: 0 });
+    throw new QuorumError("ReadQuorum", `no drive of set ${set.setIndex + 1} lists ${bucket}/${path}`, {
+      responses: 0,
+    });
   return [...directories(responses)].sort(compareKeys);
 }
 

@@ -216,9 +216,14 @@ export class ErasureSet {
     );
   }
 
+  /** The numbers of the pool and the set for the log, which counts from 1 as the screens do. */
+  get logFields(): { readonly pool: number; readonly set: number } {
+    return { pool: this.poolIndex + 1, set: this.setIndex + 1 };
+  }
+
   /** Logs a step of the commit protocol at debug level. */
   trace(event: string, key: ObjectPath, stamp: Stamp, fields: LogFields = {}): void {
-    const where = { key: nameOf(key), stamp: String(stamp), pool: this.poolIndex + 1, set: this.setIndex + 1 };
+    const where = { key: nameOf(key), stamp: String(stamp), ...this.logFields };
     this.resources.log.debug(event, { ...where, ...fields });
   }
 
@@ -254,7 +259,7 @@ export class ErasureSet {
 
   /** The error of a position without a drive. */
   noDrive(position: number): DriveError {
-    return new DriveError("Faulty", `no drive at position ${position} of set ${this.setIndex}`);
+    return new DriveError("Faulty", `no drive at position ${position} of set ${this.setIndex + 1}`);
   }
 
   /** Learns from a response whether a remote drive is incomplete. For local drives this node already knows. */

@@ -1,5 +1,6 @@
 /** The messages between the supervisor of a node and its workers (ADR 0113). */
 import { z } from "zod";
+import { SERVED_STORE } from "../served-store.ts";
 
 /** The first argument of a worker. It is no command for users. */
 export const WORKER_COMMAND = "worker";
@@ -53,7 +54,13 @@ export type StopReason = z.infer<typeof STOP_REASON>;
 
 export const FROM_WORKER = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("started") }),
-  z.object({ kind: z.literal("serving"), url: z.string(), consoleUrl: z.string().nullable() }),
+  z.object({
+    kind: z.literal("serving"),
+    url: z.string(),
+    consoleUrl: z.string().nullable(),
+    /** Null if the node prints no banner. */
+    store: SERVED_STORE.nullable(),
+  }),
   /** The worker cannot start. `exitCode` is null if the node mistook itself for another host, and must restart. */
   z.object({ kind: z.literal("failed"), message: z.string(), exitCode: z.int().nullable() }),
   z.object({ kind: z.literal("stopNode"), reason: STOP_REASON }),

@@ -1,5 +1,6 @@
 /** The life of one worker: it starts a server on its share of the node, and stops it when the supervisor says so. */
 import { once } from "node:events";
+import { hasBanner } from "../banner.ts";
 import type { OnDrives } from "../commands/command.ts";
 import type { Runtime } from "../open-store.ts";
 import { checkStore, startServer } from "../server.ts";
@@ -22,7 +23,8 @@ export async function runWorker(
     worker: { place, link },
   });
   link.hangups.listen(() => server.inspectCertificates());
-  link.send({ kind: "serving", url: server.url, consoleUrl: server.consoleUrl });
+  const store = hasBanner(options) ? await server.describe() : null;
+  link.send({ kind: "serving", url: server.url, consoleUrl: server.consoleUrl, store });
   server.serviceRequested.then((reason) => link.send({ kind: "stopNode", reason }), broken);
   if (!link.stop.aborted) await once(link.stop, "abort");
   link.send({ kind: "stopped", isFinished: await server.stop() });

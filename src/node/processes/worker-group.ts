@@ -4,6 +4,7 @@
  */
 import { ClusterError } from "../../cluster/cluster.ts";
 import type { ListenAddress } from "../../config/option-values.ts";
+import { present } from "../../core/assert.ts";
 import { OperatingError } from "../../core/errors.ts";
 import { messageOf } from "../../core/message-of.ts";
 import { closeSocket, type ListeningSocket, listeningSocket } from "../../http/listener.ts";
@@ -13,14 +14,14 @@ import { MetricTotals, RECORDED_FAMILIES, supervisorFamilies } from "../../obser
 import type { Clock } from "../../sys/clock.ts";
 import { residentBytes } from "../../sys/machine.ts";
 import type { Rng } from "../../sys/rng.ts";
+import type { ServedStore } from "../served-store.ts";
 import type { RunningSherd } from "../server.ts";
+import { freePort } from "./free-port.ts";
 import type { Assignment, FromWorker, Query, StopReason, WorkerPlace } from "./messages.ts";
 import { WorkerProcess } from "./worker-process.ts";
 
 /** The backoff between restarts. It starts again from `min` after a run of at least `resetAfter`. */
 const BACKOFF_MS = { min: 100, max: 30_000, resetAfter: 10_000 } as const;
-/** The workers of a supervisor that was killed hold the port until the kernel has ended them. */
-const BIND = { attempts: 30, everyMs: 100 } as const;
 
 /** The node did not start. The message and the exit code are those that a single process would have had. */
 export class WorkerStartError extends OperatingError<"CannotStart"> {
@@ -59,6 +60,8 @@ export class WorkerGroup implements RunningSherd {
   private readonly totals = new MetricTotals();
   /** Concurrent queries of one kind share a round, so that probes and scrapes cannot pile up. */
   private readonly rounds = new Map<Query, Promise<unknown>>();
+  /** By index: the store as each worker saw it when it began to serve. */
+  private readonly seen: ServedStore[] = [];
   private supervising: Promise<unknown> = Promise.resolve();
   private consolePort: number | null = null;
   private hasStarted = false;
@@ -90,6 +93,14 @@ export class WorkerGroup implements RunningSherd {
     for (const worker of this.workers.values()) worker.send({ kind: "certificates" });
   }
 
+  /** Each worker can look only at its own drives. */
+  describe(): Promise<ServedStore> {
+    const rootDrives = this.seen.flatMap((store) => store.rootDrives);
+    const best = this.seen.toSorted((a, b) => a.offlineDrives - b.offlineDrives)[0];
+    const isEmpty = this.seen.every((store) => store.isEmpty);
+    return Promise.resolve({ ...present(best, "a worker's view of the store"), rootDrives, isEmpty });
+  }
+
   /**
    * Has one process open and close all drives. Workers start like the nodes of a cluster, which wait for missing drives
    * and pools. A single node must refuse them instead, and say why.
@@ -104,8 +115,9 @@ export class WorkerGroup implements RunningSherd {
   }
 
   private async startWorkers(): Promise<void> {
-    const { processes, calls, rng, stop } = this.options;
-    const s3Port = await this.freePort();
+    const { processes, address, calls, clock, rng, stop } = this.options;
+    // A shared port would admit the workers of another server, so it is first bound exclusively.
+    const s3Port = await freePort(address, calls, clock);
     if (stop.aborted) throw stoppedError();
     stop.addEventListener("abort", () => this.started.resolve(stoppedError()));
     // These stay open here, so that no other program can take the place of a worker while it restarts.
@@ -117,21 +129,6 @@ export class WorkerGroup implements RunningSherd {
     if (failure === null) return;
     await this.stop();
     throw failure;
-  }
-
-  /** A shared port would admit the workers of another server, so it is first bound exclusively. */
-  private async freePort(): Promise<number> {
-    const { address, calls, clock } = this.options;
-    for (let attempt = 1; ; attempt++) {
-      try {
-        const socket = listeningSocket(address, calls);
-        closeSocket(socket);
-        return socket.port;
-      } catch (error) {
-        if (attempt === BIND.attempts) throw error;
-        await clock.sleep(BIND.everyMs);
-      }
-    }
   }
 
   private async supervise(place: Omit<WorkerPlace, "consolePort">, local: ListeningSocket): Promise<void> {
@@ -194,15 +191,16 @@ export class WorkerGroup implements RunningSherd {
     }
   }
 
-  private onServing(urls: Pick<RunningSherd, "url" | "consoleUrl">, worker: WorkerProcess, index: number): void {
+  private onServing(serving: Extract<FromWorker, { kind: "serving" }>, worker: WorkerProcess, index: number): void {
     worker.isServing = true;
+    if (serving.store !== null) this.seen[index] = serving.store;
     this.options.log.info("worker process serving", { process: index, pid: worker.pid });
     if (index === 0) {
-      this.url = urls.url;
-      this.consoleUrl = urls.consoleUrl;
+      this.url = serving.url;
+      this.consoleUrl = serving.consoleUrl;
     }
-    if (index === 0 && urls.consoleUrl !== null) {
-      const port = Number(urls.consoleUrl.split(":").at(-1));
+    if (index === 0 && serving.consoleUrl !== null) {
+      const port = Number(serving.consoleUrl.split(":").at(-1));
       this.consolePort = port;
       for (const other of this.workers.values()) other.send({ kind: "console", port });
     }

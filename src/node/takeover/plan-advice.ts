@@ -55,6 +55,8 @@ export async function planAdvice(pools: readonly PlannedPool[], deps: PlanDeps):
   const isNew = assessed.every((pool) => pool.isNew);
   const refused = isNew ? await deps.whyNotFormatted(found.map(({ path }) => path)) : null;
   if (refused !== null) obstacles.push(refused);
+  const ofNewPools = pools.flatMap(({ drives }, i) => (assessed[i]?.isNew === true ? drives : []));
+  if (obstacles.length === 0) notes.push(...onRootOf(found.filter(({ path }) => ofNewPools.includes(path))));
   if (obstacles.length > 0 || isNew) return advice(notes, obstacles, isNew);
   const { codec, rng, trust, files, options, onProgress = () => undefined } = deps;
   const { rootUser, rootPassword } = options;
@@ -68,6 +70,13 @@ export async function planAdvice(pools: readonly PlannedPool[], deps: PlanDeps):
     poolArguments: pools.map(({ argument }) => argument),
   });
   return advice([...notes, ...takeover.notes], takeover.obstacles, false);
+}
+
+/** Returns a note on the drives that startup would create on the root file system, where a mount may be missing. */
+export function onRootOf(drives: readonly (FoundDrive & { readonly path: string })[]): string[] {
+  const paths = drives.filter(({ state, isOnRoot }) => state === "not there" && isOnRoot).map(({ path }) => path);
+  if (paths.length === 0) return [];
+  return [`${shortPaths(paths)} would be created on the root file system: to use disks, mount them there first`];
 }
 
 /** Returns one line per problem, listing the drives that have it. */

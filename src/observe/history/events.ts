@@ -14,7 +14,7 @@ export interface StoreEvent {
   readonly text: string;
 }
 
-const setOf = ({ pool, set }: LogFields): string => `pool ${Number(pool) + 1}, set ${Number(set) + 1}`;
+const setOf = ({ pool, set }: LogFields): string => `pool ${pool}, set ${set}`;
 const DRIVE_STATES: Readonly<Record<string, string>> = {
   ok: "is online",
   suspect: "returns I/O errors",
@@ -50,6 +50,7 @@ export const EVENT_TEXTS: ReadonlyMap<string, (fields: LogFields) => string> = n
     "object version lost": ({ bucket, key }) => `A version of ${bucket}/${key} is lost`,
     "dangling version quarantined": ({ bucket, key }) => `A version of ${bucket}/${key} was quarantined`,
     "node connected": ({ node }) => `Node ${node} is online`,
+    "node stopped": ({ node }) => `Node ${node} was stopped`,
     "node not connected": ({ node }) => `Node ${node} is offline`,
     "node configuration mismatch": ({ node }) => `Node ${node} has different settings`,
     "pool joined": ({ pool }) => `Pool ${pool} has joined`,

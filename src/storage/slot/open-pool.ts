@@ -12,7 +12,7 @@ import { whileResponsive } from "../files/while-responsive.ts";
 import type { LocalDrive } from "../local/local-drive.ts";
 import { isMarkedForRebuild } from "../repair/rebuild-mark.ts";
 import type { DriveRecord } from "./drive-identity.ts";
-import { inspectRoot, mountKindOf, type Place, type Root, unreadable, whyNot } from "./drive-root.ts";
+import { inspectRoot, type Place, type Root, unreadable, whyNot } from "./drive-root.ts";
 import { type Fault, faultText } from "./empty-slot.ts";
 import { classifyFormats, type DriveFormat, type DriveVerdict, type PoolVerdict } from "./format.ts";
 import { type Fresh, finishFormats, formatRefusal, prepareFormats } from "./fresh-pool.ts";
@@ -258,8 +258,6 @@ async function formatPool(options: OpenPoolOptions, roots: readonly Root[]): Pro
   if (typeof fresh === "string") return fresh;
   const used: Opening[] = [];
   for (const one of fresh) used.push(await openFresh(options, one));
-  if (!options.allowRootDrive && (await mountKindOf(first.disk, first.path)) === "root")
-    options.warn("formatting drives on the root file system: fine to try things out; for real data use mounted drives");
   return opened(options, present(fresh[0], "a first drive").format, roots, used);
 }
 

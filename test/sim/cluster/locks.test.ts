@@ -84,7 +84,7 @@ test("a partitioned holder is notified before the lock passes on", async () => {
 });
 
 test.each(ENDS)("one node maintains a set, and another takes over within 3 s when it is %s", async (_, end) => {
-  const all = await SimulatedCluster.start(codec, 1, { ...FOUR, hasMaintenance: true });
+  const all = await SimulatedCluster.start(codec, 1, { ...FOUR, hasMaintenance: true, logsDebug: true });
   const caring = (nodes: readonly number[]): number[] =>
     nodes.filter(
       (n) => all.node(n).process?.maintenance?.leases.of(all.store(n).pools.allSets[0] as ErasureSet) != null,

@@ -110,9 +110,14 @@ test("a drive in file system mode, a file and new drives are distinguished", asy
   expect(old.text).toContain("mc mirror");
   expect((await plan([join(folder, ".minio.sys/format.json")])).text).toContain("not a directory");
   expect(await plan([join(root, "new")])).toEqual({
-    text: "new drives: they will be formatted at startup\n",
+    text: expect.stringMatching(/^new drives: they will be formatted at startup\n$/m),
     isPossible: true,
   });
   const text = "startup would reject these drives:\n  they are not mounted\n";
   expect(await plan([join(root, "new")], {}, "they are not mounted")).toEqual({ text, isPossible: false });
+});
+
+test("drives that are not mounted would be created on the root file system", async () => {
+  const { text } = await plan(["/sherd-unmounted/disk1", "/sherd-unmounted/disk2"]);
+  expect(text).toContain("/sherd-unmounted/disk{1..2} would be created on the root file system");
 });

@@ -5,7 +5,8 @@ import { ClockDifference, CommonTime } from "../../../src/cluster/clock-differen
 test("clock skew is reported once, when eight measurements agree, and again after it has disappeared and returned", () => {
   const clock = new ClockDifference();
   const inspections = (aheadMs: number, count = 8): number =>
-    Array.from({ length: count }, () => clock.sample(aheadMs)).filter(Boolean).length;
+    Array.from({ length: count }, () => clock.sample({ sentMs: 0, peerMs: aheadMs, receivedMs: 0 })).filter(Boolean)
+      .length;
   expect([inspections(5, 7), clock.aheadMs]).toEqual([0, null]);
   expect([inspections(900, 1), clock.aheadMs]).toEqual([0, 5]); // one answer came late
   expect([inspections(900), clock.aheadMs]).toEqual([1, 900]);
@@ -14,6 +15,22 @@ test("clock skew is reported once, when eight measurements agree, and again afte
   expect(inspections(-900)).toBe(1);
   clock.forget();
   expect(clock.aheadMs).toBeNull();
+});
+
+test.each([
+  ["the ping", 20_000],
+  ["the pong", 0],
+  ["both", 7_000],
+])("one clock shows no skew if %s is always late", (_, peerMs) => {
+  const clock = new ClockDifference();
+  const warnings = Array.from({ length: 20 }, () => clock.sample({ sentMs: 0, peerMs, receivedMs: 20_000 }));
+  expect([warnings.includes(true), clock.aheadMs]).toEqual([false, 0]);
+});
+
+test("a skew is reported once, also if slow round trips hide it in between", () => {
+  const clock = new ClockDifference();
+  const trips = [10, 5_000, 10].flatMap((receivedMs) => Array(10).fill({ sentMs: 0, peerMs: 900, receivedMs }));
+  expect(trips.filter((trip) => clock.sample(trip))).toHaveLength(1);
 });
 
 test.each<[string, readonly (number | null)[], boolean]>([

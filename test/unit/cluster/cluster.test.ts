@@ -214,7 +214,7 @@ test("a node behind a cut link is reached through a third one, until the link is
   expect((await echo()).ok).toBe(false);
   const echoes = await Promise.all([echo(), echo(), echo()]);
   expect(echoes.map((answer) => answer.ok && Buffer.from(answer.value).equals(large))).toEqual([true, true, true]);
-  expect(nodes[0].lines.at(-1)).toStartWith("node reached through a relay");
+  expect(nodes[0].lines.at(-1)).toContain(`"relay":"${nodes[2].host.name}"`);
   link.isCut = false;
   await waitFor("a direct connection", () => peer.isDirect);
   expect((await echo()).ok).toBe(true);

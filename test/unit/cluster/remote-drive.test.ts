@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { CallClient } from "../../../src/cluster/call-client.ts";
 import { DriveService } from "../../../src/cluster/drive-service.ts";
-import { type Hello, NO_FACTS } from "../../../src/cluster/hello.ts";
+import { type Heartbeat, type Hello, NO_FACTS } from "../../../src/cluster/hello.ts";
 import { PeerHandlers } from "../../../src/cluster/peer-handlers.ts";
 import { RemoteNode } from "../../../src/cluster/remote-node.ts";
 import { PLAIN_CALLS, type PlainCallName } from "../../../src/cluster/wire/call-shapes.ts";
@@ -76,6 +76,21 @@ function served(answers: Partial<Drive>): Drive {
 
 const never = (): Promise<never> => new Promise(() => undefined);
 const codeOf = (outcome: DriveOutcome<unknown>): string => (outcome.ok ? "ok" : outcome.error.code);
+
+test("a late heartbeat is matched with its own ping, and not with the latest", async () => {
+  const clock = new TestClock();
+  const lateMs: number[] = [];
+  const onHeartbeat = ({ nowMs }: Heartbeat, sentMs: number): void => void lateMs.push(nowMs - sentMs);
+  const { calls } = await attached(new RemoteNode({ clock, spareBuffers: new SpareBuffers(), onHeartbeat }), clock, {});
+
+  calls.pause();
+  await clock.pass(3_100);
+  calls.resume();
+  await turnsOver();
+
+  expect(lateMs.length).toBeGreaterThan(2);
+  expect(Math.min(...lateMs)).toBeGreaterThanOrEqual(0);
+});
 
 test("heartbeats report a stalled drive", async () => {
   const { drive, clock } = await connected({ progress: "stalled" });

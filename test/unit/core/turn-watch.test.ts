@@ -110,15 +110,33 @@ test("the log has one line a minute for each operation, which counts those witho
   const { watch } = new LongTurns(clock, log, () => clock.elapsedMs());
   for (const operation of ["a", "a", "b", "", "a"]) {
     watch.enter(operation);
-    clock.hold(80);
+    clock.hold(1_000);
   }
   watch.enter("a");
   clock.hold(60_000);
   watch.enter("b");
   expect(lines).toEqual([
-    "WARN event loop blocked operation=a ms=80 turns=1",
-    "WARN event loop blocked operation=b ms=80 turns=1",
-    "WARN event loop blocked operation=other ms=80 turns=1",
+    "WARN event loop blocked operation=a ms=1000 turns=1",
+    "WARN event loop blocked operation=b ms=1000 turns=1",
+    "WARN event loop blocked operation=other ms=1000 turns=1",
     "WARN event loop blocked operation=a ms=60000 turns=3",
   ]);
+});
+
+test("neither a stall below a second nor one of a busy machine is logged", () => {
+  const clock = new HeldClock();
+  const lines: string[] = [];
+  let cpuMs = 0;
+  const log = createLog({ json: false, quiet: false, clock, write: (line) => lines.push(line) });
+  const { watch } = new LongTurns(clock, log, () => cpuMs);
+
+  watch.enter("short");
+  clock.hold(900);
+  cpuMs += 900;
+  watch.enter("descheduled");
+  clock.hold(5_000);
+  cpuMs += 60;
+  watch.enter("next");
+
+  expect(lines).toEqual([]);
 });

@@ -50,7 +50,7 @@ test("events survive a restart, a lost quorum and a flood of other log entries",
   expect(await first.texts()).toEqual(["Drive /d3 is offline"]);
   documents.isOffline = false;
   await clock.advance(MINUTE_MS + 1);
-  first.log.info("rebuild started", { pool: 0, set: 1 });
+  first.log.info("rebuild started", { pool: 1, set: 2 });
   await first.activity.stop();
 
   const second = start(clock, documents);

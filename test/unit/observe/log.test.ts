@@ -1,6 +1,7 @@
 /** Log lines: one for each event, whatever clients put into names and messages. */
 import { expect, test } from "bun:test";
 import { createLog } from "../../../src/observe/log.ts";
+import { RetryLog } from "../../../src/observe/retry-log.ts";
 import { realClock } from "../../../src/sys/clock.ts";
 
 test.each([false, true])("no text of a client ends a log line or controls a terminal, as JSON: %p", (json) => {
@@ -17,5 +18,25 @@ test("names without special characters have no quotes in messages", () => {
   const lines: string[] = [];
   const log = createLog({ json: false, quiet: false, clock: realClock(), write: (line) => lines.push(line) });
   log.warn("drive", { message: 'the drive "a" is away', state: "faulty", key: "a b" });
-  expect(lines[0]?.slice(9)).toBe('WARN drive the drive "a" is away state=faulty key="a b"\n');
+  expect(lines[0]?.slice(9)).toBe('WARN drive: the drive "a" is away (state=faulty key="a b")\n');
+});
+
+test("work that is retried warns once while it fails, and not while nodes start or stop", () => {
+  const lines: string[] = [];
+  let nowMs = 0;
+  const output = createLog({ json: false, quiet: true, clock: realClock(), write: (line) => lines.push(line) });
+  const log = new RetryLog(output, { elapsedMs: () => nowMs });
+  const failAfter = (minutes: number): number => {
+    nowMs += minutes * 60_000;
+    log.warn("background task failed", { message: "no quorum" });
+    return lines.length;
+  };
+
+  log.isSettling = () => true;
+  expect(failAfter(0)).toBe(0);
+  log.warn("scrub found damage");
+  expect(lines.splice(0)).toHaveLength(1);
+
+  log.isSettling = () => false;
+  expect([1, 10, 10, 60].map(failAfter)).toEqual([1, 1, 1, 2]);
 });

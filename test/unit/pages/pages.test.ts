@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parseCommandLine } from "../../../src/config/command-line.ts";
+import { RETRIED_EVENTS } from "../../../src/observe/retry-log.ts";
 import type { SourceFile } from "../../tidy/source-text.ts";
 import { logEventsOf } from "./log-events.ts";
 import { ROOT, referencePages } from "./reference.ts";
@@ -35,6 +36,9 @@ describe("docs/operations/troubleshooting.md", () => {
 
   test("says what to do about every warning and every error of the log", () => {
     expect(named(needed)).toEqual(events.flatMap(([event, level]) => (level === "info" ? [] : [event])).sort());
+  });
+  test("has every warning that the log treats as retried", () => {
+    expect([...RETRIED_EVENTS].filter((event) => !named(needed).includes(event))).toEqual([]);
   });
   test("explains no line that is gone", () => {
     const calmEvents = events.flatMap(([event, level]) => (level === "info" ? [event] : []));

@@ -35,7 +35,8 @@ export function useEvents() {
 export function offlineSinceMs(events: readonly StoreEvent[], node: string): number | undefined {
   const own = events.filter(({ subject }) => subject === node);
   const online = own.findIndex(({ kind }) => kind === "node connected");
-  return own.slice(0, online < 0 ? undefined : online).findLast(({ kind }) => kind === "node not connected")?.timeMs;
+  const since = own.slice(0, online < 0 ? undefined : online);
+  return since.findLast(({ kind }) => kind === "node not connected" || kind === "node stopped")?.timeMs;
 }
 
 export function EventList({ events }: { events: readonly StoreEvent[] }) {
