@@ -8,7 +8,7 @@ ARCH ?= $(if $(filter aarch64 arm64,$(shell uname -m)),arm64,amd64)
 
 ##@ Every day
 
-run: build ## a server on ./data{1...4}; NODES=4: a four-node cluster, on ports 9000 to 9003; SITES=2: two stores that replicate a bucket
+run: build ## a server on ./data{1...4}; NODES=4: a four-node cluster; SITES=2: two stores that replicate a bucket; each server takes two ports from ADDRESS=:9000 on, for S3 and its console
 	@NODES=$(NODES) SITES=$(SITES) scripts/run.sh
 
 help: ## this list
