@@ -6,6 +6,7 @@ import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, posix, resolve } from "node:path";
 import { checkCitations, libraryOf } from "./tidy/citations.ts";
+import { checkForms } from "./tidy/console-forms.ts";
 import { importCycles } from "./tidy/import-cycles.ts";
 import { FOLDER_FILES_MAX, LAYERS } from "./tidy/layers.ts";
 import { checkWidth, LINE_COLUMNS_MAX } from "./tidy/line-width.ts";
@@ -48,6 +49,23 @@ test("no imports form a cycle, not even imports of types", () => {
     { path: "src/b.ts", text: 'import { a } from "./a.ts";' },
   ];
   expect(importCycles(planted)).toEqual(["src/a.ts → src/b.ts → src/a.ts"]);
+});
+
+describe("the console's forms", () => {
+  test("are each submitted by a browser test, with good and with bad input", () => {
+    const violations = checkForms(filesOf("src/console/web/**/*.tsx"), filesOf("test/console/*.ts"));
+    expect(violations.map(formatViolation)).toEqual([]);
+  });
+
+  test.each([
+    ['<FormDialog\n  name="b" />', ['no browser test calls refuses(page, "b", …)']],
+    ['<Form name="a" /><SettingCard name="a" />', ["another form has the name a"]],
+    ["<form />", ["use Form of ui/dialog.tsx"]],
+    ['<Form name="a" />', []],
+  ])("in %j have the findings %j", (text, findings) => {
+    const trial = { path: "a.trial.ts", text: 'accepts(page, "a"); refuses(page, "a"); accepts(page, "b");' };
+    expect(checkForms([{ path: "a.tsx", text }], [trial]).map(({ message }) => message)).toEqual(findings);
+  });
 });
 
 test("every ADR is in the index", () => {

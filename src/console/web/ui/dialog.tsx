@@ -33,7 +33,7 @@ export function Dialog({ title, onClose, large, children }: DialogProps) {
 
 export interface FormProps {
   /** Unique in the console. A tidy rule requires browser tests that submit the form under this name. */
-  name?: string;
+  name: string;
   /** The text of the submit button. */
   action: string;
   /** If it throws, the error is shown and the input stays. */

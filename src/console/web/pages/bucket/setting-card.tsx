@@ -11,7 +11,7 @@ import { Loaded } from "../../ui/states.tsx";
 
 export function SettingCard<Stored, Draft>(props: {
   /** The name of the form. */
-  name?: string;
+  name: string;
   title: string;
   query: UseQueryResult<Stored>;
   permission: readonly [action: string, bucket?: string];
