@@ -5,17 +5,17 @@ import { SelectError } from "../../src/select/values/errors.ts";
 import { Disconnected, MIB, parquetFixture, runParquet } from "../unit/select/run-parquet.ts";
 import { type Chance, fuzz } from "./fuzz.ts";
 
-const SAMPLES = ["types", "types-old", "nested", "nested-v2", "rows-v2", "rows-snappy", "rows-zstd", "rows-lz4"].map(
-  parquetFixture,
-);
-const ROWS = process.env["SHERD_FUZZ_SECONDS"] === undefined ? 10 : 300;
+const IS_TIMED = process.env["SHERD_FUZZ_SECONDS"] !== undefined;
+const COSTLY = ["types", "types-old", "nested", "rows-snappy", "rows-zstd", "rows-lz4"];
+const SAMPLES = ["nested-v2", "rows-v2", ...(IS_TIMED ? COSTLY : [])].map(parquetFixture);
+const ROWS = IS_TIMED ? 300 : 10;
 const STATEMENTS = [
   `select * from s3object limit ${ROWS}`,
   "select count(*) from s3object",
   "select s.path[0].tags, s.attrs, _3 from s3object s where _1 > 2 or price < 5 or name = 'x' limit 20",
 ];
 /** A few bytes can hold billions of rows. That is valid, and must only not be done without pauses. */
-const PAUSES_MAX = 200;
+const PAUSES_MAX = IS_TIMED ? 200 : 60;
 
 async function query(file: Uint8Array, chance: Chance): Promise<void> {
   const budget = new Semaphore(16 * MIB);

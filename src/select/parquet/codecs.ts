@@ -26,7 +26,7 @@ export async function decompress(codec: number, packed: Uint8Array, out: Uint8Ar
   switch (name) {
     case "UNCOMPRESSED":
       if (packed.length !== out.length) throw wrongSize();
-      return out.set(packed);
+      return await copyInPieces(packed, out, pause);
     case "SNAPPY":
       return await snappy(new Cursor(packed), out, pause);
     case "GZIP":
@@ -64,32 +64,49 @@ async function snappy(input: Cursor, out: Uint8Array, pause: Pause): Promise<voi
   if (input.count() !== out.length) throw wrongSize();
 
   let filled = 0;
+  let pausedAt = 0;
   while (filled < out.length) {
-    const pauseAt = Math.min(out.length, filled + PIECE_BYTES);
-    while (filled < pauseAt) filled += snappyElement(input, out, filled);
-    await pause();
+    const tag = input.byte();
+    if ((tag & 3) !== 0) filled += snappyCopy(tag, input, out, filled);
+    else {
+      const literal = snappyLiteral(tag, input);
+      if (literal.length > out.length - filled) throw wrongSize();
+      if (literal.length > PIECE_BYTES) await copyInPieces(literal, out.subarray(filled), pause);
+      else out.set(literal, filled);
+      filled += literal.length;
+    }
+
+    if (filled - pausedAt >= PIECE_BYTES) {
+      pausedAt = filled;
+      await pause();
+    }
   }
 }
 
-/** Decodes a literal or a copy to `out` at `at`. Returns its length. */
-function snappyElement(input: Cursor, out: Uint8Array, at: number): number {
-  const tag = input.byte();
+function snappyLiteral(tag: number, input: Cursor): Uint8Array {
+  const upper = tag >>> 2;
+  return input.take(1 + (upper < 60 ? upper : littleEndian(input, upper - 59)));
+}
+
+/** Repeats earlier bytes of `out` at `at`. Returns how many. */
+function snappyCopy(tag: number, input: Cursor, out: Uint8Array, at: number): number {
   const kind = tag & 3;
   const upper = tag >>> 2;
-
-  if (kind === 0) {
-    const length = 1 + (upper < 60 ? upper : littleEndian(input, upper - 59));
-    if (length > out.length - at) throw wrongSize();
-    out.set(input.take(length), at);
-    return length;
-  }
-
   const length = kind === 1 ? 4 + (upper & 7) : 1 + upper;
   const distance = kind === 1 ? 256 * (upper >>> 3) + input.byte() : littleEndian(input, kind === 2 ? 2 : 4);
   if (distance === 0 || distance > at) throw damaged("a page is damaged");
   if (length > out.length - at) throw wrongSize();
+
   for (let i = at; i < at + length; i++) out[i] = out[i - distance] as number;
   return length;
+}
+
+/** Copies to the start of `out`. One copy of the largest page would hold the thread for a tenth of a second. */
+export async function copyInPieces(bytes: Uint8Array, out: Uint8Array, pause: Pause): Promise<void> {
+  for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
+    if (at > 0) await pause();
+    out.set(bytes.subarray(at, at + PIECE_BYTES), at);
+  }
 }
 
 function littleEndian(input: Cursor, bytes: number): number {

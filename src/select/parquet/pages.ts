@@ -3,7 +3,7 @@
  * of the bytes that follow. Throws SelectError or Shortage. Source: parquet.thrift.
  */
 import { z } from "zod";
-import { decompress, UNCOMPRESSED } from "./codecs.ts";
+import { copyInPieces, decompress, UNCOMPRESSED } from "./codecs.ts";
 import { Cursor, damaged } from "./cursor.ts";
 import { type Decoder, type Dictionary, dictionaryOf, runs, valueDecoder } from "./encodings.ts";
 import type { Chunk } from "./footer.ts";
@@ -141,7 +141,7 @@ export class PageReader {
     const page = new Cursor(this.allocate(plainBytes));
     const repetition = page.take(header.repetitionBytes);
     const definition = page.take(header.definitionBytes);
-    page.bytes.set(packed.take(page.at));
+    await copyInPieces(packed.take(page.at), page.bytes, this.source.pause);
 
     const codec = header.isCompressed ? this.chunk.codec : UNCOMPRESSED;
     await decompress(codec, packed.take(packed.left), page.bytes.subarray(page.at), this.source.pause);

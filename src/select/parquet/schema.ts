@@ -8,6 +8,8 @@ import { SelectError } from "../values/errors.ts";
 import { damaged, tooLarge } from "./cursor.ts";
 
 const DEPTH_MAX = 32;
+/** The name of a group is compared once for each leaf below it. */
+const NAME_CHARACTERS_MAX = 1024;
 
 const ELEMENT = z.object({
   name: z.string(),
@@ -92,6 +94,8 @@ function nodeOf(elements: Iterator<Element, undefined>, depth: number): Node {
 
   const element = elements.next().value;
   if (element === undefined) throw damaged("its schema ends too early");
+  if (element.name.length > NAME_CHARACTERS_MAX)
+    throw tooLarge(`a name has more than ${NAME_CHARACTERS_MAX} characters`);
 
   const children: Node[] = [];
   while (children.length < (element.num_children ?? 0)) children.push(nodeOf(elements, depth + 1));

@@ -2,6 +2,7 @@
 import { beforeAll, describe, expect, test } from "bun:test";
 import { brotliCompressSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { Semaphore } from "../../../src/core/semaphore.ts";
+import { IS_LONG } from "../../long-form.ts";
 import { waitFor } from "../../wait-for.ts";
 import {
   CODEC,
@@ -63,7 +64,8 @@ test.each([
 });
 
 test.each(["snappy", "gzip", "zstd", "brotli", "lz4", "v2"])("pages are decoded: %s", async (name) => {
-  const expected = Array.from({ length: 300 }, (_, id) =>
+  const length = IS_LONG || name === "v2" ? 300 : 60;
+  const expected = Array.from({ length }, (_, id) =>
     [
       id,
       BigInt(-id) ** 7n * (id % 2 === 0 ? -1n : 1n),
@@ -75,7 +77,7 @@ test.each(["snappy", "gzip", "zstd", "brotli", "lz4", "v2"])("pages are decoded:
     ].join(","),
   );
 
-  expect(await csvOf(ALL, parquetFixture(`rows-${name}`))).toEqual(expected);
+  expect(await csvOf(`${ALL} limit ${length}`, parquetFixture(`rows-${name}`))).toEqual(expected);
 });
 
 test.each(["nested", "nested-v2"])("lists, structs and maps are assembled: %s", async (name) => {
@@ -225,6 +227,7 @@ describe("a hostile file", () => {
     "a footer beyond the memory": () => withFooter(Buffer.alloc(17 * MIB)),
     "a million empty structs": () => withFooter(Buffer.concat([Buffer.of(0x29, 0xfc), varint(MIB), zeros, zeros])),
     "a deep schema": () => craft({ schema: new Array(1000).fill({ 4: "a", 5: 1 }) }),
+    "a long name": () => craft({ schema: [{ 1: 1, 4: "a".repeat(2000) }] }),
     "a page of 2 GiB": () => craft({ codec: CODEC.gzip, pages: [dataPage(1, uint32(0), { plainBytes: BILLIONS })] }),
   };
   test.each(Object.entries(TOO_LARGE))("with %s is too large", async (_, file) => {
@@ -241,6 +244,16 @@ describe("a hostile file", () => {
     expect(await codeOf(() => runParquet(ALL, craft({ schema, pages: [page], values: BILLIONS })))).toBe(
       "OverMaxRecordSize",
     );
+  });
+
+  test("with one long page is copied with pauses", async () => {
+    const literal = Buffer.concat([varint(MIB), Buffer.of(63 << 2), uint32(MIB - 1), zeros]);
+    const snappy = craft({ codec: CODEC.snappy, pages: [dataPage(1, literal, { plainBytes: MIB })] });
+
+    for (const file of [snappy, craft({ pages: [dataPage(1, zeros)] })]) {
+      expect(await csvOf(ALL, file)).toEqual(["0"]);
+      await expect(runParquet(ALL, file, { pausesMax: 15 })).rejects.toThrow(Disconnected);
+    }
   });
 
   test("with an unknown codec says so", async () => {
