@@ -48,27 +48,22 @@ export class RowGroupFilter {
   }
 
   private compile(condition: Expression): MayMatch {
-    switch (condition.kind) {
-      case "and":
-        return all([this.compile(condition.left), this.compile(condition.right)]);
-      case "or":
-        return any([this.compile(condition.left), this.compile(condition.right)]);
-      case "compare": {
-        const { left, operator, right } = condition;
-        if (left.kind === "path") return this.comparison(left, operator, right);
-        return this.comparison(right, MIRRORED[operator], left);
-      }
-      case "between": {
-        const { operand, low, high, negated } = condition;
-        return negated ? ALWAYS : all([this.comparison(operand, ">=", low), this.comparison(operand, "<=", high)]);
-      }
-      case "in": {
-        const { operand, list, negated } = condition;
-        return negated ? ALWAYS : any(list.map((item) => this.comparison(operand, "=", item)));
-      }
-      default:
-        return ALWAYS;
+    if (condition.kind === "and") return all([this.compile(condition.left), this.compile(condition.right)]);
+    if (condition.kind === "or") return any([this.compile(condition.left), this.compile(condition.right)]);
+
+    if (condition.kind === "compare") {
+      const { left, operator, right } = condition;
+      if (left.kind === "path") return this.comparison(left, operator, right);
+      return this.comparison(right, MIRRORED[operator], left);
     }
+    if (condition.kind === "between" && !condition.negated) {
+      const { operand, low, high } = condition;
+      return all([this.comparison(operand, ">=", low), this.comparison(operand, "<=", high)]);
+    }
+    if (condition.kind === "in" && !condition.negated)
+      return any(condition.list.map((item) => this.comparison(condition.operand, "=", item)));
+
+    return ALWAYS;
   }
 
   private comparison(column: Expression, operator: Comparison, other: Expression): MayMatch {

@@ -70,7 +70,9 @@ export function plain(cursor: Cursor, element: Element): Decoder {
       return () => view.getFloat64(cursor.advance(8), true);
     case "BYTE_ARRAY":
       return () => cursor.take(cursor.uint32());
-    default: {
+    case "INT96":
+    case "FIXED_LEN_BYTE_ARRAY":
+    case undefined: {
       const width = widthOf(element);
       return () => cursor.take(width);
     }

@@ -42,7 +42,9 @@ export function converterOf(element: Element): Convert {
     case "INT32":
     case "INT64":
       return integerConverter(element) as Convert;
-    default:
+    case "BYTE_ARRAY":
+    case "FIXED_LEN_BYTE_ARRAY":
+    case undefined:
       return bytesConverter(element) as Convert;
   }
 }
