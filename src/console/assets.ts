@@ -19,8 +19,10 @@ const TYPES: Readonly<Record<string, string>> = {
   svg: "image/svg+xml",
   woff2: "font/woff2",
 };
-/** The names of all other files contain a hash of their content. */
+/** The names of all other files contain a hash of their content, or the version of their library. */
 const FILE_HEADERS: HeaderList = [["Cache-Control", "public, max-age=31536000, immutable"]];
+/** A worker runs under the policy of its script, not of the page. The one that parses PDFs can make no requests. */
+const SCRIPT_HEADERS: HeaderList = [["Content-Security-Policy", "default-src 'none'; script-src 'self'"]];
 
 export class Assets {
   private readonly files: ReadonlyMap<string, Uint8Array>;
@@ -45,6 +47,7 @@ export class Assets {
       ["Vary", "Accept-Encoding"],
       ...(encoding === undefined ? [] : [["Content-Encoding", encoding] as const]),
       ...(name === PAGE ? await this.pageHeaders() : [...COMMON_HEADERS, ...FILE_HEADERS]),
+      ...(name.endsWith(".js") ? SCRIPT_HEADERS : []),
     ];
     await response.send(200, headers, encoding === "br" ? packed : await this.recode(name, packed, encoding));
   }

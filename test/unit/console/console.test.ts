@@ -35,7 +35,8 @@ describe("the built application", () => {
     expect(kilobytes([...signIn, ...named(/^(?:index|console|inter|plate|mark)\b/)])).toBeLessThan(100);
     expect(kilobytes(loadedWith(named(/^(?:app|buckets-page)-/)).difference(signIn))).toBeLessThan(200);
     expect(kilobytes(named(/^code-mirror-/))).toBeLessThan(120);
-    expect(archive.length / 1000).toBeLessThan(900);
+    expect(kilobytes(named(/^pdf/))).toBeLessThan(750);
+    expect(archive.length / 1000 - kilobytes(named(/^pdf/))).toBeLessThan(900);
   });
 
   test("carries the licences of its libraries and fonts", () => {

@@ -1,7 +1,7 @@
 /** What kind of file a key is, by its extension. */
-import { File, FileArchive, FileCode, FileText, Film, Image, type LucideIcon, Music } from "lucide-react";
+import { File, FileArchive, FileCode, FileText, Film, Image, type LucideIcon, Music, Sheet } from "lucide-react";
 
-export type FileKind = "image" | "video" | "audio" | "text" | "code" | "document" | "archive" | "other";
+export type FileKind = "image" | "video" | "audio" | "text" | "code" | "table" | "document" | "archive" | "other";
 
 const EXTENSIONS: Readonly<Record<FileKind, string>> = {
   image: "png jpg jpeg gif webp avif svg bmp ico tif tiff heic",
@@ -9,6 +9,7 @@ const EXTENSIONS: Readonly<Record<FileKind, string>> = {
   audio: "mp3 wav ogg opus flac m4a aac",
   text: "txt md csv tsv log rst srt",
   code: "json ndjson xml yaml yml toml ini conf html htm css js ts py go rs c h java sh sql tf",
+  table: "parquet",
   document: "pdf doc docx odt xls xlsx ppt pptx",
   archive: "zip tar gz tgz xz zst bz2 7z",
   other: "",
@@ -23,6 +24,7 @@ export const FILE_ICONS: Readonly<Record<FileKind, LucideIcon>> = {
   audio: Music,
   text: FileText,
   code: FileCode,
+  table: Sheet,
   document: FileText,
   archive: FileArchive,
   other: File,
