@@ -8,9 +8,16 @@ export interface Preferences {
   readonly density: "compact" | "comfortable";
   /** Whether single letters are shortcuts. People who use speech input need to turn them off. */
   readonly shortcuts: boolean;
+  /** Whether folders with pictures are shown as a grid. */
+  readonly thumbnails: boolean;
 }
 
-export const preferences = new Store<Preferences>({ theme: "system", density: "compact", shortcuts: true });
+export const preferences = new Store<Preferences>({
+  theme: "system",
+  density: "compact",
+  shortcuts: true,
+  thumbnails: false,
+});
 
 /** Loads the stored preferences. */
 export function applyPreferences(): void {

@@ -295,7 +295,7 @@ function useWindow(count: number) {
   return { scroller, first, end, rowPx: view.rowPx, measure, focused, focus };
 }
 
-function useSelection<Row>(
+export function useSelection<Row>(
   rows: readonly Row[],
   keyOf: (row: Row) => string,
   selection: DataTableProps<Row>["selection"],

@@ -5,7 +5,7 @@ import { useMemo, useState } from "react";
 import { ApiError } from "../../api/errors.ts";
 import { type Entry, splitKey } from "../../api/objects.ts";
 import { Button, Chip, Icon, Name, SearchBox, Time } from "../../ui/controls.tsx";
-import { type Column, DataTable } from "../../ui/data-table.tsx";
+import type { Column } from "../../ui/data-table.tsx";
 import { formatBytes, formatCount, plural } from "../../ui/format.ts";
 import { ActionButton, ActionMenu } from "../../ui/menu.tsx";
 import { refreshAll } from "../../ui/queries.ts";
@@ -18,6 +18,7 @@ import { useIsPublic } from "./addresses.tsx";
 import { FILE_ICONS, fileKindOf } from "./file-kinds.ts";
 import { type ActionsOf, useObjectActions } from "./object-actions.tsx";
 import { ObjectPanel } from "./object-panel.tsx";
+import { ListOrGrid, ThumbnailSwitch } from "./previews/thumbnail-grid.tsx";
 import { useRowDragging } from "./row-dragging.ts";
 import { SelectionBar, useSelection } from "./selection.tsx";
 import { chooseUploads, DropTarget } from "./upload-controls.tsx";
@@ -86,8 +87,10 @@ export function ObjectBrowser({ bucket, prefix }: { bucket: string; prefix: stri
             rows.length === 0 ? (
               listing.isComplete && <NoObjects view={view} />
             ) : (
-              <DataTable
+              <ListOrGrid
                 key={viewKey}
+                bucket={bucket}
+                prefix={prefix}
                 label="Files"
                 rows={rows}
                 keyOf={keyOf}
@@ -245,6 +248,7 @@ function Filters({ view, listing, onStop }: { view: ListingView; listing: Listin
       <Chip isOn={showsDeleted} onChange={(isOn) => change({ deleted: isOn ? "1" : null })}>
         Show deleted
       </Chip>
+      <ThumbnailSwitch rows={rows} />
       {filter !== "" && (
         <Chip isOn={isSearch} onChange={(isOn) => change({ search: isOn ? "1" : null })}>
           Search subfolders

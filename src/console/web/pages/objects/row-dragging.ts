@@ -14,7 +14,7 @@ export function useRowDragging(bucket: string, onDrop: (entries: readonly Entry[
     const listening = new AbortController();
     const { signal } = listening;
     const targetOf = ({ target }: DragEvent) => {
-      const element = target instanceof Element ? target.closest(".crumbs a, .rows tr") : null;
+      const element = target instanceof Element ? target.closest(".crumbs a, .rows tr, .tile") : null;
       const link = element?.matches("a") ? element : element?.querySelector("a");
       const { segments, params } = routeOf(link?.getAttribute("href") ?? "");
       const prefix = segments.slice(2).join("/");
