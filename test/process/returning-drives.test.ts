@@ -42,7 +42,8 @@ test("absent, damaged, misplaced, replaced and returning drives are used again w
   const format = at("d3/.minio.sys/format.json");
   const bytes = readFileSync(format);
   writeFileSync(format, "{");
-  await using server = await ServerProcess.start(options);
+  // The hints may heal everything first, and a comparison that finds nothing is logged only for debugging.
+  await using server = await ServerProcess.start({ ...options, env: { SHERD_DEBUG: "on" } });
   await says(server, "./d3 is not used: format.json: not JSON: restore its format.json");
   expect((await server.client.put("/bucket/without-d3", "x")).status).toBe(200);
   writeFileSync(format, bytes);
