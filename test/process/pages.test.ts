@@ -74,7 +74,9 @@ function scriptOf(page: string): string {
     .filter((block) => !LEFT_OUT.some((client) => new RegExp(`\\b${client} `).test(block)))
     .map((block) => block.replaceAll(/https?:\/\/127\.0\.0\.1:9000/g, "$URL").replaceAll("/mnt/", "./mnt-"))
     .map((block) => block.replaceAll("127.0.0.1:8022", "127.0.0.1:0").replaceAll("8022", "$SFTP_PORT"))
-    .map((block) => block.replaceAll("dist/sherd ", "sherd "));
+    .map((block) => block.replaceAll("dist/sherd ", "sherd "))
+    // Exit code 1 also means that something needs attention, such as a test machine's disk that is nearly full.
+    .map((block) => block.replaceAll(/^sherd status .*/gm, "$& || [ $? = 1 ]"));
   const isStarted = /^(?:sherd server|make run)/m.test(blocks.join(""));
   const sherd = PROGRAM.map((word) => `"${word}"`).join(" ");
   const alias = LEFT_OUT.includes("mc") ? "" : "mc alias set sherd $URL minioadmin minioadmin";
