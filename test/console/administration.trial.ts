@@ -202,7 +202,7 @@ test("task 14: a setting is changed and the server restarted in four clicks", as
   await page.getByRole("dialog").waitFor({ state: "detached" });
 
   for (const [tab, text] of [
-    ["Encryption", "No key is configured."],
+    ["Encryption", "The server has no master key"],
     ["Backup", 'identity_tls enable="on"'],
   ] as const) {
     await link(page, tab).click();
