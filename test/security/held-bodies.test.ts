@@ -88,6 +88,7 @@ describe("admin operations", () => {
   }
   const OPENID = "config_url=http://127.0.0.1:1/x client_id=a";
   const IMPORTED = zipOf([{ name: "iam-assets/users.json", content: `{"imported":{"secretKey":"${SECRET}"}}` }]);
+  const IN_AN_HOUR = new Date(Date.now() + 3_600_000).toISOString();
   const attachment = { sealed: { user: "anna", policies: ["writeonly"] } };
   const samples = (): Readonly<Record<string, Sample>> => ({
     "POST heal/**": { path: "heal/source", body: "{}" },
@@ -108,6 +109,7 @@ describe("admin operations", () => {
     "POST idp/ldap/policy/attach": attachment,
     "POST idp/ldap/policy/detach": attachment,
     "PUT add-service-account": { sealed: { targetUser: "anna" } },
+    "POST sherd/links": { body: JSON.stringify({ bucket: "source", key: "", expiration: IN_AN_HOUR }) },
     "POST update-service-account": { query: "accessKey=anna-key", sealed: { newSecretKey: "another-secret" } },
     "PUT import-iam": { body: IMPORTED },
     "PUT import-iam-v2": { body: IMPORTED },
@@ -138,7 +140,7 @@ describe("admin operations", () => {
     DELETE remove-remote-target, POST kms/status, POST kms/key/create, POST key/create,
     POST pools/bandwidth, POST lifecycle/start, POST replication/diff, POST replication/retry, DELETE tier/*,
     POST speedtest, POST speedtest/object, POST speedtest/drive, POST speedtest/client/devnull/extratime,
-    DELETE cancel-job, POST tier/*/verify, POST tier/*/recall, POST idp-config/*/*/test`.split(/,\s+/);
+    DELETE cancel-job, POST tier/*/verify, POST tier/*/recall, POST idp-config/*/*/test, POST sherd/alerts/test`.split(/,\s+/);
 
   async function holdAll(keys: Keys): Promise<Map<string, HeldRequest>> {
     const held = new Map<string, HeldRequest>();
