@@ -19,6 +19,8 @@ const SOURCES: Readonly<Record<string, readonly string[]>> = {
 };
 /** Every form has its own switch, and the client of NATS reads `streaming` only to refuse it. */
 const WITHOUT_FIELD = ["enable", "streaming"];
+/** Their forms are those of the tab Alerts. */
+const WITH_OWN_PAGE = ["alert_mail", "alert_webhook"];
 
 function sourceOf(subSystem: string): string {
   const files = SOURCES[subSystem] ?? [subSystem.replace("notify_", "sys/targets/")];
@@ -27,9 +29,10 @@ function sourceOf(subSystem: string): string {
 
 test("each sub-system that the server uses has a form, with exactly the keys that it reads", () => {
   const used = [...SUB_SYSTEMS].filter(([, { description }]) => !description.includes("not used by sherd"));
-  expect(Object.keys(CONFIG_FORMS).sort()).toEqual(used.map(([name]) => name).sort());
+  const others = used.filter(([name]) => !WITH_OWN_PAGE.includes(name));
+  expect(Object.keys(CONFIG_FORMS).sort()).toEqual(others.map(([name]) => name).sort());
 
-  for (const [name, { keys, hasTargets }] of used) {
+  for (const [name, { keys, hasTargets }] of others) {
     const { fields, advanced, isNamed } = CONFIG_FORMS[name] as ConfigForm;
     const source = sourceOf(name);
     const read = Object.keys(keys).filter((key) => source.includes(`"${key}"`) && !WITHOUT_FIELD.includes(key));
