@@ -33,6 +33,8 @@ const REOPEN_MS_MAX = 600_000;
 
 /** For a drive whose place has been taken by one that can be used. */
 const EXCHANGED: Fault = { reason: "it was removed or replaced", advice: "What is there now is used in a moment." };
+/** For a directory that is empty. It may stay so, or be on its way to being removed. */
+const EMPTIED: Fault = { reason: "it was emptied or replaced", advice: "" };
 
 export interface DriveSlotOptions {
   readonly place: OpenedPlace;
@@ -194,7 +196,11 @@ export class DriveSlot implements OpenedDrive {
     const fault = await faultOf(deps, root, verdict, await this.poolFor(verdict));
 
     // Meanwhile the drive may have come back, or a poll may have found a newer cause.
-    if (this.isMissing && this.why === null) this.refuse(fault ?? EXCHANGED);
+    if (!this.isMissing || this.why !== null) return;
+
+    // `rm -r` empties a directory before it removes it, so the warning waits for what a later poll finds.
+    if (fault === null && verdict.kind === "heal") this.why = EMPTIED;
+    else this.refuse(fault ?? EXCHANGED);
   }
 
   private takeOffline(): void {
@@ -267,6 +273,8 @@ export class DriveSlot implements OpenedDrive {
       await drive.close();
       return;
     }
+    if (this.why === EMPTIED) this.warn(faultText(this.endpoint, EMPTIED));
+
     this.drive = drive;
     this.device = device;
     this.record = record;

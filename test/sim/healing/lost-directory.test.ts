@@ -54,6 +54,23 @@ test("a lost directory gives one warning, and is rebuilt when it is created agai
 });
 
 test.each([
+  ["is then removed", true, "the directory /d3 does not exist"],
+  ["stays", false, "it was emptied or replaced"],
+])("an emptied directory that %s gives one warning", async (_, isRemoved, reason) => {
+  const disk = SimulatedDisk.create(codec, 1, []);
+  const { slot, settle, warnings } = await start(disk, []);
+  const before = warnings.length;
+
+  await disk.run([step.rename("/d3/.minio.sys", "/emptied")]);
+  await slot.poll();
+  if (isRemoved) await lose(disk);
+  await settle();
+
+  expect(slot.isReplaced).toBe(!isRemoved);
+  expect(warnings.slice(before)).toEqual([expect.stringContaining(`/d3 is not used: ${reason}`)]);
+});
+
+test.each([
   ["a directory", [], [], true, "S/d3"],
   ["a mounted drive among directories", ["/d3"], [], false, "S/d3"],
   ["a directory whose set was copied to disks meanwhile", [], DRIVES, false, "S/d3"],
