@@ -247,10 +247,11 @@ test("root's keys and links work and are listed after the default credentials ha
   expect((await call("GET", "/photos/cat.txt", { keys: ofLink, presignSeconds: 60 })).status).toBe(200);
 
   await page.evaluate(`location.hash = "#/keys"`);
-  await sees(page, "If you have given root a new name");
-  await button(page, "Sign out").click();
-  await signIn(page, "keeper", "a-new-password");
-  await link(page, "Access keys").click();
+  await sees(page, "If you have set your own root credentials");
+  await page.getByLabel("Access key or user name").fill("keeper");
+  await page.getByLabel("Secret key").fill("a-new-password");
+  await accepts(page, "sign-in-again", () => page.getByRole("dialog").isHidden());
+  await sees(page, "keeper");
   await button(page, "Actions for photos").waitFor();
   await link(page, "Shared links").click();
   await sees(page, "cat.txt");

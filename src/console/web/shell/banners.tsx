@@ -37,7 +37,7 @@ export function Banners() {
   return (
     <>
       {!useStore(isReachable) && <Unreachable nodes={nodes} />}
-      {current.usesDefaultCredentials && (
+      {current.usesDefaultCredentials && !current.hasEnded && (
         <p className="banner">
           <span>
             This server uses the well-known default credentials. Start it again with both <code>SHERD_ROOT_USER</code>{" "}
@@ -124,11 +124,14 @@ function useIsEnding({ kind, expiresMs }: Session): boolean {
 }
 
 function SignInAgain({ current, onDone }: { current: Session; onDone: () => void }) {
-  const { kind, name, hasEnded } = current;
+  const { kind, hasEnded } = current;
+  // The banner has asked for a new name. Waiting work may continue under any other, since none has more rights than root.
+  const mayBeRenamed = current.usesDefaultCredentials && hasEnded;
+  const [name, setName] = useState(current.name);
   const [secret, setSecret] = useState("");
   const submit = async () => {
     try {
-      if (kind !== "openid") await (kind === "ldap" ? signInWithLdap : signInWithKey)(name, secret);
+      if (kind !== "openid") await (kind === "ldap" ? signInWithLdap : signInWithKey)(name.trim(), secret);
       else if (!(await resumeSession())) throw new Error("You are not signed in yet.");
     } catch (error) {
       throw error instanceof ApiError ? new Error(signInProblem(error)) : error;
@@ -144,13 +147,22 @@ function SignInAgain({ current, onDone }: { current: Session; onDone: () => void
       onClose={hasEnded ? undefined : onDone}
     >
       <p className="soft">
-        Sign in again as {name}. This page and its uploads wait, and then continue.{" "}
+        {mayBeRenamed ? "If you have set your own root credentials, sign in with them." : `Sign in again as ${name}.`}{" "}
+        This page and its uploads wait, and then continue.{" "}
         <button type="button" className="link" onClick={() => background(signOut())}>
           Sign out
         </button>
       </p>
-      {current.usesDefaultCredentials && hasEnded && (
-        <p>If you have given root a new name, sign out, and sign in with that name.</p>
+      {mayBeRenamed && (
+        <Field
+          label="Access key or user name"
+          autoComplete="username"
+          value={name}
+          onChange={setName}
+          onFocus={(event) => event.target.select()}
+          required
+          autoFocus
+        />
       )}
       {kind === "openid" ? (
         <a className="btn" href="./" target="_blank" rel="noreferrer">
@@ -164,7 +176,7 @@ function SignInAgain({ current, onDone }: { current: Session; onDone: () => void
           value={secret}
           onChange={setSecret}
           required
-          autoFocus
+          autoFocus={!mayBeRenamed}
         />
       )}
     </FormDialog>
