@@ -105,3 +105,14 @@ test("the settings for clients carry any secret that a person has chosen", () =>
   for (const client of ["boto3", "JavaScript", "Go", "Java"])
     expect(settings(client)).toContain(JSON.stringify(secretAccessKey));
 });
+
+test("the settings for a bucket replace neither root's alias nor that of another bucket", () => {
+  const place = { endpoint: "http://nas:9000", region: "us-east-1", bucket: "example.org", folder: "" };
+  const connection = { ...place, accessKeyId: "KEY", secretAccessKey: "SECRET" };
+
+  expect(CLIENT_SETTINGS["mc"]?.(connection).split("\n")).toEqual([
+    "mc alias set sherd-example_org http://nas:9000 KEY SECRET",
+    "mc ls sherd-example_org/example.org/",
+  ]);
+  expect(CLIENT_SETTINGS["rclone"]?.(connection)).toStartWith("[sherd-example_org]\n");
+});

@@ -18,6 +18,11 @@ function word(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
 }
 
+/** The name under which a client keeps the key. Plain "sherd" would replace the alias that the guides give to root. */
+function aliasOf(c: Connection): string {
+  return `sherd-${c.bucket.replaceAll(/[^\w-]/g, "_")}`;
+}
+
 function credentialsOf(c: Connection): [name: string, value: string][] {
   return [
     ["AWS_ACCESS_KEY_ID", c.accessKeyId],
@@ -106,9 +111,9 @@ export const CLIENT_SETTINGS: Readonly<Record<string, (connection: Connection) =
   "AWS CLI": (c) => `${exported(c)}
 export AWS_ENDPOINT_URL=${word(c.endpoint)}
 aws s3 ls ${word(`s3://${c.bucket}/${c.folder}`)}`,
-  mc: (c) => `mc alias set sherd ${word(c.endpoint)} ${word(c.accessKeyId)} ${word(c.secretAccessKey)}
-mc ls ${word(`sherd/${c.bucket}/${c.folder}`)}`,
-  rclone: (c) => `[sherd]
+  mc: (c) => `mc alias set ${aliasOf(c)} ${word(c.endpoint)} ${word(c.accessKeyId)} ${word(c.secretAccessKey)}
+mc ls ${word(`${aliasOf(c)}/${c.bucket}/${c.folder}`)}`,
+  rclone: (c) => `[${aliasOf(c)}]
 type = s3
 provider = Minio
 endpoint = ${c.endpoint}
