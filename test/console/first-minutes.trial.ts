@@ -53,6 +53,8 @@ async function share(page: Page, name: string): Promise<string> {
   await button(page, `Share ${name}`).click();
   await accepts(page, "share-link", () => field.isVisible());
 
+  await sees(page, "This address works only on this computer.");
+
   const url = await field.inputValue();
   await button(page.getByRole("dialog"), "Close").click();
   return url;

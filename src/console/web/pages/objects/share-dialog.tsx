@@ -27,6 +27,7 @@ const SIZES = [
   ["1024", "1 GiB"],
   ["5120", "5 GiB"],
 ] as const;
+const LOOPBACK_HOST = /^(localhost|127(\.\d+){3}|\[::1\])$/;
 
 export function ShareDialog({
   bucket,
@@ -125,6 +126,11 @@ function LinkForm(props: {
             : "You may not create access keys, so it also ends when you sign out."}
         </span>
       </p>
+      {LOOPBACK_HOST.test(new URL(link.url).hostname) && (
+        <p className="quiet">
+          This address works only on this computer. To share with others, open the console at the server's name.
+        </p>
+      )}
     </>
   );
 }
