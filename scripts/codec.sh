@@ -5,5 +5,6 @@ cd "$(dirname "$0")/.."
 
 library=build/libsherd-codec.so
 if [ ! -e "$library" ] || [ -n "$(find src/codec/native -newer "$library" -type f | head -n 1)" ]; then
+  echo "build: the native codec" >&2
   sh src/codec/native/build.sh
 fi

@@ -7,5 +7,6 @@ archive=build/console.zip
 sources="src/console src/iam/policy src/core/formats scripts/console-bundle.ts scripts/licences.ts bun.lock"
 # shellcheck disable=SC2086
 if [ ! -e "$archive" ] || [ -n "$(find $sources -newer "$archive" -type f | head -n 1)" ]; then
+  echo "build: the console" >&2
   bun scripts/console-bundle.ts
 fi
