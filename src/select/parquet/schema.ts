@@ -128,9 +128,17 @@ function addValue(node: Node, way: Way, leaves: Leaf[]): void {
 
   const annotation = children.length === 1 && isRepeated(repeated) ? annotationOf(element) : undefined;
   const isMap = annotation === "MAP" || annotation === "MAP_KEY_VALUE";
-  if (isMap && repeated.children.length === 2) addMap(repeated, way, leaves);
+  if (isMap && hasPlainKey(repeated)) addMap(repeated, way, leaves);
   else if (isMap || annotation === "LIST") addList(node, repeated, way, leaves);
   else addMembers(node, way, leaves);
+}
+
+/**
+ * Any other map is read as the list of its entries. A nested key would become JSON text, and with maps as keys of maps
+ * its escapes would double at each level.
+ */
+function hasPlainKey({ children }: Node): boolean {
+  return children.length === 2 && children[0]?.children.length === 0;
 }
 
 function addMap({ children }: Node, way: Way, leaves: Leaf[]): void {

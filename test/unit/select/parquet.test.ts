@@ -246,6 +246,20 @@ describe("a hostile file", () => {
     );
   });
 
+  test("with maps as keys of maps has lists of entries, and no key that is escaped at each level", async () => {
+    const depth = 3;
+    const map = [
+      { 3: 0, 4: "m", 5: 1, 6: 1 },
+      { 3: 2, 4: "entry", 5: 2 },
+    ];
+    // The values are groups without members, so the innermost key is the only column.
+    const schema = [...new Array(depth).fill(map).flat(), ...text, ...new Array(depth).fill({ 3: 0, 4: "value" })];
+    const page = Buffer.concat([levels(Buffer.of(2, 0)), levels(Buffer.of(2, depth)), uint32(1), Buffer.from('"')]);
+
+    const record = await runParquet(ALL, craft({ schema, pages: [dataPage(1, page)] }));
+    expect(JSON.parse(record)).toEqual({ m: [{ m: [{ m: {} }] }] });
+  });
+
   test("with one long page is copied with pauses", async () => {
     const literal = Buffer.concat([varint(MIB), Buffer.of(63 << 2), uint32(MIB - 1), zeros]);
     const snappy = craft({ codec: CODEC.snappy, pages: [dataPage(1, literal, { plainBytes: MIB })] });
