@@ -53,6 +53,11 @@ export function linkClaims(shared: Shared): JsonObject {
   return { [CLAIM]: shared };
 }
 
+/** Returns claims that a new key may inherit. With a link's claim and a chosen name, it could revive an ended link. */
+export function withoutLinkClaim({ [CLAIM]: _, ...others }: JsonObject): JsonObject {
+  return others;
+}
+
 /** Returns what a service account with these claims shares, or undefined if it is no short link. */
 export function sharedBy(claims: JsonObject): Shared | undefined {
   return claims[CLAIM] === undefined ? undefined : SHARED.safeParse(claims[CLAIM]).data;

@@ -184,6 +184,21 @@ export function testShortLinks(serverOf: () => S3Server, audit: Collector): void
     await expectEnded(`${ofBucket.path}new`);
   });
 
+  test("the key of one link cannot make a key that brings back another", async () => {
+    const ended = await share("secret");
+    await root.call("DELETE", "delete-service-account", { query: `accessKey=${ended.accessKey}` });
+
+    const { accessKey } = await share("ab/other");
+    const widened = { newSecretKey: "known-secret", newPolicy: {} };
+    await root.call("POST", "update-service-account", { query: `accessKey=${accessKey}`, sealed: widened });
+
+    const expiration = new Date(Date.now() + 3_600_000).toISOString();
+    const sealed = { accessKey: ended.accessKey, secretKey: "any-secret", name: "link-abcd1234", expiration };
+    const linkKey = new AdminClient(s3, accessKey, "known-secret");
+    expect((await linkKey.call("PUT", "add-service-account", { sealed })).status).toBe(200);
+    await expectEnded(ended.path);
+  });
+
   test("at another site, a link ends with the generation of its bucket, and when the sites part", () => {
     const link = { deploymentId: "one", bucketCreated: "1", bucketGeneration: 2 } as ShortLink;
     const worksAt = (generation: number, hasSites: boolean) => {

@@ -14,7 +14,7 @@ import {
   updateServiceAccount,
 } from "../../iam/service-accounts.ts";
 import { removeSessions, sessionsOf } from "../../iam/sessions.ts";
-import { sharedBy } from "../../iam/shared-link.ts";
+import { sharedBy, withoutLinkClaim } from "../../iam/shared-link.ts";
 import { type AdminCall, type AdminReply, emptyReply, textField } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonArrayOf, jsonObjectOf } from "../long-json.ts";
@@ -93,7 +93,7 @@ export function providerClaims(own: StoredIdentity | undefined): JsonObject {
   if (own === undefined || own.parentUser === "") return {};
   const { exp, accessKey, sessionPolicy, parent, ...rest } = { ...tokenClaims(own.sessionToken), ...own.claims };
   delete (rest as Record<string, unknown>)["sa-policy"];
-  return rest;
+  return withoutLinkClaim(rest);
 }
 
 /** Adds `svc:DurationSeconds` to the condition values. */
