@@ -80,7 +80,7 @@ async function adviceForMissing({ disk, path, above }: Root, slot: SlotFacts, ma
 }
 
 /** The advice for a drive that is known to have had a mount; null = it is not known to. */
-function mountAgain({ last }: SlotFacts): string | null {
+export function mountAgain({ last }: SlotFacts): string | null {
   if (last == null || last.isOnRoot || last.mountPoint === "" || last.mountPoint === "/") return null;
   return `Mount its disk at ${last.mountPoint} again. If that is broken, mount an empty one there, which is rebuilt without a restart.`;
 }

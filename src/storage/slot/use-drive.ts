@@ -20,7 +20,7 @@ import type { DriveIdentity, DriveRecord } from "./drive-identity.ts";
 import { closeSystemFolder, hasOpenBuckets } from "./drive-modes.ts";
 import { type DriveOwners, inUse } from "./drive-owners.ts";
 import { inspectRoot, type RemoteSlot, type Root, whyNot } from "./drive-root.ts";
-import { emptyFault, type Fault, type Permissions, type SlotFacts } from "./empty-slot.ts";
+import { emptyFault, type Fault, mountAgain, type Permissions, type SlotFacts } from "./empty-slot.ts";
 import { type DriveFormat, type DriveVerdict, serializeFormat } from "./format.ts";
 
 export interface DriveDeps extends Permissions {
@@ -83,8 +83,11 @@ export function canRebuild(whole: number, size: number): boolean {
 /** Opens, adopts or refuses a drive according to its verdict. A refusal is reported in `Used.fault`, not thrown. */
 export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdict, pool: Pool): Promise<Used> {
   switch (verdict.kind) {
-    case "accepted":
+    case "accepted": {
+      const fault = await unmountedFault(deps, root, pool);
+      if (fault !== null) return unused(fault);
       return await open(deps, root, verdict.format, await isMarkedForRebuild(root.disk, root.path));
+    }
     case "heal":
       return await takeReplacement(deps, root, verdict.format, pool);
     case "offline":
@@ -97,7 +100,7 @@ export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdic
 export async function faultOf(deps: DriveDeps, root: Root, verdict: DriveVerdict, pool: Pool): Promise<Fault | null> {
   switch (verdict.kind) {
     case "accepted":
-      return null;
+      return await unmountedFault(deps, root, pool);
     case "heal":
       return await emptyFault(deps, root, pool);
     case "offline":
@@ -105,6 +108,15 @@ export async function faultOf(deps: DriveDeps, root: Root, verdict: DriveVerdict
     case "refused":
       return { reason: refusalText(root, verdict, pool), advice: "" };
   }
+}
+
+/** A disk may have been mounted over a directory that was the drive before. That reappears when the disk is gone. */
+async function unmountedFault(deps: DriveDeps, { disk, path }: Root, pool: Pool): Promise<Fault | null> {
+  const advice = mountAgain(pool);
+  if (advice === null || deps.allowRootDrive || deps.identify === undefined) return null;
+
+  const { record } = await deps.identify(disk, path);
+  return record.isOnRoot ? { reason: "it is an older copy on the root file system", advice } : null;
 }
 
 export const UNRESPONSIVE: Fault = {

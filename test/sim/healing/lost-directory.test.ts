@@ -87,6 +87,24 @@ test.each([
   expect(disk.tree("/d3").length > 0).toBe(isRebuilt);
 });
 
+test("the directory beneath a disk is not used when the disk is unmounted", async () => {
+  const disk = SimulatedDisk.create(codec, 1, []);
+  const mounted: string[] = [];
+  const { slot, settle } = await start(disk, mounted);
+  await lose(disk);
+  await create(disk);
+  mounted.push("/d3");
+  await settle();
+  expect(slot.record).toMatchObject({ isOnRoot: false });
+
+  await disk.run([step.rename("/d3", "/disk"), step.rename("/gone", "/d3")]);
+  mounted.pop();
+  await settle();
+
+  expect(slot.drive === null).toBe(true);
+  expect(await slot.fault()).toMatchObject({ advice: expect.stringContaining("Mount its disk at /d3 again") });
+});
+
 test("one record of a mount outweighs older ones of a directory", async () => {
   const disk = SimulatedDisk.create(codec, 1, []);
   const { kept, set, slot } = await start(disk, []);
