@@ -177,11 +177,11 @@ test("beside formatted drives an empty one on the root file system is used only 
   });
 });
 
-test("folders that do not exist are made on the root file system, with a warning", async () => {
+test("folders that do not exist are made on the root file system, without a warning", async () => {
   const disk = SimulatedDisk.create(codec, 1, []);
   const opening = await open(disk);
   expect({ refused: opening.refused, used: used(opening) }).toEqual({ refused: "", used: [true, true, true, true] });
-  expect(opening.words).toContain("for real data use mounted drives");
+  expect(opening.words).toBe("");
 });
 
 test("an unreadable drive is left out with a message", async () => {
