@@ -75,11 +75,20 @@ export class ScrubJob implements Job {
     // A commit that has reached only some drives looks like damage, and would raise a false alarm about the others.
     const lacking = (await inspect()).filter((position) => suspects.includes(position));
     if (lacking.length === 0) return;
+    this.set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "shard" });
+
+    const damaged = lacking.filter((position) => !this.hasMissed(position, key));
+    if (damaged.length === 0) return;
     this.totals.damaged++;
     pass.status.found++;
-    const drives = lacking.map((position) => this.set.drives[position]?.endpoint).join(" ");
+    const drives = damaged.map((position) => this.set.drives[position]?.endpoint).join(" ");
     this.deps.log.warn("scrub found damage", { bucket: key.bucket, key: key.path, drives });
-    this.set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "shard" });
+  }
+
+  /** Whether a hint explains what the drive lacks, as after a write while its node was starting. */
+  private hasMissed(position: number, key: Entry["key"]): boolean {
+    const { hints } = this.set;
+    return hints?.behind(key)?.has(position) === true && hints.unaccounted()?.has(position) !== true;
   }
 
   end({ status: { round, keys, bytes, found, startedMs } }: Pass): void {

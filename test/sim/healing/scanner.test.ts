@@ -141,6 +141,17 @@ test("the scrub reports no damage that a second inspection does not confirm", as
   expect(scrub.jobs[0]?.totals).toMatchObject({ damaged: 0, objects: 5 });
 });
 
+test("the scrub does not count a write that a drive is known to have missed as damage", async () => {
+  const { disk, pools, scrub } = await scanned(3);
+  const lift = disk.fail({ prefix: "/d1", effect: Errno.EROFS });
+  await putBytes(pools, "missed", BIG);
+  lift();
+  await pools.background.idle();
+
+  await scrub.round(signal);
+  expect(scrub.jobs[0]?.totals).toMatchObject({ damaged: 0, objects: 1 });
+});
+
 test("data that no version names is removed when it is old enough, and nothing similar is", async () => {
   const store = await filled(4);
   const { disk } = store;
