@@ -140,7 +140,9 @@ describe("admin operations", () => {
     DELETE remove-remote-target, POST kms/status, POST kms/key/create, POST key/create,
     POST pools/bandwidth, POST lifecycle/start, POST replication/diff, POST replication/retry, DELETE tier/*,
     POST speedtest, POST speedtest/object, POST speedtest/drive, POST speedtest/client/devnull/extratime,
-    DELETE cancel-job, POST tier/*/verify, POST tier/*/recall, POST idp-config/*/*/test, POST sherd/alerts/test`.split(/,\s+/);
+    DELETE cancel-job, POST tier/*/verify, POST tier/*/recall, POST idp-config/*/*/test, POST sherd/alerts/test`.split(
+    /,\s+/,
+  );
 
   async function holdAll(keys: Keys): Promise<Map<string, HeldRequest>> {
     const held = new Map<string, HeldRequest>();

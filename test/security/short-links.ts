@@ -213,6 +213,7 @@ export function testShortLinks(serverOf: () => S3Server, audit: Collector): void
     const repeating = { referer: `http://host${path}`, "x-original-uri": path, "user-agent": "visitor" };
     await visit(path, repeating);
     await visit(path, repeating, "PUT");
+    await visit(`/${path}`, { referer: `http://mail/out?to=${encodeURIComponent(path)}`, "user-agent": "mangler" });
     await expectEnded(`/-/s/${accessKey}/other`);
 
     const { entry } = await audit.find((one) => one.accessKey === accessKey);
@@ -223,6 +224,8 @@ export function testShortLinks(serverOf: () => S3Server, audit: Collector): void
     });
     for (const key of [accessKey, accessKeyOfLink(accessKey)])
       await audit.find(({ api, requestPath }) => api.name === "SharedLink" && requestPath === `/-/s/${key}`);
+
+    await audit.find(({ userAgent }) => userAgent === "mangler");
 
     const info = await root.call("GET", "info-service-account", { query: `accessKey=${accessKey}` });
     expect(JSON.stringify([audit.received, info.json])).not.toContain(id);

@@ -13,8 +13,8 @@ const SECRET_NAME =
   /signature|token|secret|passw|cookie|authorization|customer-key$|api-?key|assertion|jwt|^(?:code|t)$/i;
 /** Pagination cursors. */
 const HARMLESS_NAME = /^(?:continuation-token|clientToken)$/;
-/** The id in the path of a short link. */
-const LINK_ID = /(?<=\/-\/s\/)[^/?]+/g;
+/** The id in the path of a short link, also inside another URL, where slashes are escaped. */
+const LINK_ID = /(?<=(?:\/|%2[Ff])-(?:\/|%2[Ff])s(?:\/|%2[Ff]))[0-9a-z]{25}(?![0-9a-z])/g;
 const SIGV4 = /^(AWS4-[\w-]+ Credential=[^,\s]*,\s*SignedHeaders=[^,\s]*,\s*Signature=)/;
 const SIGV2 = /^(AWS [^:\s]*:)/;
 
@@ -24,9 +24,14 @@ export function redactHeader(name: string, value: string): string {
     return `${(SIGV4.exec(value) ?? SIGV2.exec(value))?.[1] ?? ""}${REDACTED}`;
   if (SECRET_NAME.test(name)) return REDACTED;
   // Referer, Location and the headers in which proxies repeat the URL can hold a presigned one, or a short link.
-  const url = value.replace(LINK_ID, REDACTED);
+  const url = redactLinks(value);
   const question = url.indexOf("?");
   return question < 0 ? url : `${url.slice(0, question + 1)}${redactQuery(url.slice(question + 1))}`;
+}
+
+/** Returns a URL or a path without the ids of short links. A mangled link is not served, but has the same secret. */
+export function redactLinks(text: string): string {
+  return text.replace(LINK_ID, REDACTED);
 }
 
 /** Returns a raw query string without its secrets. */

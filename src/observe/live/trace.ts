@@ -5,7 +5,7 @@ import type { HttpRequest } from "../../http/server.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Caller, FinishedRequest } from "../served-request.ts";
 import type { Feed, Feeds } from "./feed.ts";
-import { decodeLeniently, redactHeaders, redactQuery } from "./redact.ts";
+import { decodeLeniently, redactHeaders, redactLinks, redactQuery } from "./redact.ts";
 import type { NodeIdentity } from "./server-log.ts";
 
 /** The kinds of records that sherd produces: query parameter → bit. */
@@ -96,7 +96,7 @@ export function spanOfRequest(request: FinishedRequest): Span {
   return {
     type: family === "s3" ? "s3" : "internal",
     name: `${family}.${minioNameOf(request)}`,
-    path: decodeLeniently(exchange.request.rawPath),
+    path: redactLinks(decodeLeniently(exchange.request.rawPath)),
     durationMs,
     error: status >= 400 ? (refusal?.code ?? String(status)) : undefined,
     request,
@@ -120,7 +120,7 @@ function recordOf(span: Span, node: string, clock: Clock): object {
       time,
       proto: "HTTP/1.1",
       method: sent.method,
-      path: sent.rawPath,
+      path: redactLinks(sent.rawPath),
       rawquery: sent.rawQuery === "" ? undefined : redactQuery(sent.rawQuery),
       headers: headersOf(sentHeadersOf(sent)),
       client: sent.remoteAddress,

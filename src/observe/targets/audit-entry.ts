@@ -1,6 +1,6 @@
 /** Audit entries, with MinIO's fields. Credentials are redacted. Source: docs/operations/audit.md. */
 import { statusText } from "../../http/response.ts";
-import { decodeLeniently, redactHeaders, redactQuery } from "../live/redact.ts";
+import { decodeLeniently, redactHeaders, redactLinks, redactQuery } from "../live/redact.ts";
 import type { NodeIdentity } from "../live/server-log.ts";
 import { minioNameOf, nanoseconds, type Span, sentHeadersOf } from "../live/trace.ts";
 import type { FinishedRequest } from "../served-request.ts";
@@ -24,7 +24,7 @@ export function auditOfRequest(finished: FinishedRequest, { node, deploymentId }
     api: {
       name: minioNameOf(finished),
       bucket: finished.bucket || undefined,
-      object: finished.key || undefined,
+      object: finished.bucket === "" ? undefined : finished.key || undefined,
       objects: finished.objects?.map(({ key, versionText }) => ({
         objectName: key.slice(0, NAME_LENGTH_MAX),
         versionId: versionText.slice(0, NAME_LENGTH_MAX) || undefined,
@@ -39,7 +39,7 @@ export function auditOfRequest(finished: FinishedRequest, { node, deploymentId }
     remotehost: request.remoteAddress,
     requestID: finished.id,
     userAgent: request.headers.get("user-agent"),
-    requestPath: decodeLeniently(request.rawPath),
+    requestPath: redactLinks(decodeLeniently(request.rawPath)),
     requestHost: headers.get("host"),
     requestNode: node,
     requestClaims: caller === null || caller.claims.size === 0 ? undefined : Object.fromEntries(caller.claims),
