@@ -52,6 +52,8 @@ fuzz("lz4 frames", {
 });
 
 fuzz("bzip2 streams", {
+  // A sample of 2 KiB holds 1.5 MB by design, and a mutation may join several, up to OUTPUT_BYTES_MAX.
+  baseCost: { cpuMs: 2000, bytes: 32 * 1024 * 1024 },
   samples: samplesOf("bzip2"),
   errors: [FormatError, Enough],
   words: ["BZh9", "1AY&SY", "\x17\x72\x45\x38\x50\x90", "\0\0\0\0"],
