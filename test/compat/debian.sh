@@ -41,8 +41,9 @@ StandardError=inherit
 ExecStart=/bin/sh $PWD/test/compat/debian.sh try
 ExecStopPost=systemctl poweroff --force
 UNIT
-    systemd-nspawn --quiet --directory="$system" --register=no --keep-unit --private-network --boot systemd.unit=try.service \
-      > "$WORK/boot.log" 2>&1 < /dev/null
+    # The copy lacks a clone that lies below /tmp, or on another file system.
+    systemd-nspawn --quiet --directory="$system" --bind-ro="$PWD" --register=no --keep-unit --private-network \
+      --boot systemd.unit=try.service > "$WORK/boot.log" 2>&1 < /dev/null
     [ -s "$system/root/output" ] || { tail -n 5 "$WORK/boot.log"; skip "systemd does not start in a container here"; }
     cat "$system/root/output"
     exit

@@ -40,10 +40,10 @@ run_suite() {
   # The command is words: an interpreter and a script.
   { $(command_of "$1") 2>&1; echo "exit status $?"; } | tee "$WORK.log" | grep -v '^exit status '
   awk '
-    /^[0-9]+ passed, [0-9]+ failed, [0-9]+ skipped$/ { passed = $1; failed = $3; skipped = $5 }
+    /^[0-9]+ passed, [0-9]+ failed, [0-9]+ skipped$/ { passed = $1; failed = $3; skipped = $5; counted = 1 }
     /^exit status / { status = $3 }
     END {
-      if (status != 0 && failed == 0) failed = 1
+      if ((status != 0 || !counted) && failed == 0) failed = 1
       print passed + 0, failed + 0, skipped + 0
     }' "$WORK.log" >> "$sums"
 }
