@@ -63,7 +63,9 @@ test("no signature, token, password or customer key is traced", async () => {
     await s3.call("GET", "/bucket/k", { anonymous: true, headers: { authorization } });
   const query = "Action=AssumeRoleWithLDAPIdentity&LDAPPassword=HIDDEN&WebIdentityToken=HIDDEN";
   await s3.call("POST", "/", { anonymous: true, query });
-  await trace.next(({ funcname }) => funcname.startsWith("sts."));
+
+  // Records of different processes arrive in any order.
+  for (let i = 0; i < 6; i++) await trace.next(({ funcname, path }) => path === "/bucket/k" || funcname === "sts.STS");
   const bodies = [...trace.text.matchAll(/"body":"([^"]*)/g)].map(([, body]) => atob(body as string));
   expect(`${trace.text}${bodies.join()}`).not.toMatch(/HIDDEN|Signature=[0-9a-f]/);
   expect(trace.text).toContain(`Credential=${KEYS.user}/`);

@@ -344,5 +344,7 @@ test("LDAP users get access keys, which follow the directory's groups and end wi
     await waitFor(`${key} to be refused`, async () => (await read(key)) === 403);
   const status = async (key: string) =>
     (await root.call("GET", "info-service-account", { query: `accessKey=${key}` })).json.accountStatus;
-  expect([await status("bert-key"), await status("carl-key")]).toEqual(["on", "off"]);
+  // The refusal may have come from the process that made the change, before it had told the others.
+  await waitFor("carl-key to be shown as disabled", async () => (await status("carl-key")) === "off");
+  expect(await status("bert-key")).toBe("on");
 });
