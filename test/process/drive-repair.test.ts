@@ -14,12 +14,14 @@ import { ServerProcess } from "./server-process.ts";
 const cwd = mkdtempSync(join(tmpdir(), "sherd-repair-"));
 afterAll(() => rmSync(cwd, { recursive: true, force: true }));
 const SHERD = join(cwd, "d3/.minio.sys/sherd");
+/** A command prints these if the machine is slow. */
+const PROGRESS_LINE = /^[\d,]+ of [\d,]+ records .*\n/gm;
 
 async function sherd(...args: string[]): Promise<{ code: number; out: string; error: string }> {
   const program = [...PROGRAM, ...args];
   const child = Bun.spawn(program, { cwd, stdout: "pipe", stderr: "pipe" });
   const [out, error] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text()]);
-  return { code: await child.exited, out, error };
+  return { code: await child.exited, out, error: error.replace(PROGRESS_LINE, "") };
 }
 
 /** In the middle of the second record of a segment that was written. */

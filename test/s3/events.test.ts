@@ -135,7 +135,11 @@ test("a target that cannot be reached is refused with the reason, and so is a ru
     ["notify_elasticsearch:down url=http://u:sesame@127.0.0.1:1 index=i", /^error \(down:elasticsearch\): .*onnect/],
     ["notify_nsq:down nsqd_address=127.0.0.1:1 topic=t", /NSQ targets are not supported/],
   ] as const) {
-    const { status, json } = await configure(line);
+    // On an overloaded machine, the server's timeout can end before the client's library has been loaded.
+    let answer = await configure(line);
+    if (/no response within/.test(answer.json.Message)) answer = await configure(line);
+
+    const { status, json } = answer;
     expect([status, json.Code, json.Message]).toEqual([
       400,
       "XMinioAdminConfigBadJSON",

@@ -469,7 +469,8 @@ async function fillHalf(drive: Awaited<ReturnType<typeof opened>>["drive"]): Pro
 }
 
 test("what a full log needs in the tree is synced in pieces", async () => {
-  const { drive, disk } = await opened({ clock: realClock(), log: WIDE_LOG });
+  // A stall of the machine must not start the pass for an idle drive, which syncs only at its end.
+  const { drive, disk } = await opened({ clock: realClock(), log: { ...WIDE_LOG, applyAfterMs: 3_600_000 } });
   await write(drive, "first", 1n, "x");
   const before = disk.syncs;
   await fillHalf(drive);
