@@ -108,7 +108,7 @@ export function EventsTab({ bucket }: { bucket: string }) {
                   {...{ bucket, denied, describe }}
                   setting="notification"
                   rules={[...root.children]}
-                  edit={(rule, close) => <RuleDialog {...{ bucket, rule }} arns={arns} onClose={close} />}
+                  edit={(rule, close) => <RuleDialog bucket={bucket} rule={rule} arns={arns} onClose={close} />}
                 />
               </Card>
             </div>
