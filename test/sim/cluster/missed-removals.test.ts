@@ -12,6 +12,7 @@ import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { StoredVersion, VersionChange } from "../../../src/erasure/store.ts";
 import type { Maintenance } from "../../../src/node/maintenance.ts";
 import { type CommitTerms, type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
+import { rejectionOf } from "../rejection-of.ts";
 import { getBytes, listRequest, putBytes } from "../simulated-store.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
@@ -82,7 +83,9 @@ test("without the hint, the read fails instead of guessing", async () => {
   const { hints } = all.store(1).pools.allSets[0] as ErasureSet;
   Object.assign(hints as object, { removed: () => null });
   for (const node of [1, 2])
-    await expect(all.time.finish(getBytes(all.store(node).pools, "k"))).rejects.toMatchObject({ code: "ReadQuorum" });
+    expect(await rejectionOf(all.time.finish(getBytes(all.store(node).pools, "k")))).toMatchObject({
+      code: "ReadQuorum",
+    });
 });
 
 /** A replay of node 1 after a missed removal. `heals` has one call for each key that it takes on. */

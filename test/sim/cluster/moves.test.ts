@@ -8,6 +8,7 @@ import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { NULL_VERSION_ID } from "../../../src/storage/xl-meta/uuid.ts";
 import { TRANSITION_STATUS_KEY } from "../../../src/storage/xl-meta/xl-meta-header.ts";
 import { IS_DEEP } from "../depth.ts";
+import { rejectionOf } from "../rejection-of.ts";
 import { NO_SIGNAL, putBytes } from "../simulated-store.ts";
 import { type RunPlan, runCluster } from "./cluster-run.ts";
 import { FAULT_NAMES } from "./faults.ts";
@@ -200,7 +201,9 @@ test("a slow PUT does not land in a pool that is proved to be empty, also after 
   await slow();
   await at.all.time.pass(20_000);
   expect(await at.versionsByPool()).toEqual([0, 0]);
-  await expect(at.all.time.finish(putBytes(at.all.store(1).pools, key, Buffer.from("late")))).rejects.toThrow();
+  expect(
+    await rejectionOf(at.all.time.finish(putBytes(at.all.store(1).pools, key, Buffer.from("late")))),
+  ).toBeInstanceOf(Error);
 });
 
 test("an upload that is completed during the proof is found, as an upload or as a key", async () => {
@@ -233,5 +236,5 @@ test("leftovers on a minority of the drives do not block the proof, and too few 
   }
   expect(await at.all.time.finish(sealAndProve(at.set(2)))).toBeNull();
   at.disturb(2, "all", [3, 4], REFUSED);
-  await expect(at.all.time.finish(sealAndProve(at.set(2)))).rejects.toThrow("2 of 3 needed drives");
+  expect(String(await rejectionOf(at.all.time.finish(sealAndProve(at.set(2)))))).toMatch("2 of 3 needed drives");
 });

@@ -16,6 +16,7 @@ import { bodyOf } from "../../../src/erasure/write/copy-version.ts";
 import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
 import { FREE_VERSION_KEY, TRANSITION_STATUS_KEY } from "../../../src/storage/xl-meta/xl-meta-header.ts";
 import { Errno } from "../../../src/sys/disk.ts";
+import { rejectionOf } from "../rejection-of.ts";
 import { NO_SIGNAL, putBytes } from "../simulated-store.ts";
 import { drain } from "./movers.ts";
 import { type ClusterShape, SimulatedCluster } from "./simulated-cluster.ts";
@@ -254,7 +255,9 @@ test("a drain is refused with the figures if the other pools lack space", async 
   await lab.fill(4, 100);
   lab.measure(0, 10);
   lab.measure(1, 3);
-  await expect(lab.do(lab.moves().drain([lab.pool(0)], ALLOWED))).rejects.toThrow(/needs 8.8 GiB.* have 6.0 GiB free/);
+  expect(String(await rejectionOf(lab.do(lab.moves().drain([lab.pool(0)], ALLOWED))))).toMatch(
+    /needs 8.8 GiB.* have 6.0 GiB free/,
+  );
   expect(await lab.states()).toBe("open,open");
 });
 
@@ -272,7 +275,7 @@ test("the room for a drain counts a file system once, and includes what the drai
   place(lab, 0, 40, () => "old");
   place(lab, 1, 40, () => "new");
   const refused = lab.do(lab.moves().drain([lab.pool(0)], ALLOWED));
-  await expect(refused).rejects.toThrow(/needs 33.0 GiB.* have 20.0 GiB free/);
+  expect(String(await rejectionOf(refused))).toMatch(/needs 33.0 GiB.* have 20.0 GiB free/);
 
   place(lab, 1, 40, () => "old");
   expect((await lab.do(lab.moves().status())).map(({ totalBytes }) => totalBytes / 1024 / MIB)).toEqual([25, 25]);
@@ -318,7 +321,9 @@ test("a rebalance runs until the pool is balanced, can be stopped, and excludes 
   await lab.do(lab.moves().limit(200, ALLOWED));
   await lab.do(lab.moves().rebalance(ALLOWED));
   expect(await lab.states()).toBe("giving,open");
-  await expect(lab.do(lab.moves().drain([lab.pool(1)], ALLOWED))).rejects.toThrow("A rebalance is running");
+  expect(String(await rejectionOf(lab.do(lab.moves().drain([lab.pool(1)], ALLOWED))))).toMatch(
+    "A rebalance is running",
+  );
   await lab.do(lab.moves().stopRebalance(ALLOWED));
   expect((await lab.do(lab.moves().status()))[0]).toMatchObject({ state: "open", rebalance: { outcome: "canceled" } });
   await lab.do(lab.moves().rebalance(ALLOWED));

@@ -12,6 +12,7 @@ import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { StoredVersion, UploadState } from "../../../src/erasure/store.ts";
 import { type Drive, DriveError, type ObjectPath } from "../../../src/storage/drive/drive.ts";
 import { Errno } from "../../../src/sys/disk.ts";
+import { rejectionOf } from "../rejection-of.ts";
 import { deleteKey, getBytes, listRequest, putBytes } from "../simulated-store.ts";
 import { beginUpload, completeUpload, putOfUpload, sendPart } from "../upload-steps.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
@@ -172,7 +173,7 @@ test("a drive that refuses every write of a key stops none of them", async () =>
 test("a set of five drives acknowledges nothing on three", async () => {
   const all = await start({ nodes: 5, drivesEach: 1 });
   for (const node of [4, 5]) all.node(node).kill();
-  await expect(all.time.finish(putBytes(all.store(1).pools, key, SMALL))).rejects.toMatchObject({
+  expect(await rejectionOf(all.time.finish(putBytes(all.store(1).pools, key, SMALL)))).toMatchObject({
     code: "WriteQuorum",
   });
 });

@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { listBacklog } from "../../../src/replication/backlog.ts";
 import { resyncStatus, startResync } from "../../../src/replication/resync.ts";
 import { PURGE_STATUS_KEY, STATUS_KEY } from "../../../src/storage/xl-meta/replication-status.ts";
+import { rejectionOf } from "../rejection-of.ts";
 import { errorResponse } from "./exchange.ts";
 import { BUCKET, CREDENTIALS, type RuleOptions, type Site } from "./site.ts";
 import { asMinio } from "./site-network.ts";
@@ -213,7 +214,7 @@ test("existing versions are sent only if the rule says so; a resync refills an e
   await a.replicateTo(b, { enables: ["DeleteMarkerReplication"] });
   await sites.time.pass(40_000);
   expect(await b.versions("old")).toEqual([]);
-  await expect(resync(a, "refused")).rejects.toThrow("existing objects");
+  expect(String(await rejectionOf(resync(a, "refused")))).toMatch("existing objects");
   await a.replicateTo(b);
   expect(await a.isInSync()).toBe(false);
   expect(await sites.converged("old", 5_000)).toHaveLength(3);
@@ -291,7 +292,7 @@ test("a bucket cannot be deleted before its purges are sent, and its tombstones 
   await sites.settle();
   network.cut(a, b);
   await a.delete("k", id);
-  await expect(a.call("DELETE", "")).rejects.toThrow("not replicated yet");
+  expect(String(await rejectionOf(a.call("DELETE", "")))).toMatch("not replicated yet");
   network.mendAll();
   await sites.settle();
   for (const site of [a, b]) expect((await site.call("DELETE", "")).status).toBe(204);
@@ -306,7 +307,7 @@ test("a version does not expire before it is sent", async () => {
   expect((await a.call("HEAD", "k")).status).toBe(200);
   network.mendAll();
   await sites.converged("k");
-  await expect(a.call("HEAD", "k")).rejects.toMatchObject({ status: 404 });
+  expect(await rejectionOf(a.call("HEAD", "k"))).toMatchObject({ status: 404 });
 });
 
 test("what MinIO has left pending or failed is sent at once", async () => {

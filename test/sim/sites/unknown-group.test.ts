@@ -7,6 +7,7 @@ import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { VersionWrite } from "../../../src/object/write-version.ts";
 import type { SiteDeps } from "../../../src/sites/site-group.ts";
 import { SiteReplication } from "../../../src/sites/site-replication.ts";
+import { rejectionOf } from "../rejection-of.ts";
 import { BUCKET } from "./site.ts";
 import { Sites } from "./sites.ts";
 
@@ -19,8 +20,8 @@ test("while the list of sites cannot be read, changes that no site would get are
   const sites = new SiteReplication({ id: "a", iam, replicator } as unknown as SiteDeps);
 
   await sites.open();
-  await expect(site.put("k")).rejects.toThrow("503");
-  await expect(site.delete("k", versionId)).rejects.toThrow("503");
+  expect(String(await rejectionOf(site.put("k")))).toMatch("503");
+  expect(String(await rejectionOf(site.delete("k", versionId)))).toMatch("503");
   expect((await site.call("GET", "k")).status).toBe(200);
 
   read = () => Promise.resolve(null);
@@ -37,5 +38,5 @@ test("a write that was admitted to a removed bucket does not reach its successor
   await site.call("PUT", "");
 
   const commit = write.commit("none", () => ({ kind: "delete-marker", versionId: crypto.randomUUID() }));
-  await expect(site.do(commit)).rejects.toThrow("does not exist");
+  expect(String(await rejectionOf(site.do(commit)))).toMatch("does not exist");
 });
