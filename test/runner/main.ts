@@ -21,7 +21,7 @@ const ERASE_LINE = IS_TERMINAL ? "\r\x1b[K" : "";
 function filesAtOnce(): number {
   const cores = Number(process.env["SHERD_CORES"]) || availableParallelism();
   const fitting = Math.max(2, Math.floor(totalmem() / FILE_MEMORY_BYTES));
-  return Number(process.env["TESTS_AT_ONCE"]) || Math.min(cores + 2, fitting);
+  return Number(process.env["TESTS_AT_ONCE"]) || Math.min(cores + 4, fitting);
 }
 
 function print(lines: readonly string[]): void {
