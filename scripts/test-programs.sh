@@ -1,5 +1,5 @@
 #!/bin/sh
-# Compiles the programs that tests start (test/process/program.ts) into the folder $1.
+# Compiles the programs that tests start (test/process/program.ts) into the folder $1. SHERD_BIN names a server to use instead.
 # They hold their bytecode, so that several hundred starts do not each parse all sources again.
 set -eu
 cd "$(dirname "$0")/.."
@@ -10,6 +10,6 @@ compile() { # ENTRY NAME
 
 folder=$1
 scripts/console.sh
-compile src/main.ts sherd
+if [ -z "${SHERD_BIN:-}" ]; then compile src/main.ts sherd; fi
 # The short form of the crash test starts too few servers to make up for compiling one.
 if [ -n "${LONG:-}${CRASH_STRIDE:-}" ]; then compile test/process/crashing-server.ts sherd-crashing; fi
