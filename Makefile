@@ -119,13 +119,13 @@ memory: setup ## 64 slow uploads and downloads, a PUT of 5 GiB, 10,000 parts: un
 compat: build ## real clients and MinIO's drives against dist/sherd; SUITES="aws rclone" picks some, NODES=4 runs four nodes
 	@test/compat/run.sh $(SUITES)
 
-differential: setup ## the same requests to sherd and to MinIO (`minio` on the PATH, or MINIO=FILE): SEED=n, SEEDS=n (3), ONLY=regex, VERBOSE=1
-	@scripts/codec.sh && MINIO='$(MINIO)' SEED=$(SEED) SEEDS=$(SEEDS) ONLY='$(ONLY)' VERBOSE=$(VERBOSE) bun test/differential/main.ts
+differential: build ## the same requests to sherd and to MinIO (`minio` on the PATH, or MINIO=FILE): SEED=n, SEEDS=n (3), ONLY=regex, VERBOSE=1
+	@SHERD_BIN=$(CURDIR)/dist/sherd MINIO='$(MINIO)' SEED=$(SEED) SEEDS=$(SEEDS) ONLY='$(ONLY)' VERBOSE=$(VERBOSE) bun test/differential/main.ts
 
-interop: setup ## site replication with mc, and import from a real MinIO (`minio` on the PATH, or MINIO=FILE)
-	@scripts/codec.sh && MINIO='$(MINIO)' IMPORT_FROM=minio scripts/test-summary.sh test/s3/import.test.ts
-	@scripts/test-summary.sh test/targets/minio-client.trial.ts
-	@MINIO='$(MINIO)' test/compat/sites.sh
+interop: build ## site replication with mc, and import from a real MinIO (`minio` on the PATH, or MINIO=FILE)
+	@SHERD_BIN=$(CURDIR)/dist/sherd MINIO='$(MINIO)' IMPORT_FROM=minio scripts/test-summary.sh test/s3/import.test.ts
+	@SHERD_BIN=$(CURDIR)/dist/sherd scripts/test-summary.sh test/targets/minio-client.trial.ts
+	@SHERD_BIN=$(CURDIR)/dist/sherd MINIO='$(MINIO)' test/compat/sites.sh
 
 targets: build ## events to real servers, naming those that are not installed: TARGETS="redis nats" picks some, KAFKA_LIBS=DIR has Kafka's jars
 	@SHERD_BIN=$(CURDIR)/dist/sherd TARGETS='$(TARGETS)' scripts/test-summary.sh test/targets/targets.trial.ts
