@@ -116,7 +116,7 @@ memory: setup ## 64 slow uploads and downloads, a PUT of 5 GiB, 10,000 parts: un
 
 ##@ Against other programs
 
-compat: build ## real clients and MinIO's drives against dist/sherd; SUITES="aws rclone" picks some, NODES=4 runs four nodes
+compat: build ## real clients and MinIO's drives against dist/sherd; SUITES="aws rclone" picks some, NODES=4 runs four nodes, SHORT=1 a short form
 	@test/compat/run.sh $(SUITES)
 
 differential: build ## the same requests to sherd and to MinIO (`minio` on the PATH, or MINIO=FILE): SEED=n, SEEDS=n (3), ONLY=regex, VERBOSE=1

@@ -58,7 +58,7 @@ has() {
 }
 
 clients_lane() {
-  step compat
+  step compat SHORT=1
   step compat NODES=4 SUITES="boto3 aws-sdk minio-js mc"
   if has minio; then
     step differential SEEDS=1

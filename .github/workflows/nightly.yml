@@ -38,6 +38,18 @@ jobs:
       - uses: actions/checkout@v4
       - run: sudo env "PATH=$PATH" make --keep-going test test-slow LONG=1 CRASH_STRIDE=9 PLANT_STRIDE=1 SLOW_CLIENTS=1000
 
+  clients:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    env:
+      SHERD_COMPAT_DIR: /tmp/sherd-compat
+      SHERD_COMPAT_MC: /tmp/sherd-compat/conda/bin/mc
+    steps:
+      - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+      - run: .ci/install
+      - run: test -x "$SHERD_COMPAT_MC" && make compat
+
   console:
     runs-on: ubuntu-latest
     timeout-minutes: 60

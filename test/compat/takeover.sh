@@ -2,7 +2,7 @@
 # Starts dist/sherd on each drive set that MinIO wrote, with that server's arguments and environment, and compares its
 # responses with MinIO's (takeover-check.py). Each set counts as one test. `takeover.sh NAME…` runs only these sets.
 # The sets are in test/fixtures, and also in SHERD_FIXTURES if that is set. With SHERD_COMPAT_MC, the output of `mc`
-# about identities is compared too. Needs python3.
+# about identities is compared too. SHORT=1 runs three sets. Needs python3.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/server.sh"
@@ -19,6 +19,7 @@ trap 'stop_server; rm -rf "$scratch"' EXIT
 trap 'exit 130' INT TERM
 total_passed=0
 total_failed=0
+if [ $# = 0 ] && [ "${SHORT:-0}" = 1 ]; then set -- set4 s2 pools; fi
 
 # server_of EXPECTED: shell words that set root credentials, environment, tls and arguments of a set.
 server_of() {

@@ -1,5 +1,6 @@
 #!/bin/sh
 # The AWS command line: s3 (cp, sync, mv, rm, mb, rb, presign) and s3api.
+# Each command takes a second to start. SHORT=1 ends before those of s3api, whose library the boto3 suite tests too.
 set -u
 . "$(dirname "$0")/../suite.sh"
 cd "$WORK" || exit 1
@@ -48,6 +49,8 @@ rm tree/a/b/f1
 check "sync --delete removes what is gone" says "delete: s3://$bucket/tree/a/b/f1" s3 sync tree "s3://$bucket/tree" --delete --no-progress
 check "ls shows prefixes" says "PRE a/" s3 ls "s3://$bucket/tree/"
 check "ls --recursive counts" says "Total Objects: 52" s3 ls "s3://$bucket/tree/" --recursive --summarize
+
+if [ "${SHORT:-0}" = 1 ]; then finish; exit; fi
 
 check "put-object stores headers and metadata" api put-object --bucket "$bucket" --key meta --body small.txt \
   --content-type text/x-test --cache-control max-age=60 --metadata colour=red,Size=big
