@@ -76,6 +76,11 @@ own_lane() {
   step cluster SHORT=1 SHERD_PROCESSES=2
 }
 
+# From eight cores on, a node is several processes by default.
+processes_lane() {
+  step test TESTS="test/s3 test/security test/s3/site-replication.trial.ts" SHERD_PROCESSES=2 TESTS_AT_ONCE=2
+}
+
 SHERD_COMPAT_MC=${SHERD_COMPAT_MC:-$(command -v mc | while read -r mc; do "$mc" --version 2>&1 | grep -q MinIO && echo "$mc"; done)}
 export SHERD_COMPAT_MC
 
@@ -85,14 +90,15 @@ step build
 made="--old-file=setup --old-file=build"
 step test
 
-# Most of these steps use one core or wait, so two run at a time.
+# Most of these steps use one core or wait, so three run at a time.
 clients_lane &
 clients=$!
+processes_lane &
+processes=$!
 own_lane
-wait "$clients" || echo "0 1 0" >> "$work/sums"
-
-# From eight cores on, a node is several processes by default.
-step test TESTS="test/s3 test/security test/s3/site-replication.trial.ts" SHERD_PROCESSES=2
+for lane in "$clients" "$processes"; do
+  wait "$lane" || echo "0 1 0" >> "$work/sums"
+done
 
 echo
 cat "$work/steps" "$work/failures"
