@@ -22,6 +22,12 @@ if [ -z "${OWN_NETWORK:-}" ] && unshare --map-root-user --net sh -c "$probe" > /
   OWN_NETWORK=1 CLUSTER_LOGS=$logs exec unshare --map-root-user --net sh -c 'ip link set lo up && exec scripts/cluster.sh "$@"' sh "$@"
 fi
 
+# The trials start dozens of nodes. With its bytecode, each starts without parsing all sources again.
+programs=$(mktemp -d "$PWD/build/cluster-programs.XXXXXX")
+trap 'rm -rf "$logs" "$programs"' EXIT
+export FAULTY_BIN="$programs/sherd-faulty"
+bun scripts/compile.ts "$FAULTY_BIN" --entry test/trials/faulty-server.ts --bytecode || exit 1
+
 # lane NAME…: one trial after the other.
 lane() {
   for name in "$@"; do

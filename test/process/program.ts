@@ -17,3 +17,5 @@ export const PROGRAM = programOf("SHERD_BIN", MAIN);
 export const FROM_SOURCES: readonly string[] = [process.execPath, MAIN];
 /** A server that kills itself before a given step. */
 export const CRASHING_PROGRAM = programOf("CRASHING_BIN", join(import.meta.dir, "crashing-server.ts"));
+/** A node whose faults a trial sets. `scripts/cluster.sh` compiles it. */
+export const FAULTY_PROGRAM = programOf("FAULTY_BIN", join(import.meta.dir, "../trials/faulty-server.ts"));

@@ -7,6 +7,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { NodeProcesses, type NodesShape } from "../process/node-processes.ts";
+import { FAULTY_PROGRAM } from "../process/program.ts";
 import type { Answer, CallOptions, S3Client } from "../process/s3-client.ts";
 import { bytesOf, type Pace, Traffic } from "../process/traffic.ts";
 import { waitFor } from "../wait-for.ts";
@@ -64,11 +65,10 @@ export class Trial implements AsyncDisposable {
 
   static async start(shape: NodesShape = {}): Promise<Trial> {
     const folder = mkdtempSync(join(tmpdir(), "sherd-trial-"));
-    const program = [process.execPath, join(import.meta.dir, "faulty-server.ts")];
     const options = (one: number, nodes: NodeProcesses) => {
       const given = shape.options?.(one, nodes);
       const env = { FAULTS: `${folder}/faults${one}`, SHERD_CLUSTER_SECRET: CLUSTER_SECRETS, ...given?.env };
-      return { program, ...given, env };
+      return { program: FAULTY_PROGRAM, ...given, env };
     };
     const trial = new Trial(await NodeProcesses.create(folder, { drivesEach: 4, ...shape, options }), folder);
     await using unready = new AsyncDisposableStack();
