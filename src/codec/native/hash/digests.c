@@ -36,6 +36,12 @@ static uint32_t features_of_cpu(void) {
     if (ecx & bit_VPCLMULQDQ) features |= FEATURE_VPCLMUL_ZMM;
     return features;
 }
+#elif defined(__aarch64__)
+#include <sys/auxv.h>
+
+#define HWCAP_HAS_SHA2 (1u << 6)
+
+static uint32_t features_of_cpu(void) { return getauxval(AT_HWCAP) & HWCAP_HAS_SHA2 ? FEATURE_SHA : 0; }
 #else
 static uint32_t features_of_cpu(void) { return 0; }
 #endif
@@ -54,7 +60,7 @@ uint32_t digest_features(void) {
     const enum sherd_isa isa = isa_in_use();
     if (isa >= ISA_AVX512_GFNI) return cpu_features;
     if (isa >= ISA_AVX2) return cpu_features & (FEATURE_SHA | FEATURE_PCLMUL);
-    return 0;
+    return isa == ISA_NEON ? cpu_features : 0;
 }
 
 /* ---- one stream ---- */

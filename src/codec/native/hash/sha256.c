@@ -1,5 +1,6 @@
-/* sha256.c — SHA-256 (FIPS 180-4): portable, and with the SHA instructions of x86-64. These also hash two streams at
-   once, or compute MD5 of the same stream: the steps of MD5 wait for each other, and SHA-256 runs in the gaps. */
+/* sha256.c — SHA-256 (FIPS 180-4): portable, and with the SHA instructions of arm64 and x86-64. The latter also hash
+   two streams at once, or compute MD5 of the same stream: the steps of MD5 wait for each other, and SHA-256 runs in
+   the gaps. */
 #include "digests.h"
 #include "md5-steps.h"
 
@@ -188,10 +189,45 @@ static NOT_INLINE void md5_sha256_instructions(uint32_t md5[4], uint32_t sha256[
 TARGET_END
 #endif
 
+#if defined(__aarch64__)
+#include <arm_neon.h>
+
+/* ---- SHA instructions of arm64 ---- */
+
+TARGET_BEGIN("+crypto")
+
+static void sha256_instructions(uint32_t state[8], const uint8_t *data, size_t blocks) {
+    uint32x4_t abcd = vld1q_u32(state), efgh = vld1q_u32(state + 4);
+
+    for (; blocks; blocks--, data += DIGEST_BLOCK) {
+        const uint32x4_t abcd_before = abcd, efgh_before = efgh;
+        uint32x4_t w[4]; /* the message words of the next four groups of four rounds */
+        for (uint32_t i = 0; i < 4; i++) w[i] = vreinterpretq_u32_u8(vrev32q_u8(vld1q_u8(data + 16 * i)));
+
+        UNROLL for (uint32_t group = 0; group < 16; group++) {
+            uint32x4_t *now = &w[group % 4];
+            const uint32x4_t words = vaddq_u32(*now, vld1q_u32(CONSTANTS + 4 * group));
+            const uint32x4_t abcd_old = abcd;
+            abcd = vsha256hq_u32(abcd, efgh, words);
+            efgh = vsha256h2q_u32(efgh, abcd_old, words);
+            *now = vsha256su1q_u32(vsha256su0q_u32(*now, w[(group + 1) % 4]), w[(group + 2) % 4], w[(group + 3) % 4]);
+        }
+
+        abcd = vaddq_u32(abcd, abcd_before);
+        efgh = vaddq_u32(efgh, efgh_before);
+    }
+
+    vst1q_u32(state, abcd);
+    vst1q_u32(state + 4, efgh);
+}
+
+TARGET_END
+#endif
+
 /* ---- the choice ---- */
 
 void sha256_blocks(uint32_t state[8], const uint8_t *data, size_t blocks) {
-#if defined(__x86_64__)
+#if defined(__x86_64__) || defined(__aarch64__)
     if (digest_features() & FEATURE_SHA) {
         sha256_instructions(state, data, blocks);
         return;
@@ -217,5 +253,5 @@ void md5_sha256_blocks(uint32_t md5[4], uint32_t sha256[8], const uint8_t *data,
     }
 #endif
     md5_blocks(md5, data, blocks);
-    sha256_portable(sha256, data, blocks);
+    sha256_blocks(sha256, data, blocks);
 }
