@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Answer, type Call, Client } from "../macro/load.ts";
 import { freePort, usageOf } from "../macro/server-process.ts";
-import { type Profile, profileBy, profileOf } from "./profile.ts";
+import { mainThreadSecondsOf, type Profile, profileBy, profileOf } from "./profile.ts";
 
 const [USER, PASSWORD] = ["bench-user", "bench-password"];
 const DRIVES = 4;
@@ -85,15 +85,22 @@ export class Deployment {
 
   /** The CPU time of all live nodes and their child processes, user and system. */
   get cpuSeconds(): number {
-    return this.nodes
-      .flatMap(({ process }) => treeOf(process.pid))
-      .reduce((sum, pid) => sum + usageOf(pid).cpuSeconds, 0);
+    return this.pids.reduce((sum, pid) => sum + usageOf(pid).cpuSeconds, 0);
+  }
+
+  /** The part of `cpuSeconds` that the main threads spent. */
+  get mainThreadSeconds(): number {
+    return this.pids.reduce((sum, pid) => sum + mainThreadSecondsOf(pid), 0);
   }
 
   /** `cpuSeconds`, by where they were spent. */
   get profile(): Profile {
-    const profiles = this.nodes.flatMap(({ process }) => treeOf(process.pid)).map(profileOf);
+    const profiles = this.pids.map(profileOf);
     return profileBy((part) => profiles.reduce((sum, one) => sum + one[part], 0));
+  }
+
+  private get pids(): number[] {
+    return this.nodes.flatMap(({ process }) => treeOf(process.pid));
   }
 
   /** Waits for the work that follows the last response. */

@@ -9,7 +9,7 @@ import { parseArgs } from "node:util";
 import { messageOf } from "../../src/core/message-of.ts";
 import { Deployment, makeCertificate, type Setup } from "./deployment.ts";
 import { PARTS, profileBy } from "./profile.ts";
-import { chartOf, profileTableOf, type Ratios, tableOf } from "./report.ts";
+import { chartOf, profileTableOf, type Ratios, shareText, tableOf } from "./report.ts";
 import { BUCKET, inParallel, WORKLOADS, type Workload } from "./workloads.ts";
 
 const USAGE = `bun bench/minio/main.ts [options]     needs \`minio\` on the PATH or in MINIO, and \`openssl\`
@@ -56,13 +56,21 @@ const notes: string[] = [];
 /** One round. `cpu`: seconds per operation, including the work that follows the last response. */
 async function measure(workload: Workload, on: Deployment): Promise<Ratios> {
   const most = (await workload.beforeRound?.(on)) ?? Number.POSITIVE_INFINITY;
-  const [before, cpuBefore, startedMs] = [on.profile, on.cpuSeconds, performance.now()];
+  const [before, cpuBefore, mainThreadBefore] = [on.profile, on.cpuSeconds, on.mainThreadSeconds];
+
+  const startedMs = performance.now();
   const goesOn = (): boolean => performance.now() < startedMs + Number(values.seconds) * 1000;
   const count = await inParallel(workload.clients, most, (n) => workload.run(on, n), goesOn);
   const rate = (count * 1000) / (performance.now() - startedMs);
   await on.untilIdle();
-  const [cpu, after] = [(on.cpuSeconds - cpuBefore) / count, on.profile];
-  return { cpu, rate, profile: profileBy((part) => after[part] - before[part]) };
+
+  const [cpuSeconds, after] = [on.cpuSeconds - cpuBefore, on.profile];
+  return {
+    cpu: cpuSeconds / count,
+    rate,
+    profile: profileBy((part) => after[part] - before[part]),
+    javaScriptShare: (on.mainThreadSeconds - mainThreadBefore) / cpuSeconds,
+  };
 }
 
 function median(numbers: readonly number[]): number {
@@ -82,7 +90,10 @@ async function compare(workload: Workload, pair: readonly [Deployment, Deploymen
     `${median(rounds.map((one) => one[i].rate))
       .toFixed(1)
       .padStart(7)} op/s`;
-  console.error(`  ${workload.name.padEnd(30)} sherd ${figuresOf(0)}   MinIO ${figuresOf(1)}`);
+  const javaScriptShare = median(rounds.map(([ours]) => ours.javaScriptShare));
+  const share = shareText(javaScriptShare).padEnd(10);
+  console.error(`  ${workload.name.padEnd(30)} sherd ${figuresOf(0)} ${share}  MinIO ${figuresOf(1)}`);
+
   const cpu = median(rounds.map(([ours, theirs]) => ours.cpu / theirs.cpu));
   // The time of a codec thread that has ended moves to "engine", so a part can be slightly negative.
   const spent = profileBy((part) =>
@@ -96,6 +107,7 @@ async function compare(workload: Workload, pair: readonly [Deployment, Deploymen
     cpu,
     profile: profileBy((part) => (cpu * spent[part]) / total),
     rate: median(rounds.map(([ours, theirs]) => ours.rate / theirs.rate)),
+    javaScriptShare,
   };
 }
 

@@ -24,6 +24,12 @@ export function profileOf(pid: number): Profile {
   return { kernel: all.system, javaScript: main.user, codec: unnamed - main.user, engine: all.user - unnamed };
 }
 
+/** User and system time of the JavaScript thread, in seconds since the start of the process. */
+export function mainThreadSecondsOf(pid: number): number {
+  const { user, system } = timesOf(`/proc/${pid}/task/${pid}`);
+  return user + system;
+}
+
 function timesOf(folder: string): { name: string; user: number; system: number } {
   let stat: string;
   try {

@@ -9,6 +9,8 @@ export interface Ratios {
   readonly rate: number;
   /** The parts of `cpu`. */
   readonly profile: Profile;
+  /** User and system time of the JavaScript thread, from 0 to 1: a share of sherd's own CPU time, not of MinIO's. */
+  readonly javaScriptShare: number;
 }
 
 /** By workload, then by setup. Null: a request failed. */
@@ -23,11 +25,16 @@ export function tableOf(results: Results, setups: readonly string[]): string {
   });
 }
 
-/** The CPU time of `tableOf` as the sum of its parts. */
+/** The CPU time of `tableOf` as the sum of its parts, and the JavaScript thread's share. */
 export function profileTableOf(results: Results, setups: readonly string[]): string {
-  return markdown("kernel + JavaScript + codec + engine", results, setups, ({ profile }) =>
-    PARTS.map((part) => profile[part].toFixed(2)).join(" + "),
-  );
+  return markdown("kernel + JavaScript + codec + engine", results, setups, ({ profile, javaScriptShare }) => {
+    const sum = PARTS.map((part) => profile[part].toFixed(2)).join(" + ");
+    return `${sum} ${shareText(javaScriptShare)}`;
+  });
+}
+
+export function shareText(javaScriptShare: number): string {
+  return `(JS ${(javaScriptShare * 100).toFixed(0)} %)`;
 }
 
 function markdown(title: string, results: Results, setups: readonly string[], show: (found: Ratios) => string): string {
