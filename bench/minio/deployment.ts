@@ -15,6 +15,10 @@ export interface Setup {
   readonly name: string;
   readonly nodes: number;
   readonly hasTls: boolean;
+  /** More variables for the servers. */
+  readonly environment?: Readonly<Record<string, string>>;
+  /** The names of the only rows to measure. Default: all. */
+  readonly rows?: readonly string[];
 }
 
 export class Deployment {
@@ -51,6 +55,7 @@ export class Deployment {
         ...Bun.env,
         ...{ MINIO_ROOT_USER: USER, MINIO_ROOT_PASSWORD: PASSWORD, MINIO_CI_CD: "1" },
         ...{ MINIO_BROWSER: "off", MINIO_UPDATE: "off", ...(nodes > 1 ? { _MINIO_SERVER_LOCAL: address } : {}) },
+        ...this.setup.environment,
       };
       const flags = ["--address", address, ...(hasTls ? ["--certs-dir", this.certs] : [])];
       const stderr = Bun.file(join(this.folder, `log${node}`));

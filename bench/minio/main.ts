@@ -25,6 +25,13 @@ const SETUPS: readonly Setup[] = [
   { name: "1 node, TLS", nodes: 1, hasTls: true },
   { name: "4 nodes", nodes: 4, hasTls: false },
   { name: "4 nodes, TLS", nodes: 4, hasTls: true },
+  {
+    name: "4 nodes, trusted network",
+    nodes: 4,
+    hasTls: false,
+    environment: { SHERD_TRUSTED_NETWORK: "on" },
+    rows: ["PUT 64 MiB", "GET 64 MiB", "range of 8 MiB"],
+  },
 ];
 const RECORDED = /(<!-- make bench-minio -->\n)[\s\S]*?(<!-- end -->)/;
 const RECORDED_PROFILES = /(<!-- make bench-minio: profiles -->\n)[\s\S]*?(<!-- end -->)/;
@@ -140,9 +147,10 @@ async function runSetup(setup: Setup, program: string): Promise<void> {
     if (setup.hasTls) await makeCertificate(certs);
     for (const on of pair) await on.start();
     for (const on of pair) await on.send({ method: "PUT", path: BUCKET });
-    if (setup.nodes > 1 && !setup.hasTls && only.test("idle")) await measureIdle(pair);
+    if (setup.name === "4 nodes" && only.test("idle")) await measureIdle(pair);
     for (const workload of WORKLOADS) {
       if (!only.test(workload.name) || workload.appliesTo?.(setup) === false) continue;
+      if (setup.rows?.includes(workload.name) === false) continue;
       const ratios = await compare(workload, pair).catch((error: unknown) => {
         console.error(`  ${workload.name} failed: ${messageOf(error)}`);
         process.exitCode = 1;

@@ -51,13 +51,13 @@ function markdown(title: string, results: Results, setups: readonly string[], sh
 }
 
 /** Distinguishable with the common colour vision deficiencies (Okabe and Ito). */
-const COLOURS = ["#0072b2", "#56b4e9", "#d55e00", "#e69f00"];
+const COLOURS = ["#0072b2", "#56b4e9", "#d55e00", "#e69f00", "#009e73"];
 /** In pixels. */
-const CHART = { width: 760, left: 220, right: 40, top: 78, bar: 11, gap: 10 };
+const CHART = { width: 760, left: 220, right: 40, top: 78, bar: 11, gap: 10, legend: 125 };
 
 /** One group of bars for each workload, with a line at MinIO's CPU time. */
 export function chartOf(results: Results, setups: readonly string[]): string {
-  const { width, left, right, top, bar, gap } = CHART;
+  const { width, left, right, top, bar, gap, legend } = CHART;
   const all = [...results.values()].flatMap((cells) => [...cells.values()].map((ratios) => ratios?.cpu ?? 0));
   const xOf = (ratio: number): number => Math.round(left + (ratio / Math.max(1.1, ...all)) * (width - left - right));
   const text = (x: number, y: number, content: string, more = ""): string =>
@@ -67,7 +67,8 @@ export function chartOf(results: Results, setups: readonly string[]): string {
   const marks = [
     text(16, 24, "sherd's CPU time per operation, as a share of MinIO's (shorter is better)", ' font-size="15"'),
   ];
-  for (const [i, setup] of setups.entries()) marks.push(box(16 + 170 * i, 38, bar, i), text(32 + 170 * i, 47, setup));
+  for (const [i, setup] of setups.entries())
+    marks.push(box(16 + legend * i, 38, bar, i), text(32 + legend * i, 47, setup));
   let y = top;
   for (const [name, cells] of results) {
     const from = y;
