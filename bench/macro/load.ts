@@ -27,6 +27,8 @@ export interface Call {
   readonly body?: Payload;
   /** Unsigned. */
   readonly headers?: Readonly<Record<string, string>>;
+  /** Signed, as headers that begin with `x-amz-` or `x-minio-` must be. Names in lower case. */
+  readonly signedHeaders?: Readonly<Record<string, string>>;
   readonly wantBytes?: number;
 }
 export interface Answer {
@@ -80,14 +82,19 @@ export class Client {
     const time = now.toISOString().replace(/[-:]|\.\d{3}/g, "");
     const day = time.slice(0, 8);
     const hash = call.body === undefined ? EMPTY_HASH : signsPayload ? call.body.sha256 : "UNSIGNED-PAYLOAD";
-    const signed = "host;x-amz-content-sha256;x-amz-date";
+    const headers: Record<string, string> = {
+      host: endpoint.host,
+      "x-amz-content-sha256": hash,
+      "x-amz-date": time,
+      ...call.signedHeaders,
+    };
+    const names = Object.keys(headers).sort();
+    const signed = names.join(";");
     const canonical = [
       call.method,
       call.path,
       call.query ?? "",
-      `host:${endpoint.host}`,
-      `x-amz-content-sha256:${hash}`,
-      `x-amz-date:${time}`,
+      ...names.map((name) => `${name}:${headers[name]}`),
       "",
       signed,
       hash,
@@ -96,9 +103,7 @@ export class Client {
     const text = ["AWS4-HMAC-SHA256", time, scope, createHash("sha256").update(canonical).digest("hex")].join("\n");
     const signature = createHmac("sha256", this.keyOf(day)).update(text).digest("hex");
     return {
-      Host: endpoint.host,
-      "x-amz-content-sha256": hash,
-      "x-amz-date": time,
+      ...headers,
       "Content-Length": String(call.body?.bytes.length ?? 0),
       Authorization: `AWS4-HMAC-SHA256 Credential=${accessKey}/${scope}, SignedHeaders=${signed}, Signature=${signature}`,
     };

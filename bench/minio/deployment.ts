@@ -1,11 +1,14 @@
 /** Deployment: one server or a cluster, of sherd or of MinIO, on fresh drives and on loopback. Linux only. */
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Site } from "../../scripts/replicate-bucket.ts";
 import { type Answer, type Call, Client } from "../macro/load.ts";
 import { freePort, usageOf } from "../macro/server-process.ts";
 import { mainThreadSecondsOf, type Profile, profileBy, profileOf } from "./profile.ts";
 
 const [USER, PASSWORD] = ["bench-user", "bench-password"];
+/** For SSE-S3. Both servers encrypt only the objects whose request asks for it. */
+const MASTER_KEY = `bench-key:${Buffer.alloc(32, "bench").toString("base64")}`;
 const DRIVES = 4;
 const READY_MS = 60_000;
 /** A deployment counts as idle when it uses less than this share of a core during one poll. */
@@ -21,20 +24,31 @@ export interface Setup {
   readonly rows?: readonly string[];
 }
 
+interface Node {
+  readonly process: Bun.Subprocess;
+  readonly client: Client;
+  readonly url: string;
+}
+
 export class Deployment {
-  private readonly nodes: { readonly process: Bun.Subprocess; readonly client: Client }[] = [];
+  private readonly nodes: Node[] = [];
   private requests = 0;
 
   /** `folder` gets the drives and the logs. `certs`: a folder from `makeCertificate`, for a setup with TLS. */
   constructor(
     private readonly program: string,
-    private readonly folder: string,
+    readonly folder: string,
     private readonly setup: Setup,
     private readonly certs: string,
   ) {}
 
   driveOf(node: number, drive: number): string {
     return join(this.folder, `n${node}`, `d${drive}`);
+  }
+
+  get drives(): string[] {
+    const count = this.setup.nodes * DRIVES;
+    return Array.from({ length: count }, (_, n) => this.driveOf(Math.floor(n / DRIVES), n % DRIVES));
   }
 
   /** Resolves when every node serves requests. Throws with the log of a node that does not. */
@@ -53,7 +67,7 @@ export class Deployment {
     for (const [node, address] of [...addresses].entries()) {
       const env = {
         ...Bun.env,
-        ...{ MINIO_ROOT_USER: USER, MINIO_ROOT_PASSWORD: PASSWORD, MINIO_CI_CD: "1" },
+        ...{ MINIO_ROOT_USER: USER, MINIO_ROOT_PASSWORD: PASSWORD, MINIO_CI_CD: "1", MINIO_KMS_SECRET_KEY: MASTER_KEY },
         ...{ MINIO_BROWSER: "off", MINIO_UPDATE: "off", ...(nodes > 1 ? { _MINIO_SERVER_LOCAL: address } : {}) },
         ...this.setup.environment,
       };
@@ -63,13 +77,14 @@ export class Deployment {
       this.nodes.push({
         process: Bun.spawn([this.program, "server", ...flags, ...endpoints], { env, stdout: "ignore", stderr }),
         client: new Client({ endpoint, accessKey: USER, secretKey: PASSWORD, signsPayload: false, ca }),
+        url: endpoint.origin,
       });
     }
     for (let node = 0; node < nodes; node++) await this.untilReady(node);
   }
 
   private async untilReady(node: number): Promise<void> {
-    const { process, client } = this.nodes[node] as (typeof this.nodes)[number];
+    const { process, client } = this.nodes[node] as Node;
     const isOk = async (path: string): Promise<boolean> =>
       (await client.send({ method: "GET", path }).catch(() => null))?.status === 200;
     for (const until = performance.now() + READY_MS; performance.now() < until; await Bun.sleep(100)) {
@@ -81,11 +96,20 @@ export class Deployment {
 
   /** Sends a request to the next node in turn. Throws unless it succeeds with the expected length. */
   async send(call: Call, wantsText = false): Promise<Answer> {
-    const { client } = this.nodes[this.requests++ % this.nodes.length] as (typeof this.nodes)[number];
+    const { client } = this.nextNode();
     const answer = await client.send(call, wantsText);
     if (answer.status >= 300 || (call.wantBytes ?? answer.bytes) !== answer.bytes)
       throw new Error(`${call.method} ${call.path}: status ${answer.status} with ${answer.bytes} bytes`);
     return answer;
+  }
+
+  /** The next node in turn, for other clients than `send`. */
+  nextSite(): Site {
+    return { url: this.nextNode().url, accessKey: USER, secretKey: PASSWORD };
+  }
+
+  private nextNode(): Node {
+    return this.nodes[this.requests++ % this.nodes.length] as Node;
   }
 
   /** The CPU time of all live nodes and their child processes, user and system. */

@@ -12,7 +12,7 @@ import { PARTS, profileBy } from "./profile.ts";
 import { chartOf, profileTableOf, type Ratios, shareText, tableOf } from "./report.ts";
 import { BUCKET, inParallel, WORKLOADS, type Workload } from "./workloads.ts";
 
-const USAGE = `bun bench/minio/main.ts [options]     needs \`minio\` on the PATH or in MINIO, and \`openssl\`
+const USAGE = `bun bench/minio/main.ts [options]     needs \`minio\` on the PATH or in MINIO, \`mc\` and \`openssl\`
   --record        write the results into bench/README.md and bench/minio.svg
   --only REGEX    only these rows, for example 'GET|range'
   --setups REGEX  only these columns, for example '^4 nodes$'
@@ -57,7 +57,11 @@ if (values.help === true || minio === null || !(Number(values.rounds) >= 1 && Nu
 const only = new RegExp(values.only);
 const setups = SETUPS.filter(({ name }) => new RegExp(values.setups).test(name));
 const results = new Map<string, Map<string, Ratios | null>>();
-for (const { name } of WORKLOADS) if (only.test(name)) results.set(name, new Map());
+for (const { name, needs } of WORKLOADS) {
+  if (!only.test(name)) continue;
+  if (needs === undefined || Bun.which(needs) !== null) results.set(name, new Map());
+  else console.error(`The row "${name}" is skipped: there is no \`${needs}\` on the PATH.`);
+}
 const notes: string[] = [];
 
 /** One round. `cpu`: seconds per operation, including the work that follows the last response. */
@@ -149,7 +153,7 @@ async function runSetup(setup: Setup, program: string): Promise<void> {
     for (const on of pair) await on.send({ method: "PUT", path: BUCKET });
     if (setup.name === "4 nodes" && only.test("idle")) await measureIdle(pair);
     for (const workload of WORKLOADS) {
-      if (!only.test(workload.name) || workload.appliesTo?.(setup) === false) continue;
+      if (!results.has(workload.name) || workload.appliesTo?.(setup) === false) continue;
       if (setup.rows?.includes(workload.name) === false) continue;
       const ratios = await compare(workload, pair).catch((error: unknown) => {
         console.error(`  ${workload.name} failed: ${messageOf(error)}`);

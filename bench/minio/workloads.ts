@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { Payload } from "../macro/load.ts";
 import type { Deployment, Setup } from "./deployment.ts";
+import { evictFolder } from "./page-cache.ts";
 
 export const BUCKET = "/bench";
 const [KIB, MIB] = [1024, 1024 * 1024];
@@ -15,6 +16,8 @@ const PARTS = Array.from(
 );
 /** The number of multipart objects that ranges are read from, and that are rebuilt. */
 const SOURCES = 8;
+/** The number of objects of 64 MiB in one part. All rows share their keys, to spare the disk. */
+const LARGE_OBJECTS = 8;
 const REBUILT_OBJECTS = 200;
 const DELETED_OBJECTS = 320;
 const REBUILD_MS_MAX = 120_000;
@@ -24,6 +27,8 @@ export interface Workload {
   readonly clients: number;
   /** Default: all setups. */
   readonly appliesTo?: (setup: Setup) => boolean;
+  /** A program that has to be on the PATH. Without it the row is skipped. */
+  readonly needs?: string;
   /** Runs once, before the first round. */
   readonly prepare?: (on: Deployment) => Promise<void>;
   /** Runs before each round, and returns the number of operations that the round may have at most. */
@@ -52,11 +57,18 @@ export async function inParallel(
 
 const withoutTls = ({ hasTls }: Setup): boolean => !hasTls;
 
-/** The PUT and the GET of `keys` objects of one size. */
-function putAndGet(size: string, bytes: number, clients: number, keys: number): [put: Workload, get: Workload] {
+/** The PUT and the GET of `keys` objects of one size. `signedHeaders` are those of the PUT. */
+function putAndGet(
+  size: string,
+  bytes: number,
+  clients: number,
+  keys: number,
+  signedHeaders: Record<string, string> = {},
+): [put: Workload, get: Workload] {
   const body = new Payload(LARGE.bytes.subarray(0, bytes));
   const pathOf = (n: number): string => `${BUCKET}/${bytes}/${n % keys}`;
-  const put = (on: Deployment, n: number): Promise<unknown> => on.send({ method: "PUT", path: pathOf(n), body });
+  const put = (on: Deployment, n: number): Promise<unknown> =>
+    on.send({ method: "PUT", path: pathOf(n), body, signedHeaders });
   const prepare = once((on) => inParallel(clients, keys, (n) => put(on, n)));
   const get: Workload["run"] = (on, n) => on.send({ method: "GET", path: pathOf(n * 7), wantBytes: bytes });
   return [
@@ -129,6 +141,56 @@ const REBUILD: Workload = {
 };
 
 const [PUT_SMALL, GET_SMALL] = putAndGet("4 KiB", 4 * KIB, 16, DELETED_OBJECTS);
+const [PUT_LARGE, GET_LARGE] = putAndGet("64 MiB", 64 * MIB, 8, LARGE_OBJECTS);
+const LARGE_PREFIX = `${BUCKET}/${64 * MIB}`;
+
+/** A round reads each object at most once. It alternates between the objects of one part and those of eight. */
+const GET_COLD: Workload = {
+  name: "GET 64 MiB, cold cache",
+  clients: 8,
+  appliesTo: withoutTls,
+  async prepare(on) {
+    await GET_LARGE.prepare?.(on);
+    await storeSources(on);
+  },
+  async beforeRound(on) {
+    await on.untilIdle();
+    for (const drive of on.drives) {
+      evictFolder(join(drive, LARGE_PREFIX));
+      evictFolder(join(drive, BUCKET, "source"));
+    }
+    return 2 * Math.min(LARGE_OBJECTS, SOURCES);
+  },
+  run(on, n) {
+    const prefix = n % 2 === 0 ? LARGE_PREFIX : `${BUCKET}/source`;
+    return on.send({ method: "GET", path: `${prefix}/${n >> 1}`, wantBytes: 64 * MIB });
+  },
+};
+
+/** Without TLS, mc sends aws-chunked with a signature for every 64 KiB. Its own CPU time lowers both rates. */
+const MC_COPY: Workload = {
+  name: "mc cp 64 MiB",
+  clients: 4,
+  appliesTo: withoutTls,
+  needs: "mc",
+  async prepare(on) {
+    await Bun.write(join(on.folder, "upload"), LARGE.bytes);
+    await Bun.$`mc --config-dir mc alias list`.cwd(on.folder).quiet(); // or the clients race to create the folder
+  },
+  async run(on, n) {
+    const { url, accessKey, secretKey } = on.nextSite();
+    const env = { ...Bun.env, MC_HOST_server: url.replace("//", `//${accessKey}:${secretKey}@`) };
+    const target = `server${LARGE_PREFIX}/${n % LARGE_OBJECTS}`;
+    await Bun.$`mc --config-dir mc cp --quiet --disable-multipart upload ${target}`.cwd(on.folder).env(env).quiet();
+  },
+};
+
+/** These rows leave encrypted objects under the shared keys, so they follow all rows that read plain ones. */
+const ENCRYPTED = putAndGet("64 MiB, SSE-S3", 64 * MIB, 8, LARGE_OBJECTS, { "x-amz-server-side-encryption": "AES256" });
+
+function withOneClient(workload: Workload): Workload {
+  return { ...workload, name: `${workload.name}, one client`, clients: 1, appliesTo: withoutTls };
+}
 
 export const WORKLOADS: readonly Workload[] = [
   ...[PUT_SMALL, GET_SMALL].map((workload) => ({ ...workload, appliesTo: withoutTls })),
@@ -151,7 +213,13 @@ export const WORKLOADS: readonly Workload[] = [
   },
   ...putAndGet("1 MiB", MIB, 16, 64).map((workload) => ({ ...workload, appliesTo: withoutTls })),
   ...putAndGet("10 MiB", 10 * MIB, 16, 16),
-  ...putAndGet("64 MiB", 64 * MIB, 8, 8),
+  PUT_LARGE,
+  GET_LARGE,
+  withOneClient(PUT_LARGE),
+  withOneClient(GET_LARGE),
+  GET_COLD,
+  MC_COPY,
+  ...ENCRYPTED.map((workload) => ({ ...workload, appliesTo: withoutTls })),
   { name: "multipart upload, 8 × 8 MiB", clients: 8, run: (on, n) => upload(on, `${BUCKET}/multipart/${n % 8}`) },
   { name: "range of 64 KiB", clients: 16, appliesTo: withoutTls, prepare: storeSources, run: range(64 * KIB) },
   { name: "range of 8 MiB", clients: 8, prepare: storeSources, run: range(PART_BYTES) },
