@@ -1,4 +1,5 @@
 /** Deployment: one server or a cluster, of sherd or of MinIO, on fresh drives and on loopback. Linux only. */
+import assert from "node:assert";
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Site } from "../../scripts/replicate-bucket.ts";
@@ -33,6 +34,8 @@ interface Node {
 export class Deployment {
   private readonly nodes: Node[] = [];
   private requests = 0;
+  private pools = 1;
+  private target: Deployment | undefined;
 
   /** `folder` gets the drives and the logs. `certs`: a folder from `makeCertificate`, for a setup with TLS. */
   constructor(
@@ -46,8 +49,13 @@ export class Deployment {
     return join(this.folder, `n${node}`, `d${drive}`);
   }
 
+  /** The argument that names a pool of a single server. */
+  poolOf(pool: number): string {
+    return join(this.folder, `n${pool}`, `d{0...${DRIVES - 1}}`);
+  }
+
   get drives(): string[] {
-    const count = this.setup.nodes * DRIVES;
+    const count = this.setup.nodes * this.pools * DRIVES;
     return Array.from({ length: count }, (_, n) => this.driveOf(Math.floor(n / DRIVES), n % DRIVES));
   }
 
@@ -57,18 +65,20 @@ export class Deployment {
     const scheme = hasTls ? "https" : "http";
     const addresses = new Set<string>();
     while (addresses.size < nodes) addresses.add(`127.0.0.1:${await freePort()}`);
-    const endpoints = [...addresses].flatMap((address, node) =>
-      Array.from({ length: DRIVES }, (_, drive) => {
-        mkdirSync(this.driveOf(node, drive), { recursive: true });
-        return (nodes === 1 ? "" : `${scheme}://${address}`) + this.driveOf(node, drive);
-      }),
-    );
+
+    for (const drive of this.drives) mkdirSync(drive, { recursive: true });
+    const urlsOf = (address: string, node: number): string[] =>
+      Array.from({ length: DRIVES }, (_, drive) => `${scheme}://${address}${this.driveOf(node, drive)}`);
+    const pools = Array.from({ length: this.pools }, (_, pool) => this.poolOf(pool));
+    const endpoints = nodes === 1 ? pools : [...addresses].flatMap(urlsOf);
+
     const ca = hasTls ? readFileSync(join(this.certs, "public.crt"), "utf8") : undefined;
     for (const [node, address] of [...addresses].entries()) {
       const env = {
         ...Bun.env,
         ...{ MINIO_ROOT_USER: USER, MINIO_ROOT_PASSWORD: PASSWORD, MINIO_CI_CD: "1", MINIO_KMS_SECRET_KEY: MASTER_KEY },
         ...{ MINIO_BROWSER: "off", MINIO_UPDATE: "off", ...(nodes > 1 ? { _MINIO_SERVER_LOCAL: address } : {}) },
+        SHERD_MOVE_BANDWIDTH: "0", // MinIO does not limit a drain either
         ...this.setup.environment,
       };
       const flags = ["--address", address, ...(hasTls ? ["--certs-dir", this.certs] : [])];
@@ -81,6 +91,31 @@ export class Deployment {
       });
     }
     for (let node = 0; node < nodes; node++) await this.untilReady(node);
+  }
+
+  /** Restarts a single server with one more pool, which is empty. */
+  async addPool(): Promise<void> {
+    assert(this.setup.nodes === 1);
+    const { process, client } = this.nodes[0] as Node;
+    client.close();
+    process.kill("SIGTERM");
+    await process.exited;
+    this.nodes.pop();
+
+    this.pools++;
+    await this.start();
+  }
+
+  /** Starts a second deployment like this one, to replicate to. It stops with this one; its CPU time is its own. */
+  async startTarget(): Promise<void> {
+    assert(this.target === undefined);
+    this.target = new Deployment(this.program, join(this.folder, "target"), this.setup, this.certs);
+    await this.target.start();
+  }
+
+  get replicationTarget(): Deployment {
+    assert(this.target !== undefined);
+    return this.target;
   }
 
   private async untilReady(node: number): Promise<void> {
@@ -101,6 +136,14 @@ export class Deployment {
     if (answer.status >= 300 || (call.wantBytes ?? answer.bytes) !== answer.bytes)
       throw new Error(`${call.method} ${call.path}: status ${answer.status} with ${answer.bytes} bytes`);
     return answer;
+  }
+
+  /** Whether this deployment itself has the object, without asking a replication peer. */
+  async has(path: string): Promise<boolean> {
+    const signedHeaders = { "x-minio-source-proxy-request": "false" };
+    const { status } = await this.nextNode().client.send({ method: "HEAD", path, signedHeaders });
+    if (status !== 200 && status !== 404) throw new Error(`HEAD ${path}: status ${status}`);
+    return status === 200;
   }
 
   /** The next node in turn, for other clients than `send`. */
@@ -151,6 +194,7 @@ export class Deployment {
   /** Kills the nodes: their drives are not needed any more. */
   async stop(): Promise<void> {
     await Promise.all([...this.nodes].map(() => this.killLastNode()));
+    await this.target?.stop();
   }
 }
 

@@ -134,6 +134,21 @@ async function measureIdle(pair: readonly Deployment[]): Promise<void> {
 
 async function runSetup(setup: Setup, program: string): Promise<void> {
   console.error(setup.name);
+  const workloads = WORKLOADS.filter(({ name }) => results.has(name))
+    .filter(({ name }) => setup.rows?.includes(name) !== false)
+    .filter(({ appliesTo }) => appliesTo?.(setup) !== false);
+
+  const shared = workloads.filter(({ isIsolated }) => isIsolated !== true);
+  if (shared.length > 0 || measuresIdle(setup)) await runRows(setup, program, shared);
+  for (const workload of workloads) if (workload.isIsolated === true) await runRows(setup, program, [workload]);
+}
+
+function measuresIdle(setup: Setup): boolean {
+  return setup.name === "4 nodes" && only.test("idle");
+}
+
+/** Runs `workloads` on one fresh pair of deployments. */
+async function runRows(setup: Setup, program: string, workloads: readonly Workload[]): Promise<void> {
   mkdirSync(values.where, { recursive: true });
   const folder = mkdtempSync(join(resolve(values.where), "bench-"));
   const certs = join(folder, "certs");
@@ -151,10 +166,8 @@ async function runSetup(setup: Setup, program: string): Promise<void> {
     if (setup.hasTls) await makeCertificate(certs);
     for (const on of pair) await on.start();
     for (const on of pair) await on.send({ method: "PUT", path: BUCKET });
-    if (setup.name === "4 nodes" && only.test("idle")) await measureIdle(pair);
-    for (const workload of WORKLOADS) {
-      if (!results.has(workload.name) || workload.appliesTo?.(setup) === false) continue;
-      if (setup.rows?.includes(workload.name) === false) continue;
+    if (measuresIdle(setup)) await measureIdle(pair);
+    for (const workload of workloads) {
       const ratios = await compare(workload, pair).catch((error: unknown) => {
         console.error(`  ${workload.name} failed: ${messageOf(error)}`);
         process.exitCode = 1;

@@ -1,6 +1,7 @@
 /** The rows of the comparison, in the order in which they run. */
 import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
+import { makeVersionedBucket, replicateBucket } from "../../scripts/replicate-bucket.ts";
 import { Payload } from "../macro/load.ts";
 import type { Deployment, Setup } from "./deployment.ts";
 import { evictFolder } from "./page-cache.ts";
@@ -20,7 +21,10 @@ const SOURCES = 8;
 const LARGE_OBJECTS = 8;
 const REBUILT_OBJECTS = 200;
 const DELETED_OBJECTS = 320;
-const REBUILD_MS_MAX = 120_000;
+/** In each round. They stay on the disk, at the source and at the target. */
+const REPLICATED_OBJECTS = 4;
+const DRAINED_OBJECTS = 16;
+const WAIT_MS_MAX = 120_000;
 
 export interface Workload {
   readonly name: string;
@@ -35,6 +39,8 @@ export interface Workload {
   readonly beforeRound?: (on: Deployment) => Promise<number>;
   /** The workload is one long operation, which is measured once. */
   readonly isSingle?: boolean;
+  /** The row gets fresh deployments, which are removed after it: it changes them, or needs the disk for itself. */
+  readonly isIsolated?: boolean;
   /** The n-th operation of a round. */
   run(on: Deployment, n: number): Promise<unknown>;
 }
@@ -56,6 +62,7 @@ export async function inParallel(
 }
 
 const withoutTls = ({ hasTls }: Setup): boolean => !hasTls;
+const oneNodeWithoutTls = ({ nodes, hasTls }: Setup): boolean => nodes === 1 && !hasTls;
 
 /** The PUT and the GET of `keys` objects of one size. `signedHeaders` are those of the PUT. */
 function putAndGet(
@@ -109,9 +116,9 @@ function range(bytes: number): Workload["run"] {
   };
 }
 
-async function until(what: string, isDone: () => boolean): Promise<void> {
-  for (const end = performance.now() + REBUILD_MS_MAX; !isDone(); await Bun.sleep(100))
-    if (performance.now() > end) throw new Error(`${what} took more than ${REBUILD_MS_MAX / 1000} s`);
+async function until(what: string, isDone: () => boolean | Promise<boolean>, pollMs = 100): Promise<void> {
+  for (const end = performance.now() + WAIT_MS_MAX; !(await isDone()); await Bun.sleep(pollMs))
+    if (performance.now() > end) throw new Error(`${what} took more than ${WAIT_MS_MAX / 1000} s`);
 }
 
 /** An empty drive replaces a full one. It is timed from when the server has formatted it until all shards are back. */
@@ -137,6 +144,59 @@ const REBUILD: Workload = {
     const files = new Bun.Glob(`${BUCKET.slice(1)}/*/*/*/part.*`);
     const wanted = SOURCES * PARTS.length + REBUILT_OBJECTS;
     return until("the rebuild", () => [...files.scanSync(on.driveOf(0, 0))].length >= wanted);
+  },
+};
+
+/**
+ * A PUT, until the target has the object. Only the source's CPU time counts: the target's work is a PUT, which has its
+ * own row, and it answers the polls.
+ */
+const REPLICATION: Workload = {
+  name: "replication of 64 MiB",
+  clients: REPLICATED_OBJECTS,
+  appliesTo: oneNodeWithoutTls,
+  isIsolated: true,
+  async prepare(on) {
+    await on.startTarget();
+    const [from, to] = [on.nextSite(), on.replicationTarget.nextSite()];
+    for (const site of [from, to]) await makeVersionedBucket(site, BUCKET.slice(1));
+    await replicateBucket(from, to, BUCKET.slice(1));
+  },
+  beforeRound: async () => REPLICATED_OBJECTS,
+  async run(on) {
+    const path = `${BUCKET}/replicated/${crypto.randomUUID()}`;
+    await on.send({ method: "PUT", path, body: LARGE });
+    await until("the replication", () => on.replicationTarget.has(path), 20);
+  },
+};
+
+/** `mc admin decommission`. The objects are written before there is a second pool, so all of them have to move. */
+const DRAIN: Workload = {
+  name: "drain of a pool",
+  clients: 1,
+  appliesTo: oneNodeWithoutTls,
+  isSingle: true,
+  isIsolated: true,
+  async prepare(on) {
+    await inParallel(8, DRAINED_OBJECTS, (n) =>
+      on.send({ method: "PUT", path: `${BUCKET}/drained/${n}`, body: LARGE }),
+    );
+    await on.addPool();
+  },
+  async beforeRound(on) {
+    await on.untilIdle();
+    return 1;
+  },
+  async run(on) {
+    const query = `pool=${encodeURIComponent(on.poolOf(0))}`;
+    await on.send({ method: "POST", path: "/minio/admin/v3/pools/decommission", query });
+
+    await until("the drain", async () => {
+      const { text } = await on.send({ method: "GET", path: "/minio/admin/v3/pools/status", query }, true);
+      const { complete, failed } = JSON.parse(text).decommissionInfo;
+      if (failed) throw new Error("the drain has failed");
+      return complete;
+    });
   },
 };
 
@@ -230,9 +290,11 @@ export const WORKLOADS: readonly Workload[] = [
     appliesTo: ({ nodes, hasTls }) => nodes > 1 && !hasTls,
     async prepare(on) {
       await storeSources(on);
-      await on.killLastNode(); // so this row comes last
+      await on.killLastNode(); // so this is the last row on the shared deployments
       await Bun.sleep(3_000); // until the others have noticed
     },
     run: range(PART_BYTES),
   },
+  REPLICATION,
+  DRAIN,
 ];
