@@ -1,6 +1,6 @@
 /** Deployment: one server or a cluster, of sherd or of MinIO, on fresh drives and on loopback. Linux only. */
 import assert from "node:assert";
-import { mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Site } from "../../scripts/replicate-bucket.ts";
 import { type Answer, type Call, Client } from "../macro/load.ts";
@@ -181,6 +181,15 @@ export class Deployment {
       const before = this.cpuSeconds;
       await Bun.sleep(IDLE.pollMs);
       if (this.cpuSeconds - before < (IDLE.share * IDLE.pollMs) / 1000 + 0.005) return;
+    }
+  }
+
+  /** For MinIO, which keeps overwritten objects for minutes: they would fill the disk. */
+  emptyTrash(): void {
+    for (const drive of this.drives) {
+      const trash = join(drive, ".minio.sys/tmp/.trash");
+      if (!existsSync(trash)) continue;
+      for (const name of readdirSync(trash)) rmSync(join(trash, name), { recursive: true, force: true });
     }
   }
 

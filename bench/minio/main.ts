@@ -94,6 +94,7 @@ async function compare(workload: Workload, pair: readonly [Deployment, Deploymen
   for (let round = workload.isSingle === true ? Number(values.rounds) : 0; round <= Number(values.rounds); round++) {
     const found: Ratios[] = [];
     for (const i of round % 2 === 0 ? [0, 1] : [1, 0]) found[i] = await measure(workload, pair[i] as Deployment);
+    pair[1].emptyTrash();
     if (round > 0) rounds.push(found as [Ratios, Ratios]);
   }
   const figuresOf = (i: 0 | 1): string =>
