@@ -3,6 +3,7 @@ import assert from "node:assert";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Site } from "../../scripts/replicate-bucket.ts";
+import { messageOf } from "../../src/core/message-of.ts";
 import { type Answer, type Call, Client } from "../macro/load.ts";
 import { freePort, usageOf } from "../macro/server-process.ts";
 import { mainThreadSecondsOf, type Profile, profileBy, profileOf } from "./profile.ts";
@@ -132,9 +133,13 @@ export class Deployment {
   /** Sends a request to the next node in turn. Throws unless it succeeds with the expected length. */
   async send(call: Call, wantsText = false): Promise<Answer> {
     const { client } = this.nextNode();
-    const answer = await client.send(call, wantsText);
+    const answer = await client.send(call, wantsText).catch((error: unknown) => {
+      throw new Error(`${this.program}: ${call.method} ${call.path}: ${messageOf(error)}`);
+    });
     if (answer.status >= 300 || (call.wantBytes ?? answer.bytes) !== answer.bytes)
-      throw new Error(`${call.method} ${call.path}: status ${answer.status} with ${answer.bytes} bytes`);
+      throw new Error(
+        `${this.program}: ${call.method} ${call.path}: status ${answer.status} with ${answer.bytes} bytes`,
+      );
     return answer;
   }
 

@@ -182,7 +182,13 @@ async function runRows(setup: Setup, program: string, workloads: readonly Worklo
   }
 }
 
-for (const setup of setups) await runSetup(setup, minio);
+for (const setup of setups) {
+  // A server that does not start must not cost the results of the other setups.
+  await runSetup(setup, minio).catch((error: unknown) => {
+    console.error(`  ${setup.name} failed: ${messageOf(error)}`);
+    process.exitCode = 1;
+  });
+}
 const names = setups.map(({ name }) => name);
 const version = /version (\S+)/.exec(await Bun.$`${minio} --version`.text())?.[1] ?? "of an unknown version";
 const machine = `${availableParallelism()} cores (${cpus()[0]?.model.trim()})`;
