@@ -61,14 +61,14 @@ const access = {
     _key: unknown,
     _change: unknown,
     _terms: unknown,
-    waiter: { answered(outcome: typeof accepted): void },
+    waiter: { onResponded(outcome: typeof accepted): void },
   ) => {
-    queueMicrotask(() => waiter.answered(accepted));
+    queueMicrotask(() => waiter.onResponded(accepted));
     return true;
   },
 };
 const writer = {
-  append: () => Promise.resolve(done),
+  write: () => Promise.resolve(done),
   close: () => Promise.resolve(done),
   abort: () => Promise.resolve(),
 };
@@ -134,5 +134,5 @@ const region = new Uint8Array(new ArrayBuffer(4096 * 22));
 await measure("commit of 4 KiB", 20_000, () => drive.commit(KEY, change, terms));
 await measure("read", 20_000, () => drive.read(KEY));
 await measure("read a shard of 87 KB", 3_000, () => drive.readFrames(file, [{ slot, offset: 0 }]));
-await measure("append a shard of 90 KB", 3_000, () => staged.value.append(region, 0));
+await measure("write a shard of 90 KB", 3_000, () => staged.value.write(region, 0));
 process.exit(0);

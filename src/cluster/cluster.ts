@@ -20,6 +20,7 @@ import { PeerHandlers } from "./peer-handlers.ts";
 import { type HostVerdict, PeerNode, type PeerNodeOptions } from "./peer-node.ts";
 import type { ClusterKeys } from "./proof.ts";
 import { RefusalLog } from "./refusal-log.ts";
+import type { OpenHost } from "./relay.ts";
 import { RemoteHost } from "./remote-node.ts";
 
 /** After this node has found itself, how long to wait for hosts that do not respond: they may be its names too. */
@@ -111,9 +112,10 @@ export class Cluster implements Peers {
       refused: this.refused,
       isHost: (id: string) => this.dialBack.isHost(id),
     };
-    this.listener = new NodeListener(this.self, { ...listening, openHost: (name) => this.openHost(name) });
+    const openHost: OpenHost = (name) => this.openHost(name);
+    this.listener = new NodeListener(this.self, { ...listening, openHost, demandsTls: options.trust !== null });
     this.localListener =
-      processes === undefined ? null : new NodeListener(this.self, { ...listening, ...localLink(processes) });
+      processes === undefined ? null : new NodeListener(this.self, { ...listening, ...localLink(processes, options) });
     this.handlers.set(PEER_TOPIC.reaches, (name) =>
       Promise.resolve(Uint8Array.of(this.directLinkTo(new TextDecoder().decode(name)) === undefined ? 0 : 1)),
     );
@@ -174,7 +176,7 @@ export class Cluster implements Peers {
       if (process === this.process) continue;
       const sibling = new PeerNode({
         ...this.peerOptions({ name, host: "127.0.0.1", port }, number, process),
-        ...localLink(own),
+        ...localLink(own, this.options),
         ...{ host, target: { host: "127.0.0.1", port, trust: null } },
         log: furtherLog(log, process, () => null), // the supervisor logs why a process has ended
         time: new CommonTime(clock), // its clock is this one, and must not outvote other nodes
@@ -415,8 +417,12 @@ export class Cluster implements Peers {
 }
 
 /** The options of connections within a node. Their bytes do not count as traffic between nodes. */
-function localLink({ keys }: OwnProcesses): Pick<PeerOptions, "keys" | "isLocal" | "traffic"> {
-  return { keys, isLocal: true, traffic: { sentBytes: 0, receivedBytes: 0 } };
+function localLink(
+  { keys }: OwnProcesses,
+  { links }: ClusterOptions,
+): Pick<PeerOptions, "keys" | "isLocal" | "traffic" | "links"> {
+  const traffic = { sentBytes: 0, receivedBytes: 0 };
+  return { keys, isLocal: true, traffic, links: links && { ...links, allowsClear: true } };
 }
 
 /**

@@ -18,7 +18,7 @@ import { isInRange } from "../storage/drive/stamp-range.ts";
 import { MetaCopier } from "../storage/local/meta-copier.ts";
 import { untilNextTick } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";
-import { heartbeat, hello, NO_FACTS, type NodeFacts, PROTOCOL_VERSION } from "./hello.ts";
+import { heartbeat, hello, type LinkOffer, NO_FACTS, type NodeFacts, PROTOCOL_VERSION } from "./hello.ts";
 import { isNodeCall, NODE_CALL_BYTES, type NodeDeps, serveNodeCall } from "./node-calls.ts";
 import type { PeerHandlers } from "./peer-handlers.ts";
 import { type Responder, refuseStamp, ServedCall } from "./served-call.ts";
@@ -100,6 +100,7 @@ export interface ServedSelf {
 
 export interface ServiceOptions extends LinkOptions {
   readonly self: ServedSelf;
+  readonly linkOffer?: LinkOffer | undefined;
   readonly ended?: () => void;
 }
 
@@ -135,7 +136,7 @@ export class DriveService implements LinkUser, Responder {
   greet(): void {
     const { drives, facts = NO_FACTS } = this.options.self;
     const statuses = drives.map(({ id, endpoint, state }) => ({ id, endpoint, state }));
-    hello.write(this.fields, { version: PROTOCOL_VERSION, drives: statuses, facts });
+    hello.write(this.fields, { version: PROTOCOL_VERSION, drives: statuses, facts, links: this.options.linkOffer });
     this.send(FRAME.hello, 0, 0);
   }
 
@@ -204,7 +205,7 @@ export class DriveService implements LinkUser, Responder {
       this.begin(call);
       if (args.some((arg) => typeof arg === "bigint" && !isInRange(arg, this.options.clock))) refuseStamp(call);
       else call.follow(this.pass(drive, row, args));
-    } else if (isRead(frame.number) && this.heldBytes > REFUSED_AT * this.heldMax) {
+    } else if (frame.number === DATA_CALL.readFrames && this.heldBytes > REFUSED_AT * this.heldMax) {
       // Pausing does not stop the calls that are already buffered, and each of them would allocate its memory at once.
       this.begin(call);
       call.onResponded(bad(new DriveError("Timeout", "the drives' flow-control windows are exceeded")));
@@ -339,8 +340,4 @@ export class DriveService implements LinkUser, Responder {
       else this.checkHeartbeats();
     });
   }
-}
-
-function isRead(number: number): boolean {
-  return number === DATA_CALL.readFrames || number === DATA_CALL.readRun;
 }

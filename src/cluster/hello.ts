@@ -5,9 +5,9 @@
 import type { DriveState } from "../storage/drive/drive.ts";
 import { WRITE_PROGRESS, type WriteProgress } from "../storage/drive/stall-detector.ts";
 import { DRIVE_STATES } from "./wire/drive-error-shape.ts";
-import { count, flag, list, mapOf, oneOf, record, type Shape, text } from "./wire/shape.ts";
+import { bytes, count, flag, list, mapOf, oneOf, optional, record, type Shape, text } from "./wire/shape.ts";
 
-export const PROTOCOL_VERSION = 8;
+export const PROTOCOL_VERSION = 9;
 
 export interface DriveStatus {
   readonly id: string;
@@ -59,11 +59,20 @@ export const NO_FACTS: NodeFacts = {
   ...DEFAULT_FACTS,
 };
 
+/** What a process tells its peers about links (shard-links.ts). */
+export interface LinkOffer {
+  /** The secret of their handshake: 32 random bytes for each start. Only authenticated peers get to know it. */
+  readonly key: Uint8Array;
+  readonly allowsClear: boolean;
+}
+
 export interface Hello {
   readonly version: number;
   /** A drive's index here is its number in frames. */
   readonly drives: readonly DriveStatus[];
   readonly facts: NodeFacts;
+  /** Absent: the process takes no links. */
+  readonly links?: LinkOffer | undefined;
 }
 
 export interface Heartbeat {
@@ -91,22 +100,27 @@ export const heartbeat: Shape<Heartbeat> = record<Heartbeat>({
   nowMs: count,
   progress: list(oneOf(WRITE_PROGRESS)),
 });
-export const hello: Shape<Hello> = record<Hello>({
-  version: count,
-  drives: list(record<DriveStatus>({ id: text, endpoint: text, state: driveState })),
-  facts: record<NodeFacts>(
-    {
-      start: text,
-      deployment: text,
-      pools: list(poolFacts),
-      settings: mapOf(text, text),
-      version: text,
-      startedMs: count,
-      hosts: list(count),
-      processes: count,
-      group: text,
-      isStopping: flag,
-    },
-    DEFAULT_FACTS,
-  ),
-});
+const nodeFacts = record<NodeFacts>(
+  {
+    start: text,
+    deployment: text,
+    pools: list(poolFacts),
+    settings: mapOf(text, text),
+    version: text,
+    startedMs: count,
+    hosts: list(count),
+    processes: count,
+    group: text,
+    isStopping: flag,
+  },
+  DEFAULT_FACTS,
+);
+export const hello: Shape<Hello> = record<Hello>(
+  {
+    version: count,
+    drives: list(record<DriveStatus>({ id: text, endpoint: text, state: driveState })),
+    facts: nodeFacts,
+    links: optional(record<LinkOffer>({ key: bytes, allowsClear: flag })),
+  },
+  { links: undefined },
+);

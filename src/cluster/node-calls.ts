@@ -16,6 +16,7 @@ import {
 import { isInRange } from "../storage/drive/stamp-range.ts";
 import { COPY_BYTES_MAX, type Copied, type MetaCopier } from "../storage/local/meta-copier.ts";
 import type { CallClient, Request } from "./call-client.ts";
+import type { ShardLinks } from "./flows/shard-links.ts";
 import { refuseStamp, type ServedCall } from "./served-call.ts";
 import type { Frame } from "./wire/frame.ts";
 import type { LinkOptions } from "./wire/frame-link.ts";
@@ -33,6 +34,8 @@ const DONE = good(undefined);
 export interface Lanes {
   readonly calls: CallClient | null;
   readonly data: CallClient | null;
+  /** Absent: shard files travel by RPC. */
+  readonly links?: ShardLinks | undefined;
   /** The peer's number for the drive; -1 = it does not have the drive. */
   numberOf(id: string): number;
 }

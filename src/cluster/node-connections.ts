@@ -1,20 +1,26 @@
 /**
  * The connections between nodes, on the port that clients use: two to each peer, one for small calls and one for data.
- * The dialler is the RPC client and the acceptor the server, so any two nodes dial each other.
+ * The dialler is the RPC client and the acceptor the server, so any two nodes dial each other. Links for shard files
+ * are dialled and accepted here too, and then handed to the codec.
  */
 import { bad, good, type Outcome } from "../core/fan-out.ts";
 import { HttpError } from "../http/error.ts";
 import type { SocketConnection } from "../http/socket-connection.ts";
 import { dialUpgrade, type Upgrade, type UpgradeTarget } from "../http/upgrade.ts";
 import { DriveError } from "../storage/drive/drive.ts";
+import { WAIT_MS } from "../storage/drive/wait-limits.ts";
+import type { LinkKeys, NativeLink } from "../storage/files/native-link.ts";
 import type { Connection } from "../sys/connection.ts";
 import type { Rng } from "../sys/rng.ts";
 import { DriveService, type ServedSelf } from "./drive-service.ts";
+import { type LinkSetup, ServedLinks } from "./flows/served-links.ts";
+import type { LinkOffer } from "./hello.ts";
 import {
   type Credentials,
   FIRST_BYTE,
   NO_RESPONSE,
   OTHER_PROCESS,
+  type ProofOptions,
   type ProvedPeer,
   proved,
   type Route,
@@ -44,6 +50,8 @@ export interface PeerOptions extends LinkOptions, Credentials {
   readonly processes?: number;
   /** The connection cannot leave the machine, so it is not encrypted. */
   readonly isLocal?: boolean;
+  /** Absent: shard files travel by RPC. */
+  readonly links?: LinkSetup | undefined;
 }
 
 export interface ListenerOptions extends PeerOptions {
@@ -51,6 +59,8 @@ export interface ListenerOptions extends PeerOptions {
   readonly isHost: (id: string) => Promise<boolean>;
   /** Absent: this node relays nothing. */
   readonly openHost?: OpenHost;
+  /** The port has TLS. */
+  readonly demandsTls?: boolean;
 }
 
 /** Accepts the connections of peers on a node's server. */
@@ -58,11 +68,15 @@ export class NodeListener implements Upgrade {
   readonly firstByte = FIRST_BYTE;
   private readonly services = new Set<DriveService>();
   private readonly tunnels = new Set<Tunnel>();
+  private readonly links: ServedLinks | null;
 
   constructor(
     private readonly self: ServedSelf,
     private readonly options: ListenerOptions,
-  ) {}
+  ) {
+    const { links, clock, rng, traffic } = options;
+    this.links = links === undefined ? null : new ServedLinks({ ...links, clock, rng, traffic });
+  }
 
   accept(socket: SocketConnection, exempt: () => void): void {
     this.admit(socket).then((peer) => {
@@ -71,15 +85,29 @@ export class NodeListener implements Upgrade {
         return;
       }
       exempt();
-      if (peer.value.route === "tunnel") {
-        this.relay(peer.value.connection);
-        return;
-      }
-      const ended = (): unknown => this.services.delete(service);
-      const badFrame = (why: string): void => this.options.refused(socket.remoteAddress, `invalid call: ${why}`);
-      const service = new DriveService(peer.value.connection, { ...this.options, self: this.self, ended, badFrame });
-      this.services.add(service);
+
+      const { route, connection, linkKeys } = peer.value;
+      if (linkKeys !== null) this.serveLink(socket, linkKeys);
+      else if (route === "tunnel") this.relay(connection);
+      else this.serveCalls(connection, socket.remoteAddress);
     }, broken);
+  }
+
+  private serveCalls(connection: Connection, address: string): void {
+    const { self, options } = this;
+    const ended = (): unknown => this.services.delete(service);
+    const badFrame = (why: string): void => options.refused(address, `invalid call: ${why}`);
+
+    const service = new DriveService(connection, { ...options, self, linkOffer: this.links?.offer, ended, badFrame });
+    this.services.add(service);
+  }
+
+  private serveLink(socket: SocketConnection, keys: LinkKeys): void {
+    const { descriptor } = socket;
+    const endpoints = this.self.drives.map(({ endpoint }) => endpoint);
+
+    if (descriptor !== null) this.links?.serve(descriptor, keys, endpoints).catch(broken);
+    socket.close();
   }
 
   private relay(origin: Connection): void {
@@ -91,7 +119,8 @@ export class NodeListener implements Upgrade {
 
   /** The root password alone must not make a process a node: a node can remove locked versions, and root cannot. */
   private async admit(socket: SocketConnection): Promise<Outcome<ProvedPeer>> {
-    const peer = await handshake(socket, "acceptor", this.options);
+    const linkKey = this.links?.hasRoom === true ? { bytes: this.links.offer.key, isOfRoot: false } : undefined;
+    const peer = await handshake(socket, "acceptor", { ...this.options, linkKey });
     if (!peer.ok || !peer.value.key.isOfRoot || (await this.options.isHost(peer.value.id))) return peer;
     socket.close();
     return bad(new Error(NO_HOST));
@@ -109,6 +138,7 @@ export class NodeListener implements Upgrade {
   close(): void {
     for (const service of this.services) service.close();
     for (const tunnel of this.tunnels) tunnel.close();
+    this.links?.close();
   }
 }
 
@@ -141,11 +171,7 @@ export async function dialPair(
   const dial = (): Promise<Outcome<ProvedPeer>> =>
     beyond === null ? dialProved(target, "direct", options) : dialThrough(target, beyond, options);
   const dialOne = async (): Promise<Outcome<Connection>> => {
-    let peer = await dial();
-    for (let dials = 1; dials < DIALS_PER_PROCESS * Math.max(PROCESSES_ASSUMED, options.processes ?? 1); dials++) {
-      if (peer.ok || peer.error.message !== OTHER_PROCESS) break;
-      peer = await dial();
-    }
+    const peer = await dialProcess(dial, options);
     if (peer.ok) options.reached?.(peer.value.id);
     return peer.ok ? good(peer.value.connection) : peer;
   };
@@ -153,6 +179,46 @@ export async function dialPair(
   if (calls.ok && data.ok) return good([calls.value, data.value]);
   for (const dialled of [calls, data]) if (dialled.ok) dialled.value.close();
   return (calls.ok ? data : calls) as Outcome<never>;
+}
+
+/** Dials again while another process of the node responds. */
+async function dialProcess<T>(dial: () => Promise<Outcome<T>>, { processes = 1 }: PeerOptions): Promise<Outcome<T>> {
+  let outcome = await dial();
+  for (let dials = 1; dials < DIALS_PER_PROCESS * Math.max(PROCESSES_ASSUMED, processes); dials++) {
+    if (outcome.ok || outcome.error.message !== OTHER_PROCESS) break;
+    outcome = await dial();
+  }
+  return outcome;
+}
+
+/**
+ * Dials a link to the process that has made this offer. It needs no TLS: the offer came over a connection that has it,
+ * and is the secret of this handshake.
+ */
+export function dialLink(
+  { host, port }: UpgradeTarget,
+  offer: LinkOffer,
+  options: PeerOptions & { readonly links: LinkSetup },
+): Promise<Outcome<NativeLink>> {
+  const { native, allowsClear } = options.links;
+  const terms = { allowsClear: allowsClear && offer.allowsClear, timeoutMs: WAIT_MS.call };
+  const proving: PeerOptions = { ...options, keys: [{ bytes: offer.key, isOfRoot: false }] };
+
+  const dial = async (): Promise<Outcome<NativeLink>> => {
+    const socket = await dialHost({ host, port, trust: null }, options);
+    if (!socket.ok) return socket;
+
+    const peer = await handshake(socket.value, "dialler", proving, "link");
+    if (!peer.ok) return peer;
+
+    const { descriptor } = socket.value;
+    const keys = peer.value.linkKeys as LinkKeys;
+    const link = descriptor === null ? null : native.adopt(descriptor, { ...terms, keys });
+    socket.value.close();
+    return link === null ? bad(new Error("the socket of a link could not be handed over")) : good(link);
+  };
+
+  return dialProcess(dial, options);
 }
 
 /** Connects to a host without a handshake. */
@@ -185,7 +251,7 @@ async function dialThrough(relay: UpgradeTarget, name: string, options: PeerOpti
 function handshake(
   socket: SocketConnection,
   role: "dialler" | "acceptor",
-  options: PeerOptions,
+  options: PeerOptions & Pick<ProofOptions, "linkKey" | "demandsTls">,
   route: Route = "direct",
 ): Promise<Outcome<ProvedPeer>> {
   const forged = (): void => options.refused(socket.remoteAddress, FORGED);

@@ -8,10 +8,13 @@ import type { Peer, PeerTopic } from "../core/peers.ts";
 import type { UpgradeTarget } from "../http/upgrade.ts";
 import type { Log } from "../observe/log.ts";
 import { DriveError } from "../storage/drive/drive.ts";
+import type { NativeLink } from "../storage/files/native-link.ts";
 import { ClockDifference, type CommonTime } from "./clock-difference.ts";
+import type { LinkSetup } from "./flows/served-links.ts";
+import { ShardLinks } from "./flows/shard-links.ts";
 import type { Heartbeat, Hello } from "./hello.ts";
 import { LinkLog } from "./link-log.ts";
-import { type ConnectionPair, type DialOptions, dialPair } from "./node-connections.ts";
+import { type ConnectionPair, type DialOptions, dialLink, dialPair } from "./node-connections.ts";
 import { type RemoteHost, RemoteNode } from "./remote-node.ts";
 
 /** Exponential backoff between failed dial attempts. */
@@ -90,7 +93,23 @@ export class PeerNode implements Peer {
       return isSelf ? "it is this node" : refusal;
     };
     const onHeartbeat = (heartbeat: Heartbeat, sentMs: number): void => this.compareClocks(heartbeat, sentMs);
-    this.remote = new RemoteNode({ ...options, evaluate, onHeartbeat, stalled: () => this.onStall() }, options.host);
+    const client = { ...options, evaluate, onHeartbeat, stalled: () => this.onStall() };
+    this.remote = new RemoteNode(client, options.host, options.links && this.shardLinks(options.links));
+  }
+
+  private shardLinks(links: LinkSetup): ShardLinks {
+    const { clock, traffic } = this.options;
+    return new ShardLinks({ native: links.native, clock, traffic, dial: () => this.dialShardLink(links) });
+  }
+
+  /** Links are never relayed. */
+  private async dialShardLink(links: LinkSetup): Promise<NativeLink | null> {
+    const { linkOffer, facts } = this.remote;
+    if (linkOffer === undefined || !this.isConnected || this.via !== null) return null;
+
+    const link = await dialLink(this.target, linkOffer, { ...this.options, links, processes: facts.processes });
+    if (!link.ok) this.options.log.debug("shard link failed", { node: this.name, message: link.error.message });
+    return link.ok ? link.value : null;
   }
 
   get name(): string {

@@ -13,6 +13,7 @@
  */
 import { createECDH, createHmac, type ECDH, scrypt, timingSafeEqual } from "node:crypto";
 import { bad, good, type Outcome } from "../core/fan-out.ts";
+import type { LinkKeys } from "../storage/files/native-link.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Connection, ConnectionEnd } from "../sys/connection.ts";
 import type { Rng } from "../sys/rng.ts";
@@ -22,10 +23,11 @@ import { type RecordCiphers, SealedConnection } from "./sealed-connection.ts";
 export const FIRST_BYTE = 0xf5;
 /**
  * The purpose of a connection. "tunnel": the acceptor is to forward its bytes (relay.ts). "relayed": it runs through
- * such a tunnel, so its ends share no TLS session.
+ * such a tunnel, so its ends share no TLS session. "link": it is to carry shard files (shard-links.ts), never uses TLS,
+ * and its secret is the acceptor's link key.
  */
 export type Route = (typeof ROUTES)[number];
-const ROUTES = ["direct", "tunnel", "relayed"] as const;
+const ROUTES = ["direct", "tunnel", "relayed", "link"] as const;
 const HANDSHAKE_VERSION = 2;
 const GREETING = greetingOf(0);
 /** The byte of a dialler's greeting that has the route in its lowest bits, and the index of the process above them. */
@@ -43,6 +45,7 @@ const PROOF_MS = 5_000;
 const HARD = { N: 65_536, r: 8, p: 1, maxmem: 128 * 1024 * 1024 } as const;
 
 const OTHER_PROTOCOL = "it does not speak this protocol: it is a proxy, a single server or another version of sherd";
+const NO_TLS = "it does not use TLS, and this node does";
 const OTHER_SECRET = "cluster secret mismatch";
 /** The peer is busy, or has stopped. That says nothing about its secret. */
 export const NO_RESPONSE = "no response to the handshake";
@@ -108,6 +111,10 @@ export interface ProofOptions extends Credentials {
   readonly processes?: number | undefined;
   /** Known to both ends of this connection alone; empty without TLS. */
   readonly binding: Uint8Array;
+  /** For an acceptor: its port has TLS, so only a link may come without. */
+  readonly demandsTls?: boolean | undefined;
+  /** For an acceptor: the secret of links. Absent: it takes none now. */
+  readonly linkKey?: ClusterKey | undefined;
   readonly clock: Clock;
   readonly rng: Rng;
   /** Called when bytes arrive later that the peer did not send. The connection is closed then. */
@@ -122,6 +129,8 @@ export interface ProvedPeer {
   /** The secret that both know. */
   readonly key: ClusterKey;
   readonly route: Route;
+  /** For a link, whose records the codec seals. `connection` is then not encrypted. Otherwise null. */
+  readonly linkKeys: LinkKeys | null;
 }
 
 function greetingOf(purpose: number): Uint8Array {
@@ -144,8 +153,10 @@ export async function proved(connection: Connection, options: ProofOptions): Pro
   }
   const id = Buffer.from(publicKeyIn(agreed.offer)).toString("hex");
   const { key, route } = agreed;
+  if (route === "link") return good({ connection: wire, id, key, route, linkKeys: recordKeys(agreed, options) });
+
   const hasTls = bindingOf(route, options).length > 0;
-  return good({ connection: hasTls ? wire : sealed(wire, agreed, options), id, key, route });
+  return good({ connection: hasTls ? wire : sealed(wire, agreed, options), id, key, route, linkKeys: null });
 }
 
 interface Agreement {
@@ -193,11 +204,15 @@ async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agree
   if (opening === null && !wire.hasMore) return NO_RESPONSE;
   if (opening === null || wire.hasMore || route === undefined) return OTHER_PROTOCOL;
   if (!isSame(opening.subarray(0, GREETING.length), greetingOf(purpose))) return OTHER_PROTOCOL;
+  if (route !== "link" && options.demandsTls === true && options.binding.length === 0) return NO_TLS;
   if (route !== "tunnel" && purpose >> ROUTE_BITS !== (options.process ?? 0)) {
     wire.write(purpose >> ROUTE_BITS < (options.processes ?? 1) ? DIAL_AGAIN : DO_NOT_DIAL_AGAIN);
     await wire.read(1); // closing first could discard the greeting on its way through a tunnel
     return OTHER_PROCESS;
   }
+  if (route === "link" && options.linkKey === undefined) return NO_RESPONSE;
+  const secrets = route === "link" ? [options.linkKey] : options.keys;
+
   const response = Buffer.concat([options.rng.fill(new Uint8Array(BYTES)), offerOf(options)]);
   wire.write(Buffer.concat([GREETING, response]));
   const message = await wire.read(OFFER_BYTES + (SECRETS_MAX + 1) * BYTES);
@@ -209,7 +224,7 @@ async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agree
   const transcript = Buffer.concat([opening, response, offer, bindingOf(route, options)]);
   // The dialler's order of secrets decides, as it does on the dialler's side.
   const [key] = [proofAt(0), proofAt(1)].flatMap((proof) =>
-    options.keys.filter((known) => known !== undefined && isSame(proof, mac(known.bytes, "dialler", transcript))),
+    secrets.filter((known) => known !== undefined && isSame(proof, mac(known.bytes, "dialler", transcript))),
   );
   if (key === undefined) return OTHER_SECRET;
   // Only now, so that an unauthenticated peer cannot make this node do curve arithmetic.
@@ -220,16 +235,18 @@ async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agree
   return { route, key, offer, transcript, shared };
 }
 
-function sealed(wire: Connection, { key, offer, transcript, shared }: Agreement, options: ProofOptions): Connection {
-  const { role, ciphers, forged } = options;
+function sealed(wire: Connection, agreed: Agreement, options: ProofOptions): Connection {
+  const { ciphers, forged } = options;
+  return new SealedConnection(wire, { ...recordKeys(agreed, options), ciphers, forged });
+}
+
+function recordKeys({ key, offer, transcript, shared }: Agreement, { role, ciphers }: ProofOptions): LinkKeys {
   const keyFrom = (sender: string): Uint8Array => mac(key.bytes, `records of the ${sender}`, transcript, shared);
-  return new SealedConnection(wire, {
-    ciphers,
+  return {
     isAes: ciphers.hasAes && offer.at(-1) === 1,
     sendKey: keyFrom(role),
     receiveKey: keyFrom(role === "dialler" ? "acceptor" : "dialler"),
-    forged,
-  });
+  };
 }
 
 function offerOf({ processKey, ciphers }: Credentials): Uint8Array {

@@ -1,6 +1,7 @@
 /**
  * RemoteDrive: a drive of another node. Its calls are those in the tables of drive-calls.ts, sent over the node's two
- * connections: object data on one, everything else on the other, so that no small call waits behind a large one.
+ * connections: object data on one, everything else on the other, so that no small call waits behind a large one. Large
+ * writes go over links where they can (flows/link-writer.ts).
  */
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
@@ -29,8 +30,10 @@ import {
   forwarding,
   MAINTENANCE_CALLS,
 } from "../storage/drive/drive-calls.ts";
+import type { ShardAccess } from "../storage/drive/shard-access.ts";
 import type { WriteProgress } from "../storage/drive/stall-detector.ts";
 import type { CallClient, Request } from "./call-client.ts";
+import { LINK_WRITES_MAX, LinkWriter } from "./flows/link-writer.ts";
 import type { Lanes } from "./node-calls.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./wire/call-shapes.ts";
 import { change, commitResponse, terms } from "./wire/commit-shapes.ts";
@@ -39,8 +42,7 @@ import {
   DATA_CALL,
   framesRequest,
   HASH_BYTES,
-  RUN_FRAMES_MAX,
-  runRequest,
+  type StagedFile,
   stagedFile,
   WINDOW_BYTES,
 } from "./wire/data-calls.ts";
@@ -71,6 +73,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   shardReader: Drive["shardReader"];
   readonly maintenance: DriveMaintenance = new RemoteMaintenance(this);
   private readonly window = new Semaphore(WINDOW_BYTES);
+  private readonly linkSlots = new Semaphore(LINK_WRITES_MAX);
   private lastWriter = 0;
 
   constructor(
@@ -106,6 +109,14 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   }
   get progress(): WriteProgress {
     return this.lanes.calls?.progressOf(this.number) ?? "ok";
+  }
+
+  get shardAccess(): ShardAccess | undefined {
+    if (this.shardReader !== undefined) return this.shardReader.access;
+
+    const { links } = this.lanes;
+    const drive = this.number;
+    return links === undefined || drive < 0 ? undefined : { kind: "link", links, drive };
   }
 
   override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): Result {
@@ -150,6 +161,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   override async stage(op: string, dataDir: string, part: number): Promise<DriveOutcome<ShardWriter>> {
     const id = ++this.lastWriter * DRIVES_END + Math.max(this.number, 0); // unique among all drives of the node
     const lane = this.lanes.data;
+    const linked = this.linkWriter({ op, dataDir, part }, "append");
     const opened = await this.send(lane, {
       ...done("stage", DATA_CALL.stage),
       write: (to) => {
@@ -157,11 +169,13 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
         stagedFile.write(to, { op, dataDir, part });
       },
     });
-    return opened.ok ? good(new RemoteWriter(this, lane, id)) : opened;
+    return opened.ok ? good(new RemoteWriter(this, lane, id, linked)) : opened;
   }
 
   override async stageWhole(op: string, dataDir: string, part: number, bytes: Uint8Array): Promise<DriveOutcome<void>> {
-    if (!this.window.tryAcquire(bytes.length)) await this.window.acquire(bytes.length);
+    const written = (await this.linkWriter({ op, dataDir, part }, "whole")?.write(bytes, 0)) ?? null;
+    if (written !== null) return written;
+
     return await this.sendInWindow(this.lanes.data, bytes.length, {
       ...done("stageWhole", DATA_CALL.stageWhole),
       write: (to) => stagedFile.write(to, { op, dataDir, part }),
@@ -169,15 +183,17 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
     });
   }
 
+  private linkWriter(file: StagedFile, kind: "whole" | "append"): LinkWriter | null {
+    const { links } = this.lanes;
+    const { number } = this;
+    if (links === undefined || number < 0) return null;
+    return new LinkWriter({ drive: this, number, links, slots: this.linkSlots }, file, kind);
+  }
+
   /** The response is written straight to the slots. */
-  override async readFrames(file: ShardFile, frames: readonly ShardFrame[]): Promise<DriveOutcome<void>> {
+  override readFrames(file: ShardFile, frames: readonly ShardFrame[]): Promise<DriveOutcome<void>> {
     const total = frames.reduce((sum, { slot }) => sum + slot.length, 0);
-    if (!this.window.tryAcquire(total)) await this.window.acquire(total);
-    return await this.sendInWindow(
-      this.lanes.data,
-      total,
-      isRun(frames) ? readRun(file, frames) : readEach(file, frames),
-    );
+    return this.sendInWindow(this.lanes.data, total, readRequest(file, frames));
   }
 
   // ---- for RemoteWriter and RemoteMaintenance
@@ -192,12 +208,10 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
     return lane.call(request, number, endpoint);
   }
 
-  /** The drive's flow-control window, in bytes. `sendInWindow` releases what was acquired. */
-  get sendWindow(): Semaphore {
-    return this.window;
-  }
-
+  /** Sends a call with `bytes` of object data, once the drive's flow-control window has room for them. */
   async sendInWindow<T>(lane: CallClient | null, bytes: number, request: Request<T>): Promise<DriveOutcome<T>> {
+    if (!this.window.tryAcquire(bytes)) await this.window.acquire(bytes);
+
     const outcome = await this.send(lane, request);
     const free = whenBuffersFreed(outcome);
     if (free === undefined) this.window.release(bytes);
@@ -217,32 +231,36 @@ class RemoteMaintenance extends forwarding<DriveMaintenance>(MAINTENANCE_CALLS) 
 
 /** A file that is open on the remote node. It lives as long as the connection on which it was opened. */
 class RemoteWriter implements ShardWriter {
-  /** Appends that are waiting for the window. They must reach the file in order. */
-  private waiting = 0;
-  private queue: Promise<void> = Promise.resolve();
+  /** Writes go one after the other, and the file is closed after the last. */
+  private last: Promise<unknown> = Promise.resolve();
 
   constructor(
     private readonly drive: RemoteDrive,
     private readonly lane: CallClient | null,
     private readonly id: number,
+    private readonly linked: LinkWriter | null,
   ) {}
 
-  async append(region: Uint8Array, lead: number): Promise<DriveOutcome<void>> {
-    const bytes = region.length - lead;
-    const hasToWait = this.waiting > 0 || !this.drive.sendWindow.tryAcquire(bytes);
-    if (hasToWait) {
-      this.waiting++;
-      this.queue = this.queue.then(() => this.drive.sendWindow.acquire(bytes));
-      await this.queue;
-    }
-    const appended = this.drive.sendInWindow(this.lane, bytes, {
-      ...done("append", DATA_CALL.append),
-      write: (to) => to.uint(this.id),
-      place: lead,
-      bulk: region.subarray(lead),
+  write(bytes: Uint8Array, offset: number): Promise<DriveOutcome<void>> {
+    const written = this.last.then(() => this.writeNow(bytes, offset));
+    this.last = written;
+    return written;
+  }
+
+  private async writeNow(bytes: Uint8Array, offset: number): Promise<DriveOutcome<void>> {
+    // Once the connection is lost, the peer removes the file, and may have other numbers for its drives.
+    const linked = this.lane?.isOpen === true ? this.linked : null;
+    const written = (await linked?.write(bytes, offset)) ?? null;
+    if (written !== null) return written;
+
+    return await this.drive.sendInWindow(this.lane, bytes.length, {
+      ...done("write", DATA_CALL.write),
+      write: (to) => {
+        to.uint(this.id);
+        to.uint(offset);
+      },
+      bulk: bytes,
     });
-    if (hasToWait) this.waiting--; // only after it was sent, so that no append overtakes it
-    return await appended;
   }
 
   close(): Promise<DriveOutcome<void>> {
@@ -252,9 +270,8 @@ class RemoteWriter implements ShardWriter {
     await this.finish("abort");
   }
 
-  /** Runs after the appends that are waiting for the window. */
   private async finish(name: "close" | "abort"): Promise<DriveOutcome<void>> {
-    if (this.waiting > 0) await this.queue;
+    await this.last;
     return await this.drive.send(this.lane, { ...done(name, DATA_CALL[name]), write: (to) => to.uint(this.id) });
   }
 }
@@ -275,30 +292,7 @@ function readCommitResponse({ fields }: Frame): CommitResponse {
   return commitResponse.read(fields);
 }
 
-/** True if the frames are consecutive, of one size, and wanted without their hashes. */
-function isRun(frames: readonly ShardFrame[]): boolean {
-  const [first] = frames;
-  if (first === undefined || frames.length > RUN_FRAMES_MAX) return false;
-  const { length } = first.slot;
-  return frames.every(
-    ({ slot, offset, withoutHash }, n) =>
-      withoutHash === true && slot.length === length && offset === first.offset + n * (HASH_BYTES + length),
-  );
-}
-
-function readRun(file: ShardFile, frames: readonly ShardFrame[]): Request<void> {
-  const [{ offset, slot }] = frames as readonly [ShardFrame];
-  return {
-    name: "readFrames",
-    number: DATA_CALL.readRun,
-    isTimed: true,
-    into: frames.map((frame) => frame.slot),
-    write: (to) => runRequest.write(to, { file, offset, count: frames.length, shardBytes: slot.length }),
-    read: checkScattered,
-  };
-}
-
-function readEach(file: ShardFile, frames: readonly ShardFrame[]): Request<void> {
+function readRequest(file: ShardFile, frames: readonly ShardFrame[]): Request<void> {
   const lengths = frames.map(({ slot, withoutHash }) => slot.length + (withoutHash === true ? HASH_BYTES : 0));
   const offsets = frames.map(({ offset }) => offset);
   return {

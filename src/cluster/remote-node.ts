@@ -3,7 +3,8 @@ import { bad, good } from "../core/fan-out.ts";
 import { DriveError, type DriveOutcome } from "../storage/drive/drive.ts";
 import type { Connection } from "../sys/connection.ts";
 import { CallClient, type ClientOptions } from "./call-client.ts";
-import { type Hello, NO_FACTS, type NodeFacts } from "./hello.ts";
+import type { ShardLinks } from "./flows/shard-links.ts";
+import { type Hello, type LinkOffer, NO_FACTS, type NodeFacts } from "./hello.ts";
 import { type Lanes, NodeCalls } from "./node-calls.ts";
 import { RemoteDrive } from "./remote-drive.ts";
 
@@ -24,6 +25,8 @@ export class RemoteNode implements Lanes {
   data: CallClient | null = null;
   /** The node has announced its shutdown. Either connection may close before the other has delivered that. */
   isStopping = false;
+  /** What the node last said about links. */
+  linkOffer: LinkOffer | undefined;
   /** By id: the numbers that the node gives its drives. */
   private numbers: ReadonlyMap<string, number> = new Map();
   private hello: Hello | null = null;
@@ -34,6 +37,7 @@ export class RemoteNode implements Lanes {
   constructor(
     private readonly options: ClientOptions,
     private readonly host = new RemoteHost(),
+    readonly links?: ShardLinks | undefined,
   ) {
     this.together = new NodeCalls(this, options.spareBuffers);
   }
@@ -99,10 +103,15 @@ export class RemoteNode implements Lanes {
   close(reason?: string): void {
     this.calls?.close(reason);
     this.data?.close(reason);
+    this.links?.closeAll();
   }
 
   private learn(hello: Hello): void {
+    // A link knows the drives that its server had when it was dialled.
+    if (hello.drives.length !== this.hello?.drives.length) this.links?.closeAll();
+
     this.hello = hello;
+    this.linkOffer = hello.links && { ...hello.links, key: new Uint8Array(hello.links.key) };
     this.numbers = new Map(hello.drives.map(({ id }, number) => [id, number]));
     for (const { id } of hello.drives) {
       this.host.owners.set(id, this);

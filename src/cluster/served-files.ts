@@ -9,35 +9,23 @@ import {
   type Drive,
   DriveError,
   type DriveOutcome,
-  type Frame as ShardFrame,
   type ShardWriter,
   whenBuffersFreed,
 } from "../storage/drive/drive.ts";
 import { PAGE_BYTES } from "../sys/disk.ts";
 import type { ServedCall } from "./served-call.ts";
-import {
-  BULK_BYTES_MAX,
-  DATA_CALL,
-  framesRequest,
-  HASH_BYTES,
-  RUN_FRAMES_MAX,
-  runRequest,
-  stagedFile,
-} from "./wire/data-calls.ts";
+import { BULK_BYTES_MAX, DATA_CALL, framesRequest, HASH_BYTES, stagedFile } from "./wire/data-calls.ts";
 import type { Frame } from "./wire/frame.ts";
 
 /** More than a node's connections can write: a refusal takes the drive offline for all of that node's clients. */
 const WRITERS_MAX = 16 * 65_536;
+const NUMBERS: ReadonlySet<number> = new Set(Object.values(DATA_CALL));
 
 interface ServedWriter {
   readonly drive: Drive;
   readonly op: string;
   /** Null while it is being opened. */
   file: ShardWriter | null;
-  /** Bytes appended so far. */
-  size: number;
-  /** After a failed append, later ones would be at the wrong offset. */
-  failure: DriveError | null;
 }
 
 function discard({ drive, op }: ServedWriter, file: ShardWriter, failed: (error: unknown) => void): void {
@@ -58,16 +46,15 @@ export class ServedFiles {
   ) {}
 
   has(number: number): boolean {
-    return number >= DATA_CALL.stage && number <= DATA_CALL.readRun;
+    return NUMBERS.has(number);
   }
 
   /** Serves a data call. `begin` is called once the call is fully decoded, before the drive sees it. */
   serve(drive: Drive, frame: Frame, call: ServedCall, begin: () => void): void {
     const { number } = frame;
-    const isAsCalled = number === DATA_CALL.stageWhole || (number === DATA_CALL.append) === (frame.region !== null);
+    const isAsCalled = number === DATA_CALL.stageWhole || (number === DATA_CALL.write) === (frame.region !== null);
     if (!isAsCalled) throw new FormatError(`call ${number} has a missing or unexpected payload`);
     if (number === DATA_CALL.readFrames) this.readFrames(drive, frame, call, begin);
-    else if (number === DATA_CALL.readRun) this.readRun(drive, frame, call, begin);
     else if (number === DATA_CALL.stageWhole) this.stageWhole(drive, frame, call, begin);
     else if (number === DATA_CALL.stage) this.stage(drive, frame, call, begin);
     else this.use(frame, call, begin);
@@ -93,7 +80,7 @@ export class ServedFiles {
       );
       return;
     }
-    const writer: ServedWriter = { drive, op, file: null, size: 0, failure: null };
+    const writer: ServedWriter = { drive, op, file: null };
     this.writers.set(id, writer);
     const opened = drive.stage(op, dataDir, part).then((outcome): DriveOutcome<void> => {
       if (!outcome.ok) this.writers.delete(id);
@@ -109,8 +96,8 @@ export class ServedFiles {
     const writer = this.writers.get(id);
     if (writer === undefined || writer.file === null) throw new FormatError(`unknown writer ${id}`);
     const { file } = writer;
-    if (frame.number === DATA_CALL.append) {
-      this.append(writer, file, frame, call, begin);
+    if (frame.number === DATA_CALL.write) {
+      this.write(file, frame, call, begin);
       return;
     }
     this.writers.delete(id);
@@ -118,22 +105,17 @@ export class ServedFiles {
     call.follow(frame.number === DATA_CALL.close ? file.close() : file.abort().then(() => good(undefined)));
   }
 
-  private append(writer: ServedWriter, file: ShardWriter, frame: Frame, call: ServedCall, begin: () => void): void {
+  private write(file: ShardWriter, frame: Frame, call: ServedCall, begin: () => void): void {
     const region = frame.region as Uint8Array;
-    if (frame.place !== writer.size % PAGE_BYTES) throw new FormatError("append at the wrong offset");
+    const offset = frame.fields.uint();
+    if (frame.place !== 0 || offset % PAGE_BYTES !== 0) throw new FormatError("a write that does not begin at a page");
     begin();
-    if (writer.failure !== null) {
-      this.spareBuffers.give(region);
-      call.onResponded(bad(writer.failure));
-      return;
-    }
-    writer.size += region.length - frame.place;
-    const appended = file.append(region, frame.place).then((outcome) => {
-      if (!outcome.ok) writer.failure = outcome.error;
+
+    const written = file.write(region, offset).then((outcome) => {
       this.giveWhenFree(region, outcome);
       return outcome;
     });
-    call.follow(appended);
+    call.follow(written);
   }
 
   private stageWhole(drive: Drive, { fields, region }: Frame, call: ServedCall, begin: () => void): void {
@@ -163,28 +145,6 @@ export class ServedFiles {
       return { slot: region.subarray(end - length, end), offset: offsets[i] as number };
     });
     this.respondWith(region, drive.readFrames(file, frames), call);
-  }
-
-  private readRun(drive: Drive, { fields }: Frame, call: ServedCall, begin: () => void): void {
-    const { file, offset, count, shardBytes } = runRequest.read(fields);
-    const total = count * shardBytes;
-    if (total === 0 || total > BULK_BYTES_MAX || count > RUN_FRAMES_MAX) throw new FormatError("invalid run of frames");
-    call.heldBytes += total;
-    begin();
-    const memory = this.spareBuffers.take(total + count * HASH_BYTES);
-    const [shards, hashes] = [memory.subarray(0, total), memory.subarray(total)];
-    const frameOf = (n: number): ShardFrame => ({
-      slot: shards.subarray(n * shardBytes, (n + 1) * shardBytes),
-      offset: offset + n * (HASH_BYTES + shardBytes),
-      withoutHash: true,
-    });
-    const reading =
-      drive.local?.readRun(file, { hashes, shards, stride: shardBytes, shardBytes, offset, count }) ??
-      drive.readFrames(
-        file,
-        Array.from({ length: count }, (_, n) => frameOf(n)),
-      );
-    this.respondWith(shards, reading, call);
   }
 
   private respondWith(region: Uint8Array, reading: Promise<DriveOutcome<void>>, call: ServedCall): void {

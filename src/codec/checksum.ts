@@ -79,6 +79,11 @@ export class Digest {
     codec.symbols.sherd_digest_init(this.statePointer, flags);
   }
 
+  /** Forgets the bytes so far. */
+  reset(): void {
+    this.codec.symbols.sherd_digest_init(this.statePointer, this.flags);
+  }
+
   update(bytes: Uint8Array): void {
     if (bytes.length === 0) return; // an empty array has no pointer
     this.codec.symbols.sherd_digest_update(this.statePointer, this.codec.ptr(bytes), bytes.length);

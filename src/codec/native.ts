@@ -62,6 +62,11 @@ const SYMBOLS = {
   sherd_duplicate: { args: [i32], returns: i32 },
   sherd_limit_unsent: { args: [i32, i32], returns: i32 },
   sherd_set_backlog: { args: [i32, i32], returns: i32 },
+  sherd_shutdown: { args: [i32], returns: VOID },
+  sherd_close: { args: [i32], returns: VOID },
+  sherd_link_socket: { args: [i32, u32], returns: i32 },
+  sherd_download_ticket: { args: [P], returns: u32 },
+  sherd_download_abandon: { args: [P, u32], returns: i32 },
 } as const;
 
 type Int = number | bigint;
@@ -121,6 +126,11 @@ export interface CodecSymbols {
   sherd_duplicate(descriptor: number): number;
   sherd_limit_unsent(descriptor: number, bytes: number): number;
   sherd_set_backlog(descriptor: number, connections: number): number;
+  sherd_shutdown(descriptor: number): void;
+  sherd_close(descriptor: number): void;
+  sherd_link_socket(descriptor: number, timeoutMs: number): number;
+  sherd_download_ticket(download: number): number;
+  sherd_download_abandon(download: number, ticket: number): number;
 }
 
 const PAGE_BYTES = 4096;

@@ -206,7 +206,7 @@ export class NativePool {
     let text = HEADER_BYTES + steps.length * STEP_BYTES;
     for (let i = 0; i < steps.length; i++) {
       const s = steps[i] as PoolStep;
-      assert(s.op !== OP_DIGEST || steps.length === 1, "a digest is a task of its own");
+      assert((s.op === OP_DIGEST) === (steps[0]?.op === OP_DIGEST), "digests are a task of their own");
       let at = (HEADER_BYTES + i * STEP_BYTES) >> 2;
       words[at] = s.op;
       words[at + 1] = s.flags;

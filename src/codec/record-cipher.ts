@@ -9,7 +9,7 @@ const KEY_BYTES = 32;
 const LENGTH_BYTES = 4;
 const TAG_BYTES = 16;
 /** SHERD_RECORD_STATE_BYTES. */
-const STATE_BYTES = 1024;
+export const RECORD_STATE_BYTES = 1024;
 const CIPHER = { aes: 0, chacha: 1 } as const;
 
 export class NativeRecordCiphers {
@@ -26,8 +26,14 @@ export class NativeRecordCiphers {
   }
 }
 
+/** Sets up the state of one direction in `state`, which must not move. */
+export function initRecordState(codec: Codec, state: Uint8Array, key: Uint8Array, isAes: boolean): void {
+  assert(key.length === KEY_BYTES && state.length >= RECORD_STATE_BYTES, "a key has 32 bytes, and its state fits");
+  codec.symbols.sherd_record_init(codec.ptr(state), isAes ? CIPHER.aes : CIPHER.chacha, codec.ptr(key));
+}
+
 class NativeRecordCipher {
-  private readonly state = new Uint8Array(new ArrayBuffer(STATE_BYTES));
+  private readonly state = new Uint8Array(new ArrayBuffer(RECORD_STATE_BYTES));
   private readonly statePointer: number;
 
   constructor(
@@ -35,9 +41,8 @@ class NativeRecordCipher {
     key: Uint8Array,
     isAes: boolean,
   ) {
-    assert(key.length === KEY_BYTES, "a key has 32 bytes");
     this.statePointer = codec.ptr(this.state);
-    codec.symbols.sherd_record_init(this.statePointer, isAes ? CIPHER.aes : CIPHER.chacha, codec.ptr(key));
+    initRecordState(codec, this.state, key, isAes);
   }
 
   /** Writes the next record, made of `bytes` bytes of `plain` from offset `from`, to `out` at offset `at`. */

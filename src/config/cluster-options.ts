@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { PROCESSES_MAX } from "../core/peers.ts";
 import { row } from "./option-row.ts";
-import { integerBetween, optionalText } from "./option-values.ts";
+import { integerBetween, onOff, optionalText } from "./option-values.ts";
 
 const SECRET_MIN = 8;
 const CORES_MAX = 1024;
@@ -53,5 +53,14 @@ export const CLUSTER_OPTIONS = {
     value: "NEW[,OLD]",
     help: "shared secret with which nodes authenticate each other; derived from the root credentials by default",
     secret: true,
+  }),
+  trustedNetwork: row({
+    flag: "trusted-network",
+    env: "TRUSTED_NETWORK",
+    isOurs: true,
+    schema: onOff,
+    fallback: "off",
+    value: null,
+    help: "send large objects between nodes without encryption: whoever is on the path can read and change them",
   }),
 } as const;

@@ -4,16 +4,23 @@
  */
 
 import type { DeadlineWatch } from "../core/deadline-watch.ts";
-import type { ByteSource } from "../core/streams/byte-stream.ts";
+import type { ByteSource, ChunkDecoding, Scatter } from "../core/streams/byte-stream.ts";
 import type { TurnWatch } from "../core/turn-watch.ts";
+import { step } from "../sys/disk.ts";
+import { type FlowThreads, flowStep } from "../sys/flow-threads.ts";
 import { HttpError } from "./error.ts";
 import { ChunkedFraming, type Framing, LengthFraming } from "./framing.ts";
 import type { RequestHead } from "./head.ts";
 import { COST, type Inbox } from "./intake.ts";
-import { freeReceived } from "./socket.ts";
+import { freeReceived, type Socket, type SocketCalls } from "./socket.ts";
 import type { TurnQueue } from "./turn-queue.ts";
 
 const SMALL_BODY_BYTES = 16 * 1024;
+/**
+ * A flow takes over if this much of the body is left. A client that gives it less than this before its deadline has to
+ * send as much to the JavaScript thread first, so that one who trickles occupies no thread.
+ */
+const FLOW_BYTES_MIN = 256 * 1024;
 /** Limits for draining an unwanted body: its intake cost, and its duration in multiples of `unwantedIdle`. */
 const UNWANTED = { costMax: 256 * 1024 * 1024, pausesMax: 6 };
 
@@ -24,12 +31,22 @@ export interface BodyRules {
   readonly unwantedIdle: DeadlineWatch;
   readonly arrivals: TurnQueue;
   readonly work?: TurnWatch | undefined;
+  readonly calls: SocketCalls;
+  /** Receive large bodies without TLS. Default: the JavaScript thread does. */
+  readonly flowThreads?: FlowThreads | undefined;
 }
 
 /** The connection interface that a body uses. */
 export interface BodyConnection {
   readonly inbox: Inbox;
+  readonly socket: Socket;
   sendContinue(): void;
+}
+
+interface WantedBytes {
+  readonly into: Scatter;
+  readonly from: number;
+  readonly chunks: ChunkDecoding | undefined;
 }
 
 export class RequestBody implements ByteSource {
@@ -54,6 +71,10 @@ export class RequestBody implements ByteSource {
   /** Called when bytes arrive or an error occurs. */
   private wake: (() => void) | null = null;
   private isUnwanted = false;
+  /** The socket is paused, and Bun reads nothing more from it. */
+  private isLent = false;
+  /** No flow starts before `receivedBytes` has reached this. */
+  private flowsFromBytes = 0;
 
   constructor(
     private readonly head: RequestHead,
@@ -87,9 +108,8 @@ export class RequestBody implements ByteSource {
   async next(): Promise<Uint8Array | null> {
     if (this.awaitsContinue) this.connection.sendContinue();
     this.awaitsContinue = false;
-    if (this.lent !== null) freeReceived(this.withHead ?? this.lent);
-    this.lent = null;
-    if (!this.isSmall) this.connection.inbox.lend(0);
+    this.isLent = false;
+    this.freeLastPiece();
     for (;;) {
       this.rules.work?.enter(this.operation); // the work that follows belongs to the operation
       if (this.isUnwanted) throw new HttpError("ClientGone", "the body was refused");
@@ -102,6 +122,69 @@ export class RequestBody implements ByteSource {
       if (!this.isSmall) this.connection.inbox.lend(this.lent.length);
       return this.lent;
     }
+  }
+
+  private freeLastPiece(): void {
+    if (this.lent !== null) freeReceived(this.withHead ?? this.lent);
+    this.lent = null;
+    if (!this.isSmall) this.connection.inbox.lend(0);
+  }
+
+  /** Throws HttpError ClientGone. */
+  receive(into: Scatter, from: number, chunks?: ChunkDecoding): Promise<number> | null {
+    const { framing, restBytes } = this;
+    const { flowThreads } = this.rules;
+    if (flowThreads === undefined || !(framing instanceof LengthFraming) || !this.isInSocket) return null;
+    if (restBytes < (this.isLent ? 1 : FLOW_BYTES_MIN) || this.receivedBytes < this.flowsFromBytes) return null;
+
+    this.freeLastPiece();
+    return this.receiveByFlow(flowThreads, framing, { into, from, chunks });
+  }
+
+  /** Whether the next byte of the body is the next that the socket has. */
+  private get isInSocket(): boolean {
+    const { socket, inbox } = this.connection;
+    const isWanted = !this.awaitsContinue && !this.isUnwanted && this.error === null;
+    return isWanted && socket.descriptor !== null && inbox.first === undefined;
+  }
+
+  private async receiveByFlow(threads: FlowThreads, framing: LengthFraming, wanted: WantedBytes): Promise<number> {
+    const { into, from, chunks } = wanted;
+    const { socket, inbox } = this.connection;
+    if (!this.isLent) await this.lendSocket();
+
+    // The task gets a descriptor of its own, because Bun may close the socket's at any time.
+    const own = this.isInSocket && threads.admits() ? this.rules.calls.duplicate(socket.descriptor as number) : -1;
+    if (own < 0) return 0;
+
+    const { restBytes } = this;
+    const to = Math.min(into.totalBytes, from + restBytes);
+    if (chunks !== undefined) chunks.rawBytesLeft = restBytes;
+    const { results } = await threads.run([step.use(own, true), flowStep.receive(into, from, to, chunks)]);
+    this.rules.work?.enter(this.operation);
+
+    // After a reset Bun reads even a paused socket. The flow's bytes may then have a gap.
+    if (inbox.first !== undefined) this.clientLeft();
+    if (this.error !== null) throw this.error;
+
+    const bytes = results[1] ?? 0;
+    const rawBytes = chunks === undefined ? bytes : restBytes - chunks.rawBytesLeft;
+    framing.skip(rawBytes);
+    this.receivedBytes += rawBytes;
+    threads.counts.uploadBytes += bytes;
+
+    if (bytes < Math.min(to - from, FLOW_BYTES_MIN)) this.flowsFromBytes = this.receivedBytes + FLOW_BYTES_MIN;
+    if (this.isComplete) inbox.resume(); // a paused socket does not notice a disconnect
+    return bytes;
+  }
+
+  /** Bun may be in the middle of reading the socket. In the next turn of the event loop it is not. */
+  private async lendSocket(): Promise<void> {
+    this.connection.inbox.pause();
+    await new Promise((resolve) => setImmediate(resolve));
+
+    // Bytes that came meanwhile have resumed the socket, and are read first.
+    this.isLent = this.isInSocket;
   }
 
   /**

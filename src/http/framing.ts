@@ -28,6 +28,11 @@ export class LengthFraming implements Framing {
     this.leftBytes -= this.usedBytes;
     return this.usedBytes === bytes.length ? bytes : bytes.subarray(0, this.usedBytes);
   }
+
+  /** Counts bytes of the body that were read without `decode`. */
+  skip(bytes: number): void {
+    this.leftBytes -= bytes;
+  }
 }
 
 const [CR, LF, TAB, BLANK, DELETE] = [13, 10, 9, 32, 127];

@@ -29,6 +29,8 @@ export interface ListenerOptions {
   /** Limit for open connections. See ConnectionShares for what happens beyond it. */
   readonly connectionsMax: number;
   readonly calls: SocketCalls;
+  /** Connections that begin with this byte need no TLS handshake: their protocol has its own. Default: all do. */
+  readonly upgrade?: { readonly firstByte: number } | undefined;
 }
 
 export class Listener {
@@ -44,10 +46,10 @@ export class Listener {
     private readonly options: ListenerOptions,
     ready: (socket: Socket) => void,
   ) {
-    const { tls, requestsCertificates = false, connectionsMax } = options;
+    const { tls, requestsCertificates = false, connectionsMax, upgrade } = options;
     const events = { ready, accepted: () => this.accepted() };
-    this.acceptor =
-      tls === null ? tcpAcceptor(events) : new TlsAcceptor(tls, requestsCertificates, connectionsMax, events);
+    const rules = { requestsCertificates, connectionsMax, plainFirstByte: upgrade?.firstByte };
+    this.acceptor = tls === null ? tcpAcceptor(events) : new TlsAcceptor(tls, rules, events);
     this.accept();
   }
 

@@ -3,10 +3,12 @@
  * SLOW.pieceBytes in addition to the kernel's buffers. Its response is preempted: it releases the rest to waiting
  * requests. Sizes are in bytes, times in milliseconds.
  */
+import { closeSync } from "node:fs";
 import { STATUS_CODES } from "node:http";
+import { assert } from "../core/assert.ts";
 import type { Client } from "../core/client-queue.ts";
 import type { SlowClients } from "../core/memory/slow-clients.ts";
-import type { ByteSink } from "../core/streams/byte-stream.ts";
+import type { ByteSink, SentOnLoan, SocketLoan } from "../core/streams/byte-stream.ts";
 import type { BulkSender } from "./bulk-sender.ts";
 import { HttpError } from "./error.ts";
 import type { RequestHead } from "./head.ts";
@@ -36,6 +38,8 @@ const SLOW = {
   /** A response that has sent this much without a pause is preempted. */
   turnBytes: 16 * 1024 * 1024,
 };
+/** How long a flow has the socket at most. Only then is it known what was sent, and may others get its memory. */
+const LOAN = { bytesMax: 64 * 1024 * 1024, waitMs: 250 };
 /** A body part up to this size is copied into the same buffer as the head, which is cheaper than a separate write. */
 const JOINED_BYTES_MAX = 32 * 1024;
 /** Bytes written to a socket that the BulkSender found full, so that the socket reports when it is writable again. */
@@ -133,6 +137,8 @@ export class Responder implements HttpResponder, ByteSink {
   private isChunked = false;
   /** The final value of `clientLeft`, set once the response is complete or the server has aborted it. */
   private leftBefore: boolean | null = null;
+  /** A flow has sent the last byte. The client may have read it and left before JavaScript learns of that. */
+  private isDelivered = false;
   /** Value of `bytesSent` when `stream` last called its sender. Null for a body that is not streamed. */
   private turnStart: number | null = null;
   /** Resolves when the client has read everything that was written. */
@@ -201,6 +207,10 @@ export class Responder implements HttpResponder, ByteSink {
     if (rawDescriptor !== null) this.rules.calls.limitUnsent(rawDescriptor, bytes);
   }
 
+  private reviewProbation(): void {
+    if (this.isOnProbation && this.bytesSent >= PROBATION.untilBytes) this.limitUnsent(0);
+  }
+
   async stream(send: (sink: ByteSink, from: number) => Promise<void>): Promise<void> {
     for (let isSent = false; !isSent; ) {
       this.turnStart = this.bytesSent;
@@ -227,7 +237,7 @@ export class Responder implements HttpResponder, ByteSink {
     if (this.isOver) return;
     const { connection } = this;
     this.headSent = true;
-    this.leftBefore = connection.isClosed;
+    this.leftBefore = this.clientLeft;
     if (connection.isClosed) return;
     if (this.isOnProbation) this.limitUnsent(0);
     const isWhole = this.bytesSent === 0;
@@ -248,7 +258,7 @@ export class Responder implements HttpResponder, ByteSink {
   }
 
   get clientLeft(): boolean {
-    return this.leftBefore ?? this.connection.isClosed;
+    return this.leftBefore ?? (this.connection.isClosed && !this.isDelivered);
   }
 
   /** Has no effect on a complete response. `clientLeft` keeps the value that it had before. */
@@ -268,7 +278,7 @@ export class Responder implements HttpResponder, ByteSink {
   async write(bytes: Uint8Array): Promise<void> {
     if (this.bytesSent + bytes.length > (this.bodyBytes ?? Number.POSITIVE_INFINITY))
       throw new Error("the body exceeds its Content-Length");
-    if (this.isOnProbation && this.bytesSent >= PROBATION.untilBytes) this.limitUnsent(0);
+    this.reviewProbation();
     for (let rest = bytes; rest.length > 0; ) {
       if (this.turnStart !== null && this.rules.slowClients.isUnderPressure)
         return await this.writeCopies(rest, this.turnStart);
@@ -286,6 +296,45 @@ export class Responder implements HttpResponder, ByteSink {
       if (!this.give(piece)) await this.taken(false);
       rest = rest.subarray(piece.length);
     }
+  }
+
+  /** Lends the socket after `start`, for a body of known length without TLS. */
+  lend(): SocketLoan | null {
+    const { connection, rules } = this;
+    const { descriptor, unsentBytes } = connection.socket;
+    if (descriptor === null || unsentBytes > 0 || this.bodyBytes === null || this.isOver) return null;
+
+    // The flow gets a descriptor of its own, because Bun may close the socket's at any time.
+    const own = rules.calls.duplicate(descriptor);
+    if (own < 0) return null;
+
+    // A connection that is closed during the loan must not write a 503 among the flow's bytes.
+    connection.needsStatusLine = false;
+    this.reviewProbation();
+
+    const lentMs = rules.elapsedMs();
+    return {
+      descriptor: own,
+      head: joined(this.unsentHead, null, ""),
+      bytesMax: this.isOnProbation ? PROBATION.untilBytes - this.bytesSent : LOAN.bytesMax,
+      waitMs: rules.slowClients.isWantedFrom(this.client) ? 0 : LOAN.waitMs,
+      end: (sent) => {
+        closeSync(own);
+        this.countLoan(sent, lentMs);
+      },
+    };
+  }
+
+  private countLoan({ headBytes, bodyBytes, firstByteMs }: SentOnLoan, lentMs: number): void {
+    const { connection } = this;
+    if (headBytes > 0) this.headSent = true;
+    this.unsentHead = this.unsentHead.slice(headBytes);
+    connection.needsStatusLine = !this.headSent && !connection.isClosed;
+
+    if (this.bytesSent === 0 && bodyBytes > 0) this.firstByteMs = lentMs + firstByteMs;
+    this.bytesSent += bodyBytes;
+    assert(this.bytesSent <= (this.bodyBytes ?? 0), "a flow sends no more than the Content-Length");
+    this.isDelivered = this.bytesSent === this.bodyBytes;
   }
 
   /** Writes under memory pressure. Throws Preempted if the client is slow, or has used its quantum. */

@@ -14,6 +14,7 @@ import { networkOf } from "../core/formats/network-of.ts";
 import { SlowClients } from "../core/memory/slow-clients.ts";
 import type { ByteSource } from "../core/streams/byte-stream.ts";
 import type { TurnWatch } from "../core/turn-watch.ts";
+import type { FlowThreads } from "../sys/flow-threads.ts";
 import { threadCpuMs } from "../sys/machine.ts";
 import type { RequestBody } from "./body.ts";
 import { type BulkSender, NO_BULK_SENDER } from "./bulk-sender.ts";
@@ -137,6 +138,8 @@ export interface HttpServerOptions extends ListenerOptions {
   readonly slowClients?: SlowClients | undefined;
   /** Sends large parts of responses. Default: the JavaScript thread does. */
   readonly sendBulk?: BulkSender | undefined;
+  /** Receive large bodies without TLS. Default: the JavaScript thread does. */
+  readonly flowThreads?: FlowThreads | undefined;
   /** Called when a client is disconnected to free resources for others. */
   readonly cutOff?: (client: Client, why: string) => void;
   /** Takes connections that speak another protocol. Default: none do. */

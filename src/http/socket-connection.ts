@@ -37,6 +37,12 @@ export class SocketConnection implements Connection {
     return this.socket.remoteAddress;
   }
 
+  /** For handing the socket over to the codec. Null with TLS, while bytes are unsent, and once it is closed. */
+  get descriptor(): number | null {
+    const { tls, unsentBytes, rawDescriptor } = this.socket;
+    return tls === null && unsentBytes === 0 ? rawDescriptor : null;
+  }
+
   /** A secret shared by the two ends of a TLS connection, for channel binding. Empty without TLS. */
   get binding(): Uint8Array {
     return this.socket.tls?.keyingMaterial(BINDING_BYTES, BINDING_LABEL) ?? new Uint8Array(0);

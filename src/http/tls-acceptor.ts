@@ -22,6 +22,13 @@ const HANDSHAKE_MS = 30_000;
 const HANDSHAKES_MAX = 4_096;
 const LINGER_BYTES_MAX = 256 * 1024;
 
+export interface TlsRules {
+  readonly requestsCertificates: boolean;
+  readonly connectionsMax: number;
+  /** A connection that begins with this byte is passed on without TLS. */
+  readonly plainFirstByte?: number | undefined;
+}
+
 export class TlsAcceptor implements Acceptor {
   readonly acceptedMax = 32;
   private readonly server: Server;
@@ -33,10 +40,10 @@ export class TlsAcceptor implements Acceptor {
 
   constructor(
     private readonly certificates: CertificateFolder,
-    private readonly requestsCertificates: boolean,
-    connectionsMax: number,
+    private readonly rules: TlsRules,
     private readonly events: AcceptorEvents,
   ) {
+    const { requestsCertificates, connectionsMax } = rules;
     this.shares = new ConnectionShares(Math.min(Math.ceil(connectionsMax / 4) + this.acceptedMax, HANDSHAKES_MAX));
     this.server = createServer({
       ...this.optionsOf(this.certificates.main),
@@ -78,7 +85,7 @@ export class TlsAcceptor implements Acceptor {
 
   /** Every context must list the client CAs. A context without them would trust the system's. */
   private optionsOf({ cert, key }: CertificatePair): SecureContextOptions {
-    const authorities = this.requestsCertificates ? this.certificates.authorities : null;
+    const authorities = this.rules.requestsCertificates ? this.certificates.authorities : null;
     return { cert, key, minVersion: "TLSv1.2", ...(authorities === null ? {} : { ca: [...authorities] }) };
   }
 
@@ -107,9 +114,15 @@ export class TlsAcceptor implements Acceptor {
       }
       clearTimeout(timer);
       stream.pause().unshift(first);
-      this.server.emit("connection", stream);
+      if (first[0] === this.rules.plainFirstByte) this.passOnPlain(stream, ends);
+      else this.server.emit("connection", stream);
     });
     stream.resume();
+  }
+
+  private passOnPlain(stream: Stream, ends: string): void {
+    this.forget(ends);
+    this.events.ready(new StreamSocket(stream));
   }
 
   private secured(stream: Stream): void {

@@ -205,6 +205,7 @@ function resourcesOf(
   return {
     codec,
     jobs: disk,
+    flows: deps.flows,
     spans: deps.spans,
     digests: new DigestLanes(disk, clock),
     blocks,

@@ -13,6 +13,7 @@ import { storageClassesOf } from "../config/storage-class.ts";
 import { VERSION } from "../config/version.ts";
 import { SpareBuffers } from "../core/memory/spare-buffers.ts";
 import type { CertificateFolder } from "../http/tls.ts";
+import type { NativeLinks } from "../storage/files/native-link.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import type { Runtime } from "./open-store.ts";
 import { PeerNodes } from "./peer-nodes.ts";
@@ -23,6 +24,7 @@ export interface PeerNodesDeps extends Runtime {
   readonly certificates: CertificateFolder | null;
   readonly trust: TrustStore;
   readonly codec: Codec;
+  readonly links: NativeLinks;
   /** Called when a peer connects or starts serving more drives. */
   readonly connected: () => void;
 }
@@ -59,6 +61,7 @@ export async function peerNodesOf(
     keys: cluster === null && own !== undefined ? own.keys : await keysOf(options),
     processKey: new ProcessKey(deps.rng),
     ciphers: new NativeRecordCiphers(deps.codec),
+    links: { native: deps.links, allowsClear: options.trustedNetwork, rootOf: nodes.pathOf },
     hostOfDrive: (endpoint) => nodes.hostOf(endpoint).name,
     spareBuffers: new SpareBuffers(),
     traffic: { sentBytes: 0, receivedBytes: 0 },

@@ -24,6 +24,8 @@ export interface MemoryBudget {
   readonly transforms: Readonly<
     Record<"readBytes" | "writeBytes" | "unpackBytes" | "tierReadBytes" | "tierWorkBytes" | "parquetBytes", number>
   >;
+  /** Flows that run at once, and links in each direction. A thread takes up to 300 KiB, a served link 1 MiB more. */
+  readonly flows: { readonly threads: number; readonly links: number };
   /** Bodies of slow clients. */
   readonly gatheringBytes: number;
   readonly spareBytes: number;
@@ -70,6 +72,7 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
       tierWorkBytes: share(32, 48),
       parquetBytes: share(8, 512),
     },
+    flows: { threads: share(8, 512) / MIB, links: share(32, 256) / MIB },
     gatheringBytes: share(32, 128),
     spareBytes: share(32, 32),
     heldBytes: { signed: share(4, 2048), unsigned: share(8, 256), unread: share(8, 256) },

@@ -67,6 +67,11 @@ export function metricSources(
     pools: async () => (pools.options.pools.length === 1 ? [] : await moves.status()),
     rebuild: () => jobs.rebuilt,
     nativePool: () => store.native.stats(),
+    flows: () => ({
+      threads: store.flowThreads,
+      dialledLinks: store.links.dialled.inUse,
+      servedLinks: store.links.served.inUse,
+    }),
     blocks: () => ({ writes: store.resources.blocks, reads: store.resources.readBlocks }),
     commitLogs: () => store.drives().map((drive) => ({ endpoint: drive.endpoint, ...drive.logStats() })),
     otherNodes: () => peerNodes?.cluster.otherNodes() ?? [],

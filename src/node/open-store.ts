@@ -15,10 +15,13 @@ import type { SpanSink } from "../observe/live/trace.ts";
 import type { Log } from "../observe/log.ts";
 import { namedWaits } from "../observe/long-turns.ts";
 import { LOG_DEFAULTS } from "../storage/commit/drive-log.ts";
+import { NativeFlows } from "../storage/files/native-flows.ts";
+import { NativeLinks } from "../storage/files/native-link.ts";
 import { RowCache } from "../storage/index/row-cache.ts";
 import { identifyDrive } from "../storage/slot/drive-identity.ts";
 import { DriveOwners, type OwnerIdentity } from "../storage/slot/drive-owners.ts";
 import type { Clock } from "../sys/clock.ts";
+import { FlowThreads } from "../sys/flow-threads.ts";
 import type { SystemTrust } from "../sys/net/trust-store.ts";
 import type { Rng } from "../sys/rng.ts";
 import { SqliteTables } from "../sys/sqlite-tables.ts";
@@ -68,10 +71,16 @@ export interface Runtime {
   readonly worker?: WorkerRole | undefined;
 }
 
-/** An AssembledStore with the codec and the drive locks that it uses. */
-export interface OpenedStore extends AssembledStore {
+/** The codec and its threads. */
+export interface RunningCodec {
   readonly codec: Codec;
   readonly native: NativePool;
+  readonly flowThreads: FlowThreads;
+  readonly links: NativeLinks;
+}
+
+/** An AssembledStore with the codec and the drive locks that it uses. */
+export interface OpenedStore extends AssembledStore, RunningCodec {
   readonly owners: DriveOwners;
   readonly time: CautiousTime;
 }
@@ -82,15 +91,26 @@ function processesOf({ worker }: Pick<Runtime, "worker">): number {
 }
 
 /** Loads the codec and starts its threads. */
-export function startCodec(options: ServerOptions, runtime: Runtime): Pick<OpenedStore, "codec" | "native"> {
+export function startCodec(options: ServerOptions, runtime: Runtime): RunningCodec {
   const codec = codecOf(options);
+  const keptFilesMax = keptFilesMaxOf(options);
   const native = new NativePool(codec, {
     threads: options.codecThreads > 0 ? options.codecThreads : Math.ceil(runtime.cores / processesOf(runtime)),
     threadsMax: THREADS_MAX,
-    keptFilesMax: keptFilesMaxOf(options),
+    keptFilesMax,
     work: runtime.work,
   });
-  return { codec, native };
+
+  // Each flow and each link has descriptors too.
+  const { flows } = memoryBudget(runtime.memoryLimitBytes);
+  const flowThreads = new FlowThreads(native, Math.min(flows.threads, Math.ceil(keptFilesMax / 2)));
+  const linksMax = Math.min(flows.links, Math.ceil(keptFilesMax / 8));
+  return {
+    codec,
+    native,
+    flowThreads,
+    links: new NativeLinks({ codec, disk: native, threads: flowThreads }, linksMax),
+  };
 }
 
 export function codecOf(options: Pick<ServerOptions, "codecIsa">): Codec {
@@ -105,14 +125,14 @@ export async function openStore(
   options: ServerOptions,
   endpoints: readonly string[],
   runtime: Runtime,
-  { codec, native } = startCodec(options, runtime),
+  running: RunningCodec = startCodec(options, runtime),
   peerNodes: PeerNodes | null = null,
 ): Promise<OpenedStore> {
   const { clock, rng, log, owner, driveWaitMs } = runtime;
   const layouts = layoutPools(endpoints, options.setDriveCount);
   const all = layouts.flatMap((layout) => layout.endpoints);
   const drives = peerNodes === null ? all : all.filter((endpoint) => peerNodes.isOwn(endpoint));
-  const owners = new DriveOwners({ disk: native, clock, rng, identity: owner });
+  const owners = new DriveOwners({ disk: running.native, clock, rng, identity: owner });
   const print = (message: string): void => log.warn("drives in use", { message });
   await owners.takeAll(
     drives.map((endpoint) => peerNodes?.pathOf(endpoint) ?? runtime.absolute(endpoint)),
@@ -122,26 +142,26 @@ export async function openStore(
   );
   try {
     await runtime.onLocked?.();
-    return await openOwned(options, layouts, { codec, native, owners, peerNodes }, runtime);
+    return await openOwned(options, layouts, { running, owners, peerNodes }, runtime);
   } catch (error) {
     await owners.releaseAll();
     throw error;
   }
 }
 
+interface OwnedDrives {
+  readonly running: RunningCodec;
+  readonly owners: DriveOwners;
+  readonly peerNodes: PeerNodes | null;
+}
+
 async function openOwned(
   options: ServerOptions,
   layouts: readonly PoolLayout[],
-  {
-    codec,
-    native,
-    owners,
-    peerNodes,
-  }: Pick<OpenedStore, "codec" | "native" | "owners"> & {
-    readonly peerNodes: PeerNodes | null;
-  },
+  { running, owners, peerNodes }: OwnedDrives,
   { clock, rng, log, spans, absolute, work, worker, refusesNew, memoryLimitBytes = Number.POSITIVE_INFINITY }: Runtime,
 ): Promise<OpenedStore> {
+  const { codec, native, flowThreads } = running;
   const classes = storageClassesOf(
     layouts.map((l) => l.setSize),
     { standard: options.standardClass, reduced: options.reducedClass },
@@ -158,6 +178,7 @@ async function openOwned(
   const deps: StoreDeps = {
     codec,
     disk: native,
+    flows: new NativeFlows({ codec, disk: native, threads: flowThreads }),
     clock,
     clockOf: (job) => (work === undefined ? clock : namedWaits(clock, work, job)),
     nextTurn: () => clock.yieldNow(),
@@ -205,7 +226,7 @@ async function openOwned(
     await tables.close();
     await owners.releaseAll();
   };
-  return { ...store, codec, native, owners, time: keeper.time, close };
+  return { ...store, ...running, owners, time: keeper.time, close };
 }
 
 function clusterDeps(peerNodes: PeerNodes): Pick<StoreDeps, "others" | "hosts" | "peers" | "node" | "nodesWith"> {

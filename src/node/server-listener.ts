@@ -11,6 +11,7 @@ import { Listener, type ListeningSocket, listeningSocket } from "../http/listene
 import type { HttpHandler, HttpServerOptions, RunningServer } from "../http/server.ts";
 import { SocketConnection } from "../http/socket-connection.ts";
 import type { CertificateFolder } from "../http/tls.ts";
+import type { NativeLinks } from "../storage/files/native-link.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import { peerNodesOf } from "./find-peers.ts";
 import type { Runtime } from "./open-store.ts";
@@ -27,6 +28,7 @@ export interface ServerListenerDeps extends Runtime {
   readonly certificates: CertificateFolder | null;
   readonly trust: TrustStore;
   readonly codec: Codec;
+  readonly links: NativeLinks;
   readonly listen: (by: Listening) => RunningServer;
   /** Emits when remote drives may be reachable again. */
   readonly reconnects: Emitter;

@@ -129,13 +129,14 @@ async function prepare(options: ServerOptions, runtime: Runtime) {
   validateIdentityEnvironment(options.identityEnvironment);
   const certificates = await certificatesOf(options, runtime);
   const trust = trustStoreOf(options, runtime);
-  const { codec, native } = startCodec(options, runtime);
+  const running = startCodec(options, runtime);
+  const { codec } = running;
   const { kms, counted } = await masterKeysOf(options, { codec, rng, trust }, clock);
   const envelope = new PasswordEnvelope(codec, rng, memoryBudget(runtime.memoryLimitBytes).derivations);
   const transport = fetchTransport(trust);
   const gatewayToken = gatewayTokenOf(runtime);
   const sftp = await openSftp(options, runtime, gatewayToken);
-  return { certificates, trust, transport, codec, native, kms, counted, envelope, gatewayToken, sftp };
+  return { certificates, trust, transport, running, kms, counted, envelope, gatewayToken, sftp };
 }
 
 /** Connects to the peers, if there are any, and opens the store. */
@@ -143,19 +144,29 @@ async function joinStore(
   options: ServerOptions,
   endpoints: readonly string[],
   runtime: Runtime & { readonly log: RetryLog },
-  { certificates, trust, codec, native, gatewayToken, sftp }: Awaited<ReturnType<typeof prepare>>,
+  { certificates, trust, running, gatewayToken, sftp }: Awaited<ReturnType<typeof prepare>>,
 ) {
+  const { codec, native, flowThreads, links } = running;
   const slowClients = new SlowClients([]);
   const sendBulk = threadSender(codec, native);
   const reconnects = new Emitter();
-  const sockets = { ...runtime, sftp, gatewayToken, tls: certificates, calls: codec, sendBulk, slowClients };
+  const sockets = {
+    ...runtime,
+    sftp,
+    gatewayToken,
+    tls: certificates,
+    calls: codec,
+    sendBulk,
+    flowThreads,
+    slowClients,
+  };
   const { peerNodes, bind, open } = await serverListenerOf(options, endpoints, {
     ...runtime,
-    ...{ certificates, trust, codec, reconnects },
+    ...{ certificates, trust, codec, links, reconnects },
     listen: (by) => listen(options, { ...sockets, ...by }),
   });
   runtime.log.isSettling = () => peerNodes?.cluster.isSettling === true;
-  const store = await openStore(options, endpoints, { ...runtime, onLocked: bind }, { codec, native }, peerNodes);
+  const store = await openStore(options, endpoints, { ...runtime, onLocked: bind }, running, peerNodes);
   reconnects.listen(() => store.reconnects.emit());
   await adoptRetiredHints(store);
   return { store, peerNodes, open, sockets };
@@ -168,8 +179,8 @@ export async function checkStore(
   runtime: Runtime,
 ): Promise<void> {
   const prepared = await prepare({ ...options, sftp: null }, runtime);
-  const onLocked = () => freePort(options.address, prepared.codec, runtime.clock);
-  const store = await openStore(options, endpoints, { ...runtime, onLocked }, prepared);
+  const onLocked = () => freePort(options.address, prepared.running.codec, runtime.clock);
+  const store = await openStore(options, endpoints, { ...runtime, onLocked }, prepared.running);
   await store.close();
 }
 
@@ -339,7 +350,10 @@ async function driveTaken({ owners }: OpenedStore, log: Log): Promise<"drive loc
 }
 
 /** What the listeners of the S3 port and of the console share. */
-type Sockets = Pick<HttpServerOptions, "tls" | "calls" | "sendBulk" | "work" | "slowClients" | "gatewayToken"> &
+type Sockets = Pick<
+  HttpServerOptions,
+  "tls" | "calls" | "sendBulk" | "flowThreads" | "work" | "slowClients" | "gatewayToken"
+> &
   Pick<Runtime, "clock" | "log" | "memoryLimitBytes" | "worker"> & { readonly sftp: SftpService | null };
 
 /** Starts serving the S3 port, the console and SFTP. Returns them as one server. */
@@ -401,6 +415,7 @@ function listen(
     tls: by.tls,
     calls: by.calls,
     sendBulk: by.sendBulk,
+    flowThreads: by.flowThreads,
     requestsCertificates: by.requestsCertificates,
     headerBytesMax: HEADER_BYTES_MAX,
     heldBytesMax: memoryBudget(by.memoryLimitBytes).heldBytes,

@@ -7,6 +7,7 @@ import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { NodePlace } from "../erasure/set/stamps.ts";
 import type { Log } from "../observe/log.ts";
 import type { Drive } from "../storage/drive/drive.ts";
+import type { Flows } from "../storage/drive/flows.ts";
 import type { DriveDeps } from "../storage/slot/use-drive.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { SharedDisk } from "../sys/disk.ts";
@@ -16,6 +17,7 @@ export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
   readonly codec: Codec;
   /** Reads and writes the drives' files, and runs the codec's jobs. */
   readonly disk: SharedDisk;
+  readonly flows: Flows;
   readonly log: Log;
   /** Returns a view of `clock` that attributes event loop stalls to `job`. Default: every job uses `clock`. */
   readonly clockOf?: (job: string) => Clock;

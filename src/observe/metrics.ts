@@ -17,6 +17,7 @@ import { type BatchFacts, batchFamilies } from "./batch-families.ts";
 import { eventFamilies, type TargetFacts } from "./event-families.ts";
 import type { EventLoopLag } from "./event-loop-lag.ts";
 import type { Families, Labels, MetricsKind, Row } from "./families.ts";
+import { type FlowFacts, flowFamilies } from "./flow-families.ts";
 import { type LifecycleFacts, lifecycleFamilies, type TierFacts, tierFamilies } from "./lifecycle-families.ts";
 import { type LogFacts, logFamilies } from "./log-families.ts";
 import type { LongTurns } from "./long-turns.ts";
@@ -134,6 +135,7 @@ export interface MetricSources {
     readonly waiting: number;
     readonly completed: number;
   };
+  flows(): FlowFacts;
   blocks(): Readonly<Record<"writes" | "reads", BlockMemory>>;
   commitLogs(): readonly LogFacts[];
   otherNodes(): readonly OtherNodeFacts[];
@@ -445,6 +447,7 @@ export class Metrics {
     ]);
     gauge("sherd_native_pool_waiting", "Tasks waiting for a thread", [[{}, pool.waiting]]);
     counter("sherd_native_pool_tasks_total", "Tasks done by the native pool", [[{}, pool.completed]]);
+    flowFamilies(families, sources.flows());
     const blocks = sources.blocks();
     const each = (of: keyof BlockMemory): Row[] => [
       [{ pool: "writes" }, blocks.writes[of]],

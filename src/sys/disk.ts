@@ -39,9 +39,7 @@ export const Op = {
   truncate: 28,
   rebuildSlots: 29,
   verifyFrame: 30,
-  append: 31,
-  flush: 32,
-  readFrames: 33,
+  writeDirect: 31,
   dareSeal: 50,
   dareOpen: 51,
   s2Decode: 52,
@@ -79,6 +77,7 @@ export const Errno = {
   ENOLCK: 37,
   ENOTEMPTY: 39,
   EBADMSG: 74,
+  ETIMEDOUT: 110,
   ESTALE: 116,
   EDQUOT: 122,
 } as const;
@@ -133,7 +132,7 @@ const O_CREAT = 0o100;
 const O_EXCL = 0o200;
 const O_DIRECT = process.arch === "arm64" ? 0o200000 : 0o40000;
 
-/** `append` writes whole pages of this size. The remainder waits in a tail of one page. */
+/** Direct I/O takes whole pages of this size. */
 export const PAGE_BYTES = 4096;
 
 /** Constructors for steps. `r` is the register that holds the descriptor. */
@@ -143,7 +142,7 @@ export const step = {
   openCreate: (path: string, r = 0): Step => ({ op: Op.open, flags: r, a: [path, O_WRONLY | O_CREAT | O_EXCL, 0o666] }),
   /**
    * Creates a file for writing with O_DIRECT, which bypasses the page cache if the file system supports it. Write it
-   * with `append` and `flush`.
+   * with `writeDirect`.
    */
   openDirect: (path: string, r = 0): Step => ({
     op: Op.open,
@@ -153,25 +152,13 @@ export const step = {
   /** Opens a file again that `openDirect` has created. */
   reopenDirect: (path: string, r = 0): Step => ({ op: Op.open, flags: r, a: [path, O_WRONLY | O_DIRECT, 0] }),
   /**
-   * Appends a frame. `region` holds `lead` free bytes followed by the frame. The free bytes are filled from `tail`,
-   * whole pages are written to `offset`, and the rest becomes the new `tail`. If `region` is aligned to pages, nothing
-   * is copied.
+   * Writes to a file of `openDirect`, at an offset of whole pages. Nothing is copied if `bytes` are aligned to a page.
+   * Only the last write to a file may end within a page.
    */
-  append: (
-    region: Uint8Array,
-    lead: number,
-    to: { readonly tail: Uint8Array; readonly offset: number },
-    r = 0,
-  ): Step => ({
-    op: Op.append,
-    flags: r,
-    a: [withCapacity(region, lead), lead, region.length - lead, withCapacity(to.tail, PAGE_BYTES), to.offset],
-  }),
-  flush: (tail: Uint8Array, bytes: number, offset: number, r = 0): Step => ({
-    op: Op.flush,
-    flags: r,
-    a: [withCapacity(tail, bytes), bytes, offset],
-  }),
+  writeDirect: (bytes: Uint8Array, offset: number, r = 0): Step => {
+    assert(offset % PAGE_BYTES === 0, "a direct write begins at a page");
+    return { op: Op.writeDirect, flags: r, a: [bytes, bytes.length, offset] };
+  },
   openAppend: (path: string, r = 0): Step => ({ op: Op.open, flags: r, a: [path, O_WRONLY | O_CREAT, 0o666] }),
   close: (r = 0): Step => ({ op: Op.close, flags: r, a: [] }),
   pread: (buffer: Uint8Array, offset: number, r = 0): Step => ({
@@ -235,27 +222,6 @@ export const step = {
     flags: r,
     a: [withCapacity(hash, 32), shard, shard.length, offset],
   }),
-  /**
-   * Reads `count` consecutive frames starting at `offset`. Their hashes go to `hashes`, 32 bytes each, and their shards
-   * to `shards`, `stride` bytes apart. Fails with EBADMSG on a checksum mismatch.
-   */
-  readFrames: (
-    hashes: Uint8Array,
-    shards: Uint8Array,
-    at: { readonly offset: number; readonly count: number; readonly shardBytes: number; readonly stride: number },
-    r = 0,
-  ): Step => ({
-    op: Op.readFrames,
-    flags: r,
-    a: [
-      withCapacity(hashes, 32 * at.count),
-      withCapacity(shards, at.stride * (at.count - 1) + at.shardBytes),
-      at.shardBytes,
-      at.offset,
-      at.stride,
-      at.count,
-    ],
-  }),
   encode: (plan: number, base: Uint8Array, stride: number, shardBytes: number): Step => ({
     op: Op.encode,
     flags: 0,
@@ -296,13 +262,13 @@ export const step = {
     ],
   }),
   /**
-   * Decrypts packages of a DARE stream in place. The plaintext starts where `sealed` does. Fails with EBADMSG if a
-   * package is not authentic.
+   * Decrypts packages of a DARE stream to `out`, which may start where `sealed` does. Fails with EBADMSG if a package
+   * is not authentic.
    */
-  dareOpen: (stream: Uint8Array, sealed: Uint8Array, first: number, isLast: boolean): Step => ({
+  dareOpen: (stream: Uint8Array, sealed: Uint8Array, out: Uint8Array, first: number, isLast: boolean): Step => ({
     op: Op.dareOpen,
     flags: 0,
-    a: [withCapacity(stream, 56), sealed, sealed.length, sealed, first, isLast ? 1 : 0],
+    a: [withCapacity(stream, 56), sealed, sealed.length, withCapacity(out, sealed.length), first, isLast ? 1 : 0],
   }),
   /**
    * Decompresses an S2 block (`codec/s2.ts`) and returns its size. Fails with EBADMSG if the block is damaged or does
@@ -420,13 +386,13 @@ function slots(base: Uint8Array, stride: number, shardBytes: number): Uint8Array
  * Asserts that there are at most 16 pieces. The native code would leave out further ones, and the digest would be
  * wrong.
  */
-function inPieces(
+export function inPieces(
   bytes: Uint8Array,
   { totalBytes, pieceBytes, stride }: { totalBytes: number; pieceBytes: number; stride: number },
 ): Uint8Array {
   if (totalBytes === 0) return bytes;
   const whole = Math.ceil(totalBytes / pieceBytes) - 1;
-  assert(whole >= 0 && whole < 16, "a digest of at most 16 pieces");
+  assert(whole >= 0 && whole < 16, "memory has at most 16 pieces");
   return withCapacity(bytes, whole * stride + totalBytes - whole * pieceBytes);
 }
 

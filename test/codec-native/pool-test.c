@@ -4,6 +4,7 @@
 #define _GNU_SOURCE
 #include "../../src/codec/native/pool/pool.h"
 #include "../../src/codec/native/codec.h"
+#include "../../src/codec/native/flow/shard-files.h"
 #include "check.h"
 
 #include <dirent.h>
@@ -196,6 +197,38 @@ static void digests_go_over_pieces(void) {
         CHECK(memcmp(out, expected, sizeof out) == 0);
     }
     stop_pool();
+}
+
+/* More steps than run together, of which several belong to one stream. */
+static void a_task_may_have_many_digests(void) {
+    enum { STREAMS = 5, STEPS = 75, STRIDE = 300, SLOTS = 16 * STRIDE };
+    static uint64_t together[STREAMS][128], alone[STREAMS][128];
+    static uint8_t data[SLOTS];
+    noise_fill(data, sizeof data);
+    start_pool();
+    for (uint32_t i = 0; i < STREAMS; i++) {
+        sherd_digest_init(together[i], 3);
+        sherd_digest_init(alone[i], 3);
+    }
+
+    struct task *t = calloc(1, sizeof *t + STEPS * sizeof(struct step));
+    t->id = ++next_task;
+    for (uint32_t i = 0; i < STEPS; i++) {
+        const uint32_t piece = 1 + noise_below(STRIDE), pieces = 1 + noise_below(16), stream = noise_below(STREAMS);
+        add(t, STEP_DIGEST, 0, address(together[stream]), address(data), piece * pieces, piece);
+        t->step[i].a[4] = STRIDE;
+        for (uint32_t j = 0; j < pieces; j++) sherd_digest_update(alone[stream], data + j * STRIDE, piece);
+    }
+    CHECK(run(t) == 0 && t->failed_step == -1);
+
+    for (uint32_t i = 0; i < STREAMS; i++) {
+        uint8_t expected[96], out[96];
+        sherd_digest_final(alone[i], expected);
+        sherd_digest_final(together[i], out);
+        CHECK(memcmp(out, expected, sizeof out) == 0);
+    }
+    stop_pool();
+    free(t);
 }
 
 static void one_wake_up_brings_many_completions(void) {
@@ -653,38 +686,31 @@ static void frames_are_coded_stored_and_verified(void) {
     stop_pool();
 }
 
-/* Appends frames of any size with room before them, at any alignment: the file is their sequence, and the rest of a
-   page stays in the tail. */
-static void appends_are_put_together(void) {
-    enum { TOTAL = 600000, FRAME_MAX = 90000 };
-    uint8_t *content = malloc(TOTAL), *back = malloc(TOTAL), *tail = before_guard_page(APPEND_PAGE);
-    noise_fill(content, TOTAL);
+/* Whole pages from aligned memory go to the drive directly. Other memory, and the end of a file, take the cache. */
+static void direct_writes_take_any_memory_and_size(void) {
+    enum { WRITES = 12, PAGES_MAX = 20, ROOM = (WRITES + 1) * PAGES_MAX * DIRECT_PAGE };
+    uint8_t *content = malloc(ROOM), *back = malloc(ROOM);
+    noise_fill(content, ROOM);
     start_pool();
-    struct task *t = new_task();
-    add(t, STEP_OPEN, 0, path(0, "appended"), O_WRONLY | O_CREAT | O_EXCL | O_DIRECT, 0600, 0);
-    add(t, STEP_KEEP, 0, 0, 0, 0, 0);
-    CHECK(run(t) == 0);
-    const uint64_t fd = (uint64_t)t->step[1].result;
+
     uint64_t written = 0;
-    for (uint64_t bytes = 1; written < TOTAL; bytes = noise_below(FRAME_MAX)) {
-        if (bytes > TOTAL - written) bytes = TOTAL - written;
-        const uint64_t lead = written % APPEND_PAGE;
-        uint8_t *region = written % 3 ? before_guard_page(lead + bytes) : after_guard_page(lead + bytes);
-        memcpy(region + lead, content + written, bytes);
-        t = new_task();
-        add(t, STEP_USE, 0, fd, 0, 0, 0);
-        add(t, STEP_APPEND, 0, address(region), lead, bytes, address(tail));
-        t->step[1].a[4] = written - lead;
+    for (uint32_t i = 0; i < WRITES; i++) {
+        const uint64_t tail = i == WRITES - 1 ? 1 + noise_below(DIRECT_PAGE - 1) : 0;
+        const uint64_t bytes = (1 + noise_below(PAGES_MAX)) * DIRECT_PAGE + tail;
+        const uint64_t misalignment = i % 3 == 1;
+        uint8_t *memory = after_guard_page(misalignment + bytes);
+        memcpy(memory + misalignment, content + written, bytes);
+
+        struct task *t = new_task();
+        add(t, STEP_OPEN, 0, path(0, "direct"), O_WRONLY | O_CREAT | O_DIRECT, 0600, 0);
+        add(t, STEP_WRITE_DIRECT, 0, address(memory + misalignment), bytes, written, 0);
         CHECK(run(t) == 0);
-        release_guarded(region);
         written += bytes;
     }
-    t = new_task();
-    add(t, STEP_USE, STEP_OWN, fd, 0, 0, 0);
-    add(t, STEP_FLUSH, 0, address(tail), TOTAL % APPEND_PAGE, TOTAL / APPEND_PAGE * APPEND_PAGE, 0);
-    add(t, STEP_FSYNC, 0, 0, 0, 0, 0);
-    add(t, STEP_READ_FILE, 0, path(0, "appended"), address(back), TOTAL, 0);
-    CHECK(run(t) == 0 && t->step[3].result == TOTAL && memcmp(back, content, TOTAL) == 0);
+
+    struct task *t = new_task();
+    add(t, STEP_READ_FILE, 0, path(0, "direct"), address(back), ROOM, 0);
+    CHECK(run(t) == 0 && (uint64_t)t->step[0].result == written && memcmp(back, content, written) == 0);
     stop_pool();
     free(content);
     free(back);
@@ -710,6 +736,7 @@ int main(void) {
     if (!mkdtemp(folder)) abort();
     run_test("digests of a stream stay in order", digests_of_a_stream_stay_in_order);
     run_test("digests go over pieces", digests_go_over_pieces);
+    run_test("a task may have many digests", a_task_may_have_many_digests);
     run_test("one wake-up brings many completions", one_wake_up_brings_many_completions);
     run_test("an error ends the task and closes its descriptors", an_error_ends_the_task_and_closes_its_descriptors);
     run_test("a kept descriptor is the caller's", a_kept_descriptor_is_the_callers);
@@ -729,7 +756,7 @@ int main(void) {
     run_test("a tree goes, but what links lead to stays", a_tree_goes_but_what_links_lead_to_stays);
     run_test("folders are listed, or say what room they need", folders_are_listed);
     run_test("frames are coded, stored and verified", frames_are_coded_stored_and_verified);
-    run_test("appends are put together", appends_are_put_together);
+    run_test("direct writes take any memory and size", direct_writes_take_any_memory_and_size);
     run_test("names too long are refused", names_too_long_are_refused);
     start_pool();
     struct task *t = new_task();

@@ -5,6 +5,7 @@
 
 import { framedFileBytes } from "../../src/codec/bitrot.ts";
 import { loadCodec } from "../../src/codec/native.ts";
+import { FrameAppender } from "../../src/erasure/shards/frame-appender.ts";
 import type {
   Change,
   CommitResponse,
@@ -13,7 +14,6 @@ import type {
   Drive,
   KeyState,
   ObjectPath,
-  ShardWriter,
   Stamp,
 } from "../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../src/storage/xl-meta/xl-meta.ts";
@@ -144,12 +144,12 @@ export function shardFile(blocks: number, fill: number): Uint8Array {
 }
 export const SHARD_BYTES: number = BLOCK_BYTES / 2;
 
-/** Appends a piece of a file at its offset, with the leading space that the drive fills. */
-export async function append(writer: ShardWriter, piece: Uint8Array, offset: number): Promise<void> {
+/** Appends a piece of a file at its offset, with the leading space that the appender fills. */
+export async function append(writer: FrameAppender, piece: Uint8Array, offset: number): Promise<void> {
   const lead = offset % PAGE_BYTES;
   const region = new Uint8Array(new ArrayBuffer(lead + piece.length + 1024)).subarray(0, lead + piece.length);
   region.set(piece, lead);
-  must(await writer.append(region, lead));
+  must(await writer.append({ region, lead, isLast: false }));
 }
 
 /** Stages a shard file as part.N, by a writer in frames, or in one step if it has one block. */
@@ -163,7 +163,7 @@ export async function stage(
     must(await drive.stageWhole(at.op, at.dataDir, part, file));
     return;
   }
-  const writer = must(await drive.stage(at.op, at.dataDir, part));
+  const writer = new FrameAppender(must(await drive.stage(at.op, at.dataDir, part)));
   for (let from = 0; from < file.length; from += 32 + SHARD_BYTES)
     await append(writer, file.subarray(from, from + 32 + SHARD_BYTES), from);
   must(await writer.close());

@@ -1,5 +1,6 @@
 /** Shard files, staging, uploads, directories, buckets and space: what every single drive does with data. */
 import { describe, expect, test } from "bun:test";
+import { FrameAppender } from "../../src/erasure/shards/frame-appender.ts";
 import type { Drive, PartAttempts } from "../../src/storage/drive/drive.ts";
 import { decodePartMeta, encodePartMeta } from "../../src/storage/xl-meta/part-meta.ts";
 import {
@@ -65,7 +66,7 @@ for (const maker of DRIVE_MAKERS) {
       expect(slots.map(({ slot }) => slot[32 + 5])).toEqual([7, 8, 9]);
     });
 
-    on("shards are read without their hashes, as a run or apart, and not beyond the file", async (drive) => {
+    on("shards are read without their hashes, in any order, and not beyond the file", async (drive) => {
       await stage(drive, { op: "op1", dataDir: D1 }, shardFile(3, 7));
       await commit(drive, put(10n, "one", { dataDir: D1, data: staged("op1") }), 10n);
       const read = async (...blocks: number[]): Promise<unknown> => {
@@ -96,7 +97,7 @@ for (const maker of DRIVE_MAKERS) {
 
     on("a writer keeps appends of any size in order", async (drive) => {
       const file = shardFile(4, 3);
-      const writer = must(await drive.stage("op", D1, 1));
+      const writer = new FrameAppender(must(await drive.stage("op", D1, 1)));
       const sizes = [1, 4095, 4096, 4097, 100_000, 700_000, file.length];
       const appends: Promise<unknown>[] = [];
       for (let from = 0, i = 0; from < file.length; i++) {
@@ -117,8 +118,22 @@ for (const maker of DRIVE_MAKERS) {
       expect(must(await drive.shardSize({ ...KEY, dataDir: D1, part: 1 }))).toBe(0);
     });
 
+    on("a whole file replaces what a failed write has left of it", async (drive) => {
+      for (const [part, file] of [shardFile(1, 5), bytes("small")].entries()) {
+        const writer = new FrameAppender(must(await drive.stage("op", D1, part + 1)));
+        await append(writer, shardFile(2, 1), 0);
+        await writer.abort();
+        must(await drive.stageWhole("op", D1, part + 1, file));
+      }
+
+      await commit(drive, put(10n, "x", { dataDir: D1, data: staged("op") }), 10n);
+      const sizeOf = (part: number) => drive.shardSize({ ...KEY, dataDir: D1, part }).then(must);
+      expect([await sizeOf(1), await sizeOf(2)]).toEqual([32 + SHARD_BYTES, 5]);
+      expect(await frame(drive, { dataDir: D1 }, 0)).toBe("good");
+    });
+
     on("an aborted writer and an unstage leave nothing to commit", async (drive) => {
-      const writer = must(await drive.stage("op", D1, 1));
+      const writer = new FrameAppender(must(await drive.stage("op", D1, 1)));
       await append(writer, shardFile(1, 1), 0);
       await writer.abort();
       must(await drive.unstage("op"));

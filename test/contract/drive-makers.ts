@@ -117,7 +117,7 @@ function behind(
   };
 }
 /** Reaches a drive as a peer does, over in-memory connections that split the bytes at odd offsets. */
-async function remote(drive: Drive): Promise<Drive> {
+export async function remote(drive: Drive): Promise<Drive> {
   const options = { clock: realClock(), spareBuffers: new SpareBuffers() };
   const [calls, data] = [memoryPair(), memoryPair()];
   for (const [, accepted] of [calls, data]) new DriveService(accepted, { ...options, self: { drives: [drive] } });
@@ -130,7 +130,7 @@ function memoryPair(): readonly [MemoryConnection, MemoryConnection] {
   return MemoryConnection.pair({ cut: (waiting) => (++pieces % 3 === 0 ? 7 : Math.min(waiting, 70_000)) });
 }
 
-const guard = (drive: Drive): Drive => new GuardedDrive(drive, { clock: realClock(), onState: () => undefined });
+export const guard = (drive: Drive): Drive => new GuardedDrive(drive, { clock: realClock(), onState: () => undefined });
 
 export const DRIVE_MAKERS: readonly DriveMaker[] = [
   { name: "local drive", make: makeReal },

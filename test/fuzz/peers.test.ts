@@ -9,7 +9,7 @@ import { DriveService } from "../../src/cluster/drive-service.ts";
 import { heartbeat, hello, NO_FACTS, PROTOCOL_VERSION } from "../../src/cluster/hello.ts";
 import { NODE_CALL } from "../../src/cluster/node-calls.ts";
 import { PLAIN_CALLS, type PlainCallName } from "../../src/cluster/wire/call-shapes.ts";
-import { DATA_CALL, runRequest } from "../../src/cluster/wire/data-calls.ts";
+import { DATA_CALL } from "../../src/cluster/wire/data-calls.ts";
 import { checkOf, FRAME, HEAD_BYTES } from "../../src/cluster/wire/frame.ts";
 import { FrameReader } from "../../src/cluster/wire/frame-reader.ts";
 import type { Shape } from "../../src/cluster/wire/shape.ts";
@@ -99,17 +99,12 @@ const CALLS: readonly Uint8Array[] = [
   ),
   frameOf({ kind: FRAME.call, number: DATA_CALL.stage }, (to) => writeFile(to, 7)),
   frameOf({ kind: FRAME.call, number: DATA_CALL.stageWhole, bulk: 200 }, (to) => writeFile(to, null)),
-  frameOf({ kind: FRAME.call, number: DATA_CALL.append, bulk: 200 }, (to) => to.uint(7)),
+  frameOf({ kind: FRAME.call, number: DATA_CALL.write, bulk: 200 }, (to) => {
+    to.uint(7);
+    to.uint(0);
+  }),
   frameOf({ kind: FRAME.call, number: DATA_CALL.close }, (to) => to.uint(7)),
   frameOf({ kind: FRAME.call, number: DATA_CALL.abort }, (to) => to.uint(7)),
-  frameOf({ kind: FRAME.call, number: DATA_CALL.readRun }, (to) =>
-    runRequest.write(to, {
-      file: { bucket: "bucket", path: "k", dataDir: D1, part: 1 },
-      offset: 0,
-      count: 2,
-      shardBytes: 100,
-    }),
-  ),
   frameOf({ kind: FRAME.call, number: DATA_CALL.readFrames }, (to) => {
     to.arrayHeader(3);
     for (const text of ["bucket", "a/key", D1]) to.str(text);

@@ -1,5 +1,6 @@
 /** Damaged requests: each parser gives a value or a WireError, and no damaged request passes as signed. */
 import { expect } from "bun:test";
+import { loadCodec } from "../../src/codec/native.ts";
 import { EMPTY_SHA256, hmacHex, sha256Hex, UNSIGNED_PAYLOAD } from "../../src/core/sigv4.ts";
 import { type ByteSource, sourceOf } from "../../src/core/streams/byte-stream.ts";
 import type { HttpRequest } from "../../src/http/server.ts";
@@ -34,6 +35,7 @@ import { child, childText, parseXml, type XmlElement, type XmlNode, xmlDocument 
 import { type Chance, fuzz, latin1, samplesOf } from "./fuzz.ts";
 import { rootOnly } from "./root-only.ts";
 
+const codec = loadCodec();
 const SECRET = "secret-of-the-fuzzer";
 const DATE = "20260102T030405Z";
 const SCOPE = { accessKey: "key", day: "20260102", region: "us-east-1", service: "s3" };
@@ -256,6 +258,7 @@ async function readChunked(
 ): Promise<Buffer> {
   const announced = trailer ? ["x-amz-checksum-crc32"] : [];
   const reader = new ChunkedReader({
+    codec,
     source: inPieces(bytes, chance),
     signer,
     trailer,

@@ -9,8 +9,7 @@ type Run = NativePool["run"];
 /** Steps that change what is on a drive, or that make a change durable; dying before any other shows nothing new. */
 const CHANGES: ReadonlySet<number> = new Set([
   Op.pwrite,
-  Op.append,
-  Op.flush,
+  Op.writeDirect,
   Op.fdatasync,
   Op.fsync,
   Op.syncfs,

@@ -5,7 +5,7 @@
 
 import { NODE_CALL } from "../../src/cluster/node-calls.ts";
 import { PLAIN_CALLS, type PlainCallName } from "../../src/cluster/wire/call-shapes.ts";
-import { DATA_CALL, framesRequest, runRequest, stagedFile } from "../../src/cluster/wire/data-calls.ts";
+import { DATA_CALL, framesRequest, stagedFile } from "../../src/cluster/wire/data-calls.ts";
 import { objectPath } from "../../src/cluster/wire/name-shapes.ts";
 import { count, list, nanoseconds, type Shape } from "../../src/cluster/wire/shape.ts";
 import { FormatError } from "../../src/core/format-error.ts";
@@ -47,17 +47,11 @@ export function otherCalls(writer: number): Readonly<Record<OtherName, Call>> {
   });
   return {
     stage: call("stage", DATA_CALL.stage, [count, stagedFile], writer, staged),
-    append: { ...call("append", DATA_CALL.append, [count], writer), bulk },
+    write: { ...call("write", DATA_CALL.write, [count, count], writer, 0), bulk },
     close: call("close", DATA_CALL.close, [count], writer),
     abort: call("abort", DATA_CALL.abort, [count], writer),
     stageWhole: { ...call("stageWhole", DATA_CALL.stageWhole, [stagedFile], staged), bulk },
     readFrames: call("readFrames", DATA_CALL.readFrames, [framesRequest], frames),
-    readRun: call("readRun", DATA_CALL.readRun, [runRequest], {
-      file: frames.file,
-      offset: 0,
-      count: 2,
-      shardBytes: 50,
-    }),
     "node hold": call("hold", NODE_CALL.hold, [list(count), objectPath, count], [0, 1], key, writer),
     "node release": call("release", NODE_CALL.release, [list(count), objectPath, count], [], key, writer),
     "node settle": call("settle", NODE_CALL.settle, [list(count), objectPath, nanoseconds], [0, 1], key, 5n),

@@ -27,7 +27,6 @@ const NEW = Buffer.alloc(700_000, "new");
 const NO_HOLD = { release: () => Promise.resolve() };
 const DECLINES: LocalAccess = {
   holdNow: () => NO_HOLD,
-  readRun: () => Promise.resolve(bad(new DriveError("Faulty", "no runs"))),
   readNow: () => null,
   copyNow: () => -1,
   copy: () => Promise.resolve({ ok: true, value: -1 }),

@@ -7,16 +7,7 @@
  */
 import type { Codec } from "../../src/codec/native.ts";
 import { sealRecords } from "../../src/storage/log/log-record.ts";
-import {
-  type DiskResult,
-  type DriveDisk,
-  Errno,
-  Ignore,
-  Op,
-  PAGE_BYTES,
-  type SharedDisk,
-  type Step,
-} from "../../src/sys/disk.ts";
+import { type DiskResult, type DriveDisk, Errno, Ignore, Op, type SharedDisk, type Step } from "../../src/sys/disk.ts";
 import type { Rng } from "../../src/sys/rng.ts";
 import { seededRng } from "./seeded.ts";
 import { type CrashOrder, FsError, type Node, SimulatedFiles } from "./simulated-files.ts";
@@ -66,7 +57,6 @@ const READ_ONLY: ReadonlySet<number> = new Set([
   Op.readdir,
   Op.readFile,
   Op.readFrame,
-  Op.readFrames,
   Op.encode,
   Op.digest,
   Op.dareSeal,
@@ -94,8 +84,7 @@ const GROWING: ReadonlySet<number> = new Set([
   Op.writeFile,
   Op.link,
   Op.truncate,
-  Op.append,
-  Op.flush,
+  Op.writeDirect,
   Op.place,
 ]);
 const TOTAL_BYTES = 2 ** 40;
@@ -454,13 +443,11 @@ export class SimulatedDisk implements SharedDisk {
         return this.descriptorStep(task, s);
       case Op.pread:
       case Op.pwrite:
-      case Op.append:
-      case Op.flush:
+      case Op.writeDirect:
       case Op.fdatasync:
       case Op.fsync:
       case Op.fstat:
       case Op.readFrame:
-      case Op.readFrames:
       case Op.truncate:
         return this.fileStep(task, s, flip);
       default:
@@ -554,20 +541,8 @@ export class SimulatedDisk implements SharedDisk {
       case Op.pread:
         return copyOut(node.bytes, a[0] as Uint8Array, a[2] as number, flip);
       case Op.pwrite:
+      case Op.writeDirect:
         files.write(node, a[0] as Uint8Array, a[2] as number);
-        return 0;
-      case Op.append: {
-        // Like the native step, it writes whole pages and leaves the rest in the tail.
-        const [region, lead, bytes, tail, offset] = a as [Uint8Array, number, number, Uint8Array, number];
-        region.set(tail.subarray(0, lead));
-        const total = lead + bytes;
-        const whole = total - (total % PAGE_BYTES);
-        if (whole > 0) files.write(node, region.subarray(0, whole), offset);
-        tail.set(region.subarray(whole, total));
-        return 0;
-      }
-      case Op.flush:
-        files.write(node, (a[0] as Uint8Array).subarray(0, a[1] as number), a[2] as number);
         return 0;
       case Op.fstat:
         return node.bytes.length;
@@ -578,24 +553,6 @@ export class SimulatedDisk implements SharedDisk {
         const [hash, shard, size, offset] = a as [Uint8Array, Uint8Array, number, number];
         const got = copyOut(node.bytes, hash, offset, false) + copyOut(node.bytes, shard, offset + 32, flip);
         if (got < 32 + size || !this.codec.verify(hash, shard)) throw new FsError(Errno.EBADMSG);
-        return 0;
-      }
-      case Op.readFrames: {
-        const [hashes, shards, size, offset, stride, count] = a as [
-          Uint8Array,
-          Uint8Array,
-          number,
-          number,
-          number,
-          number,
-        ];
-        for (let i = 0; i < count; i++) {
-          const hash = hashes.subarray(32 * i, 32 * i + 32);
-          const shard = shards.subarray(stride * i, stride * i + size);
-          const at = offset + i * (32 + size);
-          const got = copyOut(node.bytes, hash, at, false) + copyOut(node.bytes, shard, at + 32, flip);
-          if (got < 32 + size || !this.codec.verify(hash, shard)) throw new FsError(Errno.EBADMSG);
-        }
         return 0;
       }
       default:
@@ -774,8 +731,7 @@ function hits(fault: Fault, s: Step): boolean {
     return GROWING.has(s.op) || (s.op === Op.open && ((s.a[1] as number) & 0o100) !== 0);
   if (fault.effect === Errno.EROFS)
     return (!READ_ONLY.has(s.op) && s.op !== Op.syncfs && s.op !== Op.open) || (s.op === Op.open && s.a[1] !== 0);
-  if (fault.effect === "flip")
-    return s.op === Op.pread || s.op === Op.readFile || s.op === Op.readFrame || s.op === Op.readFrames;
+  if (fault.effect === "flip") return s.op === Op.pread || s.op === Op.readFile || s.op === Op.readFrame;
   return true;
 }
 

@@ -25,6 +25,7 @@ import type { SharedDisk } from "../../src/sys/disk.ts";
 import type { Rng } from "../../src/sys/rng.ts";
 import { SimulatedClock, seededRng } from "./seeded.ts";
 import type { SimulatedDisk } from "./simulated-disk.ts";
+import { SimulatedFlows } from "./simulated-flows.ts";
 
 const BLOCKS_BYTES_MAX = 64 * 1024 * 1024;
 export const DRIVES = ["/d1", "/d2", "/d3", "/d4"];
@@ -91,6 +92,7 @@ export async function simulatedStore(
   const deps: StoreDeps = {
     codec,
     disk,
+    flows: new SimulatedFlows(codec),
     clock,
     rng,
     log: createLog({ json: true, quiet: false, clock, write }),

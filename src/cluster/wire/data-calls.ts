@@ -6,15 +6,14 @@ import type { ShardFile } from "../../storage/drive/drive.ts";
 import { name, shardFile } from "./name-shapes.ts";
 import { count, list, record, type Shape } from "./shape.ts";
 
-/** Distinct from the numbers of PLAIN_CALLS; never reused. */
+/** Distinct from the numbers of PLAIN_CALLS; never reused. 101 and 106 are retired. */
 export const DATA_CALL = {
   stage: 100,
-  append: 101,
   close: 102,
   abort: 103,
   stageWhole: 104,
   readFrames: 105,
-  readRun: 106,
+  write: 107,
 } as const;
 
 export interface StagedFile {
@@ -36,21 +35,6 @@ export const framesRequest: Shape<FramesRequest> = record<FramesRequest>({
   offsets: list(count),
 });
 
-/** Consecutive frames of one size. The response has their shards without the hashes, which the drive has verified. */
-export interface RunRequest {
-  readonly file: ShardFile;
-  readonly offset: number;
-  readonly count: number;
-  readonly shardBytes: number;
-}
-export const runRequest: Shape<RunRequest> = record<RunRequest>({
-  file: shardFile,
-  offset: count,
-  count,
-  shardBytes: count,
-});
-/** The most frames that the codec reads in one step. */
-export const RUN_FRAMES_MAX = 16;
 export const HASH_BYTES = 32;
 
 /** The payload limit of one call: the largest block that any server wrote, plus a margin. */

@@ -142,6 +142,16 @@ SHERD_API int32_t sherd_duplicate(int32_t descriptor);
 SHERD_API int32_t sherd_set_backlog(int32_t descriptor, int32_t connections);
 /* Sets how many unsent bytes the kernel takes for a TCP socket; 0 = its default. Returns 0 or -errno. */
 SHERD_API int32_t sherd_limit_unsent(int32_t descriptor, int32_t bytes);
+/* Ends both directions of a socket, which wakes a thread that waits for it. The descriptor stays open. */
+SHERD_API void sherd_shutdown(int32_t descriptor);
+SHERD_API void sherd_close(int32_t descriptor);
+
+/* flow/link.c — makes a socket blocking, with this timeout for each call, for use as a link. Returns 0 or -errno. */
+SHERD_API int32_t sherd_link_socket(int32_t fd, uint32_t timeout_ms);
+/* flow/download.c — these two may be called during a turn. The first returns the state of the download's gate
+   (flow/gate.h). The second returns 1 if that was still `ticket`: the download will never touch its client again. */
+SHERD_API uint32_t sherd_download_ticket(const void *download);
+SHERD_API int32_t sherd_download_abandon(void *download, uint32_t ticket);
 
 /* meta-comparer.c — finds inline data in `count` xl.meta files of one key; file i has bytes[i] bytes at slots + i *
  * stride. Returns 1 if each file has one version and they differ only in the shard number, else 0: a full parser has

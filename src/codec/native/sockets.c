@@ -7,6 +7,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 int32_t sherd_duplicate(int32_t descriptor) {
     const int copy = fcntl(descriptor, F_DUPFD_CLOEXEC, 3);
@@ -20,3 +21,7 @@ int32_t sherd_set_backlog(int32_t descriptor, int32_t connections) {
 int32_t sherd_limit_unsent(int32_t descriptor, int32_t bytes) {
     return setsockopt(descriptor, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes) == 0 ? 0 : -errno;
 }
+
+void sherd_shutdown(int32_t descriptor) { shutdown(descriptor, SHUT_RDWR); }
+
+void sherd_close(int32_t descriptor) { close(descriptor); }

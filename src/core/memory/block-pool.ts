@@ -78,8 +78,6 @@ export class BlockPool implements Lender {
   private awaited: () => void = nobodyListens;
   /** Number of blocks lent since startup. */
   lendings = 0;
-  /** Number of streams that take blocks in turn. They count themselves, to estimate their fair share. */
-  streams = 0;
   private lastFresh: Promise<void> = Promise.resolve();
 
   constructor(

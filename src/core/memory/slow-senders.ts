@@ -8,6 +8,7 @@ import type { Client } from "../client-queue.ts";
 import { DeadlineWatch } from "../deadline-watch.ts";
 import { OperatingError } from "../errors.ts";
 import type { ByteSource } from "../streams/byte-stream.ts";
+import { fill, inOnePiece } from "../streams/fill.ts";
 import { BlockPool } from "./block-pool.ts";
 import { MemoryPressure } from "./memory-pressure.ts";
 
@@ -52,6 +53,14 @@ export class SlowSenders {
     return new SlowSenders(pools, this.deps);
   }
 
+  /** The body, for a caller that holds memory while it reads. `receive` needs no watch: it waits only briefly. */
+  watched(body: ByteSource, client: Client | undefined): ByteSource {
+    return {
+      next: () => this.next(body, client),
+      receive: (into, from) => body.receive?.(into, from) ?? null,
+    };
+  }
+
   /**
    * Reads the next bytes of a body while the caller holds memory. Throws SilentClientError if others need the memory
    * and the client sends nothing.
@@ -94,18 +103,8 @@ export class SlowSenders {
     use: (gathered: Gathered) => Promise<T>,
   ): Promise<T> {
     using memory = await this.gathering.acquire(wanted, client);
-    let filled = 0;
-    let chunk = first;
-    while (chunk !== null) {
-      const take = Math.min(chunk.length, wanted - filled);
-      memory.bytes.set(chunk.subarray(0, take), filled);
-      filled += take;
-      if (filled === wanted) {
-        const rest = take === chunk.length ? null : chunk.subarray(take);
-        return await use({ bytes: memory.bytes.subarray(0, filled), rest });
-      }
-      chunk = await this.next(body, client);
-    }
-    return await use({ bytes: memory.bytes.subarray(0, filled), rest: null });
+    const into = inOnePiece(memory.bytes.subarray(0, wanted));
+    const { bytes, rest } = await fill(into, first, this.watched(body, client));
+    return await use({ bytes: memory.bytes.subarray(0, bytes), rest });
   }
 }

@@ -6,7 +6,7 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import type { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { decodedVersion, type XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
-import type { ShardPlace, ShardSources } from "../shards/read-shards.ts";
+import type { ShardPlace, ShardSources } from "../shards/shard-layout.ts";
 import type { StoredPart } from "../store.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import type { KeyReading } from "./reconcile-key.ts";

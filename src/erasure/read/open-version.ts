@@ -7,8 +7,9 @@
  */
 
 import { decodeInline } from "../../codec/inline-shards.ts";
+import type { Client } from "../../core/client-queue.ts";
 import { bad, good } from "../../core/fan-out.ts";
-import type { ByteSink } from "../../core/streams/byte-stream.ts";
+import type { ByteSink, SocketLoan } from "../../core/streams/byte-stream.ts";
 import type { DriveOutcome } from "../../storage/drive/drive.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import type { MergedVersion } from "../protocol/merge-versions.ts";
@@ -17,7 +18,8 @@ import { InDoubt, type KeyReading, UnstableKey } from "../protocol/reconcile-key
 import { shardSources } from "../protocol/shard-sources.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import type { HeldData } from "../set/read-pin.ts";
-import { isShardGone, type ShardLayout, type ShardSources, streamShards, tooFewShards } from "../shards/read-shards.ts";
+import { streamShards } from "../shards/read-shards.ts";
+import { isShardGone, type ShardLayout, type ShardSources, tooFewShards } from "../shards/shard-layout.ts";
 import type { StoredVersion, VersionReader } from "../store.ts";
 import { combine, findVersion } from "./locate.ts";
 
@@ -196,6 +198,38 @@ async function readShardFile(
   return outcome.ok ? good(stream.subarray(0, (blocks - 1) * (32 + full) + 32 + lastShard)) : outcome;
 }
 
+/** Knows where a stream goes on after an error, and whether the error came from the sink. */
+class CountingSink implements ByteSink {
+  readonly client: Client | undefined;
+  sentBytes = 0;
+  hasFailed = false;
+
+  constructor(private readonly sink: ByteSink) {
+    this.client = sink.client;
+  }
+
+  async write(bytes: Uint8Array): Promise<void> {
+    try {
+      await this.sink.write(bytes);
+    } catch (error) {
+      this.hasFailed = true;
+      throw error;
+    }
+    this.sentBytes += bytes.length;
+  }
+
+  lend(): SocketLoan | null {
+    const loan = this.sink.lend?.() ?? null;
+    if (loan === null) return null;
+
+    const end: SocketLoan["end"] = (sent) => {
+      this.sentBytes += sent.bodyBytes;
+      loan.end(sent);
+    };
+    return { ...loan, end };
+  }
+}
+
 async function streamFiles(
   set: ErasureSet,
   { versionId, writeStamp }: XlHeader,
@@ -203,29 +237,20 @@ async function streamFiles(
   sink: ByteSink,
   range: { offset: number; length: number },
 ): Promise<void> {
-  let sent = 0;
-  let isSending = false;
-  const counting: ByteSink = {
-    client: sink.client,
-    async write(bytes) {
-      isSending = true;
-      await sink.write(bytes);
-      isSending = false;
-      sent += bytes.length;
-    },
-  };
+  const counting = new CountingSink(sink);
+  const broken = new Set<number>();
   let known = first;
   let isReplaced = false;
   for (const reread of [readKeyInTime, readKeyWaitingForAll, null]) {
-    const rest = { offset: range.offset + sent, length: range.length - sent };
     const canQueryMore = reread !== null && known.hasMore;
     const { layout } = known;
+    const state = { set, layout: isReplaced ? onAllDrives(set, layout) : layout, waitsForAll: !canQueryMore, broken };
     try {
-      await streamShards(set, isReplaced ? onAllDrives(set, layout) : layout, { ...rest, canQueryMore }, counting);
+      await streamShards(state, range.offset + counting.sentBytes, range.length - counting.sentBytes, counting);
       return;
     } catch (error) {
       // The drives queried first hold the data shards. The other shards are located only when more drives respond.
-      if (!canQueryMore || isSending || sent === range.length) throw error;
+      if (!canQueryMore || counting.hasFailed || counting.sentBytes === range.length) throw error;
       const more = await reread(set, layout.key).catch((failure: unknown) => {
         if (failure instanceof InDoubt || failure instanceof UnstableKey) return null; // a newer write is in flight
         throw failure;

@@ -27,7 +27,7 @@ import { isWhole, minimalQuorum, votersOf } from "../protocol/read-version.ts";
 import { storedParts } from "../protocol/shard-sources.ts";
 import { type ErasureSet, groupByNode } from "../set/erasure-set.ts";
 import { ReadPin } from "../set/read-pin.ts";
-import type { ShardPlace } from "../shards/read-shards.ts";
+import type { ShardPlace } from "../shards/shard-layout.ts";
 import type { StoredVersion } from "../store.ts";
 import { asStored } from "./locate.ts";
 import { DataInFiles, DataInMemory, NO_DATA, type OpenedData } from "./open-version.ts";

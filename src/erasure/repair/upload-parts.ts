@@ -5,14 +5,15 @@
 import { present } from "../../core/assert.ts";
 import { FormatError } from "../../core/format-error.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import type { Drive, DriveOutcome, ObjectPath, PartAttempts, ShardWriter } from "../../storage/drive/drive.ts";
+import type { Drive, DriveOutcome, ObjectPath, PartAttempts } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { decodePartMeta, type PartRecord } from "../../storage/xl-meta/part-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { writeQuorum } from "../set/quorum.ts";
 import { countAvailable, parityFor, spareOf } from "../set/redundancy.ts";
-import type { ShardLayout, ShardPlace } from "../shards/read-shards.ts";
+import { FrameAppender, type Frames } from "../shards/frame-appender.ts";
 import { rebuildPart } from "../shards/rebuild-shards.ts";
+import type { ShardLayout, ShardPlace } from "../shards/shard-layout.ts";
 import { BLOCK_BYTES } from "../shards/write-shards.ts";
 import type { UploadPart } from "../store.ts";
 
@@ -194,11 +195,14 @@ export async function restorePart(
     if (onHang !== undefined && (await set.writeTimeout.collect([call], () => undefined)).length > 0) onHang();
     return await response;
   };
-  const open: ShardWriter[] = [];
+  const open: FrameAppender[] = [];
   try {
-    for (const [i, drive] of drives.entries()) open.push(must(await watched(i, drive.stage(op, dataDir, 1))));
+    for (const [i, drive] of drives.entries()) {
+      const file = must(await watched(i, drive.stage(op, dataDir, 1)));
+      open.push(new FrameAppender(file));
+    }
     const receivers = open.map((writer, i) => ({
-      writer: { append: (region: Uint8Array, lead: number) => watched(i, writer.append(region, lead)) },
+      writer: { append: (frames: Frames) => watched(i, writer.append(frames)) },
       shard: present(dist[targets[i] as number], "a shard") - 1,
     }));
     const bytes = await rebuildPart(set, layout, part, receivers);

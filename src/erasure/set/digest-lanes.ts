@@ -5,25 +5,20 @@
  *
  * A body that is alone never waits. A body that misses a batch is not waited for until its next block has come, so that
  * slow clients do not delay fast ones. The blocks of one body are digested in order.
+ *
+ * Bodies wait only for those of their group. Each group has one batch at a time, so more bodies use more threads.
  */
-import { assert } from "../../core/assert.ts";
+import { DIGEST, type Digest } from "../../codec/checksum.ts";
+import type { Scatter } from "../../core/streams/byte-stream.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, step } from "../../sys/disk.ts";
 
 const WAIT_MS = 30;
 const LANES_MAX = 16;
 
-/** The layout of a block in memory: pieces of `pieceBytes` that start `stride` bytes apart. */
-export interface Pieces {
-  readonly totalBytes: number;
-  readonly pieceBytes: number;
-  readonly stride: number;
-}
-
 interface Waiting {
   readonly lane: DigestLane;
-  readonly bytes: Uint8Array;
-  readonly pieces: Pieces;
+  readonly block: Scatter;
   readonly done: () => void;
 }
 
@@ -35,22 +30,47 @@ export class DigestLane implements Disposable {
   isReady = false;
 
   constructor(
-    private readonly lanes: DigestLanes,
-    readonly state: Uint8Array,
+    private readonly group: LaneGroup,
+    readonly digest: Digest,
   ) {}
 
   /** Resolves when the bytes are digested. The caller must not change them before. */
-  update(bytes: Uint8Array, pieces: Pieces): Promise<void> {
-    assert(pieces.totalBytes <= pieces.pieceBytes * 16, "a block has at most 16 pieces");
-    return this.lanes.add(this, bytes, pieces);
+  update(block: Scatter): Promise<void> {
+    return this.group.add(this, block);
   }
 
   [Symbol.dispose](): void {
-    this.lanes.leave(this);
+    this.group.leave(this);
   }
 }
 
 export class DigestLanes {
+  private readonly groups: LaneGroup[] = [];
+
+  constructor(
+    private readonly jobs: Disk,
+    private readonly clock: Clock,
+  ) {}
+
+  /** Adds a body to the first group that has room. `update` changes the digest. */
+  join(digest: Digest): DigestLane {
+    let group = this.groups.find((one) => one.hasRoomFor(digest));
+    if (group === undefined) {
+      group = new LaneGroup(this.jobs, this.clock);
+      this.groups.push(group);
+    }
+
+    return group.join(digest);
+  }
+}
+
+/** SHA-256 gains little from lanes, so fewer such bodies share a thread. */
+function weightOf({ flags }: Digest): number {
+  return (flags & DIGEST.sha256) === 0 ? 1 : 2;
+}
+
+class LaneGroup {
+  private weight = 0;
   private waiting: Waiting[] = [];
   private readonly members = new Set<DigestLane>();
   private running = false;
@@ -61,20 +81,26 @@ export class DigestLanes {
     private readonly clock: Clock,
   ) {}
 
-  /** Adds a body. `state`: the codec's MD5 state, which `update` changes. */
-  join(state: Uint8Array): DigestLane {
-    const lane = new DigestLane(this, state);
+  hasRoomFor(digest: Digest): boolean {
+    return this.weight + weightOf(digest) <= LANES_MAX;
+  }
+
+  join(digest: Digest): DigestLane {
+    const lane = new DigestLane(this, digest);
     this.members.add(lane);
+    this.weight += weightOf(digest);
     return lane;
   }
 
   leave(lane: DigestLane): void {
-    if (this.members.delete(lane)) this.startIfReady();
+    if (!this.members.delete(lane)) return;
+    this.weight -= weightOf(lane.digest);
+    this.startIfReady();
   }
 
-  add(lane: DigestLane, bytes: Uint8Array, pieces: Pieces): Promise<void> {
+  add(lane: DigestLane, block: Scatter): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.waiting.push({ lane, bytes, pieces, done: resolve });
+    this.waiting.push({ lane, block, done: resolve });
     lane.isAwaited = true;
     lane.isReady = true;
     this.startIfReady();
@@ -83,11 +109,11 @@ export class DigestLanes {
 
   private startIfReady(): void {
     if (this.running || this.waiting.length === 0) return;
-    if (this.waiting.length >= LANES_MAX || this.allNodesAreReady()) this.start();
+    if (this.waiting.length >= LANES_MAX || this.areAllReady()) this.start();
     else this.cancelTimer ??= this.clock.after(WAIT_MS, () => this.start());
   }
 
-  private allNodesAreReady(): boolean {
+  private areAllReady(): boolean {
     for (const lane of this.members) if (lane.isAwaited && !lane.isReady) return false;
     return true;
   }
@@ -103,8 +129,8 @@ export class DigestLanes {
       lane.isReady = false;
     }
     this.running = true;
-    const tasks = batch.map(({ lane, bytes, pieces }) => this.jobs.run([step.digest(lane.state, bytes, pieces)]));
-    Promise.all(tasks).then(() => {
+    const steps = batch.map(({ lane, block }) => step.digest(lane.digest.state, block.memory, block));
+    this.jobs.run(steps).then(() => {
       this.running = false;
       for (const { done } of batch) done();
       this.startIfReady();

@@ -13,6 +13,8 @@ import type { Clock } from "../../sys/clock.ts";
 
 /** How often to check whether the awaited drives' nodes are missing heartbeats. */
 const HEARTBEAT_POLL_MS = 100;
+/** How long `wasLoad` stays true. */
+const LOAD_MEMORY_MS = 5_000;
 
 /** A call in flight to the drive at a position of the set. */
 export interface PendingCall<T> {
@@ -26,6 +28,7 @@ export class DriveTimeouts {
   /** By position: calls in flight that have exceeded half of the timeout, and calls that were abandoned. */
   private readonly slow: number[] = [];
   private readonly givenUp: number[] = [];
+  private loadMs = Number.NEGATIVE_INFINITY;
 
   /**
    * For a set of `size` drives, of which `parity` may be missing. A call is abandoned between `limitMs` and 1.25 *
@@ -35,7 +38,7 @@ export class DriveTimeouts {
   constructor(
     size: number,
     private readonly parity: number,
-    clock: Clock,
+    private readonly clock: Clock,
     limitMs: number,
     private readonly isUnresponsive: ((position: number) => boolean) | null = null,
   ) {
@@ -115,6 +118,7 @@ export class DriveTimeouts {
     this.watch.watch(calls);
   }
   countSlow(position: number, more: 1 | -1): void {
+    if (this.isLoad) this.loadMs = this.clock.elapsedMs();
     this.slow[position] = (this.slow[position] as number) + more;
   }
   countGivenUp(position: number, more: 1 | -1): void {
@@ -124,6 +128,10 @@ export class DriveTimeouts {
     let drives = 0;
     for (const count of this.slow) if (count > 0) drives++;
     return drives > this.parity;
+  }
+  /** For a flow, which awaits one drive at a time and so cannot see that the others are just as slow. */
+  get wasLoad(): boolean {
+    return this.isLoad || this.clock.elapsedMs() - this.loadMs < LOAD_MEMORY_MS;
   }
 }
 

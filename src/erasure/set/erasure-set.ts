@@ -23,6 +23,7 @@ import {
   type ObjectPath,
   type Stamp,
 } from "../../storage/drive/drive.ts";
+import type { Flows } from "../../storage/drive/flows.ts";
 import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
 import type { MetaCopier } from "../../storage/local/meta-copier.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -40,6 +41,8 @@ export interface SetResources {
   readonly codec: Codec;
   /** Runs coding and hashing off the JavaScript thread. */
   readonly jobs: Disk;
+  /** Moves downloads off the JavaScript thread. */
+  readonly flows: Flows;
   /** Computes the digests of the bodies that are being received, together. */
   readonly digests: DigestLanes;
   /** Memory of writes and heals. */

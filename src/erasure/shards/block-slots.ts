@@ -3,10 +3,12 @@ import { HASH_BYTES } from "../../codec/bitrot.ts";
 import { assert } from "../../core/assert.ts";
 import type { Client } from "../../core/client-queue.ts";
 import type { Block } from "../../core/memory/block-pool.ts";
-import { type ByteSource, sourceOf } from "../../core/streams/byte-stream.ts";
+import { type ByteSource, type Scatter, sourceOf } from "../../core/streams/byte-stream.ts";
+import { fill } from "../../core/streams/fill.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import type { DigestLane } from "../set/digest-lanes.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import type { Frames } from "./frame-appender.ts";
 
 /**
  * Bytes from one slot to the next if shards are appended to files: whole pages, with headroom in front of the frame for
@@ -19,10 +21,10 @@ export function appendStrideOf(shardBytes: number): number {
 /** An append costs an RPC and a direct write whatever its size, so small shards are appended in runs of blocks. */
 const APPEND_BYTES = 320 * 1024;
 const RUN_BLOCKS_MAX = 4;
-/** A body up to these limits is one run, so that each drive gets one call instead of five. The SDKs' parts fit. */
-const WHOLE = { blocksMax: 10, shardFileBytes: 1024 * 1024 };
+/** Runs while memory is ample. A body that fits into one, as the SDKs' parts do, is one call to each drive. */
+const LONG = { blocksMax: 10, appendBytes: 1024 * 1024 };
 /** The fraction of the write pool that may be in use when a run has been allocated. It is under pressure from half. */
-const LENT_MAX = { whole: 0.33, run: 0.45 };
+const LENT_MAX = { long: 0.33, usual: 0.45 };
 
 /** How many consecutive blocks make a run, for shards of this size. */
 export function runBlocksOf(shardBytes: number): number {
@@ -48,6 +50,12 @@ export interface RunRequest {
   readonly client: Client | undefined;
 }
 
+interface PlaceInPart {
+  readonly isFirst: boolean;
+  /** The block is known to be the last. */
+  readonly isLast: boolean;
+}
+
 interface PlaceInRun {
   /** Bytes of the run's earlier frames in each slot. */
   readonly at: number;
@@ -62,7 +70,7 @@ const ALONE: PlaceInRun = { at: 0, restBytes: 0, runBlocks: 1, isWhole: false };
 /** The files that take the shards of a block. `regionOf`: the memory with the frame of the drive at a position. */
 interface ShardSink {
   writeOnly(regionOf: (position: number) => Uint8Array): Promise<void>;
-  append(regionOf: (position: number) => Uint8Array, lead: number): Promise<void>;
+  append(framesOf: (position: number) => Frames): Promise<void>;
   takeStragglers(): Promise<void>[];
 }
 
@@ -86,7 +94,7 @@ export class BlockInSlots {
     const { blocks } = set.resources;
     const shardBytes = Math.ceil(piece.bytes / piece.k);
     const usual = runBlocksOf(shardBytes);
-    if (usual === 1 || restBytes === 0) return null;
+    if (restBytes === 0) return null;
     const left = 1 + Math.ceil(restBytes / piece.bytes);
     const tryWith = (room: number, lentMax: number): BlockInSlots | null => {
       const stride = runStrideOf(shardBytes, room); // the same for shorter runs, so that the memory is reused
@@ -101,9 +109,9 @@ export class BlockInSlots {
       };
       return block === null ? null : new BlockInSlots(set, block, { ...piece, shardBytes, stride }, place);
     };
-    const longest = Math.min(WHOLE.blocksMax, Math.floor(WHOLE.shardFileBytes / shardBytes));
-    const whole = isFirst && left > usual && left <= longest ? tryWith(longest, LENT_MAX.whole) : null;
-    return whole ?? tryWith(usual, LENT_MAX.run);
+    const longest = Math.min(LONG.blocksMax, Math.floor(LONG.appendBytes / shardBytes));
+    const long = left > usual && longest > usual ? tryWith(longest, LENT_MAX.long) : null;
+    return long ?? (usual > 1 ? tryWith(usual, LENT_MAX.usual) : null);
   }
 
   static async acquire(set: ErasureSet, piece: BlockPiece, client: Client | undefined): Promise<BlockInSlots> {
@@ -141,28 +149,31 @@ export class BlockInSlots {
     return this.block.bytes.subarray(this.shape.lead + this.place.at);
   }
 
+  /** The places of the body's bytes: the data shards. */
+  private get data(): Scatter {
+    const { bytes, shardBytes, stride } = this.shape;
+    return { memory: this.frames.subarray(HASH_BYTES), totalBytes: bytes, pieceBytes: shardBytes, stride };
+  }
+
   /**
-   * Copies body bytes into the data slots. Returns the rest of the last chunk. `mayEnd`: the body may end within the
-   * block.
+   * Fills the data shards with `first` and the bytes of the body that follow it. Returns the rest of the last chunk.
+   * `mayEnd`: the body may end within the block.
    */
-  async fill(body: ByteSource, from: Uint8Array | null, mayEnd: boolean): Promise<Uint8Array | null> {
+  async fill(body: ByteSource, first: Uint8Array | null, mayEnd: boolean): Promise<Uint8Array | null> {
+    const filled = await fill(this.data, first, body);
+    if (filled.bytes === this.bytes) this.pad();
+    else {
+      assert(mayEnd, "a body is no shorter than declared");
+      await this.shrinkTo(filled.bytes);
+    }
+
+    return filled.rest;
+  }
+
+  /** Writes zeros to what the data shards have beyond the body's bytes. */
+  private pad(): void {
     const { k, bytes, shardBytes, stride } = this.shape;
     const { frames } = this;
-    let chunk = from;
-    for (let at = 0; at < bytes; ) {
-      chunk ??= await body.next();
-      if (chunk === null && mayEnd) {
-        await this.shrinkTo(at);
-        return null;
-      }
-      assert(chunk !== null, "a body is no shorter than declared");
-      const shard = Math.floor(at / shardBytes);
-      const inShard = at - shard * shardBytes;
-      const take = Math.min(chunk.length, shardBytes - inShard, bytes - at);
-      frames.set(take === chunk.length ? chunk : chunk.subarray(0, take), shard * stride + HASH_BYTES + inShard);
-      at += take;
-      chunk = take === chunk.length ? null : chunk.subarray(take);
-    }
     for (let at = bytes; at < k * shardBytes; ) {
       const shard = Math.floor(at / shardBytes);
       const start = shard * stride + HASH_BYTES + (at - shard * shardBytes);
@@ -170,7 +181,6 @@ export class BlockInSlots {
       frames.fill(0, start, start + length);
       at += length;
     }
-    return chunk;
   }
 
   /** Recomputes the slot layout for a body that ended after `bytes` bytes of this block. */
@@ -186,9 +196,8 @@ export class BlockInSlots {
     if (bytes > 0) await this.fill(sourceOf(content), null, false);
   }
 
-  async digest(lane: DigestLane): Promise<void> {
-    const { bytes, shardBytes, stride } = this.shape;
-    await lane.update(this.frames.subarray(HASH_BYTES), { totalBytes: bytes, pieceBytes: shardBytes, stride });
+  digest(lane: DigestLane): Promise<void> {
+    return lane.update(this.data);
   }
 
   /** Computes the `m` parity shards, and the hashes. */
@@ -199,8 +208,8 @@ export class BlockInSlots {
     assert(error === 0, "a block of valid shape is coded");
   }
 
-  /** Hands the run's encoded shards to the files if this block ends it. `only`: it is the only block of its part. */
-  async write(files: ShardSink, dist: readonly number[], only: boolean): Promise<void> {
+  /** Hands the run's encoded shards to the files if this block ends it. */
+  async write(files: ShardSink, dist: readonly number[], { isFirst, isLast }: PlaceInPart): Promise<void> {
     if (this.place.restBytes > 0) return;
     const { stride, lead } = this.shape;
     const regionOf = (position: number): Uint8Array => {
@@ -208,8 +217,8 @@ export class BlockInSlots {
       return this.block.bytes.subarray(start, start + lead + this.place.at + this.frameBytes);
     };
     try {
-      if (only || this.place.isWhole) await files.writeOnly(regionOf);
-      else await files.append(regionOf, lead);
+      if ((isFirst && isLast) || this.place.isWhole) await files.writeOnly(regionOf);
+      else await files.append((position) => ({ region: regionOf(position), lead, isLast }));
     } finally {
       for (const buffersFreed of files.takeStragglers()) this.block.holdUntil(buffersFreed);
     }

@@ -2,11 +2,12 @@
 
 import { HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import { decodeInline, encodeInline } from "../../codec/inline-shards.ts";
-import { type Drive, type Frame, type ShardWriter, whenBuffersFreed } from "../../storage/drive/drive.ts";
+import { type Drive, type Frame, whenBuffersFreed } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { runBlocksOf, runStrideOf } from "./block-slots.ts";
-import { isShardGone, type ShardLayout, type ShardSources, tooFewShards } from "./read-shards.ts";
+import { FrameAppender, type Frames } from "./frame-appender.ts";
+import { isShardGone, type ShardLayout, type ShardSources, tooFewShards } from "./shard-layout.ts";
 
 /** Blocks are rebuilt in runs if the write pool has room for this many. */
 const RUN_SHARE = 16;
@@ -40,7 +41,7 @@ interface Receiver {
   readonly shard: number;
 }
 interface OpenShard {
-  readonly writer: ShardWriter;
+  readonly writer: FrameAppender;
   readonly shard: number;
 }
 
@@ -58,7 +59,7 @@ export async function rebuildFiles(
     if (part.sizeBytes > 0 && part.sizeBytes <= sources.layout.blockBytes) {
       // The only frame is the whole file, which saves opening and syncing it in calls of their own.
       const whole = to.receivers.map(({ drive, shard }) => ({
-        writer: { append: (frame: Uint8Array) => drive.stageWhole(to.op, to.dataDir, part.number, frame) },
+        writer: { append: ({ region }: Frames) => drive.stageWhole(to.op, to.dataDir, part.number, region) },
         shard,
       }));
       bytes += await rebuildPart(set, sources.layout, part, whole);
@@ -69,7 +70,7 @@ export async function rebuildFiles(
       for (const { drive, shard } of to.receivers) {
         const opened = await drive.stage(to.op, to.dataDir, part.number);
         if (!opened.ok) throw opened.error;
-        open.push({ writer: opened.value, shard });
+        open.push({ writer: new FrameAppender(opened.value), shard });
       }
       bytes += await rebuildPart(set, sources.layout, part, open);
     } catch (error) {
@@ -87,7 +88,7 @@ export async function rebuildPart(
   set: ErasureSet,
   layout: ShardLayout,
   part: { number: number; sizeBytes: number },
-  to: readonly { readonly writer: Pick<ShardWriter, "append">; readonly shard: number }[],
+  to: readonly { readonly writer: Pick<FrameAppender, "append">; readonly shard: number }[],
 ): Promise<number> {
   const { k, m, blockBytes } = layout;
   const full = shardBytesOf(blockBytes, k);
@@ -117,7 +118,9 @@ export async function rebuildPart(
     }
     const shape = { stride, shardBytes, have, want };
     await jobs.run(starts.map((at) => step.rebuildSlots(codec.plan(k, m), block.bytes.subarray(lead + at), shape)));
-    const appended = await Promise.all(to.map(({ writer, shard }) => writer.append(regionOf(shard), lead)));
+    const isLast = (b + starts.length) * blockBytes >= part.sizeBytes;
+    const appending = to.map(({ writer, shard }) => writer.append({ region: regionOf(shard), lead, isLast }));
+    const appended = await Promise.all(appending);
     for (const outcome of appended) await whenBuffersFreed(outcome); // a drive that hangs reads the block until then
     for (const outcome of appended) if (!outcome.ok) throw outcome.error;
     written += starts.length * shardBytes;

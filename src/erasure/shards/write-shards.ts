@@ -1,7 +1,8 @@
 /**
  * Turns a request body into staged shards on the drives, which no reader sees before a commit. A body is processed in
- * blocks of 1 MiB, at most BLOCKS_IN_FLIGHT at a time. For each block, one native call encodes and hashes the shards,
- * they are appended on all drives, and the digests for the ETag are computed in a batch with those of other uploads.
+ * blocks of 1 MiB, at most BLOCKS_IN_FLIGHT at a time. This file decides, and threads of the codec touch the bytes: one
+ * receives a block into its data shards, one encodes and hashes it, one for each drive appends a shard, and one
+ * computes the digests for the ETag in a batch with those of other uploads.
  * While memory is plentiful, the small shards of wide sets are appended in runs of blocks (block-slots.ts).
  *
  * Small bodies stay in memory and go into xl.meta with the commit. A drive that fails or hangs is dropped. If fewer
@@ -16,7 +17,7 @@ import type { Cancellation } from "../../core/cancellation.ts";
 import { good } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type ByteSource, sourceOf } from "../../core/streams/byte-stream.ts";
-import { type Drive, DriveError, type DriveOutcome, type ShardWriter } from "../../storage/drive/drive.ts";
+import { type Drive, DriveError, type DriveOutcome } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -24,6 +25,7 @@ import { writeQuorum } from "../set/quorum.ts";
 import { ackFloor, spareOf } from "../set/redundancy.ts";
 import { writeToDrives } from "../set/write-to-drives.ts";
 import { BlockInSlots, type BlockPiece, type RunRequest } from "./block-slots.ts";
+import { FrameAppender, type Frames } from "./frame-appender.ts";
 
 export const BLOCK_BYTES = 1024 * 1024;
 const BLOCKS_IN_FLIGHT = 2;
@@ -228,7 +230,7 @@ async function readToEnd(body: ByteSource): Promise<Uint8Array> {
 
 /** The shard files of one data directory on all drives of the set. */
 class ShardFiles {
-  private readonly writers: (ShardWriter | null)[];
+  private readonly writers: (FrameAppender | null)[];
   private readonly failures: DriveError[] = [];
   private readonly quorum: number;
   private readonly failed: boolean[];
@@ -248,7 +250,7 @@ class ShardFiles {
     private readonly options: Pick<StageOptions, "parity" | "classParity" | "dataDir">,
     on: ReadonlySet<number> = set.positions,
   ) {
-    this.writers = new Array<ShardWriter | null>(set.size).fill(null);
+    this.writers = new Array<FrameAppender | null>(set.size).fill(null);
     this.bufferReleases = new Array<Promise<void> | null>(set.size).fill(null);
     this.quorum = Math.max(writeQuorum(set.size - options.parity, options.parity), ackFloor(set, options.classParity));
     this.wanted = set.size - options.parity + spareOf(set, options.classParity);
@@ -298,20 +300,18 @@ class ShardFiles {
     await this.each(async (drive, i) => await drive.stageWhole(this.op, this.options.dataDir, this.part, slotOf(i)));
   }
 
-  /**
-   * Appends a frame to every shard file. `regionOf`: the memory with the frame and `lead` bytes of headroom before it.
-   */
-  async append(regionOf: (position: number) => Uint8Array, lead: number): Promise<void> {
+  /** Appends to every shard file. */
+  async append(framesOf: (position: number) => Frames): Promise<void> {
     this.excludeHung();
     if (!this.opened) {
       this.opened = true;
       await this.each(async (drive, i) => {
         const writer = await drive.stage(this.op, this.options.dataDir, this.part);
-        if (writer.ok) this.writers[i] = writer.value;
+        if (writer.ok) this.writers[i] = new FrameAppender(writer.value);
         return writer;
       });
     }
-    await this.each(async (_, i) => await present(this.writers[i], "a shard writer").append(regionOf(i), lead));
+    await this.each(async (_, i) => await present(this.writers[i], "a shard writer").append(framesOf(i)));
   }
 
   async close(): Promise<void> {
@@ -375,7 +375,6 @@ interface Coding {
 /** Stages the body block by block, and returns the number of stored bytes. */
 async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding): Promise<number> {
   const { options } = coding;
-  const only = options.sizeBytes !== null && options.sizeBytes <= BLOCK_BYTES && !options.sizeIsMax;
   let written = Promise.resolve(); // appends, in the order of the blocks
   let hashed = Promise.resolve(); // digests, in the order of the blocks
   const inFlight: Promise<void>[] = [];
@@ -383,7 +382,7 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
   let following: BlockInSlots | null = null; // the memory of the next block, within a run
   let stored = 0;
   let hasEnded = false; // the body was shorter than its maximum
-  using lane = options.digests === 0 ? null : set.resources.digests.join(coding.digest.state);
+  using lane = options.digests === 0 ? null : set.resources.digests.join(coding.digest);
   try {
     for (let fileBytes = 0; !hasEnded && stored < (options.sizeBytes ?? Number.POSITIVE_INFINITY); ) {
       let bytes = Math.min((options.sizeBytes ?? Number.POSITIVE_INFINITY) - stored, BLOCK_BYTES);
@@ -392,9 +391,10 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
         if (chunk === null) break;
         bytes = chunk.length;
         assert(bytes <= BLOCK_BYTES, "a body of unknown size gives blocks");
-      } else if (following === null) {
-        const firstMax = set.resources.blocks.isUnderPressure ? FIRST_BYTES.underPressure : FIRST_BYTES.usual;
-        chunk = await firstBytes(options.body, chunk, Math.min(bytes, firstMax));
+      } else if (following === null && set.resources.blocks.isUnderPressure) {
+        chunk = await firstBytes(options.body, chunk, Math.min(bytes, FIRST_BYTES.underPressure));
+      } else if (stored === 0) {
+        chunk = await firstBytes(options.body, chunk, Math.min(bytes, FIRST_BYTES.usual));
       }
       const piece = { k: coding.k, bytes, lead: fileBytes % PAGE_BYTES };
       const inRun: BlockInSlots | null = following ?? BlockInSlots.tryRun(set, piece, runAt(options, stored));
@@ -408,7 +408,8 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
       }
       if (lane !== null) hashed = after(hashed, () => block.digest(lane));
       const encoded = block.encode(coding.m);
-      written = after(written, () => encoded.then(() => block.write(files, options.dist, only)));
+      const place = { isFirst: stored === 0, isLast: !options.sizeIsMax && stored + block.bytes === options.sizeBytes };
+      written = after(written, () => encoded.then(() => block.write(files, options.dist, place)));
       inFlight.push(Promise.allSettled([hashed, encoded, written]).then(() => block.release()));
       stored += block.bytes;
       hasEnded = block.bytes < bytes;
@@ -488,7 +489,7 @@ async function filledBlock(
     }
   };
   if (piece instanceof BlockInSlots || !blocks.isUnderPressure || (first !== null && first.length >= piece.bytes))
-    return await fill(first, { next: () => senders.next(body, client) });
+    return await fill(first, senders.watched(body, client));
   return await senders.gather(body, { first, wanted: piece.bytes, client }, async ({ bytes, rest }) => {
     const { block } = await fill(bytes, sourceOf(EMPTY));
     return { block, rest };

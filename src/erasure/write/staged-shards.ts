@@ -13,7 +13,8 @@ import { stagedFolder } from "../../storage/drive/paths.ts";
 import type { ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { ackFloor, ackWanted, countAvailable, isAvailable, parityFor, spareOf } from "../set/redundancy.ts";
-import { type ShardLayout, streamShards } from "../shards/read-shards.ts";
+import { streamShards } from "../shards/read-shards.ts";
+import type { ShardLayout } from "../shards/shard-layout.ts";
 import { BLOCK_BYTES, type PartSource, type Shards, stageParts } from "../shards/write-shards.ts";
 import type { Staged, StoredPart } from "../store.ts";
 
@@ -175,7 +176,7 @@ export class StagedShards implements Staged {
     const parts = content.parts.map((part): PartSource => {
       const layout = this.elsewhere?.layoutOf(part) ?? { ...staged, parts: [part] };
       const stream = (sink: ByteSink, offset: number, length: number): Promise<void> =>
-        streamShards(set, layout, { offset, length }, sink);
+        streamShards({ set, layout, waitsForAll: true, broken: new Set() }, offset, length, sink);
       return { ...part, open: () => pipeContent({ stream }, 0, part.sizeBytes) };
     });
     const coding = { parity, classParity: content.classParity, dist: content.dist, dataDir };

@@ -7,10 +7,13 @@ import { PACKAGE_BYTES, SEALED_PACKAGE_BYTES, StreamKey, sealedSize } from "../.
 import { assert } from "../../core/assert.ts";
 import type { Client } from "../../core/client-queue.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
-import { type Disk, step } from "../../sys/disk.ts";
+import { type Disk, type Step, step } from "../../sys/disk.ts";
 import { ObjectError } from "../context/errors.ts";
 
 const BATCH_PACKAGES = 16;
+/** The whole packages of a longer chunk are decrypted from where they are. Shorter chunks are collected first. */
+const DIRECT_BYTES_MIN = 4 * SEALED_PACKAGE_BYTES;
+const NO_BYTES = new Uint8Array(0);
 export const DECRYPT_BYTES_MAX = BATCH_PACKAGES * SEALED_PACKAGE_BYTES;
 
 /**
@@ -49,33 +52,51 @@ export class DecryptSink implements ByteSink, Disposable {
   }
 
   async write(bytes: Uint8Array): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
-      const capacity = Math.min(DECRYPT_BYTES_MAX, this.memory.length);
-      const take = Math.min(bytes.length - at, capacity - this.held);
-      assert(take > 0, "the memory holds the range");
-      this.memory.set(bytes.subarray(at, at + take), this.held);
-      this.held += take;
-      at += take;
-      if (this.held === DECRYPT_BYTES_MAX) await this.open();
+    for (let rest = bytes; rest.length > 0; ) {
+      const isLong = rest.length >= DIRECT_BYTES_MIN;
+      rest = this.hold(rest, isLong ? wholePackageBytes(this.held + SEALED_PACKAGE_BYTES - 1) : DECRYPT_BYTES_MAX);
+
+      const directBytes = isLong ? wholePackageBytes(Math.min(rest.length, DECRYPT_BYTES_MAX - this.held)) : 0;
+      if (isLong || this.held === DECRYPT_BYTES_MAX) await this.open(rest.subarray(0, directBytes));
+      rest = rest.subarray(directBytes);
     }
+  }
+
+  /** Copies bytes until `heldMax` are held. Returns the others. */
+  private hold(bytes: Uint8Array, heldMax: number): Uint8Array {
+    const count = Math.min(bytes.length, heldMax - this.held);
+    assert(this.held + count <= this.memory.length, "the memory holds the range");
+
+    this.memory.set(bytes.subarray(0, count), this.held);
+    this.held += count;
+    return bytes.subarray(count);
   }
 
   /** Call after the last stored byte. */
   async end(): Promise<void> {
-    if (this.held > 0) await this.open();
+    if (this.held > 0) await this.open(NO_BYTES);
     assert(this.left === 0, "the range is complete");
   }
 
-  private async open(): Promise<void> {
-    const packages = Math.ceil(this.held / SEALED_PACKAGE_BYTES);
-    const isLast = this.next + packages === Math.ceil(this.what.plainBytes / PACKAGE_BYTES);
-    const sealed = this.memory.subarray(0, this.held);
-    const { error } = await this.jobs.run([step.dareOpen(this.stream.memory, sealed, this.next, isLast)]);
+  /** Decrypts the held packages and then `following` to the start of the memory, and passes their range on. */
+  private async open(following: Uint8Array): Promise<void> {
+    const steps: Step[] = [];
+    let plain = 0;
+    for (const sealed of [this.memory.subarray(0, this.held), following]) {
+      if (sealed.length === 0) continue;
+      const packages = Math.ceil(sealed.length / SEALED_PACKAGE_BYTES);
+      const isLast = this.next + packages === Math.ceil(this.what.plainBytes / PACKAGE_BYTES);
+
+      steps.push(step.dareOpen(this.stream.memory, sealed, this.memory.subarray(plain), this.next, isLast));
+      plain += sealed.length - 32 * packages;
+      this.next += packages;
+    }
+
+    const { error } = await this.jobs.run(steps);
     if (error !== 0) throw new ObjectError("ObjectTampered", "A part of the object is not authentic.");
-    const plain = this.held - 32 * packages;
+
     const from = this.skip;
     const to = Math.min(plain, from + this.left);
-    this.next += packages;
     this.held = 0;
     this.skip = 0;
     this.left -= to - from;
@@ -85,4 +106,8 @@ export class DecryptSink implements ByteSink, Disposable {
   [Symbol.dispose](): void {
     this.stream[Symbol.dispose]();
   }
+}
+
+function wholePackageBytes(bytes: number): number {
+  return bytes - (bytes % SEALED_PACKAGE_BYTES);
 }

@@ -11,6 +11,7 @@ import type { Cancellation } from "../../core/cancellation.ts";
 import type { Client } from "../../core/client-queue.ts";
 import type { Block } from "../../core/memory/block-pool.ts";
 import type { ByteSource } from "../../core/streams/byte-stream.ts";
+import { fill, inOnePiece } from "../../core/streams/fill.ts";
 import type { DigestLane } from "../../erasure/set/digest-lanes.ts";
 import { s2Room, step } from "../../sys/disk.ts";
 import type { Transforms } from "../context/transforms.ts";
@@ -76,7 +77,7 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
     this.sizeBytes = plain.sizeBytes;
     this.sizeIsMax = plain.sizeIsMax === true;
     this.digest = new Digest(transforms.codec, plain.digests);
-    this.lane = transforms.lanes.join(this.digest.state);
+    this.lane = transforms.lanes.join(this.digest);
     const { encryption } = coding;
     this.stream =
       encryption === null ? null : StreamKey.of(encryption.key, { cipher: "AES-256-GCM", nonce: encryption.nonce });
@@ -93,11 +94,11 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
   }
 
   /**
-   * Whether coded bytes must be regrouped into blocks of 1 MiB, which the erasure writer expects. Only the last block
-   * may be shorter.
+   * Whether coded bytes must be regrouped into blocks of 1 MiB, which the erasure writer expects of a body of unknown
+   * size. Only the last block may be shorter.
    */
   private get regroups(): boolean {
-    return this.coding.isCompressed || this.sizeIsMax || this.sizeBytes > BLOCK_BYTES;
+    return this.storedBytes === null;
   }
 
   async next(): Promise<Uint8Array | null> {
@@ -135,12 +136,14 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
       this.lane[Symbol.dispose](); // other uploads' digests need not wait for this one
       return null;
     }
-    this.chunk ??= await this.body.next(); // before memory is acquired: a client that sends nothing holds none
-    if (this.memory === null) await this.reserve();
+    if (this.memory === null) {
+      this.chunk ??= await this.body.next(); // before memory is acquired: a client that sends nothing holds none
+      await this.reserve();
+    }
     const turn = this.round++ % 2;
     await this.digesting[turn];
     const block = await this.fill(this.plain[turn] as Uint8Array);
-    this.digesting[turn] = this.lane.update(block, { totalBytes: block.length, pieceBytes: block.length, stride: 0 });
+    this.digesting[turn] = this.lane.update(inOnePiece(block));
     const isLast = await this.atEnd();
     if (!this.coding.isCompressed) return await this.seal(block, isLast);
     await this.compress(block, isLast);
@@ -196,21 +199,14 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
   }
 
   private async fill(block: Uint8Array): Promise<Uint8Array> {
-    const bytes = Math.min(BLOCK_BYTES, this.sizeBytes - this.taken);
-    for (let at = 0; at < bytes; ) {
-      this.chunk ??= await this.more();
-      if (this.chunk === null && this.sizeIsMax) {
-        this.hasEnded = true;
-        this.taken += at;
-        return block.subarray(0, at);
-      }
-      assert(this.chunk !== null, "a body is no shorter than it says");
-      const take = Math.min(this.chunk.length, bytes - at);
-      block.set(take === this.chunk.length ? this.chunk : this.chunk.subarray(0, take), at);
-      at += take;
-      this.chunk = take === this.chunk.length ? null : this.chunk.subarray(take);
-    }
+    const wanted = Math.min(BLOCK_BYTES, this.sizeBytes - this.taken);
+    const body = this.transforms.senders.watched(this.body, this.client);
+    const { bytes, rest } = await fill(inOnePiece(block.subarray(0, wanted)), this.chunk, body);
+    assert(bytes === wanted || this.sizeIsMax, "a body is no shorter than it says");
+
+    this.chunk = rest;
     this.taken += bytes;
+    if (bytes < wanted) this.hasEnded = true;
     return block.subarray(0, bytes);
   }
 

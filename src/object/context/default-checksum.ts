@@ -3,6 +3,7 @@
  * off. Source: docs/s3.md §3.2.
  */
 import { type ChecksumAlgorithm, checksumAlgorithmOf, checksumToBase64 } from "../../codec/checksum.ts";
+import type { Scatter } from "../../core/streams/byte-stream.ts";
 import type { StagedDigests, UploadPart } from "../../erasure/store.ts";
 import type { ObjectContext } from "./context.ts";
 import type { ChecksumName, ChecksumType, Digests, ObjectBody } from "./types.ts";
@@ -40,6 +41,9 @@ class BodyWithChecksum implements ObjectBody {
 
   next(): Promise<Uint8Array | null> {
     return this.body.next();
+  }
+  receive(into: Scatter, from: number): Promise<number> | null {
+    return this.body.receive?.(into, from) ?? null;
   }
   verify(digests: Digests): void {
     this.body.verify(digests);

@@ -2,11 +2,15 @@
  * ChunkedReader decodes bodies in the aws-chunked encoding: `hexlen[;chunk-signature=…] CRLF data CRLF`, repeated, then
  * a chunk of length zero and trailers. It verifies the signatures of chunks and trailers. A chunk's data can be passed
  * on before its signature is verified, so the caller must discard all data if `next` throws. Throws WireError.
- * Source: docs/s3.md §2.7.
+ *
+ * `receive` lets a flow decode and hash the usual chunks (codec/native/flow/receive.h). Their signatures are still
+ * verified here. Source: docs/s3.md §2.7.
  */
-import { createHash, type Hash } from "node:crypto";
+import { DIGEST, Digest } from "../../codec/checksum.ts";
+import { ChunkState, type EndedChunk } from "../../codec/chunk-state.ts";
+import type { Codec } from "../../codec/native.ts";
 import { EMPTY_SHA256, hmacHex, sha256Hex } from "../../core/sigv4.ts";
-import type { ByteSource } from "../../core/streams/byte-stream.ts";
+import type { ByteSource, Scatter } from "../../core/streams/byte-stream.ts";
 import type { ChunkSigner } from "../auth/authenticate.ts";
 import { sameSignature } from "../auth/sigv4.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
@@ -21,6 +25,7 @@ const CHUNKS_AT_ONCE = 64;
 
 export interface ChunkedOptions {
   readonly source: ByteSource;
+  readonly codec: Codec;
   readonly signer: ChunkSigner | null;
   readonly trailer: boolean;
   /** Names from the header `x-amz-trailer`, in lower case. */
@@ -34,7 +39,9 @@ export class ChunkedReader implements ByteSource {
   readonly trailers = new Map<string, string>();
   private pending: Uint8Array | null = null;
   private left = 0; // unread payload bytes of the current chunk
-  private hash: Hash | null = null;
+  /** Of the current chunk. Null if chunks are not signed. */
+  private readonly hash: Digest | null;
+  private handedOver: ChunkState | null = null;
   private signature = "";
   private previous: string;
   private state: "header" | "data" | "end" = "header";
@@ -44,6 +51,7 @@ export class ChunkedReader implements ByteSource {
 
   constructor(private readonly options: ChunkedOptions) {
     this.previous = options.signer?.seed ?? "";
+    this.hash = options.signer === null ? null : new Digest(options.codec, DIGEST.sha256);
   }
 
   async next(): Promise<Uint8Array | null> {
@@ -66,6 +74,31 @@ export class ChunkedReader implements ByteSource {
     }
   }
 
+  receive(into: Scatter, from: number): Promise<number> | null {
+    const { source } = this.options;
+    if (source.receive === undefined || this.pending !== null || this.chunks === 0 || this.state === "end") return null;
+
+    this.handedOver ??= new ChunkState(this.hash);
+    const chunks = this.handedOver;
+    chunks.handOver({ leftBytes: this.left, signature: this.signature });
+
+    const receiving = source.receive(into, from, chunks);
+    if (receiving === null) return null;
+    return receiving.then((bytes) => {
+      this.takeBack(chunks);
+      return bytes;
+    });
+  }
+
+  private takeBack({ ended, open, unparsed }: ChunkState): void {
+    for (const chunk of ended) this.checkSignature(chunk);
+
+    this.left = open.leftBytes;
+    this.signature = open.signature;
+    this.state = open.leftBytes > 0 ? "data" : "header";
+    this.pending = unparsed;
+  }
+
   private async header(): Promise<void> {
     if (this.chunks > 0 && ((await this.line(2)) !== "" || !this.isCrlf)) throw cutShort();
     if (++this.chunks % CHUNKS_AT_ONCE === 0) await this.options.pause();
@@ -78,7 +111,7 @@ export class ChunkedReader implements ByteSource {
     const { signer } = this.options;
     if (signer !== null && match[2] === undefined) throw cutShort();
     this.signature = match[2] ?? "";
-    this.hash = signer === null ? null : createHash("sha256");
+    this.hash?.reset();
     if (bytes > 0) {
       this.left = bytes;
       this.state = "data";
@@ -103,17 +136,19 @@ export class ChunkedReader implements ByteSource {
   }
 
   private checkChunk(): void {
-    const { signer } = this.options;
-    if (signer === null || this.hash === null) return;
-    const digest = this.hash.digest("hex");
+    if (this.hash === null) return;
+    this.checkSignature({ sha256: this.hash.final().sha256.toHex(), signature: this.signature });
+  }
+
+  private checkSignature({ sha256, signature }: EndedChunk): void {
+    const signer = this.options.signer as ChunkSigner;
     const wanted = hmacHex(
       signer.key,
-      `AWS4-HMAC-SHA256-PAYLOAD\n${signer.date}\n${signer.scope}\n${this.previous}\n${EMPTY_SHA256}\n${digest}`,
+      `AWS4-HMAC-SHA256-PAYLOAD\n${signer.date}\n${signer.scope}\n${this.previous}\n${EMPTY_SHA256}\n${sha256}`,
     );
-    if (!sameSignature(wanted, this.signature))
+    if (!sameSignature(wanted, signature))
       throw new WireError("SignatureDoesNotMatch", "A chunk's signature does not match.");
     this.previous = wanted;
-    this.hash = null;
   }
 
   private async trailer(): Promise<void> {

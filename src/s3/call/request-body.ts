@@ -13,7 +13,7 @@ import {
   checksumFromBase64,
   DIGEST,
 } from "../../codec/checksum.ts";
-import type { ByteSource } from "../../core/streams/byte-stream.ts";
+import type { ByteSource, Scatter } from "../../core/streams/byte-stream.ts";
 import { readText } from "../../core/streams/read-whole.ts";
 import type { Digests, ObjectBody } from "../../object/context/types.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
@@ -78,6 +78,10 @@ class CheckedBody implements ObjectBody {
     return this.raw.next();
   }
 
+  receive(into: Scatter, from: number): Promise<number> | null {
+    return this.raw.receive?.(into, from) ?? null;
+  }
+
   verify(digests: Digests): void {
     const { declared, md5, sha256, raw } = this;
     this.call.bodyEnded();
@@ -112,6 +116,7 @@ function ownBody(call: Call): RawBody {
   if (payload.kind === "plain") return new ExactBody(body, sizeBytes);
   const chunked = new ChunkedReader({
     source: body,
+    codec: call.codec,
     signer: payload.signed,
     trailer: payload.trailer,
     announced: announcedTrailers(headers.get("x-amz-trailer")),
@@ -248,6 +253,17 @@ class ExactBody implements RawBody {
 
   next(): Promise<Uint8Array | null> {
     return this.source.next().then((chunk) => this.counted(chunk));
+  }
+
+  receive(into: Scatter, from: number): Promise<number> | null {
+    if (into.totalBytes - from > this.left) return null;
+
+    const receiving = this.source.receive?.(into, from) ?? null;
+    if (receiving === null) return null;
+    return receiving.then((bytes) => {
+      this.left -= bytes;
+      return bytes;
+    });
   }
 
   private counted(chunk: Uint8Array | null): Uint8Array | null {

@@ -9,13 +9,11 @@ import { Errno, step } from "../../sys/disk.ts";
 import {
   DriveError,
   type DriveOutcome,
-  type FrameRun,
   type KeyState,
   type NewDirectory,
   NOT_IN_MEMORY,
   nameOf,
   type ObjectPath,
-  type ShardFile,
   type Stamp,
   withDoubtTerms,
 } from "../drive/drive.ts";
@@ -104,18 +102,6 @@ export class KeyReads {
     // The segment may have been overwritten, or the key half applied.
     const isSame = overlay.get(name) === entry && (entry !== undefined || overlay.drops === drops);
     return isSame || !copied.ok ? copied : good(-1);
-  }
-
-  /** Implements LocalAccess.readRun. */
-  async readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<void>> {
-    const { files } = this.parts;
-    const path = `${files.objectDirectory(file)}/${file.dataDir}/part.${file.part}`;
-    const read = step.readFrames(run.hashes, run.shards, run);
-    const error =
-      run.kept === undefined
-        ? (await files.disk.run([step.openRead(path), read])).error
-        : await run.kept.run(files.disk, path, read);
-    return files.outcome(`read ${nameOf(file)} part.${file.part}`, error);
   }
 
   /** Like `readNow`, for a write. Reuses an xl.meta that was just read. */

@@ -28,6 +28,7 @@ export const DRIVE_CALLS = {
 
   stage: "opens",
   stageWhole: "held",
+  leaseSpace: "timed",
   unstage: "timed",
   readFrames: "held",
   shardSize: "timed",

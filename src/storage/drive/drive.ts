@@ -8,12 +8,12 @@
 
 import { OperatingError } from "../../core/errors.ts";
 import type { Outcome } from "../../core/fan-out.ts";
-import type { KeptFile } from "../../sys/kept-file.ts";
 import type { QueueEntry, QueueRange, QueueSummary } from "../xl-meta/outbox-queue.ts";
 import type { XlMeta } from "../xl-meta/xl-meta.ts";
 import type { XlHeader } from "../xl-meta/xl-meta-header.ts";
 import type { DriveSpace } from "./drive-space.ts";
 import type { IndexListRequest, IndexPage } from "./index-page.ts";
+import type { ShardAccess } from "./shard-access.ts";
 import type { WriteProgress } from "./stall-detector.ts";
 import type { BucketUsage } from "./usage.ts";
 
@@ -191,11 +191,10 @@ export interface FenceResponse {
 
 export interface ShardWriter {
   /**
-   * Appends a frame. `region` holds the frame from `lead` on, and `lead` is the frame's file offset modulo 4096. The
-   * drive fills the first `lead` bytes with the file's tail, so that it can write whole pages without a copy. The
-   * caller must not touch the region until the call returns. No fsync.
+   * Writes at an offset of whole pages (4096 bytes). Only the last write may end within a page. The caller must not
+   * touch the bytes until the call returns. No fsync.
    */
-  append(region: Uint8Array, lead: number): Promise<DriveOutcome<void>>;
+  write(bytes: Uint8Array, offset: number): Promise<DriveOutcome<void>>;
   /** Syncs and closes the file. */
   close(): Promise<DriveOutcome<void>>;
   /** Closes the file without a sync. The staged file stays until `unstage`. */
@@ -209,21 +208,6 @@ export interface Frame {
   /** The slot is for the shard alone. Its hash is verified all the same. */
   readonly withoutHash?: boolean;
 }
-/** Consecutive frames of a shard file, with hashes and shards in separate buffers. */
-export interface FrameRun {
-  /** Keeps the file open for the next run. Default: it is closed. */
-  readonly kept?: KeptFile | undefined;
-  /** Gets 32 bytes for each frame. */
-  readonly hashes: Uint8Array;
-  /** Gets the shards, each `stride` bytes after the last. */
-  readonly shards: Uint8Array;
-  readonly stride: number;
-  readonly shardBytes: number;
-  /** File offset of the first frame. */
-  readonly offset: number;
-  /** At most 16. */
-  readonly count: number;
-}
 export interface ShardFile extends ObjectPath {
   readonly dataDir: string;
   readonly part: number;
@@ -231,8 +215,9 @@ export interface ShardFile extends ObjectPath {
 
 /** Reads the shard files of a drive without its owner. */
 export interface ShardReader {
-  /** Like `LocalAccess.readRun`. False: it has failed or declined, and the caller should ask the owner. */
-  readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<boolean>>;
+  readonly access: ShardAccess;
+  /** Like `readFrames`. False: it has failed or declined, and the caller should ask the owner. */
+  readFrame(file: ShardFile, frame: Frame): Promise<DriveOutcome<boolean>>;
 }
 
 export interface DirectoryEntry {
@@ -271,12 +256,16 @@ export interface BucketCalls {
 
 /** The data of objects. New data are staged first; a commit makes them part of an object. */
 export interface ShardCalls {
-  /** Creates part.N of a new data directory for appending. No reader sees the directory before a commit takes it. */
+  /** Creates part.N of a new data directory for writing. No reader sees the directory before a commit takes it. */
   stage(op: string, dataDir: string, part: number): Promise<DriveOutcome<ShardWriter>>;
-  /**
-   * `stage`, `append` and `close` in one call. The file is durable at the latest when the commit that uses it returns.
-   */
+  /** `stage`, `write` and `close` in one call, replacing the file. It is durable when its commit returns, or sooner. */
   stageWhole(op: string, dataDir: string, part: number, bytes: Uint8Array): Promise<DriveOutcome<void>>;
+  /**
+   * Lets the caller write `bytes` more to a staged data directory over a link, which the drive does not see. Creates
+   * the directory. The lease replaces the operation's last one, and lapses after WAIT_MS.call. False: the drive is low
+   * on space, and has to admit each write.
+   */
+  leaseSpace(op: string, dataDir: string, bytes: number): Promise<DriveOutcome<boolean>>;
   /** Removes what `op` staged and no commit used. Waits for a commit in progress. */
   unstage(op: string): Promise<DriveOutcome<void>>;
   /**
@@ -387,8 +376,6 @@ export interface LocalAccess {
   readNow(key: ObjectPath): KeyState | null;
   /** Advisory: the key's xl.meta was large when it was last written here. */
   hasLargeMeta?(key: ObjectPath): boolean;
-  /** Like `readFrames` for several frames, in one step. "Corrupt" does not say which of them is wrong. */
-  readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<void>>;
   /**
    * Copies the xl.meta of a key with no in-doubt operation, and returns its size in bytes. 0 or less = declined: the
    * key is absent or in doubt, its xl.meta is larger than `into`, or the drive is incomplete. NOT_IN_MEMORY: a disk
@@ -456,6 +443,8 @@ export interface Drive extends DriveCalls {
   readonly host?: string | undefined;
   /** Set if another process of this node owns the drive. */
   readonly shardReader?: ShardReader | undefined;
+  /** How flows reach its shard files. Absent: they cannot. */
+  readonly shardAccess?: ShardAccess | undefined;
   /** null = the drive is in another thread or node. */
   readonly local: LocalAccess | null;
   /** The calls for maintenance. */

@@ -24,12 +24,10 @@ import {
   DriveError,
   type DriveOutcome,
   type DriveState,
-  type FrameRun,
   type KeyHold,
   type KeyState,
   type LocalAccess,
   type ObjectPath,
-  type ShardFile,
   type ShardWriter,
 } from "./drive.ts";
 import {
@@ -40,6 +38,7 @@ import {
   forwarding,
   MAINTENANCE_CALLS,
 } from "./drive-calls.ts";
+import type { ShardAccess } from "./shard-access.ts";
 import { StallDetector, type WriteProgress } from "./stall-detector.ts";
 import { WAIT_MS } from "./wait-limits.ts";
 
@@ -260,6 +259,9 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   get local(): LocalAccess | null {
     return this.drive === null || this.drive.local === null ? null : this;
   }
+  get shardAccess(): ShardAccess | undefined {
+    return this.health === "faulty" ? undefined : this.drive?.shardAccess;
+  }
   holdNow(key: ObjectPath): KeyHold {
     return this.drive?.local?.holdNow(key) ?? NO_HOLD;
   }
@@ -271,12 +273,6 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     const state = this.drive?.local?.readNow(key) ?? null;
     if (state !== null) this.recordOutcome(null);
     return state;
-  }
-  readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<void>> {
-    const local = this.drive?.local ?? null;
-    if (local === null)
-      return Promise.resolve(bad(new DriveError("Faulty", `${this.endpoint} is not attached to this node`)));
-    return this.refused() ?? this.held(this.run(local.readRun(file, run)));
   }
   copyNow(key: ObjectPath, into: Uint8Array): number {
     if (this.state !== "ok" || this.isIncomplete) return -1;
@@ -388,7 +384,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     if (!writer.ok) return writer;
     const { value } = writer;
     return good({
-      append: (region, lead) => this.refused() ?? this.held(this.run(value.append(region, lead))),
+      write: (bytes, offset) => this.refused() ?? this.held(this.run(value.write(bytes, offset))),
       close: () => this.closed(value),
       abort: () => this.aborted(value),
     });

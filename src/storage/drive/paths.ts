@@ -104,6 +104,12 @@ export function stagedFolder(op: string, dataDir: string): { bucket: string; pat
   return { bucket: SYSTEM_BUCKET, path: "tmp", dataDir: `${op}.${dataDir}` };
 }
 
+/** The path of staged data, relative to the drive's root. */
+export function stagePath(op: string, dataDir: string): string {
+  const folder = stagedFolder(op, dataDir);
+  return `${folder.bucket}/${folder.path}/${folder.dataDir}`;
+}
+
 /** The file of the key index on the drive at `root`. */
 export function indexPath(root: string): string {
   return `${root}/${SYSTEM_BUCKET}/sherd/index.db`;

@@ -1,10 +1,8 @@
 /**
- * DirectWriter: appends frames to a staged shard file without the kernel's page cache. Whole pages are written directly
- * from the caller's memory. The part of a page that remains is kept in a tail, and written with the next frame. So a
+ * DirectWriter: writes a staged shard file without the kernel's page cache, directly from the caller's memory. So a
  * large upload costs neither a copy nor cache pages (ADR 0028).
  */
-import { assert } from "../../core/assert.ts";
-import { type Disk, PAGE_BYTES, type Step, step } from "../../sys/disk.ts";
+import { type Disk, type Step, step } from "../../sys/disk.ts";
 import type { DriveOutcome, ShardWriter } from "../drive/drive.ts";
 
 export interface DirectWriterDeps {
@@ -14,8 +12,6 @@ export interface DirectWriterDeps {
 }
 
 export class DirectWriter implements ShardWriter {
-  private readonly tail = new Uint8Array(new ArrayBuffer(PAGE_BYTES));
-  private size = 0;
   private last: Promise<unknown> = Promise.resolve();
 
   /** `descriptor`: null = the file is opened for each write. */
@@ -45,30 +41,23 @@ export class DirectWriter implements ShardWriter {
     return error;
   }
 
-  async append(region: Uint8Array, lead: number): Promise<DriveOutcome<void>> {
-    assert(lead === this.size % PAGE_BYTES, "a frame has leading space for the tail of the previous one");
-    const to = { tail: this.tail, offset: this.size - lead };
-    this.size += region.length - lead;
-
+  write(bytes: Uint8Array, offset: number): Promise<DriveOutcome<void>> {
+    const writing = step.writeDirect(bytes, offset);
     const write = async (): Promise<DriveOutcome<void>> => {
-      const { error } = await this.disk.run([this.opening(false), step.append(region, lead, to)]);
+      const { error } = await this.disk.run([this.opening(false), writing]);
       return this.deps.outcome(error);
     };
 
-    // Appends run one after the other, because they share the tail.
-    const run = this.last.then(() => this.deps.claiming(region.length, write));
+    // Writes run one after the other, so that `last` tells when the descriptor may be closed.
+    const run = this.last.then(() => this.deps.claiming(bytes.length, write));
     this.last = run;
-    return await run;
+    return run;
   }
 
+  /** The sync covers what links have written to the file too. */
   async close(): Promise<DriveOutcome<void>> {
     await this.last;
-    const left = this.size % PAGE_BYTES;
-    const { error } = await this.disk.run([
-      this.opening(true),
-      step.flush(this.tail, left, this.size - left),
-      step.fdatasync(),
-    ]);
+    const { error } = await this.disk.run([this.opening(true), step.fdatasync()]);
     return this.deps.outcome(error);
   }
 

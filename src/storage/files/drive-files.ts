@@ -17,7 +17,7 @@ import { driveError } from "../drive/drive-errors.ts";
 import type { DriveSpace } from "../drive/drive-space.ts";
 import { errnoText } from "../drive/errno-text.ts";
 import { ESCAPED, ESCAPED_FOLDER, escapedFolder, isEscaped, storedAs } from "../drive/key-path.ts";
-import { SYSTEM_BUCKET, SYSTEM_PATHS, stagedFolder } from "../drive/paths.ts";
+import { SYSTEM_BUCKET, SYSTEM_PATHS, stagePath } from "../drive/paths.ts";
 
 const META_BUFFER_BYTES = 16 * 1024;
 const DIRECTORY_BUFFER_BYTES = 64 * 1024;
@@ -329,12 +329,6 @@ export class DriveFiles {
       freeInodes: at(4),
     });
   }
-}
-
-/** The path of staged data, relative to the drive's root. */
-function stagePath(op: string, dataDir: string): string {
-  const folder = stagedFolder(op, dataDir);
-  return `${folder.bucket}/${folder.path}/${folder.dataDir}`;
 }
 
 function parseEntries(bytes: Uint8Array): DirectoryEntry[] {

@@ -1,7 +1,8 @@
 /** Steps on the frames of a shard file (docs/format.md §4). */
 import { HASH_BYTES } from "../../codec/bitrot.ts";
 import { type Step, step } from "../../sys/disk.ts";
-import type { Frame } from "../drive/drive.ts";
+import type { Frame, ShardFile } from "../drive/drive.ts";
+import { storedAs } from "../drive/key-path.ts";
 
 /** The runtime never moves a buffer of this size, so native code can fill it. */
 const PINNED_BYTES = 1024;
@@ -10,4 +11,10 @@ const PINNED_BYTES = 1024;
 export function readFrameStep({ slot, offset, withoutHash }: Frame): Step {
   if (withoutHash === true) return step.readFrame(new Uint8Array(new ArrayBuffer(PINNED_BYTES)), slot, offset);
   return step.readFrame(slot.subarray(0, HASH_BYTES), slot.subarray(HASH_BYTES), offset);
+}
+
+/** The path of a shard file below the root of its drive. */
+export function shardPathOf(file: ShardFile): string {
+  const { bucket, path } = storedAs(file);
+  return `${bucket}/${path}/${file.dataDir}/part.${file.part}`;
 }

@@ -6,11 +6,13 @@
 import { bad, good } from "../../core/fan-out.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, step } from "../../sys/disk.ts";
-import { DriveError, type DriveOutcome, type FrameRun, type ShardFile, type ShardReader } from "../drive/drive.ts";
-import { storedAs } from "../drive/key-path.ts";
+import { DriveError, type DriveOutcome, type Frame, type ShardFile, type ShardReader } from "../drive/drive.ts";
+import type { PathAccess } from "../drive/shard-access.ts";
 import { WAIT_MS } from "../drive/wait-limits.ts";
+import { readFrameStep, shardPathOf } from "./frame-steps.ts";
 
 export class SiblingShards implements ShardReader {
+  readonly access: PathAccess;
   /** Reads that have exceeded their deadline and not ended. Each occupies a thread, so no more are started. */
   private overdue = 0;
 
@@ -18,12 +20,14 @@ export class SiblingShards implements ShardReader {
     private readonly disk: Disk,
     private readonly root: string,
     private readonly clock: Clock,
-  ) {}
+  ) {
+    this.access = { kind: "path", root };
+  }
 
-  readRun(file: ShardFile, run: FrameRun): Promise<DriveOutcome<boolean>> {
+  readFrame(file: ShardFile, frame: Frame): Promise<DriveOutcome<boolean>> {
     if (this.overdue > 0) return Promise.resolve(good(false));
     const { promise, resolve, reject } = Promise.withResolvers<DriveOutcome<boolean>>();
-    const reading = this.read(file, run);
+    const reading = this.read(file, frame);
     const cancel = this.clock.after(WAIT_MS.call, () => {
       const error = new DriveError("Timeout", `${this.root}: data transfer timed out after ${WAIT_MS.call} ms`);
       this.overdue++;
@@ -39,11 +43,8 @@ export class SiblingShards implements ShardReader {
     return promise;
   }
 
-  private async read(file: ShardFile, run: FrameRun): Promise<number> {
-    const { bucket, path } = storedAs(file);
-    const shard = `${this.root}/${bucket}/${path}/${file.dataDir}/part.${file.part}`;
-    const read = step.readFrames(run.hashes, run.shards, run);
-    if (run.kept !== undefined) return await run.kept.run(this.disk, shard, read);
-    return (await this.disk.run([step.openRead(shard), read])).error;
+  private async read(file: ShardFile, frame: Frame): Promise<number> {
+    const { error } = await this.disk.run([step.openRead(`${this.root}/${shardPathOf(file)}`), readFrameStep(frame)]);
+    return error;
   }
 }

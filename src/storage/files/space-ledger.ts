@@ -26,6 +26,8 @@ export class SpaceLedger {
   freeInodes = Number.POSITIVE_INFINITY;
   /** True if `freeBytes` includes estimates, so that it may rise when those writes have ended. */
   hasPendingWrites = false;
+  /** The part of the claims that is leased to links. */
+  leasedBytes = 0;
   private readonly inFlight: Amount = { bytes: 0, inodes: 0 };
   /** For each measurement in progress, what it may miss. */
   private readonly unseen = new Set<Amount>();

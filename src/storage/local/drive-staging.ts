@@ -1,8 +1,9 @@
 /** DriveStaging: the shard files of writes that are not committed yet, in `.minio.sys/tmp` of one drive. */
 import { bad, good } from "../../core/fan-out.ts";
 import type { Clock } from "../../sys/clock.ts";
-import { Ignore, PAGE_BYTES, type Step, step } from "../../sys/disk.ts";
+import { Ignore, type Step, step } from "../../sys/disk.ts";
 import type { DriveOutcome, ShardWriter } from "../drive/drive.ts";
+import { WAIT_MS } from "../drive/wait-limits.ts";
 import { DirectWriter } from "../files/direct-writer.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { SpaceReserve } from "../space/space-reserve.ts";
@@ -28,6 +29,8 @@ export class DriveStaging {
   private readonly committing = new Set<string>();
   /** Operations in `committing` that were unstaged since. Their data are removed when the commit ends. */
   private readonly abandoned = new Set<string>();
+  /** Operation -> the function that ends its lease of space. */
+  private readonly leases = new Map<string, () => void>();
 
   constructor(
     private readonly files: DriveFiles,
@@ -59,8 +62,31 @@ export class DriveStaging {
     });
   }
 
+  /** Implements Drive.leaseSpace. */
+  async leaseSpace(op: string, dataDir: string, bytes: number): Promise<DriveOutcome<boolean>> {
+    this.endLease(op);
+    const claim = this.reserve?.tryLease(FILE_OVERHEAD_BYTES + bytes) ?? null;
+    if (claim === null) return good(false);
+
+    const cancelExpiry = this.clock.after(WAIT_MS.call, () => this.endLease(op));
+    this.leases.set(op, () => {
+      cancelExpiry();
+      claim[Symbol.dispose]();
+    });
+
+    if (this.staged.get(op)?.dataDirs.has(dataDir) === true) return good(true);
+    const { error } = await this.files.disk.run([step.mkdir(this.directoryFor(op, dataDir), Ignore.eexist)], true);
+    return error === 0 ? good(true) : bad(this.files.error(`stage ${op}`, error));
+  }
+
+  private endLease(op: string): void {
+    this.leases.get(op)?.();
+    this.leases.delete(op);
+  }
+
   /** Implements Drive.unstage. */
   async unstage(op: string): Promise<DriveOutcome<void>> {
+    this.endLease(op);
     if (this.committing.has(op)) {
       this.abandoned.add(op);
       return good(undefined);
@@ -88,6 +114,7 @@ export class DriveStaging {
   /** Staged data stay while their commit is in flight, and after an "Io" error, because the record may be durable. */
   async commit<T>(op: string, commit: () => Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
     const staged = this.staged.get(op) as Staging;
+    this.endLease(op);
     this.staged.delete(op);
     this.committing.add(op);
 
@@ -99,6 +126,7 @@ export class DriveStaging {
 
   /** Staged data stay until the part is stored. */
   async putPart(op: string, put: () => Promise<DriveOutcome<void>>): Promise<DriveOutcome<void>> {
+    this.endLease(op);
     this.committing.add(op);
     const outcome = await put().finally(() => this.committing.delete(op));
     if (this.abandoned.delete(op)) await this.unstage(op);
@@ -117,14 +145,8 @@ export class DriveStaging {
   }
 }
 
+/** A link that has failed may have left a part of the file. */
 function wholeFile(path: string, bytes: Uint8Array): Step[] {
   if (bytes.length < DIRECT_BYTES_MIN) return [step.writeFile(path, bytes)];
-
-  const tail = new Uint8Array(new ArrayBuffer(PAGE_BYTES));
-  const left = bytes.length % PAGE_BYTES;
-  return [
-    step.openDirect(path),
-    step.append(bytes, 0, { tail, offset: 0 }),
-    step.flush(tail, left, bytes.length - left),
-  ];
+  return [step.unlink(path, Ignore.enoent), step.openDirect(path), step.writeDirect(bytes, 0)];
 }

@@ -36,9 +36,10 @@ import type { DriveLocation, DriveSpace } from "../drive/drive-space.ts";
 import type { IndexListRequest, IndexPage } from "../drive/index-page.ts";
 import { decodeKey } from "../drive/key-path.ts";
 import { isBucketDirectory, SYSTEM_BUCKET } from "../drive/paths.ts";
+import type { PathAccess } from "../drive/shard-access.ts";
 import type { BucketUsage } from "../drive/usage.ts";
 import { DriveFiles } from "../files/drive-files.ts";
-import { readFrameStep } from "../files/frame-steps.ts";
+import { readFrameStep, shardPathOf } from "../files/frame-steps.ts";
 import type { GroupSync } from "../files/group-sync.ts";
 import type { SpaceLedger } from "../files/space-ledger.ts";
 import { DriveIndex, type IndexOptions } from "../index/drive-index.ts";
@@ -91,6 +92,7 @@ export class LocalDrive implements Drive {
   readonly id: string;
   readonly endpoint: string;
   readonly maintenance: LocalMaintenance;
+  readonly shardAccess: PathAccess;
   /** True if the commit log has lost records, so the absence of a key proves nothing. Determined at open. */
   readonly hasGap: boolean;
   private readonly disk: Disk;
@@ -109,6 +111,7 @@ export class LocalDrive implements Drive {
   ) {
     this.id = options.id;
     this.endpoint = options.endpoint;
+    this.shardAccess = { kind: "path", root: options.root };
     this.hasGap = log.hasGap;
     this.disk = options.disk;
     this.groupSync = options.groupSync;
@@ -353,6 +356,9 @@ export class LocalDrive implements Drive {
   stageWhole(op: string, dataDir: string, part: number, bytes: Uint8Array): Promise<DriveOutcome<void>> {
     return this.staging.stageWhole(op, dataDir, part, bytes);
   }
+  leaseSpace(op: string, dataDir: string, bytes: number): Promise<DriveOutcome<boolean>> {
+    return this.staging.leaseSpace(op, dataDir, bytes);
+  }
   unstage(op: string): Promise<DriveOutcome<void>> {
     return this.staging.unstage(op);
   }
@@ -492,7 +498,7 @@ export class LocalDrive implements Drive {
   }
 
   private shardPath(file: ShardFile): string {
-    return `${this.files.objectDirectory(file)}/${file.dataDir}/part.${file.part}`;
+    return `${this.files.root}/${shardPathOf(file)}`;
   }
 }
 

@@ -30,6 +30,8 @@ import {
 /** With more free space and inodes than this, there is no ballast, and small commits make no claims. */
 const LOW_BYTES = 1024 * MIB;
 const LOW_INODES = 50_000;
+/** Leased bytes count twice once they are written. This limit keeps a drive that is not low from seeming full. */
+const LEASED_BYTES_MAX = LOW_BYTES / 2;
 const MEASURE_MS = 1_000;
 const FREE_INODES_MIN = 64;
 /** A full drive accepts data again when it has room for this much. */
@@ -178,6 +180,21 @@ export class SpaceReserve implements LedgerDrive {
   ): Promise<DriveOutcome<T>> {
     using claim = this.tryClaim(purpose, bytes) ?? (await this.claim(purpose, bytes));
     return claim === null ? bad(this.noSpace) : await write();
+  }
+
+  /** Claims space for data that links write. Null unless there is plenty: near the limit each write is claimed. */
+  tryLease(bytes: number): Disposable | null {
+    const { ledger } = this;
+    const claim = this.isLow || ledger.leasedBytes + bytes > LEASED_BYTES_MAX ? null : this.tryClaim("data", bytes);
+    if (claim === null) return null;
+
+    ledger.leasedBytes += bytes;
+    return {
+      [Symbol.dispose]() {
+        ledger.leasedBytes -= bytes;
+        claim[Symbol.dispose]();
+      },
+    };
   }
 
   /**

@@ -38,11 +38,11 @@ static uint64_t offset(struct input *input) {
 
 static void fill(struct step *s, struct input *input, struct lent *lent) {
     static const uint8_t ops[] = {
-        STEP_OPEN,     STEP_CLOSE,       STEP_PREAD,    STEP_PWRITE,    STEP_FSTAT,      STEP_STAT,
-        STEP_MKDIR,    STEP_MKDIR_PATH,  STEP_RENAME,   STEP_LINK,      STEP_UNLINK,     STEP_RMDIR,
-        STEP_RMDIR_UP, STEP_REMOVE_TREE, STEP_READDIR,  STEP_READ_FILE, STEP_WRITE_FILE, STEP_READ_FRAME,
-        STEP_KEEP,     STEP_STATVFS,     STEP_TRUNCATE, STEP_APPEND,    STEP_FLUSH,      STEP_VERIFY_FRAME,
-        STEP_SOUND,    STEP_EXPECT,      STEP_PLACE,    STEP_LOCK,      STEP_S2_DECODE,  99,
+        STEP_OPEN,     STEP_CLOSE,       STEP_PREAD,    STEP_PWRITE,       STEP_FSTAT,      STEP_STAT,
+        STEP_MKDIR,    STEP_MKDIR_PATH,  STEP_RENAME,   STEP_LINK,         STEP_UNLINK,     STEP_RMDIR,
+        STEP_RMDIR_UP, STEP_REMOVE_TREE, STEP_READDIR,  STEP_READ_FILE,    STEP_WRITE_FILE, STEP_READ_FRAME,
+        STEP_KEEP,     STEP_STATVFS,     STEP_TRUNCATE, STEP_WRITE_DIRECT, STEP_S2_CHECK,   STEP_VERIFY_FRAME,
+        STEP_SOUND,    STEP_EXPECT,      STEP_PLACE,    STEP_LOCK,         STEP_S2_DECODE,  99,
     };
     static const int flags[] = {O_RDONLY, O_RDWR | O_CREAT, O_WRONLY | O_CREAT | O_EXCL, O_RDONLY | O_DIRECTORY};
     uint64_t *a = s->a, bytes;
@@ -61,6 +61,7 @@ static void fill(struct step *s, struct input *input, struct lent *lent) {
         a[2] = offset(input);
         break;
     case STEP_PWRITE:
+    case STEP_WRITE_DIRECT:
         bytes = length(input);
         a[0] = room(lent, bytes);
         a[1] = bytes;
@@ -106,18 +107,6 @@ static void fill(struct step *s, struct input *input, struct lent *lent) {
         a[1] = room(lent, 48);
         break;
     case STEP_TRUNCATE: a[0] = length(input); break;
-    case STEP_APPEND:
-        a[1] = take_number(input, 2) % APPEND_PAGE;
-        a[2] = length(input);
-        a[0] = room(lent, a[1] + a[2]);
-        a[3] = room(lent, APPEND_PAGE);
-        a[4] = length(input);
-        break;
-    case STEP_FLUSH:
-        a[1] = take_number(input, 2) % APPEND_PAGE;
-        a[0] = room(lent, a[1]);
-        a[2] = length(input);
-        break;
     case STEP_VERIFY_FRAME:
         bytes = length(input);
         a[0] = room(lent, SHERD_HASH_BYTES);
@@ -125,6 +114,7 @@ static void fill(struct step *s, struct input *input, struct lent *lent) {
         a[2] = bytes;
         break;
     case STEP_SOUND:
+    case STEP_S2_CHECK:
         bytes = length(input);
         a[0] = room(lent, bytes);
         a[1] = bytes;

@@ -1,4 +1,4 @@
-/** Large objects on remote drives: written and read in runs of blocks, and only the shards that a range touches. */
+/** Large objects on remote drives: written in runs of blocks, read by flows or by the shards that a range touches. */
 import { expect, spyOn, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { loadCodec } from "../../../src/codec/native.ts";
@@ -7,6 +7,7 @@ import { good } from "../../../src/core/fan-out.ts";
 import { messageOf } from "../../../src/core/message-of.ts";
 import { stageShards } from "../../../src/erasure/shards/write-shards.ts";
 import type { Drive, ShardWriter } from "../../../src/storage/drive/drive.ts";
+import { PAGE_BYTES } from "../../../src/sys/disk.ts";
 import { putBytes } from "../simulated-store.ts";
 import { SimulatedCluster } from "./simulated-cluster.ts";
 
@@ -34,17 +35,21 @@ async function expectRange(all: SimulatedCluster, offset: number, length: number
   expect({ offset, length, isSame }).toEqual({ offset, length, isSame: true });
 }
 
-test("a small range reads one shard, and a download asks each remote drive once for a run of blocks", async () => {
+test("a small range reads one shard, and a download is one flow that reads each data shard once", async () => {
   const all = await filled();
-  const remote = (all.store(1).pools.allSets[0]?.drives ?? []).filter((drive) => drive?.local === null) as Drive[];
-  const spies = remote.map((drive) => spyOn(drive, "readFrames"));
+  const set = present(all.store(1).pools.allSets[0], "a set");
+  const flows = spyOn(set.resources.flows, "download");
+  const spies = set.drives.map((drive) => spyOn(drive as Drive, "readFrames"));
   const takeCalls = (): number[] => spies.flatMap(({ mock }) => mock.calls.splice(0).map(([, { length }]) => length));
   for (let shard = 0; shard < 6; shard++) {
     await expectRange(all, MIB + shard * SHARD_BYTES + 7, 65_536);
-    expect(takeCalls().length).toBeLessThanOrEqual(1);
+    expect(takeCalls()).toEqual([1]);
   }
+  expect(flows).not.toHaveBeenCalled();
+
   await expectRange(all, 0, BYTES.length);
-  expect(Math.max(...takeCalls())).toBe(8);
+  expect(flows.mock.calls.map(([{ from, to }]) => [from, to])).toEqual([[0, BYTES.length]]);
+  expect(takeCalls().length).toBe(6 * Math.ceil(BYTES.length / MIB));
 });
 
 test("ranges at the edges of shards, blocks and runs are right, also with a dead node", async () => {
@@ -68,20 +73,21 @@ test("an upload appends runs of blocks, and gives all memory back even if its bo
     set.drives.find((one) => one?.local === null),
     "a remote drive",
   );
-  const appended: number[] = [];
+  const ends: number[] = [];
   const stage = drive.stage.bind(drive);
   drive.stage = async (...file) => {
     const opened = await stage(...file);
     if (!opened.ok) return opened;
-    const append: ShardWriter["append"] = (region, lead) => {
-      appended.push(region.length - lead);
-      return opened.value.append(region, lead);
+    const write: ShardWriter["write"] = (bytes, offset) => {
+      ends.push(offset + bytes.length);
+      return opened.value.write(bytes, offset);
     };
-    return good({ ...opened.value, append });
+    return good({ write, close: () => opened.value.close(), abort: () => opened.value.abort() });
   };
   await all.time.finish(putBytes(pools, "k", BYTES));
   const frameBytes = 32 + SHARD_BYTES;
-  expect(appended).toEqual([2, 2, 2, 2].map((blocks) => blocks * frameBytes).concat(frameBytes + 32 + 167));
+  const runEnds = [2, 4, 6, 8].map((blocks) => PAGE_BYTES * Math.floor((blocks * frameBytes) / PAGE_BYTES));
+  expect(ends).toEqual([...runEnds, 9 * frameBytes + 32 + 167]);
   await expectRange(all, 0, BYTES.length);
 
   const whole = spyOn(drive, "stageWhole");
@@ -89,7 +95,7 @@ test("an upload appends runs of blocks, and gives all memory back even if its bo
     await all.time.finish(putBytes(pools, "k", BYTES.subarray(0, sizeBytes)));
     await expectRange(all, 0, sizeBytes);
   }
-  expect([whole.mock.calls.length, appended.length]).toEqual([3, 5]);
+  expect([whole.mock.calls.length, ends.length]).toEqual([3, 5]);
 
   for (const sentBytes of [2.5 * MIB, 3 * MIB, 3.5 * MIB]) {
     const chunks = [BYTES.subarray(0, sentBytes)];

@@ -25,6 +25,7 @@ import type { Rng } from "../../../src/sys/rng.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { seededRng } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
+import { SimulatedFlows } from "../simulated-flows.ts";
 import { ShardLedger } from "./shard-ledger.ts";
 import { SimulatedNetwork } from "./simulated-network.ts";
 import { SimulatedPeers } from "./simulated-peers.ts";
@@ -195,6 +196,7 @@ export class SimulatedNode {
     return {
       codec: cluster.codec,
       disk,
+      flows: new SimulatedFlows(cluster.codec),
       clock,
       rng,
       log,

@@ -202,11 +202,10 @@ export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) impleme
         }),
       );
     return good({
-      append: (region, lead) => {
-        // As from the network: in memory that begins where the frame begins in the file.
-        const copy = new Uint8Array(new ArrayBuffer(region.length + 1024)).subarray(0, region.length);
-        copy.set(region);
-        return pass(() => writer.append(copy, lead));
+      write: (bytes, offset) => {
+        const copy = new Uint8Array(new ArrayBuffer(bytes.length + 1024)).subarray(0, bytes.length);
+        copy.set(bytes); // as from the network
+        return pass(() => writer.write(copy, offset));
       },
       close: () => pass(() => writer.close()),
       abort: async () => {
@@ -264,7 +263,7 @@ function closedOnce(writer: ShardWriter): ShardWriter {
   const over = (): Promise<DriveOutcome<void>> =>
     Promise.resolve(bad(new DriveError("Io", "the shard's connection has ended")));
   return {
-    append: (region, lead) => (isOver ? over() : writer.append(region, lead)),
+    write: (bytes, offset) => (isOver ? over() : writer.write(bytes, offset)),
     close: () => {
       if (isOver) return over();
       isOver = true;

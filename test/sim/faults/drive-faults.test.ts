@@ -179,7 +179,7 @@ test("a drive that fails every write for a while leaks no buffer or lock, and le
   for (const effect of [Errno.EIO, Errno.ENOSPC, Errno.EROFS]) {
     const { store, known, write } = await written(effect);
     await write(5);
-    const lift = store.disk.fail({ prefix: "/d2", effect, ops: [Op.pwrite, Op.writeFile, Op.append, Op.mkdir] });
+    const lift = store.disk.fail({ prefix: "/d2", effect, ops: [Op.pwrite, Op.writeFile, Op.writeDirect, Op.mkdir] });
     await write(10);
     lift();
     await store.clock.advance(60_000);

@@ -30,7 +30,7 @@ async function inTime<T>(clock: SimulatedClock, work: Promise<T>): Promise<T> {
 }
 
 test("a PUT and a GET end when a drive hangs at any kind of step, and the drive is healthy again afterwards", async () => {
-  const kinds = [Op.append, Op.fdatasync, Op.syncfs, Op.rename, Op.open, Op.readFrames, Op.readFile];
+  const kinds = [Op.writeDirect, Op.fdatasync, Op.syncfs, Op.rename, Op.open, Op.readFrame, Op.readFile];
   for (const [i, op] of kinds.entries()) {
     const { disk, clock, pools, set } = await guarded(i + 1);
     await inTime(clock, putBytes(pools, "old", BODY));

@@ -12,7 +12,7 @@ const DRIVES = mounts(9);
 const BODY = Buffer.alloc(1024 * 1024, "one block ");
 /** This many requests need more memory than a pool has. */
 const MANY = 72;
-const READS = [Op.readFrame, Op.readFrames];
+const READS = [Op.readFrame];
 
 /** A set of 5 + 4 with one object. `holders`: the drives of its shards, in their order. */
 async function scene() {

@@ -116,7 +116,7 @@ test("bodies that have waited for memory do not give it to a drive that hangs me
 });
 
 test("a drive that hangs in the middle of a body is left out of it", async () => {
-  for (const op of [Op.append, Op.flush, Op.open]) {
+  for (const op of [Op.writeDirect, Op.open]) {
     for (let seed = 1; seed <= SEEDS / 2; seed++) {
       const store = await hung(seed + 20);
       const { pools, clock, disk, position, hinted } = store;
@@ -226,7 +226,7 @@ test("a slow drive is not excluded, and neither are hung ones if the others are 
     const store = await hung(60);
     const { pools, clock, disk, hinted } = store;
     for (const position of positions)
-      disk.fail({ prefix: DRIVES[position] as string, effect: () => clock.sleep(ms), ops: [Op.append] });
+      disk.fail({ prefix: DRIVES[position] as string, effect: () => clock.sleep(ms), ops: [Op.writeDirect] });
     const { ms: took } = await timed(clock, putBytes(pools, "key", LARGE));
     expect({ positions, waited: took >= 3 * ms || took }).toEqual({ positions, waited: true });
     expect({ positions, hinted }).toEqual({ positions, hinted: [] });

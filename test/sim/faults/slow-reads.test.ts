@@ -67,6 +67,16 @@ async function cold(seed: number, hasIndex = false): Promise<Slow> {
   );
   return { ...store, disk, clock, tables };
 }
+
+/** Large reads are moved by flows, or by the plain reader if no flow can start. Both must keep these promises. */
+const READERS = ["flows", "the plain reader"] as const;
+
+async function coldWith(reader: (typeof READERS)[number], seed: number): Promise<Slow> {
+  const store = await cold(seed);
+  if (reader === "the plain reader") store.set.resources.flows.download = () => null;
+  return store;
+}
+
 function contents(): [string, Buffer][] {
   const names = [..."abcdef"];
   return [...names.map((name) => [name, SMALL] as [string, Buffer]), ["large-1", LARGE], ["large-2", LARGE]];
@@ -108,12 +118,12 @@ test("every kind of read waits once for a drive that hangs, and all work when it
   }
 });
 
-test("reads that have waited for memory do not give it to a drive that hangs meanwhile", async () => {
-  const { pools, set, disk, clock } = await cold(1);
+test.each([...READERS])("reads by %s that have waited for memory do not give it to a hung drive", async (reader) => {
+  const { pools, set, disk, clock } = await coldWith(reader, 1);
   const body = LARGE.subarray(0, 1024 * 1024);
   await timed(clock, putBytes(pools, "block", body));
   const drive = DRIVES[set.distribution({ bucket: "bucket", path: "block" }).indexOf(1)] as string;
-  const lift = disk.fail({ prefix: drive, ops: [Op.readFrame, Op.readFrames], effect: "hang" });
+  const lift = disk.fail({ prefix: drive, ops: [Op.readFrame], effect: "hang" });
   const count = (2 * set.resources.readBlocks.capacityBytes) / body.length;
   const reads = Array.from({ length: count }, async () => (await getBytes(pools, "block"))?.equals(body));
   const { value, ms } = await timed(clock, Promise.all(reads), 10);
@@ -199,17 +209,17 @@ test("a listing restarts its page without a drive that stops responding", async 
   }
 });
 
-test.each(["this node", "another node"])(
-  "data that hang on %s are read elsewhere, and keep their memory",
-  async (node) => {
+test.each(READERS.flatMap((reader) => ["this node", "another node"].map((node) => [node, reader] as const)))(
+  "data that hang on %s are read elsewhere by %s, and keep their memory",
+  async (node, reader) => {
     for (let seed = 1; seed <= SEEDS; seed++) {
-      const { pools, set, disk, clock, damage } = await cold(seed);
+      const { pools, set, disk, clock, damage } = await coldWith(reader, seed);
       if (node === "another node")
         for (const drive of set.drives) Object.defineProperty(drive, "local", { value: null });
       const lift = disk.fail({
         prefix: DRIVES[seed % 4] as string,
         effect: "hang",
-        ops: [Op.readFrame, Op.readFrames],
+        ops: [Op.readFrame],
       });
       let sum = 0;
       for (const key of ["large-1", "large-2", "large-1", "large-2"]) {
@@ -242,7 +252,7 @@ test("a drive that hangs from its first data read on is not queried for metadata
       disk.fail({ prefix, effect: "hang" });
       await Promise.withResolvers<void>().promise;
     };
-    disk.fail({ prefix, effect, ops: [Op.readFrame, Op.readFrames] });
+    disk.fail({ prefix, effect, ops: [Op.readFrame] });
     for (const key of ["large-1", "large-2"]) {
       const { value, ms } = await timed(clock, getBytes(pools, key));
       expect({ seed, key, isSame: value?.equals(LARGE) }).toEqual({ seed, key, isSame: true });
@@ -258,7 +268,7 @@ test("a drive that is slow but needed is waited for, and no request fails for a 
     const { pools, disk, clock } = await cold(seed);
     const slow = {
       effect: () => clock.sleep(5 * WAIT_MS.read),
-      ops: [Op.open, Op.readFile, Op.readFrame, Op.readFrames],
+      ops: [Op.open, Op.readFile, Op.readFrame],
     };
     for (const drive of DRIVES.slice(0, 3)) disk.fail({ prefix: drive, ...slow });
     for (const [key, bytes] of contents().slice(4)) {
@@ -272,23 +282,25 @@ test("a drive that is slow but needed is waited for, and no request fails for a 
   }
 });
 
-test("where all drives are slow it is the load, and reads are not hedged", async () => {
+test.each([...READERS])("where all drives are slow it is the load, and reads by %s are not hedged", async (reader) => {
   for (let seed = 1; seed <= SEEDS; seed++) {
-    const { pools, set, disk, clock } = await cold(seed);
+    const { pools, set, disk, clock } = await coldWith(reader, seed);
     let reads = 0;
     const effect = (): Promise<void> => {
       reads++;
       return clock.sleep(3 * WAIT_MS.read);
     };
-    for (const drive of DRIVES) disk.fail({ prefix: drive, effect, ops: [Op.readFrame, Op.readFrames] });
+    for (const drive of DRIVES) disk.fail({ prefix: drive, effect, ops: [Op.readFrame] });
     const got = await timed(clock, Promise.all(["large-1", "large-2"].map((key) => getBytes(pools, key))));
     expect(got.value.map((bytes) => bytes?.equals(LARGE))).toEqual([true, true]);
     expect([seed, DRIVES.map((_, position) => set.readTimeout.isHanging(position))]).toEqual([
       seed,
       [false, false, false, false],
     ]);
-    // Two objects of two data shards. One block is read, then two together, then one.
-    expect({ seed, reads }).toEqual({ seed, reads: 2 * 2 * 3 });
+    // Two objects of two data shards and four blocks. A flow sees one drive only, so it takes the plain reader's
+    // attempt at the first block to show the load. From then on flows wait.
+    const wastedMax = reader === "flows" ? 2 * 3 : 0;
+    expect({ seed, reads: reads <= 2 * 2 * 4 + wastedMax || reads }).toEqual({ seed, reads: true });
   }
 });
 

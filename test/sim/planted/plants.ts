@@ -405,7 +405,7 @@ export const PLANTS: readonly Plant[] = [
     find: "return drives > this.parity;",
     replace: "return drives > this.parity + 99;",
     by: "test/sim/faults/slow-reads.test.ts",
-    test: "it is the load",
+    test: "the plain reader are not hedged",
     isQuick: true,
   },
   {
@@ -428,7 +428,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "reads of data wait for a drive that hangs",
-    file: "src/erasure/shards/read-shards.ts",
+    file: "src/erasure/shards/read-block.ts",
     find: "const outcomes = layout.m === 0 ?",
     replace: "const outcomes = layout.m >= 0 ?",
     by: "test/sim/faults/slow-reads.test.ts",
@@ -446,11 +446,29 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "memory that a slow drive still fills is sent",
-    file: "src/erasure/shards/read-shards.ts",
+    file: "src/erasure/shards/read-block.ts",
     find: "    this.share(reading.then(whenBuffersFreed));\n",
     replace: "",
     by: "test/sim/faults/slow-reads.test.ts",
     test: "data that hang",
+    isQuick: true,
+  },
+  {
+    name: "the memory of an abandoned turn is lent again",
+    file: "src/erasure/shards/flow-range.ts",
+    find: "      block.holdUntil(running.then(() => undefined));\n",
+    replace: "",
+    by: "test/sim/faults/flows.test.ts",
+    test: "hangs in the middle",
+    isQuick: true,
+  },
+  {
+    name: "a sink that throws leaks the memory of the read-ahead",
+    file: "src/erasure/shards/flow-range.ts",
+    find: "        (await ahead)?.block[Symbol.dispose]();\n",
+    replace: "",
+    by: "test/sim/faults/flows.test.ts",
+    test: "a sink that throws",
     isQuick: true,
   },
   {

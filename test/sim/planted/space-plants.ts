@@ -8,7 +8,7 @@ export const SPACE_PLANTS: readonly Plant[] = [
   {
     name: "space: shards are appended without a claim",
     file: "src/storage/files/direct-writer.ts",
-    find: "this.deps.claiming(region.length, write)",
+    find: "this.deps.claiming(bytes.length, write)",
     replace: "write()",
     by,
     test: "never meet ENOSPC",

@@ -293,24 +293,29 @@ test("a call without a response times out; its memory is freed when the peer has
 });
 
 test("a drive that hangs is sent a window of data and no more; what comes later keeps its order", async () => {
-  const appended: number[] = [];
+  const written: number[] = [];
   const answers: (() => void)[] = [];
-  const append = (region: Uint8Array): Promise<DriveOutcome<void>> => {
-    appended.push(region[0] as number);
+  const write = (bytes: Uint8Array, offset: number): Promise<DriveOutcome<void>> => {
+    expect(offset).toBe(Math.floor((bytes[0] as number) / files) * piece);
+    written.push(bytes[0] as number);
     return new Promise((resolve) => answers.push(() => resolve(good(undefined))));
   };
-  const { drive } = await connected({ stage: () => Promise.resolve(good({ append } as never)) });
-  const writer = must(await drive.stage("op", DIR, 1));
-  const piece = WINDOW_BYTES / 8;
-  const all = Array.from({ length: 20 }, (_, i) => writer.append(new Uint8Array(piece).fill(i), 0));
+  const [files, piece] = [10, WINDOW_BYTES / 8];
+  const { drive } = await connected({ stage: () => Promise.resolve(good({ write } as never)) });
+  const writers = await Promise.all(Array.from({ length: files }, (_, i) => drive.stage("op", DIR, i + 1).then(must)));
+
+  const all = [0, 1].flatMap((round) =>
+    writers.map((writer, i) => writer.write(new Uint8Array(piece).fill(round * files + i), round * piece)),
+  );
   await turnsOver();
-  expect(appended.length).toBe(8);
-  while (appended.length < 20 || answers.length > 0) {
+  expect(written.length).toBe(8);
+
+  while (written.length < all.length || answers.length > 0) {
     answers.shift()?.();
     await turnsOver();
   }
   expect((await Promise.all(all)).map(codeOf)).toEqual(all.map(() => "ok"));
-  expect(appended).toEqual([...appended.keys()]);
+  expect(written).toEqual([...written.keys()]);
 });
 
 // ---- peers that do not keep the rules
@@ -366,7 +371,7 @@ test.each<[string, (peer: Stranger) => void]>([
   ["a bucket above the drive", (peer) => peer.call(PLAIN_CALLS.makeBucket.number, text(".."))],
   ["a path out of its bucket", (peer) => peer.call(PLAIN_CALLS.read.number, text("bucket", "a/../../b"))],
   ["an argument too few", (peer) => peer.call(PLAIN_CALLS.settle.number, text("bucket", "a"))],
-  ["a writer that is not open", (peer) => peer.call(DATA_CALL.append, (to) => to.uint(5), { bulk: new Uint8Array(9) })],
+  ["a writer that is not open", (peer) => peer.call(DATA_CALL.write, (to) => to.uint(5), { bulk: new Uint8Array(9) })],
   [
     "data where there are none",
     (peer) => peer.call(PLAIN_CALLS.makeBucket.number, text("b"), { bulk: new Uint8Array(9) }),

@@ -120,30 +120,33 @@ test("a process can end while tasks run and wait", async () => {
   }
 });
 
-test("consecutive frames are read in one step, each with its hash, and a wrong one is never accepted", async () => {
-  const [bytes, stride, count] = [1000, 3000, 3];
+test("a frame is read with its hash, and a wrong or short one is never accepted", async () => {
+  const [bytes, count] = [1000, 3];
   const file = Buffer.alloc(count * (32 + bytes));
   for (let i = 0; i < count; i++) {
     const shard = Buffer.alloc(bytes, `shard ${i}`);
     shard.copy(file, i * (32 + bytes) + 32);
     codec.hash(shard, file.subarray(i * (32 + bytes), i * (32 + bytes) + 32));
   }
+
   const path = at("frames");
-  const read = async (): Promise<{ readonly error: number; readonly shards: Uint8Array }> => {
-    const [hashes, shards] = [new Uint8Array(32 * count), new Uint8Array(stride * 2 + bytes)];
-    const run = { offset: 0, count, shardBytes: bytes, stride };
-    const { error } = await pool.run([step.openRead(path), step.readFrames(hashes, shards, run)], true);
+  const read = async (): Promise<{ readonly error: number; readonly shards: Uint8Array[] }> => {
+    const shards = Array.from({ length: count }, () => new Uint8Array(new ArrayBuffer(bytes)));
+    const hash = new Uint8Array(new ArrayBuffer(1024));
+    const reads = shards.map((shard, i) => step.readFrame(hash, shard, i * (32 + bytes)));
+    const { error } = await pool.run([step.openRead(path), ...reads], true);
     return { error, shards };
   };
+
   writeFileSync(path, file);
   const { error, shards } = await read();
   expect(error).toBe(0);
-  for (let i = 0; i < count; i++)
-    expect(Buffer.alloc(bytes, `shard ${i}`).equals(shards.subarray(i * stride, i * stride + bytes))).toBe(true);
+  for (const [i, shard] of shards.entries()) expect(Buffer.alloc(bytes, `shard ${i}`).equals(shard)).toBe(true);
+
+  writeFileSync(path, file.subarray(0, -1));
+  expect((await read()).error).toBe(Errno.EBADMSG);
   file[file.length - 1] = 0;
   writeFileSync(path, file);
-  expect((await read()).error).toBe(Errno.EBADMSG);
-  writeFileSync(path, file.subarray(0, -1));
   expect((await read()).error).toBe(Errno.EBADMSG);
 });
 
@@ -152,9 +155,7 @@ test("buffers that are too small for what C writes are refused", () => {
   expect(() => step.readFrame(new Uint8Array(31), shard, 0)).toThrow(AssertionError);
   expect(() => step.stat("/", new Uint8Array(31))).toThrow(AssertionError);
   expect(() => step.statvfs("/", new Uint8Array(47))).toThrow(AssertionError);
-  expect(() => step.append(shard, 65, { tail: new Uint8Array(4096), offset: 0 })).toThrow(AssertionError);
-  expect(() => step.append(shard, 0, { tail: new Uint8Array(4095), offset: 0 })).toThrow(AssertionError);
-  expect(() => step.flush(shard, 65, 0)).toThrow(AssertionError);
+  expect(() => step.writeDirect(shard, 4095)).toThrow(AssertionError);
   const pieces = { totalBytes: 64, pieceBytes: 16, stride: 48 };
   expect(() => step.digest(shard, new Uint8Array(3 * 48 + 15), pieces)).toThrow(AssertionError);
   expect(() => step.digest(shard, new Uint8Array(4096), { ...pieces, pieceBytes: 3 })).toThrow(AssertionError);

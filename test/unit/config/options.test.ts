@@ -163,6 +163,7 @@ describe("values", () => {
       processes: 0,
       cores: 0,
       clusterSecret: null,
+      trustedNetwork: false,
       certsDir: null,
       configDir: null,
       certPassword: null,

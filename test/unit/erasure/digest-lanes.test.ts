@@ -5,6 +5,7 @@ import { createHash } from "node:crypto";
 import { DIGEST, Digest } from "../../../src/codec/checksum.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { NativePool } from "../../../src/codec/pool.ts";
+import { inOnePiece } from "../../../src/core/streams/fill.ts";
 import { DigestLanes } from "../../../src/erasure/set/digest-lanes.ts";
 import { realClock } from "../../../src/sys/clock.ts";
 import type { Disk, Step } from "../../../src/sys/disk.ts";
@@ -16,14 +17,9 @@ const pool = new NativePool(codec, { threads: 2, threadsMax: 4 });
 function lanes(): { lanes: DigestLanes; handOvers: number[]; timers: (() => void)[] } {
   const handOvers: number[] = [];
   const timers: (() => void)[] = [];
-  let turn = 0;
   const disk: Disk = {
     async run(steps: readonly Step[]) {
-      if (turn++ === 0)
-        queueMicrotask(() => {
-          handOvers.push(turn);
-          turn = 0;
-        });
+      handOvers.push(steps.length);
       return await pool.run(steps);
     },
   };
@@ -42,15 +38,14 @@ function random(size: number): Uint8Array {
   for (let at = 0; at < size; at += 65_536) crypto.getRandomValues(bytes.subarray(at, Math.min(size, at + 65_536)));
   return bytes;
 }
-const whole = (bytes: Uint8Array) => ({ totalBytes: bytes.length, pieceBytes: bytes.length, stride: 0 });
 const md5 = (): Digest => new Digest(codec, DIGEST.md5);
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 
 test("a single body is digested at once, without a timer", async () => {
   const one = lanes();
-  using lane = one.lanes.join(md5().state);
+  using lane = one.lanes.join(md5());
   const bytes = random(1000);
-  await lane.update(bytes, whole(bytes));
+  await lane.update(inOnePiece(bytes));
   expect(one.handOvers).toEqual([1]);
   expect(one.timers).toEqual([]);
 });
@@ -58,8 +53,8 @@ test("a single body is digested at once, without a timer", async () => {
 test("bodies received at the same time are digested together", async () => {
   const many = lanes();
   const streams = Array.from({ length: 8 }, () => ({ digest: md5(), bytes: random(200_000) }));
-  const joined = streams.map(({ digest }) => many.lanes.join(digest.state));
-  await Promise.all(streams.map(({ bytes }, i) => joined[i]?.update(bytes, whole(bytes))));
+  const joined = streams.map(({ digest }) => many.lanes.join(digest));
+  await Promise.all(streams.map(({ bytes }, i) => joined[i]?.update(inOnePiece(bytes))));
   expect(many.handOvers).toEqual([8]);
   expect(many.timers).toEqual([]);
   for (const { digest, bytes } of streams)
@@ -69,28 +64,28 @@ test("bodies received at the same time are digested together", async () => {
 
 test("a slow body delays the others by one timer, and then only after its next block", async () => {
   const two = lanes();
-  using fast = two.lanes.join(md5().state);
-  using slow = two.lanes.join(md5().state);
+  using fast = two.lanes.join(md5());
+  using slow = two.lanes.join(md5());
   const bytes = random(1000);
-  const first = fast.update(bytes, whole(bytes));
+  const first = fast.update(inOnePiece(bytes));
   expect(two.timers.length).toBe(1);
   two.timers[0]?.();
   await first;
-  await fast.update(bytes, whole(bytes));
+  await fast.update(inOnePiece(bytes));
   expect(two.timers).toEqual([]);
-  const late = slow.update(bytes, whole(bytes));
+  const late = slow.update(inOnePiece(bytes));
   expect(two.timers.length).toBe(1); // now the fast one is waited for
-  await fast.update(bytes, whole(bytes));
+  await fast.update(inOnePiece(bytes));
   await late;
   expect(two.handOvers.at(-1)).toBe(2);
 });
 
 test("other bodies do not wait for one that ended", async () => {
   const two = lanes();
-  using one = two.lanes.join(md5().state);
-  const other = two.lanes.join(md5().state);
+  using one = two.lanes.join(md5());
+  const other = two.lanes.join(md5());
   const bytes = random(1000);
-  const work = one.update(bytes, whole(bytes));
+  const work = one.update(inOnePiece(bytes));
   other[Symbol.dispose]();
   await work;
   expect(two.timers).toEqual([]);
@@ -99,7 +94,7 @@ test("other bodies do not wait for one that ended", async () => {
 test("the blocks of a body stay in order, also in pieces", async () => {
   const { lanes: own } = lanes();
   const digest = new Digest(codec, DIGEST.md5 | DIGEST.sha256);
-  using lane = own.join(digest.state);
+  using lane = own.join(digest);
   const hash = createHash("md5");
   const work: Promise<void>[] = [];
   for (let block = 0; block < 20; block++) {
@@ -109,8 +104,39 @@ test("the blocks of a body stay in order, also in pieces", async () => {
     const slots = random(stride * 5);
     for (let at = 0, piece = 0; at < totalBytes; at += pieceBytes, piece++)
       hash.update(slots.subarray(piece * stride, piece * stride + Math.min(pieceBytes, totalBytes - at)));
-    work.push(lane.update(slots, { totalBytes, pieceBytes, stride }));
+    work.push(lane.update({ memory: slots, totalBytes, pieceBytes, stride }));
   }
   await Promise.all(work);
   expect(hex(digest.final().md5)).toBe(hash.digest("hex"));
+});
+
+test.each([
+  ["MD5", DIGEST.md5, [16, 4]],
+  ["SHA-256", DIGEST.md5 | DIGEST.sha256, [8, 8, 4]],
+])("20 bodies with %s form groups, and each group has a batch of its own", async (_, flags, batches) => {
+  const many = lanes();
+  const streams = Array.from({ length: 20 }, () => ({ digest: new Digest(codec, flags), bytes: random(5_000) }));
+  const joined = streams.map(({ digest }) => many.lanes.join(digest));
+
+  const work = streams.map(({ bytes }, i) => joined[i]?.update(inOnePiece(bytes)));
+  expect([many.handOvers, many.timers]).toEqual([batches, []]);
+
+  await Promise.all(work);
+  for (const { digest, bytes } of streams)
+    expect(hex(digest.final().md5)).toBe(createHash("md5").update(bytes).digest("hex"));
+});
+
+test("a body waits only for those of its group, and takes the place of one that ended", async () => {
+  const many = lanes();
+  const block = inOnePiece(random(1000));
+  const full = Array.from({ length: 16 }, () => many.lanes.join(md5()));
+
+  using alone = many.lanes.join(md5());
+  await alone.update(block);
+  expect([many.handOvers, many.timers]).toEqual([[1], []]);
+
+  full.pop()?.[Symbol.dispose]();
+  full.push(many.lanes.join(md5()));
+  await Promise.all(full.map((lane) => lane.update(block)));
+  expect([many.handOvers, many.timers]).toEqual([[1, 16], []]);
 });

@@ -62,10 +62,14 @@ const DRAIN = {
 
 const QUEUE = { length: 2, ageMs: 90_000, failure: "status 500", stalledMs: 0 };
 
+const FLOW_COUNTS = { downloadBytes: 3_000, uploadBytes: 2_000, linkWriteBytes: 1_000, faults: 1, refusals: 2 };
+const FLOWS = { threads: { counts: FLOW_COUNTS, running: 3, max: 64 }, dialledLinks: 4, servedLinks: 5 };
+
 export const SOURCES: MetricSources = {
   drives: () => Promise.resolve([drive, { ...drive, endpoint: "/d2", driveIndex: 1, online: false, space: null }]),
   health: () => ({ writable: true, writeQuorum: 3, sets: [set] }),
   process: () => Promise.resolve(USAGE),
+  flows: () => FLOWS,
   contents: async () => ({ buckets: 1, usage: (await SOURCES.bucketUsage())[0] ?? null }),
   store: () => ({
     ...{ standardParity: 2, reducedParity: 1, traffic: { sentBytes: 10, receivedBytes: 20 } },

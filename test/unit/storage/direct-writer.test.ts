@@ -8,6 +8,7 @@ import { loadCodec } from "../../../src/codec/native.ts";
 import { NativePool } from "../../../src/codec/pool.ts";
 import { good } from "../../../src/core/fan-out.ts";
 import { Semaphore } from "../../../src/core/semaphore.ts";
+import { FrameAppender } from "../../../src/erasure/shards/frame-appender.ts";
 import { DirectWriter } from "../../../src/storage/files/direct-writer.ts";
 import { PAGE_BYTES, step } from "../../../src/sys/disk.ts";
 
@@ -30,7 +31,7 @@ test.each([
     const path = join(folder, `${sizes.length}-${skew}`);
     const disk = { run: pool.run.bind(pool), keptFiles: new Semaphore(1) };
     if (!isKept) disk.keptFiles.tryAcquire(1);
-    const writer = await DirectWriter.create(
+    const file = await DirectWriter.create(
       disk,
       { before: step.stat(folder), path },
       {
@@ -41,7 +42,8 @@ test.each([
         claiming: (_, write) => write(),
       },
     );
-    if (typeof writer === "number") throw new Error(`errno ${writer}`);
+    if (typeof file === "number") throw new Error(`errno ${file}`);
+    const writer = new FrameAppender(file);
     const wanted: Uint8Array[] = [];
     for (let i = 0, written = 0; i < sizes.length; i++) {
       const lead = written % PAGE_BYTES;
@@ -50,7 +52,7 @@ test.each([
       for (let at = 0; at < region.length; at += 65_536)
         crypto.getRandomValues(region.subarray(at, Math.min(region.length, at + 65_536)));
       wanted.push(region.slice(lead));
-      await writer.append(region, lead);
+      await writer.append({ region, lead, isLast: skew === 1 && i === sizes.length - 1 });
       written += bytes;
     }
     await writer.close();

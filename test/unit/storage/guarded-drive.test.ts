@@ -86,13 +86,13 @@ test("a hanging writer times out, also during its abort, and one that opens too 
     aborted++;
     return never;
   };
-  const writer = { append: () => never, close: () => never, abort };
+  const writer = { write: () => never, close: () => never, abort };
   const first = setup({ stage: () => Promise.resolve(good(writer)) });
   const staged = await first.drive.stage("op", "d", 1);
   if (!staged.ok) throw staged.error;
-  const appending = staged.value.append(new Uint8Array(1), 0);
+  const writing = staged.value.write(new Uint8Array(1), 0);
   first.fire();
-  expect(codeOf(await appending)).toBe("Timeout");
+  expect(codeOf(await writing)).toBe("Timeout");
   await staged.value.abort();
   expect(aborted).toBe(1);
   const { promise, resolve } = Promise.withResolvers<ReturnType<typeof good<typeof writer>>>();
@@ -109,7 +109,7 @@ test("a hanging writer times out, also during its abort, and one that opens too 
 
 test("a writer whose close is refused does not keep its file open", async () => {
   let aborted = 0;
-  const writer = { append: () => never, close: () => never, abort: () => Promise.resolve(void aborted++) };
+  const writer = { write: () => never, close: () => never, abort: () => Promise.resolve(void aborted++) };
   const { drive } = setup({ stage: () => Promise.resolve(good(writer)) });
   const staged = await drive.stage("op", "d", 1);
   if (!staged.ok) throw staged.error;

@@ -21,10 +21,9 @@ test("a good shard is read, and a corrupt or missing one is left to the owner", 
   writeFileSync(`${root}/bucket/key/data/part.1`, Buffer.concat([hash, shard]));
   writeFileSync(`${root}/bucket/key/data/part.2`, Buffer.concat([hash, Buffer.alloc(4096)]));
   const reader = new SiblingShards(native.lane(), root, realClock());
-  const [hashes, shards] = [new Uint8Array(new ArrayBuffer(1024)), new Uint8Array(new ArrayBuffer(4096))];
-  const run = { hashes, shards, stride: 4096, shardBytes: 4096, offset: 0, count: 1 };
-  const read = (part: number) => reader.readRun({ bucket: "bucket", path: "key", dataDir: "data", part }, run);
+  const frame = { slot: new Uint8Array(new ArrayBuffer(4096)), offset: 0, withoutHash: true };
+  const read = (part: number) => reader.readFrame({ bucket: "bucket", path: "key", dataDir: "data", part }, frame);
   expect(await read(1)).toEqual({ ok: true, value: true });
-  expect(shard.equals(shards)).toBe(true);
+  expect(shard.equals(frame.slot)).toBe(true);
   expect([await read(2), await read(3)]).toMatchObject([{ value: false }, { value: false }]);
 });

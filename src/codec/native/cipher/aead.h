@@ -60,6 +60,11 @@ void chacha_seal(const uint8_t *key, const uint8_t *nonce, struct aad aad, const
 int chacha_open(const uint8_t *key, const uint8_t *nonce, struct aad aad, const uint8_t *in, size_t bytes, uint8_t *out,
                 const uint8_t *tag);
 
+/* records.c — the next record of a direction that sherd_record_init has set up. record_open decrypts in place, and
+   returns 1, if the record is authentic. */
+void record_seal(void *state, const uint8_t *in, size_t bytes, uint8_t *out, uint8_t *tag);
+int record_open(void *state, uint8_t *sealed, size_t bytes, const uint8_t *tag);
+
 /* Returns 1 if the 16 bytes are the same. */
 int same_tag(const uint8_t *a, const uint8_t *b);
 /* Writes zeros, which the compiler does not optimize away. */

@@ -38,24 +38,33 @@ SHERD_API void sherd_record_init(void *state, uint32_t cipher, const uint8_t *ke
     if (cipher == SHERD_AES_256_GCM) gcm_expand(key, &direction->gcm);
 }
 
-SHERD_API void sherd_record_seal(void *state, const uint8_t *in, uint32_t bytes, uint8_t *out) {
-    struct direction *direction = direction_in(state);
-    const uint32_t length = __builtin_bswap32(bytes);
-    uint8_t nonce[AEAD_NONCE_BYTES], *sealed = out + LENGTH_BYTES;
-    next_nonce(direction, nonce);
-    memcpy(out, &length, LENGTH_BYTES);
-    if (direction->cipher == SHERD_AES_256_GCM)
-        gcm_seal(&direction->gcm, nonce, NO_AAD, in, bytes, sealed, sealed + bytes);
-    else chacha_seal(direction->key, nonce, NO_AAD, in, bytes, sealed, sealed + bytes);
-}
-
-SHERD_API int32_t sherd_record_open(void *state, uint8_t *sealed, uint32_t bytes) {
+void record_seal(void *state, const uint8_t *in, size_t bytes, uint8_t *out, uint8_t *tag) {
     struct direction *direction = direction_in(state);
     uint8_t nonce[AEAD_NONCE_BYTES];
     next_nonce(direction, nonce);
+
+    if (direction->cipher == SHERD_AES_256_GCM) gcm_seal(&direction->gcm, nonce, NO_AAD, in, bytes, out, tag);
+    else chacha_seal(direction->key, nonce, NO_AAD, in, bytes, out, tag);
+}
+
+int record_open(void *state, uint8_t *sealed, size_t bytes, const uint8_t *tag) {
+    struct direction *direction = direction_in(state);
+    uint8_t nonce[AEAD_NONCE_BYTES];
+    next_nonce(direction, nonce);
+
     if (direction->cipher == SHERD_AES_256_GCM)
-        return gcm_open(&direction->gcm, nonce, NO_AAD, sealed, bytes, sealed, sealed + bytes);
-    return chacha_open(direction->key, nonce, NO_AAD, sealed, bytes, sealed, sealed + bytes);
+        return gcm_open(&direction->gcm, nonce, NO_AAD, sealed, bytes, sealed, tag);
+    return chacha_open(direction->key, nonce, NO_AAD, sealed, bytes, sealed, tag);
+}
+
+SHERD_API void sherd_record_seal(void *state, const uint8_t *in, uint32_t bytes, uint8_t *out) {
+    const uint32_t length = __builtin_bswap32(bytes);
+    memcpy(out, &length, LENGTH_BYTES);
+    record_seal(state, in, bytes, out + LENGTH_BYTES, out + LENGTH_BYTES + bytes);
+}
+
+SHERD_API int32_t sherd_record_open(void *state, uint8_t *sealed, uint32_t bytes) {
+    return record_open(state, sealed, bytes, sealed + bytes);
 }
 
 SHERD_API int32_t sherd_has_aes(void) {

@@ -2,6 +2,10 @@
 #define _GNU_SOURCE
 #include "pool-steps.h"
 #include "../codec.h"
+#include "../flow/download.h"
+#include "../flow/receive.h"
+#include "../flow/shard-files.h"
+#include "digest-steps.h"
 #include "log-steps.h"
 #include <dirent.h>
 #include <errno.h>
@@ -17,6 +21,9 @@
 #include <sys/vfs.h>
 #include <sys/uio.h>
 #include <unistd.h>
+
+/* How long STEP_RECEIVE waits for its client in all. */
+#define RECEIVE_MS 250
 
 static const char *path_of(uint64_t a) { return (const char *)(uintptr_t)a; }
 static void *memory_of(uint64_t a) { return (void *)(uintptr_t)a; }
@@ -69,28 +76,6 @@ static int read_frame(int fd, const struct step *s) {
         n += (uint64_t)got;
     }
     return sherd_verify(memory_of(s->a[0]), memory_of(s->a[1]), s->a[2]) ? 0 : EBADMSG;
-}
-
-/* The hashes of all frames are checked at once, which takes little longer than one of them. */
-static int read_frames(int fd, const struct step *s) {
-    const uint64_t bytes = s->a[2], count = s->a[5], total = count * (SHERD_HASH_BYTES + bytes);
-    const uint8_t *hashes[SHERD_SHARDS_MAX], *shards[SHERD_SHARDS_MAX];
-    struct iovec parts[2 * SHERD_SHARDS_MAX];
-    ssize_t n;
-    if (count == 0 || count > SHERD_SHARDS_MAX) return EINVAL;
-    for (uint64_t i = 0; i < count; i++) {
-        uint8_t *hash = (uint8_t *)memory_of(s->a[0]) + i * SHERD_HASH_BYTES;
-        uint8_t *shard = (uint8_t *)memory_of(s->a[1]) + i * s->a[4];
-        parts[2 * i] = (struct iovec){hash, SHERD_HASH_BYTES};
-        parts[2 * i + 1] = (struct iovec){shard, bytes};
-        hashes[i] = hash;
-        shards[i] = shard;
-    }
-    do n = preadv(fd, parts, (int)(2 * count), (off_t)s->a[3]);
-    while (n < 0 && errno == EINTR);
-    if (n < 0) return errno;
-    if ((uint64_t)n < total) return EBADMSG; /* the caller then falls back to one frame at a time */
-    return sherd_verify_many(hashes, shards, bytes, (uint32_t)count) == 0 ? 0 : EBADMSG;
 }
 
 int make_path(const char *path, uint64_t base) {
@@ -204,37 +189,6 @@ static int write_file(const struct step *s) {
     return error;
 }
 
-static int through_cache(int fd) {
-    int flags = fcntl(fd, F_GETFL);
-    return flags < 0 || fcntl(fd, F_SETFL, flags & ~O_DIRECT) != 0 ? errno : 0;
-}
-
-/* Writes with O_DIRECT if the file system and the memory alignment allow it, else through the page cache. */
-static int write_direct(int fd, const uint8_t *from, uint64_t bytes, uint64_t offset) {
-    int error = write_fully(fd, from, bytes, offset);
-    if (error != EINVAL) return error;
-    error = through_cache(fd);
-    return error ? error : write_fully(fd, from, bytes, offset);
-}
-
-/* Appends a frame to a file opened with O_DIRECT, which takes whole pages from aligned memory only. Frames are no
- * multiple of a page. The caller leaves space before the frame for the bytes that the last append left in the tail.
- * Whole pages are written in place, and the rest goes to the tail. */
-static int append(int fd, const struct step *s) {
-    uint8_t *region = memory_of(s->a[0]), *tail = memory_of(s->a[3]);
-    const uint64_t lead = s->a[1], total = lead + s->a[2], whole = total / APPEND_PAGE * APPEND_PAGE;
-    memcpy(region, tail, lead);
-    int error = whole ? write_direct(fd, region, whole, s->a[4]) : 0;
-    if (!error) memcpy(tail, region + whole, total - whole);
-    return error;
-}
-
-static int flush(int fd, const struct step *s) {
-    if (s->a[1] == 0) return 0;
-    int error = through_cache(fd);
-    return error ? error : write_fully(fd, memory_of(s->a[0]), s->a[1], s->a[2]);
-}
-
 static int stat_path(struct step *s) {
     struct stat st;
     if (stat(path_of(s->a[0]), &st) != 0) return errno;
@@ -301,6 +255,27 @@ static int send_now(int fd, struct step *s) {
     return sent >= 0 || errno == EAGAIN || errno == EINTR ? 0 : errno;
 }
 
+static int run_flow_step(int socket, struct step *s) {
+    const uint64_t *a = s->a;
+    switch (s->op) {
+    case STEP_DOWNLOAD: {
+        const struct turn turn = {memory_of(a[1]), a[2], client_for(socket, a[5]), {memory_of(a[3]), a[4]}};
+        return download_turn(memory_of(a[0]), &turn);
+    }
+    case STEP_DOWNLOAD_CLOSE: download_close(memory_of(a[0])); return 0;
+    case STEP_RECEIVE: {
+        const struct client client = client_for(socket, RECEIVE_MS);
+        const struct scatter into = {memory_of(a[0]), a[1], a[2], a[3], a[4]};
+        s->result = (int64_t)receive_body(&client, into, memory_of(a[5]));
+        return 0;
+    }
+    case STEP_LINK_WRITE:
+        return link_write(memory_of(a[0]), path_of(a[1]), (struct iovec){memory_of(a[2]), a[3]}, a[4], (uint32_t)a[5]);
+    case STEP_LINK_SERVE: return link_serve(memory_of(a[0]), memory_of(a[1]), (struct roots){path_of(a[2]), a[3]});
+    default: return ENOSYS;
+    }
+}
+
 static void close_register(struct task *t, uint32_t r) {
     if (t->own_fd >> r & 1) close(t->fd[r]);
     t->own_fd &= ~(1u << r);
@@ -346,7 +321,6 @@ static int run_step(struct task *t, struct step *s) {
     case STEP_READ_FILE: return read_file(s);
     case STEP_WRITE_FILE: return write_file(s);
     case STEP_READ_FRAME: return read_frame(t->fd[r], s);
-    case STEP_READ_FRAMES: return read_frames(t->fd[r], s);
     case STEP_VERIFY_FRAME: return sherd_verify(memory_of(a[0]), memory_of(a[1]), a[2]) ? 0 : EBADMSG;
     case STEP_ENCODE: return sherd_encode(memory_of(a[0]), memory_of(a[1]), a[2], a[3]) == 0 ? 0 : EINVAL;
     case STEP_REBUILD:
@@ -364,8 +338,7 @@ static int run_step(struct task *t, struct step *s) {
         if (s->flags & STEP_OWN) t->own_fd |= 1u << r;
         return 0;
     case STEP_STATVFS: return stat_filesystem(s);
-    case STEP_APPEND: return append(t->fd[r], s);
-    case STEP_FLUSH: return flush(t->fd[r], s);
+    case STEP_WRITE_DIRECT: return write_direct(t->fd[r], memory_of(a[0]), a[1], a[2]);
     case STEP_SEAL: seal_records(memory_of(a[0]), a[1], a[2] | a[3] << 32); return 0;
     case STEP_SOUND: s->result = (int64_t)sound_records(memory_of(a[0]), a[1]); return 0;
     case STEP_LOCK: return lock_file(t->fd[r], s);
@@ -390,7 +363,7 @@ static int run_step(struct task *t, struct step *s) {
     case STEP_S2_CHECK: return sherd_s2_check(memory_of(a[0]), a[1], (uint32_t)a[2]) ? 0 : EBADMSG;
     case STEP_S2_CHUNK: s->result = sherd_s2_chunk(memory_of(a[0]), a[1], memory_of(a[2])); return 0;
     case STEP_TRUNCATE: return plain(ftruncate(t->fd[r], (off_t)a[0]));
-    default: return ENOSYS;
+    default: return run_flow_step(t->fd[r], s);
     }
 }
 
@@ -401,9 +374,23 @@ static bool ignored(uint32_t flags, int error) {
     return (error == ENOTEMPTY || error == EEXIST) && (flags & STEP_IGNORE_ENOTEMPTY);
 }
 
+static void run_digests(const struct task *t) {
+    for (uint32_t at = 0; at < t->steps;) {
+        const struct step *steps[DIGEST_STEPS_MAX];
+        uint32_t count = 0;
+        while (count < DIGEST_STEPS_MAX && at < t->steps) steps[count++] = &t->step[at++];
+        run_digest_steps(steps, count);
+    }
+}
+
 void run_task(struct task *t) {
     t->error = 0;
     t->failed_step = -1;
+    if (t->steps > 0 && t->step[0].op == STEP_DIGEST) {
+        run_digests(t);
+        return;
+    }
+
     t->own_fd = 0;
     for (uint32_t i = 0; i < TASK_REGISTERS; i++) t->fd[i] = -1;
     for (uint32_t i = 0; i < t->steps; i++) {
@@ -420,6 +407,15 @@ void run_task(struct task *t) {
         for (uint32_t i = 0; i < t->steps && (int32_t)i < t->failed_step; i++)
             if (t->step[i].op == STEP_KEEP && t->step[i].a[0]) close((int)t->step[i].result);
 }
+
+void refuse_task(struct task *t) {
+    t->error = EAGAIN;
+    t->failed_step = 0;
+    for (uint32_t i = 0; i < t->steps; i++)
+        if (t->step[i].op == STEP_USE && t->step[i].flags & STEP_OWN) close((int)t->step[i].a[0]);
+}
+
+bool task_flows(const struct task *t) { return t->steps > 0 && t->step[t->steps - 1].op >= STEP_DOWNLOAD; }
 
 bool task_syncs(const struct task *t) {
     for (uint32_t i = 0; i < t->steps; i++) {

@@ -5,12 +5,15 @@
  *      threads_max, while tasks wait and the running ones sleep in system calls or none of them ends. So many drives
  *      get many calls at once, and a drive that hangs does not delay the others.
  *    - syncs: tasks that wait for a drive to sync. They need no processor: as many run as threads_max allows.
- *    - digests: one worker at a time takes up to 32 of these, so that MD5 of concurrent streams runs in SIMD lanes.
+ *    - digests: tasks of a single digest. One worker at a time takes up to 32 of them, so that they run in SIMD lanes.
+ * Tasks that wait for a socket are in no queue (flow-threads.h).
  * 
  * Finished tasks collect in a list. The first one in an empty list wakes JavaScript, which drains all of them. */
 #define _GNU_SOURCE
 #include "pool.h"
 #include "../codec.h"
+#include "digest-steps.h"
+#include "flow-threads.h"
 #include "pool-batches.h"
 #include "pool-list.h"
 #include "pool-steps.h"
@@ -25,8 +28,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define DIGEST_TASKS 32
-#define DIGEST_JOBS_MAX (DIGEST_TASKS * SHERD_SHARDS_MAX)
 #define MONITOR_MS 20
 #define IDLE_EXIT_S 20
 #define LANES 256
@@ -100,42 +101,23 @@ static void finish(struct task **tasks, uint32_t count) { /* takes the lock */
     if (wake) wake();
 }
 
-/* True if an earlier task of the same stream has bytes left. */
-static bool must_wait(struct task **tasks, uint32_t i, const uint64_t *done) {
-    for (uint32_t j = 0; j < i; j++)
-        if (tasks[j]->step[0].a[0] == tasks[i]->step[0].a[0] && done[j] < tasks[j]->step[0].a[2]) return true;
-    return false;
-}
-
-/* Splits digest tasks into jobs for sherd_digest_many. The bytes of a task may lie in pieces a stride apart, as data
-   shards do in their slots. Jobs go round the tasks piece by piece, so that each window of sherd_digest_many holds
-   as many streams as there are. Jobs of one stream stay in order. */
-static uint32_t digest_jobs(struct task **tasks, uint32_t count, uint64_t *jobs) {
-    uint64_t done[DIGEST_TASKS] = {0};
-    uint32_t made = 0;
-    for (bool more = true; more;) {
-        more = false;
-        for (uint32_t i = 0; i < count && made < DIGEST_JOBS_MAX; i++) {
-            const uint64_t *a = tasks[i]->step[0].a, size = a[3] ? a[3] : a[2];
-            if (done[i] >= a[2] || must_wait(tasks, i, done)) continue;
-            jobs[made * 3] = a[0];
-            jobs[made * 3 + 1] = a[1] + done[i] / size * a[4];
-            jobs[made * 3 + 2] = a[2] - done[i] < size ? a[2] - done[i] : size;
-            done[i] += size;
-            made++;
-            more = true;
-        }
-    }
-    return made;
+/* Flows are in no lane and not counted: the monitor has nothing to do for them. */
+static void finish_flow(struct task *task) { /* takes the lock */
+    pthread_mutex_lock(&pool.lock);
+    void (*wake)(void) = pool.done.head == NULL && !pool.stopping ? pool.wake : NULL;
+    list_push(&pool.done, task);
+    pthread_mutex_unlock(&pool.lock);
+    if (wake) wake();
 }
 
 static void run_digests(struct task **tasks, uint32_t count) {
-    uint64_t jobs[DIGEST_JOBS_MAX * 3];
+    const struct step *steps[DIGEST_STEPS_MAX];
     for (uint32_t i = 0; i < count; i++) {
         tasks[i]->error = 0;
         tasks[i]->failed_step = -1;
+        steps[i] = &tasks[i]->step[0];
     }
-    sherd_digest_many(jobs, digest_jobs(tasks, count, jobs));
+    run_digest_steps(steps, count);
 }
 
 /* Takes over the batches in which a task hangs: tasks not begun go back to the queue, those that ended are finished.
@@ -180,7 +162,7 @@ static void *worker(void *unused) {
     pool.starting--;
     struct batch together;
     while (!pool.stopping) {
-        struct task *batch[DIGEST_TASKS];
+        struct task *batch[DIGEST_STEPS_MAX];
         const bool may_run = pool.runners < pool.runners_max;
         if (pool.syncs.head && pool.syncing < syncing_max()) {
             batch[0] = list_pop(&pool.syncs);
@@ -192,7 +174,7 @@ static void *worker(void *unused) {
             pool.syncing--;
         } else if (may_run && pool.digests.head && pool.digest_runners < pool.digest_runners_max) {
             uint32_t n = 0;
-            while (n < DIGEST_TASKS && pool.digests.head) batch[n++] = list_pop(&pool.digests);
+            while (n < DIGEST_STEPS_MAX && pool.digests.head) batch[n++] = list_pop(&pool.digests);
             pool.digest_runners++;
             begin_running(thread);
             pthread_mutex_unlock(&pool.lock);
@@ -338,6 +320,7 @@ SHERD_API int32_t sherd_pool_start(uint32_t threads, uint32_t threads_max, void 
     pool.runners_max = pool.threads_base;
     pool.digest_runners_max = 1; /* the digests of a stream must stay in order */
     pool.wake = wake;
+    flow_threads_start(finish_flow);
     bool good = true;
     for (uint32_t i = 0; i < pool.threads_base; i++) good = start_worker() && good;
     pthread_t thread;
@@ -350,9 +333,15 @@ SHERD_API int32_t sherd_pool_start(uint32_t threads, uint32_t threads_max, void 
 
 SHERD_API void sherd_pool_submit(const uint64_t *tasks, uint32_t count) {
     uint32_t light = 0, heavy = 0;
+    struct list flows = {0};
     pthread_mutex_lock(&pool.lock);
     for (uint32_t i = 0; i < count; i++) {
         struct task *t = (struct task *)(uintptr_t)tasks[i];
+        if (task_flows(t)) {
+            list_push(&flows, t);
+            continue;
+        }
+
         bool digest = t->steps == 1 && t->step[0].op == STEP_DIGEST;
         t->flags = (t->flags & ~TASK_SYNCS) | (!digest && task_syncs(t) ? TASK_SYNCS : 0);
         if (digest) {
@@ -362,7 +351,7 @@ SHERD_API void sherd_pool_submit(const uint64_t *tasks, uint32_t count) {
         if (t->flags & TASK_LIGHT) light++;
         else heavy++;
     }
-    pool.submitted += count;
+    pool.submitted += light + heavy;
     uint32_t wanted = heavy + (light + 3) / 4;
     if (wanted > pool.idle) wanted = pool.idle;
     if (pool.monitor_waits) pthread_cond_signal(&pool.submitted_again);
@@ -370,6 +359,8 @@ SHERD_API void sherd_pool_submit(const uint64_t *tasks, uint32_t count) {
     pthread_mutex_unlock(&pool.lock);
     for (uint32_t i = 0; i < wanted; i++)
         pthread_cond_signal(&pool.work); /* after the unlock, so that a woken worker finds the lock free */
+
+    for (struct task *flow; (flow = list_pop(&flows));) flow_threads_run(flow);
 }
 
 SHERD_API uint32_t sherd_pool_drain(uint64_t *ids, uint32_t max) {
@@ -407,10 +398,14 @@ SHERD_API uint32_t sherd_pool_stop(uint32_t wait_ms) {
     pool.stopping = true;
     pthread_cond_broadcast(&pool.work);
     pthread_cond_signal(&pool.submitted_again);
+    pthread_mutex_unlock(&pool.lock);
+    const uint32_t flows_left = flow_threads_stop(&until);
+
+    pthread_mutex_lock(&pool.lock);
     bool late = false;
     while ((pool.threads || pool.monitored) && !late)
         late = pthread_cond_timedwait(&pool.ended, &pool.lock, &until) != 0;
-    uint32_t left = pool.threads + pool.monitored;
+    uint32_t left = pool.threads + pool.monitored + flows_left;
     if (!left) pool.started = false;
     pthread_mutex_unlock(&pool.lock);
     return left;

@@ -8,9 +8,6 @@
 
 #define TASK_REGISTERS 4
 
-/* STEP_APPEND writes whole pages, for files opened with O_DIRECT. */
-#define APPEND_PAGE 4096
-
 /* The steps. a0 to a5 are their arguments, reg is the register that the flags name, and "result <-" writes the field
    `result` of the step. a0[a1] is memory: a1 bytes at address a0. Paths end with a zero. A step that fails ends the
    task with an errno. */
@@ -55,19 +52,15 @@ enum step_op {
 
     /* Shards. */
     STEP_READ_FRAME = 21,    /* a0[32] <- hash, a1[a2] <- shard, from offset a3 of reg; EBADMSG if the hash is wrong */
-    STEP_READ_FRAMES = 33,   /* the same for a5 frames in a row: hashes to a0, shards to a1, each a4 after the last */
     STEP_VERIFY_FRAME = 30,  /* EBADMSG unless a0[32] is the hash of the shard a1[a2] */
     STEP_ENCODE = 22,        /* sherd_encode(plan a0, base a1, stride a2, shard bytes a3) */
     STEP_REBUILD = 24,       /* sherd_rebuild(plan a0, pointers a1, shard bytes a2, have a3, want a4) */
     STEP_REBUILD_SLOTS = 29, /* sherd_rebuild_slots(plan a0, base a1, stride a2, shard bytes a3, have_want a4, 1) */
     /* sherd_digest_update(state a0, a1, a2 bytes), the bytes in pieces of a3 whose beginnings are a4 apart; a3 = 0: in
-       one piece. It must be the only step of its task. Tasks of several streams run in SIMD lanes. */
+       one piece. A task with a digest has no other kind of step. Its streams run in SIMD lanes. */
     STEP_DIGEST = 23,
-    /* Appends a frame to a file opened with O_DIRECT. a0 points to a1 bytes of headroom and then a frame of a2. The
-     * headroom is filled from the tail a3, a page. Whole pages are written at offset a4 of reg, and the rest goes to
-     * the tail. */
-    STEP_APPEND = 31,
-    STEP_FLUSH = 32, /* reg at offset a2 <- the tail a0[a1], through the page cache */
+    STEP_WRITE_DIRECT = 31, /* reg at offset a2 <- a0[a1]; see write_direct in flow/shard-files.h */
+    STEP_DOWNLOAD_CLOSE = 34, /* download_close(a0) */
 
     /* Commit logs: src/storage/log/log-record.ts. */
     STEP_SEAL = 40,  /* numbers the records in a0[a1] from a2 + a3 * 2^32 and writes their checksums */
@@ -82,6 +75,15 @@ enum step_op {
     STEP_S2_DECODE = 52, /* result <- sherd_s2_decode(in a0, bytes a1, out a2, capacity a3, crc a4), or EBADMSG */
     STEP_S2_CHECK = 53,  /* EBADMSG unless a2 is the masked CRC of a0[a1] */
     STEP_S2_CHUNK = 54,  /* result <- sherd_s2_chunk(in a0, bytes a1, out a2) */
+
+    /* Flows (flow/): steps that wait for a socket. One of them ends its task, which gets a thread of its own. */
+    /* A turn of download a0 in memory a1, of a2 blocks. If reg is a socket: after the head a3[a4], for up to a5 ms. */
+    STEP_DOWNLOAD = 60,
+    /* result <- bytes from socket reg that are stored at [a3, a4) of memory a0, in pieces of a1 that are a2 apart. a5:
+       struct chunks, or 0. */
+    STEP_RECEIVE = 61,
+    STEP_LINK_WRITE = 62, /* over link a0, the file with the name a1 at offset a4 <- a2[a3], with the flags a5 */
+    STEP_LINK_SERVE = 63, /* link_serve(link a0, memory a1, roots a2[a3]) */
 };
 
 /* Flags of a step: its register, and the errors that do not end the task but go to `result` as -errno. */

@@ -1,0 +1,97 @@
+/**
+ * LinkWriter writes one staged file of a remote drive over links. The drive's JavaScript does not see these writes, so
+ * it leases their space beforehand. Writes name their offset, and one that has failed can be repeated by RPC.
+ */
+import { good } from "../../core/fan-out.ts";
+import type { Semaphore } from "../../core/semaphore.ts";
+import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
+import { stagePath } from "../../storage/drive/paths.ts";
+import { LINK_MEMORY_BYTES } from "../../storage/drive/shard-access.ts";
+import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
+import type { StagedFile } from "../wire/data-calls.ts";
+import type { ShardLinks } from "./shard-links.ts";
+
+/** The writes to one drive that may have a link at once. A drive that hangs keeps no more threads on either side. */
+export const LINK_WRITES_MAX = 16;
+/** Smaller writes are cheaper as an RPC. A whole file needs a lease of its own, which is one too. */
+const BYTES_MIN = { whole: 256 * 1024, append: 64 * 1024 };
+const LEASE_BYTES = 8 * 1024 * 1024;
+/** A lease is used for a part of its term only, so that it does not lapse during a write. */
+const LEASE_MS = WAIT_MS.call / 3;
+
+export interface LinkTarget {
+  readonly drive: Pick<Drive, "state" | "leaseSpace">;
+  /** The peer's number for the drive. */
+  readonly number: number;
+  readonly links: ShardLinks;
+  /** LINK_WRITES_MAX slots for all files of the drive. */
+  readonly slots: Semaphore;
+}
+
+export class LinkWriter {
+  private leasedBytes = 0;
+  private leasedUntilMs = 0;
+  private isLeaseRefused = false;
+
+  /** `kind`: "whole" is one write that creates the file. For "append" the drive has created it. */
+  constructor(
+    private readonly target: LinkTarget,
+    private readonly file: StagedFile,
+    private readonly kind: keyof typeof BYTES_MIN,
+  ) {}
+
+  /** Null: the bytes were not written, or perhaps only in part, and are to be sent by RPC. */
+  async write(bytes: Uint8Array, offset: number): Promise<DriveOutcome<void> | null> {
+    const { slots, links } = this.target;
+    if (bytes.length < BYTES_MIN[this.kind] || bytes.length > LINK_MEMORY_BYTES || this.isLeaseRefused) return null;
+
+    const arrivedMs = links.clock.elapsedMs();
+    if (!slots.tryAcquire(1)) await slots.acquire(1);
+    try {
+      // A drive that has held all slots for this long may hang. Its circuit breaker learns that only from an RPC.
+      const isStalled = links.clock.elapsedMs() - arrivedMs > WAIT_MS.transfer;
+      return isStalled ? null : await this.writeInSlot(bytes, offset);
+    } finally {
+      slots.release(1);
+    }
+  }
+
+  private async writeInSlot(bytes: Uint8Array, offset: number): Promise<DriveOutcome<void> | null> {
+    const { drive, number, links } = this.target;
+    const { op, dataDir, part } = this.file;
+    const link = drive.state === "ok" ? links.take() : null;
+    if (link === null) return null;
+
+    const lease = this.hasLease(bytes.length) ? good(true) : await this.renewLease(bytes.length);
+    const path = `${stagePath(op, dataDir)}/part.${part}`;
+    const request = { drive: number, path, bytes, offset, creates: this.kind === "whole" };
+    const writing = lease.ok && lease.value ? link.write(request) : null;
+    if (writing === null) {
+      links.give(link, true);
+      return lease.ok ? null : lease;
+    }
+
+    this.leasedBytes -= bytes.length;
+    const errno = await writing;
+    links.give(link, errno === 0);
+
+    // After a failure the RPC finds out what is wrong, and the drive's circuit breaker with it.
+    return errno === 0 ? good(undefined) : null;
+  }
+
+  private hasLease(bytes: number): boolean {
+    return bytes <= this.leasedBytes && this.target.links.clock.elapsedMs() < this.leasedUntilMs;
+  }
+
+  private async renewLease(neededBytes: number): Promise<DriveOutcome<boolean>> {
+    const { drive, links } = this.target;
+    const bytes = this.kind === "whole" ? neededBytes : LEASE_BYTES;
+    const untilMs = links.clock.elapsedMs() + LEASE_MS;
+
+    const lease = await drive.leaseSpace(this.file.op, this.file.dataDir, bytes);
+    this.isLeaseRefused = !lease.ok || !lease.value;
+    this.leasedBytes = this.isLeaseRefused ? 0 : bytes;
+    this.leasedUntilMs = untilMs;
+    return lease;
+  }
+}

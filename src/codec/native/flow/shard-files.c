@@ -1,0 +1,69 @@
+/* shard-files.c — see shard-files.h. */
+#define _GNU_SOURCE
+#include "shard-files.h"
+#include "../codec.h"
+#include "../pool/log-steps.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/uio.h>
+
+#ifndef RWF_NOWAIT
+#define RWF_NOWAIT 0x00000008
+#endif
+
+/* Returns true if the page cache had the whole frame. Otherwise the kernel has begun to read it. */
+static bool read_cached(const struct frame *frame, uint64_t shard_bytes, uint64_t offset) {
+    const struct iovec parts[2] = {{frame->hash, SHERD_HASH_BYTES}, {frame->shard, shard_bytes}};
+    const uint64_t bytes = SHERD_HASH_BYTES + shard_bytes;
+
+    const ssize_t got = preadv2(frame->fd, parts, 2, (off_t)offset, RWF_NOWAIT);
+    if (got < 0 && errno != EAGAIN) posix_fadvise(frame->fd, (off_t)offset, (off_t)bytes, POSIX_FADV_WILLNEED);
+    return got == (ssize_t)bytes;
+}
+
+static int read_exactly(int fd, uint8_t *into, uint64_t bytes, uint64_t offset) {
+    int64_t got = 0;
+    const int error = read_fully(fd, into, bytes, offset, &got);
+    if (error) return error;
+    return (uint64_t)got == bytes ? 0 : EBADMSG;
+}
+
+static int read_waiting(const struct frame *frame, uint64_t shard_bytes, uint64_t offset) {
+    const int error = read_exactly(frame->fd, frame->hash, SHERD_HASH_BYTES, offset);
+    return error ? error : read_exactly(frame->fd, frame->shard, shard_bytes, offset + SHERD_HASH_BYTES);
+}
+
+int read_frames(const struct frame *frames, uint32_t count, uint64_t shard_bytes, uint64_t offset, struct gate *gate) {
+    /* One thread reads all files. Without this first pass, cold drives would seek one after the other. */
+    bool is_read[SHERD_SHARDS_MAX];
+    for (uint32_t i = 0; i < count; i++) {
+        if (!gate_await(gate, frames[i].index)) return ECANCELED;
+        is_read[i] = read_cached(&frames[i], shard_bytes, offset);
+    }
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (is_read[i]) continue;
+        if (!gate_await(gate, frames[i].index)) return ECANCELED;
+
+        const int error = read_waiting(&frames[i], shard_bytes, offset);
+        if (error) return error;
+    }
+    return 0;
+}
+
+static int write_through_cache(int fd, const uint8_t *from, uint64_t bytes, uint64_t offset) {
+    const int flags = fcntl(fd, F_GETFL);
+    if (flags < 0 || fcntl(fd, F_SETFL, flags & ~O_DIRECT) != 0) return errno;
+    return write_fully(fd, from, bytes, offset);
+}
+
+int write_direct(int fd, const uint8_t *from, uint64_t bytes, uint64_t offset) {
+    const uint64_t whole = bytes / DIRECT_PAGE * DIRECT_PAGE;
+
+    const int error = write_fully(fd, from, whole, offset);
+    if (error == EINVAL) return write_through_cache(fd, from, bytes, offset);
+    if (error || whole == bytes) return error;
+
+    return write_through_cache(fd, from + whole, bytes - whole, offset + whole);
+}
