@@ -1,13 +1,14 @@
 #!/bin/sh
 # The C tests of the codec (test/codec-native), each program in every build that this machine can make and run: with
-# AddressSanitizer and UndefinedBehaviorSanitizer, the pool with ThreadSanitizer, and for arm64 under qemu-user, so that NEON
-# runs. The fuzz targets replay their corpus once; scripts/fuzz-native.sh fuzzes from it.
+# AddressSanitizer and UndefinedBehaviorSanitizer, the pool and its flows with ThreadSanitizer, and for arm64 under
+# qemu-user, so that NEON runs.
+# The fuzz targets replay their corpus once; scripts/fuzz-native.sh fuzzes from it.
 # arm64 needs a cross compiler and qemu (SHERD_ARM64=off leaves it out).
 # A build that is not possible here is reported and counted as skipped. Last line "N passed, N failed, N skipped".
 set -u
 cd "$(dirname "$0")/.."
 
-TESTS="coding digest crypto meta-compare pool"
+TESTS="coding digest crypto meta-compare pool flow"
 FUZZED=$(for source in test/codec-native/fuzz/*-fuzz.c; do basename "$source" -fuzz.c; done)
 ARM64_PACKAGES="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
 WRAPS=-Wl,--wrap=sherd_hash,--wrap=sherd_encode,--wrap=sherd_rebuild_slots,--wrap=sherd_verify_slots,--wrap=sherd_digest_final
@@ -91,7 +92,9 @@ threads() {
     return
   fi
   # TSan does not support the memory layout of some kernels, unless address randomization is off.
-  if setarch -R true 2> /dev/null; then run tsan pool-test setarch -R; else run tsan pool-test; fi
+  for program in pool-test flow-test; do
+    if setarch -R true 2> /dev/null; then run tsan "$program" setarch -R; else run tsan "$program"; fi
+  done
 }
 
 have_arm64() {
