@@ -33,6 +33,7 @@ import { UPLOAD_ENDED } from "../repair/heal-upload.ts";
 import { agreedParts, type DriveParts, layoutOf, type UploadPlace, verifyUnchanged } from "../repair/upload-parts.ts";
 import { namesInTime } from "../set/directory-names.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { takeUntil } from "../set/overdue-calls.ts";
 import { pollDrives } from "../set/query-drives.ts";
 import { deleteQuorum, writeQuorum } from "../set/quorum.ts";
 import { parityFor } from "../set/redundancy.ts";
@@ -335,7 +336,7 @@ export class Uploads {
     const slow = await pollDrives(set, (drive) => drive.readParts(path, dataDir, only), take);
     let agreed = agreedParts(place, responses);
     if (!agreed.isCertain) {
-      for (const { position, response } of slow) take(position, await response);
+      await takeUntil(slow, take, () => agreedParts(place, responses).isCertain);
       agreed = agreedParts(place, responses);
     }
 

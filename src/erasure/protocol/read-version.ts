@@ -8,6 +8,7 @@ import { type Drive, type DriveOutcome, type KeyState, nameOf, type ObjectPath }
 import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
 import type { PendingCall } from "../set/drive-timeouts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { takeNext, takeUntil } from "../set/overdue-calls.ts";
 import { deleteQuorum, readQuorum, writeQuorum } from "../set/quorum.ts";
 import { agreeing, InDoubt, type KeyReading, reconcileKey, UnstableKey } from "./reconcile-key.ts";
 import { addVanished } from "./vanished-copies.ts";
@@ -118,16 +119,30 @@ interface ReadState {
 
 /** Evaluates the responses that arrived in time. Waits for the others only if these do not suffice. */
 async function verdict(set: ErasureSet, pending: ReadState): Promise<KeyReading> {
-  const { key, states, how, slow, needed } = pending;
-  if (slow.length > 0) {
-    const responded = states.filter((state) => state !== undefined).length;
-    const early = responded < needed ? null : await withoutSlow(set, pending);
-    if (early !== null) return early;
-    await awaitSlow(set, slow, states);
-  }
+  const { key, states, how, slow } = pending;
+  const early = slow.length > 0 ? await earlyVerdict(set, pending) : null;
+  if (early !== null) return early;
+
   const querying = addVanished(set, key, states);
   if (querying !== null) await querying;
   return await settled(set, reconcile(set, key, states), how);
+}
+
+/**
+ * Tries for a verdict now, and again whenever a slow drive has responded. Null: all have responded, and `states` has
+ * their responses.
+ */
+async function earlyVerdict(set: ErasureSet, read: ReadState): Promise<KeyReading | null> {
+  const { states, slow, needed } = read;
+  const takeLate = takeInto(set, states);
+  for (let pending = slow; pending.length > 0; ) {
+    const responded = states.filter((state) => state !== undefined).length;
+    const early = responded < needed ? null : await withoutSlow(set, read);
+    if (early !== null) return early;
+
+    pending = await takeNext(pending, takeLate);
+  }
+  return null;
 }
 
 /**
@@ -230,9 +245,9 @@ async function rereadUntilStable(
     const { key } = before;
     const slow = await query(set, key, [...states.keys()], { into: states, how });
     const early =
-      slow.length > 0 && by === reconcile ? await withoutSlow(set, { key, states, how, slow, needed: 0 }) : null;
+      slow.length > 0 && by === reconcile ? await earlyVerdict(set, { key, states, how, slow, needed: 0 }) : null;
     if (early !== null) return early;
-    await awaitSlow(set, slow, states);
+    if (by !== reconcile) await awaitSlow(set, slow, states);
     await addVanished(set, key, states);
     const now = by(set, key, states);
     const isSame = states.every((state, i) => isUnchanged(state, before.states[i]));
@@ -331,12 +346,18 @@ function take(
 
 /** Waits for every pending request, without a timeout. */
 async function awaitSlow(set: ErasureSet, slow: readonly Slow[], into: (KeyState | undefined)[]): Promise<void> {
-  if (slow.length === 0) return;
+  if (slow.length > 0) await takeUntil(slow, takeInto(set, into), () => false);
+}
+
+/** Returns the function that writes late responses to `into`. */
+function takeInto(
+  set: ErasureSet,
+  into: (KeyState | undefined)[],
+): (position: number, outcome: DriveOutcome<KeyState>) => void {
   const rebuilding = set.rebuilding.size === 0 ? NO_POSITIONS : new Set(set.rebuilding);
-  for (const { position, response } of slow) {
-    const outcome = await response;
+  return (position, outcome) => {
     if (outcome.ok) take(set, { into, rebuilding }, position, outcome.value);
-  }
+  };
 }
 
 /** Evaluates the responses, and reports the key as damaged if drives differ. */

@@ -6,6 +6,7 @@ import type { DriveOutcome, KeyState, ObjectPath } from "../../storage/drive/dri
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { takeUntil } from "../set/overdue-calls.ts";
 import { readQuorum } from "../set/quorum.ts";
 import type { ReadState } from "./reconcile-key.ts";
 
@@ -46,6 +47,6 @@ async function queryIndexes(
     return response === undefined ? [] : [{ position, response }];
   });
   const slow = await set.readTimeout.collect(queried, take);
-  const mayDecide = found < needed && found + slow.length >= needed;
-  if (mayDecide) for (const { position, response } of slow) take(position, await response);
+  // A slow drive is waited for only while it may decide.
+  await takeUntil(slow, take, (pending) => found >= needed || found + pending.length < needed);
 }

@@ -12,6 +12,7 @@
 import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
 import type { PendingCall } from "./drive-timeouts.ts";
 import type { ErasureSet } from "./erasure-set.ts";
+import { takeUntil } from "./overdue-calls.ts";
 import { deleteQuorum, readQuorum } from "./quorum.ts";
 
 type Take<T> = (position: number, outcome: DriveOutcome<T>) => void;
@@ -75,9 +76,11 @@ export async function queryDrives<T, R>(set: ErasureSet, query: DriveQuery<T, R>
     at += positions.length;
     slow.push(...(await set.readTimeout.collect(startCalls(set, positions, call), take)));
   }
-  for (const { position, response } of slow) {
-    if (found.length >= needed) break;
-    take(position, await response);
-  }
+
+  const isEnough = (): boolean => found.length >= needed;
+  const takeNeeded: Take<T> = (position, outcome) => {
+    if (!isEnough()) take(position, outcome);
+  };
+  if (!isEnough()) await takeUntil(slow, takeNeeded, isEnough);
   return found;
 }

@@ -6,6 +6,7 @@
 import { isFulfilled } from "../../core/fan-out.ts";
 import type { Drive, DriveNode, DriveOutcome, KeyHold, ObjectPath } from "../../storage/drive/drive.ts";
 import { type ErasureSet, groupByNode } from "./erasure-set.ts";
+import { takeUntil } from "./overdue-calls.ts";
 
 /** The location of a version's data, by shard. */
 export interface HeldData {
@@ -70,8 +71,8 @@ export class ReadPin implements Disposable {
     };
     const calls = positions.map((position) => ({ position, response: driveAt(position).hold(this.key, dataDir) }));
     const slow = await set.readTimeout.collect(calls, take);
-    if (this.remote.length < needed) for (const { position, response } of slow) take(position, await response);
-    else for (const { position, response } of slow) this.releaseLate(set, driveAt(position), response);
+    const pending = await takeUntil(slow, take, () => this.remote.length >= needed);
+    for (const { position, response } of pending) this.releaseLate(set, driveAt(position), response);
     return this.remote.length >= needed;
   }
 

@@ -11,10 +11,14 @@ import {
   type DriveOutcome,
   whenBuffersFreed,
 } from "../../storage/drive/drive.ts";
+import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
 import { reasonsOf } from "./drive-reasons.ts";
 import type { PendingCall } from "./drive-timeouts.ts";
 import type { ErasureSet } from "./erasure-set.ts";
+import { takeArrived, takeUntil } from "./overdue-calls.ts";
 import { deleteQuorum } from "./quorum.ts";
+
+type Call<T> = PendingCall<DriveOutcome<T>>;
 
 export interface WriteStep<T> {
   /** Positions of the drives to call. Each must have a drive. */
@@ -39,26 +43,31 @@ export async function writeToDrives<T>(set: ErasureSet, step: WriteStep<T>): Pro
   const { positions, needed, wanted = needed, call, fine = [] } = step;
   const outcomes: DriveOutcome<T>[] = [];
   let succeeded = 0;
+  const take = (position: number, outcome: DriveOutcome<T>): void => {
+    outcomes[position] = outcome;
+    if (hasSucceeded(outcome, fine)) succeeded++;
+  };
+
   const calls = positions.map((position) => ({ position, response: call(set.drives[position] as Drive, position) }));
   // A request that has waited for a drive in its commit must not wait for it again in its next step.
   const known = knownToHang(set, calls);
   const hanging = known.length <= set.standardParity ? known : [];
   const overdue = await set.writeTimeout.collect(
     calls.filter((one) => !hanging.includes(one)),
-    (position, outcome: DriveOutcome<T>) => {
-      outcomes[position] = outcome;
-      if (hasSucceeded(outcome, fine)) succeeded++;
-    },
+    take,
   );
+
   const slow = [...overdue, ...hanging];
-  const isEnough = succeeded >= needed;
-  // Computed before the first wait: once a node resumes, its drives are no longer flagged, and respond one by one.
-  const silent = succeeded < wanted ? slow.filter(({ position }) => set.drives[position]?.isUnresponsive === true) : [];
-  for (const call of slow) {
-    const { position, response } = call;
-    const isLeftOut = isEnough && !silent.includes(call) && !isFulfilled(response);
-    outcomes[position] = isLeftOut ? leftOut(set.drives[position] as Drive, response) : await response;
+  if (slow.length > 0) {
+    const isUnresponsive = ({ position }: Call<T>): boolean => set.drives[position]?.isUnresponsive === true;
+    // Noted before the first wait: once a node resumes, its drives are no longer flagged, and respond one by one.
+    const silent = slow.filter(isUnresponsive);
+    const isSilent = (one: Call<T>): boolean => silent.includes(one) || isUnresponsive(one);
+    await awaitOrSkip(set, slow, take, (pending) => {
+      return succeeded >= needed && (succeeded >= wanted || !pending.some(isSilent));
+    });
   }
+
   return positions.map((position) => outcomes[position] as DriveOutcome<T>);
 }
 
@@ -71,24 +80,51 @@ export async function callDrives<T>(
   call: (drive: Drive, position: number) => Promise<DriveOutcome<T>> | DriveOutcome<T>,
 ): Promise<DriveOutcome<T>[]> {
   const outcomes: DriveOutcome<T>[] = [];
-  const calls: PendingCall<DriveOutcome<T>>[] = [];
+  const take = (position: number, outcome: DriveOutcome<T>): void => {
+    outcomes[position] = outcome;
+  };
+
+  const calls: Call<T>[] = [];
   for (const [position, drive] of set.drives.entries()) {
     const response = drive === null ? bad(set.noDrive(position)) : call(drive, position);
     if (response instanceof Promise) calls.push({ position, response });
     else outcomes[position] = response;
   }
   const hanging = knownToHang(set, calls);
-  const slow = await set.stepTimeout.collect(
+  const overdue = await set.stepTimeout.collect(
     calls.filter((one) => !hanging.includes(one)),
-    (position, outcome) => {
-      outcomes[position] = outcome;
-    },
+    take,
   );
-  const isEnough = outcomes.filter(({ ok }) => ok).length >= deleteQuorum(set.size);
-  for (const { position, response } of [...slow, ...hanging])
-    outcomes[position] =
-      isEnough && !isFulfilled(response) ? leftOut(set.drives[position] as Drive, response) : await response;
+
+  const slow = [...overdue, ...hanging];
+  const hasMajority = (): boolean => outcomes.filter(({ ok }) => ok).length >= deleteQuorum(set.size);
+  if (slow.length > 0) await awaitOrSkip(set, slow, take, hasMajority);
   return outcomes;
+}
+
+/** Waits for overdue calls until `isEnough`. `take` gets an outcome for each: its response, or that it was skipped. */
+async function awaitOrSkip<T>(
+  set: ErasureSet,
+  slow: readonly Call<T>[],
+  take: (position: number, outcome: DriveOutcome<T>) => void,
+  isEnough: (pending: readonly Call<T>[]) => boolean,
+): Promise<void> {
+  let pending = takeArrived(slow, take);
+  if (!isEnough(pending)) {
+    pending = await takeUntil(pending, take, isEnough);
+    if (pending.length > 0) await gracePeriod(set, pending);
+  }
+
+  for (const { position, response } of takeArrived(pending, take))
+    take(position, leftOut(set.drives[position] as Drive, response));
+}
+
+/** Resolves when the calls have ended, or after `WAIT_MS.overdueGrace`. */
+async function gracePeriod<T>({ clock }: ErasureSet, calls: readonly Call<T>[]): Promise<void> {
+  const expired = Promise.withResolvers<void>();
+  const cancel = clock.after(WAIT_MS.overdueGrace, expired.resolve);
+  await Promise.race([expired.promise, Promise.all(calls.map(({ response }) => response))]);
+  cancel();
 }
 
 function knownToHang<T>(set: ErasureSet, calls: readonly PendingCall<T>[]): readonly PendingCall<T>[] {

@@ -11,7 +11,9 @@ import type { Block } from "../../core/memory/block-pool.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import { type DriveOutcome, whenBuffersFreed } from "../../storage/drive/drive.ts";
 import { step } from "../../sys/disk.ts";
+import type { PendingCall } from "../set/drive-timeouts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import { takeUntil } from "../set/overdue-calls.ts";
 import { isShardGone, type ShardLayout, type ShardPlace, type StoredPart, tooFewShards } from "./shard-layout.ts";
 
 /** What the reads of one range share. */
@@ -81,8 +83,8 @@ function lacksDataShard({ set, layout, broken }: ReadState): boolean {
 class BlockRead implements Disposable {
   /** True if a drive that hangs may still write into the block. */
   private isShared = false;
-  /** Shards whose drives timed out. */
-  private readonly slow: { readonly shard: number; readonly reading: Promise<DriveOutcome<void>> }[] = [];
+  /** Reads that timed out. */
+  private readonly slow: PendingCall<DriveOutcome<void>>[] = [];
   /** The number of shards for which the memory has room: k, or k + m. */
   private readonly slots: number;
   /** Bit masks of the data shards that the range touches, and of the shards that were read. */
@@ -170,7 +172,7 @@ class BlockRead implements Disposable {
     const outcomes = layout.m === 0 ? await Promise.all(readings) : await set.readTimeout.wait(positions, readings);
     for (const [i, outcome] of outcomes.entries()) {
       const shard = shards[i] as number;
-      if (outcome === null) this.leave(shard, readings[i] as Promise<DriveOutcome<void>>);
+      if (outcome === null) this.leave(positions[i] as number, readings[i] as Promise<DriveOutcome<void>>);
       else if (outcome.ok) this.received(shard);
       else {
         broken.add(shard);
@@ -181,9 +183,12 @@ class BlockRead implements Disposable {
   }
 
   private async awaitSlow(): Promise<void> {
-    for (const { shard, reading } of this.slow) {
-      if (!this.isEnough && (await reading).ok) this.received(shard);
-    }
+    const { places } = this.state.layout;
+    const take = (position: number, outcome: DriveOutcome<void>): void => {
+      const shard = places.findIndex((place) => place?.position === position);
+      if (outcome.ok && !this.isEnough) this.received(shard);
+    };
+    await takeUntil(this.slow, take, () => this.isEnough);
   }
 
   private received(shard: number): void {
@@ -228,8 +233,8 @@ class BlockRead implements Disposable {
   }
 
   /** Continues without a shard. Its drive still fills the slot when it responds. */
-  private leave(shard: number, reading: Promise<DriveOutcome<void>>): void {
-    this.slow.push({ shard, reading });
+  private leave(position: number, reading: Promise<DriveOutcome<void>>): void {
+    this.slow.push({ position, response: reading });
     this.share(reading.then(whenBuffersFreed));
   }
 

@@ -13,6 +13,11 @@ export const WAIT_MS = {
   commitGrace: 1,
   /** The same for a drive that responds but lags far behind. It keeps clients from outrunning the drive. */
   commitBehind: 100,
+  /**
+   * Grace period for the other overdue drives once one of them has completed the quorum of a write. Drives that stall
+   * together resume together, and what one of them misses must be rebuilt.
+   */
+  overdueGrace: 100,
   /** A batched read of one node's drives (meta-copier.ts). After that, each drive is read individually. */
   copy: 100,
   /** A read that can be hedged on other drives. A loaded disk may take this long, and a client hardly notices. */

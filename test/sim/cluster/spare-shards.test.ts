@@ -103,6 +103,18 @@ test.each(Object.keys(WRITES))("%s that hits a hung drive takes under 3 s, and s
   }
 });
 
+test.each(Object.keys(WRITES))("%s that needs a slow drive does not wait for a hung one", async (name) => {
+  const all = await start({ drivesEach: 1 });
+  const [request, content] = await all.time.finish((WRITES[name] as (typeof WRITES)[string])(all.store(1).pools));
+  all.node(2).disk.fail({ prefix: "/n2d1", effect: "hang" });
+  all.time.after(5_000, all.node(3).disk.fail({ prefix: "/n3d1", effect: "hang" }));
+
+  const beganMs = all.time.now;
+  await all.time.finish(request());
+  expect(all.time.now - beganMs).toBeWithin(5_000, 8_000);
+  await expectReadable(all, content, 0);
+});
+
 const MARKER = { kind: "delete-marker", versionId: "null" } as const;
 const { signal } = new AbortController();
 const HALF_PARITY: Record<string, (pools: Pools) => Promise<unknown>> = {

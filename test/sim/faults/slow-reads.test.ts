@@ -12,7 +12,7 @@ import type { GuardedDrive } from "../../../src/storage/drive/guarded-drive.ts";
 import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
 import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { realClock } from "../../../src/sys/clock.ts";
-import { Op } from "../../../src/sys/disk.ts";
+import { Errno, Op } from "../../../src/sys/disk.ts";
 import { IS_DEEP } from "../depth.ts";
 import { MemoryTables } from "../memory-tables.ts";
 import { SimulatedClock, seededRng, timed } from "../seeded.ts";
@@ -279,6 +279,35 @@ test("a drive that is slow but needed is waited for, and no request fails for a 
     await timed(clock, deleteKey(pools, "a"));
     expect((await timed(clock, getBytes(pools, "a"))).value).toBeNull();
     expect((await timed(clock, getBytes(pools, "missing"))).value).toBeNull();
+  }
+});
+
+const STALL_MS = 3_000;
+/** Each returns whether its result is right. `ops`: the steps that are impaired; none given: all. */
+const NEEDY_READS: Record<string, { read(store: Slow): Promise<boolean>; readonly ops?: readonly number[] }> = {
+  "a small object": { read: async ({ pools }) => (await getBytes(pools, "a"))?.equals(SMALL) === true },
+  "a large object": { read: async ({ pools }) => (await getBytes(pools, "large-1"))?.equals(LARGE) === true },
+  shards: {
+    read: async ({ pools }) => (await getBytes(pools, "large-1"))?.equals(LARGE) === true,
+    ops: [Op.readFrame],
+  },
+  "the buckets": { read: async ({ pools }) => (await pools.listBuckets()).length === 1 },
+};
+
+test.each(Object.entries(NEEDY_READS))("a read of %s that needs a slow drive ignores a hung one", async (_, needy) => {
+  const { read, ...steps } = needy;
+  for (const [hung, slow] of [
+    [1, 2],
+    [2, 1],
+  ] as const) {
+    const store = await cold(1);
+    const { disk, clock } = store;
+    disk.fail({ prefix: DRIVES[0] as string, effect: Errno.EIO, ...steps });
+    disk.fail({ prefix: DRIVES[hung] as string, effect: "hang", ...steps });
+    clock.after(STALL_MS, disk.fail({ prefix: DRIVES[slow] as string, effect: "hang", ...steps }));
+
+    const { value, ms } = await timed(clock, read(store), 50);
+    expect({ hung, value, ms: (ms >= STALL_MS && ms < 2 * STALL_MS) || ms }).toEqual({ hung, value: true, ms: true });
   }
 });
 

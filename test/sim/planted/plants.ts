@@ -377,7 +377,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a drive that hangs is waited for by those who have something for it",
     file: "src/erasure/set/write-to-drives.ts",
-    find: "isEnough && !silent.includes(call)",
+    find: "succeeded >= needed && (succeeded >= wanted || !pending.some(isSilent))",
     replace: "false",
     by: "test/sim/faults/hung-writes.test.ts",
     test: "in the middle of a body",
@@ -438,8 +438,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a slow drive counts as silent where it is needed",
     file: "src/erasure/protocol/read-version.ts",
-    find: "    await awaitSlow(set, slow, states);\n  }\n",
-    replace: "  }\n",
+    find: "    pending = await takeNext(pending, takeLate);\n",
+    replace: "    pending = [];\n",
     by: "test/sim/faults/slow-reads.test.ts",
     test: "slow but needed",
     isQuick: true,
