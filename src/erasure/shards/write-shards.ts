@@ -262,18 +262,18 @@ class ShardFiles {
   private readonly stragglers: Promise<void>[] = [];
 
   /**
-   * Drops hung drives while more than the write quorum remain. Such a drive would pin every block that it is given,
-   * until none is left for other writes.
+   * Drops the hung drives if the others are a write quorum. Such a drive would pin every block that it is given, until
+   * none is left for other writes. If one of them is needed, all are kept: nothing tells which of them is merely slow,
+   * and the write would otherwise depend on one that never responds.
    */
   private excludeHung(): void {
     const { set } = this;
     const hanging = this.positions().filter((position) => set.writeTimeout.isHanging(position));
+    const others = this.alive - hanging.length;
     for (const position of hanging) {
       const isUnresponsive = set.drives[position]?.isUnresponsive === true;
       const fewest = isUnresponsive ? Math.max(this.wanted, this.quorum) : this.quorum;
-      // The drives of an unresponsive node are dropped together or not at all: the rest would be waited for anyway.
-      if (this.alive - (isUnresponsive ? hanging.filter((i) => !this.failed[i]).length : 1) >= fewest)
-        this.fail(position, new DriveError("Faulty", `${set.drives[position]?.endpoint} hangs`));
+      if (others >= fewest) this.fail(position, new DriveError("Faulty", `${set.drives[position]?.endpoint} hangs`));
     }
   }
 

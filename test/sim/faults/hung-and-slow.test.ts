@@ -9,7 +9,7 @@ import { callDrives } from "../../../src/erasure/set/write-to-drives.ts";
 import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
 import { timed } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
-import { DRIVES, deleteKey, guardedStore, putBytes } from "../simulated-store.ts";
+import { DRIVES, deleteKey, getBytes, guardedStore, putBytes } from "../simulated-store.ts";
 import { beginUpload, completeUpload, sendPart } from "../upload-steps.ts";
 
 const codec = loadCodec();
@@ -70,6 +70,25 @@ test.each(Object.entries(REQUESTS))("%s waits for the slow drive only", async (_
     const { ms } = await timed(clock, request(), STEP_MS);
     expect({ pair, ms: (ms >= STALL_MS && ms < SOON_MS) || ms }).toEqual({ pair, ms: true });
   }
+});
+
+test.each(PAIRS)("a large PUT that begins when both count as hung does not bet on one: %j", async (pair) => {
+  const { pools, set, clock, impair } = await open();
+  const lift = impair(pair);
+  const first = putBytes(pools, "first", LARGE);
+  await clock.advance(STALL_MS / 2);
+  expect([pair.hung, pair.slow].map((position) => set.writeTimeout.isHanging(position))).toEqual([true, true]);
+
+  const { ms } = await timed(clock, Promise.all([first, putBytes(pools, key, LARGE)]), STEP_MS);
+  expect(STALL_MS / 2 + ms).toBeLessThan(SOON_MS);
+  expect((await timed(clock, getBytes(pools, key))).value?.equals(LARGE)).toBe(true);
+
+  // The drive that was left out keeps its memory until it responds.
+  const { blocks } = set.resources;
+  expect(blocks.strayBytes).toBeGreaterThan(0);
+  lift();
+  await clock.advance(1_000);
+  expect(blocks.lentBytes + blocks.strayBytes).toBe(0);
 });
 
 test.each(PAIRS)("a round of the commit protocol ends when the slow drive completes the majority: %j", async (pair) => {
