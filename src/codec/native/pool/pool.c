@@ -255,7 +255,9 @@ static void adapt(bool waiting, bool is_stuck, struct waits w) { /* lock held */
     const uint32_t rest = w.known - w.sleepers, least = pool.threads_base + w.sleepers;
     const bool sleep = w.known ? !rest || pool.runners_max < least || w.awake_ns * 2 < w.passed_ns * rest : is_stuck;
     const bool compute = rest && pool.runners_max > least && w.awake_ns * 10 >= w.passed_ns * rest * 9;
-    if (waiting && pool.runners == pool.runners_max && sleep) {
+
+    /* There can be more runners than the limit, which may have fallen just before they began to hang. */
+    if (waiting && pool.runners >= pool.runners_max && sleep) {
         const uint32_t wanted = pool.runners_max < least ? least : pool.runners_max + 1;
         for (; pool.runners_max < wanted && pool.runners_max < pool.threads_max; pool.runners_max++)
             pthread_cond_signal(&pool.work);
