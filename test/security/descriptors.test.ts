@@ -19,6 +19,8 @@ afterAll(() => s3.stop());
 
 /** Its content does not repeat. */
 const CONTENT = Buffer.from(Uint32Array.from({ length: 750_000 }, (_, i) => i).buffer);
+/** What an upload to four drives gathers at most before it writes. */
+const RUN_BYTES = 2 * 1024 * 1024;
 
 test("a server with 400 descriptors stores an object beside 450 idle connections", async () => {
   const closed = new Tally();
@@ -35,7 +37,7 @@ test("it stores and reads an object beside 80 uploads that have begun a file on 
   const slow = Array.from({ length: 80 }, () => connect(s3.port, s3.host).on("error", () => undefined));
   for (const socket of slow) {
     socket.on("data", () => answered.add()).write(head);
-    await new Promise((resolve) => socket.write(CONTENT.subarray(0, 1024 * 1024), resolve));
+    await new Promise((resolve) => socket.write(CONTENT.subarray(0, RUN_BYTES), resolve));
   }
   const staged = (): number => readdirSync(join(s3.root, "d4/.minio.sys/tmp")).length;
   await waitFor("a file of each upload", () => staged() > slow.length || answered.all > 0);

@@ -86,8 +86,8 @@ test("an upload appends runs of blocks, and gives all memory back even if its bo
   };
   await all.time.finish(putBytes(pools, "k", BYTES));
   const frameBytes = 32 + SHARD_BYTES;
-  const runEnds = [2, 4, 6, 8].map((blocks) => PAGE_BYTES * Math.floor((blocks * frameBytes) / PAGE_BYTES));
-  expect(ends).toEqual([...runEnds, 9 * frameBytes + 32 + 167]);
+  const firstRunEnd = PAGE_BYTES * Math.floor((5 * frameBytes) / PAGE_BYTES);
+  expect(ends).toEqual([firstRunEnd, 9 * frameBytes + 32 + 167]);
   await expectRange(all, 0, BYTES.length);
 
   const whole = spyOn(drive, "stageWhole");
@@ -95,7 +95,7 @@ test("an upload appends runs of blocks, and gives all memory back even if its bo
     await all.time.finish(putBytes(pools, "k", BYTES.subarray(0, sizeBytes)));
     await expectRange(all, 0, sizeBytes);
   }
-  expect([whole.mock.calls.length, ends.length]).toEqual([3, 5]);
+  expect([whole.mock.calls.length, ends.length]).toEqual([3, 2]);
 
   for (const sentBytes of [2.5 * MIB, 3 * MIB, 3.5 * MIB]) {
     const chunks = [BYTES.subarray(0, sentBytes)];

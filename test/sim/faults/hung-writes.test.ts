@@ -228,7 +228,7 @@ test("a slow drive is not excluded, and neither are hung ones if the others are 
     for (const position of positions)
       disk.fail({ prefix: DRIVES[position] as string, effect: () => clock.sleep(ms), ops: [Op.writeDirect] });
     const { ms: took } = await timed(clock, putBytes(pools, "key", LARGE));
-    expect({ positions, waited: took >= 3 * ms || took }).toEqual({ positions, waited: true });
+    expect({ positions, waited: took >= 2 * ms || took }).toEqual({ positions, waited: true });
     expect({ positions, hinted }).toEqual({ positions, hinted: [] });
   }
 });
