@@ -41,6 +41,7 @@ import {
 } from "../read/locate.ts";
 import { quickRead } from "../read/quick-read.ts";
 import { clearDamage } from "../repair/clear-damage.ts";
+import { healKey } from "../repair/heal-version.ts";
 import { partParityFor, type UploadPlace } from "../repair/upload-parts.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
@@ -399,7 +400,24 @@ export class Pools implements Store {
     return await this.chooser.choose(sets, path, { sizeBytes, home });
   }
 
-  async commit(request: CommitRequest): Promise<Committed | null> {
+  commit(request: CommitRequest): Promise<Committed | null> {
+    return this.commitOnce(request).catch((error: unknown) => this.commitAfterHeal(request, error));
+  }
+
+  /**
+   * A drive that missed a version refuses to patch it, and while another drive is away that costs the quorum. The heal
+   * queue would get to the key only after its cooldown, so the writer heals it.
+   */
+  private async commitAfterHeal(request: CommitRequest, error: unknown): Promise<Committed | null> {
+    const isRolledBack = error instanceof QuorumError && error.code === "WriteQuorum";
+    if (!isRolledBack || error.detail["lacksVersion"] !== true) throw error;
+
+    const path = await placeOf(this, request.bucket, request.key);
+    await Promise.allSettled(this.setsOf(path).map((set) => healKey(set, path, this.locks, { deep: false })));
+    return await this.commitOnce(request);
+  }
+
+  private async commitOnce(request: CommitRequest): Promise<Committed | null> {
     const place = placeOf(this, request.bucket, request.key);
     const path = place instanceof Promise ? await place : place;
     const name = nameOf(path);

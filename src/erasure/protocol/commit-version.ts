@@ -317,6 +317,7 @@ function failureOf(
     ...reasons.detail,
     refused: votes.filter((v) => v === "refused").length,
     isDamaged: outcomes.some(isDamaged),
+    lacksVersion: !plan.removes && refusals.includes("missing"),
     lacksBucket: outcomes.some((outcome) => hasFailedWith("NotFound", outcome)),
   };
   if (writeOutcome === "unknown")
