@@ -183,7 +183,28 @@ describe.each(["http", "https"] as const)("over %s", (scheme) => {
     expect(await store.metric("sherd_shard_links", "served", 2)).toBeGreaterThan(0);
   });
 
-  test("so do a multipart upload, and a range across its parts", async () => {
+  test("no flow decodes the chunks of an anonymous upload", async () => {
+    const client = store.nodes.client(1);
+    const rule = { Effect: "Allow", Principal: "*", Action: "s3:PutObject", Resource: "arn:aws:s3:::flows/public" };
+    const body = JSON.stringify({ Version: "2012-10-17", Statement: [rule] });
+    expect((await client.call("PUT", "/flows", { query: "policy", body })).status).toBe(204);
+
+    const before = await store.metric("sherd_flow_bytes_total", "upload");
+    const { status } = await fetch(`${store.nodes.urlOf(1)}/flows/public`, {
+      method: "PUT",
+      headers: {
+        "x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER",
+        "x-amz-decoded-content-length": `${DATA.length}`,
+      },
+      body: Buffer.concat([Buffer.from(`${DATA.length.toString(16)}\r\n`), DATA, Buffer.from("\r\n0\r\n\r\n")]),
+      tls: { rejectUnauthorized: false },
+    });
+
+    expect([status, await store.metric("sherd_flow_bytes_total", "upload")]).toEqual([200, before]);
+    await store.expectObject("public", DATA);
+  });
+
+  test("a multipart upload and a range across its parts use flows and links", async () => {
     const client = store.nodes.client(1);
     const query = uploadOf(await client.call("POST", "/flows/parts", { query: "uploads" }));
     const bodies = [DATA, DATA.subarray(MIB + 1)];

@@ -114,8 +114,11 @@ function ownBody(call: Call): RawBody {
   const { payload } = call.identity;
   const sizeBytes = bodySize(call);
   if (payload.kind === "plain") return new ExactBody(body, sizeBytes);
+
+  // No parser in C reads the bytes of a stranger, so an anonymous body offers no `receive`.
+  const isAnonymous = call.identity.accessKey === null;
   const chunked = new ChunkedReader({
-    source: body,
+    source: isAnonymous ? { next: () => body.next() } : body,
     codec: call.codec,
     signer: payload.signed,
     trailer: payload.trailer,
