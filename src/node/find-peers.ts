@@ -115,6 +115,7 @@ function factsOf(
       ],
       ["region", options.region],
       ["master key", masterKey],
+      ["trusted network", options.trustedNetwork ? "on" : "off"],
       // Only the names: the values may be secrets.
       ["identity providers", [...options.identityEnvironment.keys()].sort().join(" ") || "none"],
     ]),
