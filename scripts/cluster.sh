@@ -49,7 +49,7 @@ else
   lane known-losses
   wait
   # Each of these saturates two cores, and would make the others miss their time limits.
-  lane drain replication
+  lane drain replication pools sites
 fi
 wait
 
