@@ -32,7 +32,7 @@ reference: setup ## docs/reference from the tables in the sources
 audit: ## the dependencies against the registry's advisories; needs the network, so `make ci` leaves it out
 	@scripts/setup.sh && bun audit
 
-ci: ## check, test, native, build, compat, differential, cluster and packages, with one sum at the end
+ci: ## check, test, test-slow, native, and short forms of the trials with real nodes, clients and packages; one sum
 	@scripts/ci.sh
 
 ##@ Build and package
@@ -69,7 +69,7 @@ model: setup ## the model of the protocol: SEEDS=n sets the number of runs (5000
 model-pools: setup ## the model of several pools, with moves and marks: SEEDS=n (50000), FROM=n, SEED=n traces one run, PLANT=name or all
 	@SEED=$(SEED) SEEDS=$(SEEDS) FROM=$(FROM) PLANT='$(PLANT)' bun test/model/pools/main.ts
 
-sim: setup ## SEED=n replays one run, SEEDS=n sets the number of runs, FROM=n the first seed, TESTS=file picks tests
+sim: setup ## the simulator's tests in their long form: SEED=n replays one run, SEEDS=n sets the number of runs, FROM=n the first seed, TESTS=file picks tests
 	@scripts/codec.sh && LONG=1 $(call seeds,SIM) scripts/test-summary.sh $(or $(TESTS),test/sim)
 
 sim-cluster: setup ## several nodes that all write, under every fault: SEED=n, SEEDS=n (300), FROM=n, FAULTS=cut,kill or none, TIMES=given, MOVING=movers or operator, LAYOUT=2x1 (pools x sets; docs/cluster.md)

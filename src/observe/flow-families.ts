@@ -11,7 +11,7 @@ export interface FlowFacts {
 export function flowFamilies({ counter, gauge }: Families, { threads, dialledLinks, servedLinks }: FlowFacts): void {
   const { counts } = threads;
 
-  counter("sherd_flow_bytes_total", "Bytes that threads of the codec have moved", [
+  counter("sherd_flow_bytes_total", "Bytes of large bodies that native threads (flows) have moved", [
     [{ kind: "download" }, counts.downloadBytes],
     [{ kind: "upload" }, counts.uploadBytes],
     [{ kind: "link_write" }, counts.linkWriteBytes],
@@ -19,9 +19,9 @@ export function flowFamilies({ counter, gauge }: Families, { threads, dialledLin
   counter("sherd_flow_faults_total", "Flows that a drive or a link has ended early", [[{}, counts.faults]]);
   counter("sherd_flow_refusals_total", "Flows that found no free thread", [[{}, counts.refusals]]);
 
-  gauge("sherd_flow_threads", "Flows that are running", [[{}, threads.running]]);
+  gauge("sherd_flow_threads", "Running flows, without the threads that serve links", [[{}, threads.running]]);
   gauge("sherd_flow_threads_max", "Limit on running flows", [[{}, threads.max]]);
-  gauge("sherd_shard_links", "Connections that carry shard files between processes", [
+  gauge("sherd_shard_links", "Connections for shard files, dialled by this process or served by it", [
     [{ role: "dialled" }, dialledLinks],
     [{ role: "served" }, servedLinks],
   ]);

@@ -11,7 +11,7 @@ export interface StoreFacts {
     readonly lastDurationMs: number | null;
     readonly sinceLastMs: number | null;
   };
-  /** Bytes of RPCs. Null on a single node. */
+  /** Bytes of RPCs and shard links. Null on a single node. */
   readonly traffic: { readonly sentBytes: number; readonly receivedBytes: number } | null;
 }
 
@@ -24,8 +24,8 @@ export function storeFamilies({ gauge, counter }: Families, facts: StoreFacts): 
   counter("minio_node_iam_sync_failures", "Full reloads of the identities that failed", one(identities.failures));
   gauge("minio_node_iam_last_sync_duration_millis", "Duration of the last reload", one(identities.lastDurationMs));
   gauge("minio_node_iam_since_last_sync_millis", "Time since the last reload", one(identities.sinceLastMs));
-  counter("minio_inter_node_traffic_sent_bytes", "Bytes of RPCs sent to peers", one(traffic?.sentBytes));
-  counter("minio_inter_node_traffic_received_bytes", "Bytes of RPCs received from peers", one(traffic?.receivedBytes));
+  counter("minio_inter_node_traffic_sent_bytes", "Bytes sent to peers", one(traffic?.sentBytes));
+  counter("minio_inter_node_traffic_received_bytes", "Bytes received from peers", one(traffic?.receivedBytes));
 }
 
 type SetCounts = Readonly<

@@ -1,6 +1,6 @@
 /* link.h — a link is a TCP connection that carries shard files between the flow threads of two processes (ADR 0143).
 
-   JavaScript dials and authenticates it, and then hands over its descriptor and keys (src/cluster/shard-links.ts). The
+   src/cluster/flows/shard-links.ts dials and authenticates it, and then hands over its descriptor and keys. The
    dialler sends one request at a time, so TCP is the flow control. A link has no message for errors: the server closes
    it, and the dialler repeats the call by RPC, which reports the error and tells the drive's circuit breaker.
 

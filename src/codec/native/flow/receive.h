@@ -1,4 +1,4 @@
-/* receive.h — receives the body of an authenticated request straight into the data shards of a block.
+/* receive.h — receives the body of an authorized request straight into the data shards of a block.
 
    It also decodes aws-chunked, as far as the chunks have the usual form. Everything else is left to
    src/s3/call/aws-chunked.ts, which verifies the signatures too: the first and the last header, extensions, trailers
