@@ -447,7 +447,22 @@ static void a_slow_client_gets_the_rest_from_memory(void) {
     free(memory);
 }
 
-/* Without a head the first call is sendfile, whose SIGPIPE would end the process. */
+static void bytes_in_the_socket_do_not_follow_their_file(void) {
+    store_part(2, 2, 8000, 8000);
+    plan_download("LL", 0, part.bytes);
+    uint8_t *memory = turn_memory(1);
+    open_pair(reader.pair);
+    CHECK(run(reader.pair[0], turn(memory, 1, HEAD, PATIENT_MS)) == 0 && download.unsent_bytes == 0);
+
+    const int fd = open(shard_path(0), O_WRONLY);
+    CHECK(pwrite(fd, "rotten", 6, 100) == 6);
+    close(fd);
+
+    start_reader();
+    CHECK(reader_got(HEAD_BYTES, 0, part.bytes));
+    free(memory);
+}
+
 static void a_client_that_has_left_is_no_fault(void) {
     store_part(2, 2, 1000, 1000);
 
@@ -581,6 +596,10 @@ static void wrong_writes_are_refused(void) {
     CHECK(refusal_of("1/" STAGED, 0, LINK_MEMORY_BYTES + 1, LINK_CREATE) == EPROTO);
     CHECK(refusal_of("1/shards/part.99", 0, 10, LINK_CREATE) == EPROTO);
     CHECK(refusal_of("1/.minio.sys/tmp/../../shards/part.99", 0, 10, LINK_CREATE) == EPROTO);
+
+    CHECK(symlink("../../shards/part.99", STAGED) == 0);
+    CHECK(refusal_of("1/" STAGED, 0, 10, LINK_CREATE) == ELOOP);
+    unlink(STAGED);
 
     CHECK(access(STAGED, F_OK) != 0 && access("shards/part.99", F_OK) != 0);
 }
@@ -873,6 +892,7 @@ int main(void) {
     test("a damaged block is not sent, and no head before it", a_damaged_block_is_not_sent);
     test("a missing file sends nothing", a_missing_file_sends_nothing);
     test("a slow client gets the rest from memory", a_slow_client_gets_the_rest_from_memory);
+    test("bytes in the socket do not follow their file", bytes_in_the_socket_do_not_follow_their_file);
     test("a client that has left is no fault", a_client_that_has_left_is_no_fault);
     test("a download that hangs is abandoned", a_download_that_hangs_is_abandoned);
     test("an abandoned download sends no more", an_abandoned_download_sends_no_more);

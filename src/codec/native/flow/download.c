@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -178,44 +177,15 @@ static uint64_t send_memory(const struct client *client, const uint8_t *data, ui
     return at;
 }
 
-/* Sends a prefix of the block without waiting, local shards straight from the page cache. Returns where it ends.
-
-   These pages were verified a moment ago. After a wait they might have been read again from a bad sector, so the rest
-   is sent from the verified copy. */
-static uint64_t send_pages(const struct download *d, int socket, const struct block *block) {
-    const struct client impatient = {socket, 0};
-
-    uint64_t at = block->from;
-    while (at < block->to) {
-        const uint64_t shard = at / block->shard_bytes;
-        uint64_t next = shard + 1;
-        while (d->fd[shard] < 0 && next < d->k && d->fd[next] < 0) next++;
-        const uint64_t bytes = smaller(next * block->shard_bytes, block->to) - at;
-
-        ssize_t sent;
-        if (d->fd[shard] < 0) {
-            sent = (ssize_t)send_memory(&impatient, block->shard[0] + at, bytes, 0);
-        } else {
-            off_t offset = (off_t)(block->offset + SHERD_HASH_BYTES + at % block->shard_bytes);
-            sent = sendfile(socket, d->fd[shard], &offset, bytes);
-        }
-
-        if (sent > 0) at += (uint64_t)sent;
-        if (sent != (ssize_t)bytes) break;
-    }
-    return at;
-}
-
-/* Returns how many of the block's wanted bytes were sent. */
+/* Returns how many of the block's wanted bytes were sent. They leave from the verified copy, not by sendfile: a socket
+   refers to the pages of a file until the client has read them, and a write to the file would change them there. */
 static uint64_t send_block(struct download *d, const struct turn *turn, const struct block *block) {
     if (d->sent_head_bytes < turn->head.iov_len) {
         d->sent_head_bytes = send_memory(&turn->client, turn->head.iov_base, turn->head.iov_len, MSG_MORE);
         if (d->sent_head_bytes < turn->head.iov_len) return 0;
     }
 
-    uint64_t at = send_pages(d, turn->client.fd, block);
-    if (at < block->to) at += send_memory(&turn->client, block->shard[0] + at, block->to - at, 0);
-    return at - block->from;
+    return send_memory(&turn->client, block->shard[0] + block->from, block->to - block->from, 0);
 }
 
 /* ---- turns */

@@ -14,7 +14,8 @@
 #ifndef SYS_openat2
 #define SYS_openat2 437
 #endif
-#define OPEN_BENEATH 0x08 /* RESOLVE_BENEATH */
+#define OPEN_NO_SYMLINKS 0x04 /* RESOLVE_NO_SYMLINKS */
+#define OPEN_BENEATH 0x08     /* RESOLVE_BENEATH */
 
 struct served {
     struct link *link;
@@ -23,16 +24,19 @@ struct served {
     int fd[SHERD_SHARDS_MAX];
 };
 
-/* The kernel makes sure that no symbolic link leads out of the drive, if it can. Returns a descriptor or -errno. */
+/* Follows no symbolic link, if the kernel can see to that: one in a staged file's place would lead a write into another
+   object's shard. Returns a descriptor or -errno. */
 static int open_beneath(const struct named_file *file, int flags) {
     const int root = open(file->root, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (root < 0) return -errno;
 
     const struct {
         uint64_t flags, mode, resolve;
-    } how = {(uint64_t)(flags | O_CLOEXEC), flags & O_CREAT ? 0666 : 0, OPEN_BENEATH};
+    } how = {(uint64_t)(flags | O_CLOEXEC), flags & O_CREAT ? 0666 : 0, OPEN_BENEATH | OPEN_NO_SYMLINKS};
     int fd = (int)syscall(SYS_openat2, root, file->path, &how, sizeof how);
-    if (fd < 0 && (errno == ENOSYS || errno == EPERM)) fd = openat(root, file->path, flags | O_CLOEXEC, 0666);
+    if (fd < 0 && (errno == ENOSYS || errno == EPERM)) {
+        fd = openat(root, file->path, flags | O_CLOEXEC | O_NOFOLLOW, 0666);
+    }
 
     const int result = fd < 0 ? -errno : fd;
     close(root);
