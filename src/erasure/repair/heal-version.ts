@@ -313,7 +313,7 @@ async function verifyPart(
       { slot: block.bytes.subarray(0, 32 + length), offset: b * (32 + full) },
     ]);
     if (!outcome.ok) {
-      await outcome.error.buffersFreed; // the drive may write into the block until then
+      if (outcome.error.buffersFreed !== null) block.holdUntil(outcome.error.buffersFreed);
       return false;
     }
   }

@@ -2,7 +2,8 @@
 
 import { HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import { decodeInline, encodeInline } from "../../codec/inline-shards.ts";
-import { type Drive, type Frame, whenBuffersFreed } from "../../storage/drive/drive.ts";
+import type { Block } from "../../core/memory/block-pool.ts";
+import type { Drive, DriveError, Frame } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { runBlocksOf, runStrideOf } from "./block-slots.ts";
@@ -108,9 +109,10 @@ export async function rebuildPart(
     const starts = Array.from({ length: Math.max(1, Math.min(runBlocks, fullBlocks - b)) }, (_, n) => n * frameBytes);
     const regionOf = (shard: number): Uint8Array =>
       block.bytes.subarray(shard * stride, shard * stride + lead + starts.length * frameBytes);
-    const { have, read, gone } = await readEnough(set, layout, part.number, (shard) =>
+    const { have, read, gone, hung } = await readEnough(set, layout, part.number, (shard) =>
       starts.map((at) => ({ slot: regionOf(shard).subarray(lead + at, lead + at + frameBytes), offset: offset + at })),
     );
+    throwIfAny(hung, block);
     if (read < k && starts.length === 1) throw tooFewShards(set, layout, { part: part.number, read, gone });
     if (read < k) {
       runBlocks = 1; // shards that are damaged in different blocks can fail a run although each block can be read
@@ -121,26 +123,40 @@ export async function rebuildPart(
     const isLast = (b + starts.length) * blockBytes >= part.sizeBytes;
     const appending = to.map(({ writer, shard }) => writer.append({ region: regionOf(shard), lead, isLast }));
     const appended = await Promise.all(appending);
-    for (const outcome of appended) await whenBuffersFreed(outcome); // a drive that hangs reads the block until then
-    for (const outcome of appended) if (!outcome.ok) throw outcome.error;
+    const failures = appended.flatMap((outcome) => (outcome.ok ? [] : [outcome.error]));
+    throwIfAny(failures, block);
     written += starts.length * shardBytes;
     b += starts.length;
   }
   return written;
 }
 
-/**
- * Reads k shards of a run at the same time, and another for each that fails. Returns those that were read, as a bit
- * mask and as a count, and the positions whose shard is missing or corrupt.
- */
+/** Throws the first failure. The block stays with the drives that hang: waiting for them might never end. */
+function throwIfAny(failures: readonly DriveError[], block: Block): void {
+  for (const { buffersFreed } of failures) if (buffersFreed !== null) block.holdUntil(buffersFreed);
+  if (failures[0] !== undefined) throw failures[0];
+}
+
+interface ReadShards {
+  /** The shards that were read, as a bit mask and as a count. */
+  readonly have: number;
+  readonly read: number;
+  /** The positions whose shard is missing or corrupt. */
+  readonly gone: readonly number[];
+  /** The errors of drives that may still write into the memory. */
+  readonly hung: readonly DriveError[];
+}
+
+/** Reads k shards of a run at the same time, and another for each that fails. */
 async function readEnough(
   set: ErasureSet,
   layout: ShardLayout,
   part: number,
   framesOf: (shard: number) => readonly Frame[],
-): Promise<{ readonly have: number; readonly read: number; readonly gone: readonly number[] }> {
+): Promise<ReadShards> {
   const { k, places, key } = layout;
   const gone: number[] = [];
+  const hung: DriveError[] = [];
   let next = 0;
   const readOne = async (): Promise<number> => {
     while (next < places.length) {
@@ -151,10 +167,10 @@ async function readEnough(
       const read = await drive.readFrames({ ...key, dataDir: place.dataDir, part }, framesOf(shard));
       if (read.ok) return 1 << shard;
       if (isShardGone(read.error)) gone.push(place.position);
-      await read.error.buffersFreed; // the drive may write into the block until then
+      if (read.error.buffersFreed !== null) hung.push(read.error);
     }
     return 0;
   };
   const found = (await Promise.all(Array.from({ length: k }, readOne))).filter((bit) => bit !== 0);
-  return { have: found.reduce((mask, bit) => mask | bit, 0), read: found.length, gone };
+  return { have: found.reduce((mask, bit) => mask | bit, 0), read: found.length, gone, hung };
 }

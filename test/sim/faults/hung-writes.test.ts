@@ -21,6 +21,7 @@ const A_MOMENT_MS = WAIT_MS.transfer * 1.25;
 /** The time of an operation without data: the rounds of a commit, and reads. */
 const AT_ONCE_MS = 2 * WAIT_MS.commit + 3 * WAIT_MS.read;
 const LARGE = Buffer.alloc(3_500_000, "some blocks ");
+const KEY = { bucket: "bucket", path: "key" };
 const SEEDS = IS_DEEP ? 8 : 2;
 
 interface Hung extends SimulatedStore {
@@ -191,6 +192,27 @@ test("a Complete stops rebuilding a part for a drive whose writes hang", async (
   expect(ms).toBeGreaterThanOrEqual(WAIT_MS.transfer);
   expect(ms).toBeLessThan(3_000);
   await expectWholeAfter(lift, store, new Map([["uploaded", Buffer.concat([LARGE, LARGE])]]));
+});
+
+test("a heal ends although a shard that it reads hangs for good, so that the node can stop", async () => {
+  for (const deep of [false, true]) {
+    const store = await hung(3);
+    const { pools, set, clock, disk } = store;
+    const accept = disk.fail({ prefix: `${DRIVES[0]}/.minio.sys/tmp`, effect: Errno.ENOSPC });
+    await timed(clock, putBytes(pools, "key", LARGE));
+    accept();
+    await clock.advance(60_000);
+
+    const lifts = DRIVES.slice(1, 3).map((prefix) => disk.fail({ prefix, effect: "hang", ops: [Op.readFrame] }));
+    const healing = Promise.allSettled([healKey(set, KEY, pools.locks, { deep })]);
+    for (let ms = 0; ms < 3 * DEADLINE_MS; ms += 1_000) await clock.advance(1_000);
+    await timed(clock, healing);
+
+    const lift = (): void => {
+      for (const one of lifts) one();
+    };
+    await expectWholeAfter(lift, store, new Map([["key", LARGE]]));
+  }
 });
 
 test("buckets are made and removed without a drive that hangs", async () => {
