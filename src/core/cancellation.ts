@@ -8,6 +8,8 @@ export interface Cancellation {
   readonly client?: Client | undefined;
   /** Reports how many bytes the work holds in memory outside pools. They count against the client's share. */
   holds?(bytes: number): void;
+  /** Calls `run` if the client leaves within its body, until the result is disposed. It costs more than a check. */
+  onAbort?(run: (reason: Error) => void): Disposable;
   /** Resolves in an event loop turn that has the budget to parse this many bytes. Throws if the work is cancelled. */
   turnToParse?(bytes: number): Promise<void>;
 }

@@ -70,6 +70,8 @@ export class RequestBody implements ByteSource {
   private unpaidCost = 0;
   /** Called when bytes arrive or an error occurs. */
   private wake: (() => void) | null = null;
+  /** Work that waits for something other than this body, and gives up if the body fails. */
+  private onFailures: Set<(error: Error) => void> | null = null;
   private isUnwanted = false;
   /** The socket is paused, and Bun reads nothing more from it. */
   private isLent = false;
@@ -231,12 +233,22 @@ export class RequestBody implements ByteSource {
     if (!this.isComplete) this.fail(new HttpError("ClientGone", "the client disconnected while sending the body"));
   }
 
+  /** Calls `run` when the body fails or has failed, until the result is disposed. */
+  onFailure(run: (error: Error) => void): Disposable {
+    if (this.error !== null) run(this.error);
+
+    this.onFailures ??= new Set();
+    this.onFailures.add(run);
+    return { [Symbol.dispose]: () => this.onFailures?.delete(run) };
+  }
+
   private timeOut({ deadlineMs }: DeadlineWatch): void {
     this.fail(new HttpError("BodyTimeout", `the request body stalled for ${deadlineMs} ms`));
   }
 
   private fail(error: HttpError): void {
     this.error ??= error;
+    for (const run of this.onFailures ?? []) run(this.error);
     this.notify();
   }
 

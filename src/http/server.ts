@@ -348,6 +348,10 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
     if (!this.response.isOver) this.connection.inbox.keep(bytes);
   }
 
+  onAbort(run: (reason: Error) => void): Disposable {
+    return this.content?.onFailure(run) ?? { [Symbol.dispose]: ignored };
+  }
+
   async turnToParse(bytes: number): Promise<void> {
     const turn = bytes === 0 ? null : this.connection.inbox.spend(COST.request + bytes * COST.textByte, "text");
     if (turn === null) return;

@@ -61,6 +61,9 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
   // Unlike the pools, these queues are all full at once, and stay so for as long as their targets are down.
   const queueShare = (mostMib: number): number => Math.min(Math.floor((limit - BASE_BYTES) / 32 / MIB), mostMib) * MIB;
 
+  // Waiting uploads fill their share while all pools are in use, and those that are dropped leave garbage.
+  const signedBytes = Math.min(share(4, 2048), Math.floor(((limit - BASE_BYTES) * 0.4) / MIB) * MIB);
+
   return {
     writeBytes: share(16, 192),
     readBytes: share(16, 96),
@@ -75,7 +78,7 @@ export function memoryBudget(limitBytes = Number.POSITIVE_INFINITY): MemoryBudge
     flows: { threads: share(8, 512) / MIB, links: share(32, 256) / MIB },
     gatheringBytes: share(32, 128),
     spareBytes: share(32, 32),
-    heldBytes: { signed: share(4, 2048), unsigned: share(8, 256), unread: share(8, 256) },
+    heldBytes: { signed: signedBytes, unsigned: share(8, 256), unread: share(8, 256) },
     bucketCacheBytes: share(8, 128),
     indexCacheBytes: limit / 64,
     loggedKeys: limit / 8 / KEY_BYTES,

@@ -8,6 +8,7 @@
  * need them.
  */
 import { assert } from "../assert.ts";
+import type { Cancellation } from "../cancellation.ts";
 import type { Client } from "../client-queue.ts";
 import { Semaphore } from "../semaphore.ts";
 
@@ -37,15 +38,10 @@ export class Block implements Disposable {
   holdUntil(done: Promise<void>): void {
     this.hold();
     this.strays++;
-    done.then(
-      () => {
-        this.strays--;
-        this[Symbol.dispose]();
-      },
-      (error: unknown) => {
-        throw error;
-      },
-    );
+    done.then(() => {
+      this.strays--;
+      this[Symbol.dispose]();
+    }, rethrow);
   }
 
   /** Adds a holder. Each holder disposes the block once. */
@@ -104,6 +100,24 @@ export class BlockPool implements Lender {
       await this.lastFresh;
     }
     return this.lend(size, client);
+  }
+
+  /**
+   * Like `acquire`, but throws as soon as the client leaves. For callers that hold bytes of a body while they wait:
+   * those of a closed connection count against no share, and would pile up in the queue.
+   */
+  async acquireFor(bytes: number, by: Cancellation): Promise<Block> {
+    const acquiring = this.acquire(bytes, by.client);
+    if (!this.budget.isAwaited || by.onAbort === undefined) return await acquiring;
+
+    const aborted = Promise.withResolvers<never>();
+    using _ = by.onAbort(aborted.reject);
+    try {
+      return await Promise.race([acquiring, aborted.promise]);
+    } catch (error) {
+      acquiring.then(dispose, rethrow);
+      throw error;
+    }
   }
 
   /** Whether more than half of the pool is lent. While it is, new holders of a block must not wait for a client. */
@@ -206,6 +220,14 @@ export class BlockPool implements Lender {
   get strayBytes(): number {
     return this.bytesOfStrays - this.countedBytes;
   }
+}
+
+function dispose(block: Block): void {
+  block[Symbol.dispose]();
+}
+
+function rethrow(error: unknown): never {
+  throw error;
 }
 
 function nobodyListens(): void {

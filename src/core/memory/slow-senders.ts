@@ -4,6 +4,7 @@
  * are waiting and no pool makes progress, stalled bodies are aborted.
  */
 
+import type { Cancellation } from "../cancellation.ts";
 import type { Client } from "../client-queue.ts";
 import { DeadlineWatch } from "../deadline-watch.ts";
 import { OperatingError } from "../errors.ts";
@@ -99,12 +100,12 @@ export class SlowSenders {
    */
   async gather<T>(
     body: ByteSource,
-    { first, wanted, client }: { first: Uint8Array | null; wanted: number; client: Client | undefined },
+    { first, wanted, by }: { first: Uint8Array | null; wanted: number; by: Cancellation },
     use: (gathered: Gathered) => Promise<T>,
   ): Promise<T> {
-    using memory = await this.gathering.acquire(wanted, client);
+    using memory = await this.gathering.acquireFor(wanted, by);
     const into = inOnePiece(memory.bytes.subarray(0, wanted));
-    const { bytes, rest } = await fill(into, first, this.watched(body, client));
+    const { bytes, rest } = await fill(into, first, this.watched(body, by.client));
     return await use({ bytes: memory.bytes.subarray(0, bytes), rest });
   }
 }

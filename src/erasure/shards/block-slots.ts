@@ -1,6 +1,7 @@
 /** BlockInSlots: one block of a body in the memory from which its shards are written to the drives. */
 import { HASH_BYTES } from "../../codec/bitrot.ts";
 import { assert } from "../../core/assert.ts";
+import type { Cancellation } from "../../core/cancellation.ts";
 import type { Client } from "../../core/client-queue.ts";
 import type { Block } from "../../core/memory/block-pool.ts";
 import { type ByteSource, type Scatter, sourceOf } from "../../core/streams/byte-stream.ts";
@@ -114,10 +115,10 @@ export class BlockInSlots {
     return long ?? (usual > 1 ? tryWith(usual, LENT_MAX.usual) : null);
   }
 
-  static async acquire(set: ErasureSet, piece: BlockPiece, client: Client | undefined): Promise<BlockInSlots> {
+  static async acquire(set: ErasureSet, piece: BlockPiece, by: Cancellation): Promise<BlockInSlots> {
     const shardBytes = Math.ceil(piece.bytes / piece.k);
     const stride = appendStrideOf(shardBytes);
-    const block = await set.resources.blocks.acquire(stride * set.size, client);
+    const block = await set.resources.blocks.acquireFor(stride * set.size, by);
     return new BlockInSlots(set, block, { ...piece, shardBytes, stride });
   }
 

@@ -25,6 +25,7 @@ import { writeQuorum } from "../set/quorum.ts";
 import { ackFloor, spareOf } from "../set/redundancy.ts";
 import { writeToDrives } from "../set/write-to-drives.ts";
 import { BlockInSlots, type BlockPiece, type RunRequest } from "./block-slots.ts";
+import { FirstBytes } from "./first-bytes.ts";
 import { FrameAppender, type Frames } from "./frame-appender.ts";
 
 export const BLOCK_BYTES = 1024 * 1024;
@@ -382,6 +383,7 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
   let following: BlockInSlots | null = null; // the memory of the next block, within a run
   let stored = 0;
   let hasEnded = false; // the body was shorter than its maximum
+  using firstBytes = new FirstBytes(options.body, options.signal);
   using lane = options.digests === 0 ? null : set.resources.digests.join(coding.digest);
   try {
     for (let fileBytes = 0; !hasEnded && stored < (options.sizeBytes ?? Number.POSITIVE_INFINITY); ) {
@@ -392,15 +394,16 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
         bytes = chunk.length;
         assert(bytes <= BLOCK_BYTES, "a body of unknown size gives blocks");
       } else if (following === null && set.resources.blocks.isUnderPressure) {
-        chunk = await firstBytes(options.body, chunk, Math.min(bytes, FIRST_BYTES.underPressure));
+        chunk = await firstBytes.collect(chunk, Math.min(bytes, FIRST_BYTES.underPressure));
       } else if (stored === 0) {
-        chunk = await firstBytes(options.body, chunk, Math.min(bytes, FIRST_BYTES.usual));
+        chunk = await firstBytes.collect(chunk, Math.min(bytes, FIRST_BYTES.usual));
       }
       const piece = { k: coding.k, bytes, lead: fileBytes % PAGE_BYTES };
       const inRun: BlockInSlots | null = following ?? BlockInSlots.tryRun(set, piece, runAt(options, stored));
       following = inRun?.following() ?? null;
       const { block, rest } = await filledBlock(set, options, inRun ?? piece, chunk);
       chunk = rest;
+      if (rest === null) firstBytes.free();
       if (block.bytes === 0) {
         block.release();
         hasEnded = true;
@@ -435,31 +438,6 @@ function runAt({ sizeBytes, sizeIsMax, signal }: StageOptions, stored: number): 
   return { restBytes, isFirst: stored === 0, client: signal.client };
 }
 
-/**
- * Reads until `wanted` bytes have arrived or the body ends. Only then is a block allocated, so that a client that sends
- * almost nothing does not hold one.
- */
-async function firstBytes(body: ByteSource, from: Uint8Array | null, wanted: number): Promise<Uint8Array | null> {
-  const first = from ?? (await body.next());
-  if (first === null || first.length >= wanted) return first;
-  // A chunk is valid only until the next one is requested.
-  let scratch = new Uint8Array(Math.min(wanted, 2 * first.length));
-  scratch.set(first);
-  let filled = first.length;
-  while (filled < wanted) {
-    const more = await body.next();
-    if (more === null) break;
-    if (filled + more.length > scratch.length) {
-      const larger = new Uint8Array(Math.max(2 * scratch.length, filled + more.length));
-      larger.set(scratch.subarray(0, filled));
-      scratch = larger;
-    }
-    scratch.set(more, filled);
-    filled += more.length;
-  }
-  return scratch.subarray(0, filled);
-}
-
 interface FilledBlock {
   readonly block: BlockInSlots;
   /** Bytes of the body that came after the block. */
@@ -478,9 +456,8 @@ async function filledBlock(
   first: Uint8Array | null,
 ): Promise<FilledBlock> {
   const { blocks, senders } = set.resources;
-  const { client } = signal;
   const fill = async (from: Uint8Array | null, source: ByteSource): Promise<FilledBlock> => {
-    const block = piece instanceof BlockInSlots ? piece : await BlockInSlots.acquire(set, piece, client);
+    const block = piece instanceof BlockInSlots ? piece : await BlockInSlots.acquire(set, piece, signal);
     try {
       return { block, rest: await block.fill(source, from, sizeIsMax) };
     } catch (error) {
@@ -489,8 +466,8 @@ async function filledBlock(
     }
   };
   if (piece instanceof BlockInSlots || !blocks.isUnderPressure || (first !== null && first.length >= piece.bytes))
-    return await fill(first, senders.watched(body, client));
-  return await senders.gather(body, { first, wanted: piece.bytes, client }, async ({ bytes, rest }) => {
+    return await fill(first, senders.watched(body, signal.client));
+  return await senders.gather(body, { first, wanted: piece.bytes, by: signal }, async ({ bytes, rest }) => {
     const { block } = await fill(bytes, sourceOf(EMPTY));
     return { block, rest };
   });

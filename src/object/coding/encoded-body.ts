@@ -8,7 +8,6 @@ import { PACKAGE_BYTES, StreamKey, sealedSize } from "../../codec/dare.ts";
 import { paddingFor, S2_BLOCK_BYTES, S2_STREAM_START } from "../../codec/s2.ts";
 import { assert } from "../../core/assert.ts";
 import type { Cancellation } from "../../core/cancellation.ts";
-import type { Client } from "../../core/client-queue.ts";
 import type { Block } from "../../core/memory/block-pool.ts";
 import type { ByteSource } from "../../core/streams/byte-stream.ts";
 import { fill, inOnePiece } from "../../core/streams/fill.ts";
@@ -43,7 +42,7 @@ export interface PlainBody {
 
 export class EncodedBody implements ByteSource, AsyncDisposable {
   private readonly body: ByteSource;
-  private readonly client: Client | undefined;
+  private readonly signal: Cancellation;
   /** An upper bound if `sizeIsMax`, otherwise the exact length. */
   private readonly sizeBytes: number;
   private readonly sizeIsMax: boolean;
@@ -73,7 +72,7 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
     private readonly coding: BodyCoding,
   ) {
     this.body = plain.body;
-    this.client = plain.signal.client;
+    this.signal = plain.signal;
     this.sizeBytes = plain.sizeBytes;
     this.sizeIsMax = plain.sizeIsMax === true;
     this.digest = new Digest(transforms.codec, plain.digests);
@@ -168,7 +167,7 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
   }
 
   private more(): Promise<Uint8Array | null> {
-    return this.memory === null ? this.body.next() : this.transforms.senders.next(this.body, this.client);
+    return this.memory === null ? this.body.next() : this.transforms.senders.next(this.body, this.signal.client);
   }
 
   private async reserve(): Promise<void> {
@@ -179,9 +178,9 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
     const sizes = [plainBytes, plainBytes, codedBytes, sealedBytes, this.regroups ? BLOCK_BYTES : 0].map(
       (bytes) => Math.ceil(bytes / ALIGN) * ALIGN,
     );
-    this.memory = await this.transforms.writeBlocks.acquire(
+    this.memory = await this.transforms.writeBlocks.acquireFor(
       sizes.reduce((sum, bytes) => sum + bytes, 0),
-      this.client,
+      this.signal,
     );
     const { bytes } = this.memory;
     let at = 0;
@@ -200,7 +199,7 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
 
   private async fill(block: Uint8Array): Promise<Uint8Array> {
     const wanted = Math.min(BLOCK_BYTES, this.sizeBytes - this.taken);
-    const body = this.transforms.senders.watched(this.body, this.client);
+    const body = this.transforms.senders.watched(this.body, this.signal.client);
     const { bytes, rest } = await fill(inOnePiece(block.subarray(0, wanted)), this.chunk, body);
     assert(bytes === wanted || this.sizeIsMax, "a body is no shorter than it says");
 

@@ -139,3 +139,22 @@ test("one new block is made in a turn, and a block that was kept waits for none"
   await lend(pool, 3, MIB);
   expect({ madeIn, turns }).toEqual({ madeIn: [1, 2, 3], turns: 3 });
 });
+
+test("a client that leaves stops waiting at once, and its block goes back", async () => {
+  const pool = new BlockPool(MIB);
+  const held = await lend(pool, 1, MIB);
+  const listeners = new Set<(reason: Error) => void>();
+  const onAbort = (run: (reason: Error) => void): Disposable => {
+    listeners.add(run);
+    return { [Symbol.dispose]: () => listeners.delete(run) };
+  };
+
+  const waiting = pool.acquireFor(MIB, { throwIfAborted: () => undefined, onAbort });
+  for (const run of listeners) run(new Error("gone"));
+  await expect(waiting).rejects.toThrow("gone");
+  expect(listeners.size).toBe(0);
+
+  giveBack(held);
+  giveBack(await lend(pool, 1, MIB));
+  expect(pool.lentBytes).toBe(0);
+});
