@@ -111,8 +111,8 @@ linearizability: build ## clients and faults against real nodes, with a check of
 crash: setup ## kill -9 before every step of every operation, then under load for KILL_SECONDS (default 60)
 	@scripts/codec.sh && CRASH_STRIDE=1 KILL_SECONDS=$${KILL_SECONDS:-60} scripts/test-summary.sh test/process/crash.trial.ts test/process/kill-loop.test.ts
 
-memory: setup ## 64 slow uploads and downloads, a PUT of 5 GiB, 10,000 parts: under 4 minutes, 12 GB below TMPDIR
-	@scripts/codec.sh && bun test/memory/main.ts
+memory: build ## slow clients, a PUT of 5 GiB, 10,000 parts, 1,000 clients in 256 MiB: 4 minutes, 12 GB below TMPDIR
+	@SHERD_BIN=$(CURDIR)/dist/sherd bun test/memory/main.ts
 
 ##@ Against other programs
 

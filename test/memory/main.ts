@@ -1,7 +1,8 @@
 /**
  * Memory of a real server under the heaviest load that it guarantees: 64 uploads of (by their headers) 5 GiB each and
- * 64 downloads, all slow, at the same time; then a single PUT of 5 GiB; then 10,000 parts. Prints the
- * peaks and the usual last line. `make memory`; needs 12 GB of disk below TMPDIR. Exit status 1 when a bound is broken.
+ * 64 downloads, all slow, at the same time; then a single PUT of 5 GiB; then 10,000 parts; then 1,000 slow
+ * clients under a limit of 256 MiB. Prints the peaks and the usual last line.
+ * `make memory`; needs 12 GB of disk below TMPDIR. Exit status 1 when a bound is broken.
  */
 import { createHash } from "node:crypto";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -20,6 +21,7 @@ const PIECE_BYTES = 75 * 1024;
 const FIVE_GIB = 5 * 1024 * MIB;
 const PARTS = 10_000;
 const PART_CLIENTS = 128;
+const CROWD = { limitMib: 256, clients: 1_000, objectBytes: 64 * MIB, rounds: 20, pieceBytes: 32 * 1024 };
 
 const counts = { passed: 0, failed: 0 };
 function check(sentence: string, holds: boolean, detail = ""): void {
@@ -75,6 +77,49 @@ async function slowClients(server: ServerProcess): Promise<void> {
   check(
     `${CLIENTS} slow uploads of 5 GiB and ${CLIENTS} slow downloads stay under ${mib(BOUND_BYTES)}`,
     peak < BOUND_BYTES,
+    `peak ${mib(peak)}`,
+  );
+}
+
+/** Half of the clients upload and half download, a piece in each round. The server may refuse uploads with 503. */
+async function slowCrowd(cwd: string): Promise<void> {
+  await using server = await ServerProcess.start({ cwd, env: { MINIO_MEMLIMIT: `${CROWD.limitMib}MiB` } });
+  const { client } = server;
+  const content = Buffer.alloc(CROWD.objectBytes, "d");
+  await client.put("/memory", "");
+  await client.put("/memory/download", content);
+
+  let peak = 0;
+  const sample = (): void => {
+    peak = Math.max(peak, server.memory().anonymous);
+  };
+
+  const uploads: Socket[] = [];
+  const downloads: Socket[] = [];
+  for (let i = 0; i < CROWD.clients / 2; i++) {
+    uploads.push(await open(client, "PUT", `/memory/up-${i}`, CROWD.objectBytes));
+    downloads.push(await open(client, "GET", "/memory/download", 0));
+  }
+
+  const piece = Buffer.alloc(CROWD.pieceBytes, "u");
+  for (let round = 0; round < CROWD.rounds; round++) {
+    for (const socket of uploads) if (socket.bytesRead === 0) socket.write(piece);
+    for (const socket of downloads) socket.read();
+    await client.call("HEAD", "/memory/download");
+    sample();
+  }
+
+  const quick = client.get("/memory/download");
+  while (Bun.peek.status(quick) === "pending") {
+    await client.call("HEAD", "/memory/download");
+    sample();
+  }
+  check("a quick client downloads beside them", (await quick).bytes.equals(content));
+
+  for (const socket of [...uploads, ...downloads]) socket.destroy();
+  check(
+    `${CROWD.clients} slow clients stay under a limit of 256 MiB`,
+    peak < CROWD.limitMib * MIB,
     `peak ${mib(peak)}`,
   );
 }
@@ -217,6 +262,8 @@ try {
     readdirSync(join(root, d, ".minio.sys/tmp")).filter((n) => n !== ".trash" && n !== "sherd-index"),
   );
   check("the clients that disconnected left nothing", staged.length === 0, staged.join(" "));
+
+  if (process.argv.length === 2 || process.argv.includes("crowd")) await slowCrowd(mkdtempSync(join(root, "crowd-")));
 } finally {
   rmSync(root, { recursive: true, force: true });
 }

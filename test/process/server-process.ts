@@ -173,12 +173,12 @@ export class ServerProcess implements AsyncDisposable {
     return await this.child.exited;
   }
 
-  /** VmRSS and VmHWM in bytes. */
-  memory(): { readonly resident: number; readonly peak: number } {
+  /** VmRSS, VmHWM and RssAnon in bytes. A cgroup cannot reclaim the anonymous memory. */
+  memory(): { readonly resident: number; readonly peak: number; readonly anonymous: number } {
     const status = readFileSync(`/proc/${this.pid}/status`, "utf8");
     const bytes = (name: string): number =>
       Number(new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(status)?.[1] ?? 0) * 1024;
-    return { resident: bytes("VmRSS"), peak: bytes("VmHWM") };
+    return { resident: bytes("VmRSS"), peak: bytes("VmHWM"), anonymous: bytes("RssAnon") };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
