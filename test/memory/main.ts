@@ -247,8 +247,9 @@ const root = mkdtempSync(join(tmpdir(), "sherd-memory-"));
 try {
   await using server = await ServerProcess.start({ cwd: root });
   await server.client.put("/memory", "");
-  const idle = server.memory().resident;
-  check("idle under 100 MiB", idle < 100 * MIB, mib(idle));
+  // How much of the executable is resident besides depends on the page cache: 45 to 51 MiB.
+  const idle = server.memory().anonymous;
+  check("idle with under 60 MiB of anonymous memory", idle < 60 * MIB, mib(idle));
   for (const [name, work] of Object.entries(WORK)) {
     if (process.argv.length > 2 && !process.argv.includes(name)) continue;
     const started = cpuSeconds(server);
