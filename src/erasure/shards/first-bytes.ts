@@ -5,6 +5,9 @@
 import type { Cancellation } from "../../core/cancellation.ts";
 import type { ByteSource } from "../../core/streams/byte-stream.ts";
 
+/** A collected byte counts as this many: the small pieces that brought it leave garbage and holes in the heap. */
+const COST_FACTOR = 3;
+
 export class FirstBytes implements Disposable {
   private scratch: Uint8Array<ArrayBuffer> | null = null;
 
@@ -39,7 +42,7 @@ export class FirstBytes implements Disposable {
       scratch.set(bytes);
       this.free();
       this.scratch = scratch;
-      this.by.holds?.(scratch.length);
+      this.by.holds?.(COST_FACTOR * scratch.length);
     }
 
     if (more !== null) scratch.set(more, length - more.length);
