@@ -83,7 +83,9 @@ export class TierWork {
         await this.transition(place, due, tier);
       } catch (error) {
         const oldestMs = moves.slice(at).reduce((least, { dueMs }) => Math.min(least, dueMs), Number.POSITIVE_INFINITY);
-        this.failures.failed(place, objects.time.nowMs() - oldestMs, `${tier}: ${messageOf(error)}`);
+        // On drives that were off for days the cautious time lags, and a version can be dated after it (ADR 0064).
+        const ageMs = Math.max(0, objects.time.nowMs() - oldestMs);
+        this.failures.failed(place, ageMs, `${tier}: ${messageOf(error)}`);
         throw error;
       }
     }
