@@ -194,9 +194,11 @@ test("a listener gets the events that it asks for, with plain keys, from a bucke
   await s3.call("DELETE", "/watched/a%20b");
   const next = async (from: AdminStream) => {
     const [{ eventName, s3 }] = (await from.next(({ Records }) => Records !== null)).Records;
-    return `${eventName} ${s3.bucket.name}/${s3.object.key}`;
+    return { text: `${eventName} ${s3.bucket.name}/${s3.object.key}`, sequencer: `${s3.object.sequencer}` };
   };
-  expect([await next(stream), await next(stream), await next(ofAll)]).toEqual([
+  // Two processes may have served the two changes, and then only the sequencer orders them (docs/events.md).
+  const changes = [await next(stream), await next(stream)].sort((a, b) => (a.sequencer < b.sequencer ? -1 : 1));
+  expect([...changes, await next(ofAll)].map(({ text }) => text)).toEqual([
     "s3:ObjectCreated:Put watched/a b",
     "s3:ObjectRemoved:Delete watched/a b",
     "s3:BucketCreated:* watched/",
