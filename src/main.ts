@@ -4,6 +4,14 @@
  */
 
 import { resolve } from "node:path";
+import type { CommandRuntime, OnDrives } from "./cli/command.ts";
+import { flush } from "./cli/flush.ts";
+import { heal } from "./cli/heal.ts";
+import { importOrVerify } from "./cli/import.ts";
+import { plan } from "./cli/plan.ts";
+import { quarantine } from "./cli/quarantine.ts";
+import { repair } from "./cli/repair.ts";
+import { runClient } from "./cli/run-client.ts";
 import { ClusterError } from "./cluster/cluster.ts";
 import { ISA_NAMES, loadCodec, setParentDeathSignal } from "./codec/native.ts";
 import { measureCodec } from "./codec/speed.ts";
@@ -16,21 +24,13 @@ import { VERSION } from "./config/version.ts";
 import { OperatingError } from "./core/errors.ts";
 import { KmsError } from "./kms/kms.ts";
 import { bannerText, hasBanner } from "./node/banner.ts";
-import type { CommandRuntime, OnDrives } from "./node/commands/command.ts";
-import { flush } from "./node/commands/flush.ts";
-import { heal } from "./node/commands/heal.ts";
-import { importOrVerify } from "./node/commands/import.ts";
-import { plan } from "./node/commands/plan.ts";
-import { quarantine } from "./node/commands/quarantine.ts";
-import { repair } from "./node/commands/repair.ts";
-import { runClient } from "./node/commands/run-client.ts";
-import { codecOf } from "./node/open-store.ts";
 import { type Assignment, WORKER_COMMAND } from "./node/processes/messages.ts";
 import { memoryShare, processCount } from "./node/processes/process-count.ts";
 import { runWorker } from "./node/processes/run-worker.ts";
 import { SupervisorLink } from "./node/processes/supervisor-link.ts";
 import { WorkerGroup, WorkerStartError } from "./node/processes/worker-group.ts";
 import { type RunningSherd, startServer } from "./node/server.ts";
+import { codecOf } from "./node/store/open-store.ts";
 import { createLog, type Log, type LogFields } from "./observe/log.ts";
 import { Progress } from "./observe/progress.ts";
 import { IdentitySettingError } from "./settings/identity-environment.ts";

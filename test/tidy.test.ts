@@ -166,7 +166,7 @@ describe("imports", () => {
     ["src/storage/a.ts", 'import { open } from "node:fs/promises";'],
     ["src/storage/a.ts", 'import { readFileSync } from "fs";'],
     ["src/s3/a.ts", 'import { createServer } from "node:http";'],
-    ["src/background/a.ts", 'import { setTimeout } from "node:timers/promises";'],
+    ["src/heal/a.ts", 'import { setTimeout } from "node:timers/promises";'],
     ["src/core/a.ts", 'import { file } from "bun";'],
   ])("of a banned module in %s is refused: %s", (path, code) => {
     expect(planted(path, code)).toEqual(["banned module@2"]);

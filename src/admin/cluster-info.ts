@@ -3,7 +3,6 @@
  * §3.1.
  */
 
-import { type HealStatus, healStatus } from "../background/heal/heal-status.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { quotaOf } from "../bucket/quota.ts";
 import { taggingOf } from "../bucket/tagging.ts";
@@ -13,6 +12,7 @@ import { type Spaces, StoreSpace } from "../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
 import type { StoredUsage } from "../erasure/store.ts";
+import { type HealStatus, healStatus } from "../heal/heal-status.ts";
 import { CANNED_POLICIES, CONSOLE_ADMIN } from "../iam/canned-policies.ts";
 import { type JsonObject, tokenClaims } from "../iam/documents.ts";
 import { mergedDocument } from "../iam/policies.ts";

@@ -1,9 +1,6 @@
 /** AdminContext holds what the operations of the admin API work with. `node/server.ts` builds it once. */
 
 import type { Alerts } from "../alerts/alerts.ts";
-import type { HealReports } from "../background/heal/heal-report.ts";
-import type { HealSequences } from "../background/heal/heal-sequences.ts";
-import type { PoolMoves } from "../background/move/pool-moves.ts";
 import type { BatchJobs } from "../batch/batch-jobs.ts";
 import type { Buckets } from "../bucket/catalog.ts";
 import type { Destinations } from "../core/formats/destinations.ts";
@@ -12,18 +9,21 @@ import type { Peers } from "../core/peers.ts";
 import type { SharedResult } from "../core/shared-result.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import type { Notifier } from "../events/notifier.ts";
+import type { HealReports } from "../heal/heal-report.ts";
+import type { HealSequences } from "../heal/heal-sequences.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import type { PasswordEnvelope } from "../iam/password-envelope.ts";
 import type { Principal, RequestOrigin } from "../iam/principal.ts";
 import type { TestProvider } from "../iam/provider-test.ts";
 import type { StsProviders } from "../iam/sts.ts";
+import type { PoolMoves } from "../move/pool-moves.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { UserRights } from "../object/context/user-rights.ts";
 import type { Activity } from "../observe/history/activity.ts";
 import type { MetricHistory } from "../observe/history/metric-history.ts";
 import type { Observers } from "../observe/live/observers.ts";
 import type { Log } from "../observe/log.ts";
-import type { StatusSummary } from "../observe/status-summary.ts";
+import type { StatusSummary } from "../observe/status/status-summary.ts";
 import type { Replicator } from "../replication/replicator.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 import type { TakeoverReport } from "../settings/takeover-report.ts";

@@ -1,5 +1,5 @@
 /** Adds the progress of healing to the drives that the admin API shows. Source: docs/admin.md §3.6. */
-import type { HealStatus } from "../background/heal/heal-status.ts";
+import type { HealStatus } from "../heal/heal-status.ts";
 import type { JsonObject } from "../iam/documents.ts";
 
 /** Returns the drive's entry with `heal_info` added if it is healing. `nowMs` is ms since the Unix epoch. */

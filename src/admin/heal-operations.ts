@@ -1,7 +1,8 @@
 /** Admin API: `mc admin heal` of a path starts, polls and stops a sequence. Source: docs/admin.md §3.6. */
-import type { HealItem } from "../background/heal/heal-path.ts";
-import type { SequenceFacts } from "../background/heal/heal-sequences.ts";
+
 import { formatRfc3339, GO_ZERO_TIME } from "../core/formats/go-time.ts";
+import type { HealItem } from "../heal/heal-path.ts";
+import type { SequenceFacts } from "../heal/heal-sequences.ts";
 import type { JsonObject } from "../iam/documents.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import type { AdminContext } from "./context.ts";

@@ -1,14 +1,14 @@
 /** Admin API: dry runs of lifecycle rules, the state of the passes, and starting found rules. */
 
-import type { PassState } from "../background/lifecycle/bucket-state.ts";
-import { previewLifecycle } from "../background/lifecycle/preview.ts";
-import { statusOf } from "../background/lifecycle/status.ts";
 import type { Bucket } from "../bucket/catalog.ts";
 import { readStoredLifecycle, storedLifecycle } from "../bucket/lifecycle-document.ts";
 import { mergedPrefixes } from "../bucket/lifecycle-plan.ts";
 import { FormatError } from "../core/format-error.ts";
 import { parseLongXmlDocument } from "../core/formats/xml.ts";
 import { mapLimit } from "../core/map-limit.ts";
+import type { PassState } from "../lifecycle/bucket-state.ts";
+import { previewLifecycle } from "../lifecycle/preview.ts";
+import { statusOf } from "../lifecycle/status.ts";
 import { startLifecycle } from "../object/buckets.ts";
 import { bucketOf } from "../object/context/context.ts";
 import { hasObjectLock } from "../object/object-lock.ts";

@@ -1,9 +1,10 @@
 /** Admin API: the lost versions of the whole store, page by page. Source: docs/admin.md §3.8. */
-import { readRecord, recordNames, versionOf } from "../background/heal/lost-records.ts";
+
 import { formatRfc3339 } from "../core/formats/go-time.ts";
 import { mapLimit } from "../core/map-limit.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { setHealth } from "../erasure/set/health.ts";
+import { readRecord, recordNames, versionOf } from "../heal/lost-records.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
 

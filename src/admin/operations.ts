@@ -128,7 +128,7 @@ export interface AdminOperation {
   /** The required action, without "admin:". Null if the handler checks the permission. */
   readonly action: string | null;
   readonly run: (call: AdminCall) => Promise<AdminReply>;
-  /** Decides which front ends reach the operation (`node/router.ts`). */
+  /** Decides which front ends reach the operation (`node/ports/router.ts`). */
   readonly api: "admin" | "account" | "sites";
 }
 

@@ -1,9 +1,10 @@
 /** Admin API: decommission and rebalance, as `mc` and `sherd pool` use them. Source: docs/admin.md §3.9. */
-import type { Operator } from "../background/move/pool-moves.ts";
+
 import { formatRfc3339, GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { LayoutChangeError } from "../erasure/move/layout-changes.ts";
 import { entryOf } from "../erasure/pools/layout.ts";
 import type { Pool } from "../erasure/pools/pool-layout.ts";
+import type { Operator } from "../move/pool-moves.ts";
 import type { MoveFacts, PoolMoveFacts } from "../observe/pool-families.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";

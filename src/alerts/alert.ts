@@ -1,6 +1,6 @@
 /** An alert, and what its receivers get: a webhook's JSON, or a mail. Pure. Source: docs/operations/alerts.md. */
 import { z } from "zod";
-import { STORE_STATES, type StatusSummary, type StoreState } from "../observe/status-summary.ts";
+import { STORE_STATES, type StatusSummary, type StoreState } from "../observe/status/status-summary.ts";
 
 /** With these bounds, the alerts that wait fit into an RPC. */
 const PROBLEMS_MAX = 10;

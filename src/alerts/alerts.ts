@@ -9,7 +9,7 @@ import { RoundWorker } from "../jobs/worker.ts";
 import type { AlertFacts } from "../observe/alert-families.ts";
 import type { HistoryDocuments } from "../observe/history/archive.ts";
 import type { Log } from "../observe/log.ts";
-import type { StoreState } from "../observe/status-summary.ts";
+import type { StoreState } from "../observe/status/status-summary.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Rng } from "../sys/rng.ts";

@@ -5,7 +5,7 @@
 import { z } from "zod";
 import { OperatingError } from "../core/errors.ts";
 import { type HistoryDocuments, parsedDocument } from "../observe/history/archive.ts";
-import { STORE_STATES } from "../observe/status-summary.ts";
+import { STORE_STATES } from "../observe/status/status-summary.ts";
 import { ALERT } from "./alert.ts";
 import { NOTHING_ANNOUNCED } from "./damper.ts";
 

@@ -1,6 +1,7 @@
 /** Reviews the keys of LDAP users on the node that holds the first set's lease: at its start, and then periodically. */
-import type { MaintenanceJobs } from "../background/maintenance-jobs.ts";
+
 import type { Pools } from "../erasure/pools/pools.ts";
+import type { MaintenanceJobs } from "../heal/maintenance-jobs.ts";
 import { reviewLdapKeys } from "../iam/ldap-review.ts";
 import type { JobKind } from "../jobs/runner.ts";
 import type { Log } from "../observe/log.ts";

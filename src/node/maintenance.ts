@@ -4,23 +4,23 @@
  */
 
 import { z } from "zod";
-import { ClientLoad } from "../background/client-load.ts";
-import { DoubtSweep } from "../background/doubt-sweep.ts";
-import { DriveWatch } from "../background/drive-watch.ts";
-import { HealReports } from "../background/heal/heal-report.ts";
-import { HealSequences } from "../background/heal/heal-sequences.ts";
-import { MaintenanceJobs, type MaintenanceSettings } from "../background/maintenance-jobs.ts";
-import { PoolMoves } from "../background/move/pool-moves.ts";
-import { OrphanedHints } from "../background/orphaned-hints.ts";
-import { Readiness } from "../background/readiness.ts";
-import { RemovalReplay } from "../background/removal-replay.ts";
-import { SetLeases } from "../background/set-leases.ts";
 import { onOtherNodes, PEER_TOPIC } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
+import { DoubtSweep } from "../heal/doubt-sweep.ts";
+import { DriveWatch } from "../heal/drives/drive-watch.ts";
+import { HealReports } from "../heal/heal-report.ts";
+import { HealSequences } from "../heal/heal-sequences.ts";
+import { OrphanedHints } from "../heal/hints/orphaned-hints.ts";
+import { RemovalReplay } from "../heal/hints/removal-replay.ts";
+import { MaintenanceJobs, type MaintenanceSettings } from "../heal/maintenance-jobs.ts";
+import { ClientLoad } from "../jobs/client-load.ts";
+import { SetLeases } from "../jobs/set-leases.ts";
+import { PoolMoves } from "../move/pool-moves.ts";
 import { EventLoopLag } from "../observe/event-loop-lag.ts";
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
-import type { AssembledStore } from "./assemble-store.ts";
+import { Readiness } from "./readiness/readiness.ts";
+import type { AssembledStore } from "./store/assemble-store.ts";
 
 /**
  * Triggers hint replay on the peers. A drive that missed a delete cannot remove the bucket, and only the node that

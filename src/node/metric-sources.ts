@@ -3,20 +3,20 @@
  * requested.
  */
 
-import { healStatus } from "../background/heal/heal-status.ts";
 import { bucketNames, totalUsage, usageOfBuckets } from "../erasure/list/bucket-usage.ts";
 import { StoreSpace } from "../erasure/pools/set-space.ts";
 import { type ErasureSet, isOnThisNode } from "../erasure/set/erasure-set.ts";
 import { clusterHealth, rebuildingIn } from "../erasure/set/health.ts";
+import { healStatus } from "../heal/heal-status.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import type { CountedKms } from "../kms/counted-kms.ts";
-import type { Metrics } from "../observe/metrics.ts";
-import { readProcessUsage } from "../observe/process-usage.ts";
+import type { Metrics } from "../observe/metrics/metrics.ts";
+import { readProcessUsage } from "../observe/metrics/process-usage.ts";
 import type { StoreFacts } from "../observe/store-families.ts";
 import type { Maintenance } from "./maintenance.ts";
 import type { OpenedReplication } from "./open-replication.ts";
-import type { OpenedStore } from "./open-store.ts";
-import type { PeerNodes } from "./peer-nodes.ts";
+import type { OpenedStore } from "./store/open-store.ts";
+import type { PeerNodes } from "./store/peer-nodes.ts";
 
 export function metricSources(
   store: OpenedStore,

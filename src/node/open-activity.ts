@@ -2,8 +2,8 @@
 import { Activity } from "../observe/history/activity.ts";
 import { requestTotals } from "../observe/history/request-totals.ts";
 import type { Observers } from "../observe/live/observers.ts";
-import type { RequestCounters } from "../observe/request-counters.ts";
-import type { OpenedStore, Runtime } from "./open-store.ts";
+import type { RequestCounters } from "../observe/metrics/request-counters.ts";
+import type { OpenedStore, Runtime } from "./store/open-store.ts";
 
 /** Returns an Activity that has started to record. */
 export function openActivity(

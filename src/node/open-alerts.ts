@@ -5,7 +5,7 @@ import type { ServerOptions } from "../config/options.ts";
 import type { Observers } from "../observe/live/observers.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
-import type { OpenedStore, Runtime } from "./open-store.ts";
+import type { OpenedStore, Runtime } from "./store/open-store.ts";
 
 export interface AlertParts {
   readonly store: OpenedStore;

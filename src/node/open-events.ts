@@ -8,7 +8,7 @@ import type { ConfigStore } from "../settings/config-store.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import { REAL_QUEUE_DIRS } from "../sys/targets/queue-dir.ts";
 import { TARGET_TYPES, type TargetType } from "../sys/targets/target-types.ts";
-import type { AssembledStore } from "./assemble-store.ts";
+import type { AssembledStore } from "./store/assemble-store.ts";
 
 export interface EventParts {
   readonly config: ConfigStore;

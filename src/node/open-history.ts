@@ -6,9 +6,9 @@ import type { KeyUse } from "../iam/key-use.ts";
 import { bucketSizeRecorder } from "../observe/history/bucket-sizes.ts";
 import { MetricHistory } from "../observe/history/metric-history.ts";
 import { requestTotals } from "../observe/history/request-totals.ts";
-import type { RequestCounters } from "../observe/request-counters.ts";
+import type { RequestCounters } from "../observe/metrics/request-counters.ts";
 import { processCpuSeconds, residentBytes } from "../sys/machine.ts";
-import type { OpenedStore, Runtime } from "./open-store.ts";
+import type { OpenedStore, Runtime } from "./store/open-store.ts";
 
 /** Returns a history that has started to record. */
 export function openHistory(

@@ -1,16 +1,16 @@
 /** Builds the background jobs that change objects: tiers, lifecycle and batch jobs. */
 
-import { Lifecycle } from "../background/lifecycle/lifecycle.ts";
 import { BatchJobs } from "../batch/batch-jobs.ts";
 import { gatewayHeaders } from "../http/forwarded.ts";
 import type { IamStore } from "../iam/iam-store.ts";
+import { Lifecycle } from "../lifecycle/lifecycle.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
 import { fetchTransport, type Transport } from "../sys/net/transport.ts";
 import { Tiers } from "../tiers/tiers.ts";
 import type { Maintenance } from "./maintenance.ts";
 import type { OpenedAccess } from "./open-access.ts";
-import type { OpenedStore } from "./open-store.ts";
+import type { OpenedStore } from "./store/open-store.ts";
 
 export interface ObjectJobsOptions {
   readonly store: OpenedStore;

@@ -5,7 +5,7 @@ import { Replicator } from "../replication/replicator.ts";
 import { SiteReplication } from "../sites/site-replication.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import type { OpenedIdentities } from "./open-identities.ts";
-import type { OpenedStore } from "./open-store.ts";
+import type { OpenedStore } from "./store/open-store.ts";
 
 export interface OpenedReplication {
   readonly replicator: Replicator;

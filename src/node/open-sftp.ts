@@ -4,8 +4,8 @@ import { messageOf } from "../core/message-of.ts";
 import { Authorities } from "../sftp/certificates.ts";
 import { SftpService, SftpStartError } from "../sftp/service.ts";
 import { readSettingFile } from "../sys/setting-files.ts";
-import type { Runtime } from "./open-store.ts";
 import { groupSecret } from "./processes/supervisor-link.ts";
+import type { Runtime } from "./store/open-store.ts";
 
 /** Throws SftpStartError if a key or the address cannot be used. */
 export async function openSftp(

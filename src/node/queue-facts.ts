@@ -1,8 +1,9 @@
 /**
  * Lists the queues of this process, for `sherd status` and the metrics. The outbox of replication belongs to no node.
  */
-import type { HealQueue } from "../background/heal/heal-queue.ts";
+
 import type { Notifier } from "../events/notifier.ts";
+import type { HealQueue } from "../heal/heal-queue.ts";
 import type { Observers } from "../observe/live/observers.ts";
 import { targetName } from "../observe/observer-families.ts";
 import type { QueueFacts } from "../observe/queue-families.ts";

@@ -8,7 +8,7 @@ import { messageOf } from "../core/message-of.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import { measureDrive } from "../sys/drive-speed.ts";
-import type { OpenedStore } from "./open-store.ts";
+import type { OpenedStore } from "./store/open-store.ts";
 
 /** The share of a drive's free space that the test may fill. */
 const FREE_SHARE_MAX = 0.5;

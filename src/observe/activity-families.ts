@@ -1,5 +1,5 @@
 /** Metrics for drive operations, KMS requests and the last background activity, under MinIO's names. */
-import type { Families, Row } from "./families.ts";
+import type { Families, Row } from "./metrics/families.ts";
 
 export interface DriveCallFacts {
   readonly endpoint: string;

@@ -1,5 +1,5 @@
 /** Metrics of the alerts about the store's health. */
-import type { Families, Row } from "./families.ts";
+import type { Families, Row } from "./metrics/families.ts";
 
 /** One for each enabled receiver. `sent` and `failures` count the attempts of this process since its start. */
 export type AlertFacts = readonly Readonly<{ name: string } & Record<"pending" | "sent" | "failures", number>>[];

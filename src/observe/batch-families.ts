@@ -1,5 +1,5 @@
 /** Metrics of batch jobs: MinIO's `minio_bucket_batch_*`, and `sherd_batch_jobs`. */
-import type { Families, Row } from "./families.ts";
+import type { Families, Row } from "./metrics/families.ts";
 
 export type BatchFacts = readonly {
   readonly id: string;

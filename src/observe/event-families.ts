@@ -1,6 +1,6 @@
 /** Metrics of bucket notifications. Each node reports the events that it has queued or adopted. */
 import type { QueueState } from "../core/queue-state.ts";
-import type { Families, Row } from "./families.ts";
+import type { Families, Row } from "./metrics/families.ts";
 
 /** An event target as one node sees it. The counters run since the node's start. */
 export interface TargetFacts {

@@ -1,6 +1,6 @@
 /** Metrics of flows and links, which move large bodies off the JavaScript thread (ADR 0143). */
 import type { FlowThreads } from "../sys/flow-threads.ts";
-import type { Families } from "./families.ts";
+import type { Families } from "./metrics/families.ts";
 
 export interface FlowFacts {
   readonly threads: Pick<FlowThreads, "counts" | "running" | "max">;

@@ -1,5 +1,5 @@
 /** Metrics of lifecycle: MinIO's `minio_node_ilm_*`, and `sherd_lifecycle_*`. */
-import type { Families, Row } from "./families.ts";
+import type { Families, Row } from "./metrics/families.ts";
 
 /** Counted since the start of this node. */
 export interface LifecycleTotals {

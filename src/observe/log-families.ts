@@ -1,5 +1,5 @@
 /** Metrics of the drives' commit logs. */
-import type { Families, Row } from "./families.ts";
+import type { Families, Row } from "./metrics/families.ts";
 
 export interface LogFacts {
   /** The drive's endpoint, as in the drive metrics. */

@@ -5,8 +5,8 @@
  */
 import { TurnWatch } from "../core/turn-watch.ts";
 import type { Clock } from "../sys/clock.ts";
-import type { Families, Row } from "./families.ts";
 import type { Log } from "./log.ts";
+import type { Families, Row } from "./metrics/families.ts";
 
 /** CPU time, so that a thread that waits for a busy machine is never blamed. */
 const LOGGED_FROM_MS = 1_000;

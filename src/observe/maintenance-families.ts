@@ -2,7 +2,7 @@
  * Metrics about hints, scanner, scrub and quarantine, under MinIO's names where it has the same metric (docs/s3.md
  * §6.2), otherwise as `sherd_*`. Times are in seconds since 1970.
  */
-import type { Families, Row } from "./families.ts";
+import type { Families, Row } from "./metrics/families.ts";
 
 export interface RoundFacts {
   readonly pool: number;

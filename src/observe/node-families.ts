@@ -1,5 +1,5 @@
 /** Metrics about peers: MinIO's two node counts, and `sherd_node_*` for each peer. */
-import type { Families, Row } from "./families.ts";
+import type { Families, Row } from "./metrics/families.ts";
 
 export interface OtherNodeFacts {
   /** The host and port by which the operator named the node. */

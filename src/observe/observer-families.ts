@@ -1,7 +1,7 @@
 /** Metrics of live streams and of audit and log targets, under MinIO's names where it has the same metric. */
 import type { QueueState } from "../core/queue-state.ts";
-import type { Families, Labels, Row } from "./families.ts";
 import type { FeedStats } from "./live/feed.ts";
+import type { Families, Labels, Row } from "./metrics/families.ts";
 
 export interface LogTargetFacts {
   readonly stream: "audit" | "logger";

@@ -1,5 +1,5 @@
 /** Metrics about the states of pools, drains and rebalances. Every node gives the same values. */
-import type { Families, Row } from "./families.ts";
+import type { Families, Row } from "./metrics/families.ts";
 
 /** The drain or the rebalance of one pool. Times are ms since 1970. Null: it is not known. */
 export interface MoveFacts {

@@ -1,8 +1,8 @@
 /** The queues of background work, as `sherd status` and the metrics show them (ADR 0129). */
 import { isStuck, type QueueState } from "../core/queue-state.ts";
-import type { Families, Row } from "./families.ts";
+import type { Families, Row } from "./metrics/families.ts";
 import type { TargetFacts } from "./replication-families.ts";
-import type { QueueKind } from "./status-summary.ts";
+import type { QueueKind } from "./status/status-summary.ts";
 
 export interface QueueFacts extends QueueState {
   readonly kind: QueueKind;

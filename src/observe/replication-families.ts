@@ -1,5 +1,5 @@
 /** Metrics of bucket replication. MinIO has none for the lag, so those have names of sherd's own. */
-import type { Families, Family, Row } from "./families.ts";
+import type { Families, Family, Row } from "./metrics/families.ts";
 
 interface Amount {
   readonly count: number;

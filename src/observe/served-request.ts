@@ -9,7 +9,7 @@ import { drivesOf } from "../core/quorum-error.ts";
 import type { HeaderList } from "../http/response.ts";
 import type { HttpExchange } from "../http/server.ts";
 import type { Log } from "./log.ts";
-import type { ApiCounter, RequestCounters } from "./request-counters.ts";
+import type { ApiCounter, RequestCounters } from "./metrics/request-counters.ts";
 
 /** Status that is logged when the client disconnected before the response. MinIO and nginx use the same number. */
 const CANCELED = 499;

@@ -1,5 +1,5 @@
 /** Metrics of SFTP. Its requests and bytes are counted as those of S3. */
-import type { Families } from "./families.ts";
+import type { Families } from "./metrics/families.ts";
 
 /** Counted since the start of this node. */
 export type SftpFacts = Readonly<

@@ -1,5 +1,5 @@
 /** Metrics of site replication, for buckets and identities. The lag of objects is that of bucket replication. */
-import type { Families, Row } from "./families.ts";
+import type { Families, Row } from "./metrics/families.ts";
 
 /** A peer site as this node sees it. */
 export interface SiteFacts {

@@ -1,5 +1,5 @@
 /** Metrics of parity, fault tolerance, identities and the traffic between nodes, mostly under MinIO's names. */
-import type { Families, Row } from "./families.ts";
+import type { Families, Row } from "./metrics/families.ts";
 
 export interface StoreFacts {
   readonly standardParity: number;

@@ -1,5 +1,5 @@
 /** Metrics about the contents of buckets, under MinIO's names (docs/s3.md §6.2). */
-import type { Families, Row } from "./families.ts";
+import type { Families, Row } from "./metrics/families.ts";
 
 /** Per-bucket distributions are omitted above this many buckets: at 17 series each, they would dominate a scrape. */
 const DISTRIBUTIONS_MAX = 1000;

@@ -12,7 +12,7 @@ import { ObjectError } from "../object/context/errors.ts";
 import { isBucketName } from "../object/context/names.ts";
 import { rescueContext } from "../object/context/rescue.ts";
 import type { VersionInfo } from "../object/context/types.ts";
-import type { Rejection } from "../observe/request-counters.ts";
+import type { Rejection } from "../observe/metrics/request-counters.ts";
 import { type Refusal, ServedRequest, type ServingDeps, type Surface } from "../observe/served-request.ts";
 import { denied } from "./auth/access.ts";
 import { type AuthOptions, authenticate, forAnyRegion, type Identity } from "./auth/authenticate.ts";

@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, readFileSync, renameSync, rmSync, statfsSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { KeyReport } from "../../src/observe/key-report-shape.ts";
-import type { DriveDetails, StatusSummary } from "../../src/observe/status-summary.ts";
+import type { KeyReport } from "../../src/observe/status/key-report-shape.ts";
+import type { DriveDetails, StatusSummary } from "../../src/observe/status/status-summary.ts";
 import { PROGRAM } from "../process/program.ts";
 import { waitFor } from "../wait-for.ts";
 import { AdminClient } from "./admin-client.ts";

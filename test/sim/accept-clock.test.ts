@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { TimeKeeper } from "../../src/node/time-keeper.ts";
+import { TimeKeeper } from "../../src/node/store/time-keeper.ts";
 import { createLog } from "../../src/observe/log.ts";
 import { realClock } from "../../src/sys/clock.ts";
 import { codec } from "./managed-store.ts";

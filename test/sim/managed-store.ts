@@ -1,12 +1,13 @@
 /** A simulated store with a hint store and hint replay, as in a server, and helpers that check what drives lack. */
+
+import { loadCodec } from "../../src/codec/native.ts";
+import type { HintStore } from "../../src/erasure/repair/hint-store.ts";
+import { inspectKey } from "../../src/erasure/repair/inspect-key.ts";
 import {
   MaintenanceJobs,
   type MaintenanceJobsOptions,
   type MaintenanceSettings,
-} from "../../src/background/maintenance-jobs.ts";
-import { loadCodec } from "../../src/codec/native.ts";
-import type { HintStore } from "../../src/erasure/repair/hint-store.ts";
-import { inspectKey } from "../../src/erasure/repair/inspect-key.ts";
+} from "../../src/heal/maintenance-jobs.ts";
 import { createLog } from "../../src/observe/log.ts";
 import type { IndexOptions } from "../../src/storage/index/drive-index.ts";
 import { type Clock, realClock } from "../../src/sys/clock.ts";

@@ -1,9 +1,9 @@
 /**
- * The real store (`node/assemble-store.ts`) on a disk of the test, usually a simulated one, in the state after a start:
- * writes in doubt are resolved, and nothing is in memory. The default is four drives, 2+2. Damage is listed and not
- * healed.
+ * The real store (`node/store/assemble-store.ts`) on a disk of the test, usually a simulated one, in the state after
+ * a start: writes in doubt are resolved, and nothing is in memory. The default is four drives, 2+2. Damage is listed
+ * and not healed.
  */
-import type { ManagedSet } from "../../src/background/managed-set.ts";
+
 import type { Codec } from "../../src/codec/native.ts";
 import type { PoolLayout } from "../../src/config/endpoints.ts";
 import { bad } from "../../src/core/fan-out.ts";
@@ -13,8 +13,9 @@ import type { Pools } from "../../src/erasure/pools/pools.ts";
 import type { DamageReport } from "../../src/erasure/set/damage.ts";
 import type { ErasureSet } from "../../src/erasure/set/erasure-set.ts";
 import type { ListPage, ListRequest } from "../../src/erasure/store.ts";
-import { type AssembledStore, assembleStore } from "../../src/node/assemble-store.ts";
-import type { StoreDeps } from "../../src/node/store-deps.ts";
+import type { ManagedSet } from "../../src/heal/drives/managed-set.ts";
+import { type AssembledStore, assembleStore } from "../../src/node/store/assemble-store.ts";
+import type { StoreDeps } from "../../src/node/store/store-deps.ts";
 import { createLog } from "../../src/observe/log.ts";
 import type { LogOptions } from "../../src/storage/commit/drive-log.ts";
 import { type Drive, DriveError, type DriveOutcome, type ObjectPath } from "../../src/storage/drive/drive.ts";

@@ -45,8 +45,10 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   object: ["core", "sys", "observe", "codec", "kms", "erasure", "bucket"],
   select: ["core", "sys", "codec", "object"],
   settings: ["core", "sys", "bucket", "iam"],
-  jobs: ["core", "sys", "observe", "storage", "erasure"],
-  background: ["core", "sys", "http", "observe", "storage", "erasure", "jobs", "bucket", "object"],
+  jobs: ["core", "sys", "http", "observe", "storage", "erasure"],
+  move: ["core", "sys", "observe", "storage", "erasure", "jobs"],
+  heal: ["core", "sys", "observe", "storage", "erasure", "jobs", "move"],
+  lifecycle: ["core", "sys", "observe", "erasure", "jobs", "bucket", "object", "heal"],
   replication: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
   tiers: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
   batch: ["core", "sys", "observe", "erasure", "jobs", "bucket", "iam", "object", "remote", "migration", "replication"],
@@ -68,7 +70,9 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     "object",
     "iam",
     "settings",
-    "background",
+    "move",
+    "heal",
+    "lifecycle",
     "remote",
     "replication",
     "tiers",
@@ -78,8 +82,9 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
     "alerts",
   ],
   console: ["core", "sys", "http", "observe", "iam"],
-  /** Puts the parts together: it imports anything, and only `main.ts` imports it. */
+  /** Puts the parts together: it imports anything, and only `cli` and `main.ts` import it. */
   node: ["any"],
+  cli: ["any"],
 };
 
 /** Imports anything; nothing imports it. */

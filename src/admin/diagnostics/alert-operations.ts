@@ -1,7 +1,7 @@
 /** Admin API: the receivers of alerts. They are set as configuration. Source: docs/admin.md §3.11. */
 import type { Verdict } from "../../alerts/alert.ts";
 import type { Receiver } from "../../alerts/receivers.ts";
-import { evaluateStatus } from "../../observe/status-verdict.ts";
+import { evaluateStatus } from "../../observe/status/status-verdict.ts";
 import { isSecret } from "../../settings/config-table.ts";
 import { variableOf } from "../../settings/config-text.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "../call.ts";

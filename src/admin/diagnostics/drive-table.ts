@@ -1,6 +1,6 @@
 /** Admin API: every drive with its disk, space, errors and latency. Source: docs/admin.md §3.11. */
 import { StoreSpace } from "../../erasure/pools/set-space.ts";
-import type { DriveDetails } from "../../observe/status-summary.ts";
+import type { DriveDetails } from "../../observe/status/status-summary.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
 
 export async function driveTable({ context }: AdminCall): Promise<AdminReply> {

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
-import { DISK, QUEUE_KIND } from "../../observe/status-summary.ts";
+import { DISK, QUEUE_KIND } from "../../observe/status/status-summary.ts";
 import type { Clock } from "../../sys/clock.ts";
 
 const [count, text] = [z.number(), z.string()];

@@ -1,7 +1,8 @@
 /** Admin API: the versions in quarantine. Source: docs/admin.md §3.11. */
-import { type ListedVersion, quarantinedIn } from "../../background/quarantine-report.ts";
+
 import { mapLimit } from "../../core/map-limit.ts";
 import { countQuarantine } from "../../erasure/repair/quarantine-version.ts";
+import { type ListedVersion, quarantinedIn } from "../../heal/quarantine-report.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
 
 const LISTED_MAX = 250;

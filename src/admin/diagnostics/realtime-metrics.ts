@@ -4,9 +4,9 @@
  */
 import { formatRfc3339, GO_ZERO_TIME } from "../../core/formats/go-time.ts";
 import { isOnline } from "../../erasure/set/health.ts";
-import type { Counters } from "../../observe/kernel-counters.ts";
-import type { TimedCount } from "../../observe/last-minute.ts";
 import { nanoseconds } from "../../observe/live/trace.ts";
+import type { Counters } from "../../observe/metrics/kernel-counters.ts";
+import type { TimedCount } from "../../observe/metrics/last-minute.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
 import type { AdminContext } from "../context.ts";
 import { durationMsOf, streamReply } from "../live-operations.ts";

@@ -1,7 +1,7 @@
 /** The parts of the status that follow from the drives' file systems and disks (ADR 0135). Sizes are in bytes. */
 import type { StoreSpace } from "../../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
-import type { StatusFacts } from "../../observe/status-summary.ts";
+import type { StatusFacts } from "../../observe/status/status-summary.ts";
 
 type SharedDisk = NonNullable<StatusFacts["sharedDisks"]>[number];
 

@@ -2,18 +2,19 @@
  * StatusCollector gathers the facts of `sherd status` from all nodes. It must work when the store does not, so a fact
  * that needs a lost quorum is left out instead of failing the call. Source: docs/admin.md §3.11.
  */
-import { type HealingDrive, type HealStatus, healStatus } from "../../background/heal/heal-status.ts";
-import { recordNames } from "../../background/heal/lost-records.ts";
+
 import { isStuck } from "../../core/queue-state.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Spaces, StoreSpace } from "../../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { isOnline, setHealth } from "../../erasure/set/health.ts";
+import { type HealingDrive, type HealStatus, healStatus } from "../../heal/heal-status.ts";
+import { recordNames } from "../../heal/lost-records.ts";
 import type { PoolMoveFacts } from "../../observe/pool-families.ts";
 import { outboxFacts, partsOfQueues, type QueueFacts } from "../../observe/queue-families.ts";
 import type { TargetFacts } from "../../observe/replication-families.ts";
-import type { StatusFacts, StatusSummary } from "../../observe/status-summary.ts";
-import { evaluateStatus } from "../../observe/status-verdict.ts";
+import type { StatusFacts, StatusSummary } from "../../observe/status/status-summary.ts";
+import { evaluateStatus } from "../../observe/status/status-verdict.ts";
 import { sumOfVerdicts } from "../../replication/comparison/comparison-state.ts";
 import { type AdminCall, type AdminReply, HIDDEN_KEY, jsonReply } from "../call.ts";
 import type { AdminContext } from "../context.ts";

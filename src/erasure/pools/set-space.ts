@@ -12,7 +12,7 @@ import {
   sharersOf,
   usableSpace,
 } from "../../core/shared-space.ts";
-import type { DriveFacts } from "../../observe/metrics.ts";
+import type { DriveFacts } from "../../observe/metrics/metrics.ts";
 import type { DriveOutcome } from "../../storage/drive/drive.ts";
 import type { DriveSpace } from "../../storage/drive/drive-space.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";

@@ -5,7 +5,7 @@
 import { formatRfc3339 } from "../../core/formats/go-time.ts";
 import { mapLimit } from "../../core/map-limit.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import type { DriveCopy, KeyReport, SetReport, VersionReport } from "../../observe/key-report-shape.ts";
+import type { DriveCopy, KeyReport, SetReport, VersionReport } from "../../observe/status/key-report-shape.ts";
 import type { DriveOutcome, KeyState, ObjectPath } from "../../storage/drive/drive.ts";
 import { storedAs } from "../../storage/drive/key-path.ts";
 import { hasLocalData } from "../../storage/xl-meta/version-state.ts";

@@ -1,6 +1,6 @@
 /** When a node restarts with fewer processes, its first process takes over the hints of those that no longer exist. */
 import { retiredPeers } from "../../core/peers.ts";
-import type { AssembledStore } from "../assemble-store.ts";
+import type { AssembledStore } from "../store/assemble-store.ts";
 
 /** Call before requests are served. */
 export async function adoptRetiredHints({ sets, peers }: Pick<AssembledStore, "sets" | "peers">): Promise<void> {

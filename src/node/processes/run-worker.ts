@@ -1,16 +1,16 @@
 /** The life of one worker: it starts a server on its share of the node, and stops it when the supervisor says so. */
 import { once } from "node:events";
+import type { Command } from "../../config/command-line.ts";
 import { hasBanner } from "../banner.ts";
-import type { OnDrives } from "../commands/command.ts";
-import type { Runtime } from "../open-store.ts";
 import { checkStore, startServer } from "../server.ts";
+import type { Runtime } from "../store/open-store.ts";
 import type { Assignment } from "./messages.ts";
 import { memoryShare, workerOptions } from "./process-count.ts";
 import type { SupervisorLink } from "./supervisor-link.ts";
 
 /** Resolves when the worker may exit. Throws like `startServer`. */
 export async function runWorker(
-  { options, endpoints }: OnDrives,
+  { options, endpoints }: Pick<Extract<Command, { name: "server" }>, "options" | "endpoints">,
   runtime: Runtime,
   link: SupervisorLink,
   place: Assignment["place"],

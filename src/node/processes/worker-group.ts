@@ -10,7 +10,7 @@ import { messageOf } from "../../core/message-of.ts";
 import { closeSocket, type ListeningSocket, listeningSocket } from "../../http/listener.ts";
 import type { SocketCalls } from "../../http/socket.ts";
 import type { Log } from "../../observe/log.ts";
-import { MetricTotals, RECORDED_FAMILIES, supervisorFamilies } from "../../observe/metric-totals.ts";
+import { MetricTotals, RECORDED_FAMILIES, supervisorFamilies } from "../../observe/metrics/metric-totals.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { residentBytes } from "../../sys/machine.ts";
 import type { Rng } from "../../sys/rng.ts";

@@ -1,5 +1,5 @@
 /** Turns request counters into the series of the history. */
-import type { BucketCounter } from "../request-counters.ts";
+import type { BucketCounter } from "../metrics/request-counters.ts";
 import type { Sample } from "./series.ts";
 
 const KINDS = new Map(

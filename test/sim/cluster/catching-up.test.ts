@@ -1,7 +1,7 @@
 /** Drives catch up, whatever the nodes that write do meanwhile. */
 import { expect, spyOn, test } from "bun:test";
-import { healDrives } from "../../../src/background/heal/drive-healer.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
+import { healDrives } from "../../../src/heal/drives/drive-healer.ts";
 import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
 import { Op } from "../../../src/sys/disk.ts";
 import { KeyClients } from "./key-clients.ts";

@@ -1,13 +1,13 @@
 /** Lifecycle on four simulated nodes with two pools: schedule, holds, a dead node, and races with clients. */
 import { expect, test } from "bun:test";
-import { Lifecycle } from "../../../src/background/lifecycle/lifecycle.ts";
-import { statusOf } from "../../../src/background/lifecycle/status.ts";
 import type { Bucket } from "../../../src/bucket/catalog.ts";
 import { readStoredReplication } from "../../../src/bucket/replication-rules.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { OperatingError } from "../../../src/core/errors.ts";
 import { processLocks } from "../../../src/core/process-locks.ts";
 import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
+import { Lifecycle } from "../../../src/lifecycle/lifecycle.ts";
+import { statusOf } from "../../../src/lifecycle/status.ts";
 import { Maintenance } from "../../../src/node/maintenance.ts";
 import { putLifecycle, putVersioning } from "../../../src/object/buckets.ts";
 import { CommitHooks } from "../../../src/object/context/commit-hooks.ts";

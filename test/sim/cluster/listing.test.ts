@@ -1,7 +1,7 @@
 /** Listings while nodes are offline. */
 import { expect, test } from "bun:test";
-import type { ManagedSet } from "../../../src/background/managed-set.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
+import type { ManagedSet } from "../../../src/heal/drives/managed-set.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { listRequest, NO_SIGNAL, putBytes } from "../simulated-store.ts";
 import { KeyClients } from "./key-clients.ts";

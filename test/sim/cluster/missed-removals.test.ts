@@ -3,13 +3,13 @@
  * whose other holders are on that node (ADR 0123). Four nodes with two drives each.
  */
 import { expect, spyOn, test } from "bun:test";
-import { RemovalReplay } from "../../../src/background/removal-replay.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";
 import { NO_PEERS } from "../../../src/core/peers.ts";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { StoredVersion, VersionChange } from "../../../src/erasure/store.ts";
+import { RemovalReplay } from "../../../src/heal/hints/removal-replay.ts";
 import type { Maintenance } from "../../../src/node/maintenance.ts";
 import { type CommitTerms, type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
 import { rejectionOf } from "../rejection-of.ts";

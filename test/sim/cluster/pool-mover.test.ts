@@ -1,6 +1,5 @@
 /** The mover as a job: drains and rebalances from start to finish, in bad states too. */
 import { expect, spyOn, test } from "bun:test";
-import { MoveJob } from "../../../src/background/move/mover.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { present } from "../../../src/core/assert.ts";
 import { bad, good } from "../../../src/core/fan-out.ts";
@@ -13,6 +12,7 @@ import { readKey } from "../../../src/erasure/protocol/read-version.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { VersionChange } from "../../../src/erasure/store.ts";
 import { bodyOf } from "../../../src/erasure/write/copy-version.ts";
+import { MoveJob } from "../../../src/move/mover.ts";
 import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
 import { FREE_VERSION_KEY, TRANSITION_STATUS_KEY } from "../../../src/storage/xl-meta/xl-meta-header.ts";
 import { Errno } from "../../../src/sys/disk.ts";

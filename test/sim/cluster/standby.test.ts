@@ -6,7 +6,7 @@ import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import { identityPath } from "../../../src/iam/iam-state.ts";
 import { setAttached } from "../../../src/iam/policies.ts";
 import { addMembers, putUser, setGroupStatus, setUserStatus } from "../../../src/iam/users.ts";
-import { startStandby } from "../../../src/node/start-standby.ts";
+import { startStandby } from "../../../src/node/store/start-standby.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import { type Drive, DriveError } from "../../../src/storage/drive/drive.ts";
 import { DRIVE_CALLS } from "../../../src/storage/drive/drive-calls.ts";

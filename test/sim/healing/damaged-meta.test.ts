@@ -1,7 +1,7 @@
 /** A drive misreads an xl.meta, once or always: no write and no heal loses anything that it may hold (ADR 0018). */
 import { expect, test } from "bun:test";
-import { healDrives } from "../../../src/background/heal/drive-healer.ts";
 import { isCorruptMetaError } from "../../../src/erasure/repair/clear-damage.ts";
+import { healDrives } from "../../../src/heal/drives/drive-healer.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { Errno } from "../../../src/sys/disk.ts";
 import { listQuarantine } from "../listed-quarantine.ts";

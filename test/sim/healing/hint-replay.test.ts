@@ -1,9 +1,9 @@
 /** Drives go offline and return under writes. Hint replay alone brings them up to date. */
 import { expect, test } from "bun:test";
-import type { ComparisonJob } from "../../../src/background/comparison.ts";
 import { processLocks } from "../../../src/core/process-locks.ts";
 import { readKey } from "../../../src/erasure/protocol/read-version.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
+import type { ComparisonJob } from "../../../src/heal/comparison.ts";
 import { Errno, step } from "../../../src/sys/disk.ts";
 import {
   codec,

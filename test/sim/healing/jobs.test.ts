@@ -1,12 +1,12 @@
 /** Background jobs on several sets and pools, in virtual time: deadlines, independence of sets, cursors and retries. */
 import { expect, spyOn, test } from "bun:test";
-import { type HealItem, healPath } from "../../../src/background/heal/heal-path.ts";
-import type { MaintenanceJobs } from "../../../src/background/maintenance-jobs.ts";
-import type { RebuildJob } from "../../../src/background/rebuild.ts";
 import { good } from "../../../src/core/fan-out.ts";
 import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
 import { inspectKey } from "../../../src/erasure/repair/inspect-key.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
+import type { RebuildJob } from "../../../src/heal/drives/rebuild.ts";
+import { type HealItem, healPath } from "../../../src/heal/heal-path.ts";
+import type { MaintenanceJobs } from "../../../src/heal/maintenance-jobs.ts";
 import { FAILED_KEYS_MAX } from "../../../src/jobs/failed-keys.ts";
 import type { Entry, Job } from "../../../src/jobs/job.ts";
 import { JobRunner } from "../../../src/jobs/runner.ts";

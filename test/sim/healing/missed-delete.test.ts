@@ -3,9 +3,9 @@
  * it.
  */
 import { expect, test } from "bun:test";
-import { healDrives } from "../../../src/background/heal/drive-healer.ts";
-import { HealQueue } from "../../../src/background/heal/heal-queue.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
+import { healDrives } from "../../../src/heal/drives/drive-healer.ts";
+import { HealQueue } from "../../../src/heal/heal-queue.ts";
 import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
 import { unmarkRebuild } from "../../../src/storage/repair/rebuild-mark.ts";
 import { Errno } from "../../../src/sys/disk.ts";

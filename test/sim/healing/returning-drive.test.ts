@@ -3,8 +3,8 @@
  * drive missed, whichever other drive fails, and even if the process crashes in between.
  */
 import { expect, test } from "bun:test";
-import { DriveWatch } from "../../../src/background/drive-watch.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
+import { DriveWatch } from "../../../src/heal/drives/drive-watch.ts";
 import type { DriveSlot } from "../../../src/storage/slot/drive-slot.ts";
 import { Errno } from "../../../src/sys/disk.ts";
 import { codec, type ManagedStore, managedStore, quietLog, signal, unlike } from "../managed-store.ts";

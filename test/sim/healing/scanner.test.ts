@@ -1,13 +1,13 @@
 /** Scanner, scrub and quarantine on simulated drives: they repair what is damaged and leave the rest alone. */
 import { expect, spyOn, test } from "bun:test";
-import { HealQueue } from "../../../src/background/heal/heal-queue.ts";
-import type { MaintenanceJobs } from "../../../src/background/maintenance-jobs.ts";
-import { quarantineText } from "../../../src/background/quarantine-report.ts";
-import type { ScannerTotals } from "../../../src/background/scanner.ts";
 import { good } from "../../../src/core/fan-out.ts";
 import { recheckRow } from "../../../src/erasure/list/stale-rows.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import { restoreQuarantined } from "../../../src/erasure/repair/quarantine-version.ts";
+import { HealQueue } from "../../../src/heal/heal-queue.ts";
+import type { MaintenanceJobs } from "../../../src/heal/maintenance-jobs.ts";
+import { quarantineText } from "../../../src/heal/quarantine-report.ts";
+import type { ScannerTotals } from "../../../src/heal/scanner.ts";
 import type { Drive, LocalAccess } from "../../../src/storage/drive/drive.ts";
 import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";

@@ -426,7 +426,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: ready before the hints are replayed",
-    file: "src/background/readiness.ts",
+    file: "src/node/readiness/readiness.ts",
     find: " || (one.hintCount > 0 && one.oldestHintMs >= backMs)",
     replace: "",
     by: HEALING,
@@ -434,7 +434,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: ready before the rebuild",
-    file: "src/background/readiness.ts",
+    file: "src/node/readiness/readiness.ts",
     find: " || one.needsRebuild",
     replace: "",
     by: HEALING,
@@ -442,7 +442,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: all nodes wait to be ready",
-    file: "src/background/readiness.ts",
+    file: "src/node/readiness/readiness.ts",
     find: "2 * ready <= nodes.length",
     replace: "false",
     by: HEALING,
@@ -636,7 +636,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   },
   {
     name: "nodes: marks: MinIO's run begins no era",
-    file: "src/node/open-pools.ts",
+    file: "src/node/store/open-pools.ts",
     find: "hasMinioRun && pools.hasSeveralPools",
     replace: "false",
     by: MARKS,

@@ -1,9 +1,9 @@
 /** The users of KeyQueue. Each is the class that ships; only the work on one key is the world's. */
 import { spyOn } from "bun:test";
-import { HealQueue } from "../../../src/background/heal/heal-queue.ts";
-import { RecentKeys } from "../../../src/background/lifecycle/recent-keys.ts";
 import { KeyQueue } from "../../../src/core/key-queue.ts";
+import { HealQueue } from "../../../src/heal/heal-queue.ts";
 import type { Job } from "../../../src/jobs/job.ts";
+import { RecentKeys } from "../../../src/lifecycle/recent-keys.ts";
 import { ChangeFeed } from "../../../src/migration/change-feed.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 import { TIER_SWEEP } from "../../../src/tiers/tier-jobs.ts";

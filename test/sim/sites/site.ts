@@ -17,7 +17,7 @@ import { NO_TIERS } from "../../../src/object/context/remote-data.ts";
 import { settingsOf } from "../../../src/object/context/replication-meta.ts";
 import { newTransforms } from "../../../src/object/context/transforms.ts";
 import { createLog } from "../../../src/observe/log.ts";
-import { RequestCounters } from "../../../src/observe/request-counters.ts";
+import { RequestCounters } from "../../../src/observe/metrics/request-counters.ts";
 import { RemoteClient, type RemoteRequest, type WholeResponse } from "../../../src/remote/client.ts";
 import { retryFailed } from "../../../src/replication/backlog.ts";
 import { BucketReplicationApi } from "../../../src/replication/bucket-api.ts";

@@ -1,7 +1,7 @@
 /** Slow and failing work in whole deployments: what it holds up, and what the status says of it. */
 import { expect, spyOn, test } from "bun:test";
-import { exitCodeOf, statusText } from "../../../src/node/commands/status.ts";
-import { STATUS_SUMMARY, type StatusSummary } from "../../../src/observe/status-summary.ts";
+import { exitCodeOf, statusText } from "../../../src/cli/status.ts";
+import { STATUS_SUMMARY, type StatusSummary } from "../../../src/observe/status/status-summary.ts";
 import { JOURNAL_FOLDERS } from "../../../src/tiers/journal.ts";
 import type { Tiers } from "../../../src/tiers/tiers.ts";
 import { IS_LONG } from "../../long-form.ts";

@@ -3,7 +3,7 @@
  * MinIO has stored keys of such names.
  */
 import { expect, test } from "bun:test";
-import { healDrives } from "../../../src/background/heal/drive-healer.ts";
+import { healDrives } from "../../../src/heal/drives/drive-healer.ts";
 import { encodeKey } from "../../../src/storage/drive/key-path.ts";
 import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import type { Clock } from "../../../src/sys/clock.ts";

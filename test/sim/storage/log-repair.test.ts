@@ -4,9 +4,9 @@
  * after the rebuild every drive has all its shards.
  */
 import { expect, test } from "bun:test";
-import { healDrives } from "../../../src/background/heal/drive-healer.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
+import { healDrives } from "../../../src/heal/drives/drive-healer.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { isMarkedForRebuild, markRebuild, unmarkRebuild } from "../../../src/storage/repair/rebuild-mark.ts";
 import { repairLog } from "../../../src/storage/repair/repair-log.ts";

@@ -7,8 +7,8 @@ import { statusSummary } from "../../../src/admin/diagnostics/status-collector.t
 import { heal } from "../../../src/admin/heal-operations.ts";
 import { lifecycleStatus } from "../../../src/admin/lifecycle-operations.ts";
 import { poolMoves, rebalanceStatus } from "../../../src/admin/pool-operations.ts";
-import { NO_WORK } from "../../../src/background/heal/heal-work.ts";
-import { evaluateStatus } from "../../../src/observe/status-verdict.ts";
+import { NO_WORK } from "../../../src/heal/heal-work.ts";
+import { evaluateStatus } from "../../../src/observe/status/status-verdict.ts";
 import { realClock } from "../../../src/sys/clock.ts";
 
 const PLACE = { bucket: "bucket", key: "canary" };

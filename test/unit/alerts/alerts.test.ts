@@ -8,7 +8,7 @@ import { bad, good } from "../../../src/core/fan-out.ts";
 import type { Peer, Peers } from "../../../src/core/peers.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { createLog } from "../../../src/observe/log.ts";
-import type { StoreState } from "../../../src/observe/status-summary.ts";
+import type { StoreState } from "../../../src/observe/status/status-summary.ts";
 import { SimulatedClock } from "../../sim/seeded.ts";
 
 const MINUTE_MS = 60_000;

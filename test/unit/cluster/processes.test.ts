@@ -9,7 +9,7 @@ import { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import { spareOf } from "../../../src/erasure/set/redundancy.ts";
 import { Stamps } from "../../../src/erasure/set/stamps.ts";
 import { memoryShare, processCount } from "../../../src/node/processes/process-count.ts";
-import { MetricTotals, type RecordedFamily } from "../../../src/observe/metric-totals.ts";
+import { MetricTotals, type RecordedFamily } from "../../../src/observe/metrics/metric-totals.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { realClock } from "../../../src/sys/clock.ts";
 import { cgroupCpuLimit } from "../../../src/sys/memory-limit.ts";

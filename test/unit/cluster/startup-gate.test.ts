@@ -1,7 +1,7 @@
 /** What clients get from a cluster node before its store is open, and while it must not write. */
 import { expect, test } from "bun:test";
 import type { HttpExchange } from "../../../src/http/server.ts";
-import { StartupGate } from "../../../src/node/startup-gate.ts";
+import { StartupGate } from "../../../src/node/ports/startup-gate.ts";
 
 async function ask(door: StartupGate, method: string, rawPath: string): Promise<string> {
   let answer = "";

@@ -1,9 +1,9 @@
 /** What the commands that are clients say when their operand leads to no sherd. */
 import { afterAll, expect, test } from "bun:test";
+import type { CommandRuntime } from "../../../src/cli/command.ts";
+import { runClient } from "../../../src/cli/run-client.ts";
 import { parseCommandLine } from "../../../src/config/command-line.ts";
 import { OperatingError } from "../../../src/core/errors.ts";
-import type { CommandRuntime } from "../../../src/node/commands/command.ts";
-import { runClient } from "../../../src/node/commands/run-client.ts";
 import { realClock } from "../../../src/sys/clock.ts";
 
 const COMMANDS = [

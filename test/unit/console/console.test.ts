@@ -9,7 +9,7 @@ import { rulesOf, simulate } from "../../../src/console/web/pages/policies/simul
 import { crc32Of } from "../../../src/console/web/tasks/crc32.ts";
 import { formatBytes, visibleName } from "../../../src/console/web/ui/format.ts";
 import { PasswordEnvelope } from "../../../src/iam/password-envelope.ts";
-import { consoleAddresses } from "../../../src/node/console-listener.ts";
+import { consoleAddresses } from "../../../src/node/ports/console-listener.ts";
 import { readConsoleArchive } from "../../../src/sys/console-archive.ts";
 import { realRng } from "../../../src/sys/rng.ts";
 

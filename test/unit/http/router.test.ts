@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { adminApiOf } from "../../../src/admin/serve.ts";
 import type { HttpExchange, HttpRequest } from "../../../src/http/server.ts";
-import { type Api, type Route, routerOf } from "../../../src/node/router.ts";
+import { type Api, type Route, routerOf } from "../../../src/node/ports/router.ts";
 
 const APIS: Api[] = ["sts", "account", "admin", "sites", "health", "metrics", "links"];
 

@@ -1,6 +1,6 @@
 /** Parsing of /proc/diskstats and /proc/net/dev. */
 import { expect, test } from "bun:test";
-import { busiestInterface, deviceCounters } from "../../../src/observe/kernel-counters.ts";
+import { busiestInterface, deviceCounters } from "../../../src/observe/metrics/kernel-counters.ts";
 
 test("a device is found by its major and minor number, also beyond 255", () => {
   const diskstats =

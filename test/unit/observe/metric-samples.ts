@@ -3,8 +3,8 @@ import { EventLoopLag } from "../../../src/observe/event-loop-lag.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import { LongTurns } from "../../../src/observe/long-turns.ts";
 import type { MaintenanceFacts } from "../../../src/observe/maintenance-families.ts";
-import { type MetricSources, Metrics } from "../../../src/observe/metrics.ts";
-import type { ProcessUsage } from "../../../src/observe/process-usage.ts";
+import { type MetricSources, Metrics } from "../../../src/observe/metrics/metrics.ts";
+import type { ProcessUsage } from "../../../src/observe/metrics/process-usage.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 
 const ROUND = { pool: 0, set: 0, round: 2, keys: 10, startedMs: 900_000, endedMs: 998_000, doneMs: 1_100_000 };

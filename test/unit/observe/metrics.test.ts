@@ -1,8 +1,8 @@
 /** Metrics: counts in, Prometheus text out; names and labels as dashboards ask for them; bounded and cheap. */
 import { expect, test } from "bun:test";
-import { metricsKindOf } from "../../../src/observe/metrics.ts";
-import { parseProcess } from "../../../src/observe/process-usage.ts";
-import { BUCKETS_MAX } from "../../../src/observe/request-counters.ts";
+import { metricsKindOf } from "../../../src/observe/metrics/metrics.ts";
+import { parseProcess } from "../../../src/observe/metrics/process-usage.ts";
+import { BUCKETS_MAX } from "../../../src/observe/metrics/request-counters.ts";
 import { SOURCES, setUp } from "./metric-samples.ts";
 
 /** Samples by "name{labels}", without the server label. */

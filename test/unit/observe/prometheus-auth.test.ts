@@ -1,7 +1,7 @@
 /** Bearer tokens for the metrics: what is accepted, and every way in which one is not. */
 import { expect, test } from "bun:test";
 import { createHmac } from "node:crypto";
-import { bearerAccessKey, bearerIsValid } from "../../../src/observe/prometheus-auth.ts";
+import { bearerAccessKey, bearerIsValid } from "../../../src/observe/metrics/prometheus-auth.ts";
 
 const NOW_MS = 1_700_000_000_000;
 const secretOf = (accessKey: string): string | undefined => (accessKey === "admin" ? "admin-secret" : undefined);

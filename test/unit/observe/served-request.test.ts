@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { AssertionError } from "../../../src/core/assert.ts";
 import type { HttpExchange } from "../../../src/http/server.ts";
 import type { Log } from "../../../src/observe/log.ts";
-import { type ApiCounter, RequestCounters } from "../../../src/observe/request-counters.ts";
+import { type ApiCounter, RequestCounters } from "../../../src/observe/metrics/request-counters.ts";
 import { type Refusal, ServedRequest, type Surface } from "../../../src/observe/served-request.ts";
 
 /** Serves one request, and returns the outcome. */

@@ -1,8 +1,8 @@
 /** The state, headline, advice, screen and exit code of `sherd status` for each kind of trouble. */
 import { expect, test } from "bun:test";
-import { exitCodeOf, statusText } from "../../../src/node/commands/status.ts";
-import type { StatusFacts, StatusSummary } from "../../../src/observe/status-summary.ts";
-import { evaluateStatus } from "../../../src/observe/status-verdict.ts";
+import { exitCodeOf, statusText } from "../../../src/cli/status.ts";
+import type { StatusFacts, StatusSummary } from "../../../src/observe/status/status-summary.ts";
+import { evaluateStatus } from "../../../src/observe/status/status-verdict.ts";
 
 const SET = { pool: 0, set: 0, drives: 8, parity: 4, online: 8, rebuilding: 0, writeTolerance: 3, readTolerance: 4 };
 const DRIVE: StatusFacts["drives"][number] = {

@@ -1,5 +1,5 @@
 /** An erasure set as a band of shards, one for each drive. */
-import type { StatusSummary } from "../../../observe/status-summary.ts";
+import type { StatusSummary } from "../../../observe/status/status-summary.ts";
 import { formatShare } from "../ui/card.tsx";
 import { classes } from "../ui/controls.tsx";
 import { useWidth } from "./geometry.ts";

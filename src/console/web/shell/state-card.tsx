@@ -1,5 +1,5 @@
 /** The state of the data at the foot of the navigation, on every page. */
-import type { StatusSummary, StoreState } from "../../../observe/status-summary.ts";
+import type { StatusSummary, StoreState } from "../../../observe/status/status-summary.ts";
 import { useFullSummary, useSummary } from "../api/status.ts";
 import { Band, DRIVE_STATES, healedShare, type SetRow, shardsOf } from "../charts/band.tsx";
 import { formatShare } from "../ui/card.tsx";

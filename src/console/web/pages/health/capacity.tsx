@@ -1,5 +1,5 @@
 /** What takes the space and, with a week of history, when it will reach 90 %. */
-import type { StatusSummary } from "../../../../observe/status-summary.ts";
+import type { StatusSummary } from "../../../../observe/status/status-summary.ts";
 import { ApiError } from "../../api/errors.ts";
 import { useHistory } from "../../api/status.ts";
 import { DAY_MS, type Growth, growthOf } from "../../charts/forecast.ts";

@@ -1,7 +1,7 @@
 /** The table of all drives, with what the person at the rack needs to find one. */
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
-import type { DriveDetails, StatusSummary } from "../../../../observe/status-summary.ts";
+import type { DriveDetails, StatusSummary } from "../../../../observe/status/status-summary.ts";
 import { admin } from "../../api/admin.ts";
 import { DRIVE_STATES, type TroubledDrive } from "../../charts/band.tsx";
 import { Card, formatShare, Table } from "../../ui/card.tsx";

@@ -1,7 +1,7 @@
 /** Health: whether the data is safe, what needs an operator, and what is being healed. */
 import { FileDown, Gauge, ScanSearch, Server, TriangleAlert } from "lucide-react";
 import { useState } from "react";
-import type { StatusSummary } from "../../../../observe/status-summary.ts";
+import type { StatusSummary } from "../../../../observe/status/status-summary.ts";
 import { useRights } from "../../api/account.ts";
 import { ApiError } from "../../api/errors.ts";
 import { type ServerInfo, useFullSummary, useHistory, useServerInfo, useSummary } from "../../api/status.ts";

@@ -1,6 +1,6 @@
 /** The erasure sets as bands of drives, and the details of one drive. */
 import { type ReactNode, useState } from "react";
-import type { StatusSummary } from "../../../../observe/status-summary.ts";
+import type { StatusSummary } from "../../../../observe/status/status-summary.ts";
 import type { ServerInfo } from "../../api/status.ts";
 import { Band, DRIVE_STATES, type SetRow, shardsOf } from "../../charts/band.tsx";
 import { weakestFirst } from "../../shell/state-card.tsx";

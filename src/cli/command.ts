@@ -1,0 +1,42 @@
+/** Types and helpers shared by the commands that operate on drives. */
+
+import type { Command } from "../config/command-line.ts";
+import { EndpointsError } from "../config/endpoints.ts";
+import { isUrl } from "../config/node-endpoints.ts";
+import type { Runtime } from "../node/store/open-store.ts";
+import type { Progress } from "../observe/progress.ts";
+
+export type OnDrives = Extract<
+  Command,
+  { name: "server" | "plan" | "heal" | "quarantine" | "drive flush" | "drive repair" }
+>;
+
+export interface CommandRuntime extends Runtime {
+  readonly progress: Progress;
+  /** Whether the standard output is a terminal that can be redrawn. */
+  readonly isTerminal?: boolean;
+}
+
+/** `print` writes to the standard output. Returns the exit code of the process. */
+export type RunCommand = (command: OnDrives, runtime: CommandRuntime, print: (text: string) => void) => Promise<number>;
+
+/** Advice for cluster users, since these commands can reach only local drives. */
+const ON_A_NODE = {
+  heal: "the nodes heal all drives while they run",
+  quarantine: "pass this machine's directories to list its quarantine",
+  "drive flush": "a node flushes on SIGTERM, so start it and stop it again",
+  "drive repair": "pass the damaged drive's local directory",
+} as const;
+
+/** Throws EndpointsError if the command line names drives of several nodes. */
+export function refuseNodes(name: keyof typeof ON_A_NODE, endpoints: readonly string[]): void {
+  const url = endpoints.find(isUrl);
+  if (url === undefined) return;
+  throw new EndpointsError(
+    "BadEndpoints",
+    `sherd ${name} works on local directories, not on ${url}: ${ON_A_NODE[name]}`,
+  );
+}
+
+/** Thread limit of commands that only read drives. */
+export const STAT_THREADS_MAX = 64;

@@ -1,0 +1,18 @@
+/**
+ * `sherd drive flush`: applies the commit logs, so that MinIO finds every acknowledged write on the drives. Exits with
+ * 1 if a log could not be applied.
+ */
+import { openStore } from "../node/store/open-store.ts";
+import { type RunCommand, refuseNodes } from "./command.ts";
+
+export const flush: RunCommand = async ({ options, endpoints }, runtime) => {
+  const { log } = runtime;
+  refuseNodes("drive flush", endpoints);
+  const store = await openStore(options, endpoints, runtime);
+  const left = await store.flush();
+  for (const message of left) log.error("not flushed", { message });
+  const drives = store.drives().length;
+  await store.close();
+  if (left.length === 0) log.info("flushed", { drives });
+  return left.length === 0 ? 0 : 1;
+};

@@ -1,0 +1,88 @@
+/** `sherd inspect`: shows what each drive has of a key. */
+import type { InspectCommand } from "../config/operands/diagnostic-commands.ts";
+import { bytesText } from "../core/formats/bytes-text.ts";
+import { type DriveCopy, KEY_REPORT, type SetReport, type VersionReport } from "../observe/status/key-report-shape.ts";
+import { counted, setName } from "../observe/status/status-verdict.ts";
+import type { CommandRuntime } from "./command.ts";
+import { clientOf } from "./endpoint.ts";
+
+const COPY_TEXT: Readonly<Record<DriveCopy["state"], string>> = {
+  ok: "ok",
+  outdated: "outdated metadata",
+  offline: "OFFLINE",
+  "no-metadata": "MISSING",
+  "missing-shard": "SHARD MISSING",
+  "corrupt-shard": "SHARD CORRUPT",
+};
+
+/** Returns the exit code: 0 if the key exists and every drive has all of it, otherwise 1. */
+export async function inspect(
+  { object, options }: InspectCommand,
+  runtime: CommandRuntime,
+  print: (text: string) => void,
+): Promise<number> {
+  const query = { bucket: object.bucket, key: object.prefix, deep: String(options.deep), versionId: options.versionId };
+  const client = clientOf(object, options, runtime);
+  const { body } = await client.call({ method: "GET", path: "/minio/admin/v3/sherd/inspect", query });
+  const report = KEY_REPORT.parse(JSON.parse(body.toString()));
+  const versions = report.sets.flatMap((set) => set.versions);
+  const isIntact =
+    versions.length > 0 &&
+    report.sets.every(({ hasQuorum }) => hasQuorum) &&
+    versions.every(({ verdict, copies }) => verdict === "committed" && copies.every(({ state }) => state === "ok"));
+  // The path is quoted, because a key may have control characters.
+  const lines = [`${JSON.stringify(report.path)} on each drive`, ...report.sets.flatMap(setLines)];
+  if (isIntact && !options.deep) lines.push("", "Shard files were checked by size. --deep verifies their checksums.");
+  print(`${options.json ? JSON.stringify(report) : lines.join("\n")}\n`);
+  return isIntact ? 0 : 1;
+}
+
+function setLines(set: SetReport): string[] {
+  const { drives, versions, versionCount } = set;
+  const notes = drives.flatMap(({ endpoint, meta, error, isInDoubt }) => [
+    ...(meta === "offline" ? [`${endpoint} cannot be read: ${error}`] : []),
+    ...(meta === "unreadable" ? [`${endpoint} has a corrupt xl.meta`] : []),
+    ...(isInDoubt ? [`${endpoint} has a write that is not settled yet`] : []),
+  ]);
+  const more = versionCount - versions.length;
+  return [
+    "",
+    `${setName(set)}: ${counted(versionCount, "version")}${set.hasQuorum ? "" : ", NO READ QUORUM"}`,
+    ...notes.map((note) => `  ${note}`),
+    ...versions.flatMap((version) => versionLines(version, drives)),
+    ...(more === 0 ? [] : ["", `  ${counted(more, "older version")} not shown: select one with --version-id`]),
+  ];
+}
+
+function versionLines(version: VersionReport, drives: SetReport["drives"]): string[] {
+  const { versionId, modTime, verdict, dataShards, copies } = version;
+  const width = Math.max(...drives.map(({ endpoint }) => endpoint.length));
+  const shardText = (shard: number | null): string =>
+    shard === null || version.data === "none" ? "" : `shard ${shard} (${shard <= dataShards ? "data" : "parity"})`;
+  return [
+    "",
+    `  version ${versionId}, written ${modTime}, ${verdict}`,
+    `  ${contentText(version)}`,
+    ...copies.map(
+      ({ state, shard }, i) =>
+        `    ${drives[i]?.endpoint.padEnd(width)}  ${shardText(shard).padEnd(17)}  ${COPY_TEXT[state]}`,
+    ),
+  ];
+}
+
+function contentText({
+  kind,
+  data,
+  sizeBytes,
+  parts,
+  dataShards,
+  parityShards,
+  dataDir,
+  copies,
+}: VersionReport): string {
+  if (kind === "delete-marker") return "delete marker";
+  if (data === "none") return `${bytesText(sizeBytes)}, no shards on these drives`;
+  const intact = copies.filter(({ state }) => state === "ok" || state === "outdated").length;
+  const where = data === "inline" ? "inside xl.meta" : `in ${counted(parts, "part")} under ${dataDir}`;
+  return `${bytesText(sizeBytes)} ${where}; ${intact} of ${dataShards + parityShards} shards intact, ${dataShards} needed`;
+}

@@ -1,0 +1,133 @@
+/** `sherd lifecycle`: previews rules, shows the state of the passes, and starts found rules on a running server. */
+import { z } from "zod";
+import type { Command } from "../config/command-line.ts";
+import { bytesText } from "../core/formats/bytes-text.ts";
+import { PREVIEW, type Preview } from "../lifecycle/preview.ts";
+import { BUCKET_STATUS } from "../lifecycle/status.ts";
+import type { Counts } from "../lifecycle/tally.ts";
+import { durationText } from "../observe/progress.ts";
+import type { RemoteClient } from "../remote/client.ts";
+import { RemoteError } from "../remote/errors.ts";
+import { FAILING_TRANSITIONS } from "../tiers/transition-failures.ts";
+import type { CommandRuntime } from "./command.ts";
+import { clientOf } from "./endpoint.ts";
+import { jsonLines } from "./json-lines.ts";
+import { timeText } from "./time-text.ts";
+
+const PATH = "/minio/admin/v3/lifecycle";
+
+type LifecycleCommand = Extract<Command, { name: "lifecycle" }>;
+
+const STATUS = z.union([
+  BUCKET_STATUS.extend({ failingTransitions: FAILING_TRANSITIONS.nullable().default(null) }),
+  z.object({ bucket: z.string(), error: z.string() }),
+]);
+type Status = z.infer<typeof STATUS>;
+
+/** Returns the exit code: 1 if a bucket's rules are not carried out, or its state is not known. */
+export async function lifecycle(
+  command: LifecycleCommand,
+  runtime: CommandRuntime,
+  print: (text: string) => void,
+): Promise<number> {
+  const { server, options, verb } = command;
+  const client = clientOf(server, options, runtime);
+  const show = (value: unknown, lines: readonly string[]): void =>
+    print(`${options.json ? JSON.stringify(value) : lines.join("\n")}\n`);
+  if (verb === "preview") {
+    const result = await preview(client, command, runtime);
+    show(result, previewLines(server.bucket, result));
+    return 0;
+  }
+  const query = { bucket: server.bucket || undefined };
+  const { body } = await client.call({ method: verb === "start" ? "POST" : "GET", path: `${PATH}/${verb}`, query });
+  const none = [server.bucket === "" ? "No bucket has lifecycle rules." : `${server.bucket} has no lifecycle rules.`];
+  if (verb === "start") {
+    const names = z.array(z.string()).parse(JSON.parse(body.toString()));
+    show(names, names.length === 0 ? none : names.map((name) => `${name}: the rules are active`));
+    return 0;
+  }
+  const buckets = z.array(STATUS).parse(JSON.parse(body.toString()));
+  show(buckets, buckets.length === 0 ? none : buckets.flatMap(statusLines));
+  return buckets.some(needsAttention) ? 1 : 0;
+}
+
+function needsAttention(status: Status): boolean {
+  if ("error" in status) return true;
+  const hasFailed = [status.running, status.last].some((pass) => pass !== null && pass.failed > 0);
+  return hasFailed || status.isOverdue || status.failingTransitions !== null;
+}
+
+async function preview(client: RemoteClient, command: LifecycleCommand, runtime: CommandRuntime): Promise<Preview> {
+  const query = { bucket: command.server.bucket, at: command.options.previewAt || undefined };
+  const body = Buffer.from(command.rules ?? "");
+  using response = await client.send({ method: "POST", path: `${PATH}/preview`, query, body });
+  using _ = { [Symbol.dispose]: () => runtime.progress.end() };
+  for await (const line of jsonLines(response.body, PREVIEW)) {
+    runtime.progress.show({ done: line.keys, total: null, unit: "keys" });
+    if (line.rules !== undefined) return line;
+  }
+  throw new RemoteError("BadResponse", `${client.host} ended the preview early: see its log`);
+}
+
+function previewLines(bucket: string, { keys, atMs, rules = [] }: Preview): string[] {
+  if (rules.length === 0) return [`${bucket} has no lifecycle rules: try some with --rules FILE.`];
+  return [
+    `${bucket}: ${counted(keys, "key")} searched. Due at ${timeText(atMs)}:`,
+    ...rules.flatMap((rule) => [
+      `  rule ${JSON.stringify(rule.id)}: ${rule.isEnabled ? countsText(rule, "would be ") : "disabled"}`,
+      ...rule.examples.map((key) => `    ${JSON.stringify(key)}`),
+    ]),
+    "Nothing was changed.",
+  ];
+}
+
+function statusLines(status: Status): string[] {
+  if ("error" in status) return [`${status.bucket}: not known, because ${status.error}`];
+
+  const { bucket, rules, hasStarted, nextMs, isOverdue, running, last, failingTransitions } = status;
+  const due = isOverdue ? "a pass is overdue by more than a day: see the server's log" : "a pass is due now";
+  const next = nextMs === null ? due : `next pass at ${timeText(nextMs)}`;
+  const start = nextMs === null ? "a day after their dry run" : `at ${timeText(nextMs)}`;
+  const waiting = `found on the drives; they start ${start}, or with "sherd lifecycle start"`;
+  const state = rules === 0 ? "nothing to do" : hasStarted ? next : waiting;
+  const lines = [`${bucket}: ${counted(rules, "enabled rule")}, ${state}`];
+  for (const pass of [running, last]) {
+    if (pass === null) continue;
+    const kind = pass.isDryRun ? "dry run" : "pass";
+    const when =
+      pass.endedMs === null
+        ? `${kind} since ${timeText(pass.startedMs)}`
+        : `last ${kind} ended ${timeText(pass.endedMs)}`;
+    lines.push(
+      `  ${when}: ${counted(pass.keys, "key")} searched, ${countsText(pass, pass.isDryRun ? "would be " : "")}`,
+    );
+    if (pass.failed > 0)
+      lines.push(`  ${counted(pass.failed, "key")} failed; the last was ${JSON.stringify(pass.failure)}`);
+  }
+
+  if (failingTransitions !== null) {
+    const { keys, ageMs, failure } = failingTransitions;
+    lines.push(
+      `  transitions fail for at least ${counted(keys, "key")}; the oldest has been due for ${durationText(ageMs / 1000)}`,
+      `  the last failure was ${JSON.stringify(failure)}`,
+    );
+  }
+  return lines;
+}
+
+function countsText(counts: Counts, would: string): string {
+  const parts: [number, string][] = [
+    [counts.versions, `${counted(counts.versions, "version")} (${bytesText(counts.bytes)}) ${would}removed`],
+    [counts.markersAdded, `${counted(counts.markersAdded, "delete marker")} ${would}added`],
+    [counts.markersRemoved, `${counted(counts.markersRemoved, "delete marker")} ${would}removed`],
+    [counts.uploads, `${counted(counts.uploads, "upload")} ${would}aborted`],
+    [counts.transitions, `${counted(counts.transitions, "version")} due for a tier`],
+    [counts.held, `${counted(counts.held, "version")} due but locked or not replicated yet`],
+  ];
+  return parts.flatMap(([count, text]) => (count === 0 ? [] : [text])).join(", ") || "nothing due";
+}
+
+function counted(count: number, noun: string): string {
+  return `${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;
+}

@@ -1,0 +1,59 @@
+/**
+ * `sherd lost`: queries a running server for the lost versions of the whole store. Exits with 1 if there may be any.
+ */
+import { z } from "zod";
+import type { Command } from "../config/command-line.ts";
+import { setName } from "../observe/status/status-verdict.ts";
+import type { CommandRuntime } from "./command.ts";
+import { clientOf } from "./endpoint.ts";
+
+const PATH = "/minio/admin/v3/lost-versions";
+const text = z.string();
+const PAGE = z.object({
+  pool: z.number(),
+  set: z.number(),
+  readable: z.boolean(),
+  overflowed: z.boolean(),
+  versions: z.array(z.object({ bucket: text, key: text, versionId: text, modTime: text, found: text, reason: text })),
+  nextMarker: text,
+});
+type Page = z.infer<typeof PAGE>;
+type LostCommand = Extract<Command, { name: "lost" }>;
+
+/** Runs `sherd lost`, and returns its exit code. */
+export async function lost(
+  command: LostCommand,
+  runtime: CommandRuntime,
+  print: (text: string) => void,
+): Promise<number> {
+  const { json } = command.options;
+  const warnings = new Set<string>();
+  let count = 0;
+  for await (const { pool, set, readable, overflowed, versions } of pages(command, runtime)) {
+    const name = setName({ pool, set });
+    if (!readable) warnings.add(`${name} has no read quorum: its lost versions are unknown`);
+    if (overflowed) warnings.add(`${name} has more lost versions than can be listed: see the log for the rest`);
+    count += versions.length;
+    for (const version of versions) print(`${json ? JSON.stringify({ ...version, pool, set }) : lineOf(version)}\n`);
+  }
+  for (const warning of warnings) print(`${json ? JSON.stringify({ warning }) : warning}\n`);
+  if (count + warnings.size > 0) return 1;
+  if (!json) print("no version is known to be lost\n");
+  return 0;
+}
+
+/** The name is quoted, because a key may have control characters. */
+function lineOf({ bucket, key, versionId, modTime, found }: Page["versions"][number]): string {
+  const version = versionId === "" ? "no readable metadata" : `version ${versionId}  written ${modTime}`;
+  return `${JSON.stringify(`${bucket}/${key}`)}  ${version}  found lost ${found}`;
+}
+
+async function* pages({ server, options }: LostCommand, runtime: CommandRuntime): AsyncGenerator<Page> {
+  const client = clientOf(server, options, runtime);
+  for (let marker = "0/"; marker !== ""; ) {
+    const { body } = await client.call({ method: "GET", path: PATH, query: { marker } });
+    const page = PAGE.parse(JSON.parse(body.toString()));
+    yield page;
+    marker = page.nextMarker;
+  }
+}

@@ -1,0 +1,68 @@
+/**
+ * `sherd plan`: shows what startup with these arguments would do, and writes nothing. Exits with 1 if the drives cannot
+ * be served as they are.
+ */
+
+import { loadCodec } from "../codec/native.ts";
+import { NativePool } from "../codec/pool.ts";
+import { layoutPools } from "../config/endpoints.ts";
+import { nodeEndpoints } from "../config/node-endpoints.ts";
+import { type DriveFacts, ESCAPED_COUNTED_MAX, planText } from "../config/plan-text.ts";
+import { storageClassesOf } from "../config/storage-class.ts";
+import { trustStoreOf } from "../node/ports/certificate-watch.ts";
+import { planAdvice } from "../node/takeover/plan-advice.ts";
+import { ESCAPED_KEYS } from "../storage/drive/key-path.ts";
+import { indexPath } from "../storage/drive/paths.ts";
+import { inspectRoot } from "../storage/slot/drive-root.ts";
+import { whyNotMounted } from "../storage/slot/fresh-pool.ts";
+import { queueName } from "../storage/xl-meta/outbox-queue.ts";
+import { driveFiles, inspectDrive } from "../sys/drive-facts.ts";
+import { countFolders } from "../sys/folder-count.ts";
+import { countSecondaryRows } from "../sys/sqlite-peek.ts";
+import { type RunCommand, STAT_THREADS_MAX } from "./command.ts";
+import { planOfNode } from "./plan-of-node.ts";
+
+export const plan: RunCommand = async ({ options, endpoints }, runtime, print) => {
+  const { absolute, cores, rng, progress } = runtime;
+  const layouts = layoutPools(endpoints, options.setDriveCount);
+  const nodes = nodeEndpoints(
+    layouts.flatMap((layout) => layout.endpoints),
+    options.address.port,
+  );
+  const classes = storageClassesOf(
+    layouts.map((l) => l.setSize),
+    { standard: options.standardClass, reduced: options.reducedClass },
+  );
+  if (nodes !== null) {
+    const reducedCoversNode = options.reducedClass === "";
+    const { text, isPossible } = planOfNode(layouts, { ...classes, reducedCoversNode }, nodes, options.node);
+    print(text);
+    return isPossible ? 0 : 1;
+  }
+  const kind = { ...ESCAPED_KEYS, most: ESCAPED_COUNTED_MAX };
+  const factsOf = (endpoint: string): DriveFacts => {
+    const path = absolute(endpoint);
+    const tombstones = countSecondaryRows(indexPath(path), queueName({ bucket: "", state: "confirmed", arn: "" }));
+    return { ...inspectDrive(path), escapedKeys: countFolders(`${path}/.minio.sys/buckets`, kind), tombstones };
+  };
+  print(`${planText(layouts, classes, factsOf)}\n`);
+  const pools = layouts.map(({ argument, endpoints: own, setSize }) => ({
+    argument,
+    drives: own.map((path) => absolute(path)),
+    setSize,
+  }));
+  const codec = loadCodec();
+  const whyNotFormatted = async (drives: readonly string[]): Promise<string | null> => {
+    if (options.allowRootDrive) return null;
+    const shared = new NativePool(codec, { threads: cores, threadsMax: STAT_THREADS_MAX });
+    const inspections = drives.map((path) => inspectRoot({ endpoint: path, path, disk: shared.lane() }));
+    return await whyNotMounted(await Promise.all(inspections));
+  };
+  const onProgress = (done: number, total: number): void => progress.show({ done, total, unit: "buckets" });
+  const trust = trustStoreOf(options, runtime);
+  const deps = { codec, rng, trust, files: driveFiles, inspect: inspectDrive, whyNotFormatted, options, onProgress };
+  const { text, isPossible } = await planAdvice(pools, deps);
+  progress.end();
+  print(text);
+  return isPossible ? 0 : 1;
+};

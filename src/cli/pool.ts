@@ -1,0 +1,213 @@
+/** `sherd pool`: shows the pools of a running server, and starts, follows and cancels drains and rebalances. */
+import { z } from "zod";
+import type { PoolCommand } from "../config/operands/pool-command.ts";
+import { OperatingError } from "../core/errors.ts";
+import { bytesText } from "../core/formats/bytes-text.ts";
+import { returnAdvice } from "../node/takeover/pool-advice.ts";
+import type { MoveFacts, PoolMoveFacts } from "../observe/pool-families.ts";
+import { durationText } from "../observe/progress.ts";
+import type { RemoteClient } from "../remote/client.ts";
+import { RemoteError } from "../remote/errors.ts";
+import type { CommandRuntime } from "./command.ts";
+import { clientOf } from "./endpoint.ts";
+
+const POLL_MS = 500;
+/** A node that is followed may restart. The command gives up when it has not responded for this long. */
+const SILENCE_MS_MAX = 120_000;
+
+const [count, text] = [z.number(), z.string()];
+const MOVE = z.object({
+  outcome: z.enum(["running", "complete", "canceled"]),
+  ...{ startedMs: count, endedMs: count.nullable(), versions: count, bytes: count },
+  ...{ versionsLeft: count.nullable(), bytesLeft: count.nullable(), secondsLeft: count.nullable() },
+  ...{ versionsPerSecond: count, bytesPerSecond: count, bucket: text, key: text },
+  ...{ uploads: count, uploadKeys: z.array(text), failedKeys: count, isStuck: z.boolean(), obstacle: text },
+  failures: z.array(z.object({ bucket: text, key: text, message: text })),
+});
+const POOL = z.object({
+  ...{ index: count, argument: text, state: text, changedMs: count, totalBytes: count, freeBytes: count },
+  ...{ drain: MOVE.nullable(), rebalance: MOVE.nullable() },
+});
+const STATUS = z.object({ pools: z.array(POOL), bandwidth: count });
+type Status = z.infer<typeof STATUS>;
+type Kind = "drain" | "rebalance";
+
+class PoolError extends OperatingError<"NoSuchPool"> {}
+
+/** Returns the exit code: 1 if a move is stuck, or was canceled while it was followed. */
+export async function pool(
+  command: PoolCommand,
+  runtime: CommandRuntime,
+  print: (text: string) => void,
+): Promise<number> {
+  const session = new Session(clientOf(command.server, command.options, runtime), command, runtime, print);
+  return await session[command.verb]();
+}
+
+class Session {
+  constructor(
+    private readonly client: RemoteClient,
+    private readonly command: PoolCommand,
+    private readonly runtime: CommandRuntime,
+    private readonly print: (text: string) => void,
+  ) {}
+
+  async status(): Promise<number> {
+    return this.show(await this.read());
+  }
+
+  async drain(): Promise<number> {
+    const indices = this.named(await this.read());
+    const leaves = this.command.options.leavesQuarantine ? { "leave-quarantine": "true" } : {};
+    await this.post("pools/decommission", { pool: indices.join(), "by-id": "true", ...leaves });
+    return await this.follow("drain", indices);
+  }
+
+  async rebalance(): Promise<number> {
+    if (!(await this.read()).pools.some(({ state }) => state === "giving")) await this.post("rebalance/start");
+    const givers = (await this.read()).pools.filter(({ rebalance }) => rebalance !== null).map(({ index }) => index);
+    if (givers.length === 0 && !this.command.options.json)
+      this.print("nothing to move: no pool is more than five percentage points above the average utilization\n");
+    return await this.follow("rebalance", givers);
+  }
+
+  /** Without pools: any running drain or rebalance. */
+  async cancel(): Promise<number> {
+    const status = await this.read();
+    const isAll = this.command.operands.length === 0;
+    const chosen = isAll ? status.pools : this.named(status).map((index) => status.pools[index] as PoolMoveFacts);
+    if (chosen.some(({ state }) => state === "giving")) await this.post("rebalance/stop");
+    const indices = chosen.filter(({ state }) => !isAll || state === "draining").map(({ index }) => index);
+    if (indices.length > 0) await this.post("pools/cancel", { pool: indices.join(), "by-id": "true" });
+    return await this.status();
+  }
+
+  async limit(): Promise<number> {
+    await this.post("pools/bandwidth", { bytes: this.command.operands[0] ?? "" });
+    this.show(await this.read());
+    return 0;
+  }
+
+  private async follow(kind: Kind, indices: readonly number[]): Promise<number> {
+    const { clock, progress } = this.runtime;
+    if (this.command.options.detaches) return await this.status();
+    const printed = new Set<string>();
+    for (let lastResponseMs = clock.elapsedMs(); ; await clock.sleep(POLL_MS)) {
+      const status = await this.read().catch((error: unknown) => {
+        if (error instanceof RemoteError && error.isRetryable && clock.elapsedMs() - lastResponseMs < SILENCE_MS_MAX)
+          return null;
+        throw error;
+      });
+      if (status === null) continue;
+      lastResponseMs = clock.elapsedMs();
+      const moves = indices.flatMap((index) => status.pools[index]?.[kind] ?? []);
+      if (moves.every(({ outcome, isStuck }) => outcome !== "running" || isStuck)) {
+        progress.end();
+        this.show(status);
+        return moves.every(({ outcome }) => outcome === "complete") ? 0 : 1;
+      }
+      for (const line of this.command.options.json ? [] : moves.flatMap(obstacleLines))
+        if (!printed.has(line)) progress.aside(() => this.print(`${line}\n`));
+      for (const line of moves.flatMap(obstacleLines)) printed.add(line);
+      const all = sumOf(moves);
+      progress.show({ done: 1000 * shareOf(all), total: 1000, unit: "", text: progressLine(all) });
+    }
+  }
+
+  private show(status: Status): number {
+    const lines = this.command.options.json ? [JSON.stringify(status)] : statusLines(status);
+    this.print(`${lines.join("\n")}\n`);
+    return status.pools.some(({ drain, rebalance }) => drain?.isStuck === true || rebalance?.isStuck === true) ? 1 : 0;
+  }
+
+  /** Indices of the pools that the operands name. */
+  private named({ pools }: Status): number[] {
+    return this.command.operands.map((name) => {
+      const found =
+        pools.find(({ argument }) => argument === name) ?? pools.find(({ index }) => `${index + 1}` === name);
+      if (found !== undefined) return found.index;
+      const known = pools.map(({ index, argument }) => `${index + 1} (${argument})`).join(", ");
+      throw new PoolError("NoSuchPool", `there is no pool ${name}; the pools are ${known}`);
+    });
+  }
+
+  private async read(): Promise<Status> {
+    const { body } = await this.client.call({ method: "GET", path: "/minio/admin/v3/pools/moves" });
+    return STATUS.parse(JSON.parse(body.toString()));
+  }
+
+  private async post(operation: string, query: Readonly<Record<string, string>> = {}): Promise<void> {
+    await this.client.call({ method: "POST", path: `/minio/admin/v3/${operation}`, query });
+  }
+}
+
+function statusLines({ pools, bandwidth }: Status): string[] {
+  const limit = bandwidth === 0 ? "no bandwidth limit" : `bandwidth limit: ${bytesText(bandwidth)}/s for each set`;
+  return [...pools.flatMap(poolLines), ...(pools.length > 1 ? [limit, returnAdvice(pools)] : [])];
+}
+
+function poolLines({ index, argument, state, totalBytes, freeBytes, drain, rebalance }: PoolMoveFacts): string[] {
+  const usedBytes = totalBytes - freeBytes;
+  const used = `${bytesText(usedBytes)} of ${bytesText(totalBytes)} used (${Math.round((100 * usedBytes) / totalBytes)} %)`;
+  const space = state === "drained" ? "it can be removed" : totalBytes === 0 ? "offline" : used;
+  const last = Object.entries({ drain, rebalance }).flatMap(([kind, move]) => (move === null ? [] : [{ kind, move }]));
+  const [newest] = last.sort((a, b) => b.move.startedMs - a.move.startedMs);
+  const head = `pool ${index + 1}  ${argument}  ${state}, ${space}`;
+  if (newest === undefined) return [head];
+  const { kind, move } = newest;
+  const ended = `${move.outcome}, ${numberText(move.versions)} versions and ${bytesText(move.bytes)} moved`;
+  const how = move.outcome === "running" ? progressLine(move) : ended;
+  return [head, ...[`${kind}: ${how}`, ...obstacleLines(move)].map((line) => `  ${line}`)];
+}
+
+/** Names are quoted, because a key may have control characters. */
+function obstacleLines({ uploads, uploadKeys, failedKeys, failures, obstacle }: MoveFacts): string[] {
+  const names = uploadKeys.map((name) => JSON.stringify(name)).join(", ");
+  return [
+    ...(uploads === 0
+      ? []
+      : [`waits for ${numberText(uploads)} open upload${uploads === 1 ? "" : "s"}${names === "" ? "" : `: ${names}`}`]),
+    ...failures.map(({ bucket, key, message }) => `cannot move ${JSON.stringify(`${bucket}/${key}`)}: ${message}`),
+    ...(failedKeys > failures.length ? ["more keys cannot be moved than are listed"] : []),
+    ...(obstacle === "" ? [] : [`waits: ${obstacle}`]),
+  ];
+}
+
+const SUMMED = ["versions", "bytes", "versionsPerSecond", "bytesPerSecond"] as const;
+type Counts = Pick<MoveFacts, (typeof SUMMED)[number] | "versionsLeft" | "bytesLeft" | "secondsLeft">;
+
+function sumOf(moves: readonly MoveFacts[]): Counts {
+  const running = moves.filter(({ outcome }) => outcome === "running");
+  const sum = (field: (typeof SUMMED)[number]): number => moves.reduce((all, move) => all + move[field], 0);
+  const left = (field: "versionsLeft" | "bytesLeft" | "secondsLeft", join: (a: number, b: number) => number) =>
+    running.reduce<number | null>((all, { [field]: one }) => (all === null || one === null ? null : join(all, one)), 0);
+  return {
+    ...{ versions: sum("versions"), bytes: sum("bytes") },
+    ...{ versionsPerSecond: sum("versionsPerSecond"), bytesPerSecond: sum("bytesPerSecond") },
+    versionsLeft: left("versionsLeft", (a, b) => a + b),
+    bytesLeft: left("bytesLeft", (a, b) => a + b),
+    secondsLeft: left("secondsLeft", Math.max),
+  };
+}
+
+/** From 0 to 1: the mean of the shares by versions and by bytes, as far as they are known. */
+function shareOf({ versions, versionsLeft, bytes, bytesLeft }: Counts): number {
+  const share = (done: number, left: number | null): number[] =>
+    left === null || done + left === 0 ? [] : [done / (done + left)];
+  const shares = [...share(versions, versionsLeft), ...share(bytes, bytesLeft)];
+  return shares.reduce((sum, one) => sum + one / shares.length, 0);
+}
+
+/** Returns, for example, "1,200 of 3,400 versions, 1.2 GiB of 4.0 GiB, 98.0 MiB/s, 29 s left". */
+function progressLine({ versions, versionsLeft, bytes, bytesLeft, bytesPerSecond, secondsLeft }: Counts): string {
+  return [
+    `${numberText(versions)}${versionsLeft === null ? "" : ` of ${numberText(versions + versionsLeft)}`} versions`,
+    `${bytesText(bytes)}${bytesLeft === null ? "" : ` of ${bytesText(bytes + bytesLeft)}`}`,
+    `${bytesText(bytesPerSecond)}/s`,
+    ...(secondsLeft === null || secondsLeft === 0 ? [] : [`${durationText(secondsLeft)} left`]),
+  ].join(", ");
+}
+
+function numberText(value: number): string {
+  return value.toLocaleString("en-US");
+}

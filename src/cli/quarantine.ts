@@ -1,0 +1,39 @@
+/**
+ * `sherd quarantine`: lists the versions in quarantine, restores one, or drops one. Listing works while a server runs
+ * on the drives.
+ */
+
+import { loadCodec } from "../codec/native.ts";
+import { NativePool } from "../codec/pool.ts";
+import { layoutPools } from "../config/endpoints.ts";
+import { type DriveQuarantine, quarantineCommand, quarantineText } from "../heal/quarantine-report.ts";
+import { openStore, type Runtime } from "../node/store/open-store.ts";
+import { DriveFiles } from "../storage/files/drive-files.ts";
+import { readQuarantine } from "../storage/local/quarantine.ts";
+import { type OnDrives, type RunCommand, refuseNodes, STAT_THREADS_MAX } from "./command.ts";
+
+export const quarantine: RunCommand = async (command, runtime, print) => {
+  const { options, endpoints } = command;
+  refuseNodes("quarantine", endpoints);
+  const id = options.restore ?? options.drop;
+  if (id === null) {
+    const drives = await listed(command, runtime);
+    print(quarantineText(drives));
+    return drives.every(({ found }) => found.ok) ? 0 : 1;
+  }
+  const store = await openStore(options, endpoints, runtime);
+  const { text, failed } = await quarantineCommand(store.pools, { id, restores: options.restore !== null });
+  print(text);
+  await store.close();
+  return failed ? 1 : 0;
+};
+
+async function listed({ options, endpoints }: OnDrives, { cores, rng, absolute }: Runtime): Promise<DriveQuarantine[]> {
+  const disk = new NativePool(loadCodec(), { threads: cores, threadsMax: STAT_THREADS_MAX });
+  const drives = layoutPools(endpoints, options.setDriveCount).flatMap((layout) => layout.endpoints);
+  const each = drives.map(async (endpoint) => {
+    const files = new DriveFiles(disk, absolute(endpoint), endpoint, rng);
+    return { endpoint, found: await readQuarantine(files) };
+  });
+  return await Promise.all(each);
+}

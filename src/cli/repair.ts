@@ -1,0 +1,47 @@
+/**
+ * `sherd drive repair`: repairs corrupt commit logs, one drive at a time. A failure on one drive does not stop the
+ * others. Exits with 1 if a log is still corrupt, and with 3 if another process has locked a drive.
+ */
+
+import { loadCodec } from "../codec/native.ts";
+import { NativePool } from "../codec/pool.ts";
+import { expandArgument, hasEllipses } from "../config/endpoints.ts";
+import { LOG_DEFAULTS } from "../storage/commit/drive-log.ts";
+import { RebuildMarkError } from "../storage/repair/rebuild-mark.ts";
+import { RepairError, repairLog } from "../storage/repair/repair-log.ts";
+import { repairText } from "../storage/repair/repair-text.ts";
+import { DriveOwners, OwnerError } from "../storage/slot/drive-owners.ts";
+import { type RunCommand, refuseNodes, STAT_THREADS_MAX } from "./command.ts";
+
+export const repair: RunCommand = async ({ options, endpoints }, runtime, print) => {
+  refuseNodes("drive repair", endpoints);
+  const { clock, rng, cores, owner, driveWaitMs, absolute, progress } = runtime;
+  const disk = new NativePool(loadCodec(), { threads: cores, threadsMax: STAT_THREADS_MAX });
+  const owners = new DriveOwners({ disk, clock, rng, identity: owner });
+  let code = 0;
+  for (const argument of endpoints)
+    for (const endpoint of hasEllipses(argument) ? expandArgument(argument).endpoints : [argument]) {
+      const root = absolute(endpoint);
+      try {
+        progress.restart();
+        const onProgress = (done: number, total: number): void => progress.show({ done, total, unit: "records" });
+        const deps = { disk, clock, rng, root, size: LOG_DEFAULTS, onProgress };
+        // Check without the lock first, so that a healthy drive is reported as such even while a server uses it.
+        let report = await repairLog({ ...deps, dryRun: true });
+        if (report.damage !== null && !options.dryRun) {
+          await owners.takeAll([root], driveWaitMs, (message) => print(`${message}\n`));
+          report = await repairLog({ ...deps, dryRun: false });
+        }
+        progress.end();
+        print(repairText(report));
+        if (report.damage !== null && report.movedTo === null) code = 1;
+      } catch (error) {
+        const isExpected = [RepairError, RebuildMarkError, OwnerError].some((kind) => error instanceof kind);
+        if (!(error instanceof Error) || !isExpected) throw error;
+        progress.end();
+        print(`${error.message}\n`);
+        code = error instanceof OwnerError ? 3 : 1;
+      }
+    }
+  return code;
+};

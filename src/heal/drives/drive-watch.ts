@@ -1,0 +1,61 @@
+/**
+ * DriveWatch polls every drive slot once a second. A drive that disappears is closed. A drive that appears is opened
+ * and serves within seconds; before that, ManagedSet records what it may have missed. Its in-doubt operations are then
+ * resolved, and an empty drive is rebuilt. The records of what the drives are on are kept up to date.
+ */
+import type { Locks } from "../../core/locks.ts";
+import { messageOf } from "../../core/message-of.ts";
+import { resolveDoubtsOf } from "../../erasure/protocol/resolve-doubt.ts";
+import type { BackgroundWork } from "../../erasure/set/background-work.ts";
+import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
+import type { Log } from "../../observe/log.ts";
+import type { Arrival } from "../../storage/slot/drive-slot.ts";
+import { type Clock, untilNextTick } from "../../sys/clock.ts";
+import type { ManagedSet } from "./managed-set.ts";
+
+const POLL_MS = 1_000;
+
+export interface WatchOptions {
+  readonly sets: readonly ManagedSet[];
+  readonly locks: Locks;
+  readonly background: BackgroundWork;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Called when a drive has to be rebuilt. */
+  readonly rebuild: () => void;
+}
+
+export class DriveWatch {
+  private stopTimer: (() => void) | null = null;
+
+  constructor(private readonly options: WatchOptions) {
+    for (const { set, arrivals } of options.sets) arrivals.listen((arrival) => this.arrived(set, arrival));
+  }
+
+  start(): void {
+    for (const { records } of this.options.sets) records.save();
+    this.stopTimer = this.options.clock.after(untilNextTick(this.options.clock, POLL_MS), () => {
+      this.poll();
+      this.start();
+    });
+  }
+  stop(): void {
+    this.stopTimer?.();
+  }
+
+  /** Checks all slots at once, so that a hung drive delays no other. */
+  poll(): void {
+    for (const { slots } of this.options.sets)
+      for (const slot of slots)
+        slot.poll().then(undefined, (error: unknown) => {
+          this.options.log.warn("drive", { message: `${slot.endpoint} cannot be checked: ${messageOf(error)}` });
+        });
+  }
+
+  private arrived(set: ErasureSet, { drive, isReplaced }: Arrival): void {
+    const { background, locks, rebuild } = this.options;
+    background.track(drive.sweep().then(() => undefined));
+    background.track(resolveDoubtsOf(set, drive, locks));
+    if (isReplaced) rebuild();
+  }
+}

@@ -1,0 +1,330 @@
+/**
+ * PoolMoves is the operator API for drains and rebalances. Commands change the layout, and the status is assembled from
+ * the layout, the drives and the movers' saved records. Any node can therefore serve a request without knowing which
+ * nodes run the movers.
+ */
+import { QuorumError } from "../core/quorum-error.ts";
+import { storedOn } from "../erasure/list/bucket-usage.ts";
+import {
+  cancelDrain,
+  type LayoutChange,
+  leaveQuarantine,
+  type PoolSize,
+  startDrain,
+  startRebalance,
+  stopRebalance,
+} from "../erasure/move/layout-changes.ts";
+import { entryOf, isMoving, type Layout, mayHoldKeys, type PoolState } from "../erasure/pools/layout.ts";
+import type { LayoutStore } from "../erasure/pools/layout-store.ts";
+import type { Pool } from "../erasure/pools/pool-layout.ts";
+import type { Pools } from "../erasure/pools/pools.ts";
+import { StoreSpace } from "../erasure/pools/set-space.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import { bucketsOfSet } from "../jobs/set-buckets.ts";
+import { hasPassed, type JobStatus } from "../jobs/status.ts";
+import type { Log } from "../observe/log.ts";
+import type { MoveFacts, PoolMoveFacts } from "../observe/pool-families.ts";
+import { decodeKey } from "../storage/drive/key-path.ts";
+import type { Clock } from "../sys/clock.ts";
+import type { Rng } from "../sys/rng.ts";
+import { loadMoverStatus, type MoveRecord, recordIn } from "./move-record.ts";
+import type { MoveSettings } from "./mover.ts";
+
+/** The space that a version takes on each drive besides its data: a directory and an xl.meta. */
+const VERSION_BYTES = 8192;
+/** A rate that is older than this belongs to a mover that has stopped. */
+const RATE_FRESH_MS = 20_000;
+/** A drain counts as failed when it has had only failing keys for this long. A node's restart must not cause that. */
+const STUCK_MS = 120_000;
+/** A move begins with small documents, whose rate says nothing about the rest. */
+const ESTIMATE_AFTER_MS = 30_000;
+const NAMED_MAX = 100;
+const ID_DIGITS = "23456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
+const ID_LENGTH = 22;
+
+export interface PoolMovesDeps {
+  readonly pools: Pools;
+  readonly layoutStore: LayoutStore;
+  readonly settings: MoveSettings;
+  readonly clock: Clock;
+  readonly rng: Rng;
+  readonly log: Log;
+}
+
+/** Who gives an order. */
+export interface Operator {
+  /** The name for the log. */
+  readonly user: string;
+  /** Called inside of a change of the layout. It may throw, and then nothing changes. */
+  confirm(): void;
+}
+
+export class PoolMoves {
+  constructor(private readonly deps: PoolMovesDeps) {}
+
+  /** Bytes per second for each set; 0 = no limit. */
+  get bandwidth(): number {
+    return this.deps.layoutStore.current.bandwidth ?? this.deps.settings.moveBytesPerSecond;
+  }
+
+  private get poolsInUse(): readonly Pool[] {
+    const { pools } = this.deps;
+    return pools.options.pools.filter((pool) => pools.layout.stateOf(pool) !== "drained");
+  }
+
+  // ---- operator commands. They throw LayoutChangeError and QuorumError.
+
+  async drain(some: readonly Pool[], operator: Operator, leavesQuarantine = false): Promise<void> {
+    const order = await this.order(some);
+    const ids = some.map(({ id }) => id);
+    const { after } = await this.change(operator, (layout) => {
+      const started = startDrain(layout, ids, order);
+      return leavesQuarantine ? ids.reduce(leaveQuarantine, started) : started;
+    });
+
+    for (const pool of some)
+      if (entryOf(after, pool)?.drain?.id === order.id)
+        this.deps.log.info("drain started", { ...this.fieldsOf(pool), user: operator.user });
+  }
+
+  async cancel(pool: Pool, operator: Operator): Promise<void> {
+    const { layoutStore, clock, log } = this.deps;
+    await layoutStore.refresh();
+    const { versions = 0, bytes = 0 } = (await this.drainOf(pool, false)) ?? {};
+    const moved = { versions, bytes };
+
+    const { isChanged } = await this.change(operator, (layout) => cancelDrain(layout, pool.id, moved, clock.nowMs()));
+    if (isChanged) log.info("drain stopped", { ...this.fieldsOf(pool), user: operator.user, ...moved });
+  }
+
+  /** Returns the id of the rebalance. */
+  async rebalance(operator: Operator): Promise<string> {
+    const { pools, log } = this.deps;
+    const order = await this.order([]);
+    const { after } = await this.change(operator, (layout) => startRebalance(layout, order));
+
+    const givers = pools.options.pools.filter((pool) => entryOf(after, pool)?.state === "giving");
+    const fromPools = givers.map((pool) => this.fieldsOf(pool).pool).join();
+    log.info("rebalance started", { fromPools: fromPools || "none", user: operator.user });
+    if (givers.length === 0) log.info("rebalance finished");
+    return order.id;
+  }
+
+  async stopRebalance(operator: Operator): Promise<void> {
+    const { isChanged } = await this.change(operator, (layout) => stopRebalance(layout, this.deps.clock.nowMs()));
+    if (isChanged) this.deps.log.info("rebalance stopped", { user: operator.user });
+  }
+
+  /** `bandwidth`: bytes per second for each set; 0 = no limit; null = as each node is configured. */
+  async limit(bandwidth: number | null, operator: Operator): Promise<void> {
+    await this.change(operator, (layout) => ({ ...layout, bandwidth }));
+  }
+
+  private async change(
+    operator: Operator,
+    change: (layout: Layout) => Layout,
+  ): Promise<{ readonly after: Layout; readonly isChanged: boolean }> {
+    let isChanged = false;
+    const after = await this.deps.layoutStore.change((layout) => {
+      operator.confirm();
+      const next = change(layout);
+      isChanged = next !== layout;
+      return next;
+    });
+    return { after, isChanged };
+  }
+
+  /** The log counts pools from 1, as the screens do. */
+  private fieldsOf(pool: Pool): { readonly pool: number; readonly argument: string } {
+    return { pool: this.deps.pools.options.pools.indexOf(pool) + 1, argument: pool.argument };
+  }
+
+  /** `drained`: the pools that the order is to drain. */
+  private async order(drained: readonly Pool[]): Promise<LayoutChange> {
+    const { clock, rng } = this.deps;
+    const id = [...rng.fill(new Uint8Array(ID_LENGTH))].map((byte) => ID_DIGITS[byte % ID_DIGITS.length]).join("");
+    return { id, nowMs: clock.nowMs(), sizes: await this.sizes(drained) };
+  }
+
+  private async sizes(drained: readonly Pool[]): Promise<ReadonlyMap<string, PoolSize>> {
+    const { layout, options } = this.deps.pools;
+    const pools = options.pools.filter((pool) => mayHoldKeys(layout.stateOf(pool)));
+    const space = await StoreSpace.measure(pools.flatMap(({ sets }) => sets));
+
+    const isSource = (pool: Pool): boolean => drained.includes(pool) || isMoving(layout.stateOf(pool));
+    const stored = new Map<Pool, number>();
+    for (const pool of pools.filter(isSource)) stored.set(pool, await this.storedBytesOf(pool, space));
+
+    const targets = pools.filter((pool) => !isSource(pool) && layout.stateOf(pool) === "open");
+    const sources = [...stored].flatMap(([{ sets }, bytes]) => sets.map((set) => [set, bytes / sets.length] as const));
+    const roomOf = space.roomIn(
+      targets.flatMap(({ sets }) => sets),
+      new Map(sources),
+    );
+
+    const sizeOf = (pool: Pool): PoolSize => ({
+      ...space.usable(pool.sets),
+      storedBytes: stored.get(pool) ?? 0,
+      roomBytes: pool.sets.reduce((sum, set) => sum + roomOf(set), 0),
+    });
+    return new Map(pools.map((pool) => [pool.id, sizeOf(pool)]));
+  }
+
+  /** Used space includes other programs' files, and the key index knows nothing of compression. The lesser counts. */
+  private async storedBytesOf(pool: Pool, space: StoreSpace): Promise<number> {
+    // All that is used on its file systems may be this pool's, whoever else is on them.
+    const { totalBytes, freeBytes } = space.of(pool.sets).usable();
+    const stored = await this.storedIn(pool);
+    if (stored === null) return totalBytes - freeBytes;
+
+    const { dataShards } = pool.sets[0] as ErasureSet;
+    return Math.min(stored.bytes + stored.versions * dataShards * VERSION_BYTES, totalBytes - freeBytes);
+  }
+
+  /** Null: the key indexes are incomplete, or too few drives respond. */
+  private async storedIn({ sets }: Pool): Promise<{ versions: number; bytes: number } | null> {
+    const buckets = await orNull(bucketsOfSet(sets[0] as ErasureSet));
+    return buckets === null
+      ? null
+      : await storedOn(
+          sets,
+          buckets.map(({ name }) => name),
+        );
+  }
+
+  // ---- status
+
+  /** The pools of the command line, in its order. */
+  async status(): Promise<PoolMoveFacts[]> {
+    const { pools, layoutStore } = this.deps;
+    // "Drained" tells the operator to unplug the pool. A node that missed the state change must then find it in
+    // pool.bin.
+    const isReported = (await orNull(layoutStore.publish())) !== null;
+    const space = await StoreSpace.measure(this.poolsInUse.flatMap(({ sets }) => sets));
+    return await Promise.all(
+      pools.options.pools.map(async (pool, index) => {
+        const entry = entryOf(layoutStore.current, pool);
+        const known = pools.layout.stateOf(pool);
+        const isUnseen = known === "drained" && !isReported && entry?.changedMs === lastChangeMs(layoutStore.current);
+        const state: PoolState = isUnseen ? "sealed" : known;
+        const size = known === "drained" ? emptySpace(entry?.drain?.totalBytes ?? 0) : space.usable(pool.sets);
+        const [drain, rebalance] = await Promise.all([this.drainOf(pool, true), this.rebalanceOf(pool)]);
+        const shown = isUnseen && drain !== null ? { ...drain, outcome: "running" as const, endedMs: null } : drain;
+        return {
+          index,
+          argument: pool.argument,
+          state,
+          changedMs: entry?.changedMs ?? 0,
+          ...size,
+          drain: shown,
+          rebalance,
+        };
+      }),
+    );
+  }
+
+  private async drainOf(pool: Pool, countsLeft: boolean): Promise<MoveFacts | null> {
+    const entry = entryOf(this.deps.layoutStore.current, pool);
+    if (entry?.drain == null) return null;
+    const { id, startedMs, endedMs, moved } = entry.drain;
+    if (endedMs !== null) {
+      const outcome = entry.state === "drained" ? "complete" : "canceled";
+      return { ...NO_PROGRESS, versions: moved.versions, bytes: moved.bytes, startedMs, endedMs, outcome };
+    }
+    const [progress, left] = await Promise.all([this.progressOf(pool, id), countsLeft ? this.storedIn(pool) : null]);
+    const facts = { ...progress, versionsLeft: left?.versions ?? null, bytesLeft: left?.bytes ?? null };
+    return { ...facts, secondsLeft: this.estimate(facts, startedMs), startedMs, endedMs, outcome: "running" };
+  }
+
+  private async rebalanceOf(pool: Pool): Promise<MoveFacts | null> {
+    const { pools, layoutStore } = this.deps;
+    const { rebalance } = layoutStore.current;
+    const source = rebalance?.givers.find(({ id }) => id === pool.id);
+    if (rebalance === null || source === undefined || pools.layout.stateOf(pool) === "drained") return null;
+    const progress = await this.progressOf(pool, rebalance.id);
+    const { startedMs, stoppedMs } = rebalance;
+    const endedMs = source.endedMs ?? stoppedMs;
+    if (endedMs !== null) {
+      const outcome = source.endedMs === null ? "canceled" : "complete";
+      return { ...NO_PROGRESS, versions: progress.versions, bytes: progress.bytes, startedMs, endedMs, outcome };
+    }
+    const facts = { ...progress, bytesLeft: Math.max(0, source.bytesToGive - progress.bytes) };
+    return { ...facts, secondsLeft: this.estimate(facts, startedMs), startedMs, endedMs, outcome: "running" };
+  }
+
+  private estimate(progress: Progress, startedMs: number): number | null {
+    return hasPassed(ESTIMATE_AFTER_MS, startedMs, this.deps.clock.nowMs()) ? secondsLeft(progress) : null;
+  }
+
+  private async progressOf(pool: Pool, id: string): Promise<Progress> {
+    const { sets } = pool;
+    const leavesQuarantine = entryOf(this.deps.layoutStore.current, pool)?.drain?.leavesQuarantine === true;
+    const nowMs = this.deps.clock.nowMs();
+    const loaded = await Promise.all(sets.map((set) => orNull(loadMoverStatus(set))));
+    const statuses = loaded.filter((status): status is JobStatus => status?.id === id);
+    const records = statuses.map((status) => recordIn(status, id));
+    const fresh = records.filter(({ measuredMs }) => !hasPassed(RATE_FRESH_MS, measuredMs, nowMs));
+    const failures = statuses.flatMap(({ failed }) => failed);
+    const isIdle = ({ idlePasses, idleSinceMs }: MoveRecord): boolean =>
+      idlePasses >= 2 && hasPassed(STUCK_MS, idleSinceMs, nowMs);
+    const offline = loaded.indexOf(null);
+    const at = statuses.find(({ bucket }) => bucket !== "");
+    return {
+      ...NO_PROGRESS,
+      versions: total(records, "versions"),
+      bytes: total(records, "bytes"),
+      versionsPerSecond: total(fresh, "versionsPerSecond"),
+      bytesPerSecond: total(fresh, "bytesPerSecond"),
+      bucket: at?.bucket ?? "",
+      key: decodeKey(at?.path ?? ""),
+      uploads: total(records, "uploads"),
+      uploadKeys: records.flatMap(({ uploadKeys }) => uploadKeys).slice(0, NAMED_MAX),
+      failedKeys: failures.length + total(statuses, "dropped"),
+      failures: failures
+        .slice(0, NAMED_MAX)
+        .map(({ bucket, path, message }) => ({ bucket, key: decodeKey(path), message })),
+      isStuck:
+        (records[0]?.needsOperator === true && !leavesQuarantine) ||
+        (failures.length > 0 && records.length === sets.length && records.every(isIdle)),
+      obstacle: offline >= 0 ? `set ${offline + 1} has too few drives online` : (records[0]?.obstacle ?? ""),
+    };
+  }
+}
+
+type Progress = Omit<MoveFacts, "startedMs" | "endedMs" | "outcome">;
+
+const NO_PROGRESS: Progress = {
+  ...{ versions: 0, bytes: 0, versionsLeft: null, bytesLeft: null },
+  ...{ versionsPerSecond: 0, bytesPerSecond: 0, secondsLeft: null, bucket: "", key: "" },
+  ...{ uploads: 0, uploadKeys: [], failedKeys: 0, failures: [], isStuck: false, obstacle: "" },
+};
+
+/** Small versions cost by their number and large ones by their size, so the longer of the two estimates counts. */
+function secondsLeft({ versionsLeft, bytesLeft, versionsPerSecond, bytesPerSecond }: Progress): number | null {
+  const estimates = [
+    ...(versionsLeft !== null && versionsPerSecond > 0 ? [versionsLeft / versionsPerSecond] : []),
+    ...(bytesLeft !== null && bytesPerSecond > 0 ? [bytesLeft / bytesPerSecond] : []),
+  ];
+  return estimates.length === 0 ? null : Math.ceil(Math.max(...estimates));
+}
+
+function lastChangeMs({ pools }: Layout): number {
+  return Math.max(...pools.map(({ changedMs }) => changedMs));
+}
+
+function emptySpace(totalBytes: number): { totalBytes: number; freeBytes: number } {
+  return { totalBytes, freeBytes: totalBytes };
+}
+
+function total<K extends string>(records: readonly Readonly<Record<K, number>>[], field: K): number {
+  return records.reduce((sum, record) => sum + record[field], 0);
+}
+
+async function orNull<T>(work: Promise<T>): Promise<T | null> {
+  try {
+    return await work;
+  } catch (error) {
+    if (error instanceof QuorumError) return null;
+    throw error;
+  }
+}

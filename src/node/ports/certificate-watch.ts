@@ -1,0 +1,139 @@
+/**
+ * CertificateWatch puts renewed certificates into use without a restart. It checks the files every few seconds, and at
+ * once on SIGHUP. Each change is logged, and so is each certificate that cannot be used. Times are in milliseconds.
+ */
+import { CertificateError, CertificateFolder, type CertificatePair } from "../../http/tls.ts";
+import type { Log } from "../../observe/log.ts";
+import type { Clock } from "../../sys/clock.ts";
+import { type SystemTrust, TrustStore } from "../../sys/net/trust-store.ts";
+
+const POLL_MS = 5000;
+
+export interface CertificateWatchOptions {
+  readonly folder: CertificateFolder;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Called after at least one certificate was renewed, or the authorities have changed. */
+  readonly renewed: () => void;
+  readonly everyMs?: number;
+}
+
+export class CertificateWatch {
+  private cancel: (() => void) | null = null;
+
+  constructor(private readonly options: CertificateWatchOptions) {}
+
+  start(): void {
+    const { clock, everyMs = POLL_MS } = this.options;
+    this.cancel = clock.after(everyMs, () => {
+      this.start();
+      this.pollNow();
+    });
+  }
+
+  stop(): void {
+    this.cancel?.();
+    this.cancel = null;
+  }
+
+  pollNow(): void {
+    const { folder, log } = this.options;
+    folder.refresh().then(
+      ({ renewed, refused, hasNewAuthorities }) => {
+        for (const pair of renewed) {
+          log.info("certificate renewed", described(pair));
+          logIfExpired(pair, this.options);
+        }
+        for (const message of refused) log.error("certificate reload failed, keeping the old one", { message });
+        if (renewed.length > 0 || hasNewAuthorities) this.options.renewed();
+      },
+      (error: unknown) => log.error("cannot read certificates directory", { message: String(error) }),
+    );
+  }
+}
+
+/**
+ * Logs an error if the certificate has expired. It is still served, because some clients accept it. The others only
+ * report that they cannot connect, so the log names the cause.
+ */
+function logIfExpired(pair: CertificatePair, { clock, log }: { readonly clock: Clock; readonly log: Log }): void {
+  if (Date.parse(pair.leaf.validTo) < clock.nowMs())
+    log.error("certificate expired", {
+      message: `${pair.folder}: clients will reject this certificate; replace it`,
+      until: pair.leaf.validTo,
+    });
+}
+
+function described({ folder, leaf }: CertificatePair): Readonly<Record<string, string>> {
+  return { folder, names: leaf.subjectAltName ?? leaf.subject, until: leaf.validTo };
+}
+
+export interface CertificateOptions {
+  readonly certsDir: string | null;
+  /** If `certsDir` is null, certificates are read from the `certs` subdirectory of this one. */
+  readonly configDir: string | null;
+  readonly certPassword: string | null;
+}
+
+export interface CertificateDeps {
+  readonly absolute: (path: string) => string;
+  readonly homeFolder?: string;
+  readonly systemTrust?: SystemTrust;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/**
+ * Finds the certificates where MinIO does. Returns null if there are none; the server then speaks plain HTTP. Throws
+ * CertificateError if there are signs of a certificate but no usable pair. A broken pair for additional names is logged
+ * and left out.
+ */
+export async function certificatesOf(
+  options: CertificateOptions,
+  deps: CertificateDeps,
+): Promise<CertificateFolder | null> {
+  const folder = folderOf(options, deps);
+  if (folder === null) return null;
+  try {
+    return await openCertificates(folder, options.certPassword, deps);
+  } catch (error) {
+    // The default folder may be out of reach: in a container, the home directory often belongs to root.
+    const isDefault = options.certsDir === null && options.configDir === null;
+    if (isDefault && error instanceof CertificateError && error.code === "NotReadable") return null;
+    throw error;
+  }
+}
+
+/**
+ * Returns this server's trust store. `CAs` applies even to a server that speaks plain HTTP. Its own certificate is
+ * trusted, because all nodes may share a self-signed one.
+ */
+export function trustStoreOf(options: CertificateOptions, deps: CertificateDeps): TrustStore {
+  const folder = folderOf(options, deps);
+  const paths = folder === null ? [] : [`${folder}/CAs`, `${folder}/public.crt`];
+  return new TrustStore(deps.clock, deps.systemTrust ?? {}, paths);
+}
+
+function folderOf({ certsDir, configDir }: CertificateOptions, deps: CertificateDeps): string | null {
+  const named = certsDir ?? (configDir === null ? null : `${configDir}/certs`);
+  if (named !== null) return deps.absolute(named);
+  return deps.homeFolder === undefined ? null : `${deps.homeFolder}/.minio/certs`;
+}
+
+async function openCertificates(
+  directory: string,
+  password: string | null,
+  deps: CertificateDeps,
+): Promise<CertificateFolder | null> {
+  const opened = await CertificateFolder.open(directory, password);
+  if (opened === null && password !== null)
+    throw new CertificateError(
+      "NoCertificate",
+      `a password for private keys is set, but ${directory} has no certificate`,
+    );
+  if (opened === null) return null;
+  for (const message of opened.refused) deps.log.error("certificate not used", { message });
+  deps.log.info("certificate loaded", described(opened.folder.main));
+  logIfExpired(opened.folder.main, deps);
+  return opened.folder;
+}

@@ -1,0 +1,245 @@
+/**
+ * Builds a Store from drive directories: opens the pools in order, resolves in-doubt writes, and closes everything in
+ * reverse order. The server, the commands and the simulator all use it, each with its own disk, clock and settings.
+ */
+
+import { QuorumLocks } from "../../cluster/quorum-locks.ts";
+import type { PoolLayout } from "../../config/endpoints.ts";
+import { ContendedKeys } from "../../core/contended-keys.ts";
+import { Emitter } from "../../core/emitter.ts";
+import { BlockPool } from "../../core/memory/block-pool.ts";
+import { SlowSenders } from "../../core/memory/slow-senders.ts";
+import { SpareBuffers } from "../../core/memory/spare-buffers.ts";
+import { messageOf } from "../../core/message-of.ts";
+import { NO_PEERS, nodeNumbers, type Peers } from "../../core/peers.ts";
+import { ChangeRegister, registerPools } from "../../erasure/pools/change-register.ts";
+import { entryOf, isRequired } from "../../erasure/pools/layout.ts";
+import { LayoutStore } from "../../erasure/pools/layout-store.ts";
+import { PoolMembership } from "../../erasure/pools/membership.ts";
+import type { Reports } from "../../erasure/pools/pool-report.ts";
+import type { Pools } from "../../erasure/pools/pools.ts";
+import { BackgroundWork } from "../../erasure/set/background-work.ts";
+import type { DamageReport } from "../../erasure/set/damage.ts";
+import { DigestLanes } from "../../erasure/set/digest-lanes.ts";
+import type { ErasureSet, SetResources } from "../../erasure/set/erasure-set.ts";
+import { Stamps } from "../../erasure/set/stamps.ts";
+import type { ManagedSet } from "../../heal/drives/managed-set.ts";
+import { HealQueue } from "../../heal/heal-queue.ts";
+import { repairKey } from "../../heal/repair-key.ts";
+import type { Log } from "../../observe/log.ts";
+import { GroupSyncs } from "../../storage/files/group-syncs.ts";
+import type { LocalDrive } from "../../storage/local/local-drive.ts";
+import { MetaCopier } from "../../storage/local/meta-copier.ts";
+import { closeSlots, stopSlots } from "../../storage/slot/drive-slot.ts";
+import { flushDrives } from "../../storage/slot/flush-drives.ts";
+import type { DriveDeps, OtherNodes } from "../../storage/slot/use-drive.ts";
+import type { Clock } from "../../sys/clock.ts";
+import { memoryBudget, type QueueBudget } from "../memory-budget.ts";
+import { openPools, whenPossible } from "./open-pools.ts";
+import type { StoreDeps, StoreSettings } from "./store-deps.ts";
+
+/** The store over the drives, without a network in front. */
+export interface AssembledStore {
+  readonly pools: Pools;
+  readonly layouts: readonly PoolLayout[];
+  readonly sets: readonly ManagedSet[];
+  readonly resources: SetResources;
+  readonly syncs: GroupSyncs;
+  readonly background: BackgroundWork;
+  readonly healQueue: HealQueue;
+  readonly queueBudget: QueueBudget;
+  /** Emits when a failed drive is back online. */
+  readonly reconnects: Emitter;
+  readonly peers: Peers;
+  readonly register: ChangeRegister;
+  readonly layoutStore: LayoutStore;
+  readonly membership: PoolMembership;
+  readonly nodeLocks: QuorumLocks;
+  /** The numbers of the nodes that have drives of the set. */
+  readonly nodesOf: (set: ErasureSet) => readonly number[];
+  /** The drives that are open now. */
+  drives(): readonly LocalDrive[];
+  /** Applies the commit logs to the drives' trees. Returns a message for each failure. */
+  flush(): Promise<readonly string[]>;
+  /** `beforeDrives` is awaited after the last write to any drive, and before the local ones are closed. */
+  close(beforeDrives?: () => Promise<void>): Promise<void>;
+}
+
+/** Opens every pool and starts the heal queue. Throws StartError. */
+export async function assembleStore(
+  layouts: readonly PoolLayout[],
+  deps: StoreDeps,
+  settings: StoreSettings,
+): Promise<AssembledStore> {
+  const { clock, log, disk } = deps;
+  const background = new BackgroundWork((error) => log.error("background work failed", { message: messageOf(error) }));
+  const { queueBudget = memoryBudget().queues } = settings;
+  const healQueue = new HealQueue(deps.clockOf?.("repair") ?? clock, log, queueBudget.healBytes);
+  const resources = resourcesOf(deps, settings, {
+    damage: deps.damage ?? healQueue,
+    background,
+  });
+  const syncs = new GroupSyncs(disk);
+  const driveDeps: DriveDeps = { ...deps, syncs, warn: (message) => log.warn("drive", { message }) };
+  const reconnects = new Emitter();
+  const peers = deps.peers ?? NO_PEERS;
+  const nodeLocks = new QuorumLocks(peers, clock, deps.rng);
+  const nodesOf = (set: ErasureSet): readonly number[] =>
+    deps.nodesWith?.(set.drives.flatMap((drive) => drive?.endpoint ?? [])) ?? nodeNumbers(peers);
+  const contendedOf = (set: ErasureSet): ContendedKeys | null =>
+    set.isShared ? new ContendedKeys(nodeLocks, () => nodesOf(set), clock) : null;
+  const opening = { deps, settings, resources, driveDeps, background, reconnects, contendedOf };
+  const { pools, sets, reports, isFirstStart } = await openPools(layouts, opening);
+  healQueue.start(healerOf(pools, log));
+  const slots = sets.flatMap((one) => one.slots);
+  const drives = (): LocalDrive[] => slots.flatMap(({ drive }) => (drive === null ? [] : [drive]));
+  for (const drive of drives()) background.track(drive.sweep().then(() => undefined));
+  const { register, layoutStore } = await startDocuments(pools, reports, deps);
+  const membership = new PoolMembership({ pools, layoutStore, peers, nodesOf, clock, log });
+  await membership.start();
+  await awaitOwnPools({ pools, membership, sets, isFirstStart }, deps.others);
+  return {
+    pools,
+    layouts,
+    sets,
+    resources,
+    syncs,
+    background,
+    healQueue,
+    queueBudget,
+    reconnects,
+    peers,
+    register,
+    layoutStore,
+    membership,
+    nodeLocks,
+    nodesOf,
+    drives,
+    flush: async () => {
+      await background.idle();
+      return await flushDrives(drives());
+    },
+    close: async (beforeDrives) => {
+      await membership.stop();
+      await layoutStore.stop();
+      await register.stop();
+      nodeLocks.stop();
+      const silent = await stopSlots(slots);
+      await healQueue.stop();
+      await background.idle();
+      for (const { hintStore } of sets) await hintStore.close();
+      if (beforeDrives !== undefined) await beforeDrives();
+      const open = drives();
+      for (const endpoint of await closeSlots(slots, silent, syncs, clock))
+        log.warn("drive", {
+          message: `${endpoint} is unresponsive and was not closed: its commit log will be replayed at the next startup`,
+        });
+      await warnAboutDoubts(open, log);
+    },
+  };
+}
+
+/** Opens the layout, and starts to follow what other nodes change. */
+async function startDocuments(
+  pools: Pools,
+  reports: Reports,
+  deps: StoreDeps,
+): Promise<Pick<AssembledStore, "register" | "layoutStore">> {
+  const { peers = NO_PEERS, clock, log } = deps;
+  const register = new ChangeRegister({ pools: registerPools(pools), peers, clock, log });
+  const layoutStore = new LayoutStore({ pools, register, clock, log });
+  await whenPossible(() => layoutStore.open(reports), deps.others);
+  await register.start();
+  layoutStore.start();
+  const requirePools = (): void => {
+    const entries = pools.options.pools.map((pool) => entryOf(pools.layout.current, pool));
+    deps.hosts?.requirePools(
+      entries.map((entry) => (entry === undefined ? layoutStore.current.pools.length === 0 : isRequired(entry))),
+    );
+  };
+  requirePools();
+  pools.layout.changes.listen(requirePools);
+  return { register, layoutStore };
+}
+
+/**
+ * A node that has drives only in new pools does not serve until they are open: the nodes that have not been restarted
+ * yet refuse it, so its requests could fail. At the very first start all pools are awaited.
+ */
+async function awaitOwnPools(
+  {
+    pools,
+    membership,
+    sets,
+    isFirstStart,
+  }: Pick<AssembledStore, "pools" | "membership" | "sets"> & { isFirstStart: boolean },
+  others: OtherNodes | undefined,
+): Promise<void> {
+  const own = sets
+    .filter(({ slots }) => slots.some(({ remote }) => remote === null))
+    .map(({ set }) => pools.poolOf(set));
+  const mustWait = (): boolean => isFirstStart || own.every((pool) => membership.newPools.includes(pool));
+  while (others !== undefined && membership.newPools.length > 0 && mustWait())
+    await others.wait("a new pool opens when every node has been restarted with it");
+}
+
+/** Warns about in-doubt writes. They stay in the commit log, where MinIO would not see them. */
+async function warnAboutDoubts(closed: readonly LocalDrive[], log: Log): Promise<void> {
+  for (const drive of closed) {
+    const doubts = await drive.doubts(null);
+    if (!doubts.ok || doubts.value.length === 0) continue;
+    const message = `${drive.endpoint}: in-doubt writes will be resolved at the next startup. Do not start MinIO on it before that`;
+    log.warn("not flushed", { keys: doubts.value.length, message });
+  }
+}
+
+/** Builds the resources shared by all erasure sets. */
+function resourcesOf(
+  deps: StoreDeps,
+  settings: StoreSettings,
+  by: Pick<SetResources, "damage" | "background">,
+): SetResources {
+  const { codec, disk, clock, rng, log } = deps;
+  const blocks = new BlockPool(settings.writeBytesMax, (bytes) => codec.diskMemory(bytes), deps.nextTurn);
+  const spare = new SpareBuffers(settings.spareBytes);
+  return {
+    codec,
+    jobs: disk,
+    flows: deps.flows,
+    spans: deps.spans,
+    digests: new DigestLanes(disk, clock),
+    blocks,
+    senders: new SlowSenders([blocks], {
+      after: (ms, run) => clock.after(ms, run),
+      gatheringBytes: settings.gatheringBytes,
+      onAbort: (client, message) => log.warn("slow client disconnected", { ...client, message }),
+    }),
+    spare,
+    copier: new MetaCopier(spare, clock),
+    readBlocks: new BlockPool(settings.readBytesMax, (bytes) => codec.diskMemory(bytes), deps.nextTurn),
+    clock,
+    rng,
+    time: deps.time,
+    log,
+    stamps: new Stamps(stampClock(deps), rng, deps.node),
+    ...by,
+    inlineBytesMax: settings.inlineBytesMax,
+    parityGrows: settings.parityGrows,
+    reducedCoversNode: settings.reducedCoversNode === true,
+  };
+}
+
+function stampClock({ peers, clock, time }: StoreDeps): Pick<Clock, "nowNs" | "nowMs"> {
+  const source = peers?.time ?? clock;
+  return time === undefined ? source : { nowMs: () => source.nowMs(), nowNs: () => time.stampNs(source.nowNs()) };
+}
+
+/** Heals the key of a damage report. The function returns how many drives were repaired. */
+function healerOf(pools: Pools, log: Log): (damage: DamageReport) => Promise<number> {
+  return async (damage) => {
+    const how = { deep: damage.why === "shard" };
+    const repairs = pools.setsOf(damage).map((set) => repairKey(set, damage, { locks: pools.locks, log }, how));
+    await Promise.allSettled(repairs); // a pool without quorum must not keep the key from being healed in another
+    return (await Promise.all(repairs)).reduce((sum, { healed }) => sum + healed.length, 0);
+  };
+}

@@ -1,0 +1,123 @@
+/** Builds a node's view of its peers from the options. */
+
+import type { OwnProcesses } from "../../cluster/cluster.ts";
+import type { NodeFacts } from "../../cluster/hello.ts";
+import { type ClusterKeys, clusterKey, ProcessKey } from "../../cluster/proof.ts";
+import type { Codec } from "../../codec/native.ts";
+import { NativeRecordCiphers } from "../../codec/record-cipher.ts";
+import { EndpointsError, layoutPools, type PoolLayout } from "../../config/endpoints.ts";
+import { type NodeEndpoints, nodeEndpoints } from "../../config/node-endpoints.ts";
+import { reachableHost } from "../../config/option-values.ts";
+import type { ServerOptions } from "../../config/options.ts";
+import { storageClassesOf } from "../../config/storage-class.ts";
+import { VERSION } from "../../config/version.ts";
+import { SpareBuffers } from "../../core/memory/spare-buffers.ts";
+import type { CertificateFolder } from "../../http/tls.ts";
+import type { NativeLinks } from "../../storage/files/native-link.ts";
+import type { TrustStore } from "../../sys/net/trust-store.ts";
+import type { WorkerPlace } from "../processes/messages.ts";
+import { groupSecret } from "../processes/supervisor-link.ts";
+import type { Runtime } from "./open-store.ts";
+import { PeerNodes } from "./peer-nodes.ts";
+
+export interface PeerNodesDeps extends Runtime {
+  readonly certificates: CertificateFolder | null;
+  readonly trust: TrustStore;
+  readonly codec: Codec;
+  readonly links: NativeLinks;
+  /** Called when a peer connects or starts serving more drives. */
+  readonly connected: () => void;
+}
+
+/** Returns null if this process owns all drives. Throws EndpointsError if the URL scheme and the TLS setup differ. */
+export async function peerNodesOf(
+  options: ServerOptions,
+  endpoints: readonly string[],
+  deps: PeerNodesDeps,
+): Promise<PeerNodes | null> {
+  const layouts = layoutPools(endpoints, options.setDriveCount);
+  const cluster = nodeEndpoints(
+    layouts.flatMap((layout) => layout.endpoints),
+    options.address.port,
+  );
+  const { certificates, worker } = deps;
+  const own = worker && ownProcesses(worker.place);
+  if (cluster === null && own === undefined) return null;
+  const nodes = cluster ?? singleNode(options, deps);
+  if (nodes.isTls !== (certificates !== null))
+    throw new EndpointsError(
+      "BadEndpoints",
+      nodes.isTls
+        ? "the endpoints use https, but this node has no certificate: see --certs-dir"
+        : "the endpoints use http, but this node has a certificate: use https, or remove it from --certs-dir",
+    );
+  return new PeerNodes({
+    ...deps,
+    layouts,
+    endpoints: nodes,
+    hosts: nodes.hosts,
+    own,
+    ownName: cluster === null ? (nodes.hosts[0]?.name ?? null) : options.node,
+    keys: cluster === null && own !== undefined ? own.keys : await keysOf(options),
+    processKey: new ProcessKey(deps.rng),
+    ciphers: new NativeRecordCiphers(deps.codec),
+    links: { native: deps.links, allowsClear: options.trustedNetwork, rootOf: nodes.pathOf },
+    hostOfDrive: (endpoint) => nodes.hostOf(endpoint).name,
+    spareBuffers: new SpareBuffers(),
+    traffic: { sentBytes: 0, receivedBytes: 0 },
+    facts: factsOf(options, layouts, nodes),
+    trust: nodes.isTls ? deps.trust : null,
+  });
+}
+
+function ownProcesses(place: WorkerPlace): OwnProcesses {
+  const { index, ports, group } = place;
+  return { index, ports, group, keys: [{ bytes: groupSecret(place, "handshake"), isOfRoot: false }] };
+}
+
+/** A single node with several processes is a cluster of one host. */
+function singleNode({ address }: ServerOptions, { absolute, certificates }: PeerNodesDeps): NodeEndpoints {
+  const host = { name: `${reachableHost(address)}:${address.port}`, ...address };
+  return { isTls: certificates !== null, hosts: [host], hostOf: () => host, pathOf: absolute };
+}
+
+async function keysOf({ clusterSecret, rootUser, rootPassword }: ServerOptions): Promise<ClusterKeys> {
+  const ofRoot = `${rootUser}:${rootPassword}`;
+  const [secret, old] = clusterSecret ?? [ofRoot];
+  const first = await clusterKey(secret, secret === ofRoot);
+  return old === undefined ? [first] : [first, await clusterKey(old, old === ofRoot)];
+}
+
+function factsOf(
+  options: ServerOptions,
+  layouts: readonly PoolLayout[],
+  { hosts, hostOf }: NodeEndpoints,
+): Pick<NodeFacts, "pools" | "settings" | "version"> {
+  const { standardParity, reducedParity } = storageClassesOf(
+    layouts.map(({ setSize }) => setSize),
+    { standard: options.standardClass, reduced: options.reducedClass },
+  );
+  const masterKey = options.kesKeyName ?? options.vaultKeyName ?? options.kmsSecretKey?.split(":")[0] ?? "none";
+  return {
+    version: VERSION,
+    pools: layouts.map(({ argument, endpoints, setSize }) => ({
+      drives: endpoints.length,
+      setSize,
+      argument,
+      hosts: [...new Set(endpoints.map((endpoint) => hosts.indexOf(hostOf(endpoint))))],
+      need: "unknown",
+    })),
+    settings: new Map([
+      ["drives", layouts.map(({ argument }) => argument).join(" ")],
+      [
+        "storage classes",
+        `EC:${standardParity}, reduced EC:${reducedParity}${options.reducedClass === "" ? "" : " exactly"}`,
+      ],
+      ["region", options.region],
+      ["master key", masterKey],
+      ["trusted network", options.trustedNetwork ? "on" : "off"],
+      // Only the names: the values may be secrets.
+      ["identity providers", [...options.identityEnvironment.keys()].sort().join(" ") || "none"],
+    ]),
+  };
+}

@@ -1,0 +1,401 @@
+/**
+ * openPools: from the pools of the command line to the sets of a store. A single node needs every pool. A node of a
+ * cluster needs one pool whose pool.bin it can read: that file records which of the others are new, drained or only
+ * offline, so that a rolling restart can change the arguments (ADR 0088).
+ */
+
+import type { PoolLayout } from "../../config/endpoints.ts";
+import type { Emitter } from "../../core/emitter.ts";
+import { QuorumError } from "../../core/quorum-error.ts";
+import { entryOf, KnownLayout, mayHoldKeys, NO_LAYOUT, withPools } from "../../erasure/pools/layout.ts";
+import { singlePoolStore } from "../../erasure/pools/layout-store.ts";
+import { numberHosts, numberLimit } from "../../erasure/pools/node-numbers.ts";
+import type { Pool } from "../../erasure/pools/pool-layout.ts";
+import { type Reports, readReports } from "../../erasure/pools/pool-report.ts";
+import { Pools } from "../../erasure/pools/pools.ts";
+import { resolveAll } from "../../erasure/protocol/resolve-doubt.ts";
+import type { BackgroundWork } from "../../erasure/set/background-work.ts";
+import type { SetLinks, SetResources } from "../../erasure/set/erasure-set.ts";
+import { ManagedSet } from "../../heal/drives/managed-set.ts";
+import type { DriveFormat } from "../../storage/slot/format.ts";
+import {
+  classifiedBy,
+  derivedFormat,
+  formatOwnDrives,
+  isDerived,
+  ownEmptyDrives,
+} from "../../storage/slot/joining-pool.ts";
+import {
+  inspectOnce,
+  type OpenedPool,
+  openPool,
+  type SeenPool,
+  StartError,
+  type UnseenPool,
+} from "../../storage/slot/open-pool.ts";
+import type { DriveDeps, OtherNodes } from "../../storage/slot/use-drive.ts";
+import {
+  inspectPools,
+  missingPools,
+  newBeforeFormatted,
+  placesOf,
+  refuseNested,
+  refuseWithout,
+  type SeenLayout,
+} from "./seen-pools.ts";
+import type { StoreDeps, StoreSettings } from "./store-deps.ts";
+
+export interface Opening extends Pick<SetLinks, "contendedOf"> {
+  readonly deps: StoreDeps;
+  readonly settings: StoreSettings;
+  readonly resources: SetResources;
+  readonly driveDeps: DriveDeps;
+  readonly background: BackgroundWork;
+  readonly reconnects: Emitter;
+}
+
+export interface OpenedPools {
+  readonly pools: Pools;
+  readonly sets: readonly ManagedSet[];
+  /** As they were before any new pool was formatted. */
+  readonly reports: Reports;
+  /** This node has found all pools of a cluster empty. */
+  readonly isFirstStart: boolean;
+}
+
+/** A pool whose drives are open. */
+interface Opened {
+  readonly layout: PoolLayout;
+  readonly format: DriveFormat;
+  readonly pool: Pool;
+  readonly managed: readonly ManagedSet[];
+}
+
+/** A pool that is not open yet, as it was last inspected. */
+interface Pending extends Omit<SeenLayout, "pool"> {
+  readonly seen: SeenPool | UnseenPool;
+}
+
+/** Throws StartError. */
+export async function openPools(layouts: readonly PoolLayout[], opening: Opening): Promise<OpenedPools> {
+  const { others } = opening.deps;
+  const opener = new PoolOpener(layouts, opening);
+  const opened = others === undefined ? await opener.onSingleNode() : await opener.inCluster(others);
+  const { pools, sets, reports } = opened;
+  // MinIO puts versions into other pools whatever their marks say.
+  const hasMinioRun = reports.layout === null || sets.some(({ hintStore }) => hintStore.hasForeignWrites);
+  pools.layout.needsNewEra = hasMinioRun && pools.hasSeveralPools;
+  return opened;
+}
+
+/** On a cluster, work that lacks drives is tried again until enough of them are online. */
+export async function whenPossible<T>(work: () => Promise<T>, others: OtherNodes | undefined): Promise<T> {
+  for (;;) {
+    try {
+      return await work();
+    } catch (error) {
+      if (others === undefined || !(error instanceof QuorumError)) throw error;
+      await others.wait(error.message);
+    }
+  }
+}
+
+class PoolOpener {
+  /** In the order of the arguments. */
+  private opened: readonly Opened[] = [];
+  private readonly met = new Set<Opened>();
+  private isFirstStart = false;
+  /** The store over the pools that are open so far, in which a set finds the other sets of a key. */
+  private store: Pools | null = null;
+
+  constructor(
+    private readonly layouts: readonly PoolLayout[],
+    private readonly opening: Opening,
+  ) {}
+
+  private get deploymentId(): string | null {
+    return this.opened[0]?.format.deploymentId ?? null;
+  }
+  private get inspectDeps(): Parameters<typeof placesOf>[1] {
+    const { deps, driveDeps } = this.opening;
+    return { native: deps.disk, deps: driveDeps, absolute: deps.absolute };
+  }
+
+  /** Opens formatted pools before new ones: a formatted pool names the pools that the deployment has. */
+  async onSingleNode(): Promise<OpenedPools> {
+    const { deps, background } = this.opening;
+    const seen = await inspectPools(this.layouts, { ...this.inspectDeps, refusesNew: deps.refusesNew === true });
+    const open = async (some: readonly SeenLayout[]): Promise<void> => {
+      const opened: Opened[] = [];
+      for (const one of some) opened.push(await this.open(one, one.pool));
+      await this.awaitQuorum(opened);
+      // pool.bin itself may be in doubt, so writes are resolved before the layout is known.
+      this.store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools: this.pools });
+      for (const one of opened) await this.recover(one);
+    };
+    const formatted = seen.filter(({ pool }) => pool.verdict.kind === "ready");
+    await open(formatted);
+    const reports = await this.readReports();
+    if (deps.acceptLoss !== true) refuseWithout(missingPools(reports, this.pools), reports, this.layouts);
+    await open(seen.slice(formatted.length));
+    return this.result(this.pools, new KnownLayout(reports.layout ?? undefined), reports);
+  }
+
+  async inCluster(others: OtherNodes): Promise<OpenedPools> {
+    let reports = await this.tryToOpenAll();
+    for (; typeof reports === "string"; reports = await this.tryToOpenAll()) await others.wait(reports);
+    const pools = this.numbered(this.withNewOnes(reports), reports);
+    // Without a layout every pool would count as open.
+    const seed = pools.some(({ isNew }) => isNew)
+      ? withPools(NO_LAYOUT, pools, this.opening.deps.clock.nowMs())
+      : NO_LAYOUT;
+    const layout = new KnownLayout(reports.layout ?? seed);
+    await this.awaitQuorum(this.opened.filter(({ pool }) => mayHoldKeys(layout.stateOf(pool))));
+    const result = this.result(pools, layout, reports);
+    for (const opened of this.opened) await this.recover(opened);
+    return result;
+  }
+
+  /**
+   * Opens the pools that can be opened now. Returns the reports when all are open, otherwise a description of what is
+   * missing.
+   */
+  private async tryToOpenAll(): Promise<Reports | string> {
+    const pending = await this.openFormatted();
+    const why = pending.flatMap(({ seen }) => ("why" in seen ? [seen.why] : []))[0];
+    if (this.opened.length === 0) {
+      if (why !== undefined) return why;
+      refuseNested(pending);
+      this.isFirstStart = true;
+      const first = pending.shift() as Pending;
+      await this.open(first, first.seen as SeenPool);
+    }
+    if (this.layouts.length === 1) await this.awaitQuorum(this.opened);
+    try {
+      const reports = await this.readReports();
+      // A pool that has not joined yet has no pool.bin, so a missing file implies nothing about the others.
+      const isKnown = reports.pools.length > 0 || this.opened.some(({ format }) => !isDerived(format));
+      if (!isKnown && why !== undefined) return why;
+      return (await this.openRest(pending, reports)) ?? reports;
+    } catch (error) {
+      if (!(error instanceof QuorumError)) throw error;
+      return error.message;
+    }
+  }
+
+  /** Opens the pools of which a quorum of drives shows a format, and returns the others. */
+  private async openFormatted(): Promise<Pending[]> {
+    const pending: Pending[] = [];
+    for (const layout of this.layouts.filter((one) => !this.opened.some(({ layout: open }) => open === one))) {
+      const places = placesOf(layout, this.inspectDeps);
+      const seen = await inspectOnce(places);
+      const format = formatOf(seen);
+      // Only the layout determines whether an empty drive belongs to a new pool, or replaces one and needs a rebuild.
+      const mayBeNew = format !== null && isDerived(format) && ownEmptyDrives(seen.roots).length > 0;
+      if (format === null || (mayBeNew && this.opened.length > 0)) pending.push({ layout, places, seen });
+      else await this.open({ layout, places }, seen as SeenPool);
+    }
+    return pending;
+  }
+
+  /** Opens new and offline pools. Returns why one of them must be waited for; null = all are open. */
+  private async openRest(pending: readonly Pending[], reports: Reports): Promise<string | null> {
+    const { acceptLoss } = this.opening.deps;
+    const fresh: { readonly one: Pending; readonly format: DriveFormat }[] = [];
+    for (const one of pending) {
+      const { layout, seen } = one;
+      const recorded = this.recordedFormat(one, reports);
+      const isListed = reports.pools.some(({ argument }) => argument === layout.argument);
+      const format = this.newFormat(layout, reports);
+      const hasOtherFormat = seen.roots.some(
+        ({ reading }) => reading.kind === "format" && idOf(reading.format) !== idOf(format),
+      );
+      if (recorded !== null) await this.open(one, classifiedBy(seen.roots, recorded));
+      else if (!hasOtherFormat && (!isListed || isEmpty(seen))) fresh.push({ one, format });
+      else if ("why" in seen) return seen.why;
+      else await this.open(one, seen);
+    }
+    const missing = acceptLoss === true ? [] : missingPools(reports, this.withNewOnes(reports));
+    for (const { one } of fresh) {
+      const { layout, seen } = one;
+      const later = this.opened.find((open) => this.layouts.indexOf(open.layout) > this.layouts.indexOf(layout));
+      // Its drives may turn out to be a missing pool under a new name.
+      if ("why" in seen && (missing.length > 0 || later !== undefined)) return seen.why;
+      if (later !== undefined) throw newBeforeFormatted(layout, later.layout);
+    }
+    refuseWithout(missing, reports, this.layouts);
+    if (fresh.length > 0) refuseNested(this.layouts.map((layout) => ({ places: placesOf(layout, this.inspectDeps) })));
+    for (const { one, format } of fresh) {
+      await formatOwnDrives(one.places, one.seen.roots, format);
+      await this.open(one, classifiedBy((await inspectOnce(one.places)).roots, format));
+    }
+    return null;
+  }
+
+  /** The format that the layout has for the pool. Null: it has none, or all drives are empty and must not be. */
+  private recordedFormat({ layout, seen }: Pending, reports: Reports): DriveFormat | null {
+    const entry = reports.layout?.pools.find(({ argument, isRemoved }) => argument === layout.argument && !isRemoved);
+    if (entry?.format == null || entry.format.sets.flat().length !== layout.endpoints.length) return null;
+    if (isEmpty(seen) && entry.state !== "drained" && this.opening.deps.acceptLoss !== true) return null;
+    return { ...entry.format, deploymentId: this.deploymentId ?? "", driveId: entry.id };
+  }
+
+  private newFormat({ argument, setCount, setSize }: PoolLayout, reports: Reports): DriveFormat {
+    const earlier = reports.layout?.pools.filter((entry) => entry.argument === argument && entry.isRemoved) ?? [];
+    return derivedFormat(
+      { deploymentId: this.deploymentId ?? "", argument, generation: earlier.length },
+      setCount,
+      setSize,
+    );
+  }
+
+  /** The open pools, with `isNew` on those that other nodes may not read. */
+  private withNewOnes({ layout, pools: listed }: Reports): readonly Pool[] {
+    return this.opened.map(({ pool, format }) => {
+      const isListed =
+        layout === null
+          ? listed.some(({ argument }) => argument === pool.argument)
+          : entryOf(layout, pool) !== undefined;
+      const isFirst = pool === this.opened[0]?.pool && listed.length === 0;
+      return { ...pool, isNew: !isListed && !isFirst && (layout !== null || isDerived(format)) };
+    });
+  }
+
+  /** Gives this node and its peers their numbers, and returns the pools with them. */
+  private numbered(pools: readonly Pool[], reports: Reports): readonly Pool[] {
+    const { deps, resources } = this.opening;
+    if (deps.hosts === undefined || deps.peers === undefined || deps.hosts.isSingleNode === true) return pools;
+    const hosts = this.layouts.map(({ endpoints }) => deps.hosts?.hostsOf(endpoints) ?? []);
+    const numbers = numberHosts(
+      reports.layout ?? NO_LAYOUT,
+      pools.map(({ id }, i) => ({ id, hosts: hosts[i] ?? [] })),
+    );
+    deps.hosts.renumber(numbers);
+    const limit = numberLimit(reports.layout ?? NO_LAYOUT, numbers.values());
+    resources.stamps.renumber(deps.peers.place.number, limit, deps.node?.processes);
+    return pools.map((pool, i) => ({ ...pool, nodes: hosts[i]?.map((host) => numbers.get(host) as number) ?? [] }));
+  }
+
+  // ---- steps shared by single-node and cluster startup
+
+  private get pools(): readonly Pool[] {
+    return this.opened.map(({ pool }) => pool);
+  }
+
+  private async open({ layout, places }: Omit<SeenLayout, "pool">, seen: SeenPool): Promise<Opened> {
+    const drives = await openPool({ ...places, deploymentId: this.deploymentId }, seen);
+    const { format } = drives;
+    const managed = setsOf(drives, this.layouts.indexOf(layout), layout, {
+      ...this.opening,
+      otherPoolsOf: (set, key) => this.store?.otherPoolsOf(set, key) ?? [],
+    });
+    const pool: Pool = {
+      id: idOf(format),
+      argument: layout.argument,
+      format: { sets: format.sets.map((ids) => [...ids]), distribution: format.distribution },
+      startsEmpty: seen.verdict.kind === "fresh",
+      sets: managed.map(({ set }) => set),
+      placement: format.distribution,
+    };
+    const own = managed.flatMap(({ slots }) => slots).filter(({ remote }) => remote === null);
+    this.opening.deps.hosts?.serve(
+      format.deploymentId,
+      own.map(({ guard }) => guard),
+    );
+    const opened = { layout, format, pool, managed };
+    this.opened = [...this.opened, opened].sort(
+      (a, b) => this.layouts.indexOf(a.layout) - this.layouts.indexOf(b.layout),
+    );
+    return opened;
+  }
+
+  private async awaitQuorum(some: readonly Opened[]): Promise<void> {
+    const sets = some.filter((opened) => !this.met.has(opened)).flatMap(({ pool }) => pool.sets);
+    for (const opened of some) this.met.add(opened);
+    if (sets.length > 0) await this.opening.deps.awaitQuorum?.(sets);
+  }
+
+  /** Loads the hinted-handoff records, and resolves the writes that a crash left in doubt. */
+  private async recover({ managed }: Opened): Promise<void> {
+    for (const { hintStore } of managed) await hintStore.open();
+    for (const { set } of managed) {
+      const { decided, waiting } = await resolveAll(set);
+      if (decided > 0 || waiting.length > 0)
+        this.opening.deps.log.info("in-doubt writes recovered", { decided, waiting: waiting.length });
+    }
+    for (const one of managed) one.trustReplacedDrives();
+  }
+
+  /** Throws QuorumError if the command line names several pools, one cannot read pool.bin, and no other has it. */
+  private async readReports(): Promise<Reports> {
+    const { background, deps } = this.opening;
+    const read = (some: readonly Opened[]): Promise<Reports> =>
+      readReports(some.map(({ pool }) => singlePoolStore({ deploymentId: this.deploymentId ?? "", background }, pool)));
+    const reports = await read(this.opened);
+    if (reports.failure === null || reports.pools.length > 0) return reports;
+    if (this.layouts.length === 1) {
+      // A single pool cannot be drained, so a lost set need not stop the start.
+      deps.log.warn("pool.bin cannot be read", { message: reports.failure.message });
+      return reports;
+    }
+    // A pool that is being added may have too few drives so far.
+    const older = this.opened.filter(({ format }) => !isDerived(format));
+    const again = older.length > 0 && older.length < this.opened.length ? await read(older) : reports;
+    if (again.failure !== null) throw again.failure;
+    return again;
+  }
+
+  private result(pools: readonly Pool[], layout: KnownLayout, reports: Reports): OpenedPools {
+    const { background, deps } = this.opening;
+    if (pools.every((pool) => layout.stateOf(pool) === "drained"))
+      throw new StartError(
+        "PoolAway",
+        "every pool of the command line is drained: name the pools that took their objects",
+      );
+    for (const { argument } of pools.filter((pool) => layout.stateOf(pool) === "drained"))
+      deps.log.info("drained pool is still in the arguments", { pool: argument });
+    const store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools, layout });
+    this.store = store;
+    store.addParityAfterRollForward();
+    layout.needsNewEra = true; // until the drives have shown which server used them last
+    return {
+      pools: store,
+      sets: this.opened.flatMap(({ managed }) => managed),
+      reports,
+      isFirstStart: this.isFirstStart,
+    };
+  }
+}
+
+function idOf({ sets }: DriveFormat): string {
+  return sets[0]?.[0] ?? "";
+}
+function formatOf(seen: SeenPool | UnseenPool): DriveFormat | null {
+  return "verdict" in seen && seen.verdict.kind === "ready" ? seen.verdict.reference : null;
+}
+function isEmpty(seen: SeenPool | UnseenPool): boolean {
+  return "verdict" in seen && seen.verdict.kind === "fresh";
+}
+
+function setsOf(
+  pool: OpenedPool,
+  poolIndex: number,
+  layout: PoolLayout,
+  opening: Opening & Pick<SetLinks, "otherPoolsOf">,
+): ManagedSet[] {
+  const { endpoints, setSize, setCount } = layout;
+  const { driveDeps, resources, background, reconnects, settings, deps, contendedOf, otherPoolsOf } = opening;
+  const { format, replaced } = pool;
+  const onOnline = (): void => reconnects.emit();
+  const places = pool.places.map((place, position) => {
+    const isReplaced = replaced.includes(position);
+    return { place, position, endpoints, format, isReplaced, deps: driveDeps, log: deps.log, onOnline };
+  });
+  const { standardParity, reducedParity, hintBytesMax } = settings;
+  const { log, seenAs } = deps;
+  return Array.from({ length: setCount }, (_, setIndex) => {
+    const slots = places.slice(setIndex * setSize, (setIndex + 1) * setSize);
+    const shape = { poolIndex, setIndex, slots, standardParity, reducedParity, links: { contendedOf, otherPoolsOf } };
+    return new ManagedSet({ ...shape, resources, background, log, hintBytesMax, seenAs });
+  });
+}

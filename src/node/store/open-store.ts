@@ -1,0 +1,241 @@
+/**
+ * Opens the drives of the command line as a store, for the server and the commands. It locks the drives before it reads
+ * them, so that no other process changes what it reads.
+ */
+
+import { CachedReads } from "../../codec/cached-reads.ts";
+import { type Codec, loadCodec } from "../../codec/native.ts";
+import { NativePool } from "../../codec/pool.ts";
+import { layoutPools, type PoolLayout } from "../../config/endpoints.ts";
+import type { ServerOptions } from "../../config/options.ts";
+import { storageClassesOf } from "../../config/storage-class.ts";
+import type { CautiousTime } from "../../core/cautious-time.ts";
+import type { TurnWatch } from "../../core/turn-watch.ts";
+import type { SpanSink } from "../../observe/live/trace.ts";
+import type { Log } from "../../observe/log.ts";
+import { namedWaits } from "../../observe/long-turns.ts";
+import { LOG_DEFAULTS } from "../../storage/commit/drive-log.ts";
+import { NativeFlows } from "../../storage/files/native-flows.ts";
+import { NativeLinks } from "../../storage/files/native-link.ts";
+import { RowCache } from "../../storage/index/row-cache.ts";
+import { identifyDrive } from "../../storage/slot/drive-identity.ts";
+import { DriveOwners, type OwnerIdentity } from "../../storage/slot/drive-owners.ts";
+import type { Clock } from "../../sys/clock.ts";
+import { FlowThreads } from "../../sys/flow-threads.ts";
+import type { SystemTrust } from "../../sys/net/trust-store.ts";
+import type { Rng } from "../../sys/rng.ts";
+import { SqliteTables } from "../../sys/sqlite-tables.ts";
+import { keptFilesMaxOf } from "../descriptors.ts";
+import { cachedMetaOfDrive, checkMemoryLimit, loggedKeysOfDrive, memoryBudget } from "../memory-budget.ts";
+import type { WorkerRole } from "../processes/supervisor-link.ts";
+import { type AssembledStore, assembleStore } from "./assemble-store.ts";
+import type { PeerNodes } from "./peer-nodes.ts";
+import type { StoreDeps } from "./store-deps.ts";
+import { TimeKeeper } from "./time-keeper.ts";
+
+const INLINE_BYTES_DEFAULT = 128 * 1024;
+/**
+ * Threads beyond one per core serve calls that wait for drives. One drive may occupy 48 of them (`native/pool/pool.c`).
+ */
+const THREADS_MAX = 256;
+const ISAS = { auto: -1, portable: 0, neon: 1, avx2: 3, avx512: 4 } as const;
+
+export interface Runtime {
+  readonly clock: Clock;
+  readonly rng: Rng;
+  readonly log: Log;
+  readonly cores: number;
+  /** Default: no limit. */
+  readonly memoryLimitBytes?: number;
+  /** Makes a path argument absolute. */
+  readonly absolute: (path: string) => string;
+  /** The process user's home directory. Certificates are loaded from there if no option names a directory. */
+  readonly homeFolder?: string;
+  /** The location of the system trust store according to the environment. Default: the usual paths. */
+  readonly systemTrust?: SystemTrust;
+  /** Written to the drives' lock files, so that a waiting process can report who holds them. */
+  readonly owner: OwnerIdentity;
+  /** How long to wait for drives that another process has locked. */
+  readonly driveWaitMs: number;
+  /** Whether drives without a deployment are refused, and not formatted. Only the server formats drives. */
+  readonly refusesNew: boolean;
+  /** Called when the drives are locked, before any is read or formatted. It is awaited, and may throw. */
+  readonly onLocked?: () => unknown;
+  /** Ends the wait for locked drives. */
+  readonly stop?: AbortSignal;
+  /** Measures event loop stalls. Set only in the server. */
+  readonly work?: TurnWatch | undefined;
+  /** Receives traces of this work. Default: none are made. */
+  readonly spans?: SpanSink | undefined;
+  /** Set if the node runs several processes. `memoryLimitBytes` is then the share of this one. */
+  readonly worker?: WorkerRole | undefined;
+}
+
+/** The codec and its threads. */
+export interface RunningCodec {
+  readonly codec: Codec;
+  readonly native: NativePool;
+  readonly flowThreads: FlowThreads;
+  readonly links: NativeLinks;
+}
+
+/** An AssembledStore with the codec and the drive locks that it uses. */
+export interface OpenedStore extends AssembledStore, RunningCodec {
+  readonly owners: DriveOwners;
+  readonly time: CautiousTime;
+}
+
+/** How many processes the node runs. */
+function processesOf({ worker }: Pick<Runtime, "worker">): number {
+  return worker?.place.ports.length ?? 1;
+}
+
+/** Loads the codec and starts its threads. */
+export function startCodec(options: ServerOptions, runtime: Runtime): RunningCodec {
+  const codec = codecOf(options);
+  const keptFilesMax = keptFilesMaxOf(options);
+  const native = new NativePool(codec, {
+    threads: options.codecThreads > 0 ? options.codecThreads : Math.ceil(runtime.cores / processesOf(runtime)),
+    threadsMax: THREADS_MAX,
+    keptFilesMax,
+    work: runtime.work,
+  });
+
+  // Each flow and each link has descriptors too.
+  const { flows } = memoryBudget(runtime.memoryLimitBytes);
+  const flowThreads = new FlowThreads(native, Math.min(flows.threads, Math.ceil(keptFilesMax / 2)));
+  const linksMax = Math.min(flows.links, Math.ceil(keptFilesMax / 8));
+  return {
+    codec,
+    native,
+    flowThreads,
+    links: new NativeLinks({ codec, disk: native, threads: flowThreads }, linksMax),
+  };
+}
+
+export function codecOf(options: Pick<ServerOptions, "codecIsa">): Codec {
+  return loadCodec({ isa: ISAS[options.codecIsa] });
+}
+
+/**
+ * Locks and opens the drives. Throws OwnerError if another process keeps a drive locked, and StartError if the drives
+ * cannot be opened.
+ */
+export async function openStore(
+  options: ServerOptions,
+  endpoints: readonly string[],
+  runtime: Runtime,
+  running: RunningCodec = startCodec(options, runtime),
+  peerNodes: PeerNodes | null = null,
+): Promise<OpenedStore> {
+  const { clock, rng, log, owner, driveWaitMs } = runtime;
+  const layouts = layoutPools(endpoints, options.setDriveCount);
+  const all = layouts.flatMap((layout) => layout.endpoints);
+  const drives = peerNodes === null ? all : all.filter((endpoint) => peerNodes.isOwn(endpoint));
+  const owners = new DriveOwners({ disk: running.native, clock, rng, identity: owner });
+  const print = (message: string): void => log.warn("drives in use", { message });
+  await owners.takeAll(
+    drives.map((endpoint) => peerNodes?.pathOf(endpoint) ?? runtime.absolute(endpoint)),
+    driveWaitMs,
+    print,
+    runtime.stop,
+  );
+  try {
+    await runtime.onLocked?.();
+    return await openOwned(options, layouts, { running, owners, peerNodes }, runtime);
+  } catch (error) {
+    await owners.releaseAll();
+    throw error;
+  }
+}
+
+interface OwnedDrives {
+  readonly running: RunningCodec;
+  readonly owners: DriveOwners;
+  readonly peerNodes: PeerNodes | null;
+}
+
+async function openOwned(
+  options: ServerOptions,
+  layouts: readonly PoolLayout[],
+  { running, owners, peerNodes }: OwnedDrives,
+  { clock, rng, log, spans, absolute, work, worker, refusesNew, memoryLimitBytes = Number.POSITIVE_INFINITY }: Runtime,
+): Promise<OpenedStore> {
+  const { codec, native, flowThreads } = running;
+  const classes = storageClassesOf(
+    layouts.map((l) => l.setSize),
+    { standard: options.standardClass, reduced: options.reducedClass },
+  );
+  const drives = layouts.flatMap(({ endpoints }) => endpoints).filter((one) => peerNodes?.isOwn(one) ?? true).length;
+  const isFirstProcess = (worker?.place.index ?? 0) === 0;
+  if (isFirstProcess) checkMemoryLimit(memoryLimitBytes, { drives, isClustered: peerNodes !== null }, log);
+  const budget = memoryBudget(memoryLimitBytes);
+  const keysMax = loggedKeysOfDrive(budget, drives);
+  const tables = new SqliteTables(new CachedReads(codec), budget.indexCacheBytes / drives);
+  const warn = (message: string): void => log.warn("drive", { message });
+  const place = (endpoint: string): string => peerNodes?.pathOf(endpoint) ?? absolute(endpoint);
+  const keeper = new TimeKeeper({ clock, log, acceptClock: options.acceptClock });
+  const deps: StoreDeps = {
+    codec,
+    disk: native,
+    flows: new NativeFlows({ codec, disk: native, threads: flowThreads }),
+    clock,
+    clockOf: (job) => (work === undefined ? clock : namedWaits(clock, work, job)),
+    nextTurn: () => clock.yieldNow(),
+    rng,
+    log,
+    spans,
+    absolute: place,
+    owners,
+    identify: identifyDrive,
+    ...(peerNodes === null ? {} : clusterDeps(peerNodes)),
+    time: keeper.time,
+    async awaitQuorum(sets) {
+      await peerNodes?.awaitQuorum(sets);
+      await keeper.load(sets);
+    },
+    allowRootDrive: options.allowRootDrive,
+    refusesNew,
+    acceptLoss: options.acceptLoss,
+    commitLog: {
+      ...LOG_DEFAULTS,
+      totalBytes: options.logSizeBytes,
+      applyAfterMs: options.applyAfterMs,
+      keysMax,
+      cachedMetaBytes: cachedMetaOfDrive(budget, drives),
+    },
+    index: { tables, clock, rowCache: new RowCache(budget.largeMeta.rowBytes), warn },
+  };
+  peerNodes?.registerHandlers(native, deps);
+  peerNodes?.readSiblingsWith(native);
+  const store = await assembleStore(layouts, deps, {
+    ...classes,
+    reducedCoversNode: options.reducedClass === "",
+    inlineBytesMax: options.inlineBlockBytes ?? INLINE_BYTES_DEFAULT,
+    parityGrows: options.storageClassOptimize === "availability",
+    writeBytesMax: budget.writeBytes,
+    readBytesMax: budget.readBytes,
+    gatheringBytes: budget.gatheringBytes,
+    spareBytes: budget.spareBytes,
+    queueBudget: budget.queues,
+  });
+  await keeper.start();
+  const close: AssembledStore["close"] = async (beforeDrives) => {
+    await keeper.stop();
+    await store.close(beforeDrives);
+    await tables.close();
+    await owners.releaseAll();
+  };
+  return { ...store, ...running, owners, time: keeper.time, close };
+}
+
+function clusterDeps(peerNodes: PeerNodes): Pick<StoreDeps, "others" | "hosts" | "peers" | "node" | "nodesWith"> {
+  const { cluster } = peerNodes;
+  return {
+    others: peerNodes,
+    hosts: peerNodes,
+    peers: cluster,
+    node: cluster.place,
+    nodesWith: (endpoints) => peerNodes.nodesWith(endpoints),
+  };
+}

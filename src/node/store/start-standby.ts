@@ -1,0 +1,34 @@
+/** Connects the standby snapshot (erasure/pools/standby.ts) to the documents of identities and buckets. */
+import { documentPath } from "../../bucket/catalog.ts";
+import { ownDocumentsPath } from "../../bucket/own-documents.ts";
+import type { Pools } from "../../erasure/pools/pools.ts";
+import { Standby, type StandbyDeps, type StandbyScope } from "../../erasure/pools/standby.ts";
+import { documentName, FORMAT_PATH, IAM_FOLDER, isLeafPath } from "../../iam/iam-state.ts";
+import type { AssembledStore } from "./assemble-store.ts";
+
+/** Call it before the first read of an identity or a bucket. */
+export function startStandby(
+  { pools, register, sets }: Pick<AssembledStore, "pools" | "register" | "sets">,
+  deps: Pick<StandbyDeps, "clock" | "log">,
+): Standby {
+  const isForeign = sets.some(({ hintStore }) => hintStore.hasForeignWrites);
+  const standby = new Standby({ ...deps, pools, register, scope: scopeOf(pools), isForeign });
+  pools.useFallback(standby);
+  standby.start();
+  return standby;
+}
+
+function scopeOf(pools: Pools): StandbyScope {
+  const ofBucket = (name: string): readonly string[] => [documentPath(name), ownDocumentsPath(name)];
+  const bucketDocuments = (path: string): readonly string[] => ofBucket(path.split("/")[1] ?? "");
+  const isOfIam = (path: string): boolean => path === FORMAT_PATH || documentName(path) !== null;
+  return {
+    covers: (path) => isOfIam(path) || bucketDocuments(path).includes(path),
+    coversFolder: (prefix) => prefix === IAM_FOLDER,
+    changedWith: (path) => (isOfIam(path) ? [path] : bucketDocuments(path)),
+    list: async () => [
+      ...(await pools.listDocuments(IAM_FOLDER, isLeafPath)).filter(isOfIam),
+      ...(await pools.listBuckets()).flatMap(({ name }) => ofBucket(name)),
+    ],
+  };
+}

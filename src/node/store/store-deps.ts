@@ -1,0 +1,81 @@
+/** What a store is built from: its dependencies and its settings. */
+import type { Codec } from "../../codec/native.ts";
+import type { CautiousTime } from "../../core/cautious-time.ts";
+import type { Peers } from "../../core/peers.ts";
+import type { DamageSink } from "../../erasure/set/damage.ts";
+import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
+import type { NodePlace } from "../../erasure/set/stamps.ts";
+import type { Log } from "../../observe/log.ts";
+import type { Drive } from "../../storage/drive/drive.ts";
+import type { Flows } from "../../storage/drive/flows.ts";
+import type { DriveDeps } from "../../storage/slot/use-drive.ts";
+import type { Clock } from "../../sys/clock.ts";
+import type { SharedDisk } from "../../sys/disk.ts";
+
+/** The store's dependencies. */
+export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
+  readonly codec: Codec;
+  /** Reads and writes the drives' files, and runs the codec's jobs. */
+  readonly disk: SharedDisk;
+  readonly flows: Flows;
+  readonly log: Log;
+  /** Returns a view of `clock` that attributes event loop stalls to `job`. Default: every job uses `clock`. */
+  readonly clockOf?: (job: string) => Clock;
+  /** Yields to the event loop before newly allocated memory is used. Default: no yield. */
+  readonly nextTurn?: () => Promise<void>;
+  /** This node's position in the cluster. Default: a single node. */
+  readonly node?: NodePlace;
+  /** Keeps stamps and cleanup from following a clock that is far ahead. Default: they follow it. */
+  readonly time?: CautiousTime;
+  /** The other nodes. Default: none. */
+  readonly peers?: Peers;
+  /** The numbers of the nodes that have these drives. Default: all nodes. */
+  readonly nodesWith?: (endpoints: readonly string[]) => readonly number[];
+  /** The connections to the peers. Without it, node numbers are fixed and drives are exposed by other means. */
+  readonly hosts?: ClusterHosts;
+  /** Called with the sets that requests will use, before anything is written to them. Waits for enough drives. */
+  readonly awaitQuorum?: (sets: readonly ErasureSet[]) => Promise<void>;
+  /** Whether to refuse drives without a deployment, instead of formatting them. Default: no. */
+  readonly refusesNew?: boolean;
+  /** Makes the path of an endpoint absolute. */
+  readonly absolute: (endpoint: string) => string;
+  /** Receives damage reports. Default: the heal queue. */
+  readonly damage?: DamageSink;
+  /** Wraps the drive at a position of its set. Simulations inject faults here. */
+  readonly seenAs?: (drive: Drive, position: number) => Drive | null;
+}
+
+import type { QueueBudget } from "../memory-budget.ts";
+
+export interface StoreSettings {
+  readonly standardParity: number;
+  readonly reducedParity: number;
+  /** True unless the operator chose `reducedParity`. See `SetResources`. */
+  readonly reducedCoversNode?: boolean;
+  /** A PUT whose shards have at most this many bytes is stored inside `xl.meta`. */
+  readonly inlineBytesMax: number;
+  /** Whether objects written while drives are offline get more parity. */
+  readonly parityGrows: boolean;
+  readonly writeBytesMax: number;
+  readonly readBytesMax: number;
+  readonly gatheringBytes?: number;
+  readonly spareBytes?: number;
+  /** Default: that of a node without a memory limit. */
+  readonly queueBudget?: QueueBudget;
+  /** Limit for the hints of one drive. */
+  readonly hintBytesMax?: number;
+}
+
+/** The interface through which startup informs the peer connections. */
+export interface ClusterHosts {
+  /** The peers are the processes of a single node. That has the number 0, as it has with one process. */
+  readonly isSingleNode?: boolean;
+  /** Lets the other nodes use these drives. */
+  serve(deploymentId: string, own: readonly Drive[]): void;
+  /** The names of the hosts of these drives, each once, in the order of the drives. */
+  hostsOf(endpoints: readonly string[]): readonly string[];
+  /** Gives every host its number. */
+  renumber(numbers: ReadonlyMap<string, number>): void;
+  /** For each pool of the arguments, whether a node that lacks it must not serve. */
+  requirePools(areRequired: readonly boolean[]): void;
+}
