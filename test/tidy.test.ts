@@ -263,8 +263,13 @@ describe("shape", () => {
   const statements = (count: number): string => "  step();\n".repeat(count);
 
   test("a file over 600 lines is refused, one of 600 accepted", () => {
-    expect(planted("src/core/a.ts", "// line\n".repeat(599))).toEqual([]);
-    expect(planted("src/core/a.ts", "// line\n".repeat(600))).toEqual(["file size@601"]);
+    expect(planted("src/core/a.ts", statements(600))).toEqual([]);
+    expect(planted("src/core/a.ts", statements(601))).toEqual(["file size@601"]);
+  });
+
+  test("blank lines and comments count towards no limit", () => {
+    const paragraphs = "  // Why.\n  step();\n\n".repeat(68);
+    expect(planted("src/core/a.ts", `function f(): void {\n${paragraphs}}\n`.repeat(8))).toEqual([]);
   });
 
   test.each([

@@ -5,7 +5,7 @@
  */
 import { posix } from "node:path";
 import { layersBelow } from "./layers.ts";
-import { countLines, lineAt, maskSource, type SourceFile } from "./source-text.ts";
+import { countCodeLines, lineAt, maskSource, type SourceFile } from "./source-text.ts";
 
 export interface Violation {
   readonly rule: string;
@@ -14,6 +14,7 @@ export interface Violation {
   readonly message: string;
 }
 
+/** Blank lines and comments count towards neither limit. */
 export const FILE_LINES_MAX = 600;
 export const FUNCTION_LINES_MAX = 70;
 
@@ -348,7 +349,7 @@ function checkFunctions(file: SourceFile, masked: string): Violation[] {
     const open = opens.pop();
     if (open === undefined) continue;
     const first = lineAt(masked, open);
-    const lines = lineAt(masked, i) - first + 1;
+    const lines = countCodeLines(masked.slice(open, i + 1));
     if (lines > FUNCTION_LINES_MAX && opensFunction(masked, open)) {
       const message = `a function of ${lines} lines; ${FUNCTION_LINES_MAX} at most: name its steps`;
       found.push({ rule: "function size", path: file.path, line: first, message });
@@ -357,14 +358,14 @@ function checkFunctions(file: SourceFile, masked: string): Violation[] {
   return found;
 }
 
-function checkShape(file: SourceFile): Violation[] {
+function checkShape(file: SourceFile, masked: string): Violation[] {
   const found: Violation[] = [];
   const fail = (rule: string, line: number, message: string): void => {
     found.push({ rule, path: file.path, line, message });
   };
-  const lines = countLines(file.text);
+  const lines = countCodeLines(masked);
   if (lines > FILE_LINES_MAX) {
-    fail("file size", FILE_LINES_MAX + 1, `${lines} lines; ${FILE_LINES_MAX} at most: give a part its own file`);
+    fail("file size", FILE_LINES_MAX + 1, `${lines} lines of code; ${FILE_LINES_MAX} at most: give a part its own file`);
   }
   const opening = /\.tsx?$/.test(file.path) ? "/**" : "/*";
   if (!file.text.startsWith(opening)) {
@@ -393,9 +394,10 @@ function checkRegularExpressions(file: SourceFile): Violation[] {
 
 /** All violations in one file of `src`: TypeScript by every rule, C by size, header and name. */
 export function evaluate(file: SourceFile): Violation[] {
-  const found = checkShape(file);
-  if (!file.path.endsWith(".ts")) return found;
   const masked = maskSource(file.text);
+  const found = checkShape(file, masked);
+  if (!file.path.endsWith(".ts")) return found;
+
   for (const site of importsOf(file, masked)) {
     const violation = checkImport(file, site);
     if (violation !== null) found.push(violation);

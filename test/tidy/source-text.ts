@@ -123,6 +123,7 @@ export function lineAt(text: string, offset: number): number {
   return line;
 }
 
-export function countLines(text: string): number {
-  return text.split("\n").length - (text.endsWith("\n") ? 1 : 0);
+/** Counts the lines that are neither blank nor comments, in a text that `maskSource` has returned. */
+export function countCodeLines(masked: string): number {
+  return masked.split("\n").filter((line) => line.trim() !== "").length;
 }
