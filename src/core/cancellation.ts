@@ -13,3 +13,6 @@ export interface Cancellation {
   /** Resolves in an event loop turn that has the budget to parse this many bytes. Throws if the work is cancelled. */
   turnToParse?(bytes: number): Promise<void>;
 }
+
+/** For work that nobody can cancel. All nodes of a process share it, so a listener on it must be removed. */
+export const NEVER_ABORTED: AbortSignal = new AbortController().signal;

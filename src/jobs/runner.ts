@@ -2,6 +2,7 @@
  * JobRunner runs one kind of job on every erasure set (ADR 0060). It owns the lease, the status record, the throttle
  * and the schedule. Each set has a loop of its own, so that a set that is slow or has no quorum delays no other.
  */
+import { NEVER_ABORTED } from "../core/cancellation.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Log } from "../observe/log.ts";
@@ -14,8 +15,6 @@ import { LogLimiter } from "./log-limiter.ts";
 import { emptyStatus, type JobStatus, loadStatus, nextPass, noteOf } from "./status.ts";
 import { type ClientLoadFacts, Throttle } from "./throttle.ts";
 import { RoundWorker } from "./worker.ts";
-
-const NEVER = new AbortController().signal;
 
 /** The parts of a job that all sets share. */
 export interface JobKind {
@@ -128,12 +127,12 @@ export class SetLoop<J extends Job> {
 
   /** Runs the pass and the retries that are due, if this node may. */
   async round(stop: AbortSignal): Promise<void> {
-    const lease = this.kind.scope === "leased" ? this.deps.lease(this.job.set) : NEVER;
+    const lease = this.kind.scope === "leased" ? this.deps.lease(this.job.set) : NEVER_ABORTED;
     if (this.lease?.aborted === true) this.status = null; // another node may have moved the cursor
     this.lease = lease;
     if (lease === null || this.deps.isInUse?.(this.job.set) === false) return;
     try {
-      await this.work(lease === NEVER ? stop : AbortSignal.any([lease, stop]));
+      await this.work(lease === NEVER_ABORTED ? stop : AbortSignal.any([lease, stop]));
     } catch (error) {
       if (!lease.aborted || stop.aborted) throw error;
     }

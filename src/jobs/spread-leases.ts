@@ -3,6 +3,7 @@
  * voter of a shard claims its lock. Others claim it when it has been free for a moment, and hand it back when that node
  * asks for it. Two nodes can hold one lease for a moment, so the work must be safe to do twice.
  */
+import { NEVER_ABORTED } from "../core/cancellation.ts";
 import { Emitter } from "../core/emitter.ts";
 import type { LockClaim, LockSpec, NodeLocks } from "../core/locks.ts";
 import { type Peers, peerAt } from "../core/peers.ts";
@@ -11,7 +12,6 @@ import { type Clock, untilNextTick } from "../sys/clock.ts";
 const CHECK_MS = 500;
 /** How many checks must find a lock free before a node other than the preferred one claims it. */
 const FREE_CHECKS = 2;
-const NEVER_LOST = new AbortController().signal;
 
 export interface SpreadLeasesDeps {
   readonly locks: NodeLocks;
@@ -46,7 +46,7 @@ export class SpreadLeases<Key> {
 
   /** A signal that aborts when this node loses the lease. Null if it does not hold it now. */
   of(key: Key): AbortSignal | null {
-    if (this.deps.peers.others.length === 0) return NEVER_LOST;
+    if (this.deps.peers.others.length === 0) return NEVER_ABORTED;
     const shard = this.shards.get(key);
     return shard?.isHeld === true && shard.claim?.lost.aborted === false ? shard.claim.lost : null;
   }

@@ -1,5 +1,7 @@
 /** Tombstones are invisible to clients but keep a bucket's directories alive, so DeleteBucket has to deal with them. */
+
 import type { Bucket } from "../bucket/catalog.ts";
+import { NEVER_ABORTED } from "../core/cancellation.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import { listQueues, queueEntries, readQueue } from "../erasure/list/outbox-queues.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
@@ -13,7 +15,6 @@ import type { RuleCache } from "./rule-cache.ts";
 /** Clients empty a bucket and delete it at once. While the backlog of purges shrinks, the request waits for it. */
 const DRAIN = { checkMs: 250, stalledChecksMax: 8, checksMax: 80 } as const;
 const REMOVALS_AT_ONCE = 16;
-const NEVER_ABORTED = new AbortController().signal;
 
 interface RemovalDeps {
   readonly objects: ObjectContext;

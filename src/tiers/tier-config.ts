@@ -2,9 +2,11 @@
  * Reads and writes `config/tier-config.bin` in MinIO's form: four bytes of header and MessagePack. With a KMS it is an
  * SSE-S3 object, because it holds the tiers' secret keys. Source: docs/format.md §7.
  */
+
 import { Unpackr } from "msgpackr/unpack";
 import { z } from "zod";
 import { openStream, sealStream } from "../codec/dare.ts";
+import { NEVER_ABORTED } from "../core/cancellation.ts";
 import { FormatError } from "../core/format-error.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import { encodeMessage } from "../core/rpc-topic.ts";
@@ -18,7 +20,6 @@ export const CONFIG_PLACE = { bucket: SYSTEM_BUCKET, key: "config/tier-config.bi
 export const TIER_TYPES = ["unsupported", "s3", "azure", "gcs", "minio"] as const;
 const HEADER = Uint8Array.of(1, 0, 2, 0);
 const NONCE_BYTES = 12;
-const NO_SIGNAL = new AbortController().signal;
 
 const text = z.string().default("");
 export const BACKEND = z.looseObject({
@@ -90,7 +91,7 @@ export async function writeTiers(
   const metaUsr = new Map([["etag", key === null ? md5.toString("hex") : sealEtag(transforms, key.objectKey, md5)]]);
   key?.objectKey.fill(0);
   const content = { body: sourceOf(bytes), sizeBytes: bytes.length, digests: 0 };
-  const place = { ...CONFIG_PLACE, signal: NO_SIGNAL };
+  const place = { ...CONFIG_PLACE, signal: NEVER_ABORTED };
   await using staged = await store.stage({ ...place, ...content, storageClass: "STANDARD", inline: "unversioned" });
   await store.commit({
     ...place,

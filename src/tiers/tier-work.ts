@@ -2,8 +2,10 @@
  * The steps that change where a version's data are: transition, restore, recall, and the deletion of remote objects.
  * Each may be repeated, run twice at once, or be cut off anywhere. All throw QuorumError, RemoteError or ObjectError.
  */
+
 import { dueAfter } from "../bucket/lifecycle.ts";
 import { hasStarted } from "../bucket/lifecycle-start.ts";
+import { NEVER_ABORTED } from "../core/cancellation.ts";
 import { messageOf } from "../core/message-of.ts";
 import { type Rewrite, rewriteVersion } from "../erasure/move/rewrite-version.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
@@ -44,7 +46,6 @@ const GRACE_MS = 24 * 3_600_000;
 /** After a timeout, work on that tier fails at once for this long, or until it responds to a probe. */
 const BACKOFF_MS = 120_000;
 const EVENT_NAMES = { transitioned: "s3:ObjectTransition:Complete", restored: "s3:ObjectRestore:Completed" } as const;
-const NO_SIGNAL = new AbortController().signal;
 
 /** Decides on the download of a restore: it calls `download`, or leaves it to somebody else. */
 export type DownloadGate = (download: () => Promise<void>, place: KeyName) => Promise<void>;
@@ -317,7 +318,7 @@ export class TierWork {
     if (bucket === null) return;
     const target = {
       ...place,
-      by: { accessKey: null, signal: NO_SIGNAL },
+      by: { accessKey: null, signal: NEVER_ABORTED },
       origin: "server",
       cause: "lifecycle",
     } as const;

@@ -2,7 +2,9 @@
  * addParity: re-encodes a version that a resolver has rolled forward after its writer died (ADR 0075). It has replaced
  * an acknowledged version, and has only k shards until the writer's node returns.
  */
+
 import { Digest } from "../../codec/checksum.ts";
+import { NEVER_ABORTED } from "../../core/cancellation.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { ObjectPath, Stamp } from "../../storage/drive/drive.ts";
 import { decodeKey } from "../../storage/drive/key-path.ts";
@@ -15,8 +17,6 @@ import { countAvailable, parityFor } from "../set/redundancy.ts";
 import type { CommitRequest, StoredVersion } from "../store.ts";
 import { ensureRedundancy, StagedShards } from "../write/staged-shards.ts";
 import type { UploadHost } from "./pool-layout.ts";
-
-const NO_SIGNAL = new AbortController().signal;
 
 /**
  * Replaces the version that the commit `stamp` put by a coding with spare shards, and keeps its id, time and metadata.
@@ -39,7 +39,7 @@ export async function addParity(host: UploadHost, set: ErasureSet, key: ObjectPa
       if (now?.writeStamp !== stamp) return null;
       return { kind: "put", versionId, staged, metaUsr: now.metaUsr, metaSys: now.metaSys, modTimeNs: now.modTimeNs };
     };
-    await host.commit({ bucket: key.bucket, key: decodeKey(key.path), reads: "latest", decide, signal: NO_SIGNAL });
+    await host.commit({ bucket: key.bucket, key: decodeKey(key.path), reads: "latest", decide, signal: NEVER_ABORTED });
   } catch (error) {
     if (!(error instanceof QuorumError)) throw error; // the offline drives have hints, and are healed when they return
     set.trace("parity not added", key, stamp, { message: error.message });

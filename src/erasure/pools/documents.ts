@@ -4,6 +4,7 @@
  * no lock, and any number of nodes can change a document at once.
  */
 
+import { NEVER_ABORTED } from "../../core/cancellation.ts";
 import { processLocks } from "../../core/process-locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { sourceOf } from "../../core/streams/byte-stream.ts";
@@ -26,7 +27,6 @@ import type {
   VersionChange,
 } from "../store.ts";
 
-const NO_SIGNAL = new AbortController().signal;
 const MD5 = 1;
 const DOCUMENTS_A_PAGE = 1000;
 /** Maximum attempts when other nodes keep changing the same document. */
@@ -151,7 +151,7 @@ export class Documents {
       digests: MD5,
       storageClass: "STANDARD",
       inline: "unversioned",
-      signal: NO_SIGNAL,
+      signal: NEVER_ABORTED,
     });
   }
 
@@ -160,13 +160,13 @@ export class Documents {
     reads: "none" | "latest",
     decide: CommitRequest["decide"],
   ): Promise<Committed | null> {
-    return await this.host.commit({ bucket: SYSTEM_BUCKET, key: path, reads, signal: NO_SIGNAL, decide });
+    return await this.host.commit({ bucket: SYSTEM_BUCKET, key: path, reads, signal: NEVER_ABORTED, decide });
   }
 
   /** Walks the directories, because no key index contains documents. See Store.listDocuments. */
   async list(prefix: string, isLeaf?: (path: string) => boolean): Promise<readonly string[]> {
     const { host } = this;
-    const where = { bucket: SYSTEM_BUCKET, prefix, signal: NO_SIGNAL };
+    const where = { bucket: SYSTEM_BUCKET, prefix, signal: NEVER_ABORTED };
     const options = { ...where, setsOf: (key: ObjectPath) => host.setsOf(key), allSets: host.allSets };
     if (isLeaf !== undefined) return await candidateKeys(options, isLeaf);
     const page = { ...where, delimiter: "", inclusive: false, limit: DOCUMENTS_A_PAGE, allVersions: false };

@@ -3,7 +3,9 @@
  * and ties together this layer's read, write, list and repair code. A bucket is a directory on every drive of every
  * pool.
  */
+
 import { present } from "../../core/assert.ts";
+import { NEVER_ABORTED } from "../../core/cancellation.ts";
 import { Emitter } from "../../core/emitter.ts";
 import { processLocks } from "../../core/process-locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
@@ -100,7 +102,6 @@ import { Uploads } from "./uploads.ts";
 /** How long the removal of a bucket waits for its deletes to be settled. Milliseconds. */
 const SETTLED_MS = 5000;
 const NO_SETS: readonly ErasureSet[] = [];
-const NO_SIGNAL = new AbortController().signal;
 const USAGE_KEYS_MAX = 1000;
 /**
  * Errors that count as success when a bucket is created or removed: the drive has already done it, or a newer request
@@ -252,7 +253,7 @@ export class Pools implements Store {
   private async hasKeys(bucket: string): Promise<boolean> {
     const request = { bucket, prefix: "", delimiter: "", inclusive: false, limit: 1, allVersions: true };
     for (;;) {
-      const [first] = (await this.list({ ...request, after: "", signal: NO_SIGNAL })).entries;
+      const [first] = (await this.list({ ...request, after: "", signal: NEVER_ABORTED })).entries;
       if (first === undefined) return false;
       const sets = this.setsOf(await placeOf(this, bucket, first.key));
       if (!(await Promise.all(sets.map((set) => recheckUnlessLost(set, bucket, first.key)))).includes(true))
@@ -512,7 +513,7 @@ export class Pools implements Store {
 
   usage(bucket: string): Promise<StoredUsage | null> {
     const where = { bucket, prefix: "", delimiter: "", after: "", inclusive: false };
-    const readable = { ...where, limit: USAGE_KEYS_MAX, allVersions: true, signal: NO_SIGNAL };
+    const readable = { ...where, limit: USAGE_KEYS_MAX, allVersions: true, signal: NEVER_ABORTED };
     return bucketUsage(this.allSets, bucket, () => this.list(readable));
   }
 

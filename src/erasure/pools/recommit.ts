@@ -3,6 +3,7 @@
  * gets its response (ADR 0057). Readers may have seen the first commit, so the second must change nothing visible but
  * the time: it applies only while the first is still the key's latest version and unchanged.
  */
+import { NEVER_ABORTED } from "../../core/cancellation.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { STAMP_KEY } from "../../storage/xl-meta/version-stamp.ts";
@@ -12,7 +13,6 @@ import type { StagedShards } from "../write/staged-shards.ts";
 
 /** The second attempt is for a further drive that fails during the first. */
 const ATTEMPTS = 2;
-const NO_SIGNAL = new AbortController().signal;
 
 /** `commit` runs a request under the key's lock, which the caller holds. Throws QuorumError "OutcomeUnknown". */
 export async function recommit(
@@ -39,7 +39,7 @@ export async function recommit(
       if (change !== null && failure !== null) throw failure;
       return change;
     };
-    return (await commit({ bucket, key, reads: "latest", decide: decideNow, signal: NO_SIGNAL })) ?? committed;
+    return (await commit({ bucket, key, reads: "latest", decide: decideNow, signal: NEVER_ABORTED })) ?? committed;
   } catch (error) {
     if (error instanceof Underreplicated && error !== first && attempts > 1)
       return await recommit({ bucket, key }, error, commit, attempts - 1);

@@ -13,7 +13,7 @@
 import { Digest } from "../../codec/checksum.ts";
 import { encodeInline } from "../../codec/inline-shards.ts";
 import { assert, present } from "../../core/assert.ts";
-import type { Cancellation } from "../../core/cancellation.ts";
+import { type Cancellation, NEVER_ABORTED } from "../../core/cancellation.ts";
 import { good } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type ByteSource, sourceOf } from "../../core/streams/byte-stream.ts";
@@ -34,7 +34,6 @@ const FIRST_BYTES = { usual: 64 * 1024, underPressure: 128 * 1024 };
 const EMPTY = new Uint8Array(0);
 const DIGEST_INLINE_BYTES = 64 * 1024;
 const NOTHING_STAGED = good(undefined);
-const NO_SIGNAL = new AbortController().signal;
 
 export interface StageOptions {
   readonly body: ByteSource;
@@ -130,7 +129,7 @@ export async function stageParts(
 ): Promise<Shards> {
   const op = set.resources.rng.uuid();
   const files = new ShardFiles(set, op, coding, on);
-  const plain = { ...coding, sizeIsMax: false, digests: 0, inlineAllowed: false, isPart: true, signal: NO_SIGNAL };
+  const plain = { ...coding, sizeIsMax: false, digests: 0, inlineAllowed: false, isPart: true, signal: NEVER_ABORTED };
   try {
     for (const { number, sizeBytes, open } of parts) {
       await using body = open();

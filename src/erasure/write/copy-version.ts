@@ -5,6 +5,7 @@
  */
 
 import { Digest } from "../../codec/checksum.ts";
+import { NEVER_ABORTED } from "../../core/cancellation.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type ByteSink, sourceOf } from "../../core/streams/byte-stream.ts";
 import { pipeContent } from "../../core/streams/pipe-content.ts";
@@ -38,7 +39,6 @@ import {
 import { hasLargeMeta, inlineFits } from "./inline-data.ts";
 import { ensureRedundancy, nextDataDir, StagedShards } from "./staged-shards.ts";
 
-const NO_SIGNAL = new AbortController().signal;
 const INTERNAL = /^x-minio-internal-/i;
 
 type Metadata = Pick<NewVersion, "metaSys" | "metaUsr">;
@@ -82,7 +82,7 @@ export async function stageCopy(
     (content.length === 0 ||
       (!(isVersioned && hasLargeMeta(target, key)) &&
         inlineFits(target, isVersioned ? "versioned" : "unversioned", content.length, parity)));
-  const whole = { sizeIsMax: false, digests: 0, inlineAllowed: true, isPart: false, signal: NO_SIGNAL };
+  const whole = { sizeIsMax: false, digests: 0, inlineAllowed: true, isPart: false, signal: NEVER_ABORTED };
   const shards: Shards = isInline
     ? await stageShards(target, { ...coding, ...whole, body: sourceOf(content), sizeBytes: content.length })
     : await stageParts(target, coding, partSources(parts, data, pace), target.positions);
