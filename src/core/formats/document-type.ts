@@ -1,0 +1,180 @@
+/**
+ * DocumentType is the one form of the JSON that sherd stores for itself, in system documents and in the notes of
+ * drives. docs/format.md §11 lists the types, and says when a change of a schema needs a new version.
+ *
+ * A stored document is an object with a `version`. One of a newer version is neither read nor changed.
+ *
+ * A field that the schema does not know stays with the object in which it was read, at any depth, and is written back
+ * with it. A copy by spreading has it too. An object that is built anew has none, but `change` always keeps those of
+ * the top level. Only `encode` sees these fields: they reach no client, no peer and no digest.
+ */
+import type { z } from "zod";
+import { OperatingError } from "../errors.ts";
+import { FormatError } from "../format-error.ts";
+
+/** A newer release has written the document. It is no FormatError, because callers replace what is damaged. */
+export class NewerDocumentError extends OperatingError<"NewerDocument"> {}
+
+export interface DocumentSpec<T> {
+  /** The path below `.minio.sys`, with placeholders such as `<bucket>`. */
+  readonly name: string;
+  /** The version that is written. The schema must accept all earlier ones too. */
+  readonly version: number;
+  /** Without the field `version`. */
+  readonly schema: z.ZodType<T>;
+  /** "empty": a damaged document counts as absent, and may be replaced. "throw": it is a FormatError. */
+  readonly ifDamaged: "empty" | "throw";
+}
+
+type BytesChange = (bytes: Uint8Array | null) => Promise<Uint8Array | null>;
+
+/** The system documents of a store, as `erasure/store.ts` describes them. */
+export interface DocumentStore {
+  readDocument(path: string): Promise<Uint8Array | null>;
+  writeDocument(path: string, bytes: Uint8Array): Promise<void>;
+  changeDocument(path: string, change: BytesChange): Promise<unknown>;
+  removeDocument(path: string): Promise<void>;
+}
+
+/** The same for documents that are sealed if there is a KMS, as `iam/config-documents.ts` describes them. */
+export interface SealedDocuments {
+  read(path: string): Promise<Uint8Array | null>;
+  write(path: string, bytes: Uint8Array): Promise<void>;
+  change(path: string, change: BytesChange): Promise<unknown>;
+  remove(path: string): Promise<void>;
+}
+
+/** One document. Its methods throw what the store and `decode` throw. */
+export interface StoredDocument<T> {
+  /** Null: there is none. */
+  read(): Promise<T | null>;
+  /** Stores the document without reading the path. For one that may exist, use `change`. */
+  write(value: T): Promise<void>;
+  /** Compare-and-swap. `edit` may be called several times, and may throw. */
+  change(edit: (current: T | null) => T | "keep" | "remove"): Promise<void>;
+  /** Removes the document unread, whatever its version: what it describes is gone. */
+  remove(): Promise<void>;
+}
+
+/** Holds the unknown fields of a decoded object. Spreading copies a symbol, and serializers skip it. */
+const UNKNOWN = Symbol("unknown fields");
+type Fields = Record<string, unknown> & { [UNKNOWN]?: object };
+
+const UTF8 = new TextDecoder("utf-8", { fatal: true });
+
+/** Declares a type. Add its row to docs/format.md §11. */
+export function documentType<T extends object>(spec: DocumentSpec<T>): DocumentType<T> {
+  return new DocumentType(spec);
+}
+
+export class DocumentType<T extends object> {
+  constructor(private readonly spec: DocumentSpec<T>) {}
+
+  encode(value: T): Uint8Array {
+    const document = { version: this.spec.version, ...value };
+    return Buffer.from(JSON.stringify(document, (_, inner: unknown) => withUnknownFields(inner)));
+  }
+
+  /** Like `parse`. Null: there is no document, or a damaged one that counts as absent. */
+  decode(bytes: Uint8Array | null, path = this.spec.name): T | null {
+    try {
+      return bytes === null ? null : this.parse(bytes, path);
+    } catch (error) {
+      if (error instanceof FormatError && this.spec.ifDamaged === "empty") return null;
+      throw error;
+    }
+  }
+
+  /** Throws FormatError and NewerDocumentError. They name `path` and quote no content, which may be secret. */
+  parse(bytes: Uint8Array, path = this.spec.name): T {
+    const stored = unwrap(bytes);
+    if (stored === null) throw new FormatError(`${path} is damaged`);
+
+    const { version, schema } = this.spec;
+    if (stored.version > version) {
+      const message = `${path} has version ${stored.version}, and this release reads up to ${version}: upgrade sherd`;
+      throw new NewerDocumentError("NewerDocument", message);
+    }
+
+    const { data } = schema.safeParse(stored.fields);
+    if (data === undefined) throw new FormatError(`${path} is damaged`);
+    attachUnknownFields(data, stored.fields);
+    return data;
+  }
+
+  /** Whether `decode` would throw NewerDocumentError. */
+  isNewer(bytes: Uint8Array | null): boolean {
+    const stored = bytes === null ? null : unwrap(bytes);
+    return stored !== null && stored.version > this.spec.version;
+  }
+
+  at(store: DocumentStore | SealedDocuments, path: string): StoredDocument<T> {
+    const documents = "readDocument" in store ? withShortNames(store) : store;
+
+    return {
+      read: async () => this.decode(await documents.read(path), path),
+      write: (value) => documents.write(path, this.encode(value)),
+      remove: () => documents.remove(path),
+      change: async (edit) => {
+        await documents.change(path, async (bytes) => {
+          const current = this.decode(bytes, path);
+          const next = edit(current);
+          if (next === "keep") return bytes;
+          if (next === "remove") return null;
+          return this.encode({ ...next, [UNKNOWN]: (current as Fields | null)?.[UNKNOWN] });
+        });
+      },
+    };
+  }
+}
+
+function withShortNames(store: DocumentStore): SealedDocuments {
+  return {
+    read: (path) => store.readDocument(path),
+    write: (path, bytes) => store.writeDocument(path, bytes),
+    change: (path, change) => store.changeDocument(path, change),
+    remove: (path) => store.removeDocument(path),
+  };
+}
+
+/** Splits a document into its version and its other fields. Null: it is damaged. */
+function unwrap(bytes: Uint8Array): { readonly version: number; readonly fields: Fields } | null {
+  let json: unknown;
+  try {
+    json = JSON.parse(UTF8.decode(bytes));
+  } catch {
+    return null;
+  }
+
+  // Before documents had versions, some were bare arrays.
+  if (Array.isArray(json)) return { version: 1, fields: { entries: json } };
+  if (!isObject(json)) return null;
+
+  const { version = 1, ...fields } = json;
+  return typeof version === "number" && Number.isInteger(version) && version >= 1 ? { version, fields } : null;
+}
+
+/** Gives each object in `parsed` the fields that the schema has dropped from its counterpart in `stored`. */
+function attachUnknownFields(parsed: unknown, stored: unknown): void {
+  // What a schema passes through, such as `z.unknown()`, has lost nothing.
+  if (parsed === stored || !isObject(parsed) || !isObject(stored)) return;
+
+  if (Array.isArray(stored)) {
+    for (let i = 0; i < stored.length; i++) attachUnknownFields(parsed[i], stored[i]);
+    return;
+  }
+
+  for (const [name, value] of Object.entries(stored)) {
+    if (Object.hasOwn(parsed, name)) attachUnknownFields(parsed[name], value);
+    else parsed[UNKNOWN] = { ...parsed[UNKNOWN], [name]: value };
+  }
+}
+
+function withUnknownFields(value: unknown): unknown {
+  return isObject(value) && value[UNKNOWN] !== undefined ? { ...value, ...value[UNKNOWN] } : value;
+}
+
+/** Arrays count. */
+function isObject(value: unknown): value is Fields {
+  return typeof value === "object" && value !== null;
+}
