@@ -3,11 +3,11 @@
  * elected one samples the verdict and sends. Without a receiver it does nothing. Source: ADR 0140.
  */
 import type { Destinations } from "../core/formats/destinations.ts";
+import type { DocumentStore } from "../core/formats/document-type.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { Peers } from "../core/peers.ts";
 import { RoundWorker } from "../jobs/worker.ts";
 import type { AlertFacts } from "../observe/alert-families.ts";
-import type { HistoryDocuments } from "../observe/history/archive.ts";
 import type { Log } from "../observe/log.ts";
 import type { StoreState } from "../observe/status/status-summary.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
@@ -30,7 +30,7 @@ const PENDING_MAX = 10;
 export interface AlertsDeps {
   readonly config: Pick<ConfigStore, "effectiveOfAll" | "effectiveOfEnvironment" | "changes" | "validators">;
   readonly destinations: Destinations;
-  readonly documents: HistoryDocuments;
+  readonly documents: DocumentStore;
   readonly peers: Peers;
   readonly send: Send;
   readonly origin: () => Pick<Alert, "site" | "deploymentId" | "node">;

@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import { OperatingError } from "../core/errors.ts";
-import { type HistoryDocuments, parsedDocument } from "../observe/history/archive.ts";
+import { type DocumentStore, documentType, NewerDocumentError } from "../core/formats/document-type.ts";
 import { STORE_STATES } from "../observe/status/status-summary.ts";
 import { ALERT } from "./alert.ts";
 import { NOTHING_ANNOUNCED } from "./damper.ts";
@@ -27,13 +27,15 @@ export const ENTRIES = z.array(
 );
 export type Entry = z.infer<typeof ENTRIES>[number];
 
+const DOCUMENT = documentType({ name: PATH, version: 1, schema: z.object({ entries: ENTRIES }), ifDamaged: "empty" });
+
 export class Ledger {
   private readonly entries = new Map<string, Entry>();
   private isRead = false;
   private isSaved = true;
 
   constructor(
-    private readonly documents: HistoryDocuments,
+    private readonly documents: DocumentStore,
     private readonly nowMs: () => number,
     /** Whether a receiver of this name may exist. */
     private readonly isKept: (name: string) => boolean,
@@ -71,10 +73,13 @@ export class Ledger {
   async read(): Promise<void> {
     if (this.isRead) return;
     try {
-      this.merge(parsedDocument(await this.documents.readDocument(PATH), ENTRIES) ?? []);
+      const stored = await DOCUMENT.at(this.documents, PATH).read();
+      this.merge(stored?.entries ?? []);
       this.isRead = true;
     } catch (error) {
       if (!(error instanceof OperatingError)) throw error;
+      // Alerts are sent without a document of a newer release, and `save` reports it.
+      this.isRead = error instanceof NewerDocumentError;
     }
   }
 
@@ -85,10 +90,10 @@ export class Ledger {
     // Before the write, so that a change during it is saved next time.
     this.isSaved = true;
     try {
-      await this.documents.writeDocument(PATH, Buffer.from(JSON.stringify(this.all)));
+      await DOCUMENT.at(this.documents, PATH).change(() => ({ entries: this.all }));
     } catch (error) {
       this.isSaved = false;
-      if (!(error instanceof OperatingError)) throw error;
+      if (!(error instanceof OperatingError) || error instanceof NewerDocumentError) throw error;
     }
   }
 

@@ -3,8 +3,8 @@
  * document is encrypted, because a definition can hold secret keys. All methods throw QuorumError and KmsError.
  */
 import { z } from "zod";
+import { documentType } from "../core/formats/document-type.ts";
 import type { ConfigDocuments } from "../iam/config-documents.ts";
-import { parseNote } from "../jobs/status.ts";
 import { JOB_TYPES } from "./definition.ts";
 
 export const JOB_FOLDER = "config/sherd-batch/";
@@ -53,6 +53,13 @@ const RECORD = z.object({
 });
 export type JobRecord = z.infer<typeof RECORD>;
 
+const DOCUMENT = documentType({
+  name: "config/sherd-batch/<job>.json",
+  version: 1,
+  schema: RECORD,
+  ifDamaged: "empty",
+});
+
 /** Fills in the progress of a job that has not begun. */
 export function newRecord(fields: z.input<typeof RECORD>): JobRecord {
   return RECORD.parse(fields);
@@ -73,19 +80,22 @@ export class JobStore {
 
   /** Returns null if there is no such job. */
   async read(id: string): Promise<JobRecord | null> {
-    return ID.test(id) ? parseNote(RECORD, await this.documents.read(pathOf(id))) : null;
+    return ID.test(id) ? await DOCUMENT.at(this.documents, pathOf(id)).read() : null;
   }
 
   create(record: JobRecord): Promise<void> {
-    return this.documents.write(pathOf(record.id), Buffer.from(JSON.stringify(record)));
+    return DOCUMENT.at(this.documents, pathOf(record.id)).write(record);
   }
 
   /** Saves the progress. Returns false if the job was cancelled, or another node has ended it. */
   async update(record: JobRecord): Promise<boolean> {
-    const [bytes, { state }] = [Buffer.from(JSON.stringify(record)), record];
+    // Encoded at once, because the running job goes on to change the record.
+    const bytes = DOCUMENT.encode(record);
+    const { id, state } = record;
+
     let isSaved = false;
-    await this.documents.change(pathOf(record.id), (current) => {
-      const stored = parseNote(RECORD, current)?.state;
+    await this.documents.change(pathOf(id), (current) => {
+      const stored = DOCUMENT.decode(current, pathOf(id))?.state;
       isSaved = stored === "running" || stored === state;
       return Promise.resolve(isSaved ? bytes : current);
     });
@@ -93,6 +103,6 @@ export class JobStore {
   }
 
   async remove(id: string): Promise<void> {
-    if (ID.test(id)) await this.documents.remove(pathOf(id));
+    if (ID.test(id)) await DOCUMENT.at(this.documents, pathOf(id)).remove();
   }
 }

@@ -10,11 +10,19 @@
  * Documents are UTF-8. Names from newer releases are preserved. Throws FormatError, because an unreadable document may
  * have contained a restriction.
  */
+import { z } from "zod";
 import { FormatError } from "../core/format-error.ts";
+import { documentType, NewerDocumentError } from "../core/formats/document-type.ts";
 import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import type { OwnDocument, OwnDocuments } from "./metadata-format.ts";
 
-const FORMAT_VERSION = 1;
+const STORED = z.object({ created: z.string().regex(/^-?\d{1,20}$/), documents: z.record(z.string(), z.string()) });
+const DOCUMENT = documentType({
+  name: "buckets/<bucket>/.sherd-documents.json",
+  version: 1,
+  schema: STORED,
+  ifDamaged: "throw",
+});
 
 /** The path of a bucket's sherd-specific settings, relative to `.minio.sys`. */
 export function ownDocumentsPath(bucket: string): string {
@@ -28,38 +36,25 @@ export function ownDocumentsPath(bucket: string): string {
 export function encodeOwnDocuments(all: OwnDocuments, created: bigint): Uint8Array {
   const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
   const documents = Object.fromEntries([...all].map(([name, document]) => [name, text.decode(document)]));
-  return new TextEncoder().encode(JSON.stringify({ version: FORMAT_VERSION, created: String(created), documents }));
+  return DOCUMENT.encode({ created: String(created), documents });
 }
 
 /** Decodes the documents. Returns none if they belong to an earlier bucket of the same name. */
 export function decodeOwnDocuments(bytes: Uint8Array, created: bigint): OwnDocuments {
-  const file = record(parsed(bytes));
-  if (file["version"] !== FORMAT_VERSION) throw new FormatError("bucket documents: unknown version");
-  const madeFor = time(file["created"]);
-  const documents = new Map<OwnDocument, Uint8Array>();
-  for (const [name, text] of Object.entries(record(file["documents"]))) {
-    if (typeof text !== "string") throw new FormatError("bucket documents: a document is not a text");
-    documents.set(name as OwnDocument, new TextEncoder().encode(text));
-  }
+  const stored = parse(bytes);
+  const madeFor = BigInt(stored.created);
   const isOfAnother = created !== GO_ZERO_TIME && madeFor !== GO_ZERO_TIME && created !== madeFor;
-  return isOfAnother ? new Map() : documents;
+  if (isOfAnother) return new Map();
+
+  const text = new TextEncoder();
+  return new Map(Object.entries(stored.documents).map(([name, one]) => [name as OwnDocument, text.encode(one)]));
 }
 
-function parsed(bytes: Uint8Array): unknown {
+/** A newer version is a FormatError too: it makes this one bucket unreadable, and leaves the others alone. */
+function parse(bytes: Uint8Array): z.infer<typeof STORED> {
   try {
-    return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
-  } catch {
-    throw new FormatError("bucket documents: not JSON");
+    return DOCUMENT.parse(bytes);
+  } catch (cause) {
+    throw cause instanceof NewerDocumentError ? new FormatError(cause.message, { cause }) : cause;
   }
-}
-
-function record(value: unknown): Record<string, unknown> {
-  if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw new FormatError("bucket documents: not an object");
-  return value as Record<string, unknown>;
-}
-
-function time(value: unknown): bigint {
-  if (typeof value !== "string" || !/^-?\d{1,20}$/.test(value)) throw new FormatError("bucket documents: not a time");
-  return BigInt(value);
 }

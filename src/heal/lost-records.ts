@@ -3,13 +3,13 @@
  * can list them (docs/format.md §10). It is named `lost/<folder>/<hash of the key>-<hash of the version>`.
  */
 import { z } from "zod";
+import { documentType } from "../core/formats/document-type.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { MergedVersion } from "../erasure/protocol/merge-versions.ts";
 import { readKeyUnreported } from "../erasure/protocol/read-version.ts";
 import type { KeyReading } from "../erasure/protocol/reconcile-key.ts";
 import type { LostVersion } from "../erasure/set/damage.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import { parseNote } from "../jobs/status.ts";
 import type { Log } from "../observe/log.ts";
 import { nameOf, type ObjectPath } from "../storage/drive/drive.ts";
 import { decodeKey } from "../storage/drive/key-path.ts";
@@ -34,6 +34,8 @@ const RECORD = z.object({
 });
 export type LostRecord = z.infer<typeof RECORD>;
 
+const DOCUMENT = documentType({ name: "sherd/lost/<0-f>/<name>", version: 1, schema: RECORD, ifDamaged: "empty" });
+
 /** Records and logs the versions that are not recorded yet, and copies known records to drives that lack them. */
 export async function recordLost(
   set: ErasureSet,
@@ -52,7 +54,7 @@ export async function recordLost(
     const fresh = { bucket, path, key: decodeKey(path), ...version, foundMs: set.clock.nowMs(), reason };
     if (known.has(name) || known.size < FOLDER_RECORDS_MAX) {
       known.add(name);
-      const bytes = Buffer.from(JSON.stringify(record ?? fresh));
+      const bytes = DOCUMENT.encode(record ?? fresh);
       const toHeal = set.drives.filter((_, i) => record === null || byDrive[i]?.includes(name) !== true);
       await Promise.all(toHeal.map(async (drive) => await drive?.maintenance.writeNote(pathOf(name), bytes, true)));
     }
@@ -83,11 +85,11 @@ export async function recordNames(
   return { names: each.flat(), isFull: each.some(({ length }) => length >= FOLDER_RECORDS_MAX) };
 }
 
-/** Null: no responding drive has a readable copy. */
+/** Null: no responding drive has a readable copy. Throws NewerDocumentError. */
 export async function readRecord(set: ErasureSet, name: string): Promise<LostRecord | null> {
   for (const position of set.byNode) {
     const note = await set.drives[position]?.maintenance.readNote(pathOf(name));
-    const record = note?.ok === true ? parseNote(RECORD, note.value) : null;
+    const record = note?.ok === true ? DOCUMENT.decode(note.value, `sherd/${pathOf(name)}`) : null;
     if (record !== null) return record;
   }
   return null;

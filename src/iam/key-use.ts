@@ -3,12 +3,13 @@
  * only add to a set in memory. `save` merges that set into one document that all nodes share, once per key and day.
  */
 import { z } from "zod";
-import type { ConfigDocuments } from "./config-documents.ts";
+import { documentType, type SealedDocuments } from "../core/formats/document-type.ts";
 
 const PATH = "config/sherd-history/key-use.json";
 const DAY_MS = 86_400_000;
 /** Days are counted from 1970, in UTC. */
 const STORED = z.object({ sinceDay: z.number(), days: z.array(z.tuple([z.string(), z.number()])) });
+const DOCUMENT = documentType({ name: PATH, version: 1, schema: STORED, ifDamaged: "empty" });
 
 export interface LastUses {
   /** The start of the day on which recording began. */
@@ -23,7 +24,7 @@ export class KeyUse {
   private saved = { day: -1, keys: new Set<string>() };
 
   constructor(
-    private readonly documents: Pick<ConfigDocuments, "read" | "change">,
+    private readonly documents: SealedDocuments,
     private readonly exists: (accessKey: string) => boolean,
   ) {}
 
@@ -39,11 +40,10 @@ export class KeyUse {
     this.unsaved = new Set();
     if (keys.size === 0) return;
     try {
-      await this.documents.change(PATH, (bytes) => {
-        const { sinceDay, days } = decoded(bytes, day);
+      await DOCUMENT.at(this.documents, PATH).change((stored) => {
+        const { sinceDay, days } = usesIn(stored, day);
         for (const key of keys) days.set(key, day);
-        const stored = { sinceDay, days: [...days].filter(([key]) => this.exists(key)) };
-        return Promise.resolve(Buffer.from(JSON.stringify(stored)));
+        return { sinceDay, days: [...days].filter(([key]) => this.exists(key)) };
       });
     } catch (error) {
       for (const key of keys) if (this.exists(key)) this.unsaved.add(key);
@@ -55,18 +55,13 @@ export class KeyUse {
   /** Returns the stored uses, and those that this node has not saved yet. Throws QuorumError. */
   async read(nowMs: number): Promise<LastUses> {
     const today = Math.floor(nowMs / DAY_MS);
-    const { sinceDay, days } = decoded(await this.documents.read(PATH), today);
+    const { sinceDay, days } = usesIn(await DOCUMENT.at(this.documents, PATH).read(), today);
     for (const key of this.unsaved) days.set(key, today);
     return { sinceMs: sinceDay * DAY_MS, of: (key) => (days.has(key) ? (days.get(key) ?? 0) * DAY_MS : null) };
   }
 }
 
-/** With a missing or unreadable document, recording begins today. */
-function decoded(bytes: Uint8Array | null, today: number): { sinceDay: number; days: Map<string, number> } {
-  try {
-    const { sinceDay, days } = STORED.parse(JSON.parse(Buffer.from(bytes ?? []).toString()));
-    return { sinceDay, days: new Map(days) };
-  } catch {
-    return { sinceDay: today, days: new Map() };
-  }
+/** Without a document, recording begins today. */
+function usesIn(stored: z.infer<typeof STORED> | null, today: number): { sinceDay: number; days: Map<string, number> } {
+  return { sinceDay: stored?.sinceDay ?? today, days: new Map(stored?.days) };
 }

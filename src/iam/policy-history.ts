@@ -4,6 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { z } from "zod";
+import { documentType } from "../core/formats/document-type.ts";
 import type { ConfigDocuments } from "./config-documents.ts";
 
 const REVISIONS_MAX = 20;
@@ -15,16 +16,24 @@ const REVISION = z.object({
 });
 export type PolicyRevision = z.output<typeof REVISION>;
 
+const DOCUMENT = documentType({
+  name: "config/sherd-history/policies/<hash>.json",
+  version: 1,
+  schema: z.object({ entries: z.array(REVISION) }),
+  ifDamaged: "empty",
+});
+
 /** Returns the earlier documents of a policy, newest first. */
 export async function policyRevisions(documents: ConfigDocuments, name: string): Promise<PolicyRevision[]> {
-  return decoded(await documents.read(pathOf(name)));
+  const stored = await DOCUMENT.at(documents, pathOf(name)).read();
+  return stored?.entries ?? [];
 }
 
 /** Adds a document that has just been replaced, and drops the oldest beyond the limit. */
 export async function addRevision(documents: ConfigDocuments, name: string, revision: PolicyRevision): Promise<void> {
-  await documents.change(pathOf(name), (bytes) =>
-    Promise.resolve(Buffer.from(JSON.stringify([revision, ...decoded(bytes)].slice(0, REVISIONS_MAX)))),
-  );
+  await DOCUMENT.at(documents, pathOf(name)).change((stored) => ({
+    entries: [revision, ...(stored?.entries ?? [])].slice(0, REVISIONS_MAX),
+  }));
 }
 
 /** Removes the history of a policy that has been removed. */
@@ -34,13 +43,4 @@ export async function removeRevisions(documents: ConfigDocuments, name: string):
 
 function pathOf(name: string): string {
   return `config/sherd-history/policies/${createHash("sha256").update(name).digest("hex")}.json`;
-}
-
-/** An unreadable history counts as empty. */
-function decoded(bytes: Uint8Array | null): PolicyRevision[] {
-  try {
-    return z.array(REVISION).parse(JSON.parse(Buffer.from(bytes ?? []).toString()));
-  } catch {
-    return [];
-  }
 }

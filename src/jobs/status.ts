@@ -4,6 +4,7 @@
  * since 1970.
  */
 import { z } from "zod";
+import { documentType } from "../core/formats/document-type.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 
@@ -52,6 +53,8 @@ const STATUS = z.object({
 export type FailedKey = z.infer<typeof FAILED_KEY>;
 export type JobStatus = z.infer<typeof STATUS>;
 
+const DOCUMENT = documentType({ name: "sherd/<job>/position.json", version: 1, schema: STATUS, ifDamaged: "empty" });
+
 /** The state file that holds the status of the job with this folder. */
 export function noteOf(folder: string): string {
   return `${folder}/position.json`;
@@ -83,7 +86,7 @@ export function estimatedEndMs(status: JobStatus, nowMs: number): number | null 
 
 /**
  * Loads the latest status. Throws QuorumError if fewer than half of the drives respond, because a fresh record would
- * overwrite theirs.
+ * overwrite theirs. For the same reason it throws NewerDocumentError if any drive has a newer version.
  */
 export async function loadStatus(set: ErasureSet, note: string): Promise<JobStatus> {
   const outcomes = await set.each((drive) => drive.maintenance.readNote(note));
@@ -92,7 +95,7 @@ export async function loadStatus(set: ErasureSet, note: string): Promise<JobStat
     throw new QuorumError("ReadQuorum", `${responses.length} of ${set.size} drives of the set responded`);
   let best = emptyStatus();
   for (const bytes of responses) {
-    const read = parseNote(STATUS, bytes);
+    const read = DOCUMENT.decode(bytes, `sherd/${note}`);
     if (read !== null && (read.round > best.round || (read.round === best.round && read.saves > best.saves)))
       best = read;
   }
@@ -102,17 +105,6 @@ export async function loadStatus(set: ErasureSet, note: string): Promise<JobStat
 /** Writes the status to every drive of the set, best effort: drives that fail are ignored. */
 export async function saveStatus(set: ErasureSet, note: string, status: JobStatus): Promise<void> {
   status.saves++;
-  const bytes = new TextEncoder().encode(`${JSON.stringify(status)}\n`);
+  const bytes = DOCUMENT.encode(status);
   await set.each((drive) => drive.maintenance.writeNote(note, bytes, false));
-}
-
-/** Decodes a JSON state file. Null if there is none or it is damaged. */
-export function parseNote<T>(shape: z.ZodType<T>, bytes: Uint8Array | null): T | null {
-  if (bytes === null) return null;
-  try {
-    return shape.safeParse(JSON.parse(Buffer.from(bytes).toString("utf8"))).data ?? null;
-  } catch (error) {
-    if (error instanceof SyntaxError) return null;
-    throw error;
-  }
 }

@@ -7,8 +7,8 @@ import { z } from "zod";
 import type { Bucket } from "../bucket/catalog.ts";
 import { actsAtOnce } from "../bucket/lifecycle-plan.ts";
 import { hasStarted, rulesDigest } from "../bucket/lifecycle-start.ts";
+import { documentType } from "../core/formats/document-type.ts";
 import type { Store } from "../erasure/store.ts";
-import { parseNote } from "../jobs/status.ts";
 import { COUNTS } from "./tally.ts";
 
 const MINUTE_MS = 60_000;
@@ -40,14 +40,21 @@ const STATE = z.object({
 });
 export type BucketState = z.infer<typeof STATE>;
 
-/** Throws QuorumError. */
+const DOCUMENT = documentType({
+  name: "config/sherd-lifecycle/<bucket>.json",
+  version: 1,
+  schema: STATE,
+  ifDamaged: "empty",
+});
+
+/** Throws QuorumError and NewerDocumentError. */
 export async function loadState(store: Store, bucket: string): Promise<BucketState> {
-  return parseNote(STATE, await store.readDocument(`${STATE_FOLDER}${bucket}.json`)) ?? STATE.parse({});
+  return (await DOCUMENT.at(store, `${STATE_FOLDER}${bucket}.json`).read()) ?? STATE.parse({});
 }
 
-/** Throws QuorumError. */
+/** Throws QuorumError and NewerDocumentError. */
 export function saveState(store: Store, bucket: string, state: BucketState): Promise<void> {
-  return store.writeDocument(`${STATE_FOLDER}${bucket}.json`, Buffer.from(JSON.stringify(state)));
+  return DOCUMENT.at(store, `${STATE_FOLDER}${bucket}.json`).change(() => state);
 }
 
 /** Changes whenever the bucket is recreated, or its rules are put or started. */

@@ -1,6 +1,7 @@
 /** The progress of a bucket's backfills and resyncs, in a document beside its settings. MinIO ignores the file. */
 import { z } from "zod";
 import type { Bucket } from "../bucket/catalog.ts";
+import { documentType } from "../core/formats/document-type.ts";
 import type { Store } from "../erasure/store.ts";
 
 const Scan = z.object({
@@ -27,7 +28,14 @@ const Scan = z.object({
 });
 export type Scan = z.infer<typeof Scan>;
 
-const Document = z.object({ version: z.literal(1), created: z.string(), scans: z.array(Scan) });
+const STORED = z.object({ created: z.string(), scans: z.array(Scan) });
+/** Losing it only repeats the backfill. */
+const DOCUMENT = documentType({
+  name: "buckets/<bucket>/.sherd-replication.json",
+  version: 1,
+  schema: STORED,
+  ifDamaged: "empty",
+});
 
 /** The path of a bucket's backfill and resync progress, relative to `.minio.sys`. */
 export function scansPath(bucket: string): string {
@@ -40,7 +48,7 @@ export function newScan(fields: Pick<Scan, "arn" | "kind" | "id" | "startedMs"> 
 }
 
 export async function readScans(store: Store, bucket: Bucket): Promise<readonly Scan[]> {
-  return decode(await store.readDocument(scansPath(bucket.name)), bucket);
+  return scansIn(await DOCUMENT.at(store, scansPath(bucket.name)).read(), bucket);
 }
 
 /** Applies `change` atomically; it may be called several times. Returns the scans as they are afterwards. */
@@ -50,23 +58,17 @@ export async function changeScans(
   change: (scans: readonly Scan[]) => readonly Scan[],
 ): Promise<readonly Scan[]> {
   let result: readonly Scan[] = [];
-  await store.changeDocument(scansPath(bucket.name), (bytes) => {
-    const before = decode(bytes, bucket);
+  await DOCUMENT.at(store, scansPath(bucket.name)).change((stored) => {
+    const before = scansIn(stored, bucket);
     result = change(before);
-    if (result.length === 0) return null;
-    if (Bun.deepEquals(before, result)) return bytes;
-    return Buffer.from(JSON.stringify({ version: 1, created: `${bucket.createdNs}`, scans: result }));
+    if (result.length === 0) return "remove";
+    if (Bun.deepEquals(before, result)) return "keep";
+    return { created: `${bucket.createdNs}`, scans: [...result] };
   });
   return result;
 }
 
-/** A damaged document, or that of an earlier bucket with this name, counts as empty. That only repeats the backfill. */
-function decode(bytes: Uint8Array | null, bucket: Bucket): readonly Scan[] {
-  if (bytes === null) return [];
-  try {
-    const { created, scans } = Document.parse(JSON.parse(Buffer.from(bytes).toString("utf8")));
-    return created === `${bucket.createdNs}` ? scans : [];
-  } catch {
-    return [];
-  }
+/** The document of an earlier bucket with this name counts as empty. */
+function scansIn(stored: z.infer<typeof STORED> | null, bucket: Bucket): readonly Scan[] {
+  return stored?.created === `${bucket.createdNs}` ? stored.scans : [];
 }

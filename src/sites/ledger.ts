@@ -3,7 +3,7 @@
  * compare-and-swap. Throws QuorumError, and FormatError for a damaged shard.
  */
 import { z } from "zod";
-import { FormatError } from "../core/format-error.ts";
+import { documentType } from "../core/formats/document-type.ts";
 import { mapLimit } from "../core/map-limit.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { ConfigDocuments } from "../iam/config-documents.ts";
@@ -18,11 +18,17 @@ const READS_AT_ONCE = 8;
 export const TAKEOVER_TOKEN = "takeover";
 export const ALL_SHARDS: readonly number[] = Array.from({ length: SHARDS }, (_, shard) => shard);
 
-const Document = z.object({
-  version: z.literal(1),
+const SHARD = z.object({
   /** The site's token when it wrote the shard. After leaving and joining again, it starts with an empty ledger. */
   token: z.string(),
   subjects: z.array(z.tuple([z.string(), SubjectState])),
+});
+/** A damaged shard must not count as empty: its subjects would look new, and override later changes elsewhere. */
+const DOCUMENT = documentType({
+  name: "config/sherd-sites/ledger/<shard>.json",
+  version: 1,
+  schema: SHARD,
+  ifDamaged: "throw",
 });
 
 export interface LedgerDeps {
@@ -78,13 +84,14 @@ export class Ledger {
     let isChanged = false;
     try {
       await documents.change(pathOf(shard), async (bytes) => {
-        const subjects = this.decode(shard, bytes);
+        const stored = DOCUMENT.decode(bytes, pathOf(shard));
+        const subjects = this.subjectsIn(stored);
         await edit(subjects);
         const isNeeded = (state: SubjectState): boolean =>
           !isExpired(state, clock.nowMs()) && (state.pending !== undefined || Object.keys(state.fields).length > 0);
         const kept = [...subjects].filter(([, state]) => isNeeded(state));
-        const next = Buffer.from(JSON.stringify({ version: 1, token: this.token, subjects: kept }));
-        isChanged = bytes === null ? kept.length > 0 : !next.equals(bytes);
+        const next = DOCUMENT.encode({ ...stored, token: this.token, subjects: kept });
+        isChanged = bytes === null ? kept.length > 0 : Buffer.compare(next, bytes) !== 0;
         return kept.length === 0 ? null : next;
       });
     } finally {
@@ -108,15 +115,12 @@ export class Ledger {
     return this.cache.get(shard) as Cached;
   }
 
-  /** A damaged shard must not count as empty: its subjects would look new, and override later changes elsewhere. */
-  private decode(shard: number, bytes: Uint8Array | null): Map<string, SubjectState> {
-    if (bytes === null) return new Map();
-    try {
-      const { token, subjects } = Document.parse(JSON.parse(Buffer.from(bytes).toString()));
-      return new Map(token === this.token ? subjects : []);
-    } catch {
-      throw new FormatError(`${pathOf(shard)} is damaged`);
-    }
+  private decode(shard: number, bytes: Uint8Array | null): Subjects {
+    return this.subjectsIn(DOCUMENT.decode(bytes, pathOf(shard)));
+  }
+
+  private subjectsIn(stored: z.infer<typeof SHARD> | null): Map<string, SubjectState> {
+    return new Map(stored?.token === this.token ? stored.subjects : []);
   }
 }
 

@@ -3,7 +3,7 @@
  * undone. Beside it a site stores its secrets, so the document is sealed like the IAM documents and never logged.
  */
 import { z } from "zod";
-import { FormatError } from "../core/format-error.ts";
+import { documentType } from "../core/formats/document-type.ts";
 import type { ConfigDocuments } from "../iam/config-documents.ts";
 
 export const MEMBERSHIP_PATH = "config/sherd-sites/sites.json";
@@ -57,7 +57,6 @@ export const Membership = z.object({
 export type Membership = z.infer<typeof Membership>;
 
 const Stored = z.object({
-  version: z.literal(1),
   membership: Membership,
   secrets: PairSecrets.default({}),
   /** When this site last got a new peer, by its own clock. Versions from before are found by a backfill. */
@@ -68,6 +67,8 @@ const Stored = z.object({
   keepsLedger: z.boolean().optional(),
 });
 export type StoredMembership = z.infer<typeof Stored>;
+
+const DOCUMENT = documentType({ name: MEMBERSHIP_PATH, version: 1, schema: Stored, ifDamaged: "throw" });
 
 /**
  * Merges two lists of one group. The removals of both count: a site that is being removed could otherwise stay, by
@@ -116,12 +117,12 @@ export function adopted(
   }
 
   const keepsLedger = stored === null ? handed.inheritance != null : stored.keepsLedger === true;
-  return { version: 1, membership, secrets, sinceMs, minioArns, keepsLedger };
+  return { membership, secrets, sinceMs, minioArns, keepsLedger };
 }
 
-/** Null: this site belongs to no group. Throws QuorumError, SealError and FormatError. */
-export async function readMembership(documents: ConfigDocuments): Promise<StoredMembership | null> {
-  return decode(await documents.read(MEMBERSHIP_PATH));
+/** Null: this site belongs to no group. Throws QuorumError, SealError, FormatError and NewerDocumentError. */
+export function readMembership(documents: ConfigDocuments): Promise<StoredMembership | null> {
+  return DOCUMENT.at(documents, MEMBERSHIP_PATH).read();
 }
 
 /** Applies `change` atomically; it may be called several times. Null removes the document. */
@@ -129,16 +130,5 @@ export async function changeMembership(
   documents: ConfigDocuments,
   change: (stored: StoredMembership | null) => StoredMembership | null,
 ): Promise<void> {
-  await documents.change(MEMBERSHIP_PATH, (bytes) => {
-    const next = change(decode(bytes));
-    return Promise.resolve(next === null ? null : Buffer.from(JSON.stringify(next)));
-  });
-}
-
-function decode(bytes: Uint8Array | null): StoredMembership | null {
-  try {
-    return bytes === null ? null : Stored.parse(JSON.parse(Buffer.from(bytes).toString()));
-  } catch {
-    throw new FormatError(`${MEMBERSHIP_PATH} is damaged`); // without the cause, which would quote secrets
-  }
+  await DOCUMENT.at(documents, MEMBERSHIP_PATH).change((stored) => change(stored) ?? "remove");
 }

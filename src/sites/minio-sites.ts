@@ -7,6 +7,7 @@ import { z } from "zod";
 import type { Bucket } from "../bucket/catalog.ts";
 import { targetEntries } from "../bucket/replication.ts";
 import { storedDocument } from "../bucket/stored-document.ts";
+import { documentType } from "../core/formats/document-type.ts";
 import { allChildren, contentOf, parseXmlDocument, textOf } from "../core/formats/xml.ts";
 import { messageOf } from "../core/message-of.ts";
 import { openTargets, sealTargets } from "../object/coding/sealed-targets.ts";
@@ -39,7 +40,12 @@ const RETRY_MS = 1_000;
 const PAUSE_FACTOR = 2;
 const EMPTY = new Uint8Array(0);
 
-const Since = z.object({ sinceMs: z.int() });
+const SINCE = documentType({
+  name: SINCE_PATH,
+  version: 1,
+  schema: z.object({ sinceMs: z.int() }),
+  ifDamaged: "throw",
+});
 
 export class MinioSites {
   /** Records the changes while the site belongs to no group. */
@@ -179,13 +185,13 @@ export class MinioSites {
   /** When the site began to record its changes. The first call stores the time. */
   private async sinceMs(): Promise<number> {
     const { documents, clock } = this.deps.iam.options;
-    let stored = await documents.read(SINCE_PATH);
-    if (stored === null) {
-      const now = Buffer.from(JSON.stringify({ sinceMs: clock.nowMs() }));
-      await documents.change(SINCE_PATH, (current) => Promise.resolve(current ?? now));
-      stored = (await documents.read(SINCE_PATH)) ?? now;
-    }
-    return Since.parse(JSON.parse(Buffer.from(stored).toString())).sinceMs;
+    const document = SINCE.at(documents, SINCE_PATH);
+    const stored = await document.read();
+    if (stored !== null) return stored.sinceMs;
+
+    const now = { sinceMs: clock.nowMs() };
+    await document.change((current) => current ?? now);
+    return ((await document.read()) ?? now).sinceMs;
   }
 
   /** Throws UnreadableBucket. */

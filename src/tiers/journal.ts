@@ -3,8 +3,8 @@
  * it is about, and says only which key to check. The key's committed versions decide what is done (ADR 0096).
  */
 import { z } from "zod";
+import { documentType } from "../core/formats/document-type.ts";
 import type { Store } from "../erasure/store.ts";
-import { parseNote } from "../jobs/status.ts";
 
 const FOLDER = "config/sherd-tier-journal/";
 /** A sweep lists one folder at a time, which bounds its memory. */
@@ -22,20 +22,27 @@ const RECORD = z.discriminatedUnion("kind", [
 ]);
 export type JournalRecord = z.infer<typeof RECORD>;
 
+const DOCUMENT = documentType({
+  name: "config/sherd-tier-journal/<0-f>/<hash>.json",
+  version: 1,
+  schema: RECORD,
+  ifDamaged: "empty",
+});
+
 /** Returns the record's path. Records with the same `id` replace each other. Throws QuorumError. */
 export async function writeRecord(store: Store, id: string, record: JournalRecord): Promise<string> {
   const hash = new Bun.CryptoHasher("sha256").update(id).digest("hex");
   const path = `${FOLDER}${hash[0]}/${hash.slice(1, 33)}.json`;
-  await store.writeDocument(path, Buffer.from(JSON.stringify(record)));
+  await DOCUMENT.at(store, path).write(record);
   return path;
 }
 
-/** Returns null if the record is gone or cannot be decoded. Throws QuorumError. */
-export async function readRecord(store: Store, path: string): Promise<JournalRecord | null> {
-  return parseNote(RECORD, await store.readDocument(path));
+/** Returns null if the record is gone or damaged. Throws QuorumError and NewerDocumentError. */
+export function readRecord(store: Store, path: string): Promise<JournalRecord | null> {
+  return DOCUMENT.at(store, path).read();
 }
 
 /** Removes the record, unless it has been replaced since it was read. Throws QuorumError. */
 export async function removeRecord(store: Store, path: string, { createdMs }: JournalRecord): Promise<void> {
-  await store.changeDocument(path, (bytes) => (parseNote(RECORD, bytes)?.createdMs === createdMs ? null : bytes));
+  await DOCUMENT.at(store, path).change((stored) => (stored?.createdMs === createdMs ? "remove" : "keep"));
 }

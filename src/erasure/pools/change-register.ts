@@ -13,7 +13,9 @@
  * Every pool has its own copies, which are never moved. The same rule holds one level up: a change is written to more
  * than half of the pools and a node reads at least half, so a pool that is offline does not lock users out (ADR 0089).
  */
+import { z } from "zod";
 import { Emitter } from "../../core/emitter.ts";
+import { documentType } from "../../core/formats/document-type.ts";
 import { messageOf } from "../../core/message-of.ts";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import type { Log } from "../../observe/log.ts";
@@ -29,15 +31,17 @@ const COPIES_MAX = 3;
 const PATHS_MAX = 500;
 const POLL_MS = 2_000;
 const LEASE_MS = 5_000;
-const NOTHING = new Uint8Array(0);
 
-interface Changes {
+const CHANGES = z.object({
   /** The total number of changes so far. */
-  readonly count: number;
+  count: z.int(),
   /** The paths of the most recent changes, newest last. */
-  readonly paths: readonly string[];
-}
+  paths: z.array(z.string()),
+});
+type Changes = z.infer<typeof CHANGES>;
 
+/** A damaged register counts as empty, which makes every node reload all documents. */
+const DOCUMENT = documentType({ name: PATH, version: 1, schema: CHANGES, ifDamaged: "empty" });
 const NO_CHANGES: Changes = { count: 0, paths: [] };
 
 /** Refreshes a cache for these documents. Null: any document may have changed. */
@@ -265,9 +269,11 @@ export class ChangeRegister {
     let found: Changes | null = null;
     try {
       await pool.documents.changeDocument(path, (bytes) => {
-        found = decoded(bytes);
+        found = DOCUMENT.decode(bytes, path) ?? NO_CHANGES;
         if (added.length === 0) return bytes;
-        return encoded({ count: found.count + added.length, paths: [...found.paths, ...added].slice(-PATHS_MAX) });
+
+        const paths = [...found.paths, ...added].slice(-PATHS_MAX);
+        return DOCUMENT.encode({ ...found, count: found.count + added.length, paths });
       });
       return { copy, found, added: added.length };
     } catch (error) {
@@ -326,18 +332,4 @@ class SharedRuns<T> {
     this.last = this.next;
     return this.next;
   }
-}
-
-/** An unreadable register counts as empty, which makes every node reload all documents. */
-function decoded(bytes: Uint8Array | null): Changes {
-  try {
-    const { count, paths } = JSON.parse(new TextDecoder().decode(bytes ?? NOTHING)) as Partial<Changes>;
-    return Number.isSafeInteger(count) && Array.isArray(paths) ? { count: count as number, paths } : NO_CHANGES;
-  } catch (error) {
-    if (error instanceof SyntaxError) return NO_CHANGES;
-    throw error;
-  }
-}
-function encoded(changes: Changes): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify(changes));
 }

@@ -8,16 +8,7 @@ import { messageOf } from "../../core/message-of.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { Log } from "../../observe/log.ts";
 import type { Clock } from "../../sys/clock.ts";
-import {
-  decodeLayout,
-  encodeLayout,
-  isMoving,
-  LAYOUT_PATH,
-  type Layout,
-  mayHoldKeys,
-  withNewEra,
-  withPools,
-} from "./layout.ts";
+import { isMoving, LAYOUT_DOCUMENT, LAYOUT_PATH, type Layout, mayHoldKeys, withNewEra, withPools } from "./layout.ts";
 import { REBALANCE_PATH, withRebalanceStopped } from "./minio-rebalance.ts";
 import type { Pool } from "./pool-layout.ts";
 import { type Reports, readReports, withMinioReport, writeReport } from "./pool-report.ts";
@@ -140,7 +131,7 @@ export class LayoutStore {
     const { pools } = this.deps;
     try {
       const bytes = await pools.readDocument(LAYOUT_PATH);
-      if (bytes !== null) pools.layout.adopt(decodeLayout(bytes));
+      if (bytes !== null) pools.layout.adopt(LAYOUT_DOCUMENT.parse(bytes));
     } catch (error) {
       if (!(error instanceof QuorumError || error instanceof FormatError)) throw error;
       const { layout } = await readReports(this.readablePools());
@@ -171,7 +162,7 @@ export class LayoutStore {
       const base = this.current;
       const next = change(base);
       layout = Bun.deepEquals(next, base) ? base : { ...next, revision: base.revision + 1 };
-      return layout === base ? bytes : encodeLayout(layout);
+      return layout === base ? bytes : LAYOUT_DOCUMENT.encode(layout);
     });
     pools.layout.adopt(layout);
     return { layout, isChanged: committed !== null };
@@ -215,7 +206,7 @@ function statesOf({ pools }: Layout): string {
 
 function storedLayout(bytes: Uint8Array | null): Layout | null {
   try {
-    return bytes === null ? null : decodeLayout(bytes);
+    return LAYOUT_DOCUMENT.decode(bytes);
   } catch (error) {
     if (error instanceof FormatError) return null;
     throw error;

@@ -5,7 +5,7 @@
  */
 import { z } from "zod";
 import { Emitter } from "../../core/emitter.ts";
-import { FormatError } from "../../core/format-error.ts";
+import { documentType } from "../../core/formats/document-type.ts";
 
 /**
  * - joining: not every node reads the pool yet, so nothing is written to it.
@@ -18,10 +18,10 @@ import { FormatError } from "../../core/format-error.ts";
  */
 const POOL_STATE = z.enum(["joining", "open", "giving", "closed", "draining", "sealed", "drained"]);
 
-const MOVED = z.looseObject({ versions: z.number(), bytes: z.number() });
+const MOVED = z.object({ versions: z.number(), bytes: z.number() });
 
 /** The last drain of a pool. Times are ms since 1970. Sizes are usable bytes, without parity. */
-const DRAIN = z.looseObject({
+const DRAIN = z.object({
   /** Ties the movers' status records to this drain. "" = it was MinIO's. */
   id: z.string(),
   startedMs: z.number(),
@@ -37,7 +37,7 @@ const DRAIN = z.looseObject({
   leavesQuarantine: z.boolean().optional(),
 });
 
-const POOL_ENTRY = z.looseObject({
+const POOL_ENTRY = z.object({
   /** The UUID of the pool's first drive in format.json. It survives a new argument and a replaced drive. */
   id: z.string(),
   /** The command-line argument, verbatim. */
@@ -58,18 +58,17 @@ const POOL_ENTRY = z.looseObject({
 });
 
 /** The last rebalance. Times are ms since 1970. */
-const REBALANCE = z.looseObject({
+const REBALANCE = z.object({
   id: z.string(),
   startedMs: z.number(),
   stoppedMs: z.number().nullable(),
   /** The utilization of all open pools together at the start. Source pools move keys out until they reach it. */
   level: z.number(),
   /** `endedMs`: when the pool reached the target utilization; null = it has not. */
-  givers: z.array(z.looseObject({ id: z.string(), bytesToGive: z.number(), endedMs: z.number().nullable() })),
+  givers: z.array(z.object({ id: z.string(), bytesToGive: z.number(), endedMs: z.number().nullable() })),
 });
 
-// Objects are loose, so that a node keeps the fields of a newer release when it changes the document.
-const LAYOUT = z.looseObject({
+const LAYOUT = z.object({
   /** Grows with every change. 0 = there is no document yet. */
   revision: z.number().int(),
   /**
@@ -103,19 +102,7 @@ export interface PoolName extends Pick<PoolEntry, "id" | "argument">, Partial<Pi
 export const LAYOUT_PATH = "config/.sherd-pools";
 export const NO_LAYOUT: Layout = { revision: 0, era: 0, pools: [], rebalance: null, bandwidth: null, imported: "" };
 
-/** Throws FormatError. */
-export function decodeLayout(bytes: Uint8Array): Layout {
-  try {
-    return LAYOUT.parse(JSON.parse(new TextDecoder().decode(bytes)));
-  } catch (error) {
-    if (!(error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
-    throw new FormatError(`${LAYOUT_PATH} is not a valid pool layout`);
-  }
-}
-
-export function encodeLayout(layout: Layout): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify(layout));
-}
+export const LAYOUT_DOCUMENT = documentType({ name: LAYOUT_PATH, version: 1, schema: LAYOUT, ifDamaged: "throw" });
 
 /** The layout's entry for a pool; undefined = the layout does not list it. */
 export function entryOf({ pools }: Layout, pool: Pick<PoolName, "id">): PoolEntry | undefined {

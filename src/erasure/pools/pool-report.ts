@@ -5,7 +5,7 @@
 import { GO_ZERO_TIME } from "../../core/formats/go-time.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { Store } from "../store.ts";
-import { type Drain, decodeLayout, encodeLayout, type Layout, type PoolEntry } from "./layout.ts";
+import { type Drain, LAYOUT_DOCUMENT, type Layout, type PoolEntry } from "./layout.ts";
 import {
   type Decommission,
   decodePoolMeta,
@@ -48,8 +48,7 @@ export async function readReports(each: readonly PoolDocuments[]): Promise<Repor
 }
 
 function layoutIn(report: Uint8Array): Layout | null {
-  const bytes = layoutInPoolMeta(report);
-  return bytes === null ? null : decodeLayout(bytes);
+  return LAYOUT_DOCUMENT.decode(layoutInPoolMeta(report));
 }
 
 /** Writes the report to one pool, unless that has one of this revision or a newer one. Throws QuorumError. */
@@ -57,7 +56,10 @@ export async function writeReport(pool: PoolDocuments, layout: Layout): Promise<
   await pool.changeDocument(POOL_META_PATH, (current) =>
     current !== null && (layoutIn(current)?.revision ?? 0) >= layout.revision
       ? current
-      : encodePoolMeta(layout.pools.filter(({ isRemoved }) => !isRemoved).map(statusOf), encodeLayout(layout)),
+      : encodePoolMeta(
+          layout.pools.filter(({ isRemoved }) => !isRemoved).map(statusOf),
+          LAYOUT_DOCUMENT.encode(layout),
+        ),
   );
 }
 

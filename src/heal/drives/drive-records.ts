@@ -3,10 +3,10 @@
  * dead at the next start can then still be named by its serial number, and a mount point be told from a directory.
  */
 import { z } from "zod";
+import { documentType } from "../../core/formats/document-type.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { isOnline } from "../../erasure/set/health.ts";
 import { pollDrives } from "../../erasure/set/query-drives.ts";
-import { parsedDocument } from "../../observe/history/archive.ts";
 import type { Drive } from "../../storage/drive/drive.ts";
 import type { DriveRecord } from "../../storage/slot/drive-identity.ts";
 import type { DriveSlot } from "../../storage/slot/drive-slot.ts";
@@ -24,6 +24,7 @@ const RECORD = z.object({
   model: text,
   serial: text,
 });
+const DOCUMENT = documentType({ name: "sherd/drives/<position>", version: 1, schema: RECORD, ifDamaged: "empty" });
 
 export class DriveRecords {
   /** For each drive, the records that it is known to have. */
@@ -62,13 +63,14 @@ export class DriveRecords {
       this.set,
       (drive) => drive.maintenance.readNote(noteOf(position)),
       (_, note) => {
-        if (note.ok) responses.push(note.value);
+        // A record of a newer release counts as no response, because an error would keep the drive offline.
+        if (note.ok && !DOCUMENT.isNewer(note.value)) responses.push(note.value);
       },
     );
     if (!canRebuild(responses.length, this.set.size)) return null;
 
     // A drive that was offline has missed the move to a disk. Its record must not lead back to the root file system.
-    const records = responses.flatMap((bytes) => parsedDocument(bytes, RECORD) ?? []);
+    const records = responses.flatMap((bytes) => DOCUMENT.decode(bytes) ?? []);
     return records.find(({ isOnRoot }) => !isOnRoot) ?? records[0] ?? null;
   }
 
@@ -88,7 +90,7 @@ export class DriveRecords {
     this.saved.set(drive, saved);
 
     for (const { position, record } of this.unsavedOn(drive)) {
-      if (!(await writeIfChanged(drive, noteOf(position), Buffer.from(JSON.stringify(record))))) {
+      if (!(await writeIfChanged(drive, noteOf(position), record))) {
         this.retryMs.set(drive, this.set.clock.elapsedMs() + RETRY_MS);
         return;
       }
@@ -102,12 +104,16 @@ function noteOf(position: number): string {
 }
 
 /** Returns false if the drive has failed. */
-async function writeIfChanged({ maintenance }: Drive, note: string, bytes: Buffer): Promise<boolean> {
+async function writeIfChanged({ maintenance }: Drive, note: string, record: DriveRecord): Promise<boolean> {
   const stored = await maintenance.readNote(note);
   if (!stored.ok) return false;
-  if (stored.value !== null && bytes.equals(stored.value)) return true;
+  if (DOCUMENT.isNewer(stored.value)) return true;
+
+  const known = DOCUMENT.decode(stored.value);
+  const next = { ...known, ...record };
+  if (Bun.deepEquals(next, known)) return true;
 
   // After a power loss an older record could reappear, so a change is synced.
   const isUrgent = stored.value !== null;
-  return (await maintenance.writeNote(note, bytes, isUrgent)).ok;
+  return (await maintenance.writeNote(note, DOCUMENT.encode(next), isUrgent)).ok;
 }

@@ -1,12 +1,12 @@
 /** What the states of the pools mean for a takeover from MinIO and for a return to it. */
 
-import { decodeLayout } from "../../erasure/pools/layout.ts";
+import { LAYOUT_DOCUMENT } from "../../erasure/pools/layout.ts";
 import { withRebalanceStopped } from "../../erasure/pools/minio-rebalance.ts";
 import { decodePoolMeta, layoutInPoolMeta } from "../../erasure/pools/pool-meta.ts";
 
 /** Notes for `sherd plan`. `reports`: the pool.bin of every pool that has one. Throws FormatError. */
 export function advisePools(reports: readonly Uint8Array[]): string[] {
-  const layouts = reports.flatMap((report) => layoutInPoolMeta(report) ?? []).map(decodeLayout);
+  const layouts = reports.flatMap((report) => LAYOUT_DOCUMENT.decode(layoutInPoolMeta(report)) ?? []);
   const [newest] = layouts.sort((a, b) => b.revision - a.revision);
   if (newest !== undefined) {
     const leaving = newest.pools.filter(({ state }) => state !== "open");

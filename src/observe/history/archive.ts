@@ -3,6 +3,7 @@
  * resolution is a ring of a fixed number of documents, so the history never grows and needs no cleanup.
  */
 import { z } from "zod";
+import { type DocumentStore, documentType } from "../../core/formats/document-type.ts";
 import { mapLimit } from "../../core/map-limit.ts";
 import { meanOf, type Sample, SERIES_NAMES } from "./series.ts";
 
@@ -25,11 +26,14 @@ export type Point = readonly [timeMs: number, sample: Sample];
 
 /** Each row is a time, followed by one value for each of `names`. */
 const CHUNK = z.object({ names: z.array(z.string()), rows: z.array(z.array(z.number().nullable())) });
+type Chunk = z.infer<typeof CHUNK>;
 
-export interface HistoryDocuments {
-  readDocument(path: string): Promise<Uint8Array | null>;
-  writeDocument(path: string, bytes: Uint8Array): Promise<void>;
-}
+const DOCUMENT = documentType({
+  name: "config/sherd-history/<node>/<step>-<number>.json",
+  version: 1,
+  schema: CHUNK,
+  ifDamaged: "empty",
+});
 
 /** Returns the start of the period that contains `timeMs`. */
 export function floorTo(timeMs: number, periodMs: number): number {
@@ -37,7 +41,7 @@ export function floorTo(timeMs: number, periodMs: number): number {
 }
 
 export class HistoryArchive {
-  constructor(private readonly documents: HistoryDocuments) {}
+  constructor(private readonly documents: DocumentStore) {}
 
   /** Stores a point of the fine resolution, and updates the mean of its hour. Only its node may call this. */
   async add(node: number, point: Point): Promise<void> {
@@ -57,19 +61,18 @@ export class HistoryArchive {
 
   private async put(node: number, resolution: Resolution, point: Point): Promise<Point[]> {
     const [timeMs] = point;
-    const points = [...(await this.chunkAt(node, resolution, timeMs)).filter(([other]) => other !== timeMs), point];
-    const rounded = (value: number | undefined) => (value === undefined ? null : Number(value.toPrecision(6)));
-    const rows = points.map(([time, sample]) => [time, ...SERIES_NAMES.map((name) => rounded(sample[name]))]);
-    const bytes = Buffer.from(JSON.stringify({ names: SERIES_NAMES, rows }));
-    await this.documents.writeDocument(pathOf(node, resolution, timeMs), bytes);
+    let points: Point[] = [];
+    await DOCUMENT.at(this.documents, pathOf(node, resolution, timeMs)).change((stored) => {
+      const others = pointsIn(stored, resolution, timeMs).filter(([other]) => other !== timeMs);
+      points = [...others, point];
+      return chunkOf(points);
+    });
     return points;
   }
 
-  /** Leaves out what an earlier round of the ring has left in the document. */
   private async chunkAt(node: number, resolution: Resolution, timeMs: number): Promise<Point[]> {
-    const startMs = floorTo(timeMs, resolution.chunkMs);
-    const points = pointsOf(await this.documents.readDocument(pathOf(node, resolution, timeMs)));
-    return points.filter(([time]) => floorTo(time, resolution.chunkMs) === startMs);
+    const stored = await DOCUMENT.at(this.documents, pathOf(node, resolution, timeMs)).read();
+    return pointsIn(stored, resolution, timeMs);
   }
 }
 
@@ -82,21 +85,21 @@ export function nodeFolder(node: number): string {
   return `${FOLDER}/${node}`;
 }
 
-/** Returns null for a document that is missing or unreadable. It counts as empty, and the next write replaces it. */
-export function parsedDocument<T>(bytes: Uint8Array | null, schema: z.ZodType<T>): T | null {
-  try {
-    return bytes === null ? null : schema.parse(JSON.parse(Buffer.from(bytes).toString()));
-  } catch {
-    return null;
-  }
+function chunkOf(points: readonly Point[]): Chunk {
+  const rounded = (value: number | undefined) => (value === undefined ? null : Number(value.toPrecision(6)));
+  const rows = points.map(([time, sample]) => [time, ...SERIES_NAMES.map((name) => rounded(sample[name]))]);
+  return { names: [...SERIES_NAMES], rows };
 }
 
-function pointsOf(bytes: Uint8Array | null): Point[] {
-  const { names = [], rows = [] } = parsedDocument(bytes, CHUNK) ?? {};
+/** The points of the chunk that covers `timeMs`, without what an earlier round of the ring has left in its document. */
+function pointsIn(chunk: Chunk | null, { chunkMs }: Resolution, timeMs: number): Point[] {
+  const { names = [], rows = [] } = chunk ?? {};
   const columns = SERIES_NAMES.map((name) => [name, names.indexOf(name)] as const).filter(([, at]) => at >= 0);
-  return rows.map((row) => {
+  const points = rows.map((row): Point => {
     const sample: Sample = {};
     for (const [name, at] of columns) if (row[at + 1] != null) sample[name] = row[at + 1] as number;
     return [row[0] ?? 0, sample];
   });
+
+  return points.filter(([time]) => floorTo(time, chunkMs) === floorTo(timeMs, chunkMs));
 }

@@ -3,8 +3,8 @@
  * history never grows and needs no cleanup. Whichever node first finds the day's document missing writes it.
  */
 import { z } from "zod";
+import { type DocumentStore, documentType } from "../../core/formats/document-type.ts";
 import { mapLimit } from "../../core/map-limit.ts";
-import type { HistoryDocuments } from "./archive.ts";
 
 const DAY_MS = 86_400_000;
 /** Today, and the 30 days before it. */
@@ -15,6 +15,13 @@ const READS_AT_ONCE = 4;
 const SNAPSHOT = z.object({ day: z.number(), timeMs: z.number(), sizes: z.array(z.tuple([z.string(), z.number()])) });
 type Snapshot = z.output<typeof SNAPSHOT>;
 
+const DOCUMENT = documentType({
+  name: "config/sherd-history/buckets/<number>.json",
+  version: 1,
+  schema: SNAPSHOT,
+  ifDamaged: "empty",
+});
+
 export interface BucketSize {
   readonly bucket: string;
   readonly bytes: number;
@@ -24,7 +31,7 @@ export interface BucketSize {
 export type BucketSizes = Map<string, [timeMs: number, bytes: number][]>;
 
 /** Returns a function that stores the sizes unless those of its day are stored already. It throws QuorumError. */
-export function bucketSizeRecorder(documents: HistoryDocuments, measure: () => Promise<readonly BucketSize[]>) {
+export function bucketSizeRecorder(documents: DocumentStore, measure: () => Promise<readonly BucketSize[]>) {
   let doneDay: number | null = null;
   return async (timeMs: number): Promise<void> => {
     const day = Math.floor(timeMs / DAY_MS);
@@ -33,14 +40,14 @@ export function bucketSizeRecorder(documents: HistoryDocuments, measure: () => P
       const largest = (await measure()).toSorted((a, b) => b.bytes - a.bytes).slice(0, BUCKETS_MAX);
       if (largest.length === 0) return; // there are no buckets yet, or the drives cannot list them
       const snapshot: Snapshot = { day, timeMs, sizes: largest.map(({ bucket, bytes }) => [bucket, bytes]) };
-      await documents.writeDocument(pathOf(day), Buffer.from(JSON.stringify(snapshot)));
+      await DOCUMENT.at(documents, pathOf(day)).change(() => snapshot);
     }
     doneDay = day;
   };
 }
 
 /** Returns what is recorded of the last 30 days. Throws QuorumError. */
-export async function readBucketSizes(documents: HistoryDocuments, nowMs: number): Promise<BucketSizes> {
+export async function readBucketSizes(documents: DocumentStore, nowMs: number): Promise<BucketSizes> {
   const days = Array.from({ length: DAYS }, (_, i) => Math.floor(nowMs / DAY_MS) - (DAYS - 1) + i);
   const found: BucketSizes = new Map();
   for (const snapshot of await mapLimit(days, READS_AT_ONCE, (day) => snapshotOf(documents, day))) {
@@ -59,13 +66,7 @@ function pathOf(day: number): string {
 }
 
 /** A document that is unreadable, or left from an earlier round of the ring, counts as missing. */
-async function snapshotOf(documents: HistoryDocuments, day: number): Promise<Snapshot | null> {
-  const bytes = await documents.readDocument(pathOf(day));
-  if (bytes === null) return null;
-  try {
-    const snapshot = SNAPSHOT.parse(JSON.parse(Buffer.from(bytes).toString()));
-    return snapshot.day === day ? snapshot : null;
-  } catch {
-    return null;
-  }
+async function snapshotOf(documents: DocumentStore, day: number): Promise<Snapshot | null> {
+  const snapshot = await DOCUMENT.at(documents, pathOf(day)).read();
+  return snapshot?.day === day ? snapshot : null;
 }

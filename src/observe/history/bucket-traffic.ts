@@ -3,11 +3,12 @@
  * minutes for a week in the store. Its size does not depend on the number of buckets.
  */
 import { z } from "zod";
+import { type DocumentStore, documentType } from "../../core/formats/document-type.ts";
 import { mapLimit } from "../../core/map-limit.ts";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
 import type { Clock } from "../../sys/clock.ts";
-import { FINE, floorTo, type HistoryDocuments, nodeFolder, parsedDocument } from "./archive.ts";
+import { FINE, floorTo, nodeFolder } from "./archive.ts";
 import { type BucketHistory, REQUEST_SERIES, type Sample, SERIES_NAMES, type Values } from "./series.ts";
 
 export const MINUTE_MS = 60_000;
@@ -23,11 +24,17 @@ const NODES_AT_ONCE = 4;
 type Row = [timeMs: number, bucket: string, totals: number[]];
 const ROWS = z.array(z.tuple([z.number(), z.string(), z.array(z.number())]));
 const RECENT = new RpcTopic(PEER_TOPIC.recentBucketTraffic, { request: z.object({}), response: ROWS });
+const DOCUMENT = documentType({
+  name: "config/sherd-history/<node>/traffic-<number>.json",
+  version: 1,
+  schema: z.object({ entries: ROWS }),
+  ifDamaged: "empty",
+});
 
 export interface BucketTrafficDeps {
   readonly clock: Clock;
   readonly peers: Peers;
-  readonly documents: HistoryDocuments;
+  readonly documents: DocumentStore;
   /** Each bucket's totals since the process started. */
   counters(): ReadonlyMap<string, Sample>;
 }
@@ -59,12 +66,11 @@ export class BucketTraffic {
     const unsaved = this.recent.filter(([timeMs]) => timeMs >= this.savedMs && timeMs < endMs);
     for (const [dayMs, rows] of Map.groupBy(unsaved, ([timeMs]) => floorTo(timeMs, FINE.chunkMs))) {
       const steps = Map.groupBy(rows, ([timeMs]) => floorTo(timeMs, FINE.stepMs));
-      const earlier = (await this.stored(peers.place.number, dayMs)).filter(([timeMs]) => !steps.has(timeMs));
       const added = [...steps].flatMap(([timeMs, ofStep]) => busiest(byBucket(ofStep, timeMs), BUSIEST));
-      await documents.writeDocument(
-        pathOf(peers.place.number, dayMs),
-        Buffer.from(JSON.stringify([...earlier, ...added])),
-      );
+      await DOCUMENT.at(documents, pathOf(peers.place.number, dayMs)).change((stored) => {
+        const earlier = rowsOfDay(stored?.entries ?? [], dayMs).filter(([timeMs]) => !steps.has(timeMs));
+        return { entries: [...earlier, ...added] };
+      });
     }
     this.savedMs = endMs;
   }
@@ -129,11 +135,15 @@ export class BucketTraffic {
     );
   }
 
-  /** Leaves out what an earlier round of the ring has left in the document. */
   private async stored(node: number, dayMs: number): Promise<Row[]> {
-    const rows = parsedDocument(await this.deps.documents.readDocument(pathOf(node, dayMs)), ROWS) ?? [];
-    return rows.filter(([timeMs]) => floorTo(timeMs, FINE.chunkMs) === dayMs);
+    const stored = await DOCUMENT.at(this.deps.documents, pathOf(node, dayMs)).read();
+    return rowsOfDay(stored?.entries ?? [], dayMs);
   }
+}
+
+/** Leaves out what an earlier round of the ring has left in a document. */
+function rowsOfDay(rows: readonly Row[], dayMs: number): Row[] {
+  return rows.filter(([timeMs]) => floorTo(timeMs, FINE.chunkMs) === dayMs);
 }
 
 function pathOf(node: number, dayMs: number): string {

@@ -3,13 +3,14 @@
  * and can be read while their node is offline.
  */
 import { z } from "zod";
+import { type DocumentStore, documentType } from "../../core/formats/document-type.ts";
 import { mapLimit } from "../../core/map-limit.ts";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { KEPT_ENTRIES_MAX, type LogEntry } from "../live/server-log.ts";
-import { type HistoryDocuments, nodeFolder, parsedDocument } from "./archive.ts";
+import { nodeFolder } from "./archive.ts";
 import { EVENT_TEXTS, type StoreEvent, subjectOf } from "./events.ts";
 
 const TEXT_LENGTH_MAX = 300;
@@ -29,11 +30,17 @@ const EVENTS = z.array(
   }),
 );
 const RECENT = new RpcTopic(PEER_TOPIC.recentEvents, { request: z.object({}), response: EVENTS });
+const DOCUMENT = documentType({
+  name: "config/sherd-history/<node>/events.json",
+  version: 1,
+  schema: z.object({ entries: EVENTS }),
+  ifDamaged: "empty",
+});
 
 export interface EventHistoryDeps {
   readonly clock: Clock;
   readonly peers: Peers;
-  readonly documents: HistoryDocuments;
+  readonly documents: DocumentStore;
   /** The log entries of this process that are events, oldest first. */
   readonly entries: readonly LogEntry[];
   ownName(): string;
@@ -51,8 +58,11 @@ export class EventHistory {
     const { entries, documents, peers } = this.deps;
     const unsaved = entries.slice(this.lastSaved === undefined ? 0 : entries.indexOf(this.lastSaved) + 1);
     if (unsaved.length === 0) return;
-    const all = [...(await this.stored(peers.place.number)), ...this.eventsOf(unsaved)].slice(-KEPT_ENTRIES_MAX);
-    await documents.writeDocument(pathOf(peers.place.number), Buffer.from(JSON.stringify(all)));
+
+    await DOCUMENT.at(documents, pathOf(peers.place.number)).change((stored) => {
+      const all = [...(stored?.entries ?? []), ...this.eventsOf(unsaved)];
+      return { entries: all.slice(-KEPT_ENTRIES_MAX) };
+    });
     this.lastSaved = unsaved.at(-1);
   }
 
@@ -75,7 +85,8 @@ export class EventHistory {
   }
 
   private async stored(node: number): Promise<StoreEvent[]> {
-    return parsedDocument(await this.deps.documents.readDocument(pathOf(node)), EVENTS) ?? [];
+    const stored = await DOCUMENT.at(this.deps.documents, pathOf(node)).read();
+    return stored?.entries ?? [];
   }
 
   private eventsOf(entries: readonly LogEntry[]): StoreEvent[] {

@@ -3,12 +3,13 @@
  * every ten seconds and kept in memory for an hour. Every five minutes their mean goes to the archive.
  */
 import { z } from "zod";
+import type { DocumentStore } from "../../core/formats/document-type.ts";
 import { mapLimit } from "../../core/map-limit.ts";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
 import { type Clock, untilNextTick } from "../../sys/clock.ts";
 import type { Log } from "../log.ts";
-import { COARSE, FINE, floorTo, HistoryArchive, type HistoryDocuments, type Point } from "./archive.ts";
+import { COARSE, FINE, floorTo, HistoryArchive, type Point } from "./archive.ts";
 import { combine, type History, meanOf, type Sample, SERIES_NAMES, type SeriesName } from "./series.ts";
 
 const SAMPLE_MS = 10_000;
@@ -27,7 +28,7 @@ export interface HistoryDeps {
   readonly clock: Clock;
   readonly log: Log;
   readonly peers: Peers;
-  readonly documents: HistoryDocuments;
+  readonly documents: DocumentStore;
   /** Totals since the process started. The history records their rates. */
   counters(): Sample;
   gauges(): Sample;

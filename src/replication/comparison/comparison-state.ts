@@ -4,8 +4,9 @@
  */
 import { z } from "zod";
 import type { Bucket } from "../../bucket/catalog.ts";
+import { documentType } from "../../core/formats/document-type.ts";
 import type { Store } from "../../erasure/store.ts";
-import { hasPassed, parseNote } from "../../jobs/status.ts";
+import { hasPassed } from "../../jobs/status.ts";
 import type { RemoteTarget } from "../targets.ts";
 
 const DAY_MS = 86_400_000;
@@ -57,7 +58,13 @@ export const COMPARISON = z.object({
 });
 export type Comparison = z.infer<typeof COMPARISON>;
 
-const DOCUMENT = z.object({ created: z.string(), targets: z.array(COMPARISON) });
+const STORED = z.object({ created: z.string(), targets: z.array(COMPARISON) });
+const DOCUMENT = documentType({
+  name: "config/sherd-comparison/<bucket>.json",
+  version: 1,
+  schema: STORED,
+  ifDamaged: "empty",
+});
 
 /** What a status says of a target's comparisons. "unknown": none has ended lately, and none has found anything. */
 export const VERDICT = z.object({
@@ -141,7 +148,7 @@ export function isPassDue({ running, last, repeats }: Comparison, now: Circumsta
 
 /** Throws QuorumError. */
 export async function readComparisons(store: Store, bucket: Bucket): Promise<Comparison[]> {
-  return decode(await store.readDocument(pathOf(bucket.name)), bucket);
+  return comparisonsIn(await DOCUMENT.at(store, pathOf(bucket.name)).read(), bucket);
 }
 
 /** Also drops the comparisons of targets that are not among `arns`. Throws QuorumError. */
@@ -151,23 +158,22 @@ export async function saveComparison(
   comparison: Comparison,
   arns: readonly string[],
 ): Promise<void> {
-  await store.changeDocument(pathOf(bucket.name), (bytes) => {
-    const others = decode(bytes, bucket).filter(({ arn }) => arn !== comparison.arn && arns.includes(arn));
-    return Buffer.from(JSON.stringify({ created: `${bucket.createdNs}`, targets: [...others, comparison] }));
+  await DOCUMENT.at(store, pathOf(bucket.name)).change((stored) => {
+    const others = comparisonsIn(stored, bucket).filter(({ arn }) => arn !== comparison.arn && arns.includes(arn));
+    return { created: `${bucket.createdNs}`, targets: [...others, comparison] };
   });
 }
 
 /** Throws QuorumError. */
 export async function removeComparisons(store: Store, bucket: string): Promise<void> {
-  await store.removeDocument(pathOf(bucket));
+  await DOCUMENT.at(store, pathOf(bucket)).remove();
 }
 
 function pathOf(bucket: string): string {
   return `config/sherd-comparison/${bucket}.json`;
 }
 
-/** A damaged document, or that of an earlier bucket with this name, counts as empty. */
-function decode(bytes: Uint8Array | null, bucket: Bucket): Comparison[] {
-  const document = parseNote(DOCUMENT, bytes);
-  return document?.created === `${bucket.createdNs}` ? document.targets : [];
+/** The document of an earlier bucket with this name counts as empty. */
+function comparisonsIn(stored: z.infer<typeof STORED> | null, bucket: Bucket): Comparison[] {
+  return stored?.created === `${bucket.createdNs}` ? stored.targets : [];
 }

@@ -7,7 +7,6 @@ import type { Bucket } from "../../bucket/catalog.ts";
 import type { Cancellation } from "../../core/cancellation.ts";
 import { compareKeys } from "../../core/key-order.ts";
 import type { ListedKey, ListedVersion, ListPage } from "../../erasure/store.ts";
-import { parseNote } from "../../jobs/status.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
 import { isDisplacedId } from "../../object/context/null-versions.ts";
 import type { RemoteClient } from "../../remote/client.ts";
@@ -130,9 +129,17 @@ export async function requestRange(
   const query = { [RANGE_QUERY]: "", prefix, after, last, hash, rules: `${request.wantsLifecycle}`, "max-keys": "1" };
   const { body } = await client.call({ method: "GET", bucket, query, signal, timeoutMs });
 
-  const response = parseNote(RESPONSE, body);
+  const response = responseIn(body);
   if (response === null) throw new RemoteError("BadResponse", `${client.host} is not sherd, or an older release`);
   const advances = compareKeys(response.last, after) > 0 && compareKeys(response.last, last) < 0;
   if (response.last !== last && !advances) throw new RemoteError("BadResponse", `${client.host} sent another range`);
   return response;
+}
+
+function responseIn(body: Buffer): RangeResponse | null {
+  try {
+    return RESPONSE.parse(JSON.parse(body.toString()));
+  } catch {
+    return null;
+  }
 }

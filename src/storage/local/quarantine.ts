@@ -4,9 +4,11 @@
  * links, so nothing is copied and the data survives the key's removal. Only an operator's command removes a version
  * from here.
  */
+import { z } from "zod";
 import { bad, good } from "../../core/fan-out.ts";
+import { documentType } from "../../core/formats/document-type.ts";
 import { Errno, Ignore, step } from "../../sys/disk.ts";
-import type { DriveOutcome, QuarantinedVersion } from "../drive/drive.ts";
+import { DriveError, type DriveOutcome, type QuarantinedVersion } from "../drive/drive.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import { GroupSync } from "../files/group-sync.ts";
 import { DriveNotes } from "./drive-notes.ts";
@@ -19,6 +21,28 @@ export function readQuarantine(files: DriveFiles): Promise<DriveOutcome<readonly
 
 const FOLDER = "quarantine";
 const LINKS_AT_ONCE = 64;
+
+/** Only the key is required, so that as much as possible can be restored. Times are decimal ns since 1970. */
+const VERSION = z.object({
+  bucket: z.string().min(1),
+  path: z.string().min(1),
+  versionId: z.string().catch(""),
+  dataDir: z.string().catch(""),
+  modTimeNs: z
+    .string()
+    .regex(/^\d{1,20}$/)
+    .catch("0"),
+  movedNs: z
+    .string()
+    .regex(/^\d{1,20}$/)
+    .catch("0"),
+});
+const DOCUMENT = documentType({
+  name: "sherd/quarantine/<id>/version.json",
+  version: 1,
+  schema: VERSION,
+  ifDamaged: "empty",
+});
 
 export class Quarantine {
   constructor(
@@ -56,6 +80,9 @@ export class Quarantine {
       ]);
       if (!text.ok) return text;
       if (!meta.ok) return meta;
+      if (DOCUMENT.isNewer(text.value))
+        return bad(new DriveError("Denied", `${this.notes.pathOf(`${FOLDER}/${id}`)} is of a newer release of sherd`));
+
       const version = text.value === null || meta.value === null ? null : versionOf(id, text.value, meta.value);
       if (version !== null) found.push(version);
     }
@@ -99,30 +126,12 @@ export class Quarantine {
 function textOf(version: QuarantinedVersion): Uint8Array {
   const { bucket, path, versionId, dataDir } = version;
   const times = { modTimeNs: version.modTimeNs.toString(), movedNs: version.movedNs.toString() };
-  return new TextEncoder().encode(`${JSON.stringify({ bucket, path, versionId, dataDir, ...times })}\n`);
+  return DOCUMENT.encode({ bucket, path, versionId, dataDir, ...times });
 }
 
 /** Decodes `version.json`; null = sherd did not write it. */
 function versionOf(id: string, text: Uint8Array, meta: Uint8Array): QuarantinedVersion | null {
-  let read: unknown;
-  try {
-    read = JSON.parse(Buffer.from(text).toString("utf8"));
-  } catch (error) {
-    if (error instanceof SyntaxError) return null;
-    throw error;
-  }
-  const fields = new Map(Object.entries(typeof read === "object" && read !== null ? read : {}));
-  const field = (name: string): string => String(fields.get(name) ?? "");
-  const time = (name: string): bigint => (/^\d{1,20}$/.test(field(name)) ? BigInt(field(name)) : 0n);
-  if (field("bucket") === "" || field("path") === "") return null;
-  return {
-    id,
-    bucket: field("bucket"),
-    path: field("path"),
-    versionId: field("versionId"),
-    dataDir: field("dataDir"),
-    modTimeNs: time("modTimeNs"),
-    movedNs: time("movedNs"),
-    meta,
-  };
+  const stored = DOCUMENT.decode(text);
+  if (stored === null) return null;
+  return { id, ...stored, modTimeNs: BigInt(stored.modTimeNs), movedNs: BigInt(stored.movedNs), meta };
 }

@@ -9,6 +9,7 @@ import type { Peer, Peers } from "../../../src/core/peers.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import type { StoreState } from "../../../src/observe/status/status-summary.ts";
+import { MemoryDocuments } from "../../memory-documents.ts";
 import { SimulatedClock } from "../../sim/seeded.ts";
 
 const MINUTE_MS = 60_000;
@@ -80,7 +81,7 @@ class Cluster {
   cutOff: number | null = null;
   private readonly nodes = new Map<number, Alerts>();
   private readonly handlers = new Map<number, Parameters<Peers["handle"]>[1]>();
-  private document: Uint8Array | null = null;
+  readonly documents = new MemoryDocuments();
   private ids = 0;
 
   static async start(): Promise<Cluster> {
@@ -97,10 +98,10 @@ class Cluster {
   }
 
   startNode(number: number): void {
-    const { clock, changes } = this;
+    const { clock, changes, documents } = this;
     const settings = (subSystem: string) =>
       new Map(subSystem === "alert_webhook" ? [["_", new Map([["endpoint", this.endpoint]])]] : []);
-    const withQuorum = async <T>(work: () => T): Promise<T> => {
+    const withQuorum = async <T>(work: () => T | Promise<T>): Promise<T> => {
       if (!this.hasQuorum || this.cutOff === number) throw new QuorumError("ReadQuorum", "no quorum");
       return work();
     };
@@ -114,11 +115,10 @@ class Cluster {
       },
       destinations: { allows: () => true },
       documents: {
-        readDocument: () => withQuorum(() => this.document),
-        writeDocument: (_, bytes) =>
-          withQuorum(() => {
-            this.document = bytes;
-          }),
+        readDocument: (path) => withQuorum(() => documents.readDocument(path)),
+        writeDocument: (path, bytes) => withQuorum(() => documents.writeDocument(path, bytes)),
+        changeDocument: (path, change) => withQuorum(() => documents.changeDocument(path, change)),
+        removeDocument: (path) => withQuorum(() => documents.removeDocument(path)),
       },
       peers: this.peersOf(number),
       send: async (_, { state }) => {
@@ -203,6 +203,19 @@ test("a leader that was cut off does not deliver its view afterwards", async () 
   cluster.cutOff = null;
   await cluster.hold("safe");
   expect(cluster.received).toEqual(["at-risk", "safe"]);
+});
+
+test("alerts are sent beside the document of a newer release, which is reported and stays as it is", async () => {
+  const cluster = await Cluster.start();
+  for (const number of NUMBERS) await cluster.kill(number);
+  const newer = Buffer.from('{"version":2}');
+  cluster.documents.set("config/sherd-alerts.json", newer);
+
+  cluster.startNode(0);
+  await cluster.hold("at-risk");
+  expect(cluster.received).toEqual(["at-risk"]);
+  expect(cluster.warnings).not.toEqual([]);
+  expect([...cluster.documents.values()]).toEqual([newer]);
 });
 
 test("a receiver that is removed takes its alerts with it", async () => {

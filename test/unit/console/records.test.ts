@@ -7,27 +7,17 @@ import { decodeMetadata } from "../../../src/core/formats/rfc2047.ts";
 import { KeyUse } from "../../../src/iam/key-use.ts";
 import { bucketSizeRecorder, readBucketSizes } from "../../../src/observe/history/bucket-sizes.ts";
 import { toWire } from "../../../src/s3/call/headers.ts";
+import { MemoryDocuments } from "../../memory-documents.ts";
 
 const DAY_MS = 86_400_000;
 const START_MS = 20_000 * DAY_MS;
 
-class Documents {
-  readonly stored = new Map<string, Uint8Array>();
-  writes = 0;
-  isDown = false;
-
-  readonly readDocument = async (path: string) => this.stored.get(path) ?? null;
+/** Without a KMS, sealing changes nothing. */
+class Documents extends MemoryDocuments {
   readonly read = this.readDocument;
-
-  async writeDocument(path: string, bytes: Uint8Array): Promise<void> {
-    if (this.isDown) throw new Error("no quorum");
-    this.writes++;
-    this.stored.set(path, bytes);
-  }
-
-  async change(path: string, change: (bytes: Uint8Array | null) => Promise<Uint8Array | null>): Promise<void> {
-    await this.writeDocument(path, (await change(await this.read(path))) as Uint8Array);
-  }
+  readonly write = this.writeDocument;
+  readonly change = this.changeDocument;
+  readonly remove = this.removeDocument;
 }
 
 test("two nodes record the largest buckets once a day, in a ring of 31 documents", async () => {
@@ -36,7 +26,7 @@ test("two nodes record the largest buckets once a day, in a ring of 31 documents
   const measure = async () => Array.from({ length: 1200 }, (_, i) => ({ bucket: `b${i}`, bytes: i + day }));
   const nodes = [bucketSizeRecorder(documents, measure), bucketSizeRecorder(documents, measure)];
   for (; day < 40; day++) for (const record of [...nodes, ...nodes]) await record(START_MS + day * DAY_MS);
-  expect([documents.writes, documents.stored.size]).toEqual([40, 31]);
+  expect([documents.writes, documents.size]).toEqual([40, 31]);
   // After five days without a server, five documents of the ring are too old.
   const sizes = await readBucketSizes(documents, START_MS + 44 * DAY_MS);
   expect([sizes.size, sizes.has("b199")]).toEqual([1000, false]);
@@ -54,9 +44,9 @@ test("the last use of a key is saved once a day, survives a failed save, and goe
   }
   expect(documents.writes).toBe(2);
   other.note("late");
-  documents.isDown = true;
+  documents.isOffline = true;
   await expect(other.save(START_MS + DAY_MS)).rejects.toThrow();
-  documents.isDown = false;
+  documents.isOffline = false;
   expect((await one.read(START_MS + DAY_MS)).of("once")).toBe(START_MS);
   existing.delete("once");
   await other.save(START_MS + 2 * DAY_MS);

@@ -1,28 +1,24 @@
 /** Events and the traffic by bucket, on a simulated clock. */
 import { expect, test } from "bun:test";
 import { NO_PEERS, type Peer, type Peers } from "../../../src/core/peers.ts";
-import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { Activity } from "../../../src/observe/history/activity.ts";
 import type { Sample } from "../../../src/observe/history/series.ts";
 import { Observers } from "../../../src/observe/live/observers.ts";
 import { createLog } from "../../../src/observe/log.ts";
+import { MemoryDocuments } from "../../memory-documents.ts";
 import { SimulatedClock } from "../../sim/seeded.ts";
 
 const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];
 const START_MS = 20_000 * DAY_MS;
 const NO_BOUND = Number.MAX_SAFE_INTEGER;
 
-class Documents extends Map<string, Uint8Array> {
-  isOffline = false;
-  readDocument = async (path: string) => {
-    if (this.isOffline) throw new QuorumError("ReadQuorum", "no quorum");
-    return this.get(path) ?? null;
-  };
-  writeDocument = async (path: string, bytes: Uint8Array) => void this.set(path, bytes);
-}
-
 /** Starts a node whose buckets have these totals per second. */
-function start(clock: SimulatedClock, documents: Documents, rates: Record<string, Sample> = {}, peers = NO_PEERS) {
+function start(
+  clock: SimulatedClock,
+  documents: MemoryDocuments,
+  rates: Record<string, Sample> = {},
+  peers = NO_PEERS,
+) {
   const observers = new Observers(clock);
   const log = observers.logTo(createLog({ json: true, quiet: true, clock, write: () => undefined }));
   const startedMs = clock.elapsedMs();
@@ -39,7 +35,7 @@ function start(clock: SimulatedClock, documents: Documents, rates: Record<string
 }
 
 test("events survive a restart, a lost quorum and a flood of other log entries", async () => {
-  const [clock, documents] = [new SimulatedClock(START_MS), new Documents()];
+  const [clock, documents] = [new SimulatedClock(START_MS), new MemoryDocuments()];
   const first = start(clock, documents);
   first.log.warn("drive state", { endpoint: "/d3", state: "faulty" });
   for (let i = 0; i < 2_000; i++) first.log.error("request failed");
@@ -60,7 +56,7 @@ test("events survive a restart, a lost quorum and a flood of other log entries",
 });
 
 test("nodes add up, report one event once, and are remembered while they are offline", async () => {
-  const [clock, documents] = [new SimulatedClock(START_MS), new Documents()];
+  const [clock, documents] = [new SimulatedClock(START_MS), new MemoryDocuments()];
   const handlers = new Map<number, Parameters<Peers["handle"]>[1]>();
   const request: Peer["request"] = async (topic, bytes) => {
     const value = await handlers.get(topic)?.(bytes, "n0");
@@ -91,7 +87,7 @@ test("nodes add up, report one event once, and are remembered while they are off
 });
 
 test("of many buckets, those with the most requests and the most bytes are kept across a restart", async () => {
-  const [clock, documents] = [new SimulatedClock(START_MS + DAY_MS - 5 * MINUTE_MS), new Documents()];
+  const [clock, documents] = [new SimulatedClock(START_MS + DAY_MS - 5 * MINUTE_MS), new MemoryDocuments()];
   const rates = Object.fromEntries(
     Array.from({ length: 1_000 }, (_, i) => [`b${i}`, { requests: 1 + i, sentBytes: i }]),
   );

@@ -5,22 +5,19 @@ import { NO_PEERS, type Peer, type Peers } from "../../../src/core/peers.ts";
 import { COARSE, FINE, HistoryArchive } from "../../../src/observe/history/archive.ts";
 import { MetricHistory } from "../../../src/observe/history/metric-history.ts";
 import { createLog } from "../../../src/observe/log.ts";
+import { MemoryDocuments } from "../../memory-documents.ts";
 import { SimulatedClock } from "../../sim/seeded.ts";
 
 const [MINUTE_MS, HOUR_MS] = [60_000, 3_600_000];
 const START_MS = 20_000 * DAY_MS;
 
-class Documents extends Map<string, Uint8Array> {
-  isOffline = false;
-  readDocument = async (path: string) => this.get(path) ?? null;
-  writeDocument = async (path: string, bytes: Uint8Array) => {
-    if (this.isOffline) throw new Error("no quorum");
-    this.set(path, bytes);
-  };
-}
-
 /** Starts the history of a node that serves `rate` requests per second. */
-function record(clock: SimulatedClock, documents: Documents, rate: number, peers: Peers = NO_PEERS): MetricHistory {
+function record(
+  clock: SimulatedClock,
+  documents: MemoryDocuments,
+  rate: number,
+  peers: Peers = NO_PEERS,
+): MetricHistory {
   const history = new MetricHistory({
     ...{ clock, documents, peers, log: createLog({ json: true, quiet: true, clock, write: () => undefined }) },
     counters: () => ({ requests: (rate * clock.elapsedMs()) / 1000 }),
@@ -32,7 +29,7 @@ function record(clock: SimulatedClock, documents: Documents, rate: number, peers
 }
 
 test("rates survive a restart, and the time without a process or a quorum is a gap", async () => {
-  const [clock, documents] = [new SimulatedClock(START_MS), new Documents()];
+  const [clock, documents] = [new SimulatedClock(START_MS), new MemoryDocuments()];
   const first = record(clock, documents, 5);
   await clock.advance(4 * MINUTE_MS);
   expect(documents.size).toBe(0);
@@ -56,7 +53,7 @@ test("rates survive a restart, and the time without a process or a quorum is a g
 });
 
 test("nodes add up, and the past of an offline node is still known", async () => {
-  const [clock, documents] = [new SimulatedClock(START_MS), new Documents()];
+  const [clock, documents] = [new SimulatedClock(START_MS), new MemoryDocuments()];
   let handler: Parameters<Peers["handle"]>[1] | null = null;
   const request: Peer["request"] = async (_, bytes) =>
     handler === null ? ({ ok: false } as never) : { ok: true, value: await handler(bytes, "a") };
@@ -76,7 +73,7 @@ test("nodes add up, and the past of an offline node is still known", async () =>
 });
 
 test("the archive has a fixed number of documents, and replaces one that is damaged", async () => {
-  const documents = new Documents();
+  const documents = new MemoryDocuments();
   const archive = new HistoryArchive(documents);
   for (let day = 0; day <= 900; day += 9) await archive.add(0, [START_MS + day * DAY_MS, { usedBytes: day }]);
   expect(documents.size).toBe(FINE.chunks + COARSE.chunks);
@@ -97,7 +94,7 @@ test("other records are made after each archived point", async () => {
   const [clock, times] = [new SimulatedClock(START_MS), [] as number[]];
   const log = createLog({ json: true, quiet: true, clock, write: () => undefined });
   const history = new MetricHistory({
-    ...{ clock, log, documents: new Documents(), peers: NO_PEERS },
+    ...{ clock, log, documents: new MemoryDocuments(), peers: NO_PEERS },
     ...{ counters: () => ({}), gauges: () => ({}), space: async () => ({}) },
     recorders: [
       async (nowMs) => {
