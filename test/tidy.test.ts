@@ -7,6 +7,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, posix, resolve } from "node:path";
 import { checkCitations, libraryOf } from "./tidy/citations.ts";
 import { checkForms } from "./tidy/console-forms.ts";
+import { declaredTypes, listedTypes } from "./tidy/document-types.ts";
 import { importCycles } from "./tidy/import-cycles.ts";
 import { FOLDER_FILES_MAX, LAYERS } from "./tidy/layers.ts";
 import { checkWidth, LINE_COLUMNS_MAX } from "./tidy/line-width.ts";
@@ -40,6 +41,26 @@ test("jobs and the admin API reach objects only with a verdict", () => {
     expect(planted("src/batch/a.ts", code)).toEqual(["object without a verdict@2"]);
     expect(planted("src/batch/owner.ts", code)).toEqual([]);
   }
+});
+
+describe("stored JSON", () => {
+  test("has the types that the page of the format lists", () => {
+    const declared = filesOf("src/**/*.ts").flatMap(declaredTypes);
+    expect(declared.length).toBeGreaterThan(10);
+    expect(filesOf("docs/**/format.md").flatMap(listedTypes).sort()).toEqual(declared.sort());
+  });
+
+  test.each([
+    "JSON.parse(text(await store.readDocument(path)));",
+    "documents.write(path, Buffer.from(JSON.stringify(state)));",
+    "drive.writeNote(name, encoder.encode(JSON.stringify(state)), false);",
+  ])("is refused without a type: %s", (code) => {
+    expect(planted("src/heal/a.ts", code)).toEqual(["private document@2"]);
+  });
+
+  test("is not seen in a file that stores nothing", () => {
+    expect(planted("src/heal/a.ts", "JSON.parse(body);")).toEqual([]);
+  });
 });
 
 test("no imports form a cycle, not even imports of types", () => {

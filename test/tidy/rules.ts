@@ -101,6 +101,8 @@ interface Ban {
   readonly allowed: readonly string[];
   /** Path prefixes to which the ban is limited. Default: all. */
   readonly within?: readonly string[];
+  /** Limits the ban to the files whose code matches. */
+  readonly ifFileHas?: RegExp;
   readonly instead: string;
 }
 
@@ -160,6 +162,15 @@ const BANNED_CALLS: readonly Ban[] = [
     within: ACTING_FOR_USERS,
     allowed: WITH_VERDICT,
     instead: ASK_FOR_VERDICT,
+  },
+  {
+    rule: "private document",
+    pattern: /\bJSON\.parse\b|\b(?:from|encode)\(\s*(?:`\$\{)?JSON\.stringify\b/g,
+    ifFileHas:
+      /\.(?:read|write|change)Document\(|\.(?:read|write)Note\(|\b(?:documents|notes)\.(?:read|write|change)\(/,
+    // The configuration and a bucket's targets are in MinIO's formats.
+    allowed: ["src/core/formats/document-type.ts", "src/settings/config-store.ts", "src/sites/minio-sites.ts"],
+    instead: "declare what is stored with documentType (src/core/formats/document-type.ts)",
   },
   {
     rule: "mutable module state",
@@ -312,6 +323,7 @@ function checkCalls(file: SourceFile, masked: string): Violation[] {
   const found: Violation[] = [];
   for (const ban of BANNED_CALLS) {
     if (listed(ban.allowed, file.path) || !listed(ban.within ?? [""], file.path)) continue;
+    if (ban.ifFileHas?.test(masked) === false) continue;
     for (const match of masked.matchAll(ban.pattern)) {
       const skipped = match[0].length - match[0].trimStart().length;
       const line = lineAt(file.text, match.index + skipped);
