@@ -2,6 +2,7 @@
  * BucketSync makes the versions of a bucket at the target equal to those at the source (ADR 0084). It keeps no state:
  * a pass merges the listings of both sides and acts on the differences, so it can be interrupted and run again.
  */
+import type { Scope } from "../remote/list-page.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import type { Semaphore } from "../core/semaphore.ts";
 import { isRefusal, RemoteError } from "../remote/errors.ts";
@@ -13,7 +14,6 @@ import {
   listKey,
   listKeys,
   mergeKeys,
-  type Scope,
 } from "./listing.ts";
 import type { Tally } from "./report.ts";
 import { MigrationError, type Place, withRetries } from "./server.ts";

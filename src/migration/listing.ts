@@ -2,7 +2,8 @@
  * Lists the versions of a bucket key by key, and merges two such listings. Memory is bounded by one page and the
  * versions of one key. Throws RemoteError.
  */
-import { firstChild, textOf, type XmlElement } from "../core/formats/xml.ts";
+import type { ListEntry, ListPage, ListPosition, ListRequest, Scope } from "../remote/list-page.ts";
+import { RemoteBucket } from "../remote/remote-bucket.ts";
 import { compareKeys } from "../core/key-order.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { bareEtag } from "../remote/replica.ts";
@@ -32,31 +33,25 @@ export interface KeyPair {
   readonly b: readonly ListedVersion[];
 }
 
-/** "current" lists what a GET would return, each object as the version "null". All S3 servers can do that. */
-export type Scope = "versions" | "current";
-
 /** 10,000 parts of 5 GiB. */
 const OBJECT_BYTES_MAX = 10_000 * 5 * 1024 ** 3;
 /** The versions of a key are held together, and their texts keep their pages in memory. */
 const KEY_PAGES_BYTES_MAX = 256 * 1024 * 1024;
 
-type Query = Record<string, string | undefined>;
-
 /** Yields the keys of a place in order, beginning after the key `after`. */
 export function listKeys(place: Place, scope: Scope, after = ""): AsyncGenerator<ListedKey> {
-  const start = after === "" ? {} : { [scope === "versions" ? "key-marker" : "start-after"]: after };
-  return keysOf(place, scope, { prefix: place.prefix, ...start });
+  return keysOf(place, { scope, prefix: place.prefix, after: after || undefined });
 }
 
 export async function isEmpty(place: Place, scope: Scope): Promise<boolean> {
-  const { page } = await readPage(place, scope, { prefix: place.prefix, "max-keys": "2" });
-  return !page.children.some(isEntry) && textOf(page, "IsTruncated") !== "true";
+  const { page } = await readPage(place, { scope, prefix: place.prefix, keysMax: 2 });
+  return page.entries.length === 0 && !page.isTruncated;
 }
 
 /** Returns the versions that one key has now. */
 export async function listKey(place: Place, scope: Scope, key: string): Promise<readonly ListedVersion[]> {
   // The key is the first of all that begin with it.
-  for await (const listed of keysOf(place, scope, { prefix: key, delimiter: "/", "max-keys": "100" }))
+  for await (const listed of keysOf(place, { scope, prefix: key, delimiter: "/", keysMax: 100 }))
     return listed.key === key ? listed.versions : [];
   return [];
 }
@@ -75,77 +70,63 @@ export async function* mergeKeys(a: AsyncIterator<ListedKey>, b: AsyncIterator<L
   }
 }
 
-async function* keysOf(place: Place, scope: Scope, filter: Query): AsyncGenerator<ListedKey> {
+async function* keysOf(place: Place, request: ListRequest): AsyncGenerator<ListedKey> {
   let current = null as { key: string; versions: ListedVersion[]; pageBytes: number } | null;
+  let position: ListPosition | undefined;
   const visited = new Set<number | bigint>();
-  for (let position: Query | null = {}; position !== null; ) {
-    const { page, hasSettings, bytes } = await readPage(place, scope, { ...filter, ...position });
-    if (current !== null) current.pageBytes += bytes;
+
+  do {
+    const { page, hasSettings } = await readPage(place, { ...request, position });
+    if (current !== null) current.pageBytes += page.bytes;
     if (current !== null && current.pageBytes > KEY_PAGES_BYTES_MAX)
       throw badListing(place, `has too many versions of ${JSON.stringify(current.key)}`);
 
-    const decode = textOf(page, "EncodingType") === "url" ? decodeKey : (text: string) => text;
-    for (const entry of page.children.filter(isEntry)) {
-      const key = decode(firstChild(entry, "Key")?.text ?? "");
+    for (const entry of page.entries) {
+      const { key } = entry;
       // The other side would be changed outside of the prefix that the operator has named.
       if (!key.startsWith(place.prefix)) throw badListing(place, "has a key outside of its prefix");
+
       if (current?.key !== key) {
         if (current !== null) yield current;
         current = { key, versions: [], pageBytes: 0 };
       }
       current.versions.push(versionOf(entry, hasSettings));
     }
+
     // With a delimiter a page may hold nothing but folders, which come after the one key that is looked for.
-    if (filter["delimiter"] !== undefined && !page.children.some(isEntry) && firstChild(page, "CommonPrefixes")) break;
-    position = nextPosition(place, page, visited, decode);
-  }
+    if (request.delimiter !== undefined && page.entries.length === 0 && page.folders.length > 0) break;
+    position = nextPosition(place, page, visited);
+  } while (position !== undefined);
+
   if (current !== null) yield current;
 }
 
-async function readPage(
-  place: Place,
-  scope: Scope,
-  position: Query,
-): Promise<{ page: XmlElement; hasSettings: boolean; bytes: number }> {
-  const { client, bucket, signal } = place;
-  const read = async (hasSettings: boolean) => {
-    const query = {
-      ...(scope === "versions" ? { versions: "" } : { "list-type": "2" }),
-      ...position,
-      "encoding-type": "url",
-      metadata: hasSettings ? "true" : undefined,
-    };
-    const root = scope === "versions" ? "ListVersionsResult" : "ListBucketResult";
-    const { xml, body } = await withRetries(place, () =>
-      client.callXml({ method: "GET", bucket, query, signal, timeoutMs: 600_000 }, root),
-    );
-    return { page: xml, hasSettings, bytes: body.length };
+async function readPage(place: Place, request: ListRequest): Promise<{ page: ListPage; hasSettings: boolean }> {
+  const bucket = new RemoteBucket(place.client, place.bucket);
+  const options = { signal: place.signal, timeoutMs: 600_000 };
+  const read = async (hasMetadata: boolean) => {
+    const page = await withRetries(place, () => bucket.list({ ...request, encodesKeys: true, hasMetadata }, options));
+    return { page, hasSettings: hasMetadata };
   };
+
   if (place.kind === "s3") return await read(false);
+
   // MinIO makes element names of metadata names, so one odd name spoils the XML of its page.
   return await read(true).catch((error: unknown) =>
     error instanceof RemoteError && error.code === "BadResponse" ? read(false) : Promise.reject(error),
   );
 }
 
-/** `visited` has the hashes of the earlier positions, and gets that of the next one. */
+/** Undefined after the last page. `visited` has the hashes of the earlier positions, and gets that of the next one. */
 function nextPosition(
   place: Place,
-  page: XmlElement,
+  { isTruncated, next }: ListPage,
   visited: Set<number | bigint>,
-  decode: (text: string) => string,
-): Query | null {
-  if (textOf(page, "IsTruncated") !== "true") return null;
-  const next: Query =
-    page.name === "ListBucketResult"
-      ? { "continuation-token": textOf(page, "NextContinuationToken") || undefined }
-      : {
-          "key-marker": decode(firstChild(page, "NextKeyMarker")?.text ?? "") || undefined,
-          "version-id-marker": textOf(page, "NextVersionIdMarker") || undefined,
-        };
+): ListPosition | undefined {
+  if (!isTruncated) return undefined;
 
-  const hash = Bun.hash(JSON.stringify(next));
-  if (Object.values(next)[0] === undefined || visited.has(hash)) throw badListing(place, "does not advance");
+  const hash = next === undefined ? null : Bun.hash(JSON.stringify(next));
+  if (hash === null || visited.has(hash)) throw badListing(place, "does not advance");
   visited.add(hash);
   return next;
 }
@@ -154,40 +135,16 @@ function badListing({ name, bucket }: Place, fault: string): RemoteError {
   return new RemoteError("BadResponse", `the listing of ${name}/${bucket} ${fault}`);
 }
 
-function isEntry({ name }: XmlElement): boolean {
-  return name === "Version" || name === "DeleteMarker" || name === "Contents";
-}
-
-function decodeKey(text: string): string {
-  try {
-    return decodeURIComponent(text.replaceAll("+", " "));
-  } catch (cause) {
-    throw new RemoteError("BadResponse", `a listing has the key ${JSON.stringify(text)}, which is not UTF-8`, {
-      cause,
-    });
-  }
-}
-
-function versionOf(entry: XmlElement, hasSettings: boolean): ListedVersion {
-  const isMarker = entry.name === "DeleteMarker";
-  const metadata = firstChild(entry, "UserMetadata");
-  const fields = new Map(metadata?.children.map(({ name, text }) => [name.toLowerCase(), text]));
-  fields.set("x-amz-tagging", textOf(entry, "UserTags") ?? "");
-  const modTimeMs = Date.parse(textOf(entry, "LastModified") ?? "");
+function versionOf(entry: ListEntry, hasSettings: boolean): ListedVersion {
+  const { versionId, isMarker, modTimeMs, size, metadata } = entry;
   if (Number.isNaN(modTimeMs)) throw new RemoteError("BadResponse", "a listing has a version without a time");
+  if (isMarker) return { versionId, isMarker, modTimeMs, etag: "", size: 0, settings: "" };
 
-  const size = isMarker ? 0 : Number(textOf(entry, "Size"));
   if (!Number.isInteger(size) || size < 0 || size > OBJECT_BYTES_MAX)
     throw new RemoteError("BadResponse", "a listing has a version with an impossible size");
 
-  return {
-    versionId: textOf(entry, "VersionId") || "null",
-    isMarker,
-    modTimeMs,
-    etag: isMarker ? "" : bareEtag(textOf(entry, "ETag")),
-    size,
-    settings: isMarker ? "" : hasSettings && metadata !== undefined ? settingsText(fields) : null,
-  };
+  const settings = hasSettings && metadata !== null ? settingsText(metadata) : null;
+  return { versionId, isMarker, modTimeMs, etag: bareEtag(entry.etag), size, settings };
 }
 
 /** Whether two versions have the same content, based on their listing entries. */

@@ -1,8 +1,9 @@
 /** Compares buckets on two servers, and changes nothing. Each difference is a problem of the tally. */
+import type { Scope } from "../remote/list-page.ts";
 import { decodeMetadata } from "../core/formats/rfc2047.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import { RemoteError } from "../remote/errors.ts";
-import { type KeyPair, type ListedVersion, listKey, listKeys, mergeKeys, type Scope } from "./listing.ts";
+import { type KeyPair, type ListedVersion, listKey, listKeys, mergeKeys } from "./listing.ts";
 import type { Tally } from "./report.ts";
 import { hasBucket, listBuckets, type Place, withRetries } from "./server.ts";
 import {

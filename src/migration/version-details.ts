@@ -1,4 +1,5 @@
 /** Reads what a version has besides its content through the S3 API: headers, settings, checksum and parts. */
+import { PARTS_MAX } from "../remote/remote-upload.ts";
 import { allChildren, firstChild, textOf } from "../core/formats/xml.ts";
 import { mapLimit } from "../core/map-limit.ts";
 import { encodeS3 } from "../core/sigv4.ts";
@@ -13,7 +14,6 @@ const CONTENT_HEADERS =
   /^(?:x-amz-meta-.*|content-(?:type|encoding|language|disposition)|cache-control|expires|x-amz-website-redirect-location)$/;
 const ENCRYPTION_HEADERS = /^x-amz-server-side-encryption(?:-aws-kms-key-id)?$/;
 const ALGORITHMS = ["CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256"];
-const PARTS_MAX = 10_000;
 const HEADS_AT_ONCE = 4;
 
 /** Returns a GET or HEAD of a version that also shows its tags and checksum, and is not passed on to another site. */

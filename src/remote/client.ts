@@ -79,6 +79,9 @@ export type RemoteRequest = Resource & {
   readonly timeoutMs?: number | undefined;
 };
 
+/** What a typed call leaves to its caller. */
+export type CallOptions = Pick<RemoteRequest, "headers" | "signal" | "timeoutMs">;
+
 /** Read the body to its end or dispose of the response, or its connection stays open. */
 export interface StreamedResponse extends TransportResponse, Disposable {}
 

@@ -3,6 +3,7 @@
  * requests with `?versionId` and `X-Minio-Source-*` headers. Towards sherd and MinIO every method may be repeated after
  * a failure. On plain S3 a repeated `put` or `putMarker` makes one more version. All methods throw RemoteError.
  */
+import { RemoteBucket } from "./remote-bucket.ts";
 import { createHash } from "node:crypto";
 import { formatRfc3339 } from "../core/formats/go-time.ts";
 import { writeElement, type XmlContent } from "../core/formats/xml.ts";
@@ -175,7 +176,7 @@ export class ReplicaTarget {
 
   /** Removes an upload that `put` has kept. Returns false if that failed. */
   abortUpload(key: string, uploadId: string): Promise<boolean> {
-    return abortUpload(this, key, uploadId);
+    return abortUpload(new RemoteBucket(this.client, this.bucket).uploadWithId(key, uploadId));
   }
 
   private async upload(

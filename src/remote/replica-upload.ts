@@ -1,11 +1,12 @@
 /** Sends a multipart version with its own part numbers and sizes, and resumes an upload that was interrupted. */
 
 import { formatRfc3339 } from "../core/formats/go-time.ts";
-import { allChildren, textOf, writeElement, type XmlContent } from "../core/formats/xml.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { RemoteClient, WholeResponse } from "./client.ts";
 import { isMissing, RemoteError } from "./errors.ts";
+import { RemoteBucket } from "./remote-bucket.ts";
+import type { ListedPart, RemoteUpload } from "./remote-upload.ts";
 import {
   bareEtag,
   integrityHeaders,
@@ -19,9 +20,6 @@ import {
 } from "./replica.ts";
 
 const PARTS_AT_ONCE = 4;
-/** Ten pages hold all parts. Those that a server lists later are sent again. */
-const LISTED_PAGES_MAX = 20;
-const PARTS_MAX = 10_000;
 const ABORT_TIMEOUT_MS = 5_000;
 
 /** Writes the bytes of `replica.parts[index]`, or all bytes if there are no parts. Parts are requested concurrently. */
@@ -43,16 +41,11 @@ export interface TargetBucket {
   readonly kind: TargetKind;
 }
 
-interface SentPart {
-  readonly etag: string;
-  readonly size: number;
-  readonly checksum: string | undefined;
-}
-
 export class ReplicaUpload {
   private readonly checksum: ReplicaChecksum | null;
-  private readonly place: { readonly bucket: string; readonly key: string; readonly signal: AbortSignal | undefined };
-  private readonly sent = new Map<number, SentPart>();
+  private readonly bucket: RemoteBucket;
+  /** By number. */
+  private readonly sent = new Map<number, ListedPart>();
 
   constructor(
     private readonly target: TargetBucket,
@@ -63,64 +56,59 @@ export class ReplicaUpload {
     const hasPartChecksums =
       options.partChecksum !== undefined || replica.parts?.every((part) => part.checksum !== null);
     this.checksum = target.kind === "sherd" || hasPartChecksums ? replica.checksum : null;
-    this.place = { bucket: target.bucket, key: replica.key, signal: options.signal };
+    this.bucket = new RemoteBucket(target.client, target.bucket);
   }
 
   /** `headers` are those of the version. Returns the response to CompleteMultipartUpload. Throws RemoteError. */
   async run(headers: Record<string, string>, content: ReplicaContent): Promise<WholeResponse> {
     const parts = this.replica.parts ?? [];
     const resumed = await this.resume();
-    const uploadId = resumed ?? (await this.create(headers, parts.length));
+    const upload = resumed ?? (await this.create(headers, parts.length));
+
     let isResumable = resumed !== null;
     try {
       if (!isResumable && this.options.onUpload !== undefined) {
-        await this.options.onUpload(uploadId);
+        await this.options.onUpload(upload.id);
         isResumable = true;
       }
+
       await forEachLimit(parts.entries(), PARTS_AT_ONCE, async ([index, part]) => {
         if (this.sent.get(part.number)?.size === part.size) return;
         const checksum = part.checksum ?? (await this.computedChecksum(index));
-        await this.sendPart(uploadId, { ...part, checksum }, (sink) => content(index, sink));
+        await this.sendPart(upload, { ...part, checksum }, (sink) => content(index, sink));
       });
-      return await this.complete(uploadId, parts);
+      return await this.complete(upload, parts);
     } catch (error) {
-      if (!isResumable || (error instanceof RemoteError && !error.isRetryable))
-        await abortUpload(this.target, this.replica.key, uploadId);
+      const isFinal = error instanceof RemoteError && !error.isRetryable;
+      if (!isResumable || isFinal) await abortUpload(upload);
       throw error;
     }
   }
 
-  /** Learns which parts the earlier upload has. Returns its id, or null if there is none. */
-  private async resume(): Promise<string | null> {
-    const { uploadId } = this.options;
+  /** Learns which parts the earlier upload has. Returns it, or null if there is none. */
+  private async resume(): Promise<RemoteUpload | null> {
+    const { uploadId, signal } = this.options;
     if (uploadId === undefined) return null;
+
+    const upload = this.bucket.uploadWithId(this.replica.key, uploadId);
     try {
-      for (let marker = 0, pages = 0; marker < PARTS_MAX && pages < LISTED_PAGES_MAX; pages++) {
-        const query = { uploadId, "part-number-marker": String(marker) };
-        const { xml } = await this.target.client.callXml({ ...this.place, method: "GET", query }, "ListPartsResult");
-        for (const part of allChildren(xml, "Part"))
-          this.sent.set(Number(textOf(part, "PartNumber")), {
-            etag: bareEtag(textOf(part, "ETag")),
-            size: Number(textOf(part, "Size")),
-            checksum: textOf(part, `Checksum${this.checksum?.algorithm}`),
-          });
-        const next = Number(textOf(xml, "NextPartNumberMarker"));
-        if (textOf(xml, "IsTruncated") !== "true" || !(next > marker)) break;
-        marker = next;
-      }
-      return uploadId;
+      const parts = upload.parts({ algorithm: this.checksum?.algorithm, signal });
+      for await (const part of parts) this.sent.set(part.number, part);
+      return upload;
     } catch (error) {
       if (!(error instanceof RemoteError) || error.isRetryable) throw error;
+
       // Also without the right to list parts, the version can be sent from its start.
-      if (!isMissing(error)) await abortUpload(this.target, this.replica.key, uploadId);
+      if (!isMissing(error)) await abortUpload(upload);
       this.sent.clear();
       return null;
     }
   }
 
-  private async create(given: Record<string, string>, partCount: number): Promise<string> {
-    const { client, kind } = this.target;
+  private create(given: Record<string, string>, partCount: number): Promise<RemoteUpload> {
+    const { kind } = this.target;
     const { checksum } = this;
+
     const headers = { ...given };
     if (checksum !== null) {
       headers["x-amz-checksum-algorithm"] = checksum.algorithm;
@@ -128,14 +116,9 @@ export class ReplicaUpload {
       const value = checksum.type === "COMPOSITE" ? `${checksum.value}-${partCount}` : checksum.value;
       if (kind !== "s3") Object.assign(headers, integrityHeaders(checksum.algorithm, value));
     }
-    const query = { uploads: "", versionId: kind === "s3" ? undefined : this.replica.versionId };
-    const { xml } = await client.callXml(
-      { ...this.place, method: "POST", query, headers },
-      "InitiateMultipartUploadResult",
-    );
-    const uploadId = textOf(xml, "UploadId") ?? "";
-    if (uploadId === "") throw new RemoteError("BadResponse", `${client.host} began an upload without an id`);
-    return uploadId;
+
+    const versionId = kind === "s3" ? undefined : this.replica.versionId;
+    return this.bucket.upload(this.replica.key, { versionId, headers, signal: this.options.signal });
   }
 
   private async computedChecksum(index: number): Promise<string | null> {
@@ -144,55 +127,50 @@ export class ReplicaUpload {
   }
 
   private async sendPart(
-    uploadId: string,
+    upload: RemoteUpload,
     part: ReplicaPart,
     writeTo: (sink: ByteSink) => Promise<void>,
   ): Promise<void> {
+    const { number, size } = part;
     const algorithm = this.checksum?.algorithm;
-    const { headers } = await this.target.client.call({
-      ...this.place,
-      method: "PUT",
-      query: { uploadId, partNumber: String(part.number) },
-      headers: {
-        ...(this.target.kind === "s3" ? {} : REPLICATION_REQUEST),
-        ...integrityHeaders(algorithm, part.checksum, part.md5),
-      },
-      body: { length: part.size, writeTo },
-    });
-    const checksum = part.checksum ?? headers.get(`x-amz-checksum-${algorithm?.toLowerCase()}`);
-    this.sent.set(part.number, { etag: bareEtag(headers.get("etag")), size: part.size, checksum });
+    const headers = {
+      ...(this.target.kind === "s3" ? {} : REPLICATION_REQUEST),
+      ...integrityHeaders(algorithm, part.checksum, part.md5),
+    };
+
+    const options = { algorithm, headers, signal: this.options.signal };
+    const { etag, checksum } = await upload.putPart(number, { length: size, writeTo }, options);
+    this.sent.set(number, { number, etag, size, checksum: part.checksum ?? checksum });
   }
 
-  private complete(uploadId: string, parts: readonly ReplicaPart[]): Promise<WholeResponse> {
+  private complete(upload: RemoteUpload, parts: readonly ReplicaPart[]): Promise<WholeResponse> {
     const { replica, checksum } = this;
-    const elementOf = (part: ReplicaPart): XmlContent => {
+    const uploaded = parts.map((part) => {
       const sent = this.sent.get(part.number);
-      const value = part.checksum ?? sent?.checksum;
-      const sum: XmlContent | null =
-        checksum === null || value === undefined ? null : [`Checksum${checksum.algorithm}`, value];
-      return ["Part", [["PartNumber", part.number], ["ETag", sent?.etag ?? ""], sum]];
-    };
+      return { number: part.number, etag: bareEtag(sent?.etag), checksum: part.checksum ?? sent?.checksum };
+    });
+
     const headers: Record<string, string> = {
       "content-type": "application/octet-stream",
       ...integrityHeaders(checksum?.algorithm, checksum?.value),
       ...(checksum === null ? {} : { "x-amz-checksum-type": checksum.type }),
     };
-    if (this.target.kind !== "s3")
+    if (this.target.kind !== "s3") {
       Object.assign(headers, REPLICATION_REQUEST, {
         [SOURCE_MTIME]: formatRfc3339(replica.modTimeNs),
         [SOURCE_ETAG]: replica.etag,
         "x-minio-replication-actual-object-size": String(replica.plainSize ?? replica.size),
       });
-    const body = Buffer.from(writeElement(["CompleteMultipartUpload", parts.map(elementOf)]));
-    const request = { ...this.place, method: "POST", query: { uploadId }, headers, body } as const;
-    return this.target.client.callXml(request, "CompleteMultipartUploadResult");
+    }
+
+    return upload.complete(uploaded, { algorithm: checksum?.algorithm, headers, signal: this.options.signal });
   }
 }
 
 /** Removes an upload and its parts. Returns false if that failed; the target then expires the upload by itself. */
-export async function abortUpload({ client, bucket }: TargetBucket, key: string, uploadId: string): Promise<boolean> {
+export async function abortUpload(upload: RemoteUpload): Promise<boolean> {
   try {
-    await client.call({ method: "DELETE", bucket, key, query: { uploadId }, timeoutMs: ABORT_TIMEOUT_MS });
+    await upload.abort({ timeoutMs: ABORT_TIMEOUT_MS });
     return true;
   } catch (error) {
     if (!(error instanceof RemoteError)) throw error;

@@ -2,11 +2,13 @@
  * ObjectTree shows the S3 API as a tree of files: buckets are the directories of the root, and slashes in keys separate
  * the directories below. Throws SftpError and RemoteError.
  */
+import type { ListRequest } from "../remote/list-page.ts";
+import { RemoteBucket } from "../remote/remote-bucket.ts";
 import { posix } from "node:path";
-import { allChildren, firstChild, textOf, type XmlElement } from "../core/formats/xml.ts";
+import { allChildren, firstChild, textOf } from "../core/formats/xml.ts";
 import { encodeS3 } from "../core/sigv4.ts";
 import type { RemoteClient } from "../remote/client.ts";
-import { isMissing, isRefusal } from "../remote/errors.ts";
+import { isRefusal } from "../remote/errors.ts";
 import { SftpError } from "./errors.ts";
 
 /** An empty bucket is the root, and an empty key the bucket itself. */
@@ -37,17 +39,12 @@ export class ObjectTree {
   /** Returns null if there is no object with this key. */
   async file(path: Path): Promise<File | null> {
     if (path.key === "") return null;
-    try {
-      const { headers } = await this.client.call({ method: "HEAD", ...path });
-      const [sizeBytes, modTimeMs] = [
-        Number(headers.get("content-length")),
-        Date.parse(headers.get("last-modified") ?? ""),
-      ];
-      return { name: path.key, isDirectory: false, sizeBytes, modTimeMs, etag: headers.get("etag") ?? "" };
-    } catch (error) {
-      if (isMissing(error)) return null;
-      throw error;
-    }
+    const headers = await this.bucketOf(path).head(path.key);
+    if (headers === null) return null;
+
+    const sizeBytes = Number(headers.get("content-length"));
+    const modTimeMs = Date.parse(headers.get("last-modified") ?? "");
+    return { name: path.key, isDirectory: false, sizeBytes, modTimeMs, etag: headers.get("etag") ?? "" };
   }
 
   /** An object hides a directory of the same name. */
@@ -61,9 +58,9 @@ export class ObjectTree {
     const file = await this.file(path).catch(unlessDenied);
     if (file !== null) return file;
     if (path.bucket === "") return this.directory("/");
-    const page = await this.page(path, { "max-keys": "1" }).catch(unlessDenied);
+    const page = await this.bucketOf(path).list({ ...listingOf(path), keysMax: 1 }).catch(unlessDenied);
     // A user who may only write, or only use a prefix, must still be able to enter the bucket.
-    if (path.key === "" || (page !== null && firstChild(page, "Contents") !== undefined))
+    if (path.key === "" || (page !== null && page.entries.length > 0))
       return this.directory(path.key);
     throw (page === null ? denial : null) ?? new SftpError("noSuchFile", "No such file or directory.");
   }
@@ -78,22 +75,17 @@ export class ObjectTree {
       );
       return;
     }
-    const nameOf = (element: XmlElement, field: string): string =>
-      decodeURIComponent((textOf(element, field) ?? "").replaceAll("+", " ")).slice(prefixOf(path).length);
-    let token: string | undefined;
-    do {
-      const page = await this.page(path, { delimiter: "/", "continuation-token": token });
-      const directories = allChildren(page, "CommonPrefixes").map((one) =>
-        this.directory(nameOf(one, "Prefix").slice(0, -1)),
-      );
-      const files = allChildren(page, "Contents").map((one) => ({
-        ...{ name: nameOf(one, "Key"), isDirectory: false, sizeBytes: Number(textOf(one, "Size")) },
-        modTimeMs: Date.parse(textOf(one, "LastModified") ?? ""),
-      }));
+
+    const { length } = prefixOf(path);
+    for await (const page of this.bucketOf(path).pages({ ...listingOf(path), delimiter: "/" })) {
+      const directories = page.folders.map((folder) => this.directory(folder.slice(length, -1)));
+      const files = page.entries.map(({ key, size, modTimeMs }): Entry => {
+        return { name: key.slice(length), isDirectory: false, sizeBytes: size, modTimeMs };
+      });
+
       // No path leads to keys with such segments, and ".." would lead a recursive download out of its directory.
       yield [...directories, ...files].filter(({ name }) => !["", ".", ".."].includes(name));
-      token = textOf(page, "NextContinuationToken") || undefined;
-    } while (token !== undefined);
+    }
   }
 
   /** Reads a range of the object that `file` describes. Fails if it has been replaced since. */
@@ -106,7 +98,7 @@ export class ObjectTree {
 
   async remove(path: Path): Promise<void> {
     await this.demandFile(path);
-    await this.client.call({ method: "DELETE", ...path });
+    await this.bucketOf(path).delete(path.key);
   }
 
   /** Copies, then deletes. A crash in between leaves both names, and an object that was replaced meanwhile stays. */
@@ -119,7 +111,7 @@ export class ObjectTree {
       "x-amz-copy-source-if-match": etag,
     };
     await this.client.callXml({ method: "PUT", ...to, headers }, "CopyObjectResult");
-    await this.client.call({ method: "DELETE", ...from, headers: { "if-match": etag } });
+    await this.bucketOf(from).delete(from.key, { headers: { "if-match": etag } });
   }
 
   /** Creates a bucket, or an empty object whose key ends with a slash. */
@@ -131,8 +123,8 @@ export class ObjectTree {
   async removeDirectory(path: Path): Promise<void> {
     const resource = directoryAt(path);
     if (path.key !== "") {
-      const page = await this.page(path, { "max-keys": "1", "start-after": prefixOf(path) });
-      if (firstChild(page, "Contents") !== undefined) throw new SftpError("failure", "The directory is not empty.");
+      const page = await this.bucketOf(path).list({ ...listingOf(path), keysMax: 1, after: prefixOf(path) });
+      if (page.entries.length > 0) throw new SftpError("failure", "The directory is not empty.");
     }
     await this.client.call({ method: "DELETE", ...resource });
   }
@@ -145,9 +137,8 @@ export class ObjectTree {
     throw new SftpError("unsupported", "It is a directory.");
   }
 
-  private async page(path: Path, more: Record<string, string | undefined>): Promise<XmlElement> {
-    const query = { "list-type": "2", "encoding-type": "url", prefix: prefixOf(path), ...more };
-    return (await this.client.callXml({ method: "GET", bucket: path.bucket, query }, "ListBucketResult")).xml;
+  private bucketOf({ bucket }: Path): RemoteBucket {
+    return new RemoteBucket(this.client, bucket);
   }
 
   private directory(name: string, modTimeMs = this.client.clock.nowMs()): Entry {
@@ -157,6 +148,10 @@ export class ObjectTree {
 
 function prefixOf({ key }: Path): string {
   return key === "" ? "" : `${key}/`;
+}
+
+function listingOf(path: Path): ListRequest {
+  return { scope: "current", prefix: prefixOf(path), encodesKeys: true };
 }
 
 function directoryAt(path: Path): { readonly bucket: string; readonly key?: string } {

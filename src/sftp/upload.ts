@@ -2,7 +2,8 @@
  * Upload turns the writes to one SFTP file into an object, which appears whole when the file is closed. Writes may
  * arrive somewhat out of order, but must cover the file once and without gaps. Throws SftpError and RemoteError.
  */
-import { textOf } from "../core/formats/xml.ts";
+import type { RemoteUpload, UploadedPart } from "../remote/remote-upload.ts";
+import { RemoteBucket } from "../remote/remote-bucket.ts";
 import type { RemoteClient } from "../remote/client.ts";
 import { mediaTypeOf } from "../sys/media-type.ts";
 import { SftpError } from "./errors.ts";
@@ -39,15 +40,18 @@ export class Upload {
   /** Writes beyond `sizeBytes`, by offset. */
   private readonly ahead = new Map<number, Buffer>();
   private aheadBytes = 0;
-  private uploadId: string | undefined;
-  private readonly etags: string[] = [];
+  private readonly bucket: RemoteBucket;
+  /** Null until the first part is due, and after the end. */
+  private multipart: RemoteUpload | null = null;
+  private readonly parts: UploadedPart[] = [];
   private failure: unknown = null;
 
   constructor(
-    private readonly client: RemoteClient,
+    client: RemoteClient,
     readonly target: UploadTarget,
     private readonly memory: SessionMemory,
   ) {
+    this.bucket = new RemoteBucket(client, target.bucket);
     this.keptBytes = target.keptBytes;
   }
 
@@ -57,7 +61,7 @@ export class Upload {
     try {
       if (this.memory.bytesOfUser > UNCHECKED_BYTES_MAX) await this.begin();
       this.accept(offset, data);
-      if (this.bufferedBytes >= PART_BYTES * 2 ** Math.floor(this.etags.length / PARTS_A_SIZE)) await this.sendPart();
+      if (this.bufferedBytes >= PART_BYTES * 2 ** Math.floor(this.parts.length / PARTS_A_SIZE)) await this.sendPart();
     } catch (error) {
       this.failure = error;
       await this.abort();
@@ -73,26 +77,23 @@ export class Upload {
 
   /** Stores the object. */
   async finish(): Promise<void> {
-    const { client, sizeBytes, keptBytes } = this;
-    const { bucket, key, isExclusive } = this.target;
+    const { sizeBytes, keptBytes } = this;
+    const { key, isExclusive } = this.target;
     try {
       if (this.failure !== null) throw this.failure;
       if (this.ahead.size > 0 || sizeBytes < (this.declaredBytes ?? 0)) throw notSequential();
       if (keptBytes !== null && sizeBytes === 0) return; // opened and closed, as by `touch`
       if (sizeBytes < (keptBytes ?? 0) || sizeBytes > (this.declaredBytes ?? sizeBytes)) throw notSequential();
       const headers = isExclusive ? { "if-none-match": "*" } : {};
-      if (this.uploadId === undefined) {
-        await client.call({ method: "PUT", bucket, key, headers: { ...headers, ...typeOf(key) }, body: this.take() });
+      const { multipart } = this;
+      if (multipart === null) {
+        await this.bucket.put(key, this.take(), { headers: { ...headers, ...typeOf(key) } });
         return;
       }
-      if (this.bufferedBytes > 0 || this.etags.length === 0) await this.sendPart();
-      const parts = this.etags.map(
-        (etag, at) => `<Part><PartNumber>${at + 1}</PartNumber><ETag>${Bun.escapeHTML(etag)}</ETag></Part>`,
-      );
-      const body = Buffer.from(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`);
-      const query = { uploadId: this.uploadId };
-      await client.callXml({ method: "POST", bucket, key, query, headers, body }, "CompleteMultipartUploadResult");
-      this.uploadId = undefined;
+
+      if (this.bufferedBytes > 0 || this.parts.length === 0) await this.sendPart();
+      await multipart.complete(this.parts, { headers });
+      this.multipart = null;
     } finally {
       await this.abort();
     }
@@ -100,13 +101,17 @@ export class Upload {
 
   /** Frees what was written. Returns false if parts stay behind, which the server then removes as a stale upload. */
   async abort(): Promise<boolean> {
-    const { uploadId } = this;
-    [this.uploadId, this.blocks, this.bufferedBytes, this.aheadBytes] = [undefined, [], 0, 0];
+    const { multipart } = this;
+    this.multipart = null;
+
+    this.blocks = [];
+    this.bufferedBytes = 0;
     this.ahead.clear();
+    this.aheadBytes = 0;
     this.charge();
-    if (uploadId === undefined) return true;
-    const { bucket, key } = this.target;
-    return await this.client.call({ method: "DELETE", bucket, key, query: { uploadId } }).then(
+
+    if (multipart === null) return true;
+    return await multipart.abort().then(
       () => true,
       () => false,
     );
@@ -152,21 +157,15 @@ export class Upload {
   }
 
   /** Creates the multipart upload, unless it exists. */
-  private async begin(): Promise<void> {
-    if (this.uploadId !== undefined) return;
-
-    const { bucket, key } = this.target;
-    const request = { method: "POST", bucket, key, query: { uploads: "" }, headers: typeOf(key) } as const;
-    this.uploadId = textOf((await this.client.callXml(request, "InitiateMultipartUploadResult")).xml, "UploadId");
+  private async begin(): Promise<RemoteUpload> {
+    const { key } = this.target;
+    this.multipart ??= await this.bucket.upload(key, { headers: typeOf(key) });
+    return this.multipart;
   }
 
   private async sendPart(): Promise<void> {
-    const { bucket, key } = this.target;
-    await this.begin();
-
-    const query = { uploadId: this.uploadId, partNumber: String(this.etags.length + 1) };
-    const { headers } = await this.client.call({ method: "PUT", bucket, key, query, body: this.take() });
-    this.etags.push(headers.get("etag") ?? "");
+    const multipart = await this.begin();
+    this.parts.push(await multipart.putPart(this.parts.length + 1, this.take()));
     this.charge();
   }
 }

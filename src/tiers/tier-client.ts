@@ -1,15 +1,15 @@
 /** The requests to one remote tier. All methods throw RemoteError. */
-import { allChildren, textOf } from "../core/formats/xml.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { VersionReader } from "../erasure/store.ts";
 import type { RemoteData } from "../object/context/remote-data.ts";
-import { RemoteClient, type RemoteDeps } from "../remote/client.ts";
+import { type CallOptions, RemoteClient, type RemoteDeps } from "../remote/client.ts";
 import { isMissing, RemoteError } from "../remote/errors.ts";
+import { type ObjectOptions, RemoteBucket } from "../remote/remote-bucket.ts";
+import { PARTS_MAX, type UploadedPart } from "../remote/remote-upload.ts";
 import { type Backend, originOf } from "./tier-config.ts";
 
 /** Larger objects are uploaded in parts. */
 export const PART_BYTES = 256 * 1024 * 1024;
-const PARTS_MAX = 10_000;
 /** In a row. A server may send some while it skips delete markers. */
 const EMPTY_PAGES_MAX = 1000;
 const TIMEOUT_MS = 30_000;
@@ -18,22 +18,20 @@ type Remote = Pick<RemoteData, "name" | "versionId">;
 type Source = Pick<VersionReader, "stream">;
 
 export class TierClient {
-  private readonly client: RemoteClient;
-  private readonly bucket: string;
+  private readonly bucket: RemoteBucket;
   private readonly prefix: string;
   private readonly classHeader: Record<string, string>;
+  private readonly options: CallOptions;
 
-  constructor(
-    backend: Backend,
-    deps: RemoteDeps,
-    private readonly signal: AbortSignal,
-  ) {
+  constructor(backend: Backend, deps: RemoteDeps, signal: AbortSignal) {
     const credentials = { accessKey: backend.AccessKey, secretKey: backend.SecretKey, sessionToken: "" };
     const origin = originOf(backend);
-    this.client = new RemoteClient({ origin, region: backend.Region, credentials }, deps);
-    this.bucket = backend.Bucket;
+    const client = new RemoteClient({ origin, region: backend.Region, credentials }, deps);
+
+    this.bucket = new RemoteBucket(client, backend.Bucket);
     this.prefix = backend.Prefix === "" ? "" : `${backend.Prefix.replace(/\/$/, "")}/`;
     this.classHeader = backend.StorageClass ? { "x-amz-storage-class": backend.StorageClass } : {};
+    this.options = { signal, timeoutMs: TIMEOUT_MS };
   }
 
   /** Checks that the object has `sizeBytes`, and that the whole range arrives. */
@@ -44,15 +42,14 @@ export class TierClient {
     [offset, length]: readonly [number, number],
   ): Promise<void> {
     if (length === 0) return;
+
     const range = `${offset}-${offset + length - 1}`;
-    using response = await this.client.send({
-      ...this.at(remote),
-      method: "GET",
-      headers: { range: `bytes=${range}` },
-    });
+    const headers = { range: `bytes=${range}` };
+    using response = await this.bucket.get(this.prefix + remote.name, { ...this.optionsFor(remote), headers });
     const isWhole = length === sizeBytes && response.headers.get("content-length") === String(length);
     if (response.status === 200 ? !isWhole : response.headers.get("content-range") !== `bytes ${range}/${sizeBytes}`)
       throw new RemoteError("BadResponse", `${remote.name} does not have the size of the version`);
+
     let left = length;
     for (let bytes = await response.body.next(); bytes !== null; bytes = await response.body.next()) {
       left -= bytes.length;
@@ -60,49 +57,46 @@ export class TierClient {
       await sink.write(bytes);
     }
     if (left !== 0)
-      throw new RemoteError("BadResponse", `${this.client.host} did not send the range of ${remote.name}`);
+      throw new RemoteError("BadResponse", `${this.bucket.client.host} did not send the range of ${remote.name}`);
   }
 
   /** Returns null if the object does not exist. */
   async head(remote: Remote): Promise<{ readonly sizeBytes: number; readonly versionId: string } | null> {
-    try {
-      const { headers } = await this.client.call({ ...this.at(remote), method: "HEAD" });
-      return { sizeBytes: Number(headers.get("content-length")), versionId: headers.get("x-amz-version-id") ?? "" };
-    } catch (error) {
-      if (isMissing(error)) return null;
-      throw error;
-    }
+    const headers = await this.bucket.head(this.prefix + remote.name, this.optionsFor(remote));
+    if (headers === null) return null;
+    return { sizeBytes: Number(headers.get("content-length")), versionId: headers.get("x-amz-version-id") ?? "" };
   }
 
   /** Uploads the object and returns its version id, or "". */
   async write(name: string, source: Source, sizeBytes: number): Promise<string> {
-    const at = this.at({ name, versionId: "" });
+    const { bucket, options, classHeader } = this;
+    const key = this.prefix + name;
+
     if (sizeBytes <= PART_BYTES) {
       const { headers, body } = await withMd5(source, 0, sizeBytes);
-      const put = await this.client.call({ ...at, method: "PUT", headers: { ...headers, ...this.classHeader }, body });
+      const put = await bucket.put(key, body, { ...options, headers: { ...headers, ...classHeader } });
       return put.headers.get("x-amz-version-id") ?? "";
     }
-    const begin = { ...at, method: "POST", query: { uploads: "" }, headers: this.classHeader } as const;
-    const uploadId = textOf((await this.client.callXml(begin, "InitiateMultipartUploadResult")).xml, "UploadId");
+
+    const upload = await bucket.upload(key, { ...options, headers: classHeader });
     const partBytes = Math.max(PART_BYTES, Math.ceil(sizeBytes / PARTS_MAX));
-    const parts: string[] = [];
+    const parts: UploadedPart[] = [];
     for (let offset = 0; offset < sizeBytes; offset += partBytes) {
-      const query = { uploadId, partNumber: String(parts.length + 1) };
-      const content = await withMd5(source, offset, Math.min(partBytes, sizeBytes - offset));
-      const etag = (await this.client.call({ ...at, method: "PUT", query, ...content })).headers.get("etag") ?? "";
-      parts.push(`<Part><PartNumber>${query.partNumber}</PartNumber><ETag>${Bun.escapeHTML(etag)}</ETag></Part>`);
+      const { headers, body } = await withMd5(source, offset, Math.min(partBytes, sizeBytes - offset));
+      parts.push(await upload.putPart(parts.length + 1, body, { ...options, headers }));
     }
-    const body = Buffer.from(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`);
-    const end = { ...at, method: "POST", query: { uploadId }, body, timeoutMs: 10 * TIMEOUT_MS } as const;
-    return (await this.client.callXml(end, "CompleteMultipartUploadResult")).headers.get("x-amz-version-id") ?? "";
+
+    const completed = await upload.complete(parts, { ...options, timeoutMs: 10 * TIMEOUT_MS });
+    return completed.headers.get("x-amz-version-id") ?? "";
   }
 
   /** Deletes by version id, because a versioned bucket would otherwise keep the data under a delete marker. */
   async remove({ name, versionId }: Remote): Promise<void> {
     const found = versionId === "" ? await this.head({ name, versionId }) : { versionId };
     if (found === null) return;
+
     try {
-      await this.client.call({ ...this.at({ name, versionId: found.versionId }), method: "DELETE" });
+      await this.bucket.delete(this.prefix + name, this.optionsFor(found));
     } catch (error) {
       if (!isMissing(error)) throw error;
     }
@@ -110,35 +104,25 @@ export class TierClient {
 
   /** Aborts the incomplete uploads of one object. */
   async abortUploads(name: string): Promise<void> {
-    const { key, ...bucket } = this.at({ name, versionId: "" });
-    const list = { ...bucket, method: "GET", query: { uploads: "", prefix: key } } as const;
-    for (const upload of allChildren((await this.client.callXml(list, "ListMultipartUploadsResult")).xml, "Upload")) {
-      const uploadId = textOf(upload, "UploadId");
-      if (uploadId) await this.client.call({ ...bucket, key, method: "DELETE", query: { uploadId } });
-    }
+    const uploads = await this.bucket.uploadsOf(this.prefix + name, this.options);
+    for (const upload of uploads) await upload.abort(this.options);
   }
 
   /** Yields the names of all objects below the tier's prefix. */
   async *list(): AsyncGenerator<string> {
-    const { bucket, prefix, signal } = this;
-    let token: string | undefined;
+    const { bucket, prefix } = this;
     let emptyPages = 0;
-    do {
-      const query = { "list-type": "2", prefix, "continuation-token": token };
-      const { xml } = await this.client.callXml({ bucket, signal, method: "GET", query }, "ListBucketResult");
-      const entries = allChildren(xml, "Contents");
+    for await (const { entries } of bucket.pages({ scope: "current", prefix }, { signal: this.options.signal })) {
       emptyPages = entries.length === 0 ? emptyPages + 1 : 0;
       if (emptyPages > EMPTY_PAGES_MAX)
-        throw new RemoteError("BadResponse", `${this.client.host} lists without an end`);
+        throw new RemoteError("BadResponse", `${bucket.client.host} lists without an end`);
 
-      for (const entry of entries) yield (textOf(entry, "Key") ?? "").slice(prefix.length);
-      token = textOf(xml, "NextContinuationToken") || undefined;
-    } while (token !== undefined);
+      for (const { key } of entries) yield key.slice(prefix.length);
+    }
   }
 
-  private at({ name, versionId }: Remote) {
-    const query = { versionId: versionId || undefined };
-    return { bucket: this.bucket, key: this.prefix + name, query, signal: this.signal, timeoutMs: TIMEOUT_MS };
+  private optionsFor({ versionId }: Pick<Remote, "versionId">): ObjectOptions {
+    return { ...this.options, versionId: versionId || undefined };
   }
 }
 
