@@ -7,11 +7,11 @@
 import { trimEndOf } from "../core/formats/trim.ts";
 import { textOf } from "../core/formats/xml.ts";
 import type { RequestOrigin } from "../iam/principal.ts";
-import { type ListedVersion, listKeys } from "../migration/listing.ts";
-import { connect, hasBucket, MigrationError, type Place, withRetries } from "../migration/server.ts";
-import { uploadSlots, VersionCopy } from "../migration/version-copy.ts";
-import { contentHeaders, headVersion, needsCustomerKey, withTags } from "../migration/version-details.ts";
 import { RemoteClient } from "../remote/client.ts";
+import { type ListedVersion, listKeys } from "../remote/copy/listing.ts";
+import { ConnectError, connect, hasBucket, type Place, withRetries } from "../remote/copy/server.ts";
+import { uploadSlots, VersionCopy } from "../remote/copy/version-copy.ts";
+import { contentHeaders, headVersion, needsCustomerKey, withTags } from "../remote/copy/version-details.ts";
 import { isRefusal } from "../remote/errors.ts";
 import { bareEtag } from "../remote/replica.ts";
 import type { Transport } from "../sys/net/transport.ts";
@@ -77,7 +77,7 @@ async function placeOf(
   const name = endpoint === undefined ? "this server" : client.host;
   const credentialsFrom = endpoint === undefined ? "the permissions of the job's owner" : "the job's credentials";
   const server = await connect({ name, client, signal, bucket, credentialsFrom }).catch((error: unknown) => {
-    if (!(error instanceof MigrationError)) throw error;
+    if (!(error instanceof ConnectError)) throw error;
     const isRefused = isRefusal(error.cause, 400, 403);
     throw new BatchError(isRefused ? "Invalid" : "Offline", error.message);
   });

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import type { RemoteRequest } from "../remote/client.ts";
 import { isRefusal, RemoteError } from "../remote/errors.ts";
 import type { Tally } from "./report.ts";
-import { fetchBody, hasBucket, type Place } from "./server.ts";
+import { fetchBody, hasBucket, type Place } from "../remote/copy/server.ts";
 
 /**
  * "late" settings act on objects, so they wait for the end of the move: lifecycle rules would delete what is then

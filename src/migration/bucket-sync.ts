@@ -2,6 +2,7 @@
  * BucketSync makes the versions of a bucket at the target equal to those at the source (ADR 0084). It keeps no state:
  * a pass merges the listings of both sides and acts on the differences, so it can be interrupted and run again.
  */
+import { MigrationError } from "./errors.ts";
 import type { Scope } from "../remote/list-page.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import type { Semaphore } from "../core/semaphore.ts";
@@ -14,11 +15,11 @@ import {
   listKey,
   listKeys,
   mergeKeys,
-} from "./listing.ts";
+} from "../remote/copy/listing.ts";
 import type { Tally } from "./report.ts";
-import { MigrationError, type Place, withRetries } from "./server.ts";
-import { VersionCopy } from "./version-copy.ts";
-import { type Headers, headVersion, needsCustomerKey } from "./version-details.ts";
+import { type Place, withRetries } from "../remote/copy/server.ts";
+import { VersionCopy } from "../remote/copy/version-copy.ts";
+import { type Headers, headVersion, needsCustomerKey } from "../remote/copy/version-details.ts";
 
 /** A key that changes while it is copied is listed and copied again this many times in all. */
 const ROUNDS_MAX = 3;

@@ -5,7 +5,7 @@
 import { z } from "zod";
 import { KeyQueue, placeOf } from "../core/key-queue.ts";
 import { RemoteError } from "../remote/errors.ts";
-import type { Place } from "./server.ts";
+import type { Place } from "../remote/copy/server.ts";
 
 /** About 100,000 keys. */
 const QUEUE_BYTES = 32 * 1024 * 1024;

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { unzip } from "../core/formats/unzip.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { Tally } from "./report.ts";
-import { fetchBody, type Server } from "./server.ts";
+import { fetchBody, type Server } from "../remote/copy/server.ts";
 
 const FOLDER = "iam-assets/";
 const ARCHIVE_BYTES_MAX = 256 * 1024 * 1024;

@@ -2,6 +2,7 @@
  * Import moves identities, buckets and versions from a running server to sherd, as a client of both (ADR 0084). It
  * only reads at the source.
  */
+import { MigrationError } from "./errors.ts";
 import { z } from "zod";
 import { isRefusal, RemoteError } from "../remote/errors.ts";
 import { copyBucketSettings, copyObjectLock, createBucket, removeRevokedPolicy } from "./bucket-settings.ts";
@@ -9,8 +10,8 @@ import { BucketSync, type SyncRules } from "./bucket-sync.ts";
 import { ChangeFeed } from "./change-feed.ts";
 import { copyIdentities } from "./identities.ts";
 import type { Tally } from "./report.ts";
-import { hasBucket, listBuckets, MigrationError, type Place } from "./server.ts";
-import { uploadSlots } from "./version-copy.ts";
+import { hasBucket, listBuckets, type Place } from "../remote/copy/server.ts";
+import { uploadSlots } from "../remote/copy/version-copy.ts";
 
 const USAGE = z.object({
   bucketsUsageInfo: z.record(z.string(), z.object({ objectsCount: z.number(), versionsCount: z.number().default(0) })),

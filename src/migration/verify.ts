@@ -3,9 +3,9 @@ import type { Scope } from "../remote/list-page.ts";
 import { decodeMetadata } from "../core/formats/rfc2047.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import { RemoteError } from "../remote/errors.ts";
-import { type KeyPair, type ListedVersion, listKey, listKeys, mergeKeys } from "./listing.ts";
+import { type KeyPair, type ListedVersion, listKey, listKeys, mergeKeys } from "../remote/copy/listing.ts";
 import type { Tally } from "./report.ts";
-import { hasBucket, listBuckets, type Place, withRetries } from "./server.ts";
+import { hasBucket, listBuckets, type Place, withRetries } from "../remote/copy/server.ts";
 import {
   checksumOf,
   contentHeaders,
@@ -14,7 +14,7 @@ import {
   readRequest,
   settingsText,
   withTags,
-} from "./version-details.ts";
+} from "../remote/copy/version-details.ts";
 
 const DEFAULT_TYPE = /^(?:binary|application)\/octet-stream$/;
 

@@ -3,11 +3,11 @@ import { expect, test } from "bun:test";
 import { zipSync } from "fflate";
 import { sourceOf } from "../../src/core/streams/byte-stream.ts";
 import { copyIdentities } from "../../src/migration/identities.ts";
-import { listKey, listKeys } from "../../src/migration/listing.ts";
 import { Tally } from "../../src/migration/report.ts";
-import { listBuckets, type Place } from "../../src/migration/server.ts";
-import { partsOf } from "../../src/migration/version-details.ts";
 import { RemoteClient } from "../../src/remote/client.ts";
+import { listKey, listKeys } from "../../src/remote/copy/listing.ts";
+import { listBuckets, type Place } from "../../src/remote/copy/server.ts";
+import { partsOf } from "../../src/remote/copy/version-details.ts";
 import { realClock } from "../../src/sys/clock.ts";
 import type { Transport } from "../../src/sys/net/transport.ts";
 

@@ -52,7 +52,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   lifecycle: ["core", "sys", "observe", "erasure", "jobs", "bucket", "object", "heal"],
   replication: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
   tiers: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
-  batch: ["core", "sys", "observe", "erasure", "jobs", "bucket", "iam", "object", "remote", "migration", "replication"],
+  batch: ["core", "sys", "observe", "erasure", "jobs", "bucket", "iam", "object", "remote", "replication"],
   sftp: ["core", "sys", "http", "observe", "jobs", "iam", "remote"],
   sites: ["core", "sys", "observe", "erasure", "bucket", "iam", "object", "remote", "replication"],
   events: ["core", "sys", "observe", "erasure", "jobs", "bucket", "object", "settings"],
@@ -377,7 +377,11 @@ function checkShape(file: SourceFile, masked: string): Violation[] {
   };
   const lines = countCodeLines(masked);
   if (lines > FILE_LINES_MAX) {
-    fail("file size", FILE_LINES_MAX + 1, `${lines} lines of code; ${FILE_LINES_MAX} at most: give a part its own file`);
+    fail(
+      "file size",
+      FILE_LINES_MAX + 1,
+      `${lines} lines of code; ${FILE_LINES_MAX} at most: give a part its own file`,
+    );
   }
   const opening = /\.tsx?$/.test(file.path) ? "/**" : "/*";
   if (!file.text.startsWith(opening)) {

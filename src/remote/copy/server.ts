@@ -1,17 +1,16 @@
-/** The servers and buckets that an import or a comparison works on, and how their requests are retried. */
-import { OperatingError } from "../core/errors.ts";
-import { allChildren, firstChild, textOf } from "../core/formats/xml.ts";
-import type { RemoteClient, RemoteRequest } from "../remote/client.ts";
-import { isRefusal, RemoteError } from "../remote/errors.ts";
-import type { TargetKind } from "../remote/replica.ts";
+/** The servers and buckets that an import, a comparison or a batch job works on, and how their requests are retried. */
+import { OperatingError } from "../../core/errors.ts";
+import { allChildren, firstChild, textOf } from "../../core/formats/xml.ts";
+import type { RemoteClient, RemoteRequest } from "../client.ts";
+import { isRefusal, RemoteError } from "../errors.ts";
+import type { TargetKind } from "../replica.ts";
 
 /** With these waits a request outlasts a restart of its server. */
 const BACKOFF_MS = [250, 1_000, 2_000, 5_000, 10_000, 20_000];
 /** All pages of a list of buckets together. A bucket takes some 150 bytes. */
 const BUCKET_LIST_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Ends a command. Failures of single keys are reported instead, and the command continues. */
-export class MigrationError extends OperatingError<"CannotConnect" | "NoSuchBucket" | "WrongTarget" | "Offline"> {}
+export class ConnectError extends OperatingError<"CannotConnect"> {}
 
 export interface Server {
   /** As the user wrote it. */
@@ -48,7 +47,7 @@ export async function fetchBody(server: Server, request: RemoteRequest, bytesMax
 
 /**
  * Checks the address and the credentials, and finds the server's region and kind. `bucket` may be empty. It does not
- * retry, so that a typing error is reported at once. Throws MigrationError.
+ * retry, so that a typing error is reported at once. Throws ConnectError.
  */
 export async function connect(
   given: Omit<Server, "kind"> & { readonly bucket: string; readonly credentialsFrom: string },
@@ -73,7 +72,7 @@ export async function connect(
   } catch (cause) {
     if (!(cause instanceof RemoteError)) throw cause;
     const advice = cause.status === 403 ? `; check ${given.credentialsFrom}` : "";
-    throw new MigrationError("CannotConnect", `${name}: ${cause.message}${advice}`, {}, { cause });
+    throw new ConnectError("CannotConnect", `${name}: ${cause.message}${advice}`, {}, { cause });
   }
 }
 

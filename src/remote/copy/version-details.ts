@@ -1,11 +1,11 @@
 /** Reads what a version has besides its content through the S3 API: headers, settings, checksum and parts. */
-import { PARTS_MAX } from "../remote/remote-upload.ts";
-import { allChildren, firstChild, textOf } from "../core/formats/xml.ts";
-import { mapLimit } from "../core/map-limit.ts";
-import { encodeS3 } from "../core/sigv4.ts";
-import type { RemoteRequest } from "../remote/client.ts";
-import { isMissing, isRefusal, RemoteError } from "../remote/errors.ts";
-import { NO_PROXY, type ReplicaChecksum, type ReplicaPart, type ReplicaSettings } from "../remote/replica.ts";
+import { PARTS_MAX } from "../remote-upload.ts";
+import { allChildren, firstChild, textOf } from "../../core/formats/xml.ts";
+import { mapLimit } from "../../core/map-limit.ts";
+import { encodeS3 } from "../../core/sigv4.ts";
+import type { RemoteRequest } from "../client.ts";
+import { isMissing, isRefusal, RemoteError } from "../errors.ts";
+import { NO_PROXY, type ReplicaChecksum, type ReplicaPart, type ReplicaSettings } from "../replica.ts";
 import type { Place } from "./server.ts";
 
 export type Headers = ReadonlyMap<string, string>;

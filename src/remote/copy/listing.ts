@@ -2,11 +2,11 @@
  * Lists the versions of a bucket key by key, and merges two such listings. Memory is bounded by one page and the
  * versions of one key. Throws RemoteError.
  */
-import type { ListEntry, ListPage, ListPosition, ListRequest, Scope } from "../remote/list-page.ts";
-import { RemoteBucket } from "../remote/remote-bucket.ts";
-import { compareKeys } from "../core/key-order.ts";
-import { RemoteError } from "../remote/errors.ts";
-import { bareEtag } from "../remote/replica.ts";
+import type { ListEntry, ListPage, ListPosition, ListRequest, Scope } from "../list-page.ts";
+import { RemoteBucket } from "../remote-bucket.ts";
+import { compareKeys } from "../../core/key-order.ts";
+import { RemoteError } from "../errors.ts";
+import { bareEtag } from "../replica.ts";
 import { type Place, withRetries } from "./server.ts";
 import { settingsText } from "./version-details.ts";
 

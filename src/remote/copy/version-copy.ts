@@ -1,9 +1,9 @@
-/** Copies one version from the source of an import to its target, as a replica. Throws RemoteError. */
-import { Semaphore } from "../core/semaphore.ts";
-import type { ByteSink, ByteSource } from "../core/streams/byte-stream.ts";
-import { isMissing, isRefusal, RemoteError } from "../remote/errors.ts";
-import { bareEtag, type Replica, type ReplicaPart } from "../remote/replica.ts";
-import { ReplicaTarget } from "../remote/replica-target.ts";
+/** Copies one version from one server to another, as a replica. Throws RemoteError. */
+import { Semaphore } from "../../core/semaphore.ts";
+import type { ByteSink, ByteSource } from "../../core/streams/byte-stream.ts";
+import { isMissing, isRefusal, RemoteError } from "../errors.ts";
+import { bareEtag, type Replica, type ReplicaPart } from "../replica.ts";
+import { ReplicaTarget } from "../replica-target.ts";
 import type { ListedVersion } from "./listing.ts";
 import { type Place, withRetries } from "./server.ts";
 import {
