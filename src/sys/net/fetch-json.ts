@@ -3,7 +3,7 @@
 import { OperatingError } from "../../core/errors.ts";
 import { redactUrls } from "../../core/formats/url-secrets.ts";
 import { messageOf } from "../../core/message-of.ts";
-import { boundedText } from "./http-client.ts";
+import { HttpClientError, type HttpLimits, plainHttpCall } from "./http-client.ts";
 import type { TrustStore } from "./trust-store.ts";
 
 /** Its message reaches people who have not signed in, so the URLs in it have no secrets. */
@@ -16,42 +16,30 @@ export type FetchJson = (
 ) => Promise<unknown>;
 
 /** Returns a function that GETs a URL, or POSTs a form to it, and parses the JSON. That function throws FetchError. */
-export function fetchJson(
-  limits: { readonly timeoutMs: number; readonly bytesMax: number },
-  trust: TrustStore,
-): FetchJson {
+export function fetchJson(limits: Omit<HttpLimits, "redirect">, trust: TrustStore): FetchJson {
+  const call = plainHttpCall(trust, { ...limits, redirect: "follow" });
+
   return async (url, headers = {}, form = undefined) => {
-    if (!/^https?:\/\//i.test(url)) throw new FetchError("BadAnswer", `${redactUrls(url)} is not an HTTP address`);
-    const text = await fetchText(
-      url,
-      form === undefined ? { headers } : { headers, method: "POST", body: form },
-      limits,
-      trust,
-    );
+    const shownUrl = redactUrls(url);
+    if (!/^https?:\/\//i.test(url)) throw new FetchError("BadAnswer", `${shownUrl} is not an HTTP address`);
+
+    const response = form === undefined ? call("GET", url, { headers }) : call("POST", url, { headers, body: form });
+    const { status, body } = await response.catch((error: unknown) => Promise.reject(failureOf(shownUrl, error)));
+    if (status < 200 || status >= 300) throw new FetchError("BadAnswer", `${shownUrl} answers ${status}`);
+
     try {
-      return JSON.parse(text);
+      return JSON.parse(body);
     } catch (cause) {
-      throw new FetchError("BadAnswer", `${redactUrls(url)} did not return JSON`, {}, { cause });
+      throw new FetchError("BadAnswer", `${shownUrl} did not return JSON`, {}, { cause });
     }
   };
 }
 
-async function fetchText(
-  url: string,
-  request: RequestInit,
-  limits: { readonly timeoutMs: number; readonly bytesMax: number },
-  trust: TrustStore,
-): Promise<string> {
-  try {
-    const tls = { ca: (await trust.current()).pem };
-    const response = await fetch(url, { ...request, tls, signal: AbortSignal.timeout(limits.timeoutMs) });
-    if (!response.ok) throw new FetchError("BadAnswer", `${redactUrls(url)} answers ${response.status}`);
-    const text = await boundedText(response, limits.bytesMax);
-    if (text === null) throw new FetchError("BadAnswer", `${redactUrls(url)} returned too large a response`);
-    return text;
-  } catch (cause) {
-    if (cause instanceof FetchError) throw cause;
-    const why = redactUrls(messageOf(cause));
-    throw new FetchError("Unreachable", `${redactUrls(url)} cannot be reached: ${why}`, {}, { cause });
-  }
+function failureOf(shownUrl: string, error: unknown): FetchError {
+  if (error instanceof HttpClientError && error.code === "AnswerTooLarge")
+    return new FetchError("BadAnswer", `${shownUrl} returned too large a response`);
+
+  const cause = error instanceof HttpClientError ? error.cause : error;
+  const why = redactUrls(messageOf(cause));
+  return new FetchError("Unreachable", `${shownUrl} cannot be reached: ${why}`, {}, { cause });
 }

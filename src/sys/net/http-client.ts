@@ -10,8 +10,15 @@ import { Semaphore } from "../../core/semaphore.ts";
 import { openedPrivateKey } from "./private-key.ts";
 import type { TrustStore } from "./trust-store.ts";
 
-const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
-const TIMEOUT_MS = 10_000;
+export interface HttpLimits {
+  /** For the whole call. */
+  readonly timeoutMs: number;
+  /** Of a response's body. */
+  readonly bytesMax: number;
+  readonly redirect: "manual" | "follow";
+}
+
+const DEFAULT_LIMITS: HttpLimits = { timeoutMs: 10_000, bytesMax: 4 * 1024 * 1024, redirect: "manual" };
 const CALLS_AT_ONCE = 256;
 
 export class HttpClientError extends OperatingError<"Unreachable" | "AnswerTooLarge"> {}
@@ -39,14 +46,14 @@ export interface ClientPair {
 
 export interface HttpRequestOptions {
   readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: string;
+  readonly body?: string | URLSearchParams;
 }
 
 export type HttpCall = (method: string, url: string, options?: HttpRequestOptions) => Promise<HttpResult>;
 
 /** Calls without a client certificate. */
-export function plainHttpCall(trust: TrustStore): HttpCall {
-  return callWith(trust, {});
+export function plainHttpCall(trust: TrustStore, limits = DEFAULT_LIMITS): HttpCall {
+  return callWith(trust, {}, limits);
 }
 
 /** Reads certificate and key once, and returns a call that uses them. `pair` replaces their files. */
@@ -68,17 +75,17 @@ export async function openHttpClient(
     ...(key === undefined ? {} : { key }),
     ...(pair === null ? {} : { cert: pair.cert, key: pair.key }),
   };
-  return callWith(files.caFile === null ? trust : trust.with(files.caFile), tls);
+  return callWith(files.caFile === null ? trust : trust.with(files.caFile), tls, DEFAULT_LIMITS);
 }
 
-function callWith(trust: TrustStore, tls: object): HttpCall {
+function callWith(trust: TrustStore, tls: object, limits: HttpLimits): HttpCall {
   const slots = new Semaphore(CALLS_AT_ONCE);
   return async (method, url, options = {}) => {
     // The wait for a slot counts, so that a server that hangs cannot build up a backlog.
-    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    const signal = AbortSignal.timeout(limits.timeoutMs);
     await slots.acquire(1);
     try {
-      return await request(method, url, { ...options, signal }, { ...tls, ca: (await trust.current()).pem });
+      return await request(method, url, { ...options, signal }, { ...tls, ca: (await trust.current()).pem }, limits);
     } finally {
       slots.release(1);
     }
@@ -90,6 +97,7 @@ async function request(
   url: string,
   options: HttpRequestOptions & { readonly signal: AbortSignal },
   tls: object,
+  { bytesMax, redirect }: HttpLimits,
 ): Promise<HttpResult> {
   let response: Response;
   let body: string | null;
@@ -98,21 +106,21 @@ async function request(
       method,
       headers: { ...options.headers },
       ...(options.body === undefined ? {} : { body: options.body }),
-      redirect: "manual",
+      redirect,
       signal: options.signal,
       tls,
     });
-    body = await boundedText(response, RESPONSE_BYTES_MAX);
+    body = await boundedText(response, bytesMax);
   } catch (cause) {
     const reason = messageOf(cause);
     throw new HttpClientError("Unreachable", `${new URL(url).host} is unreachable: ${reason}`, {}, { cause });
   }
-  if (body === null) throw tooLarge(url);
+  if (body === null) throw tooLarge(url, bytesMax);
   return { status: response.status, body };
 }
 
 /** Reads a body as UTF-8. Returns null, and reads no further, as soon as it has more than `bytesMax`. */
-export async function boundedText({ body }: Response, bytesMax: number): Promise<string | null> {
+async function boundedText({ body }: Response, bytesMax: number): Promise<string | null> {
   const pieces: Uint8Array[] = [];
   let bytes = 0;
   for await (const piece of body ?? []) {
@@ -123,6 +131,6 @@ export async function boundedText({ body }: Response, bytesMax: number): Promise
   return new TextDecoder().decode(Buffer.concat(pieces));
 }
 
-function tooLarge(url: string): HttpClientError {
-  return new HttpClientError("AnswerTooLarge", `${new URL(url).host} returned more than ${RESPONSE_BYTES_MAX} bytes.`);
+function tooLarge(url: string, bytesMax: number): HttpClientError {
+  return new HttpClientError("AnswerTooLarge", `${new URL(url).host} returned more than ${bytesMax} bytes.`);
 }
