@@ -1,9 +1,9 @@
 /** Creates a bucket at the target of an import and copies its settings, each by its own S3 operation. */
 import { createHash } from "node:crypto";
 import type { RemoteRequest } from "../remote/client.ts";
+import { fetchBody, hasBucket, type Place } from "../remote/copy/server.ts";
 import { isRefusal, RemoteError } from "../remote/errors.ts";
 import type { Tally } from "./report.ts";
-import { fetchBody, hasBucket, type Place } from "../remote/copy/server.ts";
 
 /**
  * "late" settings act on objects, so they wait for the end of the move: lifecycle rules would delete what is then
@@ -22,27 +22,30 @@ interface BucketSetting {
   readonly isSet: RegExp;
 }
 
-/** In the order in which they are applied: object lock needs versioning. */
+const VERSIONING: BucketSetting = { name: "versioning", stage: "early", isSet: /<Status>/ };
+const OBJECT_LOCK: BucketSetting = { name: "object-lock", stage: "early", isSet: /<ObjectLockEnabled>/ };
+const POLICY: BucketSetting = { name: "policy", stage: "early", isSet: /"Statement"/ };
+const REPLICATION: BucketSetting = { name: "replication", stage: "late", isSet: /<Rule>/ };
+
+/** Those that are copied, in the order in which they are applied: object lock needs versioning. */
 const SETTINGS: readonly BucketSetting[] = [
-  { name: "versioning", stage: "early", isSet: /<Status>/ },
-  { name: "object-lock", stage: "early", isSet: /<ObjectLockEnabled>/ },
+  VERSIONING,
+  OBJECT_LOCK,
   { name: "encryption", stage: "early", isSet: /<Rule>/ },
   { name: "tagging", stage: "early", isSet: /<Tag>/ },
   { name: "cors", stage: "early", isSet: /<CORSRule>/ },
   { name: "website", stage: "early", isSet: /<(?:IndexDocument|RedirectAllRequestsTo)>/ },
-  { name: "policy", stage: "early", isSet: /"Statement"/ },
+  POLICY,
   { name: "lifecycle", stage: "late", isSet: /<Rule>/ },
   { name: "quota", stage: "late", isSet: /"(?:quota|size)":\s*[1-9]/ },
   { name: "notification", stage: "late", isSet: /<Event>/ },
 ];
-const REPLICATION: BucketSetting = { name: "replication", stage: "late", isSet: /<Rule>/ };
-
-const POLICY = SETTINGS.find(({ name }) => name === "policy") as BucketSetting;
 
 /** Creates the bucket unless it exists, and returns whether it did. Throws RemoteError. */
 export async function createBucket(from: Place, to: Place): Promise<boolean> {
   if (await hasBucket(to)) return false;
-  const hasLock = from.kind !== "s3" && (await read(from, SETTINGS[1] as BucketSetting)) !== null;
+
+  const hasLock = from.kind !== "s3" && (await read(from, OBJECT_LOCK)) !== null;
   const headers = hasLock ? { "x-amz-bucket-object-lock-enabled": "true" } : {};
   await fetchBody(to, { method: "PUT", bucket: to.bucket, headers }).catch((error: unknown) => {
     if (!isRefusal(error, 409) || error.s3Code !== "BucketAlreadyOwnedByYou") throw error;
@@ -63,10 +66,9 @@ export async function copyBucketSettings(from: Place, to: Place, stage: Stage, t
       tally.problem(subject, error.message);
     }
   }
-  const rules =
-    stage === "late"
-      ? await read(from, REPLICATION).catch((error) => (isPermanent(error) ? null : Promise.reject(error)))
-      : null;
+
+  if (stage !== "late") return;
+  const rules = await read(from, REPLICATION).catch(nullIfPermanent);
   if (rules !== null) tally.note(`replication of bucket ${from.bucket}`, "its rules are not copied: set them up again");
 }
 
@@ -77,21 +79,27 @@ export async function copyBucketSettings(from: Place, to: Place, stage: Stage, t
 export async function removeRevokedPolicy(from: Place, to: Place, tally: Tally): Promise<void> {
   const present = await read(to, POLICY);
   if (present === null || present.includes('"Deny"') || (await read(from, POLICY)) !== null) return;
+
   await fetchBody(to, { method: "DELETE", bucket: to.bucket, query: { policy: "" } });
   tally.note(`policy of bucket ${to.bucket}`, `removed, because ${from.name} has none`);
 }
 
 /** The only setting copied from another vendor's bucket. Copying object locks requires it. */
 export async function copyObjectLock(from: Place, to: Place): Promise<void> {
-  const [versioning, lock] = SETTINGS as [BucketSetting, BucketSetting];
-  const wanted = await read(from, lock).catch((error) => (isPermanent(error) ? null : Promise.reject(error)));
-  if (wanted === null || isSame(wanted, await read(to, lock))) return;
-  await write(to, versioning, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>");
-  await write(to, lock, wanted);
+  const wanted = await read(from, OBJECT_LOCK).catch(nullIfPermanent);
+  if (wanted === null || isSame(wanted, await read(to, OBJECT_LOCK))) return;
+
+  await write(to, VERSIONING, "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>");
+  await write(to, OBJECT_LOCK, wanted);
 }
 
 function isPermanent(error: unknown): error is RemoteError {
   return error instanceof RemoteError && !error.isRetryable;
+}
+
+function nullIfPermanent(error: unknown): null {
+  if (isPermanent(error)) return null;
+  throw error;
 }
 
 function isSame(wanted: string, present: string | null): boolean {

@@ -2,11 +2,8 @@
  * BucketSync makes the versions of a bucket at the target equal to those at the source (ADR 0084). It keeps no state:
  * a pass merges the listings of both sides and acts on the differences, so it can be interrupted and run again.
  */
-import { MigrationError } from "./errors.ts";
-import type { Scope } from "../remote/list-page.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import type { Semaphore } from "../core/semaphore.ts";
-import { isRefusal, RemoteError } from "../remote/errors.ts";
 import {
   hasSameContent,
   isEmpty,
@@ -16,10 +13,13 @@ import {
   listKeys,
   mergeKeys,
 } from "../remote/copy/listing.ts";
-import type { Tally } from "./report.ts";
 import { type Place, withRetries } from "../remote/copy/server.ts";
 import { VersionCopy } from "../remote/copy/version-copy.ts";
 import { type Headers, headVersion, needsCustomerKey } from "../remote/copy/version-details.ts";
+import { isRefusal, RemoteError } from "../remote/errors.ts";
+import type { Scope } from "../remote/list-page.ts";
+import { MigrationError } from "./errors.ts";
+import type { Tally } from "./report.ts";
 
 /** A key that changes while it is copied is listed and copied again this many times in all. */
 const ROUNDS_MAX = 3;
@@ -61,9 +61,11 @@ export class BucketSync {
   /** Throws RemoteError if a listing fails, and MigrationError if a server stays offline. */
   async pass(tally: Tally): Promise<void> {
     this.isSourceEmpty = await isEmpty(this.from, this.scope);
+
     const pairs = mergeKeys(listKeys(this.from, this.scope), listKeys(this.to, "versions"));
     const before = tally.counts.onlyAtTarget;
     await forEachLimit(pairs, this.rules.workers, (pair) => this.visit(pair, tally));
+
     if (this.isSourceEmpty && this.rules.removes && tally.counts.onlyAtTarget > before)
       tally.note(`bucket ${this.to.bucket}`, `it is empty at ${this.from.name}, so as a precaution nothing is removed`);
   }
@@ -77,11 +79,10 @@ export class BucketSync {
   private async visit(pair: KeyPair, tally: Tally): Promise<void> {
     const isEqual = (version: ListedVersion, index: number): boolean => {
       const copy = pair.b[index];
-      return (
-        copy !== undefined && isCopyOf(version, copy) && version.settings !== null && version.settings === copy.settings
-      );
+      return copy !== undefined && isCopyOf(version, copy) && hasSameSettings(version, copy);
     };
     if (pair.a.length !== pair.b.length || !pair.a.every(isEqual)) return await this.syncUntilStable(pair, tally);
+
     for (const version of pair.a) this.noteDelivered(pair.key, version);
     tally.add("equal", pair.a.length);
     tally.add("versions", pair.a.length);
@@ -108,28 +109,37 @@ export class BucketSync {
     const copies = new Map(b.map((version) => [version.versionId, version]));
     let isStable = true;
     let sameMs = 0n;
+
     // Oldest first: an interrupted import then shows an older state of the key, and never a marker without its object.
     for (const [index, version] of [...a.entries()].reverse()) {
       const { versionId } = version;
       // Listings show milliseconds. Versions that share one get nanoseconds that keep their order.
       sameMs = a[index + 1]?.modTimeMs === version.modTimeMs ? sameMs + 1n : 0n;
+
       const copy = copies.get(versionId);
       copies.delete(versionId);
       if (done.has(versionId)) continue;
       done.add(versionId);
+
       await this.guarded(key, versionId, tally, async () => {
         const outcome = await this.syncVersion(key, version, copy, sameMs, tally);
         if (outcome !== "present" && outcome !== "changed") {
           tally.add(outcome);
           this.noteDelivered(key, version);
-        } else if (isLast) tally.problem(this.nameOf(key), this.reasonOf(outcome), versionId);
-        else done.delete(versionId);
+        } else if (isLast) {
+          tally.problem(this.nameOf(key), this.reasonOf(outcome), versionId);
+        } else {
+          done.delete(versionId);
+        }
+
         // A versioned target has kept the older null version under another id, which the next round removes.
         if (outcome === "copied" && copy !== undefined && this.rules.removes && !isLast) isStable = false;
       });
+
       if (done.has(versionId)) tally.add("versions");
       else isStable = false;
     }
+
     for (const copy of copies.values()) {
       if (done.has(copy.versionId)) continue;
       done.add(copy.versionId);
@@ -147,15 +157,17 @@ export class BucketSync {
   ): Promise<"equal" | "copied" | "updated" | "skipped" | "present" | "changed"> {
     const { sinceMs } = this.rules;
     if (copy !== undefined && isCopyOf(version, copy)) {
-      if (version.settings !== null && version.settings === copy.settings) return "equal";
+      if (hasSameSettings(version, copy)) return "equal";
       if (sinceMs !== null && version.modTimeMs < sinceMs) return version.settings === null ? "equal" : "skipped";
       return (await this.copier.copySettings(key, version)) ? "updated" : "equal";
     }
+
     if (sinceMs !== null && version.modTimeMs < sinceMs) return "skipped";
     if (this.delivered.has(writeOf(key, version))) return "skipped";
-    let modTimeNs = BigInt(version.modTimeMs) * NS_PER_MS + extraNs;
     if (copy !== undefined && version.versionId !== "null")
       throw new RemoteError("BadResponse", `${this.to.name} has other content under this version id`);
+
+    let modTimeNs = BigInt(version.modTimeMs) * NS_PER_MS + extraNs;
     if (copy !== undefined && copy.modTimeMs >= version.modTimeMs) {
       // The target keeps the newer of two null versions. If it got its own from the source within the resolution of the
       // source's times, the source's is the newer one all the same.
@@ -166,6 +178,7 @@ export class BucketSync {
       }
       modTimeNs = BigInt(copy.modTimeMs + 1) * NS_PER_MS;
     }
+
     const outcome = await this.copier.copy(key, version, modTimeNs, {
       sent: (bytes) => tally.add("bytes", bytes),
       etagIsNoDigest: () =>
@@ -184,17 +197,22 @@ export class BucketSync {
     const { from, to } = this;
     const { versionId, modTimeMs } = copy;
     const mayRemove = this.rules.removes && !this.isSourceEmpty && (this.scope === "versions" || versionId === "null");
-    const there = mayRemove ? await withRetries(to, () => headVersion(to, key, versionId)) : undefined;
+    if (!mayRemove) return tally.add("onlyAtTarget");
+
+    const there = await withRetries(to, () => headVersion(to, key, versionId));
     if (there === null) return;
-    if (there === undefined || !isReplica(there)) return tally.add("onlyAtTarget");
+    if (!isReplica(there)) return tally.add("onlyAtTarget");
+
     // The source's listing may be older than the copy, or incomplete. A removal cannot be undone, so query the source
     // again.
     if ((await withRetries(from, () => headVersion(from, key, this.copier.idAtSource(copy)))) !== null) return;
+
     // The end of the listed millisecond covers the version's exact time, and spares a null version that is newer.
     const modTimeNs = BigInt(modTimeMs + 1) * NS_PER_MS - 1n;
     // The source has deleted the version, so a hold on it has ended there.
     const wasHeld = there.get("x-amz-object-lock-legal-hold") === "ON";
     const holdTimeNs = wasHeld ? BigInt(Date.parse(there.get("date") ?? "") + 1_000) * NS_PER_MS : null;
+
     try {
       await withRetries(to, () => this.copier.target.purge({ key, versionId, modTimeNs, holdTimeNs }, to.signal));
       tally.add("removed");
@@ -222,8 +240,13 @@ export class BucketSync {
       return result;
     } catch (error) {
       if (!(error instanceof RemoteError)) throw error;
-      if (error.isRetryable && error.code !== "Refused" && ++this.unanswered >= this.rules.workers * 2)
-        throw new MigrationError("Offline", error.message, {}, { cause: error });
+
+      if (error.isRetryable && error.code !== "Refused") {
+        this.unanswered++;
+        const isOffline = this.unanswered >= this.rules.workers * 2;
+        if (isOffline) throw new MigrationError("Offline", error.message, {}, { cause: error });
+      }
+
       const reason = needsCustomerKey(error)
         ? "it is encrypted with a customer key (SSE-C); move it by bucket replication"
         : error.message;
@@ -246,6 +269,11 @@ export class BucketSync {
 function isCopyOf(version: ListedVersion, copy: ListedVersion): boolean {
   const isCurrent = version.versionId !== "null" || copy.modTimeMs >= version.modTimeMs;
   return version.versionId === copy.versionId && hasSameContent(version, copy) && isCurrent;
+}
+
+/** False if a listing does not show them. */
+function hasSameSettings(version: ListedVersion, copy: ListedVersion): boolean {
+  return version.settings !== null && version.settings === copy.settings;
 }
 
 function writeOf(key: string, { versionId, modTimeMs }: ListedVersion): string {

@@ -4,8 +4,9 @@
  */
 import { z } from "zod";
 import { KeyQueue, placeOf } from "../core/key-queue.ts";
-import { RemoteError } from "../remote/errors.ts";
+import type { ByteSource } from "../core/streams/byte-stream.ts";
 import type { Place } from "../remote/copy/server.ts";
+import { RemoteError } from "../remote/errors.ts";
 
 /** About 100,000 keys. */
 const QUEUE_BYTES = 32 * 1024 * 1024;
@@ -67,6 +68,7 @@ export class ChangeFeed {
   private async listen(events: string, queue: KeyQueue): Promise<void> {
     const { client, bucket, prefix, signal } = this.source;
     const query = { events, prefix: "", suffix: "", ping: "10" };
+
     for (;;) {
       let isOpen = false;
       try {
@@ -78,33 +80,37 @@ export class ChangeFeed {
         });
         // A server without the extension takes the request for a listing.
         if (response.headers.get("content-type")?.includes("xml") === true) return;
+
         isOpen = true;
         this.openStreams++;
-        let rest = Buffer.alloc(0);
-        for (
-          let block = await response.body.next();
-          block !== null && rest.length < LINE_BYTES_MAX;
-          block = await response.body.next()
-        ) {
-          rest = Buffer.concat([rest, block]);
-          const end = rest.lastIndexOf("\n") + 1;
-          for (const line of rest.toString("utf8", 0, end).split("\n")) enqueue(line, prefix, queue);
-          rest = rest.subarray(end);
-        }
+        await enqueueAll(response.body, prefix, queue);
       } catch (error) {
         if (!(error instanceof RemoteError)) throw error;
         if (!error.isRetryable) return;
       } finally {
         if (isOpen) this.openStreams--;
       }
+
       await client.clock.sleep(RECONNECT_MS, signal);
     }
   }
 }
 
+/** Reads events until the stream ends, or has a line that is too long. */
+async function enqueueAll(stream: ByteSource, prefix: string, queue: KeyQueue): Promise<void> {
+  let rest = Buffer.alloc(0);
+  for (let block = await stream.next(); block !== null && rest.length < LINE_BYTES_MAX; block = await stream.next()) {
+    rest = Buffer.concat([rest, block]);
+    const end = rest.lastIndexOf("\n") + 1;
+    for (const line of rest.toString("utf8", 0, end).split("\n")) enqueue(line, prefix, queue);
+    rest = rest.subarray(end);
+  }
+}
+
 function enqueue(line: string, prefix: string, queue: KeyQueue): void {
-  for (const { s3 } of recordsIn(line))
+  for (const { s3 } of recordsIn(line)) {
     if (s3.object.key.startsWith(prefix)) queue.add(`${s3.bucket.name}/${s3.object.key}`);
+  }
 }
 
 function recordsIn(line: string): NonNullable<z.infer<typeof LINE>["Records"]> {

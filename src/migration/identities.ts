@@ -5,9 +5,9 @@
 import { zipSync } from "fflate";
 import { z } from "zod";
 import { unzip } from "../core/formats/unzip.ts";
+import { fetchBody, type Server } from "../remote/copy/server.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { Tally } from "./report.ts";
-import { fetchBody, type Server } from "../remote/copy/server.ts";
 
 const FOLDER = "iam-assets/";
 const ARCHIVE_BYTES_MAX = 256 * 1024 * 1024;
@@ -20,6 +20,7 @@ const ENTRIES = z.record(z.string(), z.record(z.string(), z.unknown()));
 const FAILURES = z.object({
   failed: z.record(z.string(), z.array(z.object({ name: z.string(), error: z.string() })).nullable()).default({}),
 });
+
 type Entry = Readonly<Record<string, unknown>>;
 type Entries = ReadonlyMap<string, Entry>;
 
@@ -54,32 +55,38 @@ export interface IdentityRules {
 export async function copyIdentities(from: Server, to: Server, rules: IdentityRules, tally: Tally): Promise<void> {
   const { onlyNew, revokes } = rules;
   const [source, target] = await Promise.all([exportOf(from), exportOf(to)]);
+
   for (const { file, noun, fields } of FILES) {
     const wanted = new Map(source(file));
     const present = target(file);
     if (file === "svcaccts.json") wanted.delete(SITE_ACCOUNT);
+
     const normalized = (entry: Entry): string => canonical(fields.map((field) => ({ [field]: entry[field] })));
     const changed = [...wanted].filter(([name, entry]) => {
       const there = present.get(name);
       return there === undefined || (!onlyNew && normalized(there) !== normalized(entry));
     });
+
     let failed = 0;
-    for (let at = 0; at < changed.length; at += ENTRIES_PER_REQUEST)
-      for (const { name, error } of await importEntries(to, file, changed.slice(at, at + ENTRIES_PER_REQUEST))) {
-        tally.problem(`${noun} ${name}`, error);
-        failed++;
-      }
+    for (let at = 0; at < changed.length; at += ENTRIES_PER_REQUEST) {
+      const failures = await importEntries(to, file, changed.slice(at, at + ENTRIES_PER_REQUEST));
+      for (const { name, error } of failures) tally.problem(`${noun} ${name}`, error);
+      failed += failures.length;
+    }
     tally.add("identities", wanted.size - failed);
+
     for (const [name, entry] of present) {
-      const members = new Set(membersOf(wanted.get(name)));
-      if (!wanted.has(name) && revokes && source(HOLDERS[file] ?? "").has(name)) {
+      const subject = `${noun} ${name}`;
+      if (wanted.has(name)) {
+        const members = new Set(membersOf(wanted.get(name)));
+        const extra = membersOf(entry).filter((one) => !members.has(one));
+        for (const member of extra) tally.note(subject, `${member} is a member only at ${to.name}`);
+      } else if (revokes && source(HOLDERS[file] ?? "").has(name)) {
         await detachPolicies(to, name, file === "group_mappings.json");
-        tally.note(`${noun} ${name}`, `detached, because it has none at ${from.name}`);
-      } else if (!wanted.has(name))
-        tally.note(`${noun} ${name}`, `only ${to.name} has it; remove it there if it is obsolete`);
-      else
-        for (const member of membersOf(entry).filter((one) => !members.has(one)))
-          tally.note(`${noun} ${name}`, `${member} is a member only at ${to.name}`);
+        tally.note(subject, `detached, because it has none at ${from.name}`);
+      } else {
+        tally.note(subject, `only ${to.name} has it; remove it there if it is obsolete`);
+      }
     }
   }
 }
@@ -95,6 +102,7 @@ function membersOf(entry: Entry | undefined): string[] {
 
 async function exportOf(server: Server): Promise<(file: string) => Entries> {
   const archive = await fetchBody(server, { method: "GET", path: "/minio/admin/v3/export-iam" }, ARCHIVE_BYTES_MAX);
+
   try {
     const unpacked = unpack(archive);
     const files = new Map<string, Entries>();
@@ -127,6 +135,7 @@ async function importEntries(
     body,
     timeoutMs: 300_000,
   });
+
   const { failed } = FAILURES.parse(JSON.parse(response.toString()));
   return Object.values(failed).flatMap((failures) => failures ?? []);
 }
@@ -134,8 +143,9 @@ async function importEntries(
 /** Writes JSON so that order, empty values and a list of one make no difference, as they make none in a policy. */
 function canonical(value: unknown): string {
   if (Array.isArray(value)) return value.length === 1 ? canonical(value[0]) : value.map(canonical).sort().join(",");
-  if (typeof value !== "object" || value === null)
-    return value === null || value === undefined || value === "" ? "" : JSON.stringify(value);
+  if (value === null || value === undefined || value === "") return "";
+  if (typeof value !== "object") return JSON.stringify(value);
+
   const fields = Object.entries(value).map(([name, field]) => [JSON.stringify(name), canonical(field)]);
   const texts = fields.filter(([, text]) => text !== "").map(([name, text]) => `${name}:[${text}]`);
   return texts.length === 0 ? "" : `{${texts.sort().join(",")}}`;

@@ -2,16 +2,16 @@
  * Import moves identities, buckets and versions from a running server to sherd, as a client of both (ADR 0084). It
  * only reads at the source.
  */
-import { MigrationError } from "./errors.ts";
 import { z } from "zod";
+import { hasBucket, listBuckets, type Place } from "../remote/copy/server.ts";
+import { uploadSlots } from "../remote/copy/version-copy.ts";
 import { isRefusal, RemoteError } from "../remote/errors.ts";
 import { copyBucketSettings, copyObjectLock, createBucket, removeRevokedPolicy } from "./bucket-settings.ts";
 import { BucketSync, type SyncRules } from "./bucket-sync.ts";
 import { ChangeFeed } from "./change-feed.ts";
+import { MigrationError } from "./errors.ts";
 import { copyIdentities } from "./identities.ts";
 import type { Tally } from "./report.ts";
-import { hasBucket, listBuckets, type Place } from "../remote/copy/server.ts";
-import { uploadSlots } from "../remote/copy/version-copy.ts";
 
 const USAGE = z.object({
   bucketsUsageInfo: z.record(z.string(), z.object({ objectsCount: z.number(), versionsCount: z.number().default(0) })),
@@ -44,20 +44,27 @@ export class Import {
     const { from, to } = this;
     if (from.bucket !== "" && !(await hasBucket(from)))
       throw new MigrationError("NoSuchBucket", `${from.name} has no bucket ${from.bucket}`);
+
     const how = { onlyNew: this.rules.sinceMs !== null, revokes: this.revokes };
     if (from.bucket === "" && from.kind !== "s3")
       await reported("identities", tally, () => copyIdentities(from, to, how, tally));
+
     const names = from.bucket === "" ? await listBuckets(from) : [from.bucket];
     const listed = new Set(names);
     for (const name of this.buckets.keys()) if (!listed.has(name)) this.buckets.delete(name);
-    for (const name of names)
+
+    for (const name of names) {
       await reported(`bucket ${name}`, tally, async () => {
-        await (await this.prepare(name, tally)).pass(tally);
+        const sync = await this.prepare(name, tally);
+        await sync.pass(tally);
         tally.add("buckets");
       });
-    if (from.bucket === "" && this.rules.removes)
-      for (const name of await listBuckets(to))
-        if (!listed.has(name)) tally.note(`bucket ${name}`, `only ${to.name} has it`);
+    }
+
+    if (from.bucket !== "" || !this.rules.removes) return;
+    for (const name of await listBuckets(to)) {
+      if (!listed.has(name)) tally.note(`bucket ${name}`, `only ${to.name} has it`);
+    }
   }
 
   /** Copies the settings that had to wait for the end of the move. Call it after `pass`. */
@@ -86,6 +93,7 @@ export class Import {
   async estimateVersions(): Promise<number | null> {
     const { client, bucket, prefix, kind, signal } = this.from;
     if (kind === "s3" || prefix !== "") return null;
+
     try {
       const { body } = await client.call({
         method: "GET",
@@ -93,6 +101,7 @@ export class Import {
         signal,
         timeoutMs: 5_000,
       });
+
       const usages = Object.entries(USAGE.parse(JSON.parse(body.toString())).bucketsUsageInfo);
       const counts = usages.map(([name, usage]) =>
         bucket === "" || name === bucket ? Math.max(usage.objectsCount, usage.versionsCount) : 0,
@@ -117,10 +126,14 @@ export class Import {
     const from = { ...this.from, bucket: name };
     const to = { ...this.to, bucket: this.to.bucket || name };
     const isNew = await createBucket(from, to);
+
     if (this.revokes && this.copiesSettings) await removeRevokedPolicy(from, to, tally);
-    if (from.kind === "s3") await copyObjectLock(from, to);
-    else if (isNew || (this.copiesSettings && this.rules.sinceMs === null))
+    if (from.kind === "s3") {
+      await copyObjectLock(from, to);
+    } else if (isNew || (this.copiesSettings && this.rules.sinceMs === null)) {
       await copyBucketSettings(from, to, "early", tally);
+    }
+
     const sync = this.buckets.get(name) ?? new BucketSync(from, to, this.rules);
     this.buckets.set(name, sync);
     return sync;

@@ -1,10 +1,7 @@
 /** Compares buckets on two servers, and changes nothing. Each difference is a problem of the tally. */
-import type { Scope } from "../remote/list-page.ts";
 import { decodeMetadata } from "../core/formats/rfc2047.ts";
 import { forEachLimit } from "../core/map-limit.ts";
-import { RemoteError } from "../remote/errors.ts";
 import { type KeyPair, type ListedVersion, listKey, listKeys, mergeKeys } from "../remote/copy/listing.ts";
-import type { Tally } from "./report.ts";
 import { hasBucket, listBuckets, type Place, withRetries } from "../remote/copy/server.ts";
 import {
   checksumOf,
@@ -15,8 +12,13 @@ import {
   settingsText,
   withTags,
 } from "../remote/copy/version-details.ts";
+import { RemoteError } from "../remote/errors.ts";
+import type { Scope } from "../remote/list-page.ts";
+import type { Tally } from "./report.ts";
 
 const DEFAULT_TYPE = /^(?:binary|application)\/octet-stream$/;
+/** For each line of `settingsText`. */
+const SETTING_DIFFERENCES = ["the tags differ", "the retention differs", "the legal hold differs"];
 
 export interface VerifyRules {
   /** Whether metadata and content are read and compared too. */
@@ -32,10 +34,12 @@ export async function verify(a: Place, b: Place, rules: VerifyRules, tally: Tall
       { ...a, bucket: name },
       { ...b, bucket: b.bucket || name },
     ] as const;
+
     const lacking: Place[] = [];
     for (const place of places) if (!(await hasBucket(place))) lacking.push(place);
     for (const place of lacking) tally.problem(`bucket ${place.bucket}`, `missing at ${place.name}`);
     if (lacking.length > 0) continue;
+
     await new Comparison(...places, rules, tally).run();
     tally.add("buckets");
   }
@@ -65,8 +69,9 @@ class Comparison {
     const { key } = listed;
     let { a, b } = listed;
     // The two listings are of different moments, and may disagree about the order of keys.
-    if (a.length !== b.length || a.some((version, index) => this.listedDifference(version, b[index]) !== null))
-      [a, b] = await Promise.all([listKey(this.a, this.scope, key), listKey(this.b, this.scope, key)]);
+    const differs = a.length !== b.length || a.some((version, i) => this.listedDifference(version, b[i]) !== null);
+    if (differs) [a, b] = await Promise.all([listKey(this.a, this.scope, key), listKey(this.b, this.scope, key)]);
+
     const subject = `${this.a.bucket}/${key}`;
     const others = new Map(b.map((version) => [version.versionId, version]));
     for (const version of a) {
@@ -76,8 +81,10 @@ class Comparison {
       if (difference === null) this.tally.add("equal");
       else this.tally.problem(subject, difference, version.versionId);
     }
-    for (const version of others.values())
+    for (const version of others.values()) {
       this.tally.problem(subject, `missing at ${this.names[0]}`, version.versionId);
+    }
+
     const ids = (versions: readonly ListedVersion[]): string[] => versions.map(({ versionId }) => versionId);
     if (ids(a).sort().join() === ids(b).sort().join() && ids(a).join() !== ids(b).join())
       this.tally.problem(subject, "the versions are in another order");
@@ -86,22 +93,25 @@ class Comparison {
 
   private listedDifference(a: ListedVersion, b: ListedVersion | undefined): string | null {
     if (b?.versionId !== a.versionId) return `missing at ${this.names[1]}`;
-    const time = ({ modTimeMs }: ListedVersion): string => new Date(modTimeMs).toISOString();
     if (a.isMarker !== b.isMarker) return `a delete marker only at ${this.names[a.isMarker ? 0 : 1]}`;
     if (a.size !== b.size) return `the sizes differ: ${a.size} and ${b.size}`;
     // Plain S3 computes its own ETag. With --deep the content decides.
     if (a.etag !== b.etag && !(this.scope === "current" && this.rules.deep))
       return `the ETags differ: ${a.etag} and ${b.etag}`;
+
     // An import moves the time of a null version by a millisecond if the source has listed two with the same time.
     const slackMs = a.versionId === "null" ? 999 : 0;
+    const time = ({ modTimeMs }: ListedVersion): string => new Date(modTimeMs).toISOString();
     if (this.scope === "versions" && Math.abs(a.modTimeMs - b.modTimeMs) > slackMs)
       return `the times differ: ${time(a)} and ${time(b)}`;
+
     return a.settings !== null && b.settings !== null ? settingsDifference(a.settings, b.settings) : null;
   }
 
   private async deepDifference(key: string, version: ListedVersion): Promise<string | null> {
     if (!this.rules.deep || version.isMarker) return null;
     const id = this.scope === "current" ? undefined : version.versionId;
+
     try {
       const [a, b] = await Promise.all([this.read(this.a, key, id), this.read(this.b, key, id)]);
       this.tally.add("bytes", version.size);
@@ -112,6 +122,7 @@ class Comparison {
     } catch (error) {
       if (!(error instanceof RemoteError)) throw error;
       if (!needsCustomerKey(error)) return `cannot be read: ${error.message}`;
+
       const reason = "its content is not compared: it is encrypted with a customer key (SSE-C)";
       this.tally.note(`${this.a.bucket}/${key}`, reason, version.versionId);
       return null;
@@ -122,19 +133,18 @@ class Comparison {
     return withRetries(place, async () => {
       using response = await place.client.send(readRequest(place, "GET", key, id));
       const hash = new Bun.CryptoHasher("sha256");
-      for (let block = await response.body.next(); block !== null; block = await response.body.next())
+      for (let block = await response.body.next(); block !== null; block = await response.body.next()) {
         hash.update(block);
+      }
       return { digest: hash.digest("hex"), headers: await withTags(place, key, id, response.headers) };
     });
   }
 }
 
 function settingsDifference(a: string, b: string): string | null {
-  const [ofA, ofB] = [a.split("\n"), b.split("\n")];
-  const index = [0, 1, 2].find((line) => (ofA[line] ?? "") !== (ofB[line] ?? ""));
-  return index === undefined
-    ? null
-    : (["the tags differ", "the retention differs", "the legal hold differs"][index] ?? null);
+  const ofA = a.split("\n");
+  const ofB = b.split("\n");
+  return SETTING_DIFFERENCES.find((_, line) => (ofA[line] ?? "") !== (ofB[line] ?? "")) ?? null;
 }
 
 /** A checksum that only one side has is no difference: sherd adds one by default, and MinIO cannot receive all. */
@@ -143,9 +153,12 @@ function headerDifference(a: Headers, b: Headers): string | null {
     const value = decodeMetadata(headers.get(name) ?? "");
     return name === "content-type" && DEFAULT_TYPE.test(value) ? "" : value;
   };
-  for (const [name] of [...contentHeaders(a), ...contentHeaders(b)])
+  for (const [name] of [...contentHeaders(a), ...contentHeaders(b)]) {
     if (textOf(a, name) !== textOf(b, name)) return `the header ${name} differs`;
-  const [ofA, ofB] = [checksumOf(a), checksumOf(b)];
+  }
+
+  const ofA = checksumOf(a);
+  const ofB = checksumOf(b);
   const isComparable = ofA?.algorithm === ofB?.algorithm && ofA?.type === ofB?.type;
   return isComparable && ofA?.value !== ofB?.value ? "the checksums differ" : null;
 }

@@ -109,6 +109,7 @@ export class RemoteClient {
     const url = URL.parse(endpoint.origin);
     if (url === null || !/^https?:$/.test(url.protocol))
       throw new RemoteError("Unsendable", "the endpoint is not an http or https URL");
+
     this.host = url.host;
     this.origin = url.origin;
     this.#endpoint = endpoint;
@@ -118,11 +119,8 @@ export class RemoteClient {
 
   /** Returns a client for the same server that signs for another region. */
   inRegion(region: string): RemoteClient {
-    return new RemoteClient(
-      { ...this.#endpoint, region },
-      { transport: this.transport, clock: this.clock },
-      this.commonHeaders,
-    );
+    const deps = { transport: this.transport, clock: this.clock };
+    return new RemoteClient({ ...this.#endpoint, region }, deps, this.commonHeaders);
   }
 
   /** Returns a client for the same server that adds these headers to every request. */
@@ -139,11 +137,12 @@ export class RemoteClient {
     const { method } = request;
     const path = pathOf(request);
     const query = Object.entries(request.query ?? {}).filter((pair): pair is [string, string] => pair[1] !== undefined);
+
     const given = request.body ?? null;
     const isSmall = given !== null && !(given instanceof Uint8Array) && given.length <= COLLECTED_BYTES_MAX;
     const body = isSmall ? await collect(given) : given;
-    const payloadHash =
-      given === null ? EMPTY_SHA256 : given instanceof Uint8Array ? sha256Hex(given) : UNSIGNED_PAYLOAD;
+
+    const payloadHash = payloadHashOf(given);
     const headers = this.sign({ method, path: path.signed, query, payloadHash }, request.headers ?? {});
     const target = query.length === 0 ? path.sent : `${path.sent}?${canonicalQuery(query)}`;
 
@@ -152,6 +151,7 @@ export class RemoteClient {
     const { origin } = this;
     const { signal } = attempt;
     const head = await attempt.wait(() => this.transport({ method, origin, target, headers, body: watched, signal }));
+
     const response = attempt.watchResponse(head);
     const hasLongId = ["etag", "x-amz-version-id"].some((name) => isLongId(response.headers.get(name)));
     if (response.status >= 200 && response.status < 300 && !hasLongId) return response;
@@ -181,11 +181,7 @@ export class RemoteClient {
     // CopyObject and CompleteMultipartUpload report a late failure in the body of a 200.
     const code = errorIn(response.body).code;
     if (code === "") throw new RemoteError("BadResponse", `${this.host} did not send a ${root} document`);
-    const status = /^(?:InternalError|ServiceUnavailable|SlowDown)/.test(code) ? 503 : 400;
-    throw this.refused(
-      { status: code === "PreconditionFailed" ? 412 : status, headers: response.headers },
-      response.body,
-    );
+    throw this.refused({ status: statusOfLateError(code), headers: response.headers }, response.body);
   }
 
   private longId(): RemoteError {
@@ -208,17 +204,21 @@ export class RemoteClient {
     const { accessKey, secretKey, sessionToken } = this.#endpoint.credentials;
     const date = `${new Date(this.clock.nowMs()).toISOString().slice(0, 19).replace(/[-:]/g, "")}Z`;
     const day = date.slice(0, 8);
+
     if (this.#signer?.scope.day !== day) {
       const scope = { accessKey, day, region: this.#endpoint.region || "us-east-1", service: "s3" };
       this.#signer = { scope, key: signingKey(scope, secretKey) };
     }
     const { scope, key } = this.#signer;
+
     const headers = new Map(Object.entries({ ...this.commonHeaders, ...given }));
     headers.set("host", this.host).set("x-amz-date", date).set("x-amz-content-sha256", request.payloadHash);
     if (sessionToken !== "") headers.set("x-amz-security-token", sessionToken);
-    for (const [name, value] of headers)
+    for (const [name, value] of headers) {
       if (!HEADER_NAME.test(name) || !HEADER_VALUE.test(value))
         throw new RemoteError("Unsendable", `the header ${JSON.stringify(name)} has characters that HTTP cannot carry`);
+    }
+
     const signedHeaders = [...headers.keys()].sort();
     const canonical = canonicalRequestAt(request.path, { ...request, headers, signedHeaders });
     const authorization =
@@ -276,17 +276,20 @@ class Attempt {
       let isSinkClosed = false;
       const write = async (bytes: Uint8Array): Promise<void> => {
         if (bytes.length === 0) return;
+
         left -= bytes.length;
         if (left < 0) throw wrongLength(body);
         // The last byte is held back: a writer that finds its data damaged at the end must not have completed the body.
         if (left === 0) lastByte = Uint8Array.from(bytes.subarray(-1));
         const block = left === 0 ? bytes.subarray(0, -1) : bytes;
+
         this.startTimer();
         isSinkClosed = true;
         if (block.length > 0) await sink.write(block);
         isSinkClosed = false;
         this.stopTimer();
       };
+
       this.stopTimer();
       try {
         await body.writeTo({ write });
@@ -296,26 +299,31 @@ class Attempt {
         if (!isSinkClosed) this.controller.abort(error);
         throw error;
       }
+
       this.startTimer();
       await sink.write(lastByte);
     };
+
     return { length: body.length, writeTo };
   }
 
   watchResponse({ status, headers, body }: TransportResponse): StreamedResponse {
     const isEmpty = this.request.method === "HEAD" || status === 204 || headers.get("content-length") === "0";
     if (isEmpty) this.end(false);
+
     const next: ByteSource["next"] = async () => {
       if (isEmpty) return null;
       const bytes = await this.wait(() => body.next());
       if (bytes === null) this.end(false);
       return bytes;
     };
+
     return { status, headers, body: { next }, [Symbol.dispose]: () => this.end(true) };
   }
 
   private end(abort: boolean): void {
     if (this.isOver) return;
+
     this.isOver = true;
     this.stopTimer();
     this.request.signal?.removeEventListener("abort", this.onAbort);
@@ -325,6 +333,7 @@ class Attempt {
   private startTimer(): void {
     this.stopTimer();
     if (this.isOver) return;
+
     const ms = this.request.timeoutMs ?? TIMEOUT_MS;
     this.cancelTimer = this.client.clock.after(ms, () =>
       this.controller.abort(new RemoteError("Timeout", `${this.client.host} made no progress for ${ms / 1000} s`)),
@@ -337,9 +346,15 @@ class Attempt {
   }
 }
 
+function payloadHashOf(body: Uint8Array | StreamedBody | null): string {
+  if (body === null) return EMPTY_SHA256;
+  return body instanceof Uint8Array ? sha256Hex(body) : UNSIGNED_PAYLOAD;
+}
+
 async function collect(body: StreamedBody): Promise<Uint8Array> {
   const whole = Buffer.allocUnsafe(body.length);
   let length = 0;
+
   await body.writeTo({
     write(bytes) {
       if (length + bytes.length > whole.length) return Promise.reject(wrongLength(body));
@@ -348,6 +363,7 @@ async function collect(body: StreamedBody): Promise<Uint8Array> {
       return Promise.resolve();
     },
   });
+
   if (length !== whole.length) throw wrongLength(body);
   return whole;
 }
@@ -367,12 +383,14 @@ function pathOf(resource: Resource): { readonly signed: string; readonly sent: s
     const path = encodeS3(resource.path, true);
     return { signed: path, sent: path };
   }
+
   const { bucket, key } = resource;
   if (bucket === "" || bucket.includes("/") || DOT_SEGMENT.test(bucket))
     throw new RemoteError("Unsendable", `${JSON.stringify(bucket)} is not a bucket name`);
   // An empty key would turn a request for an object into one for its bucket.
   if (key === "" || key?.isWellFormed() === false)
     throw new RemoteError("Unsendable", "the key is empty or not Unicode");
+
   const base = `/${encodeS3(bucket, false)}`;
   const signed = key === undefined ? base : `${base}/${encodeS3(key, true)}`;
   if (key === undefined || !DOT_SEGMENT.test(key)) return { signed, sent: signed };
@@ -381,8 +399,14 @@ function pathOf(resource: Resource): { readonly signed: string; readonly sent: s
 
 function responseBytesMax(request: RemoteRequest): number {
   if ("path" in request) return RESPONSE_BYTES_MAX;
+
   const isShort = request.query?.["versioning"] !== undefined || request.query?.["uploadId"] !== undefined;
   return request.method === "GET" && !isShort ? RESPONSE_BYTES_MAX : SHORT_RESPONSE_BYTES_MAX;
+}
+
+function statusOfLateError(code: string): number {
+  if (code === "PreconditionFailed") return 412;
+  return /^(?:InternalError|ServiceUnavailable|SlowDown)/.test(code) ? 503 : 400;
 }
 
 function isLongId(id: string | undefined): boolean {
@@ -418,6 +442,7 @@ function errorIn(whole: Buffer): { readonly code: string; readonly message: stri
   const body = whole.subarray(-ERROR_BYTES_MAX);
   const xml = errorDocumentIn(body);
   if (xml !== null) return { code: textOf(xml, "Code") ?? "", message: textOf(xml, "Message") ?? "" };
+
   try {
     const { Code, Message } = JSON.parse(body.toString()) as Record<string, unknown>;
     return { code: typeof Code === "string" ? Code : "", message: typeof Message === "string" ? Message : "" };

@@ -48,9 +48,11 @@ export async function probeTarget(
   options: ProbeOptions = {},
 ): Promise<TargetFacts> {
   const { prefix = "", signal } = options;
+
   const beganMs = client.clock.elapsedMs();
   const { isVersioned, server } = await probeVersioning(client, bucket, signal);
   const latencyMs = client.clock.elapsedMs() - beganMs;
+
   const lock = await outcomeOf(client, { method: "GET", bucket, query: { "object-lock": "" }, signal });
   const hasObjectLock = typeof lock === "string" && /<ObjectLockEnabled>\s*Enabled/.test(lock);
   const factsOf = (kind: TargetKind) => ({
@@ -68,6 +70,7 @@ export async function probeTarget(
   };
   const check = { bucket, key: prefix + PROBE.key, query: { versionId: PROBE.versionId }, headers, signal };
   const purge = await outcomeOf(client, { ...check, method: "DELETE" });
+
   // A proxy may have replaced the Server header. Then the permission check identifies the server, or the health
   // endpoint if the check is denied.
   const knowsReplicas =
@@ -82,10 +85,12 @@ export async function probeTarget(
   const marker = isPassed(purge)
     ? await outcomeOf(client, { ...check, method: "DELETE", headers: { ...headers, [SOURCE_DELETE_MARKER]: "true" } })
     : purge;
+
   const refusalOf = (outcome: string | RemoteError): RemoteError | null => {
     if (typeof outcome === "string") return new RemoteError("BadResponse", `${client.host} does not accept replicas`);
     return isPassed(outcome) ? null : outcome;
   };
+
   const isSherd = server.startsWith("sherd") || (typeof put !== "string" && put.headers.has("x-sherd-replication"));
   return { ...factsOf(isSherd ? "sherd" : "minio"), putRefusal: refusalOf(put), deleteRefusal: refusalOf(marker) };
 }

@@ -3,13 +3,13 @@
  * requests with `?versionId` and `X-Minio-Source-*` headers. Towards sherd and MinIO every method may be repeated after
  * a failure. On plain S3 a repeated `put` or `putMarker` makes one more version. All methods throw RemoteError.
  */
-import { RemoteBucket } from "./remote-bucket.ts";
 import { createHash } from "node:crypto";
 import { formatRfc3339 } from "../core/formats/go-time.ts";
 import { writeElement, type XmlContent } from "../core/formats/xml.ts";
 import { encodeS3 } from "../core/sigv4.ts";
 import type { RemoteClient, WholeResponse } from "./client.ts";
 import { isMissing, isRefusal, RemoteError } from "./errors.ts";
+import { RemoteBucket } from "./remote-bucket.ts";
 import {
   AS_REPLICA,
   BUCKET_GENERATION,
@@ -80,12 +80,15 @@ export class ReplicaTarget {
       ...settingHeaders(replica.settings, this.kind, this.client.clock.nowMs()),
       ...(isPlain ? {} : { ...AS_REPLICA, [SOURCE_ETAG]: replica.etag }),
     };
+
     try {
       if (replica.parts !== null) return this.stored(replica, await this.upload(replica, headers, content, options));
+
       if (!isPlain && replica.size > UNREQUESTED_BYTES_MAX && versionId !== "null") {
         const there = await this.head(key, versionId, options.signal);
         if (bareEtag(there?.headers.get("etag")) === replica.etag) return { outcome: "present", versionId };
       }
+
       const response = await this.client.call({
         method: "PUT",
         bucket: this.bucket,
@@ -111,9 +114,11 @@ export class ReplicaTarget {
     const { key, versionId } = marker;
     const request = { method: "DELETE", bucket: this.bucket, key, signal } as const;
     if (this.kind === "s3") return this.stored(marker, await this.client.call(request));
+
     // MinIO removes a marker that it receives a second time.
     if (this.kind === "minio" && (await this.head(key, versionId, signal))?.isMarker === true)
       return { outcome: "present", versionId };
+
     const headers = { ...AS_REPLICA, [SOURCE_DELETE_MARKER]: "true", [SOURCE_MTIME]: formatRfc3339(marker.modTimeNs) };
     await this.client.call({ ...request, query: { versionId }, headers });
     return { outcome: "stored", versionId };
@@ -127,6 +132,7 @@ export class ReplicaTarget {
       "x-sherd-version-mtime": formatRfc3339(modTimeNs),
       ...(holdTimeNs == null ? {} : { [HOLD_TIME]: formatRfc3339(holdTimeNs) }),
     };
+
     try {
       const request = { method: "DELETE", bucket: this.bucket, key, query: { versionId }, signal } as const;
       await this.client.call(this.kind === "s3" ? request : { ...request, headers });
@@ -152,6 +158,7 @@ export class ReplicaTarget {
   async sendSettings(replica: Replica, content: ReplicaContent, options: PutOptions = {}): Promise<PutResult> {
     if ((await this.copySettings(replica, options.signal)) === "copied")
       return { outcome: "present", versionId: replica.versionId };
+
     const result = await this.put(replica, content, options);
     // An earlier PUT, with older settings, may have arrived between the two requests.
     if (result.outcome === "present") await this.copySettings(replica, options.signal);
@@ -189,13 +196,10 @@ export class ReplicaTarget {
       return await new ReplicaUpload(this, replica, options).run(headers, content);
     } catch (error) {
       // Servers from before 2025 know no full-object checksums of uploads. The version matters more than its checksum.
-      if (
-        !isRefusal(error, 400) ||
-        error.isRetryable ||
-        this.kind === "sherd" ||
-        replica.checksum?.type !== "FULL_OBJECT"
-      )
-        throw error;
+      const isRefused = isRefusal(error, 400) && !error.isRetryable;
+      const mayBeChecksum = this.kind !== "sherd" && replica.checksum?.type === "FULL_OBJECT";
+      if (!isRefused || !mayBeChecksum) throw error;
+
       const restarted = { ...options, uploadId: undefined };
       return await new ReplicaUpload(this, { ...replica, checksum: null }, restarted).run(headers, content);
     }
@@ -214,18 +218,21 @@ export class ReplicaTarget {
    * get their settings by the ordinary operations, if the credentials allow them.
    */
   private async copyAtMinio(replica: Replica, signal: AbortSignal | undefined): Promise<void> {
-    if (replica.parts !== null || SSE in replica.headers)
+    if (replica.parts !== null || SSE in replica.headers) {
       try {
         return await this.putSettings(replica, signal);
       } catch (error) {
         if (!isRefusal(error, 403)) throw error;
       }
+    }
+
     // MinIO removes a setting whose time is not later than the stored one, even if its value is unchanged.
     const nowNs = this.client.clock.nowNs();
     const renewed = <T>(setting: Setting<T> | null): Setting<T> | null =>
       setting === null || setting.timeNs > nowNs ? setting : { ...setting, timeNs: nowNs };
     const { tags, retention, legalHold } = replica.settings;
     const settings = { tags: renewed(tags), retention: renewed(retention), legalHold: renewed(legalHold) };
+
     // Without these headers the rewritten version would be stored in plaintext.
     const encryption = Object.entries(replica.headers).filter(([name]) => name.startsWith(SSE));
     await this.copyOntoItself({ ...replica, settings }, signal, Object.fromEntries(encryption));
@@ -250,6 +257,7 @@ export class ReplicaTarget {
       [SOURCE_ETAG]: replica.etag,
       [SOURCE_MTIME]: formatRfc3339(replica.modTimeNs),
     };
+
     const request = { method: "PUT", bucket: this.bucket, key, query: { versionId }, headers, signal } as const;
     await this.client.callXml(request, "CopyObjectResult");
   }
@@ -263,25 +271,10 @@ export class ReplicaTarget {
       const query = { [resource]: "", versionId };
       await this.client.call({ method: "PUT", bucket: this.bucket, key, query, headers, body, signal });
     };
+
     const { tags, retention, legalHold } = settings;
-    if (tags !== null) {
-      const pairs = [...new URLSearchParams(tags.value)];
-      await put("tagging", [
-        "Tagging",
-        [
-          [
-            "TagSet",
-            pairs.map(([name, value]) => [
-              "Tag",
-              [
-                ["Key", name],
-                ["Value", value],
-              ],
-            ]),
-          ],
-        ],
-      ]);
-    }
+    if (tags !== null) await put("tagging", taggingOf(tags.value));
+
     if (retention !== null) {
       const { value } = retention;
       const isActive = value !== null && Date.parse(value.until) > this.client.clock.nowMs();
@@ -293,6 +286,21 @@ export class ReplicaTarget {
         : [];
       await put("retention", ["Retention", fields], { "x-amz-bypass-governance-retention": "true" });
     }
+
     if (legalHold !== null) await put("legal-hold", ["LegalHold", [["Status", legalHold.value]]]);
   }
+}
+
+/** `tags` is URL-encoded. */
+function taggingOf(tags: string): XmlContent {
+  const elements = [...new URLSearchParams(tags)].map(([name, value]): XmlContent => {
+    return [
+      "Tag",
+      [
+        ["Key", name],
+        ["Value", value],
+      ],
+    ];
+  });
+  return ["Tagging", [["TagSet", elements]]];
 }

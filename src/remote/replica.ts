@@ -83,6 +83,7 @@ export function settingHeaders(settings: ReplicaSettings, kind: TargetKind, nowM
     headers["x-amz-object-lock-retain-until-date"] = retention.value.until;
   }
   if (legalHold !== null) headers["x-amz-object-lock-legal-hold"] = legalHold.value;
+
   if (kind === "s3") return headers;
   if (tags !== null) headers["x-minio-source-replication-tagging-timestamp"] = formatRfc3339(tags.timeNs);
   if (retention !== null) headers["x-minio-source-replication-retention-timestamp"] = formatRfc3339(retention.timeNs);

@@ -2,10 +2,11 @@
  * Lists the versions of a bucket key by key, and merges two such listings. Memory is bounded by one page and the
  * versions of one key. Throws RemoteError.
  */
-import type { ListEntry, ListPage, ListPosition, ListRequest, Scope } from "../list-page.ts";
-import { RemoteBucket } from "../remote-bucket.ts";
+
 import { compareKeys } from "../../core/key-order.ts";
 import { RemoteError } from "../errors.ts";
+import type { ListEntry, ListPage, ListPosition, ListRequest, Scope } from "../list-page.ts";
+import { RemoteBucket } from "../remote-bucket.ts";
 import { bareEtag } from "../replica.ts";
 import { type Place, withRetries } from "./server.ts";
 import { settingsText } from "./version-details.ts";
@@ -51,8 +52,9 @@ export async function isEmpty(place: Place, scope: Scope): Promise<boolean> {
 /** Returns the versions that one key has now. */
 export async function listKey(place: Place, scope: Scope, key: string): Promise<readonly ListedVersion[]> {
   // The key is the first of all that begin with it.
-  for await (const listed of keysOf(place, { scope, prefix: key, delimiter: "/", keysMax: 100 }))
+  for await (const listed of keysOf(place, { scope, prefix: key, delimiter: "/", keysMax: 100 })) {
     return listed.key === key ? listed.versions : [];
+  }
   return [];
 }
 
@@ -62,6 +64,7 @@ export async function listKey(place: Place, scope: Scope, key: string): Promise<
  */
 export async function* mergeKeys(a: AsyncIterator<ListedKey>, b: AsyncIterator<ListedKey>): AsyncGenerator<KeyPair> {
   const next = async (keys: AsyncIterator<ListedKey>): Promise<ListedKey | undefined> => (await keys.next()).value;
+
   let [inA, inB] = await Promise.all([next(a), next(b)]);
   for (let first = inA ?? inB; first !== undefined; first = inA ?? inB) {
     const key = inB !== undefined && compareKeys(inB.key, first.key) < 0 ? inB.key : first.key;

@@ -60,6 +60,7 @@ export async function connect(
       (error: unknown) =>
         isRefusal(error, 404) && error.s3Code === "NoSuchBucket" ? error.headers : Promise.reject(error),
     );
+
   let { client } = given;
   try {
     const headers = await greet(client).catch((error: unknown) => {
@@ -84,6 +85,7 @@ function expectedRegion(error: RemoteError): string | undefined {
 function kindOf(headers: ReadonlyMap<string, string>): TargetKind {
   const server = headers.get("server") ?? "";
   if (server.startsWith("sherd")) return "sherd";
+
   const hasMinioIds =
     /^[0-9A-F]{16}$/.test(headers.get("x-amz-request-id") ?? "") &&
     /^[0-9a-f]{64}$/.test(headers.get("x-amz-id-2") ?? "");
@@ -96,6 +98,7 @@ export async function listBuckets(server: Server): Promise<string[]> {
   const tokens = new Set<string | undefined>();
   let token: string | undefined;
   let bytes = 0;
+
   do {
     const request = {
       method: "GET",
@@ -105,6 +108,7 @@ export async function listBuckets(server: Server): Promise<string[]> {
     } as const;
     const { xml, body } = await withRetries(server, () => server.client.callXml(request, "ListAllMyBucketsResult"));
     bytes += body.length;
+
     if (tokens.has(token) || bytes > BUCKET_LIST_BYTES_MAX)
       throw new RemoteError("BadResponse", `the list of buckets of ${server.name} does not end`);
     tokens.add(token);

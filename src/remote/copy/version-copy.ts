@@ -23,6 +23,8 @@ const UPLOADS_AT_ONCE = 8;
 /** For a version whose own parts are unknown and that is too large for one PUT. */
 const SINGLE_PUT_BYTES_MAX = 5 * 1024 ** 3;
 const PART_BYTES = 1024 ** 3;
+/** Up to this difference from the target's, this machine's clock counts as right. */
+const CLOCK_SKEW_MS_MAX = 3_000;
 
 /** "present": the target declined the version. "changed": the source no longer has it as it was listed. */
 export type CopyOutcome = "stored" | "present" | "changed";
@@ -62,14 +64,15 @@ export class VersionCopy {
       const marker = { key: this.folder + key, versionId: version.versionId, modTimeNs };
       return (await withRetries(this.to, () => this.target.putMarker(marker, this.to.signal))).outcome;
     }
+
     try {
       if (version.etag.includes("-") || version.size > SINGLE_PUT_BYTES_MAX)
         return await this.copyParts(key, version, modTimeNs, events);
       return await this.copyWhole(key, version, modTimeNs, events);
     } catch (error) {
       // The target's 412 and 404 are outcomes or other errors, so these are the source's.
-      if (isRefusal(error, 412, 405) || (isMissing(error) && (error as RemoteError).s3Code !== "NoSuchUpload"))
-        return "changed";
+      const isGone = isMissing(error) && (error as RemoteError).s3Code !== "NoSuchUpload";
+      if (isGone || isRefusal(error, 412, 405)) return "changed";
       throw error;
     }
   }
@@ -81,6 +84,7 @@ export class VersionCopy {
         const headers = await headVersion(place, key, id);
         return headers === null ? null : await withTags(place, key, id, headers);
       };
+
       // The later change wins at the target. The time is taken before the source is read, so that of two concurrent
       // copies the one with the older settings loses.
       const nowMs = this.to.client.clock.nowMs();
@@ -89,16 +93,20 @@ export class VersionCopy {
         read(this.to, version.versionId),
       ]);
       if (source === null || copy === null || settingsText(source) === settingsText(copy)) return false;
+
       // The target's clock counts if this machine's is off: the target refuses times in its future.
       const targetMs = Date.parse(copy.get("date") ?? "") || nowMs;
-      const timeNs =
-        BigInt(Math.max(version.modTimeMs + 1, Math.abs(nowMs - targetMs) < 3_000 ? nowMs : targetMs)) * 1_000_000n;
-      const [wanted, old] = [settingsOf(source, timeNs), settingsOf(copy, timeNs)];
+      const changedMs = Math.abs(nowMs - targetMs) < CLOCK_SKEW_MS_MAX ? nowMs : targetMs;
+      const timeNs = BigInt(Math.max(version.modTimeMs + 1, changedMs)) * 1_000_000n;
+
+      const wanted = settingsOf(source, timeNs);
+      const old = settingsOf(copy, timeNs);
       const settings = {
         tags: wanted.tags ?? { value: "", timeNs },
         retention: wanted.retention ?? (old.retention && { value: null, timeNs }),
         legalHold: wanted.legalHold ?? (old.legalHold && { value: "OFF" as const, timeNs }),
       };
+
       const replica = { ...this.replicaOf(key, version, BigInt(version.modTimeMs) * 1_000_000n, source), settings };
       await this.target.copySettings(replica, this.to.signal);
       const after = await read(this.to, version.versionId);
@@ -117,13 +125,16 @@ export class VersionCopy {
     const attempt = async (checksEtag: boolean): Promise<CopyOutcome> => {
       using response = await this.from.client.send(readRequest(this.from, "GET", key, id));
       if (!isAsListed(version, response.headers)) return "changed";
+
       const replica = this.replicaOf(key, version, modTimeNs, await withTags(this.from, key, id, response.headers));
-      const isDigest =
-        /^[0-9a-f]{32}$/.test(replica.etag) && !/kms/.test(response.headers.get("x-amz-server-side-encryption") ?? "");
+      const isKmsEncrypted = /kms/.test(response.headers.get("x-amz-server-side-encryption") ?? "");
+      const isDigest = /^[0-9a-f]{32}$/.test(replica.etag) && !isKmsEncrypted;
       const md5 = checksEtag && isDigest ? replica.etag : undefined;
+
       const content = (_: number, sink: ByteSink): Promise<void> => pump(response.body, sink, events);
       return (await this.target.put({ ...replica, md5 }, content, { signal: this.to.signal })).outcome;
     };
+
     // A wrong digest is treated as corruption in transit the first time. If it recurs, the source's ETag is not the
     // content's MD5.
     for (let tries = 0; tries < 2; tries++) {
@@ -133,6 +144,7 @@ export class VersionCopy {
         if (!isRefusal(error, 400) || error.s3Code !== "BadDigest") throw error;
       }
     }
+
     const outcome = await withRetries(this.to, () => attempt(false));
     if (outcome === "stored") events.etagIsNoDigest();
     return outcome;
@@ -146,26 +158,28 @@ export class VersionCopy {
   ): Promise<CopyOutcome> {
     const { from, to } = this;
     const id = this.idAtSource(version);
+
     let uploadId: string | undefined;
     const onUpload = (created: string): Promise<void> => {
       uploadId = created;
       return Promise.resolve();
     };
+
     await this.uploads.acquire(1);
     try {
       const replica = await withRetries(from, () => this.describeParts(key, version, modTimeNs));
       if (replica === null) return "changed";
-      const sizes = replica.parts?.map(({ size }) => size) ?? [replica.size];
-      let end = 0;
-      const ends = sizes.map((size) => (end += size));
+
+      const ranges = rangesOf(replica);
       const content = async (index: number, sink: ByteSink): Promise<void> => {
-        const [size = 0, last = 0] = [sizes[index], ends[index]];
-        if (size === 0) return;
+        const range = ranges[index];
+        if (range === undefined || range.size === 0) return;
+
         const request = readRequest(from, "GET", key, id);
         // If-Match keeps the parts of two objects apart when a client overwrites the key meanwhile.
         const headers = {
           ...request.headers,
-          range: `bytes=${last - size}-${last - 1}`,
+          range: `bytes=${range.offset}-${range.offset + range.size - 1}`,
           "if-match": `"${replica.etag}"`,
         };
         using response = await from.client.send({ ...request, headers }).catch((error: unknown) => {
@@ -173,6 +187,7 @@ export class VersionCopy {
         });
         await pump(response.body, sink, events);
       };
+
       const put = () => this.target.put(replica, content, { signal: to.signal, uploadId, onUpload });
       const { outcome } = await withRetries(to, put);
       uploadId = undefined;
@@ -190,14 +205,15 @@ export class VersionCopy {
     const id = this.idAtSource(version);
     const headers = await headVersion(this.from, key, id);
     if (headers === null || !isAsListed(version, headers)) return null;
+
     const replica = this.replicaOf(key, version, modTimeNs, await withTags(this.from, key, id, headers));
     const parts = await partsOf(this.from, key, id, headers);
     const canCompose = parts?.every((part) => part.checksum !== null) === true;
     const checksum = replica.checksum?.type === "COMPOSITE" && !canCompose ? null : replica.checksum;
+
     if (parts !== null) return { ...replica, checksum, parts };
-    return replica.size > SINGLE_PUT_BYTES_MAX
-      ? { ...replica, checksum: null, parts: evenParts(replica.size) }
-      : { ...replica, checksum };
+    if (replica.size > SINGLE_PUT_BYTES_MAX) return { ...replica, checksum: null, parts: evenParts(replica.size) };
+    return { ...replica, checksum };
   }
 
   private replicaOf(
@@ -227,6 +243,17 @@ class SourceChanged extends Error {}
 function isAsListed(version: ListedVersion, headers: Headers): boolean {
   const isNewer = Date.parse(headers.get("last-modified") ?? "") > version.modTimeMs + 1_000;
   return !isNewer && bareEtag(headers.get("etag")) === version.etag;
+}
+
+/** Where each part is in the content. A version without parts has one range. */
+function rangesOf(replica: Replica): { readonly offset: number; readonly size: number }[] {
+  const ranges = [];
+  let offset = 0;
+  for (const { size } of replica.parts ?? [replica]) {
+    ranges.push({ offset, size });
+    offset += size;
+  }
+  return ranges;
 }
 
 function evenParts(size: number): ReplicaPart[] {

@@ -1,10 +1,11 @@
 /** Reads what a version has besides its content through the S3 API: headers, settings, checksum and parts. */
-import { PARTS_MAX } from "../remote-upload.ts";
+
 import { allChildren, firstChild, textOf } from "../../core/formats/xml.ts";
 import { mapLimit } from "../../core/map-limit.ts";
 import { encodeS3 } from "../../core/sigv4.ts";
 import type { RemoteRequest } from "../client.ts";
 import { isMissing, isRefusal, RemoteError } from "../errors.ts";
+import { PARTS_MAX } from "../remote-upload.ts";
 import { NO_PROXY, type ReplicaChecksum, type ReplicaPart, type ReplicaSettings } from "../replica.ts";
 import type { Place } from "./server.ts";
 
@@ -53,8 +54,10 @@ export async function withTags(
   headers: Headers,
 ): Promise<Headers> {
   if (headers.has("x-amz-tagging") || Number(headers.get("x-amz-tagging-count") ?? 0) === 0) return headers;
+
   const request = { ...readRequest(place, "GET", key, versionId), query: { tagging: "", versionId } };
   const { xml } = await place.client.callXml(request, "Tagging");
+
   const tags = allChildren(firstChild(xml, "TagSet") ?? xml, "Tag").map((tag) =>
     ["Key", "Value"].map((name) => encodeS3(firstChild(tag, name)?.text ?? "", false)).join("="),
   );
@@ -66,6 +69,7 @@ export function settingsText(headers: Headers): string {
   const { tags, retention, legalHold } = settingsOf(headers, 0n);
   const pairs = new URLSearchParams(tags?.value);
   pairs.sort();
+
   const until = retention?.value ? `${retention.value.mode} ${Date.parse(retention.value.until)}` : "";
   const hold = legalHold?.value === "ON" ? "ON" : "";
   return pairs.size === 0 && until === "" && hold === "" ? "" : `${pairs}\n${until}\n${hold}`;
@@ -120,19 +124,19 @@ export async function partsOf(
 ): Promise<ReplicaPart[] | null> {
   const count = Number(/-(\d+)"?$/.exec(headers.get("etag") ?? "")?.[1] ?? 0);
   if (count < 1 || count > PARTS_MAX) return null;
+
   const request = readRequest(place, "HEAD", key, versionId);
   const algorithm = checksumOf(headers)?.algorithm ?? "";
   const isWhole = (parts: readonly ReplicaPart[]): boolean =>
     parts.length === count &&
     parts.every(({ size }) => Number.isInteger(size) && size >= 0) &&
     parts.reduce((sum, { size }) => sum + size, 0) === Number(headers.get("content-length"));
+
   try {
-    const listed = await listParts(
-      place,
-      { ...request, method: "GET", query: { attributes: "", versionId } },
-      algorithm,
-    );
+    const attributes = { ...request, method: "GET", query: { attributes: "", versionId } } as const;
+    const listed = await listParts(place, attributes, algorithm);
     if (isWhole(listed)) return listed;
+
     // MinIO lists the stored sizes of compressed and encrypted parts, and AWS lists only parts that have checksums.
     // Both report the size of the n-th part in a HEAD.
     const parts = await mapLimit([...Array(count).keys()], HEADS_AT_ONCE, async (index) => {
@@ -160,11 +164,13 @@ async function listParts(place: Place, request: RemoteRequest, algorithm: string
       const marker = String(parts.at(-1)?.number ?? 0);
       const headers = { "x-amz-object-attributes": "ObjectParts", "x-amz-part-number-marker": marker };
       const { xml } = await place.client.callXml({ ...request, headers }, root);
+
       const listing = firstChild(xml, "ObjectParts") ?? xml;
       for (const part of allChildren(listing, "Part")) {
         const checksum = (algorithm && textOf(part, `Checksum${algorithm}`)) || null;
         parts.push({ number: Number(textOf(part, "PartNumber")), size: Number(textOf(part, "Size")), checksum });
       }
+
       total = parts.length === before ? 0 : Math.min(PARTS_MAX, Number(textOf(listing, "PartsCount")));
     }
     return parts;
