@@ -27,17 +27,21 @@ class Reader {
   get isAtEnd(): boolean {
     return this.at === this.bytes.length;
   }
+
   take(length: number): Buffer {
     if (length > this.bytes.length - this.at) throw new FormatError("an SSH key is truncated");
     this.at += length;
     return this.bytes.subarray(this.at - length, this.at);
   }
+
   string(): Buffer {
     return this.take(this.take(4).readUInt32BE());
   }
+
   text(): string {
     return this.string().toString("utf8");
   }
+
   /** A positive integer without its sign byte. */
   integer(): Buffer {
     const bytes = this.string();
@@ -48,11 +52,14 @@ class Reader {
 function readKey(type: string, reader: Reader): PublicKey {
   const fromJwk = (key: Record<string, string>): PublicKey => ({ type, key: createPublicKey({ key, format: "jwk" }) });
   const text = (bytes: Buffer): string => bytes.toString("base64url");
+
   if (type === "ssh-ed25519") return fromJwk({ kty: "OKP", crv: "Ed25519", x: text(reader.string()) });
   if (type === "ssh-rsa") return fromJwk({ kty: "RSA", e: text(reader.integer()), n: text(reader.integer()) });
+
   const curve = Object.hasOwn(CURVES, type) ? CURVES[type] : undefined;
   if (curve === undefined) throw new FormatError("the key is not of the type Ed25519, ECDSA or RSA");
-  reader.string();
+
+  reader.string(); // the curve's name
   const point = reader.string().subarray(1);
   return fromJwk({
     kty: "EC",
@@ -64,11 +71,16 @@ function readKey(type: string, reader: Reader): PublicKey {
 
 function isSignedBy({ type, key }: PublicKey, data: Buffer, signature: Buffer): boolean {
   const reader = new Reader(signature);
-  const [algorithm, bytes, curve] = [reader.text(), reader.string(), CURVES[type]];
+  const algorithm = reader.text();
+  const bytes = reader.string();
+
   if (type === "ssh-rsa")
     return /^rsa-sha2-(?:256|512)$/.test(algorithm) && verify(`sha${algorithm.slice(-3)}`, data, key, bytes);
   if (algorithm !== type) return false;
+
+  const curve = CURVES[type];
   if (curve === undefined) return verify(null, data, key, bytes);
+
   const pair = new Reader(bytes);
   const padded = [pair.integer(), pair.integer()].flatMap((one) => [Buffer.alloc(curve.bytes - one.length), one]);
   return verify(curve.hash, data, { key, dsaEncoding: "ieee-p1363" }, Buffer.concat(padded));
@@ -83,6 +95,7 @@ export class Authorities {
   constructor(text: string) {
     for (const line of text.split("\n").map((one) => one.trim())) {
       if (line === "" || line.startsWith("#")) continue;
+
       const bytes = Buffer.from(line.split(/\s+/)[1] ?? "", "base64");
       const reader = new Reader(bytes);
       this.keys.set(bytes.toBase64(), readKey(reader.text(), reader));
@@ -105,21 +118,28 @@ export class Authorities {
     const reader = new Reader(certificate);
     const type = reader.text();
     if (!type.endsWith(CERTIFICATE_SUFFIX)) return null;
+
     reader.string(); // nonce
     const key = readKey(type.slice(0, -CERTIFICATE_SUFFIX.length), reader);
     reader.take(8); // serial
     const isForUser = reader.take(4).readUInt32BE() === USER_CERTIFICATE;
     reader.string(); // key id
+
     const names: string[] = [];
     for (const list = new Reader(reader.string()); !list.isAtEnd; ) names.push(list.text());
-    const [fromS, untilS] = [reader.take(8).readBigUInt64BE(), reader.take(8).readBigUInt64BE()];
+    const fromS = reader.take(8).readBigUInt64BE();
+    const untilS = reader.take(8).readBigUInt64BE();
+
     // A critical option, such as source-address, is a restriction that must not be ignored.
     const isRestricted = reader.string().length > 0;
     reader.string(); // extensions
     reader.string(); // reserved
+
     const authority = this.keys.get(reader.string().toBase64());
     const body = certificate.subarray(0, reader.at);
     if (authority === undefined || !isSignedBy(authority, body, reader.string())) return null;
-    return isForUser && !isRestricted && names.includes(user) && fromS <= nowS && nowS < untilS ? key : null;
+
+    const isInTime = fromS <= nowS && nowS < untilS;
+    return isForUser && !isRestricted && names.includes(user) && isInTime ? key : null;
   }
 }

@@ -19,6 +19,7 @@ export async function runSftpChild(clock: Clock): Promise<void> {
   const logins = new Map<number, (grant: Grant | null) => void>();
   /** Login id → the function that ends its connection. */
   const sessions = new Map<number, () => void>();
+
   const parent = connectToParent((received) => {
     const message = received as ToChild;
     if (message.kind === "listen") settings.resolve(message);
@@ -31,8 +32,10 @@ export async function runSftpChild(clock: Clock): Promise<void> {
   const shares = new MemoryShares(SFTP_MEMORY_BYTES);
   let lastId = 0;
   const login: ListenerOptions["login"] = async (user, proof, address, disconnect) => {
-    const request = { kind: "login", id: ++lastId, user, proof, address } as const;
+    lastId++;
+    const request = { kind: "login", id: lastId, user, proof, address } as const;
     if (!FROM_CHILD.safeParse(request).success) return null;
+
     const grant = await new Promise<Grant | null>((resolve) => {
       logins.set(request.id, resolve);
       send(request);
@@ -51,12 +54,14 @@ export async function runSftpChild(clock: Clock): Promise<void> {
   send({ kind: "ready" });
   const given = await Promise.race([settings.promise, parent.disconnected]);
   if (given == null) return;
+
   const onConnections = (count: number): void => send({ kind: "connections", count });
   const listener = await listenSftp({ ...given, clock, login, onConnections }).catch((error: unknown) => {
     send({ kind: "failed", message: messageOf(error) });
     return null;
   });
   if (listener !== null) send({ kind: "listening", port: listener.port });
+
   await parent.disconnected;
   for (const resolve of logins.values()) resolve(null);
   // The server is stopping, and a new one needs the port.

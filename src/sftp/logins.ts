@@ -21,19 +21,23 @@ export async function logIn(
   const suffix = /=(?:ldap|svc)$/.exec(user)?.[0] ?? "";
   const name = user.slice(0, user.length - suffix.length);
   const found = suffix === "=ldap" ? null : iam.find(name);
+
   if (found === null && suffix !== "=svc" && providers.ldap !== null && "password" in proof) {
     const request = { action: "SFTP", name, password: proof.password, address };
     const session = await assumeRoleWithLdapIdentity(deps, request, LDAP_SESSION);
     return { accessKey: session.accessKey, secretKey: session.secretKey, sessionToken: clientTokenOf(session) };
   }
+
   const attempt = loginLimiter.beginWithKey(name, address);
   if (attempt === null) return null;
+
   // An authority that signs logins to machines often certifies the name "root" or "admin". That must not reach ours.
   const isProven =
     "password" in proof
       ? isSame(proof.password, found?.secretKey ?? "")
       : found?.principal.kind !== "root" && authorities?.admit(name, proof, iam.options.clock.nowMs()) === true;
   if (!isProven || found === null || found.sessionToken !== null) return null;
+
   attempt.refund();
   return { accessKey: name, secretKey: found.secretKey, sessionToken: "" };
 }

@@ -2,13 +2,13 @@
  * ObjectTree shows the S3 API as a tree of files: buckets are the directories of the root, and slashes in keys separate
  * the directories below. Throws SftpError and RemoteError.
  */
-import type { ListRequest } from "../remote/list-page.ts";
-import { RemoteBucket } from "../remote/remote-bucket.ts";
 import { posix } from "node:path";
 import { allChildren, firstChild, textOf } from "../core/formats/xml.ts";
 import { encodeS3 } from "../core/sigv4.ts";
 import type { RemoteClient } from "../remote/client.ts";
 import { isRefusal } from "../remote/errors.ts";
+import type { ListRequest } from "../remote/list-page.ts";
+import { RemoteBucket } from "../remote/remote-bucket.ts";
 import { SftpError } from "./errors.ts";
 
 /** An empty bucket is the root, and an empty key the bucket itself. */
@@ -23,6 +23,7 @@ export interface Entry {
   readonly sizeBytes: number;
   readonly modTimeMs: number;
 }
+
 export interface File extends Entry {
   readonly etag: string;
 }
@@ -39,6 +40,7 @@ export class ObjectTree {
   /** Returns null if there is no object with this key. */
   async file(path: Path): Promise<File | null> {
     if (path.key === "") return null;
+
     const headers = await this.bucketOf(path).head(path.key);
     if (headers === null) return null;
 
@@ -55,14 +57,16 @@ export class ObjectTree {
       denial = error;
       return null;
     };
+
     const file = await this.file(path).catch(unlessDenied);
     if (file !== null) return file;
     if (path.bucket === "") return this.directory("/");
-    const page = await this.bucketOf(path).list({ ...listingOf(path), keysMax: 1 }).catch(unlessDenied);
+
+    const listing = this.bucketOf(path).list({ ...listingOf(path), keysMax: 1 });
+    const page = await listing.catch(unlessDenied);
     // A user who may only write, or only use a prefix, must still be able to enter the bucket.
-    if (path.key === "" || (page !== null && page.entries.length > 0))
-      return this.directory(path.key);
-    throw (page === null ? denial : null) ?? new SftpError("noSuchFile", "No such file or directory.");
+    if (path.key === "" || (page !== null && page.entries.length > 0)) return this.directory(path.key);
+    throw page === null ? denial : new SftpError("noSuchFile", "No such file or directory.");
   }
 
   /** Yields the entries of a directory, a page at a time. */
@@ -97,15 +101,16 @@ export class ObjectTree {
   }
 
   async remove(path: Path): Promise<void> {
-    await this.demandFile(path);
+    await this.requireFile(path);
     await this.bucketOf(path).delete(path.key);
   }
 
   /** Copies, then deletes. A crash in between leaves both names, and an object that was replaced meanwhile stays. */
   async rename(from: Path, to: Path): Promise<void> {
-    const { etag } = await this.demandFile(from);
+    const { etag } = await this.requireFile(from);
     if (to.key === "") throw new SftpError("failure", "A file must be inside a bucket.");
     if (from.bucket === to.bucket && from.key === to.key) return;
+
     const headers = {
       "x-amz-copy-source": encodeS3(`${from.bucket}/${from.key}`, true),
       "x-amz-copy-source-if-match": etag,
@@ -126,13 +131,16 @@ export class ObjectTree {
       const page = await this.bucketOf(path).list({ ...listingOf(path), keysMax: 1, after: prefixOf(path) });
       if (page.entries.length > 0) throw new SftpError("failure", "The directory is not empty.");
     }
+
     await this.client.call({ method: "DELETE", ...resource });
   }
 
   /** Throws unless the path is an object. */
-  async demandFile(path: Path): Promise<File> {
+  async requireFile(path: Path): Promise<File> {
     const file = await this.file(path);
     if (file !== null) return file;
+
+    // It throws unless the path is a directory.
     await this.stat(path);
     throw new SftpError("unsupported", "It is a directory.");
   }

@@ -27,6 +27,7 @@ export class SessionMemory {
     const holder = this.holders.get(thing) ?? { drop: this.disconnect };
     if (bytes === 0) this.holders.delete(thing);
     else this.holders.set(thing, holder);
+
     this.shares.set(this.user, holder, bytes);
   }
 

@@ -57,20 +57,15 @@ export class Session implements SftpHandler {
       return await (typeof fields[0] === "string" ? this.onPath(request, fields) : this.onHandle(request, fields));
     } catch (error) {
       if (error instanceof SftpError) return { status: STATUS[error.code], message: error.message };
-      const status = isRefusal(error, 404)
-        ? STATUS.noSuchFile
-        : isRefusal(error, 403)
-          ? STATUS.permissionDenied
-          : STATUS.failure;
-      return { status, message: messageOf(error).replace(`${this.client.host} responded `, "") };
+      return { status: statusOf(error), message: messageOf(error).replace(`${this.client.host} responded `, "") };
     }
   }
 
   /** Files that were not closed are not stored. */
   async close(): Promise<void> {
-    await Promise.all(
-      [...this.handles.values()].flatMap((opened) => ("upload" in opened ? opened.upload.abort() : [])),
-    );
+    const uploads = [...this.handles.values()].flatMap((opened) => ("upload" in opened ? opened.upload : []));
+    await Promise.all(uploads.map((upload) => upload.abort()));
+
     this.handles.clear();
     this.memory.clear();
     this.onClose();
@@ -79,6 +74,7 @@ export class Session implements SftpHandler {
   private async onPath(request: string, [text, second]: readonly unknown[]): Promise<SftpResponse> {
     const { tree } = this;
     const path = pathOf(text as string);
+
     switch (request) {
       case "REALPATH": {
         const filename = `/${path.bucket}${path.key && "/"}${path.key}`;
@@ -87,18 +83,21 @@ export class Session implements SftpHandler {
       case "STAT":
       case "LSTAT":
         return { attrs: attributesOf(this.beingWritten(path) ?? (await tree.stat(path))) };
-      case "OPEN":
-        if (((second as number) & OPEN.write) !== 0)
-          return this.register({ upload: await this.create(path, second as number) });
-        return this.register({ path, file: await tree.demandFile(path) });
+      case "OPEN": {
+        const flags = second as number;
+        if ((flags & OPEN.write) !== 0) return this.register({ upload: await this.create(path, flags) });
+        return this.register({ path, file: await tree.requireFile(path) });
+      }
       case "OPENDIR":
         if (!(await tree.stat(path)).isDirectory) throw new SftpError("failure", "It is not a directory.");
         return this.register({ pages: tree.list(path), entries: [] });
       case "SETSTAT": {
         // Objects have no owner, mode or time that could be set. Refusing them would fail `put -p` and `scp`.
         const { size } = second as Partial<Attributes>;
-        if (size !== undefined && size !== (this.beingWritten(path) ?? (await tree.stat(path))).sizeBytes)
-          throw notSequential();
+        if (size === undefined) return OK;
+
+        const entry = this.beingWritten(path) ?? (await tree.stat(path));
+        if (size !== entry.sizeBytes) throw notSequential();
         return OK;
       }
       case "RENAME":
@@ -118,41 +117,56 @@ export class Session implements SftpHandler {
     const name = String(handle);
     const opened = this.handles.get(name);
     if (opened === undefined) throw new SftpError("failure", "The handle is not open.");
+
     if (request === "CLOSE") {
       this.handles.delete(name);
       this.memory.set(opened, 0);
       if ("upload" in opened) await opened.upload.finish();
-    } else if (request === "FSETSTAT") {
+      return OK;
+    }
+
+    if (request === "FSETSTAT") {
       const { size } = second as Partial<Attributes>;
-      if (size !== undefined && !("upload" in opened)) throw notSequential();
-      if (size !== undefined && "upload" in opened) opened.upload.truncate(size);
-    } else if (request === "WRITE" && "upload" in opened) await opened.upload.write(second as number, third as Buffer);
-    else if (request === "READ" && "file" in opened)
-      return await this.read(name, opened, second as number, third as number);
-    else if (request === "READDIR" && "pages" in opened) return await readDirectory(opened, this.memory);
-    else if (request === "FSTAT" && !("pages" in opened))
-      return { attrs: attributesOf("file" in opened ? opened.file : this.entryOf(opened.upload)) };
-    else return { status: STATUS.unsupported };
-    return OK;
+      if (size === undefined) return OK;
+      if (!("upload" in opened)) throw notSequential();
+      opened.upload.truncate(size);
+      return OK;
+    }
+
+    if (request === "WRITE" && "upload" in opened) {
+      await opened.upload.write(second as number, third as Buffer);
+      return OK;
+    }
+
+    if (request === "READ" && "file" in opened) return await this.read(name, opened, second as number, third as number);
+    if (request === "READDIR" && "pages" in opened) return await readDirectory(opened, this.memory);
+    if (request === "FSTAT" && "file" in opened) return { attrs: attributesOf(opened.file) };
+    if (request === "FSTAT" && "upload" in opened) return { attrs: attributesOf(this.entryOf(opened.upload)) };
+    return { status: STATUS.unsupported };
   }
 
   private register(opened: Opened): SftpResponse {
     if (this.handles.size >= HANDLES_MAX) throw new SftpError("failure", "Too many files are open.");
-    this.handles.set(String(++this.lastHandle), opened);
-    return { handle: Buffer.from(String(this.lastHandle)) };
+
+    this.lastHandle++;
+    const name = String(this.lastHandle);
+    this.handles.set(name, opened);
+    return { handle: Buffer.from(name) };
   }
 
   private async create(path: Path, flags: number): Promise<Upload> {
     if (path.key === "") throw new SftpError("permissionDenied", "A file must be inside a bucket.");
     const has = (flag: keyof typeof OPEN): boolean => (flags & OPEN[flag]) !== 0;
+
     // A user who may only write cannot know of an existing object, and replaces it.
-    const existing = await this.tree
-      .file(path)
-      .catch((error: unknown) =>
-        isRefusal(error, 403) && has("create") && !has("append") ? null : Promise.reject(error),
-      );
+    const existing = await this.tree.file(path).catch((error: unknown) => {
+      const mayReplace = isRefusal(error, 403) && has("create") && !has("append");
+      return mayReplace ? null : Promise.reject(error);
+    });
+
     if (existing === null && !has("create") && !has("truncate")) throw new SftpError("noSuchFile", "No such file.");
     if (existing !== null && has("exclusive")) throw new SftpError("failure", "The file exists.");
+
     const keptBytes = has("truncate") ? null : (existing?.sizeBytes ?? null);
     if (has("append") && (keptBytes ?? 0) > 0) throw notSequential();
     return new Upload(this.client, { ...path, isExclusive: has("exclusive"), keptBytes }, this.memory);
@@ -160,9 +174,11 @@ export class Session implements SftpHandler {
 
   /** Some clients check a file before they close it. */
   private beingWritten({ bucket, key }: Path): Entry | null {
-    for (const opened of this.handles.values())
-      if ("upload" in opened && opened.upload.target.bucket === bucket && opened.upload.target.key === key)
-        return this.entryOf(opened.upload);
+    for (const opened of this.handles.values()) {
+      if (!("upload" in opened)) continue;
+      const { target } = opened.upload;
+      if (target.bucket === bucket && target.key === key) return this.entryOf(opened.upload);
+    }
     return null;
   }
 
@@ -173,6 +189,7 @@ export class Session implements SftpHandler {
   /** Fills the whole range, because some clients take a short read for the end of the file. */
   private async read(handle: string, { path, file }: { path: Path; file: File }, offset: number, length: number) {
     if (offset >= file.sizeBytes) return EOF;
+
     const end = Math.min(file.sizeBytes, offset + Math.min(length, READ_BYTES_MAX));
     const pieces: Buffer[] = [];
     for (let start = offset - (offset % BLOCK_BYTES); start < end; start += BLOCK_BYTES) {
@@ -180,11 +197,19 @@ export class Session implements SftpHandler {
       const block =
         this.blocks.get(name) ??
         (await this.tree.read(path, file, start, Math.min(BLOCK_BYTES, file.sizeBytes - start)));
-      if (this.blocks.set(name, block).size > BLOCKS_MAX) this.blocks.delete(this.blocks.keys().next().value as string);
+      this.blocks.set(name, block);
+      if (this.blocks.size > BLOCKS_MAX) this.blocks.delete(this.blocks.keys().next().value as string);
+
       pieces.push(block.subarray(Math.max(0, offset - start), end - start));
     }
+
     return { data: pieces.length === 1 ? (pieces[0] as Buffer) : Buffer.concat(pieces) };
   }
+}
+
+function statusOf(error: unknown): number {
+  if (isRefusal(error, 404)) return STATUS.noSuchFile;
+  return isRefusal(error, 403) ? STATUS.permissionDenied : STATUS.failure;
 }
 
 async function readDirectory(
@@ -194,12 +219,12 @@ async function readDirectory(
   while (directory.entries.length === 0) {
     const { done, value } = await directory.pages.next();
     if (done) return EOF;
+
     directory.entries = value;
-    memory.set(
-      directory,
-      value.reduce((sum, { name }) => sum + ENTRY_BYTES + 2 * name.length, 0),
-    );
+    const bytes = value.reduce((sum, { name }) => sum + ENTRY_BYTES + 2 * name.length, 0);
+    memory.set(directory, bytes);
   }
+
   return { names: directory.entries.splice(0, NAMES_A_RESPONSE).map(nameOf) };
 }
 

@@ -2,9 +2,9 @@
  * Upload turns the writes to one SFTP file into an object, which appears whole when the file is closed. Writes may
  * arrive somewhat out of order, but must cover the file once and without gaps. Throws SftpError and RemoteError.
  */
-import type { RemoteUpload, UploadedPart } from "../remote/remote-upload.ts";
-import { RemoteBucket } from "../remote/remote-bucket.ts";
 import type { RemoteClient } from "../remote/client.ts";
+import { RemoteBucket } from "../remote/remote-bucket.ts";
+import type { RemoteUpload, UploadedPart } from "../remote/remote-upload.ts";
 import { mediaTypeOf } from "../sys/media-type.ts";
 import { SftpError } from "./errors.ts";
 import type { SessionMemory } from "./session-memory.ts";
@@ -58,10 +58,13 @@ export class Upload {
   /** After a failure every later call fails too, so that a file with a hole is never stored. */
   async write(offset: number, data: Buffer): Promise<void> {
     if (this.failure !== null) throw this.failure;
+
     try {
       if (this.memory.bytesOfUser > UNCHECKED_BYTES_MAX) await this.begin();
       this.accept(offset, data);
-      if (this.bufferedBytes >= PART_BYTES * 2 ** Math.floor(this.parts.length / PARTS_A_SIZE)) await this.sendPart();
+
+      const partBytes = PART_BYTES * 2 ** Math.floor(this.parts.length / PARTS_A_SIZE);
+      if (this.bufferedBytes >= partBytes) await this.sendPart();
     } catch (error) {
       this.failure = error;
       await this.abort();
@@ -79,11 +82,13 @@ export class Upload {
   async finish(): Promise<void> {
     const { sizeBytes, keptBytes } = this;
     const { key, isExclusive } = this.target;
+
     try {
       if (this.failure !== null) throw this.failure;
       if (this.ahead.size > 0 || sizeBytes < (this.declaredBytes ?? 0)) throw notSequential();
       if (keptBytes !== null && sizeBytes === 0) return; // opened and closed, as by `touch`
       if (sizeBytes < (keptBytes ?? 0) || sizeBytes > (this.declaredBytes ?? sizeBytes)) throw notSequential();
+
       const headers = isExclusive ? { "if-none-match": "*" } : {};
       const { multipart } = this;
       if (multipart === null) {
@@ -121,16 +126,20 @@ export class Upload {
     if (data.length === 0) return;
     if (offset < this.sizeBytes || this.ahead.has(offset) || offset - this.sizeBytes > AHEAD_BYTES_MAX)
       throw notSequential();
-    if (offset === this.sizeBytes) this.append(data);
-    else {
+
+    if (offset === this.sizeBytes) {
+      this.append(data);
+    } else {
       this.ahead.set(offset, Buffer.from(data));
       this.aheadBytes += data.length + WRITE_BYTES;
     }
+
     for (let next = this.ahead.get(this.sizeBytes); next !== undefined; next = this.ahead.get(this.sizeBytes)) {
       this.ahead.delete(this.sizeBytes);
       this.aheadBytes -= next.length + WRITE_BYTES;
       this.append(next);
     }
+
     this.charge();
     if (this.aheadBytes > 2 * AHEAD_BYTES_MAX) throw notSequential();
   }
@@ -152,7 +161,8 @@ export class Upload {
 
   private take(): Buffer {
     const body = Buffer.concat(this.blocks, this.bufferedBytes);
-    [this.blocks, this.bufferedBytes] = [[], 0];
+    this.blocks = [];
+    this.bufferedBytes = 0;
     return body;
   }
 
