@@ -2,7 +2,7 @@
 import { type Destinations, notAllowed } from "../core/formats/destinations.ts";
 import { parseGoDuration } from "../core/formats/go-time.ts";
 import { DEFAULT_TARGET } from "../settings/config-table.ts";
-import { checkedValue, demandComplete } from "../settings/config-values.ts";
+import { checkedValue, requireComplete } from "../settings/config-values.ts";
 import { SettingsError } from "../settings/errors.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
 import { sendMail } from "../sys/targets/mail.ts";
@@ -68,7 +68,7 @@ export function networkSender(trust: TrustStore, destinations: Destinations): Se
     const setting = (key: string): string => values.get(key) ?? "";
     try {
       // Variables, and settings from before a restart, have not passed these checks.
-      demandComplete(subSystem, target, values);
+      requireComplete(subSystem, target, values);
       demandAllowed(destinations, subSystem, values);
 
       if (subSystem === "alert_mail") {

@@ -40,6 +40,7 @@ export class BuiltinKms implements Kms {
 
   generateKey(keyId: string | null, context: KmsContext): Promise<DataKey> {
     if (keyId !== null && keyId !== this.defaultKeyId) return Promise.reject(this.unknown(keyId));
+
     const random = this.deps.rng.fill(new Uint8Array(IV_BYTES + NONCE_BYTES));
     const plaintext = this.deps.rng.fill(new Uint8Array(KEY_BYTES));
     const iv = random.subarray(0, IV_BYTES);
@@ -49,11 +50,13 @@ export class BuiltinKms implements Kms {
       plaintext,
       Buffer.from(contextText(context)),
     );
+
     return Promise.resolve({ keyId: this.defaultKeyId, plaintext, ciphertext: Buffer.concat([sealed, random]) });
   }
 
   async decryptKey(keyId: string, ciphertext: Uint8Array, context: KmsContext): Promise<Uint8Array> {
     if (keyId !== this.defaultKeyId) throw this.unknown(keyId);
+
     const { aead, sealed } = this.parse(ciphertext);
     const key = openSmall(this.deps.codec, aead, sealed, Buffer.from(contextText(context)));
     if (key === null || key.length !== KEY_BYTES)
@@ -79,13 +82,15 @@ export class BuiltinKms implements Kms {
 
   private parse(ciphertext: Uint8Array): { aead: SmallAead; sealed: Uint8Array } {
     const old = ciphertext[0] === 0x7b && ciphertext.at(-1) === 0x7d ? jsonForm(ciphertext) : null;
-    if (old?.algorithm === "ChaCha20Poly1305")
-      return {
-        aead: { cipher: "ChaCha20-Poly1305", key: hchacha20(this.master, old.iv), nonce: old.nonce },
-        sealed: old.bytes,
-      };
-    if (old !== null)
-      return { aead: { cipher: "AES-256-GCM", key: this.sealingKey(old.iv), nonce: old.nonce }, sealed: old.bytes };
+    if (old?.algorithm === "ChaCha20Poly1305") {
+      const key = hchacha20(this.master, old.iv);
+      return { aead: { cipher: "ChaCha20-Poly1305", key, nonce: old.nonce }, sealed: old.bytes };
+    }
+    if (old !== null) {
+      const key = this.sealingKey(old.iv);
+      return { aead: { cipher: "AES-256-GCM", key, nonce: old.nonce }, sealed: old.bytes };
+    }
+
     const at = ciphertext.length - IV_BYTES - NONCE_BYTES;
     if (at < 0) throw new KmsError("CannotDecrypt", "A sealed data key is too short to be one.");
     const nonce = ciphertext.subarray(at + IV_BYTES);
@@ -112,9 +117,11 @@ function jsonForm(
   } catch {
     return null;
   }
+
   const { aead, iv, nonce, bytes } = (parsed ?? {}) as Record<string, unknown>;
   if (aead !== "AES-256-GCM-HMAC-SHA-256" && aead !== "ChaCha20Poly1305") return null;
   if (typeof iv !== "string" || typeof nonce !== "string" || typeof bytes !== "string") return null;
+
   const of = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "base64"));
   const form = { algorithm: aead, iv: of(iv), nonce: of(nonce), bytes: of(bytes) };
   return form.iv.length === IV_BYTES && form.nonce.length === NONCE_BYTES ? form : null;

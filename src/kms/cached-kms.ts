@@ -34,6 +34,7 @@ export class CachedKms implements Kms {
   get kind(): Kms["kind"] {
     return this.inner.kind;
   }
+
   get defaultKeyId(): string {
     return this.inner.defaultKeyId;
   }
@@ -47,6 +48,7 @@ export class CachedKms implements Kms {
     this.forgetOld();
     const found = this.known.get(name);
     if (found !== undefined) return found.plaintext.slice();
+
     const plaintext = await this.inner.decryptKey(keyId, ciphertext, context);
     if (this.known.size >= KEYS_MAX) this.forget(this.known.keys().next().value as string);
     this.forget(name); // two calls may have asked for the same key
@@ -57,9 +59,11 @@ export class CachedKms implements Kms {
   createKey(keyId: string): Promise<void> {
     return this.inner.createKey(keyId);
   }
+
   listKeys(prefix: string): Promise<readonly string[]> {
     return this.inner.listKeys(prefix);
   }
+
   status(): Promise<KmsStatus> {
     const now = this.clock.elapsedMs();
     if (this.state === null || this.state.untilMs <= now)

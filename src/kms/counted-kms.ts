@@ -5,7 +5,7 @@ export class CountedKms implements Kms {
   succeeded = 0;
   /** Requests that the KMS answered with a refusal, for example because a master key does not exist. */
   refused = 0;
-  /** Requests that the KMS did not respond. */
+  /** Requests that got no response. */
   failed = 0;
 
   constructor(private readonly inner: Kms) {}
@@ -13,21 +13,27 @@ export class CountedKms implements Kms {
   get kind(): Kms["kind"] {
     return this.inner.kind;
   }
+
   get defaultKeyId(): string {
     return this.inner.defaultKeyId;
   }
+
   generateKey(keyId: string | null, context: KmsContext): Promise<DataKey> {
     return this.counted(this.inner.generateKey(keyId, context));
   }
+
   decryptKey(keyId: string, ciphertext: Uint8Array, context: KmsContext): Promise<Uint8Array> {
     return this.counted(this.inner.decryptKey(keyId, ciphertext, context));
   }
+
   createKey(keyId: string): Promise<void> {
     return this.counted(this.inner.createKey(keyId));
   }
+
   listKeys(prefix: string): Promise<readonly string[]> {
     return this.counted(this.inner.listKeys(prefix));
   }
+
   status(): Promise<KmsStatus> {
     return this.inner.status();
   }

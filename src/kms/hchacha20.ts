@@ -18,15 +18,21 @@ const ROUNDS = [
 
 export function hchacha20(key: Uint8Array, input: Uint8Array): Uint8Array {
   assert(key.length === 32 && input.length === 16, "HChaCha20 takes 32 and 16 bytes");
+
   const x = new Uint32Array(16);
   const words = (bytes: Uint8Array, at: number): void => {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     for (let i = 0; i < bytes.length / 4; i++) x[at + i] = view.getUint32(i * 4, true);
   };
+
   x.set(CONSTANTS);
   words(key, 4);
   words(input, 12);
-  for (let i = 0; i < 10; i++) for (const [a, b, c, d] of ROUNDS) quarterRound(x, a, b, c, d);
+
+  for (let i = 0; i < 10; i++) {
+    for (const [a, b, c, d] of ROUNDS) quarterRound(x, a, b, c, d);
+  }
+
   const out = new Uint8Array(32);
   const view = new DataView(out.buffer);
   for (let i = 0; i < 4; i++) {
@@ -42,6 +48,7 @@ function quarterRound(x: Uint32Array, a: number, b: number, c: number, d: number
     const mixed = (x[turned] as number) ^ (x[to] as number);
     x[turned] = (mixed << by) | (mixed >>> (32 - by));
   };
+
   step(a, b, d, 16);
   step(c, d, b, 12);
   step(a, b, d, 8);

@@ -20,13 +20,16 @@ export interface KesIdentity {
 /** Returns null if the text is not an API key. A key always gives the same certificate, which does not expire. */
 export function identityOfApiKey(text: string): KesIdentity | null {
   if (!text.startsWith(PREFIX)) return null;
+
   const encoded = text.slice(PREFIX.length);
   const bytes = Buffer.from(encoded, "base64");
   if (bytes.length !== 1 + SEED_BYTES || bytes[0] !== 0 || bytes.toString("base64") !== encoded) return null;
+
   const pkcs8 = sequence(integer(0), sequence(ED25519), octets(octets(bytes.subarray(1))));
   const privateKey = createPrivateKey({ key: pkcs8, format: "der", type: "pkcs8" });
   const publicKey = createPublicKey(privateKey).export({ format: "der", type: "spki" });
   const identity = createHash("sha256").update(publicKey).digest("hex");
+
   return {
     identity,
     cert: pem("CERTIFICATE", certificateOf(identity, publicKey, privateKey)),
@@ -61,9 +64,12 @@ function certificateOf(identity: string, publicKey: Buffer, privateKey: KeyObjec
 /** Encodes a DER element. The content may have up to 65535 bytes. */
 function element(tag: number, ...parts: readonly Buffer[]): Buffer {
   const content = Buffer.concat(parts);
-  const n = content.length;
-  const length = n < 0x80 ? [n] : n < 0x100 ? [0x81, n] : [0x82, n >> 8, n & 0xff];
-  return Buffer.concat([Buffer.of(tag, ...length), content]);
+  return Buffer.concat([Buffer.of(tag, ...lengthOf(content.length)), content]);
+}
+
+function lengthOf(bytes: number): number[] {
+  if (bytes < 0x80) return [bytes];
+  return bytes < 0x100 ? [0x81, bytes] : [0x82, bytes >> 8, bytes & 0xff];
 }
 
 function sequence(...parts: readonly Buffer[]): Buffer {

@@ -68,7 +68,8 @@ export class KesKms implements Kms {
     codes: Parameters<typeof jsonOf>[1] = { 404: "KeyNotFound" },
   ): Promise<JsonObject> {
     const options = body === undefined ? {} : { body: JSON.stringify(body) };
-    return jsonOf(await fromFirst(this.endpoints, (e) => this.call(method, `${e}/v1/${path}`, options)), codes);
+    const result = await fromFirst(this.endpoints, (endpoint) => this.call(method, `${endpoint}/v1/${path}`, options));
+    return jsonOf(result, codes);
   }
 }
 

@@ -62,6 +62,7 @@ const SHORT_ESCAPES: Readonly<Record<string, string>> = {
   "\r": "\\r",
   "\t": "\\t",
 };
+
 function jsonText(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: the expression finds characters to escape
   const escaped = text.toWellFormed().replace(/[\u0000-\u001f"\\<>&\u2028\u2029]/g, (c) => {

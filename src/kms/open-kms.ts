@@ -41,12 +41,14 @@ export async function openKms(options: KmsOptions, deps: OpenKmsDeps): Promise<K
   const configured = [options.kmsSecretKey !== null, options.kesEndpoint !== null, options.vaultEndpoint !== null];
   if (configured.filter(Boolean).length > 1)
     throw refused("only one of MINIO_KMS_SECRET_KEY, MINIO_KMS_KES_ENDPOINT and SHERD_KMS_VAULT_ENDPOINT may be set");
+
   if (options.kesEndpoint !== null) return await openKes(options, options.kesEndpoint, deps.trust);
   if (options.vaultEndpoint !== null) return await openVault(options, options.vaultEndpoint, deps);
   if (options.kmsSecretKey === null) {
     refuseLeftoverOptions(options);
     return null;
   }
+
   const kms = BuiltinKms.parse(options.kmsSecretKey, deps);
   if (kms === null) throw refused("MINIO_KMS_SECRET_KEY must be NAME:KEY, where KEY is base64 of 32 bytes");
   return kms;
@@ -68,14 +70,17 @@ async function openKes(options: KmsOptions, endpoint: string, trust: TrustStore)
     .split(",")
     .map((e) => checkedUrl(e.trim()))
     .filter((e) => e !== "");
+
   if (options.kesKeyName === null) throw refused("MINIO_KMS_KES_KEY_NAME must name the default master key");
   if ((options.kesCertFile === null) !== (options.kesKeyFile === null))
     throw refused("MINIO_KMS_KES_CERT_FILE and MINIO_KMS_KES_KEY_FILE must be set together");
   if (options.kesApiKey !== null && options.kesCertFile !== null)
     throw refused("MINIO_KMS_KES_API_KEY and MINIO_KMS_KES_CERT_FILE are mutually exclusive");
+
   const identity = options.kesApiKey === null ? null : identityOfApiKey(options.kesApiKey);
   if (identity === null && options.kesApiKey !== null)
     throw refused("MINIO_KMS_KES_API_KEY must be an API key of KES: kes:v1: and base64 of 33 bytes");
+
   const keyPassword = options.kesKeyPassword ?? null;
   const files = { certFile: options.kesCertFile, keyFile: options.kesKeyFile, keyPassword, caFile: options.kesCaPath };
   return new KesKms(endpoints, options.kesKeyName, await clientOf(files, trust, identity));
@@ -84,6 +89,7 @@ async function openKes(options: KmsOptions, endpoint: string, trust: TrustStore)
 async function openVault(options: KmsOptions, endpoint: string, { rng, trust }: OpenKmsDeps): Promise<Kms> {
   if (options.vaultToken === null || options.vaultKeyName === null)
     throw refused("SHERD_KMS_VAULT_TOKEN and SHERD_KMS_VAULT_KEY_NAME must be set with the endpoint");
+
   const { vaultToken: token, vaultKeyName: defaultKeyId, vaultMount: mount } = options;
   const call = await clientOf({ certFile: null, keyFile: null, caFile: options.vaultCaPath }, trust);
   return new VaultKms({ endpoint: checkedUrl(endpoint), token, mount, defaultKeyId }, call, rng);

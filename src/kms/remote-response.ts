@@ -21,16 +21,14 @@ export async function fromFirst(
       last = error;
     }
   }
-  throw new KmsError(
-    "Unavailable",
-    `No KMS server can be reached: ${last instanceof Error ? last.message : "none is configured"}`,
-    {},
-    { cause: last },
-  );
+
+  const reason = last instanceof Error ? last.message : "none is configured";
+  throw new KmsError("Unavailable", `No KMS server can be reached: ${reason}`, {}, { cause: last });
 }
 
 export function jsonOf({ status, body }: HttpResult, codes: Readonly<Record<number, KmsErrorCode>>): JsonObject {
   if (status >= 200 && status < 300) return body === "" ? {} : parsed(body);
+
   const code = codes[status] ?? (status === 401 || status === 403 ? "AccessDenied" : "Unavailable");
   throw new KmsError(code, `The KMS responded with ${status}${reasonOf(body)}.`, { status });
 }
@@ -46,6 +44,7 @@ function parsed(body: string): JsonObject {
 }
 
 const REASON_MAX = 200;
+
 function reasonOf(body: string): string {
   let value: unknown;
   try {
@@ -53,6 +52,7 @@ function reasonOf(body: string): string {
   } catch {
     return "";
   }
+
   const { message, error, errors } = (value ?? {}) as JsonObject;
   const reason = message ?? error ?? (Array.isArray(errors) ? (errors as unknown[])[0] : undefined);
   return typeof reason === "string" ? `: ${reason.slice(0, REASON_MAX)}` : "";
@@ -68,9 +68,8 @@ export function base64Of(value: unknown, bytes: number | null): Uint8Array {
 export async function isOnline(call: HttpCall, url: string, headers: Record<string, string>) {
   try {
     const { status } = await call("GET", url, { headers });
-    return status < 500 && status !== 401 && status !== 403
-      ? { online: true, reason: "" }
-      : { online: false, reason: `status ${status}` };
+    const online = status < 500 && status !== 401 && status !== 403;
+    return { online, reason: online ? "" : `status ${status}` };
   } catch (error) {
     if (error instanceof HttpClientError) return { online: false, reason: error.message };
     throw error;

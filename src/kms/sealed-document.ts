@@ -15,12 +15,14 @@ const HEADER_MAX = 1024 * 1024;
 const DOCUMENT_MAX = 64 * 1024 * 1024;
 const NONCE_BYTES = 8;
 const FORMAT = 1;
+/** The format's byte and the header's length, a u32. */
+const PREFIX_BYTES = 5;
 const LAST_SEGMENT = 0x80;
 const NOTHING = new Uint8Array(0);
 
 /** Whether the document is sealed. Sealed documents begin with a byte 1, which text never does. */
 export function isSealedDocument(bytes: Uint8Array): boolean {
-  return bytes.length > 5 && bytes[0] === FORMAT;
+  return bytes.length > PREFIX_BYTES && bytes[0] === FORMAT;
 }
 
 /**
@@ -40,6 +42,7 @@ export async function sealDocument(
 ): Promise<Uint8Array> {
   const key = await kms.generateKey(null, contextOf(path, true));
   const nonce = deps.rng.fill(new Uint8Array(NONCE_BYTES));
+
   try {
     const header = Buffer.from(
       JSON.stringify({
@@ -49,11 +52,13 @@ export async function sealDocument(
         nonce: Buffer.from(nonce).toString("base64"),
       }),
     );
-    const start = Buffer.alloc(5);
-    start[0] = FORMAT;
-    start.writeUInt32LE(header.length, 1);
+
+    const prefix = Buffer.alloc(PREFIX_BYTES);
+    prefix[0] = FORMAT;
+    prefix.writeUInt32LE(header.length, 1);
+
     const body = sealSegments(deps.codec, { cipher: "AES-256-GCM", key: key.plaintext, nonce }, plaintext);
-    return new Uint8Array(Buffer.concat([start, header, body]));
+    return new Uint8Array(Buffer.concat([prefix, header, body]));
   } finally {
     key.plaintext.fill(0);
   }
@@ -82,8 +87,9 @@ async function openKey(kms: Kms, keyId: string, kmsKey: Uint8Array, path: string
   }
 }
 
-function damaged(why: string): KmsError {
-  return new KmsError("CannotDecrypt", `A sealed document cannot be decrypted: ${why}.`);
+function damaged(why: string, cause?: unknown): KmsError {
+  const options = cause === undefined ? undefined : { cause };
+  return new KmsError("CannotDecrypt", `A sealed document cannot be decrypted: ${why}.`, {}, options);
 }
 
 interface ParsedDocument {
@@ -97,31 +103,31 @@ interface ParsedDocument {
 function parse(sealed: Uint8Array): ParsedDocument {
   if (!isSealedDocument(sealed)) throw damaged("it is not in the format");
   const length = Buffer.from(sealed.buffer, sealed.byteOffset, sealed.length).readUInt32LE(1);
-  if (length > HEADER_MAX || sealed.length > DOCUMENT_MAX || 5 + length > sealed.length)
+  const bodyAt = PREFIX_BYTES + length;
+  if (length > HEADER_MAX || sealed.length > DOCUMENT_MAX || bodyAt > sealed.length)
     throw damaged("its header is too long");
+
   let header: unknown;
   try {
-    header = JSON.parse(Buffer.from(sealed.subarray(5, 5 + length)).toString("utf8"));
+    header = JSON.parse(Buffer.from(sealed.subarray(PREFIX_BYTES, bodyAt)).toString("utf8"));
   } catch (cause) {
-    throw new KmsError(
-      "CannotDecrypt",
-      "A sealed document cannot be decrypted: its header is not JSON.",
-      {},
-      { cause },
-    );
+    throw damaged("its header is not JSON", cause);
   }
+
   const { keyid, kmskey, algorithm, nonce } = (header ?? {}) as Record<string, unknown>;
   if (typeof keyid !== "string" || typeof kmskey !== "string" || typeof nonce !== "string")
     throw damaged("its header lacks a field");
   if (algorithm !== "AES-256-GCM" && algorithm !== "ChaCha20-Poly1305") throw damaged("its cipher is not known");
+
   const nonceBytes = new Uint8Array(Buffer.from(nonce, "base64"));
   if (nonceBytes.length !== NONCE_BYTES) throw damaged("its nonce has a wrong length");
+
   return {
     keyId: keyid,
     kmsKey: new Uint8Array(Buffer.from(kmskey, "base64")),
     cipher: algorithm,
     nonce: nonceBytes,
-    body: sealed.subarray(5 + length),
+    body: sealed.subarray(bodyAt),
   };
 }
 
@@ -156,6 +162,7 @@ function segmentAad(codec: Codec, stream: SegmentKey): Uint8Array {
 export function sealSegments(codec: Codec, stream: SegmentKey, plaintext: Uint8Array): Uint8Array {
   const aad = segmentAad(codec, stream);
   const count = Math.max(1, Math.ceil(plaintext.length / SEGMENT_BYTES));
+
   const sealed: Uint8Array[] = [];
   for (let i = 0; i < count; i++) {
     aad[0] = i === count - 1 ? LAST_SEGMENT : 0;
@@ -170,6 +177,7 @@ export function openSegments(codec: Codec, stream: SegmentKey, sealed: Uint8Arra
   const aad = segmentAad(codec, stream);
   const step = SEGMENT_BYTES + TAG_BYTES;
   const count = Math.max(1, Math.ceil(sealed.length / step));
+
   const opened: Uint8Array[] = [];
   for (let i = 0; i < count; i++) {
     aad[0] = i === count - 1 ? LAST_SEGMENT : 0;

@@ -34,11 +34,13 @@ export class VaultKms implements Kms {
     const name = keyId ?? this.defaultKeyId;
     // Vault would create a missing key when it encrypts.
     if (!(await this.exists(name))) throw new KmsError("KeyNotFound", `The key ${name} does not exist.`);
+
     const plaintext = this.rng.fill(new Uint8Array(KEY_BYTES));
     const data = await this.request("POST", `encrypt/${encodeURIComponent(name)}`, {
       plaintext: Buffer.from(plaintext).toString("base64"),
       associated_data: encoded(context),
     });
+
     const { ciphertext } = data;
     if (typeof ciphertext !== "string" || ciphertext === "")
       throw new KmsError("Unavailable", "Vault's response has no ciphertext.");
@@ -62,6 +64,7 @@ export class VaultKms implements Kms {
   async listKeys(prefix: string): Promise<readonly string[]> {
     const { status, body } = await this.send("GET", "keys?list=true");
     if (status === 404) return []; // Vault has no keys yet
+
     const data = (jsonOf({ status, body }, {})["data"] ?? {}) as JsonObject;
     const names = Array.isArray(data["keys"]) ? (data["keys"] as unknown[]) : [];
     return names.filter((n): n is string => typeof n === "string" && n.startsWith(prefix)).sort();
@@ -76,7 +79,7 @@ export class VaultKms implements Kms {
   private async exists(keyId: string): Promise<boolean> {
     const response = await this.send("GET", `keys/${encodeURIComponent(keyId)}`);
     if (response.status === 404) return false;
-    jsonOf(response, {});
+    jsonOf(response, {}); // throws for a refusal
     return true;
   }
 

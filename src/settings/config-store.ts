@@ -18,7 +18,7 @@ import {
   variableOf,
   withoutSecrets,
 } from "./config-text.ts";
-import { asSwitch, checkedValue, demandComplete } from "./config-values.ts";
+import { asSwitch, checkedValue, requireComplete } from "./config-values.ts";
 import { SettingsError } from "./errors.ts";
 import { ignoredConfiguration } from "./ignored-settings.ts";
 
@@ -93,11 +93,13 @@ export class ConfigStore {
   private effectiveOf(all: Stored, subSystem: string): ReadonlyMap<string, ReadonlyMap<string, string>> {
     const stored = all.get(subSystem) ?? new Map<string, Map<string, string>>();
     const { keys, hasTargets } = subSystemNamed(subSystem);
+
     const targets = new Set([
       DEFAULT_TARGET,
       ...stored.keys(),
       ...(hasTargets ? this.targetsOfEnvironment(subSystem) : []),
     ]);
+
     const found = [...targets].map((target): [string, ReadonlyMap<string, string>] => {
       const own = stored.get(target);
       const value = (key: string, fallback: string): string => {
@@ -110,12 +112,10 @@ export class ConfigStore {
   }
 
   private targetsOfEnvironment(subSystem: string): string[] {
-    const prefixes = Object.keys(subSystemNamed(subSystem).keys).map(
-      (key) => `${variableOf(subSystem, key, DEFAULT_TARGET)}_`,
-    );
-    const known = new Set(
-      Object.keys(subSystemNamed(subSystem).keys).map((key) => variableOf(subSystem, key, DEFAULT_TARGET)),
-    );
+    const { keys } = subSystemNamed(subSystem);
+    const known = new Set(Object.keys(keys).map((key) => variableOf(subSystem, key, DEFAULT_TARGET)));
+    const prefixes = [...known].map((variable) => `${variable}_`);
+
     const targets: string[] = [];
     for (const name of this.options.environment.keys()) {
       if (known.has(name)) continue;
@@ -134,6 +134,7 @@ export class ConfigStore {
     const isOne = which.includes(":");
     const stored = await this.load();
     const targets = [...this.effectiveOf(stored, subSystem).keys()];
+
     if (isOne && !targets.includes(target))
       throw new SettingsError("XMinioConfigNotFoundError", `no such target '${target}' of '${subSystem}'`);
     return (isOne ? [target] : targets).map((name) => this.lineOf(stored, subSystem, name, isSecret)).join("");
@@ -147,6 +148,7 @@ export class ConfigStore {
       const value = this.options.environment.get(variable);
       return value === undefined || isOmitted(key, value, subSystem) ? [] : [`# ${variable}=${value}\n`];
     });
+
     const values = new Map(Object.entries(keys).map(([key, fallback]) => [key, own?.get(key) ?? fallback]));
     for (const [key, value] of values) if (isOmitted(key, value, subSystem)) values.delete(key);
     const comment = own?.get(COMMENT_KEY);
@@ -158,10 +160,11 @@ export class ConfigStore {
   async exported(): Promise<string> {
     const stored = await this.load();
     const parts: string[] = [];
+
     for (const name of SUB_SYSTEMS.keys()) {
       const defaults = isOwnSubSystem(name) ? [] : [DEFAULT_TARGET];
-      for (const target of new Set([...defaults, ...(stored.get(name)?.keys() ?? [])]))
-        parts.push(this.lineOf(stored, name, target, () => false));
+      const targets = new Set([...defaults, ...(stored.get(name)?.keys() ?? [])]);
+      for (const target of targets) parts.push(this.lineOf(stored, name, target, () => false));
     }
     return parts.join("");
   }
@@ -170,18 +173,25 @@ export class ConfigStore {
   async set(text: string, confirm: Confirm, keepHistory = true): Promise<boolean> {
     const lines = parseConfigText(text);
     const history = `${HISTORY}${this.options.rng.uuid()}${HISTORY_SUFFIX}`;
+
     await this.change(confirm, async (stored) => {
       const valuesOf = ({ subSystem, target }: ConfigLine): Values =>
         this.effectiveOf(stored, subSystem).get(target) ?? new Map();
+
       const before = lines.map(valuesOf);
       for (const line of lines) this.apply(stored, line, lines.length > 1);
-      for (const line of lines) demandComplete(line.subSystem, line.target, valuesOf(line));
+      for (const line of lines) requireComplete(line.subSystem, line.target, valuesOf(line));
+
       // An import repeats the unchanged targets, and must not fail because one of them is down.
-      for (const line of lines.filter((one, i) => lines.length === 1 || !Bun.deepEquals(before[i], valuesOf(one))))
+      const changed = lines.filter((one, i) => lines.length === 1 || !Bun.deepEquals(before[i], valuesOf(one)));
+      for (const line of changed) {
         for (const validate of this.validators) await validate(line.subSystem, line.target, valuesOf(line));
+      }
+
       confirm();
       if (keepHistory) await this.options.documents.write(history, new TextEncoder().encode(text));
     });
+
     return lines.every(({ subSystem }) => subSystemNamed(subSystem).isDynamic);
   }
 
@@ -196,7 +206,7 @@ export class ConfigStore {
       throw new SettingsError("XMinioAdminNoSuchConfigTarget", `no such target '${target}' of '${subSystem}'`);
 
     const values = new Map(effective).set("enable", "on");
-    demandComplete(subSystem, target, values);
+    requireComplete(subSystem, target, values);
     return values;
   }
 
@@ -204,26 +214,29 @@ export class ConfigStore {
     const [bare] = keys;
     if (bare !== undefined) throw new SettingsError("XMinioConfigError", `key '${bare}', cannot have empty value`);
     if (values.size === 0) throw new SettingsError("XMinioConfigError", `sub-system '${subSystem}' needs keys`);
+
     const targets = stored.get(subSystem) ?? new Map<string, Map<string, string>>();
     stored.set(subSystem, targets);
     const own = targets.get(target) ?? new Map<string, string>();
     targets.set(target, own);
+
     // An export also has the stored values of keys that variables override. Importing them changes nothing.
     const defaults = subSystemNamed(subSystem).keys;
-    for (const [key, value] of values)
-      if (!isImport || value !== (own.get(key) ?? defaults[key])) this.demandFree(subSystem, key, target);
+    for (const [key, value] of values) {
+      if (!isImport || value !== (own.get(key) ?? defaults[key])) this.requireFree(subSystem, key, target);
+    }
     for (const [key, value] of values) own.set(key, checkedValue(subSystem, key, value, this.options.parityMax));
+
     // As in MinIO, setting a target enables it.
     if (IS_ENABLED_BY_SETTING.test(subSystem) && !values.has("enable")) own.set("enable", "on");
   }
 
-  private demandFree(subSystem: string, key: string, target: string): void {
+  private requireFree(subSystem: string, key: string, target: string): void {
     const variable = variableOf(subSystem, key, target);
-    if (this.options.environment.has(variable))
-      throw new SettingsError(
-        "XMinioAdminConfigEnvOverridden",
-        `${variable} is set in the environment and takes precedence.`,
-      );
+    if (!this.isFixed(variable)) return;
+
+    const message = `${variable} is set in the environment and takes precedence.`;
+    throw new SettingsError("XMinioAdminConfigEnvOverridden", message);
   }
 
   /**
@@ -242,11 +255,13 @@ export class ConfigStore {
     const own = stored.get(subSystem)?.get(target);
     if (own === undefined && target !== DEFAULT_TARGET)
       throw new SettingsError("XMinioAdminNoSuchConfigTarget", `no such target '${target}' of '${subSystem}'`);
+
     const gone = [...keys, ...values.keys()];
     if (gone.length === 0) stored.get(subSystem)?.delete(target);
     for (const key of gone) own?.delete(key);
+
     const left = this.effectiveOf(stored, subSystem).get(target);
-    if (gone.length > 0 && left !== undefined) demandComplete(subSystem, target, left);
+    if (gone.length > 0 && left !== undefined) requireComplete(subSystem, target, left);
   }
 
   // ---- history
@@ -260,12 +275,13 @@ export class ConfigStore {
       if (writtenNs === null) continue;
       found.push({ restoreId: path.slice(HISTORY.length, -HISTORY_SUFFIX.length), path, writtenNs });
     }
+
     found.sort((a, b) => (a.writtenNs < b.writtenNs ? -1 : 1));
     const entries: { restoreId: string; writtenNs: bigint; data: string }[] = [];
     for (const { restoreId, path, writtenNs } of found.slice(-count)) {
       const bytes = await this.options.documents.read(path);
-      if (bytes !== null)
-        entries.push({ restoreId, writtenNs, data: withoutSecrets(Buffer.from(bytes).toString("utf8")) });
+      if (bytes === null) continue;
+      entries.push({ restoreId, writtenNs, data: withoutSecrets(Buffer.from(bytes).toString("utf8")) });
     }
     return entries;
   }
@@ -274,6 +290,7 @@ export class ConfigStore {
     const bytes = await this.options.documents.read(historyPath(restoreId));
     if (bytes === null)
       throw new SettingsError("XMinioConfigNotFoundError", `no such entry of the history: ${restoreId}`);
+
     await this.set(Buffer.from(bytes).toString("utf8"), confirm, false);
     await this.options.documents.remove(historyPath(restoreId));
   }
@@ -297,6 +314,7 @@ export class ConfigStore {
       await work(stored);
       return encoded(stored);
     });
+
     this.changes.emit();
     await this.options.register?.announce([PATH]);
   }
@@ -305,29 +323,28 @@ export class ConfigStore {
 function storedIn(bytes: Uint8Array | null): Stored {
   const stored: Stored = new Map();
   if (bytes === null) return stored;
+
   const document = parsedDocument(bytes);
   for (const [subSystem, targets] of Object.entries(isObject(document) ? document : {})) {
     const known = new Map<string, Map<string, string>>();
-    for (const [target, pairs] of Object.entries(isObject(targets) ? targets : {})) {
-      const values = new Map<string, string>();
-      for (const pair of Array.isArray(pairs) ? pairs : [])
-        if (isObject(pair)) values.set(String(pair["key"]), String(pair["value"] ?? ""));
-      known.set(target, values);
-    }
+    for (const [target, pairs] of Object.entries(isObject(targets) ? targets : {})) known.set(target, valuesIn(pairs));
     stored.set(subSystem, known); // unknown ones, too: a newer MinIO may have written them
   }
   return stored;
 }
 
+/** Reads a list of `{key, value}`. */
+function valuesIn(pairs: unknown): Map<string, string> {
+  const objects = (Array.isArray(pairs) ? pairs : []).filter(isObject);
+  return new Map(objects.map((pair) => [String(pair["key"]), String(pair["value"] ?? "")]));
+}
+
 function encoded(stored: Stored): Uint8Array {
-  const document = Object.fromEntries(
-    [...stored].map(([subSystem, targets]) => [
-      subSystem,
-      Object.fromEntries(
-        [...targets].map(([target, values]) => [target, [...values].map(([key, value]) => ({ key, value }))]),
-      ),
-    ]),
-  );
+  const pairsOf = (values: Values) => [...values].map(([key, value]) => ({ key, value }));
+  const targetsOf = (targets: ReadonlyMap<string, Values>) =>
+    Object.fromEntries([...targets].map(([target, values]) => [target, pairsOf(values)]));
+
+  const document = Object.fromEntries([...stored].map(([subSystem, targets]) => [subSystem, targetsOf(targets)]));
   return new TextEncoder().encode(JSON.stringify(document));
 }
 

@@ -28,9 +28,11 @@ function keysFrom(text: string): Readonly<Record<string, string>> {
 function kept(description: string, keys: string, hasTargets = false): SubSystem {
   return { description: description + KEPT, keys: keysFrom(keys), isDynamic: true, hasTargets };
 }
+
 function eventTarget(description: string, keys: string): SubSystem {
   return { description, keys: keysFrom(keys), isDynamic: true, hasTargets: true };
 }
+
 function identity(description: string, keys: string, hasTargets = false): SubSystem {
   return { description, keys: keysFrom(keys), isDynamic: false, hasTargets };
 }
@@ -202,6 +204,7 @@ export function isSecret(key: string, value: string, subSystem = ""): boolean {
   if (SECRET_KEY.test(key)) return value !== "";
   // The address of a chat service's webhook is its password, whatever it looks like.
   if (subSystem === "alert_webhook" && key === "endpoint") return value !== "";
+
   if (!ADDRESS_KEY.test(key)) return false;
   return /[@?#]|password\s*=/i.test(value) || (key === "endpoint" && redactWebhook(value) !== value);
 }

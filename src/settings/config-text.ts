@@ -30,6 +30,7 @@ export function parseTarget(text: string): { readonly subSystem: string; readonl
   const colon = text.indexOf(":");
   const subSystem = colon < 0 ? text : text.slice(0, colon);
   const target = colon < 0 ? DEFAULT_TARGET : text.slice(colon + 1);
+
   const { hasTargets } = subSystemNamed(subSystem);
   if (target !== DEFAULT_TARGET && (!hasTargets || !TARGET.test(target)))
     throw new SettingsError("XMinioConfigError", `sub-system '${subSystem}' has no target '${target}'`);
@@ -52,23 +53,28 @@ export function parseConfigText(text: string): ConfigLine[] {
 function parseLine(line: string): ConfigLine {
   const space = line.search(/\s/);
   const { subSystem, target } = parseTarget(space < 0 ? line : line.slice(0, space));
+
   const values = new Map<string, string>();
   const keys: string[] = [];
   let rest = space < 0 ? "" : line.slice(space).trim();
   while (rest !== "") {
     const match = /^([A-Za-z0-9_]+)(=("((?:[^"\\]|\\.)*)"|[^\s"]*))?(?:\s+|$)/.exec(rest);
     if (match === null) throw new SettingsError("XMinioConfigError", `'${subSystem}': a key or value cannot be read`);
-    const key = match[1] as string;
-    demandKey(subSystem, key);
+    const [, key = "", assignment, , quoted] = match;
+    requireKey(subSystem, key);
+
     let { length } = match[0];
-    if (match[2] === undefined) keys.push(key);
-    else if (match[4] !== undefined) values.set(key, match[4].replace(/\\(.)/g, "$1"));
-    else {
+    if (assignment === undefined) {
+      keys.push(key);
+    } else if (quoted !== undefined) {
+      values.set(key, quoted.replace(/\\(.)/g, "$1"));
+    } else {
       length += continuationOf(subSystem, key, rest.slice(length));
       values.set(key, rest.slice(key.length + 1, length).trim());
     }
     rest = rest.slice(length);
   }
+
   return { subSystem, target, values, keys };
 }
 
@@ -80,7 +86,8 @@ function parseLine(line: string): ConfigLine {
 function continuationOf(subSystem: string, key: string, rest: string): number {
   for (const { 0: word, index } of rest.matchAll(/\S+/g)) {
     const [name = "", value] = word.split("=");
-    if (isKey(subSystem, name) ? value !== undefined || !FREE_TEXT.test(key) : looksLikeKey(key, word)) return index;
+    const isNextKey = isKey(subSystem, name) ? value !== undefined || !FREE_TEXT.test(key) : looksLikeKey(key, word);
+    if (isNextKey) return index;
   }
   return rest.length;
 }
@@ -93,7 +100,7 @@ function isKey(subSystem: string, name: string): boolean {
   return name === COMMENT_KEY || Object.hasOwn(subSystemNamed(subSystem).keys, name);
 }
 
-function demandKey(subSystem: string, key: string): void {
+function requireKey(subSystem: string, key: string): void {
   if (!isKey(subSystem, key))
     throw new SettingsError("XMinioConfigError", `found invalid keys (${key}) for '${subSystem}' sub-system`);
 }

@@ -44,13 +44,16 @@ function whole(min: number, max = Number.POSITIVE_INFINITY): Kind {
   const what = `a whole number from ${min}${Number.isFinite(max) ? ` to ${max}` : ""}`;
   return { what, takes: (value) => /^\d{1,19}$/.test(value) && Number(value) >= min && Number(value) <= max };
 }
+
 function oneOf(...values: readonly string[]): Kind {
   return { what: `one of ${values.join(", ")}`, takes: (value) => values.includes(value) };
 }
+
 function urlOf(...schemes: readonly string[]): Kind {
   const what = `a URL that begins with ${schemes.map((scheme) => `${scheme}//`).join(" or ")}`;
   return { what, takes: (value) => TEXT.takes(value) && schemes.includes(URL.parse(value)?.protocol ?? "") };
 }
+
 function listOf(kind: Kind): Kind {
   return {
     what: `${kind.what}, or several with commas`,
@@ -171,10 +174,15 @@ const NEEDED: Readonly<Record<string, readonly string[]>> = {
   notify_elasticsearch: ["url", "index"],
 };
 
+/** Sub-systems that are enabled by being configured: they have no `enable` key, or an empty one means on. */
+const IS_USED_WHEN_SET: ReadonlySet<string> = new Set(["identity_openid", "identity_ldap", "identity_plugin"]);
+
 function kindOf(subSystem: string, key: string, parityMax: number): Kind {
   if (subSystem === "storage_class" && (key === "standard" || key === "rrs")) return storageClass(parityMax);
+
   const named = KINDS[`${subSystem}.${key}`] ?? KINDS[key];
   if (named !== undefined) return named;
+
   const fallback = SUB_SYSTEMS.get(subSystem)?.keys[key] ?? "";
   if (fallback === "on" || fallback === "off") return SWITCH;
   if (/^\d+$/.test(fallback)) return whole(0);
@@ -187,6 +195,7 @@ function kindOf(subSystem: string, key: string, parityMax: number): Kind {
  */
 export function checkedValue(subSystem: string, key: string, value: string, parityMax: number): string {
   if (value === "") return value;
+
   const kind = kindOf(subSystem, key, parityMax);
   if (!kind.takes(value))
     throw new SettingsError("XMinioAdminConfigBadJSON", `${subSystem}: the value of '${key}' must be ${kind.what}`);
@@ -196,25 +205,27 @@ export function checkedValue(subSystem: string, key: string, value: string, pari
 /** Returns "on" or "off" for any spelling of them, and other text as it is. */
 export function asSwitch(value: string): string {
   const word = value.toLowerCase();
-  return ON.has(word) || word === "enabled" ? "on" : OFF.has(word) || word === "disabled" ? "off" : value;
+  if (ON.has(word) || word === "enabled") return "on";
+  return OFF.has(word) || word === "disabled" ? "off" : value;
 }
 
 /** Checks the effective values of a target together. Called after a change. */
-export function demandComplete(subSystem: string, target: string, values: ReadonlyMap<string, string>): void {
-  const named = target === DEFAULT_TARGET ? subSystem : `${subSystem}:${target}`;
+export function requireComplete(subSystem: string, target: string, values: ReadonlyMap<string, string>): void {
   const needed = NEEDED[subSystem] ?? [];
-  const isUsed =
-    values.get("enable") === "on" || (IS_USED_WHEN_SET.has(subSystem) && values.get(needed[0] ?? "") !== "");
-  const missing = isUsed && values.get("enable") !== "off" ? needed.find((key) => values.get(key) === "") : undefined;
-  if (missing !== undefined) throw new SettingsError("XMinioConfigError", `${named}: '${missing}' is not optional`);
+  const enable = values.get("enable");
+  const isConfigured = IS_USED_WHEN_SET.has(subSystem) && values.get(needed[0] ?? "") !== "";
+  const isUsed = enable === "on" || (isConfigured && enable !== "off");
+
+  const missing = isUsed ? needed.find((key) => values.get(key) === "") : undefined;
+  if (missing !== undefined) {
+    const named = target === DEFAULT_TARGET ? subSystem : `${subSystem}:${target}`;
+    throw new SettingsError("XMinioConfigError", `${named}: '${missing}' is not optional`);
+  }
+
   if (subSystem !== "storage_class") return;
   const parityOf = (key: string): number => Number(CLASS.exec(values.get(key) ?? "")?.[1] ?? 0);
-  if (parityOf("standard") > 0 && parityOf("rrs") > parityOf("standard"))
-    throw new SettingsError(
-      "XMinioAdminConfigBadJSON",
-      "storage_class: 'rrs' must have no more parity than 'standard'",
-    );
+  if (parityOf("standard") > 0 && parityOf("rrs") > parityOf("standard")) {
+    const message = "storage_class: 'rrs' must have no more parity than 'standard'";
+    throw new SettingsError("XMinioAdminConfigBadJSON", message);
+  }
 }
-
-/** Sub-systems that are enabled by being configured: they have no `enable` key, or an empty one means on. */
-const IS_USED_WHEN_SET: ReadonlySet<string> = new Set(["identity_openid", "identity_ldap", "identity_plugin"]);

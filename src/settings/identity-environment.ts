@@ -14,6 +14,7 @@ export function validateIdentityEnvironment(environment: ReadonlyMap<string, str
   for (const [name, value] of environment) {
     const key = keyOf(name);
     if (key === null) fail(`${name} is not a known setting of an identity provider`);
+
     if (key.fallback === "off" && !/^(?:on|off|true|false)$/.test(value)) fail(`${name}: expected on or off`);
     if (key.name === "config_url" && !/^https?:\/\/[^\s/]/.test(value))
       fail(`${name}: expected a URL with http or https`);

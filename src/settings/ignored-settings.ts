@@ -38,16 +38,19 @@ export function ignoredConfiguration(config: unknown): string[] {
   for (const [name, targets] of Object.entries(isObject(config) ? config : {})) {
     if (HONOURED.includes(name) || (name.startsWith("notify_") && name !== "notify_nsq")) continue;
     if (isOwnSubSystem(name)) continue;
+
     for (const pairs of Object.values(isObject(targets) ? targets : {})) {
       const values = new Map<unknown, unknown>(
         (Array.isArray(pairs) ? pairs : []).filter(isObject).map((pair) => [pair["key"], pair["value"]]),
       );
       const isSet = (key: string): boolean =>
         ![undefined, "", SUB_SYSTEMS.get(name)?.keys[key]].includes(values.get(key) as string);
+
       const enable = values.get("enable");
       if (enable === "on" || (enable !== "off" && ADDRESS_KEYS.some(isSet))) ignored.add(name);
-      if (Object.hasOwn(SIGNIFICANT_KEYS, name))
-        for (const key of SIGNIFICANT_KEYS[name] ?? []) if (isSet(key)) ignored.add(`${name} ${key}`);
+
+      const significant = Object.hasOwn(SIGNIFICANT_KEYS, name) ? (SIGNIFICANT_KEYS[name] ?? []) : [];
+      for (const key of significant.filter(isSet)) ignored.add(`${name} ${key}`);
     }
   }
   return [...ignored];
@@ -55,8 +58,16 @@ export function ignoredConfiguration(config: unknown): string[] {
 
 /** Settings in files of their own, from before June 2020. Any later MinIO moves them into `.metadata.bin`. */
 const OLD_FILES = [
-  ...["policy.json", "notification.xml", "lifecycle.xml", "object-lock.xml", "object-lock-enabled.json"],
-  ...["bucket-encryption.xml", "tagging.xml", "quota.json", "replication.xml", "bucket-targets.json"],
+  "policy.json",
+  "notification.xml",
+  "lifecycle.xml",
+  "object-lock.xml",
+  "object-lock-enabled.json",
+  "bucket-encryption.xml",
+  "tagging.xml",
+  "quota.json",
+  "replication.xml",
+  "bucket-targets.json",
 ];
 
 /** Whether MinIO would look for settings in files of their own. */
@@ -68,18 +79,16 @@ export function mayHaveOldFiles(metadata: BucketMetadataFile | null): boolean {
 export function ignoredBucketSettings(metadata: BucketMetadataFile | null, names: readonly string[]): string[] {
   const ignored = mayHaveOldFiles(metadata) ? OLD_FILES.filter((name) => names.includes(name)) : [];
   if (metadata === null) return ignored;
+
   const { documents } = metadata;
   if (!isUsablePolicy(documents.policy)) ignored.push("an unreadable policy (it denies all but root)");
   if (quotaOf(documents.quota)?.quotatype === "fifo") ignored.push("a FIFO quota");
   if (!isEmpty(documents.versioning) && parseStoredVersioning(documents.versioning).status === "")
     ignored.push("unreadable versioning");
-  return [
-    ...ignored,
-    ...ignoredLifecycle(documents.lifecycle),
-    ...[...metadata.unknownKeys.keys()]
-      .filter((key) => ![HAS_OWN_KEY, GENERATION_KEY, POLICY_REVOCATION_KEY].includes(key))
-      .map((key) => `field ${key}`),
-  ];
+
+  const ownKeys = [HAS_OWN_KEY, GENERATION_KEY, POLICY_REVOCATION_KEY];
+  const unknownKeys = [...metadata.unknownKeys.keys()].filter((key) => !ownKeys.includes(key));
+  return [...ignored, ...ignoredLifecycle(documents.lifecycle), ...unknownKeys.map((key) => `field ${key}`)];
 }
 
 function isUsablePolicy(document: Uint8Array): boolean {
@@ -94,6 +103,7 @@ function isUsablePolicy(document: Uint8Array): boolean {
 
 function ignoredLifecycle(document: Uint8Array): string[] {
   if (isEmpty(document)) return [];
+
   const ignored: string[] = [];
   try {
     storedRules(parseXmlDocument(document, "LifecycleConfiguration"), (id, why) =>

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { CONFIG_FORMS, type ConfigForm } from "../../../src/console/web/pages/settings/config-forms.ts";
 import { problemOfChange } from "../../../src/console/web/pages/settings/config-problems.ts";
 import { SUB_SYSTEMS } from "../../../src/settings/config-table.ts";
-import { checkedValue, demandComplete } from "../../../src/settings/config-values.ts";
+import { checkedValue, requireComplete } from "../../../src/settings/config-values.ts";
 
 const SOURCES: Readonly<Record<string, readonly string[]>> = {
   notify_postgres: ["sys/targets/postgres", "sys/targets/sql-table"],
@@ -49,7 +49,7 @@ test("the server accepts every example and choice, and needs no more than the re
 
     const values = new Map(Object.entries({ ...SUB_SYSTEMS.get(name)?.keys, enable: "on" }));
     for (const { key, example = "", isRequired } of fields) if (isRequired) values.set(key, example);
-    demandComplete(name, "_", values);
+    requireComplete(name, "_", values);
   }
 });
 
