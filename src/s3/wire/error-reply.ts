@@ -26,10 +26,10 @@ import { type XmlNode, xmlDocument } from "./xml.ts";
 /** Returns the S3 error code for anything thrown. Unexpected errors map to InternalError. */
 export function errorCodeOf(error: unknown): S3Code {
   if (error instanceof WireError) return error.code;
-  if (error instanceof ObjectError)
-    return error.code === "DeleteMarker" && error.detail["named"] === true
-      ? "MethodNotAllowed"
-      : OBJECT_ERRORS[error.code];
+  if (error instanceof ObjectError) {
+    const namesMarker = error.code === "DeleteMarker" && error.detail["named"] === true;
+    return namesMarker ? "MethodNotAllowed" : OBJECT_ERRORS[error.code];
+  }
   if (error instanceof DocumentError) return DOCUMENT_ERRORS[error.code];
   if (error instanceof SelectError) return error.code;
   if (error instanceof ReplicationError) return REPLICATION_ERRORS[error.code];
@@ -55,6 +55,7 @@ function causeOf(error: unknown): string | undefined {
   if (code === "InternalError" || !FIXED_MESSAGE_CODES.has(code) || !(error instanceof Error)) return undefined;
   return plain(error.message) === plain(S3_ERRORS[code].message) ? undefined : error.message;
 }
+
 function plain(text: string): string {
   return text.replace(/\.$/, "");
 }
@@ -116,10 +117,12 @@ export function errorDocument(
 ): string {
   const optional = (name: string, value: unknown): XmlNode | null =>
     value === undefined || (value === "" && name !== "ArgumentValue") ? null : [name, String(value)];
+
   const given =
     error instanceof WireError || error instanceof ObjectError || error instanceof DocumentError ? error.detail : {};
   const isMarker = given["named"] === true && errorCodeOf(error) === "MethodNotAllowed";
   const detail = isMarker ? { method: where.method, resourceType: "DeleteMarker" } : given;
+
   return xmlDocument(
     "Error",
     [

@@ -13,6 +13,7 @@ interface Row {
   readonly status: number;
   readonly message: string;
 }
+
 const row = (status: number, message: string): Row => ({ status, message });
 
 export const S3_ERRORS = {

@@ -15,9 +15,11 @@ export function eventFrame(headers: EventHeaders, payload: Uint8Array): Uint8Arr
   const encoded = headers.map(([name, value]) => [Buffer.from(name), Buffer.from(value)] as const);
   const headersBytes = encoded.reduce((sum, [name, value]) => sum + 1 + name.length + 3 + value.length, 0);
   const frame = Buffer.allocUnsafe(PRELUDE_BYTES + headersBytes + payload.length + CRC_BYTES);
+
   frame.writeUInt32BE(frame.length, 0);
   frame.writeUInt32BE(headersBytes, 4);
   frame.writeUInt32BE(crc32(frame.subarray(0, 8)), 8);
+
   let at = PRELUDE_BYTES;
   for (const [name, value] of encoded) {
     at = frame.writeUInt8(name.length, at);
@@ -26,6 +28,7 @@ export function eventFrame(headers: EventHeaders, payload: Uint8Array): Uint8Arr
     at = frame.writeUInt16BE(value.length, at);
     at += value.copy(frame, at);
   }
+
   frame.set(payload, at);
   frame.writeUInt32BE(crc32(frame.subarray(0, frame.length - CRC_BYTES)), frame.length - CRC_BYTES);
   return frame;
@@ -42,12 +45,15 @@ const RECORDS = event("Records", "application/octet-stream");
 export function recordsFrame(payload: Uint8Array): Uint8Array {
   return eventFrame(RECORDS, payload);
 }
+
 export function continuationFrame(): Uint8Array {
   return eventFrame(event("Cont", null), NOTHING);
 }
+
 export function endFrame(): Uint8Array {
   return eventFrame(event("End", null), NOTHING);
 }
+
 /** Returns a Progress or Stats frame, which contains a small XML document. */
 export function countsFrame(
   type: "Progress" | "Stats",
@@ -57,6 +63,7 @@ export function countsFrame(
   const document = `<?xml version="1.0" encoding="UTF-8"?><${type}>${inner}</${type}>`;
   return eventFrame(event(type, "text/xml"), Buffer.from(document));
 }
+
 /** Returns the frame for an error after the head was sent. It must be the last one. */
 export function errorFrame(code: string, message: string): Uint8Array {
   const headers: EventHeaders = [

@@ -15,6 +15,8 @@ export const BEFORE_FILE_BYTES_MAX = 2 * ALL_FIELDS_BYTES_MAX;
 const PART_HEADER_BYTES_MAX = 8 * 1024;
 const PREAMBLE_BYTES_MAX = 8 * 1024;
 const ROOM_BYTES_MIN = 16 * 1024;
+const FORM_TYPE = /^multipart\/form-data\s*;(?:[^"]*;)?\s*boundary=(?:"([^"]{1,70})"|([^\s;"]{1,70}))/i;
+const CR = 13;
 const EMPTY = Buffer.alloc(0);
 
 export interface Form {
@@ -31,9 +33,7 @@ export interface Form {
 
 /** Returns the boundary in a Content-Type header, or null if it is not a form. */
 export function formBoundary(contentType: string | undefined): string | null {
-  const match = /^multipart\/form-data\s*;(?:[^"]*;)?\s*boundary=(?:"([^"]{1,70})"|([^\s;"]{1,70}))/i.exec(
-    contentType ?? "",
-  );
+  const match = FORM_TYPE.exec(contentType ?? "");
   return match === null ? null : (match[1] ?? (match[2] as string));
 }
 
@@ -41,11 +41,12 @@ export function formBoundary(contentType: string | undefined): string | null {
 export async function openForm(body: ByteSource, boundary: string): Promise<Form> {
   const reader = new FormReader(body, boundary);
   await reader.skipPreamble();
+
   const fields = new Map<string, string>();
   let bytes = 0;
   while (await reader.hasNextPart()) {
     const { name, fileName } = await reader.partHeader();
-    if (name === "file")
+    if (name === "file") {
       return {
         fields,
         fileName,
@@ -53,10 +54,13 @@ export async function openForm(body: ByteSource, boundary: string): Promise<Form
         bytesBefore: reader.consumed,
         bytesAfterMin: reader.delimiterBytes + 2,
       };
+    }
+
     const value = await reader.value();
     bytes += name.length + value.length;
-    if (fields.size >= FIELDS_MAX || bytes > ALL_FIELDS_BYTES_MAX || reader.consumed > BEFORE_FILE_BYTES_MAX)
+    if (fields.size >= FIELDS_MAX || bytes > ALL_FIELDS_BYTES_MAX || reader.consumed > BEFORE_FILE_BYTES_MAX) {
       throw new WireError("EntityTooLarge", "The form has too many fields, or too long ones.");
+    }
     if (fields.has(name)) throw invalidArgument(`The form has more than one field ${name}.`, name);
     fields.set(name, value);
   }
@@ -80,6 +84,7 @@ class FormReader {
   get consumed(): number {
     return this.taken;
   }
+
   get delimiterBytes(): number {
     return this.delimiter.length;
   }
@@ -108,20 +113,22 @@ class FormReader {
       PART_HEADER_BYTES_MAX,
       "The header of a part of the form is too long.",
     );
+
     const disposition = lines
       .toString("utf8")
       .split("\r\n")
       .find((line) => /^content-disposition\s*:/i.test(line));
-    if (disposition === undefined || !/^[^:]*:\s*form-data\s*(;|$)/i.test(disposition))
+    if (disposition === undefined || !/^[^:]*:\s*form-data\s*(;|$)/i.test(disposition)) {
       throw malformedForm("A part of the form has no Content-Disposition of form-data.");
+    }
+
     const parameters = parametersOf(disposition);
     const name = parameters.get("name") ?? "";
     if (name === "") throw malformedForm("A part of the form has no name.");
-    const fileName = parameters.get("filename") ?? "";
-    return {
-      name: name.toLowerCase(),
-      fileName: fileName.slice(Math.max(...["/", "\\"].map((c) => fileName.lastIndexOf(c))) + 1),
-    };
+
+    const path = parameters.get("filename") ?? "";
+    const lastSeparator = Math.max(path.lastIndexOf("/"), path.lastIndexOf("\\"));
+    return { name: name.toLowerCase(), fileName: path.slice(lastSeparator + 1) };
   }
 
   async value(): Promise<string> {
@@ -143,6 +150,7 @@ class FormReader {
         while (!isOver) {
           if (!isFirst) bytes = await this.bufferedAndNext();
           isFirst = false;
+
           const end = bytes.indexOf(this.delimiter);
           if (end >= 0) {
             isOver = true;
@@ -152,6 +160,7 @@ class FormReader {
             if (last.length > 0) return last;
             break;
           }
+
           const safeLength = bytes.length - this.openTail(bytes);
           this.held = Buffer.from(bytes.subarray(safeLength));
           if (safeLength > 0) return bytes.subarray(0, safeLength);
@@ -164,7 +173,7 @@ class FormReader {
   /** Returns how many bytes at the end could be the beginning of a delimiter. */
   private openTail(bytes: Buffer): number {
     const from = Math.max(0, bytes.length - this.delimiter.length + 1);
-    for (let at = bytes.indexOf(13, from); at >= 0; at = bytes.indexOf(13, at + 1)) {
+    for (let at = bytes.indexOf(CR, from); at >= 0; at = bytes.indexOf(CR, at + 1)) {
       const tail = bytes.subarray(at);
       if (tail.equals(this.delimiter.subarray(0, tail.length))) return tail.length;
     }
@@ -173,8 +182,10 @@ class FormReader {
 
   private async drain(after: Uint8Array): Promise<void> {
     let first = Buffer.from(after.subarray(0, 2));
-    for (let chunk = await this.source.next(); chunk !== null; chunk = await this.source.next())
+    for (let chunk = await this.source.next(); chunk !== null; chunk = await this.source.next()) {
       if (first.length < 2) first = Buffer.concat([first, chunk.subarray(0, 2 - first.length)]);
+    }
+
     const end = first.toString("latin1");
     if (end !== "--" && end !== "\r\n") throw malformedForm("The boundary after the file does not end its line.");
   }
@@ -182,6 +193,7 @@ class FormReader {
   private async bufferedAndNext(): Promise<Buffer> {
     const chunk = await this.source.next();
     if (chunk === null) throw ended();
+
     const more = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);
     if (this.held.length === 0) return more;
     const { held } = this;
@@ -200,6 +212,7 @@ class FormReader {
         this.take(mark.length);
         return found;
       }
+
       if (this.held.length > bytesMax + mark.length) throw new WireError("EntityTooLarge", tooLong);
       from = Math.max(0, this.held.length - mark.length + 1);
       await this.more();
@@ -213,6 +226,7 @@ class FormReader {
   private async more(): Promise<void> {
     const chunk = await this.source.next();
     if (chunk === null) throw ended();
+
     // The buffer grows by doubling. Otherwise a body in many small pieces would be copied for each of them.
     const bytes = this.held.length + chunk.length;
     const start = this.held.byteOffset - this.scratch.byteOffset;
@@ -221,6 +235,7 @@ class FormReader {
       this.held.copy(this.scratch);
       this.held = this.scratch.subarray(0, this.held.length);
     }
+
     const from = this.held.byteOffset - this.scratch.byteOffset;
     this.scratch.set(chunk, from + this.held.length);
     this.held = this.scratch.subarray(from, from + bytes);
@@ -241,12 +256,15 @@ class FormReader {
 function parametersOf(disposition: string): ReadonlyMap<string, string> {
   const found = new Map<string, string>();
   for (let at = disposition.indexOf(";"); at >= 0; at = disposition.indexOf(";", at)) {
-    let end = ++at;
+    at++;
+    let end = at;
     while (end < disposition.length && disposition[end] !== "=" && disposition[end] !== ";") end++;
     if (disposition[end] !== "=") continue;
+
     const name = disposition.slice(at, end).trim().toLowerCase();
     at = end + 1;
     while (disposition[at] === " " || disposition[at] === "\t") at++;
+
     const isQuoted = disposition[at] === '"';
     end = isQuoted ? closingQuote(disposition, at + 1) : endOfToken(disposition, at);
     if (end < 0) break;

@@ -13,7 +13,8 @@ import { WireError } from "./wire-error.ts";
  */
 export function tagsOfHeader(value: string): [string, string][] {
   try {
-    const tags = decodeTags(/[^\0-\u007f]/.test(value) && !/[^\0-\u00ff]/.test(value) ? headerText(value) : value);
+    const isRawUtf8 = /[^\0-\u007f]/.test(value) && !/[^\0-\u00ff]/.test(value);
+    const tags = decodeTags(isRawUtf8 ? headerText(value) : value);
     const isGood = tags.every(([key, text]) => key !== "" && isTagText(key) && isTagText(text));
     if (isGood && new Set(tags.map(([key]) => key)).size === tags.length) return tags;
   } catch (cause) {

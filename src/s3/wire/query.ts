@@ -7,6 +7,7 @@ import { WireError } from "./wire-error.ts";
 export function decodePercent(text: string): string {
   if (!text.includes("%")) return text;
   if (/%(?![0-9A-Fa-f]{2})/.test(text)) throw new WireError("InvalidURI", "Couldn't parse the specified URI.");
+
   try {
     return decodeURIComponent(text);
   } catch (cause) {

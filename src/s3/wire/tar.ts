@@ -44,18 +44,22 @@ export class TarReader {
   async next(): Promise<TarMember | null> {
     await this.current?.skip();
     this.current = null;
+
     const local = new Map<string, string>();
     for (;;) {
       await this.pause();
       const header = await this.header();
       if (header === null) return null;
+
       const { type, sizeBytes } = header;
-      if (type === "x" || type === "g")
+      if (type === "x" || type === "g") {
         await parseRecords(await this.record(sizeBytes), type === "x" ? local : this.global, this.pause);
-      else if (type === "L" || type === "K") {
+      } else if (type === "L" || type === "K") {
         const text = textIn(await this.record(sizeBytes));
         if (type === "L") local.set("path", text);
-      } else return this.member(header, new Map([...this.global, ...local]));
+      } else {
+        return this.member(header, new Map([...this.global, ...local]));
+      }
     }
   }
 
@@ -65,6 +69,7 @@ export class TarReader {
     const seconds = Number(records.get("mtime") ?? header.modTimeS);
     const isDirectory = header.type === "5" || (header.type === "0" && name.endsWith("/"));
     const isFile = !isDirectory && (header.type === "0" || header.type === "7");
+
     this.current = new Content(this.bytes, sizeBytes);
     return {
       name,
@@ -77,17 +82,14 @@ export class TarReader {
     };
   }
 
+  /** Returns null at the end of the archive: that of the source, or two blocks of zeros. */
   private async header(): Promise<Header | null> {
-    for (let zeros = 0; ; ) {
+    for (let zeroBlocks = 0; zeroBlocks < 2; zeroBlocks++) {
       const block = await this.bytes.exactly(BLOCK_BYTES);
       if (block === null) return null;
-      if (block.every((byte) => byte === 0)) {
-        zeros++;
-        if (zeros === 2) return null;
-        continue;
-      }
-      return parseHeader(block);
+      if (block.some((byte) => byte !== 0)) return parseHeader(block);
     }
+    return null;
   }
 
   private async record(sizeBytes: number): Promise<Uint8Array> {
@@ -107,13 +109,16 @@ interface Header {
 }
 
 function parseHeader(block: Uint8Array): Header {
+  // The checksum counts its own field as spaces.
   let sum = 0;
   for (const [i, byte] of block.entries()) sum += i >= 148 && i < 156 ? 0x20 : byte;
   if (sum !== number(block.subarray(148, 156))) throw malformed("the checksum of a header is wrong");
+
   const isUstar = Buffer.from(block.subarray(257, 262)).toString("latin1") === "ustar";
   const isGnu = block[262] === 0x20;
   const prefix = isUstar && !isGnu ? textIn(block.subarray(345, 500)) : "";
   const name = textIn(block.subarray(0, 100));
+
   const type = String.fromCharCode(block[156] as number);
   const isLink = type === "1" || type === "2";
   return {
@@ -132,6 +137,7 @@ function number(field: Uint8Array): number {
     if (!Number.isSafeInteger(value)) throw malformed("a number is too large");
     return value;
   }
+
   const text = textIn(field).trim();
   if (text !== "" && !/^[0-7]+$/.test(text)) throw malformed("a number in a header is invalid");
   return text === "" ? 0 : Number.parseInt(text, 8);
@@ -152,17 +158,21 @@ function textIn(field: Uint8Array): string {
 async function parseRecords(bytes: Uint8Array, into: Map<string, string>, pause: () => Promise<void>): Promise<void> {
   for (let at = 0, count = 1; at < bytes.length; count++) {
     if (count % RECORDS_AT_ONCE === 0) await pause();
+
     const blank = bytes.indexOf(0x20, at);
     if (blank < 0) throw malformed("a record of a member is broken");
     const length = decimal(Buffer.from(bytes.subarray(at, blank)).toString("latin1"));
-    if (length <= blank - at + 2 || at + length > bytes.length || bytes[at + length - 1] !== 0x0a)
+    if (length <= blank - at + 2 || at + length > bytes.length || bytes[at + length - 1] !== 0x0a) {
       throw malformed("a record of a member is broken");
+    }
+
     const pair = Buffer.from(bytes.subarray(blank + 1, at + length - 1)).toString("utf8");
     const equals = pair.indexOf("=");
     if (equals <= 0) throw malformed("a record of a member is broken");
     const name = pair.slice(0, equals);
     if (KEPT_RECORD.test(name)) into.set(name, pair.slice(equals + 1));
     if (into.size > RECORDS_MAX) throw malformed("a member has too many records");
+
     at += length;
   }
 }
@@ -193,6 +203,7 @@ class Content implements ByteSource {
       this.pad = 0;
       return null;
     }
+
     const chunk = await this.bytes.upTo(this.left);
     if (chunk === null) throw malformed("it ends in the middle of a member");
     this.left -= chunk.length;
@@ -200,7 +211,8 @@ class Content implements ByteSource {
   }
 
   async skip(): Promise<void> {
-    for (let chunk = await this.next(); chunk !== null; ) chunk = await this.next();
+    let chunk = await this.next();
+    while (chunk !== null) chunk = await this.next();
   }
 }
 
@@ -214,6 +226,7 @@ class Bytes {
   async upTo(bytes: number): Promise<Uint8Array | null> {
     if (this.held.length === 0) this.held = (await this.source.next()) ?? EMPTY;
     if (this.held.length === 0) return null;
+
     const given = this.held.subarray(0, bytes);
     this.held = this.held.subarray(given.length);
     return given;

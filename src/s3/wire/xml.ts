@@ -17,6 +17,7 @@ import { WireError } from "./wire-error.ts";
 
 export const S3_NAMESPACE = "http://s3.amazonaws.com/doc/2006-03-01/";
 export const XML_DECLARATION = '<?xml version="1.0" encoding="UTF-8"?>\n';
+
 export type XmlNode = XmlContent;
 
 export function xmlDocument(
@@ -38,7 +39,8 @@ export function xmlListing(
   elements: string,
   after: readonly (XmlNode | null)[],
 ): string {
-  const [head, tail] = [before.map(writeElement).join(""), after.map(writeElement).join("")];
+  const head = before.map(writeElement).join("");
+  const tail = after.map(writeElement).join("");
   return `${XML_DECLARATION}<${root} xmlns="${S3_NAMESPACE}">${head}${elements}${tail}</${root}>`;
 }
 

@@ -4,13 +4,16 @@
  */
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
 
-const [MAX_16, MAX_32] = [0xffff, 0xffff_ffff];
+const MAX_16 = 0xffff;
+const MAX_32 = 0xffff_ffff;
 /** Bit 3: the checksum and sizes follow the data. Bit 11: the name is UTF-8. */
 const FLAGS = 0x0808;
-const [VERSION_PLAIN, VERSION_ZIP64] = [20, 45];
+const VERSION_PLAIN = 20;
+const VERSION_ZIP64 = 45;
 /** Made on Unix, with mode 0644 or 0755. Without that, Info-ZIP reads names in a DOS code page. */
 const MADE_BY = 0x0300 | VERSION_ZIP64;
-const [FILE_MODE, FOLDER_MODE] = [0o100644 * 0x10000, 0o40755 * 0x10000];
+const FILE_MODE = 0o100644 * 0x10000;
+const FOLDER_MODE = 0o40755 * 0x10000;
 const PAGE_BYTES = 64 * 1024;
 
 /** A field: its width in bytes, and its value. */
@@ -41,11 +44,13 @@ export class ZipWriter {
   }
 
   async add({ name: text, sizeBytes, modTimeMs, stream }: ZipMember): Promise<void> {
-    const [name, start] = [Buffer.from(text), this.offset];
+    const name = Buffer.from(text);
+    const start = this.offset;
     const isLarge = sizeBytes >= MAX_32;
     const version = isLarge || start >= MAX_32 ? VERSION_ZIP64 : VERSION_PLAIN;
     const common = pack([2, version], [2, FLAGS], [2, 0], [4, dosTime(modTimeMs)]);
     const size32: Field = [4, Math.min(sizeBytes, MAX_32)];
+
     // The size is repeated here, because readers that stream cannot otherwise find the end of uncompressed data.
     const sizes = isLarge ? [sizeBytes, sizeBytes] : [];
     const localExtra = zip64Extra(sizes);
@@ -59,6 +64,7 @@ export class ZipWriter {
     };
     if (sizeBytes > 0) await stream({ write, client: this.sink.client });
     this.offset += sizeBytes;
+
     const size: Field = [isLarge ? 8 : 4, sizeBytes];
     await this.write(pack([4, 0x08074b50], [4, crc], size, size));
 
@@ -72,13 +78,17 @@ export class ZipWriter {
   async finish(): Promise<void> {
     const { count, offset: start } = this;
     for (const { bytes, used } of this.pages) await this.write(bytes.subarray(0, used));
-    const [end, length] = [this.offset, this.offset - start];
-    if (count >= MAX_16 || end >= MAX_32)
+
+    const end = this.offset;
+    const length = end - start;
+    if (count >= MAX_16 || end >= MAX_32) {
       await this.write(
         pack([4, 0x06064b50], [8, 44], [2, MADE_BY], [2, VERSION_ZIP64], [4, 0], [4, 0]),
         pack([8, count], [8, count], [8, length], [8, start]),
         pack([4, 0x07064b50], [4, 0], [8, end], [4, 1]),
       );
+    }
+
     const count16: Field = [2, Math.min(count, MAX_16)];
     await this.write(
       pack([4, 0x06054b50], [4, 0], count16, count16, [4, length], [4, Math.min(start, MAX_32)], [2, 0]),
@@ -87,8 +97,11 @@ export class ZipWriter {
 
   private keep(entry: Buffer): void {
     let page = this.pages.at(-1);
-    if (page === undefined || page.used + entry.length > PAGE_BYTES)
-      this.pages.push((page = { bytes: Buffer.alloc(PAGE_BYTES), used: 0 }));
+    if (page === undefined || page.used + entry.length > PAGE_BYTES) {
+      page = { bytes: Buffer.alloc(PAGE_BYTES), used: 0 };
+      this.pages.push(page);
+    }
+
     page.used += entry.copy(page.bytes, page.used);
     this.count++;
   }
@@ -103,15 +116,15 @@ export class ZipWriter {
 function pack(...fields: readonly Field[]): Buffer {
   const bytes = Buffer.alloc(fields.reduce((sum, [width]) => sum + width, 0));
   let at = 0;
-  for (const [width, value] of fields)
+  for (const [width, value] of fields) {
     at = width === 8 ? bytes.writeBigUInt64LE(BigInt(value), at) : bytes.writeUIntLE(value, at, width);
+  }
   return bytes;
 }
 
 function zip64Extra(values: readonly number[]): Buffer {
-  return values.length === 0
-    ? pack()
-    : pack([2, 1], [2, 8 * values.length], ...values.map((value): Field => [8, value]));
+  if (values.length === 0) return pack();
+  return pack([2, 1], [2, 8 * values.length], ...values.map((value): Field => [8, value]));
 }
 
 /** MS-DOS date and time, in UTC. It can express the years from 1980 to 2107. */
