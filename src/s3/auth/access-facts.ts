@@ -32,12 +32,15 @@ export interface AccessOptions {
   readonly replicationWildcard?: ReplicationWildcard;
 }
 
+/** What a bucket's metadata says about access. */
+interface BucketAccess {
+  readonly settings: AccessSettings;
+  readonly policies: readonly Policy[];
+}
+
 export class AccessFacts {
   private readonly policies = new PolicyCache();
-  private readonly known = new WeakMap<
-    BucketMetadataFile,
-    { readonly settings: AccessSettings; readonly policies: readonly Policy[] }
-  >();
+  private readonly known = new WeakMap<BucketMetadataFile, BucketAccess>();
 
   /** Whether each user is an account of its own. Otherwise all users belong to root's account. */
   readonly hasAccounts: boolean;
@@ -70,6 +73,7 @@ export class AccessFacts {
   /** Logs a warning, once per process, when a client sends a canned ACL for a bucket without ACLs. */
   listIgnored(bucket: string, canned: string): void {
     if (this.hasWarned) return;
+
     this.hasWarned = true;
     this.log.warn("x-amz-acl ignored: ACLs are disabled for this bucket", {
       bucket,
@@ -115,17 +119,19 @@ export class AccessFacts {
     }
   }
 
-  private of({ metadata }: Bucket): { readonly settings: AccessSettings; readonly policies: readonly Policy[] } {
-    let found = this.known.get(metadata);
-    if (found === undefined) {
-      const document = metadata.own.get("ownPolicy") ?? metadata.documents.policy;
-      const policies = document.length === 0 ? [] : [this.compiled(Buffer.from(document).toString())];
-      const stored = accessSettings(metadata, ROOT_ACCOUNT_ID);
-      const { accountOf } = this;
-      const settings = { ...stored, owner: accountOf(stored.owner), acl: byAccount(stored.acl, accountOf) };
-      found = { settings, policies };
-      this.known.set(metadata, found);
-    }
-    return found;
+  private of({ metadata }: Bucket): BucketAccess {
+    const known = this.known.get(metadata);
+    if (known !== undefined) return known;
+
+    const document = metadata.own.get("ownPolicy") ?? metadata.documents.policy;
+    const policies = document.length === 0 ? [] : [this.compiled(Buffer.from(document).toString())];
+
+    const stored = accessSettings(metadata, ROOT_ACCOUNT_ID);
+    const { accountOf } = this;
+    const settings = { ...stored, owner: accountOf(stored.owner), acl: byAccount(stored.acl, accountOf) };
+
+    const parsed = { settings, policies };
+    this.known.set(metadata, parsed);
+    return parsed;
   }
 }

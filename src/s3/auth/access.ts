@@ -143,8 +143,9 @@ export class Access {
 
     const isThere = wanted.bucket !== "" && wanted.isNew !== true;
     const bucket = isThere ? (wanted.settings ?? (await this.bucket(wanted.bucket))) : null;
-    if (isThere && bucket === null && principal.kind === "anonymous")
+    if (isThere && bucket === null && principal.kind === "anonymous") {
       throw new ObjectError("NoSuchBucket", "The specified bucket does not exist", { bucket: wanted.bucket });
+    }
 
     const needsVersion = bucket !== null && this.dependsOnVersion(wanted, bucket);
     this.hasReadVersion ||= needsVersion;
@@ -177,6 +178,7 @@ export class Access {
   async mayBeAllowed(anyOf: Wanted["anyOf"], bucket: string): Promise<boolean> {
     if (this.principal.kind !== "anonymous") return true;
     if (await this.may({ anyOf, bucket, key: "" })) return true; // granted by an ACL
+
     const found = await this.bucket(bucket);
     return found !== null && this.facts.policyOf(found).some((policy) => allowsSome(policy, anyOf));
   }
@@ -209,55 +211,67 @@ export class Access {
     const { canonicalId } = this.principal;
     return canonicalId === "" ? "" : this.facts.accountOf(canonicalId);
   }
+
   /** Returns the account of a stored canonical id. */
   accountOf(id: string): string {
     return this.facts.accountOf(id);
   }
+
   ownershipOf(settings: AccessSettings): Ownership {
     return settings.ownership ?? (settings.isOwnershipRemoved ? "ObjectWriter" : this.facts.defaultOwnership);
   }
+
   /** Whether a policy that applies here uses condition keys with this prefix, for example "s3:object-lock-". */
   async usesConditionKeys(keyPrefix: string, bucketName: string): Promise<boolean> {
     const bucket = await this.bucket(bucketName);
-    return this.applicablePolicies(bucket === null ? [] : this.facts.policyOf(bucket)).some((policy) =>
-      policy.needs(keyPrefix),
-    );
+    const policies = this.applicablePolicies(bucket === null ? [] : this.facts.policyOf(bucket));
+    return policies.some((policy) => policy.needs(keyPrefix));
   }
+
   /** Returns the version's tags, URL-encoded. "" means that there are none. */
   async taggingOf(wanted: Wanted): Promise<string> {
     return (await this.facts.version(wanted))?.metaUsr.get(TAGGING_KEY) ?? "";
   }
+
   async exists(wanted: Wanted): Promise<boolean> {
     return (await this.facts.version(wanted)) !== null;
   }
+
   /** Returns the canonical id of a bucket's owner, or null if there is no such bucket. */
   async ownerOf(name: string): Promise<string | null> {
     const bucket = await this.bucket(name);
     return bucket === null ? null : this.settings(bucket).owner;
   }
+
   /** Whether ListBuckets counts a bucket as the caller's own. Null: its settings, and so its owner, are unknown. */
   ownsBucket(bucket: Bucket | null): boolean {
     if (!this.hasAccounts || this.principal.canonicalId === ROOT_ACCOUNT_ID) return true;
     return bucket !== null && this.settings(bucket).owner === this.principal.canonicalId;
   }
+
   settings(bucket: Bucket): AccessSettings {
     return this.facts.settings(bucket);
   }
+
   policiesOf(bucket: Bucket): readonly Policy[] {
     return this.facts.policyOf(bucket);
   }
+
   /** The accounts that can be grantees in ACLs. */
   get accounts(): Accounts {
     return this.facts.accounts;
   }
+
   /** Whether each user is an account of its own. */
   get hasAccounts(): boolean {
     return this.facts.hasAccounts;
   }
+
   /** The ownership setting of buckets that have none. */
   get defaultOwnership(): Ownership {
     return this.facts.defaultOwnership;
   }
+
   listIgnored(bucket: string, canned: string): void {
     this.facts.listIgnored(bucket, canned);
   }
@@ -301,8 +315,9 @@ export class Access {
 
     const isNeeded = (key: string): boolean => this.applicablePolicies(attached).some((policy) => policy.needs(key));
     if (versionId !== undefined && isNeeded(VERSION)) values = values.withVersion(versionId);
-    if (version !== null && isNeeded(EXISTING_TAGS))
+    if (version !== null && isNeeded(EXISTING_TAGS)) {
       values = values.withExistingTags(version.metaUsr.get(TAGGING_KEY) ?? "");
+    }
     return values;
   }
 
@@ -312,12 +327,15 @@ export class Access {
     const byIdentity = principal.canonicalId === ROOT_ACCOUNT_ID ? "allow" : evaluate(principal.policies, question);
     const byPolicy = evaluate(subject.attached, question);
     if (byPolicy === "deny" || byIdentity === "deny") return "deny";
+
     const bySession = principal.sessionPolicy === null ? "allow" : evaluate([principal.sessionPolicy], question);
     if (bySession !== "allow") return bySession;
     if (wanted.needsName === true && byIdentity !== "allow") return "none";
+
     const byResource = (byPolicy === "allow" && this.policyCounts(subject)) || this.listAllows(action, subject);
-    const isOwn = !this.hasAccounts || subject.settings === null || subject.owner === principal.canonicalId;
     if (principal.kind === "anonymous") return byResource ? "allow" : "none";
+
+    const isOwn = !this.hasAccounts || subject.settings === null || subject.owner === principal.canonicalId;
     if (isOwn) return byResource || byIdentity === "allow" ? "allow" : "none";
     return byResource && byIdentity === "allow" ? "allow" : "none";
   }
@@ -333,6 +351,7 @@ export class Access {
   private listAllows(action: string, { acl, settings }: Subject): boolean {
     const permission = OBJECT_PERMISSIONS.get(action) ?? BUCKET_PERMISSIONS.get(action);
     if (acl === null || permission === undefined) return false;
+
     const ignorePublic = settings?.block?.IgnorePublicAcls === true || settings?.block?.RestrictPublicBuckets === true;
     return allows(acl, permission, this.principal.canonicalId, ignorePublic);
   }
@@ -340,6 +359,7 @@ export class Access {
 
 const EXISTING_TAGS = "s3:existingobjecttag/";
 const VERSION = "s3:versionid";
+
 const BUCKET_PERMISSIONS: ReadonlyMap<string, Permission> = new Map([
   ["s3:ListBucket", "READ"],
   ["s3:HeadBucket", "READ"],
@@ -352,6 +372,7 @@ const BUCKET_PERMISSIONS: ReadonlyMap<string, Permission> = new Map([
   ["s3:GetBucketAcl", "READ_ACP"],
   ["s3:PutBucketAcl", "WRITE_ACP"],
 ]);
+
 /** Actions that depend on the ACL and the owner of the object instead of the bucket's. */
 const OBJECT_PERMISSIONS: ReadonlyMap<string, Permission> = new Map([
   ["s3:GetObject", "READ"],
@@ -389,6 +410,7 @@ function questionOf(
 /** Returns the names by which the `Principal` of a bucket policy can mean the caller: account, user or ARN. */
 function namesOf({ kind, canonicalId, userName, parentUser }: Principal): readonly string[] {
   if (kind === "anonymous") return [];
+
   const user = parentUser === "" ? userName : parentUser;
   return [
     canonicalId,

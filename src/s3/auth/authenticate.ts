@@ -57,15 +57,19 @@ export function forAnyRegion(options: AuthOptions): AuthOptions {
 
 /** How the body is framed and verified. */
 export type PayloadMode =
-  | { readonly kind: "plain" /** hex SHA-256, or null = not checked */; readonly sha256: string | null }
+  /** `sha256` is in hex. If it is null, the body is not checked. */
+  | { readonly kind: "plain"; readonly sha256: string | null }
   | { readonly kind: "chunked"; readonly signed: ChunkSigner | null; readonly trailer: boolean };
+
 export interface ChunkSigner {
   readonly key: Buffer;
   readonly date: string;
   readonly scope: string;
   readonly seed: string;
 }
+
 export type AuthType = "" | "REST-HEADER" | "REST-QUERY-STRING" | "POST";
+
 export interface Identity {
   /** The caller at the time the request headers arrived. `call.access` has the current one. */
   readonly principal: Principal;
@@ -88,14 +92,18 @@ type Query = readonly (readonly [string, string])[];
 /** Authenticates a request. `hostBucket` is the bucket of a virtual-host request, otherwise "". */
 export function authenticate(request: HttpRequest, query: Query, options: AuthOptions, hostBucket = ""): Identity {
   const authorization = request.headers.get("authorization");
-  const presigned = query.length > 0 && query.some(([k]) => k === "X-Amz-Credential" || k === "X-Amz-Signature");
-  const v2 = query.length > 0 && query.some(([k]) => k === "AWSAccessKeyId");
+  const isPresignedV4 = query.length > 0 && query.some(([k]) => k === "X-Amz-Credential" || k === "X-Amz-Signature");
+  const isPresignedV2 = query.length > 0 && query.some(([k]) => k === "AWSAccessKeyId");
+
   // A browser behind a proxy with Basic authentication sends that with every presigned URL. MinIO ignores it too.
-  const isHeaderSigned = authorization !== undefined && !((presigned || v2) && authorization.startsWith("Basic "));
-  if (Number(isHeaderSigned) + Number(presigned) + Number(v2) > 1)
+  const isForProxy = (isPresignedV4 || isPresignedV2) && authorization?.startsWith("Basic ") === true;
+  const isHeaderSigned = authorization !== undefined && !isForProxy;
+  if (Number(isHeaderSigned) + Number(isPresignedV4) + Number(isPresignedV2) > 1) {
     throw new WireError("InvalidRequest", "Only one authentication mechanism is allowed.");
-  if (v2 || authorization?.startsWith("AWS ")) return authenticateV2(request, query, options, hostBucket);
-  if (presigned) return authenticatePresigned(request, query, options);
+  }
+
+  if (isPresignedV2 || authorization?.startsWith("AWS ")) return authenticateV2(request, query, options, hostBucket);
+  if (isPresignedV4) return authenticatePresigned(request, query, options);
   if (authorization === undefined) return anonymousIdentity(request, query);
   if (authorization.startsWith("Bearer ")) throw new WireError("AccessDenied", "Access Denied");
   if (!authorization.startsWith("AWS4-HMAC-SHA256")) throw unsupportedScheme(authorization);
@@ -105,20 +113,33 @@ export function authenticate(request: HttpRequest, query: Query, options: AuthOp
 /** Returns the error for an unknown scheme. It repeats the scheme but not the credentials after it. */
 function unsupportedScheme(authorization: string): WireError {
   const end = authorization.indexOf(" ");
-  return end < 0
-    ? new WireError("InvalidArgument", "Authorization header is invalid -- one and only one ' ' (space) required.", {
-        argumentName: "Authorization",
-      })
-    : new WireError("InvalidArgument", "Unsupported Authorization Type", {
-        argumentName: "Authorization",
-        argumentValue: authorization.slice(0, end),
-      });
+  if (end < 0) {
+    const message = "Authorization header is invalid -- one and only one ' ' (space) required.";
+    return new WireError("InvalidArgument", message, { argumentName: "Authorization" });
+  }
+
+  return new WireError("InvalidArgument", "Unsupported Authorization Type", {
+    argumentName: "Authorization",
+    argumentValue: authorization.slice(0, end),
+  });
 }
 
 function anonymousIdentity(request: HttpRequest, query: Query): Identity {
   if (sessionTokenOf(request, query) !== undefined) throw new WireError("AccessDenied", "Access Denied");
-  const facts = { principal: ANONYMOUS, found: null, authType: "", signatureVersion: "", signedAtMs: null } as const;
-  return { ...facts, accessKey: null, isPresigned: false, payload: anonymousPayload(request) };
+  return unsignedIdentity(anonymousPayload(request));
+}
+
+function unsignedIdentity(payload: PayloadMode): Identity {
+  return {
+    principal: ANONYMOUS,
+    found: null,
+    authType: "",
+    signatureVersion: "",
+    signedAtMs: null,
+    accessKey: null,
+    isPresigned: false,
+    payload,
+  };
 }
 
 function anonymousPayload(request: HttpRequest): PayloadMode {
@@ -131,21 +152,26 @@ function authenticateHeader(request: HttpRequest, query: Query, authorization: s
   const { signingKeys } = options;
   const { signer, signature } = signingKeys.authorization(authorization);
   const date = requestDate(request, signingKeys);
-  if (Math.abs(options.nowMs() - date.ms) > SKEW_MS)
+
+  if (Math.abs(options.nowMs() - date.ms) > SKEW_MS) {
     throw new WireError(
       "RequestTimeTooSkewed",
       "The difference between the request time and the server's time is too large.",
       skewOf(date.ms, options.nowMs()),
     );
-  if (!date.text.startsWith(signer.day))
+  }
+  if (!date.text.startsWith(signer.day)) {
     throw malformedCredential(
       "AuthorizationHeaderMalformed",
       "Invalid credential date. Date is not the same as X-Amz-Date.",
     );
+  }
+
   const found = identityOf(signer, options, "AuthorizationHeaderMalformed");
   demandSigned(request, signer.signedHeaders);
   const hash = request.headers.get("x-amz-content-sha256") ?? EMPTY_SHA256;
   demandPayloadHash(hash);
+
   const key = signer.keyOf(found.secretKey, signingKeys);
   const parts = {
     method: request.method,
@@ -156,12 +182,12 @@ function authenticateHeader(request: HttpRequest, query: Query, authorization: s
     signedNames: signer.signedNames,
     payloadHash: hash,
   };
-  const wanted = signRequest(parts, signer, date.text, key);
-  if (
-    !sameSignature(wanted, signature) &&
-    !isSignedOtherwise(parts, request.rawQuery, { scope: signer, date: date.text, key, signature })
-  )
-    throw mismatch(explained(parts, signer, date.text, signature));
+
+  const isValid =
+    sameSignature(signRequest(parts, signer, date.text, key), signature) ||
+    isSignedOtherwise(parts, request.rawQuery, { scope: signer, date: date.text, key, signature });
+  if (!isValid) throw mismatch(explained(parts, signer, date.text, signature));
+
   demandSessionToken(found, sessionTokenOf(request, query));
   return {
     principal: found.principal,
@@ -233,37 +259,47 @@ function authenticatePresigned(request: HttpRequest, query: Query, options: Auth
   const code = "AuthorizationQueryParametersError";
   const of = (name: string): string => {
     const value = valueIn(query, name);
-    if (value === undefined || value === "")
+    if (value === undefined || value === "") {
       throw new WireError(
         code,
         "Query-string authentication version 4 requires the X-Amz-Algorithm, X-Amz-Credential, X-Amz-Signature, X-Amz-Date, X-Amz-SignedHeaders, and X-Amz-Expires parameters.",
       );
+    }
     return value;
   };
-  if (of("X-Amz-Algorithm") !== "AWS4-HMAC-SHA256")
+
+  if (of("X-Amz-Algorithm") !== "AWS4-HMAC-SHA256") {
     throw new WireError(code, 'X-Amz-Algorithm only supports "AWS4-HMAC-SHA256"');
+  }
   const scope = parseCredential(of("X-Amz-Credential"), code);
+
   const dateText = of("X-Amz-Date");
   const dateMs = parseIsoBasic(dateText);
-  if (dateMs === null)
+  if (dateMs === null) {
     throw new WireError(code, "X-Amz-Date must be in the ISO8601 Long Format \"yyyyMMdd'T'HHmmss'Z'\"");
-  if (!dateText.startsWith(scope.day))
+  }
+  if (!dateText.startsWith(scope.day)) {
     throw new WireError(
       code,
       `Invalid credential date "${scope.day}". This date is not the same as X-Amz-Date: "${dateText.slice(0, 8)}".`,
     );
+  }
+
   const expires = secondsFrom(of("X-Amz-Expires"), () => options.identities.find(scope.accessKey)?.isLink === true);
   const signedHeaders = signedHeadersOf(of("X-Amz-SignedHeaders"), code);
   const signature = of("X-Amz-Signature");
   const found = identityOf(scope, options, code);
+
   const now = options.nowMs();
   if (dateMs > now + SKEW_MS) throw new WireError("AccessDenied", "Request is not valid yet.");
-  if (dateMs + expires * 1000 < now)
+  if (dateMs + expires * 1000 < now) {
     throw new WireError("AccessDenied", "Request has expired", {
       xAmzExpires: expires,
       expires: new Date(dateMs + expires * 1000).toISOString(),
       serverTime: new Date(now).toISOString(),
     });
+  }
+
   demandSigned(request, signedHeaders);
   const hash =
     valueIn(query, "X-Amz-Content-Sha256") ?? request.headers.get("x-amz-content-sha256") ?? UNSIGNED_PAYLOAD;
@@ -277,12 +313,12 @@ function authenticatePresigned(request: HttpRequest, query: Query, options: Auth
     signedHeaders,
     payloadHash: hash,
   };
-  const wanted = signRequest(parts, scope, dateText, key);
-  if (
-    !sameSignature(wanted, signature) &&
-    !isSignedOtherwise(parts, request.rawQuery, { scope, date: dateText, key, signature })
-  )
-    throw mismatch(explained(parts, scope, dateText, signature));
+
+  const isValid =
+    sameSignature(signRequest(parts, scope, dateText, key), signature) ||
+    isSignedOtherwise(parts, request.rawQuery, { scope, date: dateText, key, signature });
+  if (!isValid) throw mismatch(explained(parts, scope, dateText, signature));
+
   demandSessionToken(found, sessionTokenOf(request, query));
   return {
     principal: found.principal,
@@ -301,29 +337,37 @@ function secondsFrom(text: string, isLink: () => boolean): number {
   const code = "AuthorizationQueryParametersError";
   if (!/^-?\d+$/.test(text)) throw new WireError(code, "X-Amz-Expires should be a number");
   if (text.startsWith("-")) throw new WireError(code, "X-Amz-Expires must be non-negative");
-  if (Number(text) > EXPIRES_MAX_S && !(Number(text) <= LINK_EXPIRES_MAX_S && isLink()))
+
+  const seconds = Number(text);
+  const isAllowed = seconds <= EXPIRES_MAX_S || (seconds <= LINK_EXPIRES_MAX_S && isLink());
+  if (!isAllowed) {
     throw new WireError(
       code,
       "X-Amz-Expires must be less than a week (in seconds); that is, the given X-Amz-Expires must be less than 604800 seconds",
     );
-  return Number(text);
+  }
+  return seconds;
 }
 
 function authenticateV2(request: HttpRequest, query: Query, options: AuthOptions, hostBucket: string): Identity {
   demandV2Allowed(options);
   const claim = claimV2(request.headers.get("authorization"), query);
   if (claim === null) throw invalidArgument("The signature, its access key or its date is missing.", "Authorization");
+
   const date = dateOfV2(request, claim.expires, options.nowMs());
   const isPresigned = claim.expires !== null;
   const uncovered = uncoveredParameter(query, isPresigned);
-  if (uncovered !== undefined)
+  if (uncovered !== undefined) {
     throw new WireError("AccessDenied", `Signature Version 2 does not cover the query parameter ${uncovered}.`);
+  }
   demandCoveredV2(request);
+
   const found = identityOfKey(claim.accessKey, options);
   const { method, rawPath: path } = request;
   const headers = isPresigned ? headersOfUrl(query, request.headers) : request.headers;
   const wanted = signaturesV2({ method, path, hostBucket, query, headers, date: date.text }, found.secretKey);
   if (!wanted.some((signature) => sameSignature(signature, claim.signature))) throw mismatch();
+
   demandSessionToken(found, headers.get("x-amz-security-token"));
   const hash = headers.get("x-amz-content-sha256") ?? UNSIGNED_PAYLOAD;
   if (isSignedStream(hash)) throw new WireError("XAmzContentSHA256Mismatch", "Signed chunks need Signature Version 4.");
@@ -344,9 +388,11 @@ function authenticateV2(request: HttpRequest, query: Query, options: AuthOptions
  * anyone who sees the request could add others.
  */
 function demandCoveredV2(request: HttpRequest): void {
-  for (const name of request.headers.keys())
-    if (mustBeSigned(name) && !name.startsWith("x-amz-"))
+  for (const name of request.headers.keys()) {
+    if (mustBeSigned(name) && !name.startsWith("x-amz-")) {
       throw new WireError("AccessDenied", `Signature Version 2 does not cover the header ${name}.`);
+    }
+  }
 }
 
 /** Returns the date that a version 2 signature covers: the time of the request, or the time when it expires. */
@@ -356,27 +402,34 @@ function dateOfV2(
   now: number,
 ): { readonly text: string; readonly signedAtMs: number | null } {
   if (expires !== null) {
-    if (!/^\d{1,12}$/.test(expires) || Number(expires) * 1000 < now)
+    if (!/^\d{1,12}$/.test(expires) || Number(expires) * 1000 < now) {
       throw new WireError("AccessDenied", "Request has expired.");
+    }
     return { text: expires, signedAtMs: null };
   }
+
   const { ms } = requestDate(request, { dateMs: parseIsoBasic });
-  if (Math.abs(now - ms) > SKEW_MS)
+  if (Math.abs(now - ms) > SKEW_MS) {
     throw new WireError(
       "RequestTimeTooSkewed",
       "The difference between the request time and the server's time is too large.",
     );
+  }
+
   const text = request.headers.has("x-amz-date") ? "" : (request.headers.get("date") ?? "");
   return { text, signedAtMs: ms };
 }
 
 function demandV2Allowed(options: AuthOptions): void {
-  if (!options.signatureV2)
+  if (!options.signatureV2) {
     throw new WireError("InvalidRequest", "The authorization mechanism is not supported. Use AWS4-HMAC-SHA256.");
+  }
 }
 
 type Fields = ReadonlyMap<string, string>;
+
 const FORM_PAYLOAD = { kind: "plain", sha256: null } as const;
+const SIGNATURE_FIELDS = ["awsaccesskeyid", "signature", "x-amz-signature", "x-amz-credential", "x-amz-security-token"];
 
 /**
  * Authenticates a POST upload by the signature of its policy. It does not check whether the policy allows the form
@@ -385,15 +438,15 @@ const FORM_PAYLOAD = { kind: "plain", sha256: null } as const;
 export function authenticateForm(fields: Fields, options: AuthOptions): Identity {
   const policy = fields.get("policy");
   if (policy === undefined) {
-    for (const name of ["awsaccesskeyid", "signature", "x-amz-signature", "x-amz-credential", "x-amz-security-token"])
-      if (fields.has(name)) fieldOf(fields, "policy");
-    const facts = { principal: ANONYMOUS, found: null, authType: "", signatureVersion: "", signedAtMs: null } as const;
-    return { ...facts, accessKey: null, isPresigned: false, payload: FORM_PAYLOAD };
+    if (SIGNATURE_FIELDS.some((name) => fields.has(name))) throw missingField("policy");
+    return unsignedIdentity(FORM_PAYLOAD);
   }
+
   const isV4 = fields.has("x-amz-signature") || fields.has("x-amz-credential");
   const { accessKey, found, signedAtMs } = isV4
     ? signerV4(fields, policy, options)
     : { ...signerV2(fields, policy, options), signedAtMs: null };
+
   demandSessionToken(found, fields.get("x-amz-security-token"));
   return {
     principal: found.principal,
@@ -410,13 +463,16 @@ export function authenticateForm(fields: Fields, options: AuthOptions): Identity
 /** Returns a field that the form must have. `name` is spelled as in AWS's errors. */
 function fieldOf(fields: Fields, name: string): string {
   const value = fields.get(name.toLowerCase());
-  if (value === undefined || value === "")
-    throw invalidArgument(
-      `Bucket POST must contain a field named '${name}'.  If it is specified, please check the order of the fields.`,
-      name,
-      "",
-    );
+  if (value === undefined || value === "") throw missingField(name);
   return value;
+}
+
+function missingField(name: string): WireError {
+  return invalidArgument(
+    `Bucket POST must contain a field named '${name}'.  If it is specified, please check the order of the fields.`,
+    name,
+    "",
+  );
 }
 
 interface Signer {
@@ -425,31 +481,41 @@ interface Signer {
 }
 
 function signerV2(fields: Fields, policy: string, options: AuthOptions): Signer {
-  const [accessKey, signature] = [fieldOf(fields, "AWSAccessKeyId"), fieldOf(fields, "Signature")];
+  const accessKey = fieldOf(fields, "AWSAccessKeyId");
+  const signature = fieldOf(fields, "Signature");
   demandV2Allowed(options);
+
   const found = identityOfKey(accessKey, options);
-  if (!sameSignature(signatureV2(found.secretKey, policy), signature))
+  if (!sameSignature(signatureV2(found.secretKey, policy), signature)) {
     throw mismatch(explainedForm(accessKey, policy, signature));
+  }
   return { accessKey, found };
 }
 
 function signerV4(fields: Fields, policy: string, options: AuthOptions): Signer & { readonly signedAtMs: number } {
   const code = "InvalidArgument";
-  if (fieldOf(fields, "X-Amz-Algorithm") !== "AWS4-HMAC-SHA256")
+  if (fieldOf(fields, "X-Amz-Algorithm") !== "AWS4-HMAC-SHA256") {
     throw new WireError(code, "x-amz-algorithm must be AWS4-HMAC-SHA256.");
+  }
+
   const scope = parseCredential(fieldOf(fields, "X-Amz-Credential"), code);
   const date = fieldOf(fields, "X-Amz-Date");
   const signedAtMs = parseIsoBasic(date);
-  if (signedAtMs === null || !date.startsWith(scope.day))
+  if (signedAtMs === null || !date.startsWith(scope.day)) {
     throw new WireError(code, "x-amz-date is not a valid date, or differs from the date of the credential.");
+  }
+
   // A signature is valid for a week at most, even if its policy expires later. The key of a link expires by itself.
   const isOld = options.nowMs() - signedAtMs > EXPIRES_MAX_S * 1000;
-  if (isOld && options.identities.find(scope.accessKey)?.isLink !== true)
+  if (isOld && options.identities.find(scope.accessKey)?.isLink !== true) {
     throw new WireError("AccessDenied", "Invalid according to Policy: Policy expired.");
+  }
+
   const signature = fieldOf(fields, "X-Amz-Signature");
   const found = identityOf(scope, options, code);
-  if (!sameSignature(hmacHex(options.signingKeys.get(scope, found.secretKey), policy), signature))
+  if (!sameSignature(hmacHex(options.signingKeys.get(scope, found.secretKey), policy), signature)) {
     throw mismatch(explainedForm(scope.accessKey, policy, signature));
+  }
   return { accessKey: scope.accessKey, found, signedAtMs };
 }
 
@@ -484,13 +550,15 @@ function explainedForm(awsAccessKeyId: string, policy: string, signature: string
  * Returns a prefix of the text in hexadecimal. It is bounded because anyone who knows an access key can trigger this.
  */
 function bytesOf(text: string): string {
-  return (Buffer.from(text.slice(0, SHOWN_BYTES_MAX), "latin1").toString("hex").match(/../g) ?? []).join(" ");
+  const hex = Buffer.from(text.slice(0, SHOWN_BYTES_MAX), "latin1").toString("hex");
+  return (hex.match(/../g) ?? []).join(" ");
 }
 
 function identityOfKey(accessKey: string, options: AuthOptions): FoundIdentity {
   const found = options.identities.find(accessKey);
-  if (found === null)
+  if (found === null) {
     throw new WireError("InvalidAccessKeyId", S3_ERRORS.InvalidAccessKeyId.message, { awsAccessKeyId: accessKey });
+  }
   return found;
 }
 
@@ -508,10 +576,12 @@ function demandSigned(request: HttpRequest, signedHeaders: readonly string[]): v
     if (name === "x-amz-content-sha256" || name === "x-amz-date") continue; // the signature contains both in any case
     missing += missing === "" ? name : `, ${name}`;
   }
-  if (missing !== "")
+
+  if (missing !== "") {
     throw new WireError("AccessDenied", "There were headers present in the request which were not signed", {
       headersNotSigned: missing,
     });
+  }
 }
 
 function sessionTokenOf(request: HttpRequest, query: Query): string | undefined {
@@ -526,17 +596,24 @@ function valueIn(query: Query, name: string): string | undefined {
 /** Throws unless a temporary key comes with its session token and any other key without one. */
 export function demandSessionToken({ sessionToken }: FoundIdentity, given: string | undefined): void {
   if (sessionToken === null && given === undefined) return;
-  const [wanted, shown] = [Buffer.from(sessionToken ?? ""), Buffer.from(given ?? "")];
-  if (wanted.length !== shown.length || !timingSafeEqual(wanted, shown))
+
+  const wanted = Buffer.from(sessionToken ?? "");
+  const shown = Buffer.from(given ?? "");
+  if (wanted.length !== shown.length || !timingSafeEqual(wanted, shown)) {
     throw new WireError("InvalidTokenId", "The security token included in the request is invalid");
+  }
 }
 
 function identityOf(scope: Scope, options: AuthOptions, code: CredentialError): FoundIdentity {
   const found = identityOfKey(scope.accessKey, options);
-  const { region } = options;
-  if (scope.service !== "s3" && options.isSts !== true)
+
+  if (scope.service !== "s3" && options.isSts !== true) {
     throw malformedCredential(code, `incorrect service "${scope.service}". This endpoint belongs to "s3".`);
-  if (region !== "" && scope.region !== region && !(scope.region === "US" && region === "us-east-1")) {
+  }
+
+  const { region } = options;
+  const isRightRegion = region === "" || scope.region === region || (scope.region === "US" && region === "us-east-1");
+  if (!isRightRegion) {
     throw malformedCredential(code, `the region "${scope.region}" is wrong; expecting "${region}"`, { region });
   }
   return found;
@@ -551,14 +628,18 @@ function requestDate(
     const ms = dates.dateMs(amz);
     if (ms !== null) return { text: amz, ms };
   }
+
   const text = amz ?? request.headers.get("date");
-  if (text === undefined)
+  if (text === undefined) {
     throw new WireError("AccessDenied", "AWS authentication requires a valid Date or x-amz-date header");
+  }
+
   const ms = Date.parse(text);
-  if (Number.isNaN(ms))
+  if (Number.isNaN(ms)) {
     throw new WireError(
       "MalformedDate",
       "Invalid date format header, expected to be in ISO8601, RFC1123 or RFC1123Z time format.",
     );
+  }
   return { text: new Date(ms).toISOString().replace(/[-:]|\.\d{3}/g, ""), ms };
 }

@@ -39,6 +39,7 @@ export function rightsFrom(
     nowMs,
     parameter: () => undefined,
   });
+
   return rightsOf(new Access(facts, principal, values));
 }
 

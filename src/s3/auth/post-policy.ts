@@ -17,16 +17,20 @@ const FREE_PREFIXES = ["x-ignore-", "x-amz-checksum-"];
 /** Fields that a condition can only compare by equality. */
 const EXACT = new Set(["bucket", "x-amz-algorithm", "x-amz-credential", "x-amz-date"]);
 
+const EXPIRATION = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}(\.\d{1,9})?(Z|[+-]\d{2}:\d{2})$/;
+
 interface Condition {
   readonly kind: "eq" | "starts-with";
   /** Lower case, without "$". */
   readonly field: string;
   readonly value: string;
 }
+
 export interface SizeRange {
   readonly min: number;
   readonly max: number;
 }
+
 export interface PostPolicy {
   readonly expiresMs: number;
   readonly conditions: readonly Condition[];
@@ -36,18 +40,21 @@ export interface PostPolicy {
 /** Parses the form's `policy` field, which is JSON in base64. */
 export function parsePostPolicy(text: string): PostPolicy {
   if (text.length > POLICY_BYTES_MAX) throw invalid("The policy is too long.");
+
   const policy = parsed(text);
   if (typeof policy !== "object" || policy === null) throw invalid("The policy is not a JSON object.");
+
   const { expiration, conditions } = policy as { expiration?: unknown; conditions?: unknown };
-  if (
-    typeof expiration !== "string" ||
-    !/^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}(\.\d{1,9})?(Z|[+-]\d{2}:\d{2})$/.test(expiration)
-  )
+  if (typeof expiration !== "string" || !EXPIRATION.test(expiration)) {
     throw invalid("The policy's expiration is missing, or not a date like 2030-01-01T00:00:00Z.");
+  }
   const expiresMs = Date.parse(expiration);
   if (Number.isNaN(expiresMs)) throw invalid("The policy's expiration is not a valid date.");
-  if (!Array.isArray(conditions) || conditions.length > CONDITIONS_MAX)
+
+  if (!Array.isArray(conditions) || conditions.length > CONDITIONS_MAX) {
     throw invalid("The policy's list of conditions is missing or too long.");
+  }
+
   let size: SizeRange | null = null;
   const found: Condition[] = [];
   for (const condition of conditions as readonly unknown[]) {
@@ -56,12 +63,14 @@ export function parsePostPolicy(text: string): PostPolicy {
     else if (Array.isArray(condition)) found.push(listed(condition));
     else found.push(...equalities(condition));
   }
+
   return { expiresMs, conditions: found, size };
 }
 
 function parsed(text: string): unknown {
   const bytes = Buffer.from(text, "base64");
   if (bytes.length === 0) throw invalid("The policy is empty, or not base64.");
+
   try {
     return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
   } catch (cause) {
@@ -71,9 +80,12 @@ function parsed(text: string): unknown {
 
 function sizeRange(condition: unknown): SizeRange | null {
   if (!Array.isArray(condition) || String(condition[0]).toLowerCase() !== "content-length-range") return null;
-  const [min, max] = [condition[1], condition[2]].map(bytesOf);
-  if (condition.length !== 3 || min === undefined || max === undefined || min > max)
+
+  const min = bytesOf(condition[1]);
+  const max = bytesOf(condition[2]);
+  if (condition.length !== 3 || min === undefined || max === undefined || min > max) {
     throw invalid("A content-length-range needs two sizes, the smaller one first.");
+  }
   return { min, max };
 }
 
@@ -90,14 +102,12 @@ function narrower(a: SizeRange | null, b: SizeRange): SizeRange {
 function listed(condition: readonly unknown[]): Condition {
   const [operator, field, value] = condition;
   const kind = typeof operator === "string" ? operator.toLowerCase() : "";
-  if (
-    condition.length !== 3 ||
-    (kind !== "eq" && kind !== "starts-with") ||
-    typeof field !== "string" ||
-    !field.startsWith("$") ||
-    typeof value !== "string"
-  )
+  const isKnown = kind === "eq" || kind === "starts-with";
+  const isField = typeof field === "string" && field.startsWith("$");
+  if (condition.length !== 3 || !isKnown || !isField || typeof value !== "string") {
     throw invalid('A condition is ["eq" or "starts-with", "$field", "value"], or a content-length-range.');
+  }
+
   const name = field.slice(1).toLowerCase();
   if (kind === "starts-with" && EXACT.has(name)) throw invalid(`The field ${name} can only be compared by eq.`);
   return { kind, field: name, value };
@@ -106,6 +116,7 @@ function listed(condition: readonly unknown[]): Condition {
 function equalities(condition: unknown): Condition[] {
   const entries = typeof condition === "object" && condition !== null ? Object.entries(condition) : [];
   if (entries.length === 0) throw invalid("A condition is empty.");
+
   return entries.map(([field, value]) => {
     if (typeof value !== "string") throw invalid("The value of a condition is not a string.");
     return { kind: "eq", field: field.toLowerCase(), value };
@@ -119,6 +130,7 @@ function equalities(condition: unknown): Condition[] {
 export function demandAllowed(policy: PostPolicy, fields: ReadonlyMap<string, string>, nowMs: number): void {
   const deny = (why: string): WireError => new WireError("AccessDenied", `Invalid according to Policy: ${why}`);
   if (policy.expiresMs <= nowMs) throw deny("Policy expired.");
+
   const named = new Set<string>();
   for (const { kind, field, value } of policy.conditions) {
     named.add(field);
@@ -126,9 +138,11 @@ export function demandAllowed(policy: PostPolicy, fields: ReadonlyMap<string, st
     const holds = kind === "eq" ? given === value : startsWith(field, given, value);
     if (!holds) throw deny(`Policy Condition failed: [${kind}, $${field}, ${value}]`);
   }
-  for (const field of fields.keys())
-    if (!named.has(field) && !FREE.has(field) && !FREE_PREFIXES.some((prefix) => field.startsWith(prefix)))
-      throw deny(`Extra input fields: ${field}`);
+
+  for (const field of fields.keys()) {
+    const isFree = FREE.has(field) || FREE_PREFIXES.some((prefix) => field.startsWith(prefix));
+    if (!isFree && !named.has(field)) throw deny(`Extra input fields: ${field}`);
+  }
 }
 
 /** For Content-Type, each item of a comma-separated list must have the prefix. */

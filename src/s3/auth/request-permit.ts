@@ -14,9 +14,7 @@ export type Check = () => Promise<void> | void;
 export interface PermitDeps {
   readonly bucket: string;
   readonly buckets: Buckets;
-  /**
-   * Returns the caller's current identity. Throws AccessDenied if its key has been revoked or its secret has changed.
-   */
+  /** Returns the caller's current identity. Throws AccessDenied if its key was revoked or its secret has changed. */
   presentPrincipal(): Principal;
   /** Makes the checks that follow see this caller, and this state of the bucket if it is not null. */
   evaluateAs(principal: Principal, bucket: Bucket | null): void;
@@ -55,8 +53,10 @@ export class RequestPermit implements Permit {
     const { deps } = this;
     const bucket = stored ?? (isBucketName(deps.bucket) ? await deps.buckets.get(deps.bucket) : null);
     const principal = deps.presentPrincipal();
+
     deps.evaluateAs(principal, stored);
     for (const check of this.checks.values()) await check();
+
     this.principal = principal;
     this.bucket = bucket;
   }

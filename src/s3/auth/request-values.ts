@@ -21,6 +21,7 @@ export interface RequestFacts {
 }
 
 type Values = readonly string[] | undefined;
+
 const PAYLOAD_HASH = "x-amz-content-sha256";
 const DAY_MS = 86_400_000;
 const EXISTING_TAG = "s3:existingobjecttag/";
@@ -116,6 +117,7 @@ export class RequestValues implements ConditionValues {
   get(key: string): Values {
     this.found ??= new Map();
     if (this.found.has(key)) return this.found.get(key);
+
     const values = this.find(key);
     this.found.set(key, values);
     return values;
@@ -126,6 +128,7 @@ export class RequestValues implements ConditionValues {
     if (key.startsWith(REQUEST_TAG)) return one(this.tagsOfRequest().get(key.slice(REQUEST_TAG.length)));
     if (key.startsWith("aws:")) return this.global(key.slice("aws:".length));
     if (key.startsWith("s3:")) return this.ofS3(key.slice("s3:".length));
+
     const claim = this.facts.identity.principal.claims.get(key);
     return typeof claim === "string" ? [claim] : claim;
   }
@@ -134,6 +137,7 @@ export class RequestValues implements ConditionValues {
     const { request, identity, region, nowMs } = this.facts;
     const { principal } = identity;
     const user = principal.parentUser === "" ? principal.userName : principal.parentUser;
+
     switch (name) {
       case "username":
       case "userid":

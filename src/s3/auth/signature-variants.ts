@@ -18,14 +18,17 @@ export function isSignedOtherwise(
   const path = canonicalPath(rawPath);
   const inOrder = valuesInOrder(parts);
   const asSent = rawQuery.split("&").filter((pair) => pair !== "" && !pair.startsWith(SIGNATURE_PARAMETER));
+
   const texts = new Set([
     canonicalOf(parts, path, inOrder, anyBlank), // minio-go keeps the order of repeated parameters
     canonicalOf(parts, path, inOrder, spacesOnly), // aws-sdk-go-v2 does not collapse tabs
     canonicalOf(parts, rawPath, asSent.join("&"), anyBlank), // curl before 8 signs the URL as it is
     canonicalOf(parts, rawPath, asSent.sort().join("&"), anyBlank), // botocore sorts the query as it is
   ]);
-  for (const text of texts)
+
+  for (const text of texts) {
     if (sameSignature(signCanonical(text, at.scope, at.date, at.key), at.signature)) return true;
+  }
   return false;
 }
 
@@ -45,6 +48,7 @@ function canonicalOf(parts: SignedParts, path: string, query: string, blanks: (v
 function anyBlank(value: string): string {
   return value.replace(/[ \t]+/g, " ");
 }
+
 function spacesOnly(value: string): string {
   return value.replace(/ {2,}/g, " ");
 }

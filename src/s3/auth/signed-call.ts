@@ -41,16 +41,20 @@ export interface SignedCall {
 /** Authenticates a request. Anonymous requests and presigned URLs are refused. */
 export function signedCall(request: HttpRequest, options: AuthOptions): SignedCall {
   demandShortHeaders(request.headers);
+
   const query = parseQuery(request.rawQuery);
   const identity = authenticate(request, query, forAnyRegion(options)); // madmin signs for the region ""
   const { payload, found } = identity;
   if (found === null || identity.isPresigned) throw new WireError("AccessDenied", "Access Denied");
-  if (payload.kind !== "plain" || payload.sha256 === null)
+  if (payload.kind !== "plain" || payload.sha256 === null) {
     throw new WireError("XAmzContentSHA256Mismatch", "The SHA-256 of the body must be signed here.");
+  }
+
   const { sha256 } = payload;
   const { region, nowMs } = options;
   const named = new Map(query);
   const parameter = (name: string): string | undefined => request.headers.get(name);
+
   return {
     signer: found,
     address: request.remoteAddress,
@@ -65,15 +69,18 @@ export function signedCall(request: HttpRequest, options: AuthOptions): SignedCa
     valuesFor: (principal) =>
       new RequestValues({ request, query: named, identity: { ...identity, principal }, region, nowMs, parameter }),
     async discardBody(isWanted) {
-      for (let isOpen = true; isOpen && isWanted(); ) isOpen = (await request.body.next()) !== null;
+      while (isWanted()) {
+        if ((await request.body.next()) === null) return;
+      }
     },
     async body(bytesMax) {
       const body = await wholeBody(request, bytesMax, nowMs);
-      if (new Bun.CryptoHasher("sha256").update(body).digest("hex") !== sha256)
+      if (new Bun.CryptoHasher("sha256").update(body).digest("hex") !== sha256) {
         throw new WireError(
           "XAmzContentSHA256Mismatch",
           "The provided 'x-amz-content-sha256' header does not match what was computed.",
         );
+      }
       return body;
     },
   };
@@ -90,11 +97,13 @@ export async function wholeBody(request: HttpRequest, bytesMax: number, nowMs: (
     async next() {
       const piece = await request.body.next();
       bytes += piece?.length ?? 0;
-      if (nowMs() - startedMs > BODY_MS + bytes / BYTES_PER_MS_MIN)
+      if (nowMs() - startedMs > BODY_MS + bytes / BYTES_PER_MS_MIN) {
         throw new WireError("RequestTimeout", "The body took too long to arrive.");
+      }
       return piece;
     },
   };
+
   const body = await readText(limited, bytesMax, request.signal);
   if (body === null) throw new WireError("EntityTooLarge", `The body has more than ${bytesMax} bytes.`);
   return new Uint8Array(body);

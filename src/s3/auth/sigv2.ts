@@ -108,8 +108,11 @@ export interface ClaimV2 {
 export function claimV2(authorization: string | undefined, query: Query): ClaimV2 | null {
   const header = /^AWS ([^:\s]{1,128}):(\S{1,128})$/.exec(authorization ?? "");
   if (header !== null) return { accessKey: header[1] as string, signature: header[2] as string, expires: null };
+
   const of = (name: string): string | undefined => query.find(([k]) => k === name)?.[1];
-  const [accessKey, signature, expires] = [of("AWSAccessKeyId"), of("Signature"), of("Expires")];
+  const accessKey = of("AWSAccessKeyId");
+  const signature = of("Signature");
+  const expires = of("Expires");
   if (accessKey === undefined || signature === undefined || expires === undefined) return null;
   return { accessKey, signature, expires };
 }
@@ -130,6 +133,7 @@ export function uncoveredParameter(query: Query, isPresigned: boolean): string |
   return query.find(matters)?.[0];
 }
 
+/** Whether a decoded value reads like the end of one signed parameter and the start of another. */
 function namesMore(value: string): boolean {
   if (!value.includes("&")) return false;
   return value.split("&").some((piece, i) => i > 0 && SIGNED_QUERY.has(piece.split("=", 1)[0] ?? ""));
@@ -148,6 +152,7 @@ export function headersOfUrl(query: Query, headers: ReadonlyMap<string, string>)
   const all = new Map(headers);
   for (const [name, text] of query) {
     if (!isHeaderInUrl(name)) continue;
+
     const value = Buffer.from(text, "utf8").toString("latin1");
     const other = all.get(name);
     all.set(name, other === undefined || other === value ? value : `${other}\n${value}`);
@@ -173,16 +178,19 @@ export interface V2Parts {
  */
 export function stringToSignV2(parts: V2Parts, blanks: (value: string) => string = asSent): string {
   const of = (name: string): string => parts.headers.get(name) ?? "";
+
   const amz = [...parts.headers]
     .filter(([name]) => name.startsWith("x-amz-"))
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, value]) => `${name}:${blanks(trimBlanks(value))}\n`)
     .join("");
+
   const signed = parts.query
     .filter(([name]) => SIGNED_QUERY.has(name))
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, value]) => (value === "" ? name : `${name}=${Buffer.from(value, "utf8").toString("latin1")}`))
     .join("&");
+
   const bucket = parts.hostBucket === "" ? "" : `/${parts.hostBucket}`;
   const resource = `${bucket}${parts.path}${signed === "" ? "" : `?${signed}`}`;
   return `${parts.method}\n${of("content-md5")}\n${of("content-type")}\n${parts.date}\n${amz}${resource}`;
@@ -191,6 +199,7 @@ export function stringToSignV2(parts: V2Parts, blanks: (value: string) => string
 function asSent(value: string): string {
   return value;
 }
+
 function collapsed(value: string): string {
   return value.replace(/[ \t]+/g, " ");
 }
@@ -207,6 +216,7 @@ export function signatureV2(secretKey: string, text: string): string {
 export function signaturesV2(parts: V2Parts, secretKey: string): readonly string[] {
   const paths = [parts.path, canonicalPath(parts.path)];
   if (/^\/[^/]+$/.test(parts.path)) paths.push(`${parts.path}/`); // botocore signs "/bucket" so
+
   const texts = paths.flatMap((path) =>
     [asSent, collapsed].map((blanks) => stringToSignV2({ ...parts, path }, blanks)),
   );

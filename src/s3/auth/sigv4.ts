@@ -29,14 +29,17 @@ export interface Authorization extends Scope {
 export function parseAuthorization(value: string): Authorization {
   const rest = value.slice("AWS4-HMAC-SHA256".length).replaceAll(" ", "");
   const fields = rest.split(",");
-  if (fields.length !== 3)
+  if (fields.length !== 3) {
     throw malformedCredential(
       "AuthorizationHeaderMalformed",
       "the authorization header requires three components: Credential, SignedHeaders, and Signature.",
     );
-  const [credential, signedHeaders, signature] = ["Credential", "SignedHeaders", "Signature"].map((name, i) =>
-    componentOf(fields[i] as string, name),
-  ) as [string, string, string];
+  }
+
+  const credential = componentOf(fields[0] as string, "Credential");
+  const signedHeaders = componentOf(fields[1] as string, "SignedHeaders");
+  const signature = componentOf(fields[2] as string, "Signature");
+
   return {
     ...parseCredential(credential, "AuthorizationHeaderMalformed"),
     signedHeaders: signedHeadersOf(signedHeaders, "AuthorizationHeaderMalformed"),
@@ -50,8 +53,9 @@ export function parseAuthorization(value: string): Authorization {
  */
 export function signedHeadersOf(text: string, code: CredentialError): readonly string[] {
   const names = text.split(";");
-  if (names.length > SIGNED_HEADERS_MAX || new Set(names).size !== names.length)
+  if (names.length > SIGNED_HEADERS_MAX || new Set(names).size !== names.length) {
     throw malformedCredential(code, "SignedHeaders names a header twice, or too many.");
+  }
   return names;
 }
 
@@ -59,6 +63,7 @@ export function signedHeadersOf(text: string, code: CredentialError): readonly s
 function componentOf(field: string, name: string): string {
   const equals = field.indexOf("=");
   if (equals >= 0 && field.slice(0, equals) === name) return field.slice(equals + 1);
+
   throw malformedCredential(
     "AuthorizationHeaderMalformed",
     equals < 0 ? `the authorization component "${field}" is malformed.` : `missing ${name}.`,
@@ -70,6 +75,7 @@ const WHERE: Readonly<Record<CredentialError, string>> = {
   AuthorizationQueryParametersError: "Error parsing the X-Amz-Credential parameter; ",
   InvalidArgument: "",
 };
+
 export function malformedCredential(
   code: CredentialError,
   what: string,
@@ -84,21 +90,27 @@ export type CredentialError = "AuthorizationHeaderMalformed" | "AuthorizationQue
 /** Parses `accessKey/yyyymmdd/region/service/aws4_request`. The access key may contain slashes. */
 export function parseCredential(text: string, code: CredentialError): Scope {
   const parts = text.split("/");
-  if (parts.length < 5)
+  if (parts.length < 5) {
     throw malformedCredential(
       code,
       'the Credential is mal-formed; expecting "<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/aws4_request".',
     );
+  }
+
   const [day, region, service, end] = parts.slice(-4) as [string, string, string, string];
-  if (end !== "aws4_request")
+  if (end !== "aws4_request") {
     throw malformedCredential(code, `incorrect terminal "${end}". This endpoint uses "aws4_request".`);
-  if (service !== "s3" && service !== "sts")
+  }
+  if (service !== "s3" && service !== "sts") {
     throw malformedCredential(code, `incorrect service "${service}". This endpoint belongs to "s3".`);
-  if (!/^\d{8}$/.test(day))
+  }
+  if (!/^\d{8}$/.test(day)) {
     throw malformedCredential(
       code,
       `incorrect date format "${day}". This date in the credential must be in the format "yyyyMMdd".`,
     );
+  }
+
   return { accessKey: parts.slice(0, -4).join("/"), day, region, service };
 }
 
@@ -127,6 +139,7 @@ export class KnownSigner implements Scope {
   /** Returns the signing key for `secretKey`. Computes it only if the secret has changed. */
   keyOf(secretKey: string, keys: SigningKeys): Buffer {
     if (this.key !== null && this.secretKey === secretKey) return this.key;
+
     this.key = keys.get(this, secretKey);
     this.secretKey = secretKey;
     return this.key;
@@ -148,6 +161,7 @@ export class SigningKeys {
     const before = value.slice(0, at);
     const known = this.signers.get(before);
     if (known !== undefined) return { signer: known, signature: value.slice(at).trim() };
+
     const fresh = parseAuthorization(value);
     const signer = new KnownSigner(fresh);
     this.signers.set(before, signer);
@@ -164,6 +178,7 @@ export class SigningKeys {
     const name = `${scope.accessKey}\0${scope.day}\0${scope.region}\0${scope.service}\0${secretKey}`;
     const known = this.keys.get(name);
     if (known !== undefined) return known;
+
     const key = signingKey(scope, secretKey);
     this.keys.set(name, key);
     return key;
@@ -196,6 +211,7 @@ export function sameSignature(a: string, b: string): boolean {
 /** Parses `yyyymmddThhmmssZ` to ms since 1970, or returns null. */
 export function parseIsoBasic(text: string): number | null {
   if (!/^\d{8}T\d{6}Z$/.test(text)) return null;
+
   const number = (from: number, to: number): number => Number(text.slice(from, to));
   const at = Date.UTC(number(0, 4), number(4, 6) - 1, number(6, 8), number(9, 11), number(11, 13), number(13, 15));
   return Number.isNaN(at) ? null : at;
