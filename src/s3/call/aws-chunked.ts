@@ -16,6 +16,8 @@ import { sameSignature } from "../auth/sigv4.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
 
+const CR = 13;
+const LF = 10;
 const LINE_BYTES_MAX = 4096;
 const TRAILER_BYTES_MAX = 16 * 1024;
 const CHUNK_BYTES_MAX = 16 * 1024 * 1024;
@@ -59,13 +61,16 @@ export class ChunkedReader implements ByteSource {
       if (this.state === "end") return null;
       if (this.state === "header") await this.header();
       if (this.state !== "data") continue;
+
       const chunk = this.pending ?? (await this.options.source.next());
       if (chunk === null) throw cutShort();
+
       const take = Math.min(chunk.length, this.left);
       const bytes = take === chunk.length ? chunk : chunk.subarray(0, take);
       this.pending = take === chunk.length ? null : chunk.subarray(take);
       this.left -= take;
       this.hash?.update(bytes);
+
       if (this.left === 0) {
         this.checkChunk();
         this.state = "header";
@@ -100,16 +105,25 @@ export class ChunkedReader implements ByteSource {
   }
 
   private async header(): Promise<void> {
-    if (this.chunks > 0 && ((await this.line(2)) !== "" || !this.isCrlf)) throw cutShort();
-    if (++this.chunks % CHUNKS_AT_ONCE === 0) await this.options.pause();
+    if (this.chunks > 0) {
+      // The data of the previous chunk ends with CRLF.
+      const rest = await this.line(2);
+      if (rest !== "" || !this.isCrlf) throw cutShort();
+    }
+
+    this.chunks++;
+    if (this.chunks % CHUNKS_AT_ONCE === 0) await this.options.pause();
+
     const line = await this.line(LINE_BYTES_MAX);
     if (!this.isCrlf) throw cutShort();
     const match = /^([0-9a-fA-F]{1,16})(?:;chunk-signature=([0-9a-f]{64}))?(?:;.*)?$/.exec(line);
     if (match === null) throw cutShort();
+
     const bytes = Number.parseInt(match[1] as string, 16);
     if (bytes > CHUNK_BYTES_MAX) throw new WireError("BadRequest", "A chunk is larger than 16 MiB.");
     const { signer } = this.options;
     if (signer !== null && match[2] === undefined) throw cutShort();
+
     this.signature = match[2] ?? "";
     this.hash?.reset();
     if (bytes > 0) {
@@ -117,6 +131,7 @@ export class ChunkedReader implements ByteSource {
       this.state = "data";
       return;
     }
+
     this.checkChunk();
     await this.trailer();
     this.state = "end";
@@ -128,10 +143,12 @@ export class ChunkedReader implements ByteSource {
     let bytes = 0;
     let rest = this.pending ?? (await this.options.source.next());
     this.pending = null;
+
     for (; rest !== null; rest = await this.options.source.next()) {
       bytes += rest.length;
-      if (bytes > TRAILING_LINE_END_BYTES_MAX || rest.some((byte) => byte !== 13 && byte !== 10))
+      if (bytes > TRAILING_LINE_END_BYTES_MAX || rest.some((byte) => byte !== CR && byte !== LF)) {
         throw new WireError("ExcessData", "More data provided than indicated content length.");
+      }
     }
   }
 
@@ -146,8 +163,10 @@ export class ChunkedReader implements ByteSource {
       signer.key,
       `AWS4-HMAC-SHA256-PAYLOAD\n${signer.date}\n${signer.scope}\n${this.previous}\n${EMPTY_SHA256}\n${sha256}`,
     );
-    if (!sameSignature(wanted, signature))
+
+    if (!sameSignature(wanted, signature)) {
       throw new WireError("SignatureDoesNotMatch", "A chunk's signature does not match.");
+    }
     this.previous = wanted;
   }
 
@@ -158,39 +177,48 @@ export class ChunkedReader implements ByteSource {
       if (end !== "" && end !== null) throw cutShort();
       return;
     }
+
     let canonical = "";
     let signature: string | null = null;
     let hadEmptyLine = false;
-    for (let bytes = 0; ; ) {
+    let bytes = 0;
+    for (;;) {
       const line = await this.line(LINE_BYTES_MAX, true);
       if (line === null) throw cutShort();
+
       if (line === "") {
         // minio-go sends an empty line between the trailers and their signature.
         if (signer === null || signature !== null || hadEmptyLine) break;
         hadEmptyLine = true;
         continue;
       }
+
       bytes += line.length;
       const colon = line.indexOf(":");
       if (colon < 0 || bytes > TRAILER_BYTES_MAX) throw malformedTrailer();
+
       const name = line.slice(0, colon).trim().toLowerCase();
       const value = line.slice(colon + 1).trim();
       if (name === "x-amz-trailer-signature") {
         signature = value;
         continue;
       }
+
       if (!announced.includes(name)) throw malformedTrailer();
       this.trailers.set(name, value);
       canonical += `${name}:${value}\n`;
     }
+
     if (announced.some((name) => !this.trailers.has(name))) throw malformedTrailer();
     if (signer === null) return;
+
     const wanted = hmacHex(
       signer.key,
       `AWS4-HMAC-SHA256-TRAILER\n${signer.date}\n${signer.scope}\n${this.previous}\n${sha256Hex(canonical)}`,
     );
-    if (signature === null || !sameSignature(wanted, signature))
+    if (signature === null || !sameSignature(wanted, signature)) {
       throw new WireError("SignatureDoesNotMatch", "The trailer's signature does not match.");
+    }
   }
 
   /** Reads a line and returns it without its CRLF or LF. With `atEnd`, returns null if the body ends here. */
@@ -199,6 +227,7 @@ export class ChunkedReader implements ByteSource {
   private async line(max: number, atEnd = false): Promise<string | null> {
     const pieces: Uint8Array[] = [];
     let length = 0;
+
     for (;;) {
       const chunk = this.pending ?? (await this.options.source.next());
       this.pending = null;
@@ -206,12 +235,14 @@ export class ChunkedReader implements ByteSource {
         if (atEnd && length === 0) return null;
         throw cutShort();
       }
-      const end = chunk.indexOf(10);
+
+      const end = chunk.indexOf(LF);
       const piece = end < 0 ? chunk : chunk.subarray(0, end);
       length += piece.length;
       if (length > max) throw cutShort();
       pieces.push(new Uint8Array(piece)); // a copy, unlike slice() of a Buffer: the source reuses it
       if (end < 0) continue;
+
       this.pending = end + 1 < chunk.length ? chunk.subarray(end + 1) : null;
       const text = Buffer.concat(pieces).toString("latin1");
       this.isCrlf = text.endsWith("\r");
@@ -224,6 +255,7 @@ export class ChunkedReader implements ByteSource {
 function cutShort(): WireError {
   return new WireError("IncompleteBody", "The request body terminated unexpectedly");
 }
+
 function malformedTrailer(): WireError {
   return new WireError("MalformedTrailerError", S3_ERRORS.MalformedTrailerError.message);
 }

@@ -29,9 +29,7 @@ export interface Call extends Caller {
   namedObjects: NamedObjects | undefined;
   /** Decides what the caller may do. */
   readonly access: Access;
-  /**
-   * Runs a permission check now, and again at commit time. A later check with the same name replaces an earlier one.
-   */
+  /** Runs a permission check now, and again at commit time. It replaces an earlier check with the same name. */
   require(check: Check, name?: string): Promise<void>;
   /** For one of several keys of a request: runs the check, and returns a caller whose change depends on it alone. */
   callerFor(check: Check): Promise<Caller>;

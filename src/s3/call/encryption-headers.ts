@@ -31,24 +31,33 @@ export function encryptionFrom(call: Call): Encryption | undefined {
   const algorithm = call.parameter(PREFIX);
   const keyId = call.parameter(KMS_KEY);
   const context = call.parameter(`${PREFIX}-context`);
+
   if (algorithm === undefined) {
-    if (keyId !== undefined || context !== undefined)
+    if (keyId !== undefined || context !== undefined) {
       throw invalidArgument("A KMS key or context needs x-amz-server-side-encryption: aws:kms.", PREFIX);
+    }
     return key === undefined ? undefined : { kind: "SSE-C", key };
   }
-  if (key !== undefined)
+
+  if (key !== undefined) {
     throw invalidArgument(
       "Server Side Encryption with Customer provided key is incompatible with the encryption method specified",
       PREFIX,
       algorithm,
     );
+  }
+
   if (algorithm === "AES256") {
-    if (keyId !== undefined)
+    if (keyId !== undefined) {
       throw invalidArgument("x-amz-server-side-encryption: AES256 takes no KMS key.", PREFIX, algorithm);
+    }
     return { kind: "SSE-S3" };
   }
-  if (algorithm !== "aws:kms")
+
+  if (algorithm !== "aws:kms") {
     throw invalidArgument("The encryption method specified is not supported", PREFIX, algorithm);
+  }
+
   const named = withoutArn((keyId ?? "").trim());
   if (keyId !== undefined && named === "") throw invalidArgument("The id of the KMS key is empty.", KMS_KEY);
   return { kind: "SSE-KMS", keyId: keyId === undefined ? null : named, context: context ?? "" };
@@ -64,52 +73,63 @@ export function customerKeyFrom(call: Call, of: keyof typeof CUSTOMER_KEY = "obj
   const encoded = call.parameter(names.key);
   const md5 = call.parameter(names.md5);
   if (algorithm === undefined && encoded === undefined && md5 === undefined) return undefined;
-  if (!call.request.isTls)
+
+  if (!call.request.isTls) {
     throw new WireError(
       "InvalidRequest",
       "Requests specifying Server Side Encryption with Customer provided keys must be made over a secure connection.",
     );
-  if (algorithm !== "AES256")
+  }
+  if (algorithm !== "AES256") {
     throw invalidArgument(
       "Requests specifying Server Side Encryption with Customer provided keys must provide a valid encryption algorithm.",
       PREFIX,
     );
-  if (encoded === undefined)
+  }
+
+  if (encoded === undefined) {
     throw invalidArgument(
       "Requests specifying Server Side Encryption with Customer provided keys must provide an appropriate secret key.",
       PREFIX,
     );
+  }
   const key = new Uint8Array(Buffer.from(encoded, "base64"));
-  if (key.length !== KEY_BYTES)
+  if (key.length !== KEY_BYTES) {
     throw invalidArgument("The secret key was invalid for the specified algorithm.", PREFIX);
-  if (md5 === undefined)
+  }
+
+  if (md5 === undefined) {
     throw invalidArgument(
       "Requests specifying Server Side Encryption with Customer provided keys must provide the client calculated MD5 of the secret key.",
       PREFIX,
     );
-  if (createHash("md5").update(key).digest("base64") !== md5)
+  }
+  if (createHash("md5").update(key).digest("base64") !== md5) {
     throw invalidArgument("The calculated MD5 hash of the key did not match the hash that was provided.", PREFIX);
+  }
   return key;
 }
 
 /** Returns the customer's key of a request that reads an object. Throws if the request has other encryption headers. */
 export function readingKeyFrom(call: Call): Uint8Array | undefined {
-  if (call.request.headers.has(PREFIX) || call.request.headers.has(KMS_KEY))
+  if (call.request.headers.has(PREFIX) || call.request.headers.has(KMS_KEY)) {
     throw new WireError(
       "BadRequest",
       "Of the encryption headers, requests that read an object can only have those of a customer key.",
     );
+  }
   return customerKeyFrom(call);
 }
 
 export function encryptionHeaders(info: EncryptionInfo | null): Record<string, string> {
   if (info === null) return {};
   if (info.kind === "SSE-S3") return { [PREFIX]: "AES256" };
-  if (info.kind === "SSE-C")
+  if (info.kind === "SSE-C") {
     return {
       [`${PREFIX}-customer-algorithm`]: "AES256",
       ...(info.customerKeyMd5 === "" ? {} : { [`${PREFIX}-customer-key-MD5`]: info.customerKeyMd5 }),
     };
+  }
   return {
     [PREFIX]: "aws:kms",
     [KMS_KEY]: info.keyId.startsWith(ARN) ? info.keyId : `${ARN}${info.keyId}`,

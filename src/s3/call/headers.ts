@@ -34,6 +34,7 @@ const COPY_SOURCE = "x-amz-copy-source";
 const METADATA_BYTES_MAX = 2048;
 const REDIRECT_BYTES_MAX = 2048;
 const TAGS_MAX = 10;
+
 const SHOWN: ReadonlyMap<string, string> = new Map([
   ["content-type", "Content-Type"],
   ["cache-control", "Cache-Control"],
@@ -48,8 +49,9 @@ export function refuseUnsupported(call: Call, mayAppend = false): void {
   for (const name of call.request.headers.keys()) {
     if (name.startsWith("x-minio-internal-")) throw invalidArgument("A header is reserved for internal use.", name);
   }
-  if (!mayAppend && call.parameter(WRITE_OFFSET) !== undefined)
+  if (!mayAppend && call.parameter(WRITE_OFFSET) !== undefined) {
     throw new WireError("NotImplemented", "Only a plain PutObject can append to an object.");
+  }
 }
 
 /** Returns everything that headers say about a new version. Only an append may have WRITE_OFFSET. */
@@ -78,16 +80,23 @@ export function metadataFrom(call: Call): Map<string, string> {
     const kept = name === "content-encoding" ? withoutAwsChunked(text) : text;
     if (kept !== "") metadata.set(name, kept);
   }
+
   const redirect = redirectLocationFrom(call);
   if (redirect !== null) metadata.set(REDIRECT_LOCATION_KEY, redirect);
+
   let bytes = 0;
-  for (const name of headers.keys())
+  for (const name of headers.keys()) {
     if (isUserMetadata(name)) bytes += addUserMetadata(metadata, name, headers.get(name) as string);
-  if (call.identity.isPresigned)
-    for (const [name, value] of call.query)
+  }
+  if (call.identity.isPresigned) {
+    for (const [name, value] of call.query) {
       if (isUserMetadata(name.toLowerCase())) bytes += addUserMetadata(metadata, name.toLowerCase(), value);
-  if (bytes > METADATA_BYTES_MAX)
+    }
+  }
+
+  if (bytes > METADATA_BYTES_MAX) {
     throw new WireError("MetadataTooLarge", "Your metadata headers exceed the maximum allowed metadata size.");
+  }
   return metadata;
 }
 
@@ -97,8 +106,10 @@ function isUserMetadata(name: string): boolean {
 
 /** Adds one entry and returns the bytes of its name and value. */
 function addUserMetadata(metadata: Map<string, string>, name: string, value: string): number {
-  if (!/^[!#$%&'*+\-.^_`|~0-9a-z]+$/.test(name))
+  if (!/^[!#$%&'*+\-.^_`|~0-9a-z]+$/.test(name)) {
     throw invalidArgument("A metadata name contains characters that are not allowed in header names.", name);
+  }
+
   const text = decodeMetadata(value);
   metadata.set(canonicalHeader(name), text);
   return name.length + Buffer.byteLength(text);
@@ -111,11 +122,12 @@ function addUserMetadata(metadata: Map<string, string>, name: string, value: str
 export function redirectLocationFrom(call: Call): string | null {
   const value = call.parameter("x-amz-website-redirect-location");
   if (value === undefined || value === "") return null;
-  if (!/^(?:\/|https?:\/\/)[\x21-\x7e]*$/.test(value) || value.length > REDIRECT_BYTES_MAX)
+  if (!/^(?:\/|https?:\/\/)[\x21-\x7e]*$/.test(value) || value.length > REDIRECT_BYTES_MAX) {
     throw new WireError(
       "InvalidRedirectLocation",
       "The website redirect location must have a prefix of 'http://' or 'https://' or '/'.",
     );
+  }
   return value;
 }
 
@@ -125,21 +137,26 @@ export function memberMetadata(fields: ReadonlyMap<string, string>): Map<string,
   let bytes = 0;
   for (const [name, value] of fields) {
     // biome-ignore lint/suspicious/noControlCharactersInRegex: the expression finds control characters
-    if (/[\u0000-\u0008\u000a-\u001f\u007f]/.test(value))
+    if (/[\u0000-\u0008\u000a-\u001f\u007f]/.test(value)) {
       throw invalidArgument("Metadata of an archive member contains characters that are not allowed in headers.", name);
+    }
+
     if ((KEPT as readonly string[]).includes(name)) metadata.set(name, value);
     if (!/^x-amz-meta-[!#$%&'*+\-.^_`|~0-9a-z]+$/.test(name)) continue;
     bytes += name.length + Buffer.byteLength(value);
     metadata.set(canonicalHeader(name), value);
   }
-  if (bytes > METADATA_BYTES_MAX)
+
+  if (bytes > METADATA_BYTES_MAX) {
     throw new WireError("MetadataTooLarge", "Metadata of an archive member exceeds the maximum allowed metadata size.");
+  }
   return metadata;
 }
 
 /** Encodes user metadata. As in MinIO, text that is not ASCII is Q-encoded (RFC 2047). */
 export function toWire(text: string): string {
   if (/^[\u0020-\u007e]*$/.test(text)) return text;
+
   let out = "";
   for (const byte of Buffer.from(text, "utf8")) {
     const c = String.fromCharCode(byte);
@@ -166,8 +183,9 @@ function canonicalHeader(name: string): string {
 export function storageClassFrom(call: Call): string | null {
   const value = call.parameter("x-amz-storage-class");
   if (value === undefined || value === "") return null;
-  if (value !== "STANDARD" && value !== "REDUCED_REDUNDANCY")
+  if (value !== "STANDARD" && value !== "REDUCED_REDUNDANCY") {
     throw new WireError("InvalidStorageClass", "Invalid storage class.");
+  }
   return value;
 }
 
@@ -182,14 +200,18 @@ export function taggingFrom(value: string | undefined): string {
 /** Throws if there are more than `max` tags, or if a tag is invalid or repeated. As on MinIO, `aws:` is allowed. */
 export function checkTags(tags: readonly (readonly [string, string])[], max: number): void {
   if (tags.length > max) throw new WireError("BadRequest", `Object tags cannot be greater than ${max}`);
+
   const seen = new Set<string>();
   for (const [key, value] of tags) {
-    if (key === "" || !isTagText(key) || [...key].length > TAG_KEY_MAX)
+    if (key === "" || !isTagText(key) || [...key].length > TAG_KEY_MAX) {
       throw new WireError("InvalidTag", "The TagKey you have provided is invalid", { tagKey: key });
-    if (!isTagText(value) || [...value].length > TAG_VALUE_MAX)
+    }
+    if (!isTagText(value) || [...value].length > TAG_VALUE_MAX) {
       throw new WireError("InvalidTag", "The TagValue you have provided is invalid", { tagKey: key, tagValue: value });
-    if (seen.has(key))
+    }
+    if (seen.has(key)) {
       throw new WireError("InvalidTag", "Cannot provide multiple Tags with the same key", { tagKey: key });
+    }
     seen.add(key);
   }
 }
@@ -200,6 +222,7 @@ export function encodeTags(tags: readonly (readonly [string, string])[]): string
     .map(([k, v]) => `${queryEscape(k)}=${queryEscape(v)}`)
     .join("&");
 }
+
 /** Encodes like Go's url.QueryEscape, because MinIO stores tags so. */
 export function queryEscape(text: string): string {
   return encodeURIComponent(text)
@@ -217,8 +240,10 @@ export function conditionsFrom(call: Call, prefix = ""): Conditions {
   const ifNoneMatch = conditionOf(call, prefix, "if-none-match");
   const modified = pastDateOf(call, conditionOf(call, prefix, "if-modified-since"));
   const unmodified = dateOf(conditionOf(call, prefix, "if-unmodified-since"));
-  if (ifMatch === undefined && ifNoneMatch === undefined && modified === null && unmodified === null)
+  if (ifMatch === undefined && ifNoneMatch === undefined && modified === null && unmodified === null) {
     return NO_CONDITIONS;
+  }
+
   return {
     ...(ifMatch === undefined ? {} : { ifMatch: etagList(ifMatch) }),
     ...(ifNoneMatch === undefined ? {} : { ifNoneMatch: etagList(ifNoneMatch) }),
@@ -234,6 +259,7 @@ function conditionOf(call: Call, prefix: string, name: string): string | undefin
 function etagList(value: string): string[] {
   return value.split(",").map((etag) => etag.trim().replace(/^"(.*)"$/, "$1"));
 }
+
 function dateOf(value: string | undefined): number | null {
   if (value === undefined) return null;
   const ms = Date.parse(value);
@@ -259,21 +285,26 @@ export interface ByteRange {
  */
 export function rangeFrom(header: string | undefined, sizeBytes: number): ByteRange | null {
   if (header === undefined) return null;
+
   const match = /^bytes=(\d*)-(\d*)$/.exec(header.trim());
   if (match === null || (match[1] === "" && match[2] === "")) return null;
-  const [first, last] = [match[1] as string, match[2] as string];
+  const first = match[1] as string;
+  const last = match[2] as string;
   if (first !== "" && last !== "" && Number(last) < Number(first)) return null; // ignored by RFC 9110
+
   const unsatisfiable = (): WireError =>
     new WireError("InvalidRange", "The requested range is not satisfiable", {
       actualObjectSize: sizeBytes,
       rangeRequested: header.trim(),
     });
+
   if (first === "") {
     const suffix = Number(last);
     if (suffix === 0) throw unsatisfiable();
     if (sizeBytes === 0) return null;
     return { first: Math.max(0, sizeBytes - suffix), last: sizeBytes - 1 };
   }
+
   const start = Number(first);
   if (start >= sizeBytes) throw unsatisfiable();
   return { first: start, last: last === "" ? sizeBytes - 1 : Math.min(Number(last), sizeBytes - 1) };
@@ -284,6 +315,7 @@ export function rangeFrom(header: string | undefined, sizeBytes: number): ByteRa
 export function quoted(etag: string): string {
   return `"${etag}"`;
 }
+
 const DAYS = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"];
 const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 /** Numbers from 0 to 59 with two digits. */
@@ -294,10 +326,14 @@ export function httpDate(ns: bigint): string {
   const date = new Date(Number(ns / 1_000_000n));
   const year = date.getUTCFullYear();
   if (!(year >= 1000 && year <= 9999)) return date.toUTCString();
+
   const day = `${DAYS[date.getUTCDay()]}, ${TWO_DIGITS[date.getUTCDate()]} ${MONTHS[date.getUTCMonth()]} ${year}`;
-  const [hours, minutes, seconds] = [date.getUTCHours(), date.getUTCMinutes(), date.getUTCSeconds()];
-  return `${day} ${TWO_DIGITS[hours]}:${TWO_DIGITS[minutes]}:${TWO_DIGITS[seconds]} GMT`;
+  const hours = TWO_DIGITS[date.getUTCHours()];
+  const minutes = TWO_DIGITS[date.getUTCMinutes()];
+  const seconds = TWO_DIGITS[date.getUTCSeconds()];
+  return `${day} ${hours}:${minutes}:${seconds} GMT`;
 }
+
 export function isoDate(ns: bigint): string {
   return new Date(Number(ns / 1_000_000n)).toISOString();
 }
@@ -311,6 +347,7 @@ const ACCEPT_RANGES: Header = ["Accept-Ranges", "bytes"];
 /** Returns the headers of GET and HEAD, except for length and range. */
 export function objectHeaders(info: VersionInfo): Header[] {
   const headers: Header[] = [["ETag", quoted(info.etag)], ["Last-Modified", httpDate(info.modTimeNs)], ACCEPT_RANGES];
+
   const id = versionIdHeader(info);
   if (id !== null) headers.push(["x-amz-version-id", id]);
   const storageClass = shownStorageClass(info);
@@ -318,6 +355,7 @@ export function objectHeaders(info: VersionInfo): Header[] {
   if (info.tagging !== "") headers.push(["x-amz-tagging-count", String(decodeTags(info.tagging).length)]);
   const replication = replicationStatusOf(info.internal) ?? info.metadata.get("X-Amz-Replication-Status");
   if (replication !== undefined) headers.push(["x-amz-replication-status", toWire(replication)]);
+
   for (const name of info.metadata.keys()) {
     const value = info.metadata.get(name) as string;
     const lower = name.toLowerCase();
@@ -325,6 +363,7 @@ export function objectHeaders(info: VersionInfo): Header[] {
     if (content !== undefined) headers.push([content, headerValue(value)]);
     else if (isShown(lower)) headers.push([lower, toWire(value)]);
   }
+
   if (info.encryption !== null) headers.push(...Object.entries(encryptionHeaders(info.encryption)));
   return headers;
 }
@@ -345,8 +384,9 @@ export function checksumHeaders(
   } | null,
 ): Record<string, string> {
   if (checksum === null) return {};
-  const value =
-    checksum.type === "COMPOSITE" && (checksum.parts ?? 0) > 0 ? `${checksum.value}-${checksum.parts}` : checksum.value;
+
+  const isOfParts = checksum.type === "COMPOSITE" && (checksum.parts ?? 0) > 0;
+  const value = isOfParts ? `${checksum.value}-${checksum.parts}` : checksum.value;
   return {
     [checksumAlgorithmOf(checksum.algorithm).header]: value,
     ...(checksum.type === undefined ? {} : { "x-amz-checksum-type": checksum.type }),
@@ -355,19 +395,24 @@ export function checksumHeaders(
 
 export function checksumNameFrom(value: string | undefined): ChecksumName | null {
   if (value === undefined || value === "") return null;
+
   const found = checksumAlgorithmOf(value);
-  if (found === undefined)
+  if (found === undefined) {
     throw new WireError(
       "InvalidRequest",
       "Checksum algorithm provided is unsupported. Please try again with any of the valid types: [CRC32, CRC32C, CRC64NVME, MD5, SHA1, SHA256, SHA512, XXHASH128, XXHASH3, XXHASH64]",
     );
+  }
   return found.name;
 }
+
 export function checksumTypeFrom(value: string | undefined): ChecksumType | null {
   if (value === undefined || value === "") return null;
+
   const upper = value.toUpperCase();
-  if (upper !== "COMPOSITE" && upper !== "FULL_OBJECT")
+  if (upper !== "COMPOSITE" && upper !== "FULL_OBJECT") {
     throw new WireError("InvalidRequest", "Value for x-amz-checksum-type header is invalid.");
+  }
   return upper;
 }
 
@@ -375,22 +420,24 @@ export function checksumTypeFrom(value: string | undefined): ChecksumType | null
 export function versionIdFrom(value: string | undefined): string | undefined {
   if (value === undefined || value === "") return undefined;
   if (value === "null") return value;
-  if (!/^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/i.test(value))
+  if (!/^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/i.test(value)) {
     throw new WireError("InvalidArgument", "Invalid version id specified", {
       argumentName: "versionId",
       argumentValue: value.slice(0, 128),
     });
+  }
   return value.toLowerCase();
 }
 
 /** Parses `?partNumber`. */
 export function partNumberFrom(value: string): number {
-  if (!/^\d{1,9}$/.test(value) || Number(value) < 1 || Number(value) > PART_NUMBER_MAX)
+  if (!/^\d{1,9}$/.test(value) || Number(value) < 1 || Number(value) > PART_NUMBER_MAX) {
     throw invalidArgument(
       `Part number must be an integer between 1 and ${PART_NUMBER_MAX}, inclusive`,
       "partNumber",
       value,
     );
+  }
   return Number(value);
 }
 
@@ -416,11 +463,12 @@ export function copySourceFrom(header: string): CopySource {
   const slash = path.indexOf("/");
   const key = path.slice(slash + 1);
   if (slash <= 0 || key === "") throw invalidArgument("Invalid copy source object key", COPY_SOURCE, header);
-  const versionId =
-    question < 0 ? undefined : parseQuery(header.slice(question + 1)).find(([k]) => k === "versionId")?.[1];
-  const id = versionIdFrom(versionId);
+
+  const query = question < 0 ? [] : parseQuery(header.slice(question + 1));
+  const id = versionIdFrom(query.find(([k]) => k === "versionId")?.[1]);
   return { bucket: path.slice(0, slash), key, ...(id === undefined ? {} : { versionId: id }) };
 }
+
 /**
  * Decodes the path of a copy source. An invalid escape is an error. If the slashes are escaped, too, the client encoded
  * it as a form's value, in which "+" is a space.
@@ -435,6 +483,7 @@ function decodedSource(path: string): string {
 }
 
 const INTEGER_MAX = 2_147_483_647;
+
 /** Parses an integer. Values above `bounds.max` are reduced to it. Throws InvalidArgument below `bounds.min`. */
 export function integerFrom(
   value: string | undefined,
@@ -443,15 +492,11 @@ export function integerFrom(
   bounds: { readonly min: number; readonly max: number },
 ): number {
   if (value === undefined || value === "") return fallback;
+
   const number = Number(value);
-  if (!/^-?\d{1,15}$/.test(value) || number < bounds.min || number > INTEGER_MAX)
-    throw new WireError(
-      "InvalidArgument",
-      `Argument ${name} must be an integer between ${bounds.min} and 2147483647.`,
-      {
-        argumentName: name,
-        argumentValue: value,
-      },
-    );
+  if (!/^-?\d{1,15}$/.test(value) || number < bounds.min || number > INTEGER_MAX) {
+    const message = `Argument ${name} must be an integer between ${bounds.min} and ${INTEGER_MAX}.`;
+    throw new WireError("InvalidArgument", message, { argumentName: name, argumentValue: value });
+  }
   return Math.min(number, bounds.max);
 }

@@ -18,10 +18,16 @@ export const SETTING_TIMES = {
   retention: "x-minio-source-replication-retention-timestamp",
   legalHold: "x-minio-source-replication-legalhold-timestamp",
 } as const;
+
 /** Every replicated write, part or delete has one of these headers. */
 const REPLICATION_HEADERS = ["x-minio-source-replication-request", REPLICATION_CHECK, SOURCE_MARKER] as const;
 const SEAL_PARTS = ["Iv", "Seal-Algorithm", "Sealed-Key"] as const;
 const SEAL_TEXT = /^[\w+/=-]{1,256}$/;
+/** The headers with an encrypted checksum, and the MetaSys entries in which they are stored. */
+const SEALED_CHECKSUMS = [
+  ["x-minio-replication-ssec-crc", CRC_KEY],
+  ["x-sherd-replication-ssec-crc", OWN_CRC_KEY],
+] as const;
 const AHEAD_NS_MAX = 5_000_000_000n;
 const TAGS_AHEAD_NS_MAX = 15n * 60n * 1_000_000_000n;
 
@@ -34,8 +40,9 @@ export function isReplicated(headers: ReadonlyMap<string, string>): boolean {
 /** Throws if a request that is not replicated chooses the id of the new version. It could overwrite an old one. */
 export function refuseChosenVersion(call: Call): void {
   const id = call.query.get("versionId");
-  if (id !== undefined && id !== "")
+  if (id !== undefined && id !== "") {
     throw invalidArgument("This operation does not accept a version-id.", "versionId", id.slice(0, 128));
+  }
 }
 
 /** Returns a header's time in ns since 1970; null if it is absent or Go's zero time. Throws InvalidArgument. */
@@ -54,6 +61,7 @@ export function pastTimeFrom(call: Call, name: string): bigint | null {
   const timeNs = timeFrom(call, name);
   const aheadNs = (timeNs ?? 0n) - call.objects.clock.nowNs();
   if (aheadNs <= AHEAD_NS_MAX) return timeNs;
+
   const seconds = aheadNs / 1_000_000_000n;
   throw new ObjectError("ClockAhead", `${name} is ${seconds} s ahead of this server: check the clocks of both sites.`);
 }
@@ -88,15 +96,18 @@ export function sourceEtagFrom(call: Call): string {
 export function sealFrom(call: Call, isUpload: boolean): Map<string, Uint8Array> | null {
   const { headers } = call.request;
   if (!hasSeal(call)) return null;
+
   const seal = new Map<string, Uint8Array>();
   for (const part of SEAL_PARTS) {
     const value = headers.get(sealHeaderOf(part)) ?? "";
     if (!SEAL_TEXT.test(value)) throw invalidArgument("The sealed key is incomplete or not valid.", sealHeaderOf(part));
     seal.set(`X-Minio-Internal-Server-Side-Encryption-${part}`, Buffer.from(value));
   }
+
   // It says that each part has a key of its own, which holds for every upload.
-  if (isUpload || headers.has("x-minio-replication-encrypted-multipart"))
+  if (isUpload || headers.has("x-minio-replication-encrypted-multipart")) {
     seal.set("X-Minio-Internal-Encrypted-Multipart", new Uint8Array(0));
+  }
   for (const [name, value] of sealedChecksumFrom(call)) seal.set(name, value);
   return seal;
 }
@@ -104,10 +115,7 @@ export function sealFrom(call: Call, isUpload: boolean): Map<string, Uint8Array>
 /** Returns the MetaSys entry with the encrypted checksum of a version with SSE-C, if the request has one. */
 export function sealedChecksumFrom({ request }: Call): ReadonlyMap<string, Uint8Array> {
   const entries = new Map<string, Uint8Array>();
-  for (const [header, name] of [
-    ["x-minio-replication-ssec-crc", CRC_KEY],
-    ["x-sherd-replication-ssec-crc", OWN_CRC_KEY],
-  ] as const) {
+  for (const [header, name] of SEALED_CHECKSUMS) {
     const value = request.headers.get(header) ?? "";
     if (value !== "") entries.set(name, Buffer.from(value, "base64"));
   }

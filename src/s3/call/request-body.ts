@@ -67,9 +67,11 @@ class CheckedBody implements ObjectBody {
   get sizeBytes(): number {
     return this.raw.sizeBytes;
   }
+
   get sizeIsMax(): boolean {
     return this.raw.sizeIsMax;
   }
+
   get declares(): ChecksumName | null {
     return this.declared?.algorithm.name ?? null;
   }
@@ -85,18 +87,23 @@ class CheckedBody implements ObjectBody {
   verify(digests: Digests): void {
     const { declared, md5, sha256, raw } = this;
     this.call.bodyEnded();
+
     const computedSha256 = sha256 === null ? null : digests.sha256.toHex();
-    if (computedSha256 !== sha256)
+    if (computedSha256 !== sha256) {
       throw new WireError(
         "XAmzContentSHA256Mismatch",
         "The provided 'x-amz-content-sha256' header does not match what was computed.",
         { clientSha256: sha256, computedSha256 },
       );
-    if (md5 !== null && !md5.equals(digests.md5))
+    }
+
+    if (md5 !== null && !md5.equals(digests.md5)) {
       throw new WireError("BadDigest", "The Content-MD5 you specified did not match what we received.", {
         expectedDigest: md5.toString("hex"),
         calculatedDigest: Buffer.from(digests.md5).toString("base64"),
       });
+    }
+
     if (declared === null) return;
     this.value ??= raw.trailers?.get(declared.algorithm.header) ?? null;
     if (this.value === null) throw new WireError("MalformedTrailerError", S3_ERRORS.MalformedTrailerError.message);
@@ -131,8 +138,9 @@ function ownBody(call: Call): RawBody {
 function verifyChecksum(declared: Declared, value: string, digests: Digests): void {
   const { algorithm } = declared;
   const given = rawChecksum(algorithm, value, declared.value === null ? "trailing header" : "header");
-  if (!Buffer.from(given).equals(digests[algorithm.digest]))
+  if (!Buffer.from(given).equals(digests[algorithm.digest])) {
     throw new WireError("BadDigest", `The ${algorithm.name} you specified did not match the calculated checksum.`);
+  }
 }
 
 /** Decodes a checksum. Throws if it is not valid for the algorithm. */
@@ -144,8 +152,9 @@ export function rawChecksum(
   try {
     return checksumFromBase64(algorithm.name, value);
   } catch (cause) {
-    if (cause instanceof ChecksumError)
+    if (cause instanceof ChecksumError) {
       throw new WireError("InvalidRequest", `Value for ${algorithm.header} ${where} is invalid.`, {}, { cause });
+    }
     throw cause;
   }
 }
@@ -157,6 +166,7 @@ export function rawChecksum(
 export function declaredChecksum(call: Call): Declared | null {
   const { headers } = call.request;
   refuseUnknownChecksums(headers);
+
   const found: Declared[] = [];
   for (const algorithm of CHECKSUM_ALGORITHMS) {
     const value = headers.get(algorithm.header);
@@ -168,6 +178,7 @@ export function declaredChecksum(call: Call): Declared | null {
     const algorithm = checksumAlgorithmOfHeader(name);
     if (algorithm !== undefined) found.push({ algorithm, value: null });
   }
+
   if (found.length > 1) throw moreThanOne();
   return found[0] ?? null;
 }
@@ -186,8 +197,9 @@ function refuseUnknownChecksums(headers: ReadonlyMap<string, string>): void {
 }
 
 function refuseUnknownChecksum(name: string): void {
-  if (CHECKSUM_HEADER.test(name) && checksumAlgorithmOfHeader(name) === undefined)
+  if (CHECKSUM_HEADER.test(name) && checksumAlgorithmOfHeader(name) === undefined) {
     checksumNameFrom(name.slice("x-amz-checksum-".length));
+  }
 }
 
 /** Parses `x-amz-trailer` into names in lower case. */
@@ -212,9 +224,11 @@ export function hasBodyDigest(call: Call): boolean {
 /** Decodes Content-MD5. Throws InvalidDigest. */
 export function contentMd5(header: string | undefined): Buffer | null {
   if (header === undefined) return null;
+
   const raw = Buffer.from(header, "base64");
-  if (raw.length !== 16 || raw.toString("base64") !== header)
+  if (raw.length !== 16 || raw.toString("base64") !== header) {
     throw new WireError("InvalidDigest", "The Content-Md5 you specified is not valid.", { contentMd5: header });
+  }
   return raw;
 }
 
@@ -223,21 +237,25 @@ function bodySize(call: Call): number {
   const { headers } = call.request;
   if (call.identity.payload.kind === "chunked") {
     const decoded = headers.get("x-amz-decoded-content-length") ?? "";
-    if (!/^\d{1,16}$/.test(decoded) || !Number.isSafeInteger(Number(decoded)))
+    if (!/^\d{1,16}$/.test(decoded) || !Number.isSafeInteger(Number(decoded))) {
       throw new WireError("MissingContentLength", S3_ERRORS.MissingContentLength.message);
+    }
     return Number(decoded);
   }
+
   const length = headers.get("content-length");
   if (length !== undefined) return parseLength(length);
-  if (headers.has("transfer-encoding"))
+  if (headers.has("transfer-encoding")) {
     throw new WireError("MissingContentLength", "You must provide the Content-Length HTTP header.");
+  }
   return 0;
 }
 
 function parseLength(text: string): number {
   const length = Number(text);
-  if (!/^\d{1,16}$/.test(text) || !Number.isSafeInteger(length))
+  if (!/^\d{1,16}$/.test(text) || !Number.isSafeInteger(length)) {
     throw invalidArgument("The content length is not a number.", "Content-Length", text);
+  }
   return length;
 }
 
@@ -274,6 +292,7 @@ class ExactBody implements RawBody {
       if (this.left > 0) throw new WireError("IncompleteBody", S3_ERRORS.IncompleteBody.message);
       return null;
     }
+
     this.left -= chunk.length;
     if (this.left < 0) throw new WireError("IncompleteBody", S3_ERRORS.IncompleteBody.message);
     return chunk;
@@ -292,6 +311,7 @@ export async function readDocument(
   const body = checksumOf === "document" ? requestBody(call) : requestBody(call, null);
   const document = body.sizeBytes > bytesMax ? null : await readText(body, body.sizeBytes, call.signal);
   if (document === null) throw new WireError("MaxMessageLengthExceeded", S3_ERRORS.MaxMessageLengthExceeded.message);
+
   body.verify(call.digest(document, body.digests));
   await call.permit?.renew();
   return document;

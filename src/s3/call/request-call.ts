@@ -139,9 +139,11 @@ export class RequestCall implements Call, PermitDeps {
 
   async callerFor(check: Check): Promise<Caller> {
     if (this.identity.principal.kind === "root") return this;
+
     const principal = this.presentPrincipal();
     const permit = new RequestPermit(this, principal);
     permit.add(check);
+
     this.evaluateAs(principal, null);
     await check();
     return { accessKey: this.accessKey, signal: this.signal, source: this.source, permit };
@@ -158,6 +160,7 @@ export class RequestCall implements Call, PermitDeps {
   presentPrincipal(): Principal {
     const { found, principal } = this.identity;
     if (found === null) return principal;
+
     const present = findAgain(this.deps.auth.identities, found);
     if (present === null) throw denied();
     return present.principal;

@@ -11,7 +11,8 @@ import { type Call, type Reply, xmlReply } from "./call.ts";
 import { httpDate, quoted, rangeFrom } from "./headers.ts";
 
 const FOLDER = ".system-d26a9498-cb7c-4a87-a44a-8ae204f5ba6c/";
-const [SYSTEM, CAPACITY] = [`${FOLDER}system.xml`, `${FOLDER}capacity.xml`];
+const SYSTEM = `${FOLDER}system.xml`;
+const CAPACITY = `${FOLDER}capacity.xml`;
 /** The block size in KiB that Veeam proposes for new jobs. Large blocks make fewer objects. */
 const BLOCK_KIB = 4096;
 
@@ -27,8 +28,10 @@ export async function veeamDocument(call: Call): Promise<Reply> {
     "Last-Modified": httpDate(call.objects.clock.nowNs()),
     "Accept-Ranges": "bytes",
   };
+
   const range = rangeFrom(call.request.headers.get("range"), document.length); // the text is ASCII
   if (range === null) return xmlReply(200, document, headers);
+
   const { first, last } = range;
   const part = { ...headers, "Content-Range": `bytes ${first}-${last}/${document.length}` };
   return xmlReply(206, document.slice(first, last + 1), part);
@@ -56,6 +59,7 @@ function systemDocument(): string {
 async function capacityDocument({ objects, bucket: name, usableSpace }: Call): Promise<string> {
   const [bucket, usage, space] = await Promise.all([bucketOf(objects, name), objects.store.usage(name), usableSpace()]);
   if (usage === null) throw new WireError("SlowDownRead", "The size of the bucket is not known yet.");
+
   const capacity = quotaBytes(bucket.metadata.documents.quota) ?? space.totalBytes;
   return xmlDocument(
     "CapacityInfo",
