@@ -44,8 +44,10 @@ export function aclFromHeaders(
   const canned = call.parameter("x-amz-acl");
   const grants = grantsFrom(call, accounts);
   if (canned === undefined || canned === "") return grants.length === 0 ? null : { owner, grants: bounded(grants) };
-  if (grants.length > 0)
+
+  if (grants.length > 0) {
     throw new WireError("InvalidRequest", "Specifying both Canned ACLs and Header Grants is not allowed");
+  }
   return cannedAcl(cannedName(canned), owner, bucketOwner);
 }
 
@@ -61,8 +63,9 @@ function grantsFrom(call: Pick<Call, "parameter">, accounts: Accounts): Grant[] 
 
 function cannedName(canned: string): (typeof CANNED)[number] {
   const name = CANNED.find((known) => known === canned);
-  if (name === undefined)
+  if (name === undefined) {
     throw new WireError("InvalidArgument", "", { argumentName: "x-amz-acl", argumentValue: canned.slice(0, 128) });
+  }
   return name;
 }
 
@@ -75,6 +78,7 @@ function granteesOf(given: string, accounts: Accounts, header: string): string[]
       .slice(equals + 1)
       .trim()
       .replaceAll('"', "");
+
     if (kind === "id") return accountOf(value, accounts, "id");
     if (kind === "uri") return groupOf(value, "uri");
     if (kind === "emailaddress") return mailOf(value, accounts);
@@ -95,6 +99,7 @@ function accountOf(id: string, accounts: Accounts, argumentName = "CanonicalUser
     argumentValue: id.slice(0, 128),
   });
 }
+
 function groupOf(uri: string, argumentName = "Group/URI"): string {
   if (GROUPS.includes(uri)) return uri;
   throw new WireError("InvalidArgument", "Invalid group uri", {
@@ -102,6 +107,7 @@ function groupOf(uri: string, argumentName = "Group/URI"): string {
     argumentValue: uri.slice(0, 128),
   });
 }
+
 function mailOf(address: string, accounts: Accounts): string {
   const account = accounts.accountByName(address);
   if (account !== null && address.includes("@")) return account.canonicalId;
@@ -112,8 +118,9 @@ function mailOf(address: string, accounts: Accounts): string {
 }
 
 function bounded(grants: Grant[]): Grant[] {
-  if (grants.length > GRANTS_MAX)
+  if (grants.length > GRANTS_MAX) {
     throw new WireError("MalformedACLError", `A list can have at most ${GRANTS_MAX} grants.`);
+  }
   return grants;
 }
 
@@ -123,9 +130,12 @@ export function aclFromDocument(bytes: Uint8Array, accounts: Accounts, owner: st
   const list = child(root, "AccessControlList");
   const ownerElement = child(root, "Owner");
   if (list === undefined || ownerElement === undefined) throw malformed();
+
   const named = childText(ownerElement, "ID");
-  if (named !== undefined && accountOf(named, accounts) !== owner)
+  if (named !== undefined && accountOf(named, accounts) !== owner) {
     throw new WireError("AccessDenied", S3_ERRORS.AccessDenied.message);
+  }
+
   const grants = childrenOf(list, "Grant").map((grant): Grant => {
     const grantee = child(grant, "Grantee");
     const permission = PERMISSIONS.find((p) => p === childText(grant, "Permission"));
@@ -147,10 +157,13 @@ function documentOf(bytes: Uint8Array): XmlElement {
 function granteeOf(grantee: XmlElement, accounts: Accounts): string {
   const id = childText(grantee, "ID");
   if (id !== undefined) return accountOf(id, accounts);
+
   const uri = childText(grantee, "URI");
   if (uri !== undefined) return groupOf(uri);
+
   const mail = childText(grantee, "EmailAddress");
   if (mail !== undefined) return mailOf(mail, accounts);
+
   throw malformed();
 }
 
@@ -172,7 +185,9 @@ export function aclDocument({ owner, grants }: Acl, accounts: Accounts, groupsFi
     isGroup(name)
       ? `<Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="Group"><URI>${escapeXml(name)}</URI></Grantee>`
       : `<Grantee xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" xsi:type="CanonicalUser">${account(name)}</Grantee>`;
-  const [groups, others] = [grants.filter((g) => isGroup(g.grantee)), grants.filter((g) => !isGroup(g.grantee))];
+
+  const groups = grants.filter((g) => isGroup(g.grantee));
+  const others = grants.filter((g) => !isGroup(g.grantee));
   const list = (groupsFirst ? [...groups, ...others] : grants).map(
     (g) => `<Grant>${grantee(g.grantee)}<Permission>${g.permission}</Permission></Grant>`,
   );

@@ -16,6 +16,7 @@ import { decodeTags } from "../wire/header-text.ts";
 export async function authorize(operation: Operation, call: Call): Promise<void> {
   const expected = call.parameter(EXPECTED_OWNER);
   if (expected !== undefined) await demandExpectedOwner(call, expected, call.bucket);
+
   if (operation.hasSource) {
     const source = copySourceOf(call);
     const { bucket, key } = source;
@@ -23,15 +24,19 @@ export async function authorize(operation: Operation, call: Call): Promise<void>
     if (operation.makesVersion) await seeCopiedTags(call, source);
     await demandExpectedOwner(call, call.parameter("x-amz-source-expected-bucket-owner"), bucket);
   }
+
   if (call.access.mayEverything) return;
   for (const wanted of await operation.rights(call, operation)) {
     if (await call.access.may(wanted)) continue;
+
     // Only callers who may list the bucket learn that a key does not exist. Others get AccessDenied.
-    if (!(operation.readsObject && (await isMissing(wanted, call)) && (await mayList(call)))) throw denied();
+    const learnsOfAbsence = operation.readsObject && (await isMissing(wanted, call)) && (await mayList(call));
+    if (!learnsOfAbsence) throw denied();
   }
 }
 
 const REQUEST_TAGS = "s3:requestobjecttag";
+
 /**
  * A copy has the tags of its source unless the directive says REPLACE. Policies must see those instead of the ignored
  * header.
@@ -40,7 +45,9 @@ async function seeCopiedTags(call: Call, source: Omit<Wanted, "anyOf">): Promise
   const { access } = call;
   if (call.parameter("x-amz-tagging-directive") === "REPLACE" || access.mayEverything) return;
   if (!(await requestsTags(call))) return;
-  access.values.setRequestTags(decodeTags(await access.taggingOf({ ...source, anyOf: ["s3:GetObject"] })));
+
+  const tagging = await access.taggingOf({ ...source, anyOf: ["s3:GetObject"] });
+  access.values.setRequestTags(decodeTags(tagging));
 }
 
 /** Whether a policy that applies to the bucket has conditions on the tags that the request sets. */
@@ -64,11 +71,13 @@ export async function demandLock(
 ): Promise<void> {
   const set = Object.entries(lock).flatMap(([name, value]) => (value === undefined ? [] : [[name, value] as const]));
   call.access.values.setLock(new Map(set));
+
   await call.require(async () => {
     if (!(await requestsLock(call))) return;
     await call.access.demand(onObject(action, call.bucket, call.key, call.query.get("versionId")));
-    if (action === "s3:PutObjectRetention")
+    if (action === "s3:PutObjectRetention") {
       for (const wanted of onBypass(call, call.key)) await call.access.demand(wanted);
+    }
   });
 }
 
@@ -138,8 +147,9 @@ export async function demandDeletion(
   etag?: string,
 ): Promise<void> {
   const headers = { "if-match": etag };
-  for (const wanted of [onObject("s3:DeleteObject", call.bucket, key, versionId), ...onBypass(call, key)])
+  for (const wanted of [onObject("s3:DeleteObject", call.bucket, key, versionId), ...onBypass(call, key)]) {
     await call.access.demand({ ...wanted, versionId, headers });
+  }
 }
 
 /** Authorizes PutObjectTagging after the body is read, because policies can have conditions on its tags. */
@@ -162,22 +172,30 @@ export async function visibleBuckets(
 ): Promise<readonly ListedBucket[]> {
   const { access, objects } = call;
   const canListAll = await access.may({ anyOf: ["s3:ListAllMyBuckets"], bucket: "", key: "" });
+
   const seen: ListedBucket[] = [];
   for await (const bucket of objects.buckets.list(isWanted)) {
-    if (!access.ownsBucket(bucket.settings) || !(canListAll || (await maySee(call, bucket)))) continue;
-    if (seen.push(bucket) === limit) break;
+    const isVisible = access.ownsBucket(bucket.settings) && (canListAll || (await maySee(call, bucket)));
+    if (!isVisible) continue;
+
+    seen.push(bucket);
+    if (seen.length === limit) break;
   }
   if (canListAll || seen.length > 0) return seen;
-  for await (const bucket of objects.buckets.list((name) => !isWanted(name)))
+
+  // The list is empty rather than denied if the caller may see a bucket that it has not asked for.
+  for await (const bucket of objects.buckets.list((name) => !isWanted(name))) {
     if (access.ownsBucket(bucket.settings) && (await maySee(call, bucket))) return seen;
+  }
   throw denied();
 }
 
 /** False if the bucket's settings cannot be read, because its policy may deny it. */
 async function maySee({ access }: Call, { name, settings }: ListedBucket): Promise<boolean> {
   if (settings === null) return false;
-  for (const action of ["s3:ListBucket", "s3:GetBucketLocation"])
+  for (const action of ["s3:ListBucket", "s3:GetBucketLocation"]) {
     if (await access.may({ anyOf: [action], bucket: name, key: "", settings })) return true;
+  }
   return false;
 }
 

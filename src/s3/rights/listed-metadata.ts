@@ -12,9 +12,11 @@ import { onObject } from "./authorize.ts";
 /** Returns XML elements for each object of a page. They are "" without the parameter or without permission. */
 export async function listedMetadata(call: Call, page: readonly ListedObject[]): Promise<readonly string[]> {
   if (call.query.get("metadata") !== "true") return page.map(() => "");
+
   const allowed = (action: string, { key, version }: ListedObject): Promise<boolean> =>
     call.access.may(onObject(action, call.bucket, key, version.versionId === "null" ? undefined : version.versionId));
   const found = await listedMetadataOf(call.objects, call.bucket, page, (object) => allowed("s3:GetObject", object));
+
   const out: string[] = [];
   for (const [i, object] of page.entries()) {
     const one = found[i] ?? null;

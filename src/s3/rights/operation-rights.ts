@@ -44,12 +44,16 @@ export const toListBuckets: Rights = ({ access }) => {
 export const toCreateBucket: Rights = (call) => {
   const { bucket, request } = call;
   const actions = ["s3:CreateBucket"];
-  if (request.headers.get("x-amz-bucket-object-lock-enabled")?.toLowerCase() === "true")
+  if (request.headers.get("x-amz-bucket-object-lock-enabled")?.toLowerCase() === "true") {
     actions.push("s3:PutBucketObjectLockConfiguration", "s3:PutBucketVersioning");
+  }
+
   const ownership = call.parameter("x-amz-object-ownership");
-  if (hasAcl(call) && (ownership ?? call.access.defaultOwnership) !== "BucketOwnerEnforced")
+  if (hasAcl(call) && (ownership ?? call.access.defaultOwnership) !== "BucketOwnerEnforced") {
     actions.push("s3:PutBucketAcl");
+  }
   if (ownership !== undefined) actions.push("s3:PutBucketOwnershipControls");
+
   return actions.map((action) => ({ anyOf: [action], bucket, key: "", isNew: true }));
 };
 
@@ -90,6 +94,7 @@ export const toTag: Rights = async (call, operation) =>
 /** Leaves the decision to the handler (`demandLock`) if policies have conditions on the new legal hold. */
 export const toHold: Rights = async (call, operation) =>
   (await requestsLock(call)) ? [] : onKey(call, operation, call.key);
+
 /** Leaves the decision to the handler (`demandLock`) if policies have conditions on the new retention. */
 export const toRetain: Rights = async (call, operation) =>
   (await requestsLock(call)) ? [] : [...onKey(call, operation, call.key), ...onBypass(call, call.key)];
@@ -125,6 +130,7 @@ function onHeaders(call: Call): Wanted[] {
 }
 
 const HARMLESS_ACLS: readonly string[] = ["", "private", "bucket-owner-full-control"];
+
 /** Whether headers ask for an ACL that gives something to others than the owners. */
 export function hasAcl(call: Call): boolean {
   return (

@@ -23,7 +23,8 @@ export function ownerNode(call: Call, stored: string, element = "Owner"): XmlNod
 
 /** Returns the canonical id of the bucket's owner. */
 export async function bucketOwner(call: Call): Promise<string> {
-  return call.access.settings(await bucketOf(call.objects, call.bucket)).owner;
+  const bucket = await bucketOf(call.objects, call.bucket);
+  return call.access.settings(bucket).owner;
 }
 
 /**
@@ -44,6 +45,7 @@ export async function ownerXmlOf(call: Call): Promise<OwnerXml> {
   const settings = call.access.settings(await bucketOf(call.objects, call.bucket));
   const hasLists = call.access.ownershipOf(settings) !== "BucketOwnerEnforced";
   const known = new Map<string, string>();
+
   return (owner) => {
     const id = hasLists && owner !== "" ? call.access.accountOf(owner) : settings.owner;
     let xml = known.get(id);

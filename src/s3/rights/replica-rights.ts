@@ -29,12 +29,15 @@ export const toReplicate: Rights = async (call) => {
 
   const has = (...names: string[]): boolean => names.some((name) => request.headers.has(name));
   const wanted = [onObject(actionOf(call), bucket, key), request.method === "DELETE" ? toDelete(call) : toWrite(call)];
-  if (has("x-amz-tagging", "x-amz-copy-source", SETTING_TIMES.tags))
+  if (has("x-amz-tagging", "x-amz-copy-source", SETTING_TIMES.tags)) {
     wanted.push({ anyOf: ["s3:ReplicateTags", "s3:PutObjectTagging"], bucket, key });
-  if (has("x-amz-object-lock-mode", "x-amz-object-lock-retain-until-date", SETTING_TIMES.retention))
+  }
+  if (has("x-amz-object-lock-mode", "x-amz-object-lock-retain-until-date", SETTING_TIMES.retention)) {
     wanted.push(onObject("s3:PutObjectRetention", bucket, key));
-  if (has("x-amz-object-lock-legal-hold", SETTING_TIMES.legalHold))
+  }
+  if (has("x-amz-object-lock-legal-hold", SETTING_TIMES.legalHold)) {
     wanted.push(onObject("s3:PutObjectLegalHold", bucket, key));
+  }
   return wanted;
 };
 
@@ -65,8 +68,11 @@ function toWrite(call: Call): Wanted {
  */
 export function demandSignedReplication({ identity, request }: Call): void {
   if (identity.isPresigned || identity.signatureVersion !== "AWS4-HMAC-SHA256") throw denied();
+
   const signed = /SignedHeaders=([^,\s]*)/.exec(request.headers.get("authorization") ?? "")?.[1]?.split(";") ?? [];
-  for (const name of request.headers.keys()) if (MUST_BE_SIGNED.test(name) && !signed.includes(name)) throw denied();
+  for (const name of request.headers.keys()) {
+    if (MUST_BE_SIGNED.test(name) && !signed.includes(name)) throw denied();
+  }
 }
 
 /**
@@ -82,10 +88,14 @@ export async function demandSameBucket({ access, request, objects, bucket }: Cal
 
 /** Describes the sender of a replicated write. */
 export async function senderOf(call: Call): Promise<Sender> {
-  const { access, request } = call;
   return {
-    kind: access.isSitePeer ? "site" : request.headers.has("x-sherd-import") ? "import" : "rule",
+    kind: senderKindOf(call),
     isNamed: await isNamed(call),
     rights: () => rightsOf(call.access), // it is replaced when the caller or the bucket changes
   };
+}
+
+function senderKindOf({ access, request }: Call): Sender["kind"] {
+  if (access.isSitePeer) return "site";
+  return request.headers.has("x-sherd-import") ? "import" : "rule";
 }
