@@ -21,7 +21,7 @@ import { ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
 import { getObjectAcl as readAcl, storedAcl, putObjectAcl as writeAcl } from "../../object/acl.ts";
 import { bucketOf, knownBucket, settingsTarget } from "../../object/context/context.ts";
 import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
-import { versionIdFrom } from "../call/headers.ts";
+import { versionIdFrom, versionIdHeader } from "../call/headers.ts";
 import { readDocument } from "../call/request-body.ts";
 import { type AclOwners, aclDocument, aclFromDocument, aclFromHeaders, GRANT_HEADERS } from "../rights/acl-document.ts";
 import { demandNotBlocked } from "../rights/authorize.ts";
@@ -59,11 +59,11 @@ export async function putBucketAcl(call: Call): Promise<Reply> {
   const { owner } = settings;
   const acl = await requestedAcl(call, { owner, bucketOwner: owner });
   await demandAccepted(call, acl, { settings, hasLists });
-  if (hasLists)
-    await call.objects.buckets.setOwnDocuments(
-      settingsTarget(call.objects, bucket),
-      new Map([["acl", bucketAclDocument(acl)]]),
-    );
+
+  if (hasLists) {
+    const documents = new Map<OwnDocument, Uint8Array>([["acl", bucketAclDocument(acl)]]);
+    await call.objects.buckets.setOwnDocuments(settingsTarget(call.objects, bucket), documents);
+  }
   return reply(200);
 }
 
@@ -87,7 +87,7 @@ export async function getObjectAcl(call: Call): Promise<Reply> {
   const { acl: stored, info } = await readAcl(call.objects, requestedVersion(call), settings.owner);
   const acl = hasLists ? byAccount(stored, (id) => call.access.accountOf(id)) : privateAcl(settings.owner);
   return xmlReply(200, aclDocument(acl, call.access.accounts, call.access.hasAccounts), {
-    "x-amz-version-id": info.versionId === "null" ? null : info.versionId,
+    "x-amz-version-id": versionIdHeader(info),
   });
 }
 
@@ -95,33 +95,34 @@ export async function putObjectAcl(call: Call): Promise<Reply> {
   const { settings, hasLists } = await bucketFound(call);
   const requested = requestedVersion(call);
   const { acl: current } = await readAcl(call.objects, requested, settings.owner, true);
+
   const owner = hasLists ? call.access.accountOf(current.owner) : settings.owner;
   const acl = await requestedAcl(call, { owner, bucketOwner: settings.owner });
   await demandAccepted(call, acl, { settings, hasLists });
   if (!hasLists) return reply(200);
-  const { versionId } = await writeAcl(call.objects, requested, {
+
+  const written = await writeAcl(call.objects, requested, {
     bucketOwner: settings.owner,
     change: ({ owner: now }) => ({ ...acl, owner: call.access.hasAccounts ? now : owner }),
   });
-  return reply(200, { "x-amz-version-id": versionId === "null" ? null : versionId });
+  return reply(200, { "x-amz-version-id": versionIdHeader(written) });
 }
 
-/**
- * Returns the ACL that a request sets: by a canned name, by grant headers or by a document. Only one of them is
- * allowed.
- */
+/** Returns the ACL that a request sets: by a canned name, by grant headers or by a document, but by only one. */
 async function requestedAcl(call: Call, owners: AclOwners): Promise<Acl> {
   const document = await readDocument(call, DOCUMENT_BYTES_MAX);
   const named = aclFromHeaders(call, call.access.accounts, owners);
-  if (named === null) {
-    if (document.length === 0)
-      throw new WireError("MissingSecurityHeader", S3_ERRORS.MissingSecurityHeader.message, {
-        missingHeaderName: "x-amz-acl",
-      });
-    return aclFromDocument(document, call.access.accounts, owners.owner);
+  if (named !== null) {
+    if (document.length > 0) throw new WireError("UnexpectedContent", "This request does not support content");
+    return named;
   }
-  if (document.length > 0) throw new WireError("UnexpectedContent", "This request does not support content");
-  return named;
+
+  if (document.length === 0) {
+    throw new WireError("MissingSecurityHeader", S3_ERRORS.MissingSecurityHeader.message, {
+      missingHeaderName: "x-amz-acl",
+    });
+  }
+  return aclFromDocument(document, call.access.accounts, owners.owner);
 }
 
 /**
@@ -140,23 +141,29 @@ function notSupported(): WireError {
 /** Returns the documents of a new bucket that differ from the defaults: owner, ownership setting and ACL. */
 export function ownOfNewBucket(call: Call): ReadonlyMap<OwnDocument, Uint8Array> {
   const { principal, accounts, account, defaultOwnership } = call.access;
-  const maker = principal.canonicalId === "" ? ANONYMOUS_ID : principal.canonicalId;
   const own = new Map<OwnDocument, Uint8Array>();
   const text = new TextEncoder();
+
+  const maker = principal.canonicalId === "" ? ANONYMOUS_ID : principal.canonicalId;
   if (maker !== ROOT_ACCOUNT_ID) own.set("owner", text.encode(maker)); // has an effect only if users are accounts
+
   const given = call.parameter("x-amz-object-ownership");
   const ownership = given === undefined ? null : ownershipFrom(given, "InvalidArgument");
   if (ownership !== null) own.set("ownershipControls", text.encode(ownership));
+
   const owner = account === "" ? ANONYMOUS_ID : account;
   const acl = aclFromHeaders(call, accounts, { owner, bucketOwner: owner });
   if (acl === null || isPrivate(acl)) return own;
   if ((ownership ?? defaultOwnership) !== "BucketOwnerEnforced") return own.set("acl", encodeAcl(acl));
+
   const canned = call.parameter("x-amz-acl") ?? "";
-  if (ownership !== null || canned === "")
+  if (ownership !== null || canned === "") {
     throw new WireError(
       "InvalidBucketAclWithObjectOwnership",
       "Bucket cannot have ACLs set with ObjectOwnership's BucketOwnerEnforced setting",
     );
+  }
+
   call.access.listIgnored(call.bucket, canned);
   return own;
 }
@@ -164,8 +171,9 @@ export function ownOfNewBucket(call: Call): ReadonlyMap<OwnDocument, Uint8Array>
 /** Throws BucketAlreadyExists if the existing bucket belongs to another account. */
 export async function demandOwnBucket(call: Call): Promise<void> {
   const { settings } = await bucketFound(call);
-  if (call.access.hasAccounts && settings.owner !== call.access.principal.canonicalId)
+  if (call.access.hasAccounts && settings.owner !== call.access.principal.canonicalId) {
     throw new WireError("BucketAlreadyExists", S3_ERRORS.BucketAlreadyExists.message);
+  }
 }
 
 /**
@@ -179,16 +187,21 @@ export async function aclOfNewVersion(call: Call): Promise<ReadonlyMap<string, U
   const bucketOwner = settings.owner;
   const canned = call.parameter("x-amz-acl") ?? "";
   if (!hasLists && settings.ownership === null && settings.block === null) return ignoreAcl(call, canned);
+
   const { account, accounts } = call.access;
   const isGiven =
     call.access.ownershipOf(settings) === "BucketOwnerPreferred" && canned === "bucket-owner-full-control";
-  const owner = !hasLists || isGiven ? bucketOwner : account === "" ? ANONYMOUS_ID : account;
+  const writer = account === "" ? ANONYMOUS_ID : account;
+  const owner = !hasLists || isGiven ? bucketOwner : writer;
+
   const requested = aclFromHeaders(call, accounts, { owner, bucketOwner });
   if (requested !== null && isPublic(requested)) await demandNotBlocked(call, "BlockPublicAcls");
+
   if (!hasLists) {
-    if (requested !== null) demandHarmless(requested, canned, { settings, call });
+    if (requested !== null) demandHarmless(call, settings, requested, canned);
     return NO_ENTRIES;
   }
+
   const stored = storedAcl(requested ?? privateAcl(owner), bucketOwner);
   return stored === null ? NO_ENTRIES : new Map([[ACL_KEY, stored]]);
 }
@@ -204,11 +217,7 @@ function ignoreAcl(call: Call, canned: string): typeof NO_ENTRIES {
  * Throws if a bucket without ACLs does not accept this one. A private ACL is accepted. Others are ignored if they are
  * canned and ACLs are off by the server's default. A bucket that turned ACLs off itself refuses them, as on AWS.
  */
-function demandHarmless(
-  requested: Acl,
-  canned: string,
-  { settings, call }: { settings: AccessSettings; call: Call },
-): void {
+function demandHarmless(call: Call, settings: AccessSettings, requested: Acl, canned: string): void {
   const isStrict = settings.ownership !== null;
   if (isPrivate(requested) && !(isStrict && canned === "private")) return;
   if (isStrict || canned === "") throw notSupported();

@@ -28,10 +28,13 @@ export async function serveMember(
   deps: { readonly withBody: boolean; readonly overrideHeaders: (headers: Header[]) => void },
 ): Promise<null> {
   refuseUnsupported(call);
-  if (call.query.has("partNumber"))
+  if (call.query.has("partNumber")) {
     throw new WireError("InvalidPartNumber", "Members of an archive have no part numbers.");
-  if (call.request.headers.has("range"))
+  }
+  if (call.request.headers.has("range")) {
     throw new WireError("InvalidRange", "Ranges of archive members are not supported.");
+  }
+
   await using opened = await openObject(call.objects, {
     bucket: call.bucket,
     key: archive,
@@ -39,6 +42,7 @@ export async function serveMember(
     customerKey: readingKeyFrom(call),
     conditions: conditionsFrom(call),
   });
+
   const stored = pressureAware(opened, call.objects.transforms, call.signal);
   const member = await findMember(stored, inner, pausesOf(call), call.objects.transforms.members);
   if (member === null) throw new ObjectError("NoSuchKey", "The specified key does not exist.");
@@ -50,11 +54,13 @@ export async function serveMember(
   ];
   deps.overrideHeaders(headers);
   headers.push(...call.commonHeaders);
+
   if (!deps.withBody) {
     call.response.start(200, headers, member.sizeBytes);
     await call.response.end();
     return null;
   }
+
   await using content = await openMember(call.objects, stored, member);
   const sink = call.response.start(200, headers, member.sizeBytes);
   for (let chunk = await content.next(); chunk !== null; chunk = await content.next()) await sink.write(chunk);
@@ -88,14 +94,10 @@ export async function memberPage(
   recordRead(call, opened.info);
 
   const below = `${archive}/`;
-  const request = {
-    prefix: inner,
-    delimiter: how.delimiter,
-    after: how.after.startsWith(below) ? how.after.slice(below.length) : how.after < below ? "" : AFTER_ALL,
-    limit: how.maxKeys,
-  };
+  const request = { prefix: inner, delimiter: how.delimiter, after: memberAfter(how.after, below), limit: how.maxKeys };
   const stored = pressureAware(opened, call.objects.transforms, call.signal);
   const { members, isTruncated } = await listMembers(stored, request, pausesOf(call));
+
   const modified = isoDate(opened.info.modTimeNs);
   const nameXml = ({ name }: ListedMember): string => escapeXml(how.encode(below + name));
   const objects = members.filter((member) => member.sizeBytes !== null);
@@ -105,12 +107,19 @@ export async function memberPage(
       `<Contents><Key>${nameXml(member)}</Key><LastModified>${modified}</LastModified><ETag></ETag><Size>${member.sizeBytes}</Size>${how.ownerXml}<StorageClass>STANDARD</StorageClass></Contents>`,
   );
   xml.push(...prefixes.map((member) => `<CommonPrefixes><Prefix>${nameXml(member)}</Prefix></CommonPrefixes>`));
+
   const last = members.at(-1)?.name ?? "";
   return { xml: xml.join(""), count: members.length, isTruncated, nextAfter: below + last };
 }
 
 /** Sorts after every name. */
 const AFTER_ALL = "\u{10ffff}".repeat(4);
+
+/** Translates a marker of the bucket's listing to one within the archive, whose members' keys begin with `below`. */
+function memberAfter(after: string, below: string): string {
+  if (after.startsWith(below)) return after.slice(below.length);
+  return after < below ? "" : AFTER_ALL;
+}
 
 async function openForListing(call: Call, archive: string): Promise<OpenedObject | null> {
   const request = { bucket: call.bucket, key: archive, conditions: {} };

@@ -12,11 +12,15 @@ const DOCUMENT_BYTES_MAX = 64 * 1024;
 export async function putBucketEncryption(call: Call): Promise<Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "ServerSideEncryptionConfiguration");
   const { document, keyId } = storedEncryption(root);
+
   const { kms } = call.objects.transforms;
-  if (kms === null)
+  if (kms === null) {
     throw new WireError("NotImplemented", "Server side encryption specified but KMS is not configured.");
-  if (keyId !== null && !(await kms.listKeys(keyId)).includes(keyId))
+  }
+  if (keyId !== null && !(await kms.listKeys(keyId)).includes(keyId)) {
     throw new WireError("KMS.NotFoundException", "The specified KMS key does not exist.");
+  }
+
   await setBucketDocument(call.objects, call.bucket, "encryption", document);
   return reply(200);
 }

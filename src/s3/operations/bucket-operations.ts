@@ -22,7 +22,7 @@ import { requestRestore } from "../../object/restore-object.ts";
 import { getTagging, putTagging } from "../../object/tagging.ts";
 import { denied } from "../auth/access.ts";
 import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
-import { checkTags, encodeTags, isoDate, versionIdFrom } from "../call/headers.ts";
+import { checkTags, encodeTags, isoDate, versionIdFrom, versionIdHeader } from "../call/headers.ts";
 import { readDocument, readXmlRequest, xmlOf } from "../call/request-body.ts";
 import { demandTagging, onObject, visibleBuckets } from "../rights/authorize.ts";
 import { ownerNode } from "../rights/owners.ts";
@@ -46,31 +46,36 @@ export async function listBuckets(call: Call): Promise<Reply> {
   const max = bucketsMaxFrom(call.query.get("max-buckets") ?? "");
   const token = call.query.get("continuation-token") ?? "";
   const after = token === "" ? "" : decodeToken(token);
+
   const region = regionShown(call);
   const wanted = call.query.get("bucket-region") ?? "";
-  if (wanted !== "" && !/^[a-z0-9-]{1,64}$/.test(wanted) && wanted !== region)
+  if (wanted !== "" && !/^[a-z0-9-]{1,64}$/.test(wanted) && wanted !== region) {
     throw new WireError("InvalidArgument", `Argument value ${wanted.slice(0, 64)} is not a valid AWS Region`, {
       argumentName: "bucket-region",
     });
+  }
+
   const isWanted = (name: string): boolean => name.startsWith(prefix) && name > after;
   const all = wanted === "" || wanted === region ? await visibleBuckets(call, isWanted, max + 1) : [];
-  const isRequested = ["prefix", "max-buckets", "continuation-token", "bucket-region"].some((name) =>
+  const page = all.slice(0, max);
+
+  const showsRegion = ["prefix", "max-buckets", "continuation-token", "bucket-region"].some((name) =>
     call.query.has(name),
   );
-  const page = all.slice(0, max);
   const buckets = page.map(
     (b): XmlNode => [
       "Bucket",
       [
         ["Name", b.name],
         ["CreationDate", isoDate(b.createdNs)],
-        isRequested ? ["BucketRegion", region] : null,
+        showsRegion ? ["BucketRegion", region] : null,
         ["BucketArn", arnOf(b.name)],
       ],
     ],
   );
   const next: XmlNode | null =
     all.length > page.length ? ["ContinuationToken", Buffer.from(page.at(-1)?.name ?? "").toString("base64url")] : null;
+
   return xmlReply(
     200,
     xmlDocument("ListAllMyBucketsResult", [
@@ -86,17 +91,19 @@ export async function listBuckets(call: Call): Promise<Reply> {
 function regionShown(call: Call): string {
   return call.objects.region || FIRST_REGION;
 }
+
 function arnOf(bucket: string): string {
   return `arn:aws:s3:::${bucket}`;
 }
 
 function bucketsMaxFrom(value: string): number {
   if (value === "") return BUCKETS_MAX;
-  if (!/^\d{1,9}$/.test(value) || Number(value) < 1 || Number(value) > BUCKETS_MAX)
+  if (!/^\d{1,9}$/.test(value) || Number(value) < 1 || Number(value) > BUCKETS_MAX) {
     throw new WireError("InvalidArgument", `Argument max-buckets must be an integer between 1 and ${BUCKETS_MAX}.`, {
       argumentName: "max-buckets",
       argumentValue: value,
     });
+  }
   return Number(value);
 }
 
@@ -106,20 +113,24 @@ export async function createBucket(call: Call): Promise<Reply> {
   const root = document.length === 0 ? null : await xmlOf(call, document, "CreateBucketConfiguration");
   const constraint = root === null ? "" : (childText(root, "LocationConstraint") ?? "");
   demandPlace(call.objects.region, constraint);
+
   const tagging = root === null ? null : await taggingOfNewBucket(call, root);
   const own = ownOfNewBucket(call);
+
   try {
     await create(call.objects, call.bucket, { objectLock, own, tagging });
     publishBucketEvent(call, "s3:BucketCreated:*");
   } catch (error) {
     if (!(error instanceof Error && "code" in error && error.code === "BucketAlreadyOwnedByYou")) throw error;
     await demandOwnBucket(call);
+
     // In us-east-1 AWS lets an owner create a bucket again, unless the request has settings that would get lost. In all
     // other regions, and if no region is configured, it is an error.
     const isRepeat =
       call.objects.region === FIRST_REGION && own.get("acl") === undefined && !objectLock && tagging === null;
     if (!isRepeat && call.request.headers.get("x-minio-force-create") !== "true") throw error;
   }
+
   return reply(200, { Location: `/${call.bucket}`, "x-amz-bucket-arn": arnOf(call.bucket) });
 }
 
@@ -127,11 +138,13 @@ export async function createBucket(call: Call): Promise<Reply> {
 function demandPlace(region: string, constraint: string): void {
   const isHere = region === "" || constraint === region;
   if (constraint === "" || isHere || (constraint === "EU" && region === "eu-west-1")) return;
+
   const locationConstraint = constraint.slice(0, 64);
-  if (region === FIRST_REGION)
+  if (region === FIRST_REGION) {
     throw new WireError("InvalidLocationConstraint", S3_ERRORS.InvalidLocationConstraint.message, {
       locationConstraint,
     });
+  }
   throw new WireError(
     "IllegalLocationConstraintException",
     `The ${locationConstraint} location constraint is incompatible for the region specific endpoint this request was sent to.`,
@@ -142,6 +155,7 @@ function demandPlace(region: string, constraint: string): void {
 async function taggingOfNewBucket(call: Call, root: XmlElement): Promise<Uint8Array | null> {
   const tags = tagsOf(child(root, "Tags"));
   if (tags.length === 0) return null;
+
   demandFewTags(tags);
   checkTags(tags, BUCKET_TAGS_MAX);
   await call.access.demand({ anyOf: ["s3:PutBucketTagging"], bucket: call.bucket, key: "", isNew: true });
@@ -150,7 +164,8 @@ async function taggingOfNewBucket(call: Call, root: XmlElement): Promise<Uint8Ar
 
 export async function headBucket(call: Call): Promise<Reply> {
   await head(call.objects, call.bucket);
-  // otherwise it is on every response
+
+  // A configured region is on every response already.
   const region = call.objects.region === "" ? { "x-amz-bucket-region": regionShown(call) } : {};
   return reply(200, { "Content-Type": "application/xml", "x-amz-bucket-arn": arnOf(call.bucket), ...region });
 }
@@ -165,11 +180,12 @@ export async function deleteBucket(call: Call): Promise<Reply> {
 /** Deletes the bucket's contents. `x-minio-force-delete` is MinIO's extension and needs an action of its own. */
 async function empty(call: Call): Promise<void> {
   const bucket = await bucketOf(call.objects, call.bucket);
-  if (hasObjectLock(bucket) || bucket.metadata.documents.replication.length > 0)
+  if (hasObjectLock(bucket) || bucket.metadata.documents.replication.length > 0) {
     throw new WireError(
       "MethodNotAllowed",
       "A bucket with object lock or replication is not deleted with its contents.",
     );
+  }
 
   // `s3:*` includes the action, so it must not get its holder past a Deny that protects the objects.
   const demand = async (key: string, versionId: string): Promise<void> => {
@@ -230,16 +246,22 @@ export async function getObjectTagging(call: Call): Promise<Reply | null> {
     ...(versionId === undefined ? {} : { versionId }),
   }).catch((error: unknown) => readThrough(call, error, "tagging"));
   if (info === null) return null;
+
   return xmlReply(200, xmlDocument("Tagging", [tagSet(decodeTags(info.tagging))]), {
-    "x-amz-version-id": info.versionId === "null" ? null : info.versionId,
+    "x-amz-version-id": versionIdHeader(info),
   });
 }
 
 export async function putObjectTagging(call: Call): Promise<Reply> {
-  const tags = tagsOf(child(await readXmlRequest(call, DOCUMENT_BYTES_MAX, "Tagging"), "TagSet"));
+  const tags = await readTags(call);
   await demandTagging(call, tags);
   checkTags(tags, OBJECT_TAGS_MAX);
   return await setTags(call, encodeTags(tags), 200);
+}
+
+async function readTags(call: Call): Promise<(readonly [string, string])[]> {
+  const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "Tagging");
+  return tagsOf(child(root, "TagSet"));
 }
 
 /** Parses a Tagging document, which a form has in a field. */
@@ -250,9 +272,9 @@ export function tagsFrom(document: Uint8Array): (readonly [string, string])[] {
 function tagsOf(set: XmlElement | undefined): (readonly [string, string])[] {
   if (set === undefined) return [];
   return childrenOf(set, "Tag").map((tag) => {
-    const [key, value] = [child(tag, "Key"), child(tag, "Value")];
+    const key = child(tag, "Key");
     if (key === undefined) throw new WireError("MalformedXML", S3_ERRORS.MalformedXML.message);
-    return [key.text, value?.text ?? ""] as const;
+    return [key.text, child(tag, "Value")?.text ?? ""] as const;
   });
 }
 
@@ -263,14 +285,16 @@ export async function getBucketTagging(call: Call): Promise<Reply> {
 }
 
 function demandFewTags(tags: readonly unknown[]): void {
-  if (tags.length > BUCKET_TAGS_MAX)
+  if (tags.length > BUCKET_TAGS_MAX) {
     throw new WireError("BadRequest", `Bucket tag count cannot be greater than ${BUCKET_TAGS_MAX}`);
+  }
 }
 
 export async function putBucketTagging(call: Call): Promise<Reply> {
-  const tags = tagsOf(child(await readXmlRequest(call, DOCUMENT_BYTES_MAX, "Tagging"), "TagSet"));
+  const tags = await readTags(call);
   demandFewTags(tags);
   checkTags(tags, BUCKET_TAGS_MAX);
+
   const document = tags.length === 0 ? "" : xmlDocument("Tagging", [tagSet(tags)]);
   await setBucketTagging(call.objects, call.bucket, new TextEncoder().encode(document));
   return reply(200); // AWS returns 204, but minio-js accepts only 200
@@ -294,18 +318,21 @@ async function setTags(call: Call, tagging: string, status: number): Promise<Rep
     tagging,
     ...(versionId === undefined ? {} : { versionId }),
   });
-  return reply(status, { "x-amz-version-id": result.versionId === "null" ? null : result.versionId });
+  return reply(status, { "x-amz-version-id": versionIdHeader(result) });
 }
 
 /** Responds 202 if a copy is being made, and 200 if there is one already. */
 export async function restoreObject(call: Call): Promise<Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "RestoreRequest");
-  if (!/^[1-9]\d{0,5}$/.test(childText(root, "Days") ?? ""))
-    throw new WireError("MalformedXML", "Days must be at least 1.");
+  const days = childText(root, "Days") ?? "";
+  if (!/^[1-9]\d{0,5}$/.test(days)) throw new WireError("MalformedXML", "Days must be at least 1.");
+
   const versionId = versionIdFrom(call.query.get("versionId"));
   const request = { bucket: call.bucket, key: call.key, by: call, ...(versionId === undefined ? {} : { versionId }) };
   await getTagging(call.objects, request); // refuses a missing bucket, and an expired object
-  return reply((await requestRestore(call.objects, request, Number(childText(root, "Days")))) ? 200 : 202);
+
+  const hasCopy = await requestRestore(call.objects, request, Number(days));
+  return reply(hasCopy ? 200 : 202);
 }
 
 // ---- settings that MinIO may have stored, and settings that no bucket has

@@ -56,6 +56,7 @@ interface CorsRequest {
 function corsRequestOf(request: HttpRequest): CorsRequest | null {
   const origin = request.headers.get("origin");
   if (origin === undefined || !/^[\x21-\x7e]{1,1024}$/.test(origin)) return null;
+
   const headers = (request.headers.get("access-control-request-headers") ?? "")
     .split(",")
     .map((name) => name.trim().toLowerCase())
@@ -73,6 +74,7 @@ function headersFor(requested: CorsRequest, bucket: Bucket | null, global: reado
   if (requested.headers.length > REQUESTED_HEADERS_MAX) return [];
   const match = matchCors(bucket?.cors ?? global, requested.origin, requested.method, requested.headers);
   if (match === null) return [];
+
   const { rule } = match;
   const isOpen = match.allowOrigin === "*";
   const headers: [string, string][] = [
@@ -94,21 +96,29 @@ export function preflight(
 ): HeaderList {
   const requested = corsRequestOf(request);
   if (requested === null) throw new WireError("BadRequest", "Insufficient information. Origin request header needed.");
-  if (!request.headers.has("access-control-request-method"))
+  if (!request.headers.has("access-control-request-method")) {
     throw new WireError("BadRequest", "Invalid Access-Control-Request-Method: null");
+  }
+
   const methods: readonly string[] = bucket?.cors ? CORS_METHODS : global.flatMap((rule) => rule.methods);
-  if (!methods.includes(requested.method))
+  if (!methods.includes(requested.method)) {
     throw new WireError("BadRequest", `Invalid Access-Control-Request-Method: ${requested.method}`);
+  }
+
   const odd = requested.headers.find((name) => !/^[!#$%&'*+\-.^_`|~0-9a-z]{1,256}$/.test(name));
-  if (odd !== undefined)
+  if (odd !== undefined) {
     throw new WireError("BadRequest", `Access-Control-Request-Headers "${odd}" contains an invalid character.`);
+  }
+
   const found = headersFor(requested, bucket, global);
-  if (found.length === 0)
+  if (found.length === 0) {
     throw new WireError(
       "AccessForbidden", // exactly AWS's text
       "CORSResponse: This CORS request is not allowed. This is usually because the evalution of Origin, request method / Access-Control-Request-Method or Access-Control-Request-Headers are not whitelisted by the resource's CORS spec.",
       { method: requested.method, resourceType: target.toUpperCase() },
     );
+  }
+
   const headers = [...found];
   if (requested.headers.length > 0) headers.push(["Access-Control-Allow-Headers", requested.headers.join(", ")]);
   return headers;

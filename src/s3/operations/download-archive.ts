@@ -29,14 +29,20 @@ const NAMES = z.array(z.string().min(1).max(KEY_LENGTH_MAX)).min(1);
 
 export async function downloadArchive(call: Call): Promise<null> {
   demandSignedForm(call);
-  const form = new URLSearchParams(Buffer.from(await readDocument(call, FORM_BYTES_MAX)).toString());
+
+  const document = await readDocument(call, FORM_BYTES_MAX);
+  const form = new URLSearchParams(Buffer.from(document).toString());
   const prefix = form.get("prefix") ?? "";
   if (prefix.length > KEY_LENGTH_MAX) throw new WireError("InvalidArgument", "The prefix is longer than any key.");
   const names = namesOf(form.get("names") ?? "");
+
   await bucketOf(call.objects, call.bucket);
   using archive = new Archive(call, prefix, form.get("filename") || call.bucket);
-  for (const name of names)
-    await (name.endsWith("/") ? archive.addFolder(prefix + name) : archive.addObject(prefix + name));
+  for (const name of names) {
+    if (name.endsWith("/")) await archive.addFolder(prefix + name);
+    else await archive.addObject(prefix + name);
+  }
+
   await archive.finish();
   await call.response.end();
   return null;
@@ -44,8 +50,9 @@ export async function downloadArchive(call: Call): Promise<null> {
 
 /** The form selects the objects. Whoever sees a presigned URL could otherwise post it again for any others. */
 function demandSignedForm({ identity: { payload } }: Call): void {
-  if (payload.kind !== "plain" || payload.sha256 === null)
+  if (payload.kind !== "plain" || payload.sha256 === null) {
     throw new WireError("AccessDenied", "The signature must cover the SHA-256 of the form.");
+  }
 }
 
 function namesOf(json: string): ReadonlySet<string> {
@@ -62,9 +69,12 @@ function memberName(path: string): string {
     .replace(/\\|\p{Cc}/gu, "_")
     .replace(/^(\w):/, "$1_")
     .split("/");
-  return segments
-    .map((one, i) => (/^\.{0,2}$/.test(one) && (one !== "" || i === 0 || i < segments.length - 1) ? `_${one}` : one))
-    .join("/");
+
+  const escaped = segments.map((segment, i) => {
+    const endsFolder = segment === "" && i > 0 && i === segments.length - 1;
+    return /^\.{0,2}$/.test(segment) && !endsFolder ? `_${segment}` : segment;
+  });
+  return escaped.join("/");
 }
 
 class Archive implements Disposable {
@@ -84,6 +94,7 @@ class Archive implements Disposable {
   ) {
     const encoded = encodeURIComponent(filename.slice(0, 200).toWellFormed()).replace(/['()*]/g, "_");
     if (!this.reserve()) throw new WireError("SlowDownRead", "Too many archives are being downloaded.");
+
     const headers = [
       ["Content-Type", "application/zip"],
       ["Content-Disposition", `attachment; filename*=UTF-8''${encoded}.zip`],
@@ -94,7 +105,8 @@ class Archive implements Disposable {
 
   async addFolder(prefix: string): Promise<void> {
     const { objects, bucket, signal, permit } = this.call;
-    for (let after = ""; !this.isFull; ) {
+    let after = "";
+    while (!this.isFull) {
       await this.pause();
       await permit?.renew();
       if (!(await mayList(this.call, prefix))) return this.deny(prefix);
@@ -116,6 +128,7 @@ class Archive implements Disposable {
       this.notes.unshift(`${key} and all that follow it: too many objects for one archive. Download fewer at a time.`);
       return;
     }
+
     await permit?.renew(); // a download can outlast the key that began it
     if (!(await this.call.access.may({ ...onObject("s3:GetObject", bucket, key), headers: {} }))) return this.deny(key);
 
@@ -127,6 +140,7 @@ class Archive implements Disposable {
       return null;
     });
     if (opened === null) return;
+
     const { inline, info } = opened;
     recordRead(this.call, info);
 
@@ -144,6 +158,7 @@ class Archive implements Disposable {
   /** Throws AccessDenied instead of sending an archive that has nothing but refusals. */
   async finish(): Promise<void> {
     if (this.wasDenied && this.zip.heldBytes === 0) throw denied();
+
     if (this.missing > NOTED_MAX) this.notes.push(`and ${this.missing - NOTED_MAX} more`);
     const text = Buffer.from(`These objects are not in this archive:\n\n${this.notes.join("\n")}\n`);
     const note = { name: NOTE_NAME, sizeBytes: text.length, modTimeMs: this.call.objects.clock.nowMs() };
@@ -167,6 +182,7 @@ class Archive implements Disposable {
   }
 
   private note(key: string, reason: string): void {
-    if (++this.missing <= NOTED_MAX) this.notes.push(`${key}: ${reason}`);
+    this.missing++;
+    if (this.missing <= NOTED_MAX) this.notes.push(`${key}: ${reason}`);
   }
 }

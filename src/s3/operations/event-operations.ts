@@ -29,9 +29,11 @@ export async function listenForEvents(call: Call): Promise<null> {
   const pairs = parseQuery(call.request.rawQuery);
   const all = (name: string): string[] => pairs.filter(([key]) => key === name).map(([, value]) => value);
   const filter = checkedFilter(all("events"), all("prefix"), all("suffix"));
+
   const ping = call.query.get("ping");
-  if (ping !== undefined && !/^[1-9]\d{0,5}$/.test(ping))
+  if (ping !== undefined && !/^[1-9]\d{0,5}$/.test(ping)) {
     throw invalidArgument("ping must be a number of seconds, at least 1.", "ping", ping);
+  }
   const keepAlive =
     ping === undefined ? { text: " ", everyMs: 500 } : { text: '{"Records":null}\n', everyMs: Number(ping) * 1000 };
   await demandSomeEvents(call);
@@ -50,12 +52,14 @@ export async function listenForEvents(call: Call): Promise<null> {
       },
     },
   );
+
   const headers = reply(200, {
     "Content-Type": "text/event-stream",
     "Cache-Control": "no-cache",
     "X-Accel-Buffering": "no",
   }).headers;
   const sink = call.response.start(200, [...headers, ...call.commonHeaders], null);
+
   try {
     let writtenMs = clock.elapsedMs();
     for await (const piece of stream) {
@@ -75,6 +79,7 @@ export async function listenForEvents(call: Call): Promise<null> {
     if (!call.response.clientLeft) throw error;
     return null;
   }
+
   await call.response.end();
   return null;
 }
@@ -86,14 +91,18 @@ export function publishAccess(call: Call, kind: string, info: ReadVersion): void
   const { buckets, hooks } = call.objects;
   const bucket = buckets.known(info.bucket);
   if (bucket !== null && !hooks.events.isWanted(bucket)) return;
+
   const { key, versionId, modTimeNs: sequencer } = info;
   const event = { name: `s3:ObjectAccessed:${kind}`, key, by: call, versionId, sequencer, content: info };
-  if (bucket !== null) hooks.events.publishLater({ ...event, bucket });
-  else
-    buckets
-      .get(info.bucket)
-      .then((read) => read !== null && hooks.events.publishLater({ ...event, bucket: read }))
-      .catch(() => "the rules cannot be read, and a read must not fail for that");
+  if (bucket !== null) {
+    hooks.events.publishLater({ ...event, bucket });
+    return;
+  }
+
+  buckets
+    .get(info.bucket)
+    .then((read) => read !== null && hooks.events.publishLater({ ...event, bucket: read }))
+    .catch(() => "the rules cannot be read, and a read must not fail for that");
 }
 
 /**

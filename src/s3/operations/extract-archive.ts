@@ -7,6 +7,7 @@ import { NO_LOCK } from "../../bucket/object-lock.ts";
 import { DIGEST, Digest } from "../../codec/checksum.ts";
 import { OperatingError } from "../../core/errors.ts";
 import { trimEndOf } from "../../core/formats/trim.ts";
+import type { ByteSource } from "../../core/streams/byte-stream.ts";
 import { unpackStream } from "../../object/archive/unpack-stream.ts";
 import { auditObject } from "../../object/audit.ts";
 import { headBucket } from "../../object/buckets.ts";
@@ -35,11 +36,14 @@ const METADATA_RECORD = "minio.metadata.";
 
 export async function extractArchive(call: Call): Promise<Reply> {
   if (call.parameter("x-amz-meta-snowball-auto-extract")?.toLowerCase() !== "true") return await putObject(call);
+
   refuseUnsupported(call);
   await headBucket(call.objects, call.bucket);
+
   // Members get neither tags nor object lock, although the headers may have them. Policies must see that.
   call.access.values.setRequestTags([]);
   call.access.values.setLock(new Map());
+
   const body = requestBody(call);
   const digest = new Digest(call.codec, body.digests | DIGEST.md5);
   const hashed = {
@@ -49,6 +53,7 @@ export async function extractArchive(call: Call): Promise<Reply> {
       return chunk;
     },
   };
+
   const isOn = (name: string): boolean => call.parameter(OPTION + name)?.toLowerCase() === "true";
   const options = {
     prefix: trimEndOf(withoutLeadingSlashes(call.parameter(`${OPTION}prefix`) ?? ""), "/"),
@@ -57,19 +62,26 @@ export async function extractArchive(call: Call): Promise<Reply> {
     storageClass: storageClassFrom(call) ?? "STANDARD",
     encryption: encryptionFrom(call),
   };
+
   {
-    await using content = await unpackStream({ ...call.objects, client: call.signal.client }, hashed, broken);
+    await using content = await unpackStream({ ...call.objects, client: call.signal.client }, hashed, notUnpackable);
     const archive = new TarReader(content, pausesOf(call));
     await extractAll(call, archive, options);
-    for (let rest = await content.next(); rest !== null; ) rest = await content.next(); // zero blocks at the end
+    await skipRest(content); // zero blocks at the end
   }
-  for (let rest = await hashed.next(); rest !== null; ) rest = await hashed.next();
+
+  await skipRest(hashed);
   const digests = digest.final();
   body.verify(digests);
   return reply(200, { ETag: quoted(Buffer.from(digests.md5).toString("hex")) });
 }
 
-function broken(cause: unknown): WireError {
+async function skipRest(source: ByteSource): Promise<void> {
+  let chunk = await source.next();
+  while (chunk !== null) chunk = await source.next();
+}
+
+function notUnpackable(cause: unknown): WireError {
   return new WireError("BadRequest", "The archive cannot be decompressed.", {}, { cause });
 }
 
@@ -84,8 +96,10 @@ interface Options {
 
 async function extractAll(call: Call, archive: TarReader, options: Options): Promise<void> {
   for (let member = await archive.next(); member !== null; member = await archive.next()) {
-    if (!(member.isFile || (member.isDirectory && !options.ignoreDirs))) continue;
+    const isWanted = member.isFile || (member.isDirectory && !options.ignoreDirs);
+    if (!isWanted) continue;
     if (/^(\.\/)*\.?$/.test(member.name)) continue; // the folder that was packed
+
     try {
       await store(call, member, options);
     } catch (error) {
@@ -98,6 +112,7 @@ async function store(call: Call, member: TarMember, options: Options): Promise<v
   const key = keyOf(member, options.prefix);
   checkKey(key);
   const by = await call.callerFor(() => call.access.demand(onObject("s3:PutObject", call.bucket, key, "")));
+
   const fields = new Map(
     [...member.records]
       .filter(([name]) => name.startsWith(METADATA_RECORD))
@@ -117,6 +132,7 @@ async function store(call: Call, member: TarMember, options: Options): Promise<v
     internal: await aclOfNewVersion(call),
     ...modTimeOf(member, call.objects),
   });
+
   auditObject(call.objects, by, "PutObject", { bucket: call.bucket, key, versionId });
 }
 
@@ -134,8 +150,10 @@ function modTimeOf({ modTimeMs }: TarMember, { clock, rng }: Call["objects"]): {
 function keyOf(member: TarMember, prefix: string): string {
   const name = trimEndOf(member.name.replace(/^(\.\/)+/, ""), "/");
   const segments = name.split("/");
-  if (name.startsWith("/") || name.includes("\\") || segments.some((s) => s === "" || s === "." || s === ".."))
+  if (name.startsWith("/") || name.includes("\\") || segments.some((s) => s === "" || s === "." || s === "..")) {
     throw new WireError("XMinioInvalidObjectName", "A name in the archive is invalid or leads out of the archive.");
+  }
+
   return `${prefix === "" ? "" : `${prefix}/`}${name}${member.isDirectory ? "/" : ""}`;
 }
 

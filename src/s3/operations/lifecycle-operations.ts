@@ -21,8 +21,10 @@ const DEFAULT_MINIMUM = "all_storage_classes_128K";
 
 export async function getBucketLifecycle(call: Call): Promise<Reply> {
   const { document, updatedAtMs, transitionMinimum } = await lifecycleOf(call.objects, call.bucket);
-  if (document.length === 0)
+  if (document.length === 0) {
     throw new WireError("NoSuchLifecycleConfiguration", S3_ERRORS.NoSuchLifecycleConfiguration.message);
+  }
+
   const wantsTime = call.query.get("withUpdatedAt") === "true";
   const time = new Date(updatedAtMs).toISOString().replace(/[-:]|\.\d{3}/g, "");
   return reply(
@@ -39,13 +41,15 @@ export async function getBucketLifecycle(call: Call): Promise<Reply> {
 export async function putBucketLifecycle(call: Call): Promise<Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "LifecycleConfiguration");
   const minimum = call.parameter(TRANSITION_MINIMUM) || DEFAULT_MINIMUM;
-  if (minimum !== DEFAULT_MINIMUM && minimum !== "varies_by_storage_class")
+  if (minimum !== DEFAULT_MINIMUM && minimum !== "varies_by_storage_class") {
     throw new WireError("InvalidRequest", `Invalid TransitionDefaultMinimumObjectSize found: ${minimum.slice(0, 64)}`);
+  }
+
+  const newRuleId = (): string => call.objects.rng.uuid().replaceAll("-", "");
   await putLifecycle(
     call.objects,
     call.bucket,
-    (bucket) =>
-      storedLifecycle(root, () => call.objects.rng.uuid().replaceAll("-", ""), bucket.hasObjectLock, bucket.tiers),
+    (bucket) => storedLifecycle(root, newRuleId, bucket.hasObjectLock, bucket.tiers),
     minimum === DEFAULT_MINIMUM ? "" : minimum,
   );
   return reply(200, { [TRANSITION_MINIMUM]: minimum });
@@ -59,9 +63,8 @@ export function expirationHeader(due: Due | null | undefined): string | null {
 
 /** Returns the headers that tell when a new upload will be aborted. */
 export function abortHeaders(due: Due | null): Record<string, string> {
-  return due === null
-    ? {}
-    : { "x-amz-abort-date": new Date(due.atMs).toUTCString(), "x-amz-abort-rule-id": ruleName(due) };
+  if (due === null) return {};
+  return { "x-amz-abort-date": new Date(due.atMs).toUTCString(), "x-amz-abort-rule-id": ruleName(due) };
 }
 
 /** Encodes a rule's id for a header. The id can be any text. */

@@ -30,11 +30,13 @@ export interface Common {
 export function commonParameters(call: Call, maxName = "max-keys"): Common {
   const encoding = call.query.get("encoding-type") ?? "";
   const isUrl = encoding !== "";
-  if (isUrl && encoding.toLowerCase() !== "url")
+  if (isUrl && encoding.toLowerCase() !== "url") {
     throw new WireError("InvalidArgument", "Invalid Encoding Method specified in Request", {
       argumentName: "encoding-type",
       argumentValue: encoding,
     });
+  }
+
   return {
     prefix: call.query.get("prefix") ?? "",
     delimiter: call.query.get("delimiter") ?? "",
@@ -61,9 +63,9 @@ function contents(page: readonly ListedObject[], common: Common, xml: EntryExtra
   const isoOf = isoDates();
   let out = "";
   for (const [i, { key, version }] of page.entries()) {
-    out += `<Contents><Key>${escapeXml(common.encode(key))}</Key>${shown(version, isoOf)}${xml.owner(
-      version.owner,
-    )}<StorageClass>${escapeXml(version.storageClass)}</StorageClass>${xml.metadata[i] ?? ""}</Contents>`;
+    const name = escapeXml(common.encode(key));
+    const storageClass = escapeXml(version.storageClass);
+    out += `<Contents><Key>${name}</Key>${shown(version, isoOf)}${xml.owner(version.owner)}<StorageClass>${storageClass}</StorageClass>${xml.metadata[i] ?? ""}</Contents>`;
   }
   return out;
 }
@@ -116,6 +118,8 @@ export async function listObjectsV1(call: Call): Promise<Reply> {
     maxKeys: common.maxKeys,
     signal: call.request.signal,
   });
+
+  const owner = await ownerXmlOf(call);
   return xmlReply(
     200,
     xmlListing(
@@ -129,8 +133,7 @@ export async function listObjectsV1(call: Call): Promise<Reply> {
         delimiterNode(common),
         ["IsTruncated", page.isTruncated],
       ],
-      contents(page.objects, common, { owner: await ownerXmlOf(call), metadata: [] }) +
-        prefixes(common, page.commonPrefixes),
+      contents(page.objects, common, { owner, metadata: [] }) + prefixes(common, page.commonPrefixes),
       [common.encodingNode],
     ),
   );
@@ -143,12 +146,14 @@ export async function listObjectsV2(call: Call): Promise<Reply> {
   const hasToken = token !== undefined && token !== ""; // an empty token counts as none
   const after = hasToken ? decodeToken(token) : startAfter;
   const ownerXml = call.query.get("fetch-owner") === "true" ? await ownerXmlOf(call) : nobody;
+
   const archive = requestedArchive(call, common.prefix);
   if (archive !== null) await call.access.demand(onObject("s3:GetObject", call.bucket, archive.archive));
   const page =
     archive === null
       ? await objectPage(call, common, after, ownerXml)
       : await memberPage(call, archive, { ...common, after, ownerXml: ownerXml("") });
+
   return xmlReply(
     200,
     xmlListing(
@@ -179,6 +184,7 @@ async function objectPage(call: Call, common: Common, after: string, ownerXml: O
     maxKeys: common.maxKeys,
     signal: call.request.signal,
   });
+
   const metadata = await listedMetadata(call, objects);
   const xml = contents(objects, common, { owner: ownerXml, metadata }) + prefixes(common, commonPrefixes);
   return { xml, count: objects.length + commonPrefixes.length, isTruncated, nextAfter };
@@ -187,10 +193,11 @@ async function objectPage(call: Call, common: Common, after: string, ownerXml: O
 /** Decodes a continuation token, which is the last name of the previous page in base64url. Throws InvalidArgument. */
 export function decodeToken(token: string): string {
   const text = Buffer.from(token, "base64url").toString("utf8");
-  if (text === "" || Buffer.from(text, "utf8").toString("base64url") !== trimEndOf(token, "="))
+  if (text === "" || Buffer.from(text, "utf8").toString("base64url") !== trimEndOf(token, "=")) {
     throw new WireError("InvalidArgument", "The continuation token provided is incorrect", {
       argumentName: "continuation-token",
     });
+  }
   return text;
 }
 
@@ -198,11 +205,13 @@ export async function listObjectVersions(call: Call): Promise<Reply> {
   const common = commonParameters(call);
   const keyMarker = call.query.get("key-marker") ?? "";
   const versionIdMarker = call.query.get("version-id-marker") ?? "";
-  if (keyMarker === "" && versionIdMarker !== "")
+  if (keyMarker === "" && versionIdMarker !== "") {
     throw new WireError("InvalidArgument", "A version-id marker cannot be specified without a key marker.", {
       argumentName: "version-id-marker",
       argumentValue: versionIdMarker,
     });
+  }
+
   const page = await listVersions(call.objects, {
     bucket: call.bucket,
     prefix: common.prefix,
@@ -212,6 +221,7 @@ export async function listObjectVersions(call: Call): Promise<Reply> {
     maxKeys: common.maxKeys,
     signal: call.request.signal,
   });
+
   const xml: EntryExtras = { owner: await ownerXmlOf(call), metadata: await listedMetadata(call, page.versions) };
   return xmlReply(
     200,

@@ -8,7 +8,7 @@ import { putLockConfiguration } from "../../object/buckets.ts";
 import type { TaggingRequest } from "../../object/context/types.ts";
 import { lockedVersion, putLegalHold, putRetention } from "../../object/object-lock.ts";
 import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
-import { versionIdFrom } from "../call/headers.ts";
+import { versionIdFrom, versionIdHeader } from "../call/headers.ts";
 import { retentionFrom } from "../call/lock-headers.ts";
 import { hasBodyDigest, readXmlRequest } from "../call/request-body.ts";
 import { demandLock, isBypassRequested } from "../rights/authorize.ts";
@@ -28,8 +28,10 @@ export async function putObjectLockConfiguration(call: Call): Promise<Reply> {
 export async function getObjectRetention(call: Call): Promise<Reply> {
   const info = await lockedVersion(call.objects, versionOf(call));
   const retention = retentionOf(info.metadata);
-  if (retention === null)
+  if (retention === null) {
     throw new WireError("NoSuchObjectLockConfiguration", S3_ERRORS.NoSuchObjectLockConfiguration.message);
+  }
+
   publishAccess(call, "GetRetention", info);
   return xmlReply(
     200,
@@ -43,26 +45,31 @@ export async function getObjectRetention(call: Call): Promise<Reply> {
 export async function putObjectRetention(call: Call): Promise<Reply> {
   demandDigest(call);
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "Retention");
-  const [mode, date] = [childText(root, "Mode"), childText(root, "RetainUntilDate")];
+  const mode = childText(root, "Mode");
+  const date = childText(root, "RetainUntilDate");
   const isEmpty = mode === undefined && date === undefined;
   const retention = isEmpty ? null : retentionFrom(mode, date, "MalformedXML");
+
   await demandLock(call, "s3:PutObjectRetention", {
     "x-amz-object-lock-mode": mode,
     "x-amz-object-lock-retain-until-date": date,
   });
-  const { versionId } = await putRetention(call.objects, {
+
+  const result = await putRetention(call.objects, {
     ...versionOf(call),
     retention,
     bypassGovernance: isBypassRequested(call),
   });
-  return reply(200, { "x-amz-version-id": versionId === "null" ? null : versionId });
+  return reply(200, { "x-amz-version-id": versionIdHeader(result) });
 }
 
 export async function getObjectLegalHold(call: Call): Promise<Reply> {
   const info = await lockedVersion(call.objects, versionOf(call));
   const hold = legalHoldOf(info.metadata);
-  if (hold === null)
+  if (hold === null) {
     throw new WireError("NoSuchObjectLockConfiguration", S3_ERRORS.NoSuchObjectLockConfiguration.message);
+  }
+
   publishAccess(call, "GetLegalHold", info);
   return xmlReply(200, xmlDocument("LegalHold", [["Status", hold]]));
 }
@@ -72,9 +79,10 @@ export async function putObjectLegalHold(call: Call): Promise<Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "LegalHold");
   const hold = child(root, "Status")?.text.trim();
   if (hold !== "ON" && hold !== "OFF") throw new WireError("MalformedXML", "The status must be ON or OFF.");
+
   await demandLock(call, "s3:PutObjectLegalHold", { "x-amz-object-lock-legal-hold": hold });
-  const { versionId } = await putLegalHold(call.objects, { ...versionOf(call), legalHold: hold });
-  return reply(200, { "x-amz-version-id": versionId === "null" ? null : versionId });
+  const result = await putLegalHold(call.objects, { ...versionOf(call), legalHold: hold });
+  return reply(200, { "x-amz-version-id": versionIdHeader(result) });
 }
 
 function versionOf(call: Call): TaggingRequest {
@@ -88,6 +96,7 @@ function versionOf(call: Call): TaggingRequest {
 }
 
 function demandDigest(call: Call): void {
-  if (!hasBodyDigest(call))
+  if (!hasBodyDigest(call)) {
     throw new WireError("MissingContentMD5", "Missing required header for this request: Content-Md5 or a checksum.");
+  }
 }

@@ -14,6 +14,7 @@ import type {
   CreateUploadResult,
   Origin,
   PartInfo,
+  UploadInfo,
   VersionInfo,
 } from "../../object/context/types.ts";
 import { openObject } from "../../object/get-object.ts";
@@ -91,6 +92,7 @@ export function uploadCreated(call: Call, result: CreateUploadResult): Reply {
 function partNumberOf(call: Call): number {
   return partNumberFrom(call.query.get("partNumber") ?? "");
 }
+
 function uploadIdOf(call: Call): string {
   return call.query.get("uploadId") ?? "";
 }
@@ -112,6 +114,7 @@ export async function uploadPartWith(call: Call, objects: ObjectContext, origin:
     customerKey: customerKeyFrom(call),
     body: requestBody(call),
   });
+
   return reply(200, {
     ETag: quoted(result.etag),
     ...checksumHeaders(result.checksum),
@@ -132,6 +135,7 @@ export async function uploadPartCopy(call: Call): Promise<Reply> {
     range: copyRange(call.parameter("x-amz-copy-source-range")),
     onAccepted: (write) => call.keepAlive(writeHeaders(write)),
   });
+
   const document = xmlDocument("CopyPartResult", [
     ["LastModified", isoDate(result.modTimeNs)],
     ["ETag", quoted(result.etag)],
@@ -142,13 +146,15 @@ export async function uploadPartCopy(call: Call): Promise<Reply> {
 
 function copyRange(value: string | undefined): { first: number; last: number } | null {
   if (value === undefined || value === "") return null;
+
   const match = /^bytes=(\d{1,15})-(\d{1,15})$/.exec(value);
-  if (match === null || Number(match[1]) > Number(match[2]))
+  if (match === null || Number(match[1]) > Number(match[2])) {
     throw new WireError(
       "InvalidArgument",
       "The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy",
       { argumentName: "x-amz-copy-source-range", argumentValue: value.slice(0, 128) },
     );
+  }
   return { first: Number(match[1]), last: Number(match[2]) };
 }
 
@@ -167,6 +173,7 @@ export async function listParts(call: Call): Promise<Reply> {
     partNumberMarker: marker,
     maxParts,
   });
+
   const owner = ownerOf(page.internal, await bucketOwner(call));
   return xmlReply(
     200,
@@ -214,14 +221,17 @@ export async function completeWith(
   refuseLockHeaders(call);
   const body = await readDocument(call, COMPLETE_DOCUMENT_BYTES_MAX, "object");
   const listed = body.length === 0 ? [] : await partsFrom(call, await xmlOf(call, body, "CompleteMultipartUpload"));
+
   const size = call.parameter("x-amz-mp-object-size");
-  if (size !== undefined && !/^\d{1,15}$/.test(size))
+  if (size !== undefined && !/^\d{1,15}$/.test(size)) {
     throw new WireError(
       "InvalidRequest",
       /^-\d+$/.test(size)
         ? `Value for x-amz-mp-object-size header is less than zero: '${size}'`
         : "Value for x-amz-mp-object-size header is invalid.",
     );
+  }
+
   const result = await complete(objects, {
     bucket: call.bucket,
     key: call.key,
@@ -236,17 +246,15 @@ export async function completeWith(
     onAccepted: (write) => call.keepAlive(writeHeaders(write)),
     ...overrides,
   });
+
   const { checksum } = result;
-  const value = checksum === null ? null : shownValue(checksum);
+  const origin = `${call.request.isTls ? "https" : "http"}://${call.request.headers.get("host") ?? ""}`;
   const document = xmlDocument("CompleteMultipartUploadResult", [
-    [
-      "Location",
-      `${call.request.isTls ? "https" : "http"}://${call.request.headers.get("host") ?? ""}/${call.bucket}/${encodeS3(call.key, true)}`,
-    ],
+    ["Location", `${origin}/${call.bucket}/${encodeS3(call.key, true)}`],
     ["Bucket", call.bucket],
     ["Key", call.key],
     ["ETag", quoted(result.etag)],
-    checksum === null || value === null ? null : [`Checksum${checksum.algorithm}`, value],
+    checksum === null ? null : [`Checksum${checksum.algorithm}`, shownValue(checksum)],
     checksum === null ? null : ["ChecksumType", checksum.type],
   ]);
   return xmlReply(200, document, {
@@ -283,7 +291,8 @@ async function partsFrom(call: Call, root: XmlElement): Promise<ListedPart[]> {
 }
 
 function partFrom(element: XmlElement): ListedPart {
-  let [number, etag]: [string | null, string | null] = [null, null];
+  let number: string | null = null;
+  let etag: string | null = null;
   const checksums: { algorithm: ChecksumName; value: string }[] = [];
   for (const { name, text } of element.children) {
     const algorithm = ALGORITHM_OF_ELEMENT.get(name);
@@ -291,21 +300,26 @@ function partFrom(element: XmlElement): ListedPart {
     else if (name === "ETag") etag ??= text.trim();
     else if (algorithm !== undefined && text.trim() !== "") checksums.push({ algorithm, value: text.trim() });
   }
+
   number ??= "";
   if (!/^-?\d{1,9}$/.test(number)) throw new WireError("MalformedXML", S3_ERRORS.MalformedXML.message);
-  if (Number(number) < 1)
+  if (Number(number) < 1) {
     throw new WireError("InvalidArgument", "PartNumber must be >= 1", {
       argumentName: "PartNumber",
       argumentValue: number,
     });
+  }
   if (etag === null) throw new WireError("MalformedXML", S3_ERRORS.MalformedXML.message);
+
   const [found] = checksums;
-  if (checksums.length > 1 || (found !== undefined && !isChecksum(found.algorithm, found.value)))
+  if (checksums.length > 1 || (found !== undefined && !isChecksum(found.algorithm, found.value))) {
     throw new WireError("InvalidArgument", "Invalid Base64 or multiple checksums present in request", {
       argumentName: "Checksum",
       argumentValue:
         checksums.length > 1 ? checksums.map((c) => `${c.algorithm}:${c.value};`).join("") : (found?.value ?? ""),
     });
+  }
+
   return {
     partNumber: Number(number),
     etag: etag.replaceAll('"', "").replace(/^W\//, ""),
@@ -329,9 +343,11 @@ function wholeChecksum(call: Call): { algorithm: ChecksumName; value: string } |
 function initiatedMsFrom(call: Call): number | null {
   const text = call.parameter("x-amz-if-match-initiated-time");
   if (text === undefined) return null;
+
   const ms = Date.parse(text);
-  if (Number.isNaN(ms))
+  if (Number.isNaN(ms)) {
     throw invalidArgument("x-amz-if-match-initiated-time is not a valid date.", "x-amz-if-match-initiated-time", text);
+  }
   return ms > call.objects.clock.nowMs() ? null : ms;
 }
 
@@ -350,6 +366,7 @@ export async function listMultipartUploads(call: Call): Promise<Reply> {
   const common = commonParameters(call, "max-uploads");
   const keyMarker = call.query.get("key-marker") ?? "";
   const uploadIdMarker = keyMarker === "" ? "" : (call.query.get("upload-id-marker") ?? "");
+
   const page = await listUploads(
     call.objects,
     {
@@ -362,7 +379,22 @@ export async function listMultipartUploads(call: Call): Promise<Reply> {
     },
     pausesOf(call),
   );
+
   const owner = await bucketOwner(call);
+  const uploadNode = (upload: UploadInfo): XmlNode => [
+    "Upload",
+    [
+      ["Key", common.encode(upload.key)],
+      ["UploadId", upload.uploadId],
+      ownerNode(call, ownerOf(upload.internal, owner), "Initiator"),
+      ownerNode(call, ownerOf(upload.internal, owner)),
+      upload.storageClass === null ? null : ["StorageClass", upload.storageClass],
+      ["Initiated", isoDate(upload.initiatedNs)],
+      upload.checksumAlgorithm === null ? null : ["ChecksumAlgorithm", upload.checksumAlgorithm],
+      upload.checksumType === null ? null : ["ChecksumType", upload.checksumType],
+    ],
+  ];
+
   return xmlReply(
     200,
     xmlDocument("ListMultipartUploadsResult", [
@@ -376,21 +408,7 @@ export async function listMultipartUploads(call: Call): Promise<Reply> {
       common.encodingNode,
       ["MaxUploads", common.maxKeys],
       ["IsTruncated", page.isTruncated],
-      ...page.uploads.map(
-        (u): XmlNode => [
-          "Upload",
-          [
-            ["Key", common.encode(u.key)],
-            ["UploadId", u.uploadId],
-            ownerNode(call, ownerOf(u.internal, owner), "Initiator"),
-            ownerNode(call, ownerOf(u.internal, owner)),
-            u.storageClass === null ? null : ["StorageClass", u.storageClass],
-            ["Initiated", isoDate(u.initiatedNs)],
-            u.checksumAlgorithm === null ? null : ["ChecksumAlgorithm", u.checksumAlgorithm],
-            u.checksumType === null ? null : ["ChecksumType", u.checksumType],
-          ],
-        ],
-      ),
+      ...page.uploads.map(uploadNode),
       ...page.commonPrefixes.map((p): XmlNode => ["CommonPrefixes", [["Prefix", common.encode(p)]]]),
     ]),
   );
@@ -404,17 +422,19 @@ export async function getObjectAttributes(call: Call): Promise<Reply> {
     .split(",")
     .map((a) => a.trim())
     .filter((a) => a !== "");
-  if (requested.length === 0)
+  if (requested.length === 0) {
     throw new WireError(
       "InvalidRequest",
       "The x-amz-object-attributes header specifying the attributes to be retrieved is either missing or empty",
     );
+  }
   if (requested.some((a) => !(ATTRIBUTES as readonly string[]).includes(a))) {
     throw new WireError("InvalidArgument", "Invalid attribute name specified.", {
       argumentName: "x-amz-object-attributes",
       argumentValue: requested.join(","),
     });
   }
+
   await using opened = await openObject(call.objects, {
     bucket: call.bucket,
     key: call.key,
@@ -424,16 +444,11 @@ export async function getObjectAttributes(call: Call): Promise<Reply> {
   });
   const { info } = opened;
   publishAccess(call, "Attributes", info);
+
   const nodes: (XmlNode | null)[] = [
     requested.includes("ETag") ? ["ETag", info.etag] : null,
     requested.includes("Checksum") && info.checksum !== null
-      ? [
-          "Checksum",
-          [
-            ...checksumNodes({ algorithm: info.checksum.algorithm, value: info.checksum.value }),
-            ["ChecksumType", info.checksum.type],
-          ],
-        ]
+      ? ["Checksum", [...checksumNodes(info.checksum), ["ChecksumType", info.checksum.type]]]
       : null,
     requested.includes("ObjectParts") && info.isMultipart ? objectParts(call, info) : null,
     requested.includes("StorageClass") ? ["StorageClass", shownStorageClass(info)] : null,
@@ -451,10 +466,12 @@ function objectParts(call: Call, info: VersionInfo): XmlNode {
     max: 10_000,
   });
   const max = integerFrom(call.parameter("x-amz-max-parts"), "x-amz-max-parts", PARTS_MAX, { min: 0, max: PARTS_MAX });
+
   const after = info.parts
     .map((part, i) => ({ ...part, checksum: info.partChecksums[i] }))
     .filter((p) => p.number > marker);
   const page = after.slice(0, max);
+
   return [
     "ObjectParts",
     [

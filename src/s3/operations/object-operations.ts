@@ -76,15 +76,18 @@ const DELETES_AT_ONCE = 16;
 export async function putObject(call: Call): Promise<Reply> {
   const metadata = newMetadata(call);
   const internal = await aclOfNewVersion(call);
-  return reply(200, putHeaders(await put(call.objects, newObject(call, metadata, internal))));
+  const result = await put(call.objects, newObject(call, metadata, internal));
+  return reply(200, putHeaders(result));
 }
 
 export async function appendObject(call: Call): Promise<Reply> {
   const metadata = newMetadata(call, true);
   const value = call.parameter(WRITE_OFFSET) ?? "";
   const offset = Number(value);
-  if (!/^\d{1,16}$/.test(value) || !Number.isSafeInteger(offset))
+  if (!/^\d{1,16}$/.test(value) || !Number.isSafeInteger(offset)) {
     throw invalidArgument("The write offset is not a number of bytes.", WRITE_OFFSET, value);
+  }
+
   const internal = await aclOfNewVersion(call);
   const result = await append(call.objects, { ...newObject(call, metadata, internal), offset });
   return reply(200, { ...putHeaders(result), "x-amz-object-size": String(result.sizeBytes) });
@@ -120,6 +123,7 @@ function putHeaders(result: PutObjectResult): Record<string, string | null> {
 export function getObject(call: Call): Promise<Reply | null> {
   return isVeeamDocument(call.key) ? storedOrVeeam(call, true) : serveObject(call, true);
 }
+
 export function headObject(call: Call): Promise<Reply | null> {
   return isVeeamDocument(call.key) ? storedOrVeeam(call, false) : serveObject(call, false);
 }
@@ -142,11 +146,14 @@ async function showsTags({ request, access, bucket, key, query }: Call): Promise
 
 async function serveObject(call: Call, withBody: boolean): Promise<Reply | null> {
   const archive = requestedArchive(call, call.key);
-  if (archive !== null)
+  if (archive !== null) {
     return await serveMember(call, archive, { withBody, overrideHeaders: (headers) => overrideHeaders(call, headers) });
+  }
+
   refuseUnsupported(call);
   refuseOverridesOfAnonymous(call);
   const partNumber = requestedPart(call);
+
   let found: OpenedObject;
   try {
     found = await openObject(call.objects, {
@@ -161,26 +168,34 @@ async function serveObject(call: Call, withBody: boolean): Promise<Reply | null>
     return await readThrough(call, error, withBody ? "GET" : "HEAD", (headers) => overrideHeaders(call, headers));
   }
   await using opened = found;
+
   const { info } = opened;
   const headers = objectHeaders(info);
   if (opened.isVersioned && info.versionId === "null") headers.push(["x-amz-version-id", "null"]);
   if (info.tagging !== "" && (await showsTags(call))) headers.push(["x-amz-tagging", info.tagging]);
   const expiration = expirationHeader(opened.expiry);
   if (expiration !== null) headers.push(["x-amz-expiration", expiration]);
+
   const part = partNumber === null ? null : partOf(info, partNumber);
   const range = part ?? requestedRange(call, info);
   const length = range === null ? info.sizeBytes : range.last - range.first + 1;
-  if (range !== null && length > 0)
+  if (range !== null && length > 0) {
     headers.push(["Content-Range", `bytes ${range.first}-${range.last}/${info.sizeBytes}`]);
+  }
   if (part !== null && info.isMultipart) headers.push(["x-amz-mp-parts-count", String(info.parts.length)]);
-  if (call.parameter("x-amz-checksum-mode")?.toUpperCase() === "ENABLED")
+
+  if (call.parameter("x-amz-checksum-mode")?.toUpperCase() === "ENABLED") {
     addChecksum(info, headers, { length, part: part?.index ?? null });
+  }
+
   overrideHeaders(call, headers);
   for (const header of call.commonHeaders) headers.push(header);
+
   const status = range === null ? 200 : 206;
   try {
-    if (withBody) await sendContent(call, opened, { status, headers, offset: range?.first ?? 0, length });
-    else {
+    if (withBody) {
+      await sendContent(call, opened, { status, headers, offset: range?.first ?? 0, length });
+    } else {
       call.response.start(status, headers, length);
       await call.response.end();
     }
@@ -199,6 +214,7 @@ function requestedRange(call: Call, info: VersionInfo): ByteRange | null {
   const { headers } = call.request;
   const range = headers.get("range");
   if (range === undefined) return null;
+
   const ifRange = headers.get("if-range");
   const isSame = ifRange === undefined || ifRange === quoted(info.etag) || ifRange === httpDate(info.modTimeNs);
   return isSame ? rangeFrom(range, info.sizeBytes) : null;
@@ -229,8 +245,9 @@ async function streamContent(call: Call, opened: OpenedObject, what: ContentToSe
 function requestedPart(call: Call): number | null {
   const value = call.query.get("partNumber");
   if (value === undefined) return null;
-  if (call.request.headers.has("range"))
+  if (call.request.headers.has("range")) {
     throw new WireError("InvalidRequest", "Cannot specify both Range header and partNumber query parameter.");
+  }
   return partNumberFrom(value);
 }
 
@@ -257,6 +274,7 @@ function addChecksum(
   sent: { readonly length: number; readonly part: number | null },
 ): void {
   if (checksum === null) return;
+
   const { algorithm, type } = checksum;
   const value = sent.part !== null && type === "COMPOSITE" ? partChecksums[sent.part] : undefined;
   if (value !== undefined) headers.push(...Object.entries(checksumHeaders({ algorithm, type, value })));
@@ -279,12 +297,14 @@ const OVERRIDES: Readonly<Record<string, string>> = {
 function refuseOverridesOfAnonymous(call: Call): void {
   const { identity, query } = call;
   if (identity.authType !== "") return;
+
   const mayShow = !/^attachment\s*(?:;|$)/i.test(query.get("response-content-disposition") ?? "attachment");
-  if (mayShow || query.has("response-content-type") || query.has("response-content-encoding"))
+  if (mayShow || query.has("response-content-type") || query.has("response-content-encoding")) {
     throw new WireError(
       "InvalidRequest",
       "Request specific response headers cannot be used for anonymous GET requests.",
     );
+  }
 }
 
 function overrideHeaders(call: Call, headers: Header[]): void {
@@ -292,9 +312,12 @@ function overrideHeaders(call: Call, headers: Header[]): void {
   for (const [parameter, name] of Object.entries(OVERRIDES)) {
     const value = call.query.get(parameter);
     if (value === undefined) continue;
+
     // biome-ignore lint/suspicious/noControlCharactersInRegex: the expression finds control characters
-    if (/[\u0000-\u0008\u000a-\u001f\u007f]/.test(value))
+    if (/[\u0000-\u0008\u000a-\u001f\u007f]/.test(value)) {
       throw invalidArgument(`${parameter} contains characters that are not allowed in headers.`, parameter, value);
+    }
+
     const bytes = Buffer.from(value, "utf8").toString("latin1"); // headers are sent as one byte for each character
     const at = headers.findIndex(([n]) => n === name);
     if (at >= 0) headers[at] = [name, bytes];
@@ -314,16 +337,7 @@ export function sourceOf(call: Call): CopySource {
 export async function copyObject(call: Call): Promise<Reply> {
   refuseUnsupported(call);
   refuseChosenVersion(call);
-  const directive = (name: string): boolean => {
-    const value = call.parameter(name) ?? "COPY";
-    if (value !== "COPY" && value !== "REPLACE")
-      throw invalidArgument(
-        `Unknown ${name === "x-amz-metadata-directive" ? "metadata" : "tagging"} directive.`,
-        name,
-        value,
-      );
-    return value === "REPLACE";
-  };
+
   const given = metadataFrom(call); // checked even if the directive is COPY
   const internal = await aclOfNewVersion(call);
   const result = await copy(call.objects, {
@@ -334,14 +348,15 @@ export async function copyObject(call: Call): Promise<Reply> {
     source: sourceOf(call),
     encryption: encryptionFrom(call),
     conditions: conditionsFrom(call),
-    replaceMetadata: directive("x-amz-metadata-directive") ? given : null,
+    replaceMetadata: isReplaced(call, "metadata") ? given : null,
     redirectLocation: redirectLocationFrom(call),
-    replaceTagging: directive("x-amz-tagging-directive") ? taggingFrom(call.parameter("x-amz-tagging")) : null,
+    replaceTagging: isReplaced(call, "tagging") ? taggingFrom(call.parameter("x-amz-tagging")) : null,
     storageClass: storageClassFrom(call),
     checksumAlgorithm: checksumNameFrom(call.parameter("x-amz-checksum-algorithm")),
     lock: lockFrom(call),
     onAccepted: (write) => call.keepAlive(writeHeaders(write)),
   });
+
   const isWanted = call.parameter("x-amz-checksum-algorithm") !== undefined || result.sourceHasChecksum;
   const shown: XmlNode[] =
     isWanted && result.checksum !== null
@@ -362,6 +377,14 @@ export async function copyObject(call: Call): Promise<Reply> {
   });
 }
 
+/** Whether a copy takes its metadata or its tags from the request instead of the source. */
+function isReplaced(call: Call, what: "metadata" | "tagging"): boolean {
+  const name = `x-amz-${what}-directive`;
+  const value = call.parameter(name) ?? "COPY";
+  if (value !== "COPY" && value !== "REPLACE") throw invalidArgument(`Unknown ${what} directive.`, name, value);
+  return value === "REPLACE";
+}
+
 /** Returns the headers of a copy or of a completed upload that are known before the data are written. */
 export function writeHeaders({ versionId, sourceVersionId, encryption }: AcceptedWrite): HeaderValues {
   return {
@@ -373,6 +396,7 @@ export function writeHeaders({ versionId, sourceVersionId, encryption }: Accepte
 
 export async function deleteObject(call: Call): Promise<Reply> {
   if (call.request.headers.get("x-minio-force-delete") === "true") return await deleteBelow(call);
+
   const versionId = versionIdFrom(call.query.get("versionId"));
   const result = await remove(call.objects, {
     bucket: call.bucket,
@@ -382,6 +406,7 @@ export async function deleteObject(call: Call): Promise<Reply> {
     bypassGovernance: isBypassRequested(call),
     ...(versionId === undefined ? {} : { versionId }),
   });
+
   return reply(204, {
     "x-amz-version-id": result.versionId,
     "x-amz-delete-marker": result.isDeleteMarker ? "true" : null,
@@ -390,12 +415,14 @@ export async function deleteObject(call: Call): Promise<Reply> {
 
 /** Deletes all versions of the key and of all keys below it. This is MinIO's extension. */
 async function deleteBelow(call: Call): Promise<Reply> {
-  if (hasObjectLock(await bucketOf(call.objects, call.bucket)))
+  if (hasObjectLock(await bucketOf(call.objects, call.bucket))) {
     throw invalidArgument(
       "force-delete is forbidden on Object Locking enabled buckets",
       "x-minio-force-delete",
       "true",
     );
+  }
+
   await deletePrefix(call.objects, {
     bucket: call.bucket,
     key: call.key,
@@ -416,10 +443,14 @@ function conditionsOfDelete(call: Call): Conditions {
 function deleteConditions(size: string | undefined, time: string | undefined): Conditions {
   const bytes = Number(size);
   const ms = Date.parse(time ?? "");
-  if (size !== undefined && !/^\d{1,15}$/.test(size))
+
+  if (size !== undefined && !/^\d{1,15}$/.test(size)) {
     throw invalidArgument("The size of a condition is not valid.", "x-amz-if-match-size", size);
-  if (time !== undefined && Number.isNaN(ms))
+  }
+  if (time !== undefined && Number.isNaN(ms)) {
     throw invalidArgument("The time of a condition is not valid.", "x-amz-if-match-last-modified-time", time);
+  }
+
   return {
     ...(size === undefined ? {} : { ifMatchSizeBytes: bytes }),
     ...(time === undefined ? {} : { ifMatchModTimeMs: ms }),
@@ -429,20 +460,24 @@ function deleteConditions(size: string | undefined, time: string | undefined): C
 export async function deleteObjects(call: Call): Promise<Reply> {
   const root = await readXmlRequest(call, DELETE_DOCUMENT_BYTES_MAX, "Delete");
   const requested = childrenOf(root, "Object");
-  if (requested.length === 0 || requested.length > DELETE_KEYS_MAX)
+  if (requested.length === 0 || requested.length > DELETE_KEYS_MAX) {
     throw new WireError("MalformedXML", `Between 1 and ${DELETE_KEYS_MAX} keys may be deleted at once.`);
-  await call.objects.buckets.get(call.bucket).then((bucket) => {
-    if (bucket === null) throw new ObjectError("NoSuchBucket", "The specified bucket does not exist");
-  });
+  }
+
+  const bucket = await call.objects.buckets.get(call.bucket);
+  if (bucket === null) throw new ObjectError("NoSuchBucket", "The specified bucket does not exist");
+
   call.keepAlive();
   const quiet = childText(root, "Quiet") === "true";
   const pause = pausesOf(call);
   const entries = requested.map(deleteEntryOf);
   call.namedObjects = entries;
+
   const outcomes = new Map<DeleteEntry, DeletionOutcome>();
   // Entries that name versions of one key share a commit.
   const groups = Map.groupBy(entries, (entry) => (entry.versionText === "" ? entry : entry.key)).values();
   await forEachLimit(groups, DELETES_AT_ONCE, (group) => deleteGroup(call, group, { outcomes, pause }));
+
   const results = entries.map((entry) => deleteResultXml(entry, outcomes.get(entry) as DeletionOutcome, quiet));
   return xmlReply(200, xmlDocument("DeleteResult", results));
 }
@@ -485,9 +520,11 @@ async function deleteGroup(
       outcomes.set(entry, error);
     }
   }
+
   if (batch.size === 0) return;
-  for (const [request, outcome] of await deleteVersions(call.objects, [...batch.keys()]))
-    outcomes.set(batch.get(request) as DeleteEntry, outcome);
+
+  const deleted = await deleteVersions(call.objects, [...batch.keys()]);
+  for (const [request, outcome] of deleted) outcomes.set(batch.get(request) as DeleteEntry, outcome);
 }
 
 async function authorizedDeletion(call: Call, entry: DeleteEntry): Promise<DeleteObjectRequest> {
@@ -496,18 +533,22 @@ async function authorizedDeletion(call: Call, entry: DeleteEntry): Promise<Delet
     ...(entry.etag === undefined ? {} : { ifMatch: [entry.etag.replaceAll('"', "")] }),
     ...deleteConditions(entry.size, entry.time),
   };
+
   const key = call.keyOf(entry.key);
   checkKey(key);
   const by = await call.callerFor(() => demandDeletion(call, key, versionId, entry.etag));
+
   const version = versionId === undefined ? {} : { versionId };
   return { bucket: call.bucket, key, by, conditions, bypassGovernance: isBypassRequested(call), ...version };
 }
 
 function deleteResultXml({ key, versionText }: DeleteEntry, outcome: DeletionOutcome, quiet: boolean): XmlNode | null {
   const version: XmlNode | null = versionText === "" ? null : ["VersionId", versionText];
-  if (outcome instanceof OperatingError)
+  if (outcome instanceof OperatingError) {
     return ["Error", [["Code", errorCodeOf(outcome)], ["Message", errorMessageOf(outcome)], ["Key", key], version]];
+  }
   if (quiet) return null;
+
   const marker: XmlNode[] = outcome.isDeleteMarker
     ? [
         ["DeleteMarker", true],
@@ -525,12 +566,13 @@ function knownVersion(text: string): string | undefined {
   }
 }
 
-/** Returns the headers that returns 304 and 412 need. */
+/** Returns the headers that responses with status 304 and 412 need. */
 export function validatorHeaders(info: VersionInfo): [string, string][] {
   const headers: [string, string][] = [
     ["ETag", quoted(info.etag)],
     ["Last-Modified", httpDate(info.modTimeNs)],
   ];
+
   const id = versionIdHeader(info);
   if (id !== null) headers.push(["x-amz-version-id", id]);
   for (const name of ["cache-control", "expires"]) {

@@ -20,8 +20,11 @@ import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { xmlDocument } from "../wire/xml.ts";
 
+const NOTHING = new Uint8Array(0);
+
 export async function getBucketPolicy(call: Call): Promise<Reply> {
-  return reply(200, { "Content-Type": "application/json" }, storedPolicy(await bucketOf(call.objects, call.bucket)));
+  const bucket = await bucketOf(call.objects, call.bucket);
+  return reply(200, { "Content-Type": "application/json" }, storedPolicy(bucket));
 }
 
 function storedPolicy(bucket: Bucket): Uint8Array {
@@ -34,6 +37,7 @@ export async function putBucketPolicy(call: Call): Promise<Reply> {
   const bucket = await bucketOf(call.objects, call.bucket);
   const document = await readDocument(call, 4 * POLICY_BYTES_MAX);
   if (hasNoStatements(document)) return await deleteBucketPolicy(call);
+
   const policy = checkedPolicy(document, call.bucket);
   if (isPublicPolicy(policy)) await demandNotBlocked(call, "BlockPublicPolicy");
   await storePolicy(call, bucket, minioReads(policy) ? { minio: document } : { own: document });
@@ -63,15 +67,14 @@ async function storePolicy(
     new Map([["ownPolicy", own ?? NOTHING]]),
   );
 }
-const NOTHING = new Uint8Array(0);
 
 export async function getBucketPolicyStatus(call: Call): Promise<Reply> {
   const bucket = await bucketOf(call.objects, call.bucket);
   const settings = call.access.settings(bucket);
   const hasLists = call.access.ownershipOf(settings) !== "BucketOwnerEnforced";
   const isListed = hasLists && settings.block?.IgnorePublicAcls !== true && isPublic(settings.acl);
-  const isShown = call.access.policiesOf(bucket).some(isPublicPolicy) || isListed;
-  return xmlReply(200, xmlDocument("PolicyStatus", [["IsPublic", isShown]]));
+  const isOpen = call.access.policiesOf(bucket).some(isPublicPolicy) || isListed;
+  return xmlReply(200, xmlDocument("PolicyStatus", [["IsPublic", isOpen]]));
 }
 
 function checkedPolicy(document: Uint8Array, bucket: string): Policy {
@@ -90,16 +93,20 @@ function checkedPolicy(document: Uint8Array, bucket: string): Policy {
 function demandOwnResources({ resources, actionNames, actions }: Statement, bucket: string): void {
   const sources = (resources?.list ?? []).map(({ source }) => source);
   const whole = `arn:aws:s3:::${bucket}`;
-  if (!sources.every((source) => source === whole || source.startsWith(`${whole}/`) || reaches(source, whole)))
+  if (!sources.every((source) => source === whole || source.startsWith(`${whole}/`) || reaches(source, whole))) {
     throw new WireError("MalformedPolicy", "Policy has invalid resource");
+  }
+
   if (actions.negated || resources?.negated === true) return;
   const hasObjects = sources.some((source) => source.startsWith(`${whole}/`) || source.endsWith("*"));
   const hasBucket = sources.some((source) => !source.startsWith(`${whole}/`));
+
   for (const name of actionNames) {
     const { buckets, objects } = reachOf(name);
     if (!buckets && !objects) throw new WireError("MalformedPolicy", "Policy has invalid action");
-    if (!(buckets && hasBucket) && !(objects && hasObjects))
-      throw new WireError("MalformedPolicy", "Action does not apply to any resource(s) in statement");
+
+    const applies = (buckets && hasBucket) || (objects && hasObjects);
+    if (!applies) throw new WireError("MalformedPolicy", "Action does not apply to any resource(s) in statement");
   }
 }
 

@@ -1,7 +1,6 @@
 /**
  * PostObject, an upload by an HTML form. `asPut` converts the form to a PUT request: its fields become headers, and its
- * signed policy replaces the signature. That request is then authorized like any other. Source: docs/s3.md
- * §2.9.
+ * signed policy replaces the signature. That request is then authorized like any other. Source: docs/s3.md §2.9.
  */
 import { present } from "../../core/assert.ts";
 import type { ByteSource } from "../../core/streams/byte-stream.ts";
@@ -59,40 +58,58 @@ export async function asPut(
   const type = request.headers.get("content-type");
   const boundary = formBoundary(type);
   if (boundary === null) throw notAForm(type ?? "");
-  if (request.headers.has("authorization"))
+  if (request.headers.has("authorization")) {
     throw new WireError("InvalidRequest", "A form is authenticated by its policy alone.");
+  }
   const length = request.headers.get("content-length");
-  if (length === undefined || !/^\d{1,15}$/.test(length))
+  if (length === undefined || !/^\d{1,15}$/.test(length)) {
     throw new WireError("MissingContentLength", "You must provide the Content-Length HTTP header.");
+  }
+
   const body = new FormBody(request);
   const form = await openForm(body, boundary);
   body.part = "measured file";
+
+  const key = keyOf(form, dropsLeadingSlashes);
+  if ((form.fields.get("bucket") ?? bucket) !== bucket) {
+    throw new WireError("AccessDenied", "The form is for another bucket.");
+  }
+
+  const fields = new Map([...form.fields, ["key", key], ["bucket", bucket]]);
+  await request.signal.turnToParse?.(form.bytesBefore); // the signature, the policy and the tags come next
+  const identity = authenticateForm(fields, auth);
+  if (request.needsSignedForm === true && identity.found === null) {
+    throw new WireError("AccessDenied", "This address accepts signed forms only.");
+  }
+
+  const policyText = fields.get("policy");
+  const policy = policyText === undefined ? null : parsePostPolicy(policyText);
+  if (policy !== null) demandAllowed(policy, fields, auth.nowMs());
+
+  const headers = headersOf(request.headers, fields);
+  const file = await measured(form, Number(length), policy);
+  body.part = "streamed file";
+  return { request: requestOf(request, headers, file), key, fields, identity, file };
+}
+
+/** Returns the key that the form names, with the file's name in place of `${filename}`. */
+function keyOf(form: Form, dropsLeadingSlashes: boolean): string {
   const named = form.fields.get("key") ?? "";
   if (named.length > KEY_FIELD_MAX) throw new WireError("KeyTooLongError", S3_ERRORS.KeyTooLongError.message);
+
   const name = named.replace(/\$\{filename\}/g, () => form.fileName);
   const key = dropsLeadingSlashes ? withoutLeadingSlashes(name) : name;
-  if (key === "")
+  if (key === "") {
     throw invalidArgument(
       "Bucket POST must contain a field named 'key'.  If it is specified, please check the order of the fields.",
       "key",
       "",
     );
+  }
+
   // Such a key satisfies a policy's prefix, but a client that mirrors the prefix would write it outside its directory.
   if (key.split("/").includes("..")) throw invalidArgument("The key of a form must not contain '..'.", "key", key);
-  if ((form.fields.get("bucket") ?? bucket) !== bucket)
-    throw new WireError("AccessDenied", "The form is for another bucket.");
-  const fields = new Map([...form.fields, ["key", key], ["bucket", bucket]]);
-  await request.signal.turnToParse?.(form.bytesBefore); // the signature, the policy and the tags come next
-  const identity = authenticateForm(fields, auth);
-  if (request.needsSignedForm === true && identity.found === null)
-    throw new WireError("AccessDenied", "This address accepts signed forms only.");
-  const policyText = fields.get("policy");
-  const policy = policyText === undefined ? null : parsePostPolicy(policyText);
-  if (policy !== null) demandAllowed(policy, fields, auth.nowMs());
-  const headers = headersOf(request.headers, fields);
-  const file = await measured(form, Number(length), policy);
-  body.part = "streamed file";
-  return { request: requestOf(request, headers, file), key, fields, identity, file };
+  return key;
 }
 
 /** The body of a form. It needs no authentication, so its memory and parsing are charged to the client's shares. */
@@ -107,7 +124,9 @@ class FormBody implements ByteSource {
 
   async next(): Promise<Uint8Array | null> {
     const { request, held, part } = this;
-    const piece = await (part === "streamed file" ? request.body : held).next();
+    const source = part === "streamed file" ? request.body : held;
+    const piece = await source.next();
+
     // Any piece may complete the fields, which are then all parsed.
     if (part === "fields") await request.signal.turnToParse?.(Math.min(held.heldBytes, BEFORE_FILE_BYTES_MAX));
     return piece;
@@ -125,6 +144,7 @@ async function measured(form: Form, bodyBytes: number, policy: PostPolicy | null
   const bytesMax = bodyBytes - form.bytesBefore - form.bytesAfterMin;
   if (bytesMax < 0) throw new WireError("IncompleteBody", "The body of your POST request ends before the form does.");
   if (bytesMax > MEASURED_BYTES_MAX) return { sizeBytes: bytesMax, sizeIsMax: true, ...withinRange(form.file, policy) };
+
   const content = present(await readWhole(withinRange(form.file, policy), bodyBytes), "a file within its form");
   let isGiven = content.length === 0;
   return {
@@ -142,21 +162,24 @@ async function measured(form: Form, bodyBytes: number, policy: PostPolicy | null
 function withinRange(file: ByteSource, policy: PostPolicy | null): ByteSource {
   const range = policy?.size ?? null;
   if (range === null) return { next: () => file.next() };
+
   let bytes = 0;
   return {
     async next() {
       const chunk = await file.next();
       bytes += chunk?.length ?? 0;
-      if (bytes > range.max)
+      if (bytes > range.max) {
         throw new WireError("EntityTooLarge", S3_ERRORS.EntityTooLarge.message, {
           proposedSize: bytes,
           maxSizeAllowed: range.max,
         });
-      if (chunk === null && bytes < range.min)
+      }
+      if (chunk === null && bytes < range.min) {
         throw new WireError("EntityTooSmall", S3_ERRORS.EntityTooSmall.message, {
           proposedSize: bytes,
           minSizeAllowed: range.min,
         });
+      }
       return chunk;
     },
   };
@@ -168,17 +191,22 @@ function withinRange(file: ByteSource, policy: PostPolicy | null): ByteSource {
  */
 function headersOf(own: ReadonlyMap<string, string>, fields: ReadonlyMap<string, string>): Map<string, string> {
   const headers = new Map<string, string>();
-  for (const [name, value] of own)
+  for (const [name, value] of own) {
     if (!name.startsWith("x-amz-") && !name.startsWith("x-minio-") && !FORM_HEADERS.has(name)) headers.set(name, value);
+  }
+
   for (const [name, value] of fields) {
     if (!FORM_HEADERS.has(name) && !name.startsWith("x-amz-") && !name.startsWith("x-minio-meta-")) continue;
     // biome-ignore lint/suspicious/noControlCharactersInRegex: the expression finds control characters
-    if (/[\u0000-\u0008\u000a-\u001f\u007f]/.test(value))
+    if (/[\u0000-\u0008\u000a-\u001f\u007f]/.test(value)) {
       throw invalidArgument(`The field ${name} contains characters that are not allowed in headers.`, name);
+    }
     headers.set(name, Buffer.from(value, "utf8").toString("latin1"));
   }
+
   const acl = fields.get("acl");
   if (acl !== undefined) headers.set("x-amz-acl", acl);
+
   const tagging = fields.get("tagging");
   if (tagging !== undefined) {
     const tags = tagsFrom(Buffer.from(tagging));
@@ -210,8 +238,10 @@ function requestOf(own: HttpRequest, headers: ReadonlyMap<string, string>, body:
 
 export async function postObject(call: Call): Promise<Reply> {
   const { form } = call;
-  if (form === null)
+  if (form === null) {
     throw new WireError("MethodNotAllowed", "The specified method is not allowed against this resource.");
+  }
+
   const result = await put(call.objects, {
     bucket: call.bucket,
     key: call.key,
@@ -221,6 +251,7 @@ export async function postObject(call: Call): Promise<Reply> {
     ...newMetadata(call),
     internal: await aclOfNewVersion(call),
   });
+
   const host = call.request.headers.get("host") ?? "";
   const path = call.key.split("/").map(encodeURIComponent).join("/");
   const location = `${call.request.isTls ? "https" : "http"}://${host}/${call.bucket}/${path}`;
@@ -231,13 +262,16 @@ export async function postObject(call: Call): Promise<Reply> {
     ...checksumHeaders(result.checksum),
     ...encryptionHeaders(result.encryption),
   };
+
   const target = redirectOf(form.fields);
   if (target !== null) {
     const query = `bucket=${call.bucket}&key=${encodeURIComponent(call.key)}&etag=${encodeURIComponent(quoted(result.etag))}`;
     return reply(303, { ...headers, Location: `${target}${target.includes("?") ? "&" : "?"}${query}` });
   }
+
   const status = form.fields.get("success_action_status");
   if (status !== "201") return reply(status === "200" ? 200 : 204, { ...headers, Location: location });
+
   const elements: XmlNode[] = [
     ["Location", location],
     ["Bucket", call.bucket],

@@ -24,8 +24,10 @@ const DOCUMENT_BYTES_MAX = 64 * 1024;
 
 export async function getPublicAccessBlock(call: Call): Promise<Reply> {
   const { block } = call.access.settings(await bucketOf(call.objects, call.bucket));
-  if (block === null)
+  if (block === null) {
     throw new WireError("NoSuchPublicAccessBlockConfiguration", S3_ERRORS.NoSuchPublicAccessBlockConfiguration.message);
+  }
+
   const flags = BLOCKS.map((name): XmlNode => [name, block[name]]);
   return xmlReply(200, xmlDocument("PublicAccessBlockConfiguration", flags));
 }
@@ -37,6 +39,7 @@ export async function putPublicAccessBlock(call: Call): Promise<Reply> {
     if (text !== "true" && text !== "false") throw new WireError("MalformedXML", `${name} must be true or false.`);
     return [name, text === "true"];
   });
+
   const block = { ...NO_BLOCK, ...(Object.fromEntries(flags) as PublicAccessBlock) };
   await setOwn(call, "publicAccessBlock", encodeBlock(block));
   return reply(200);
@@ -50,8 +53,9 @@ export async function deletePublicAccessBlock(call: Call): Promise<Reply> {
 export async function getOwnershipControls(call: Call): Promise<Reply> {
   const settings = call.access.settings(await bucketOf(call.objects, call.bucket));
   const ownership = call.access.ownershipOf(settings);
-  if (settings.ownership === null && ownership !== "BucketOwnerEnforced")
+  if (settings.ownership === null && ownership !== "BucketOwnerEnforced") {
     throw new WireError("OwnershipControlsNotFoundError", S3_ERRORS.OwnershipControlsNotFoundError.message);
+  }
   return xmlReply(200, xmlDocument("OwnershipControls", [["Rule", [["ObjectOwnership", ownership]]]]));
 }
 
@@ -59,12 +63,16 @@ export async function putOwnershipControls(call: Call): Promise<Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "OwnershipControls");
   const rules = childrenOf(root, "Rule");
   const rule = rules[0];
-  if (rule === undefined || rules.length > 1 || child(rule, "ObjectOwnership") === undefined)
+  if (rule === undefined || rules.length > 1 || child(rule, "ObjectOwnership") === undefined) {
     throw new WireError("MalformedXML", S3_ERRORS.MalformedXML.message);
+  }
   const ownership = ownershipFrom(childText(rule, "ObjectOwnership") ?? "", "MalformedXML");
+
   const { acl } = call.access.settings(await bucketOf(call.objects, call.bucket));
-  if (ownership === "BucketOwnerEnforced" && !isPrivate(acl))
+  if (ownership === "BucketOwnerEnforced" && !isPrivate(acl)) {
     throw new WireError("InvalidBucketAclWithObjectOwnership", S3_ERRORS.InvalidBucketAclWithObjectOwnership.message);
+  }
+
   await setOwn(call, "ownershipControls", ownership);
   return reply(200);
 }

@@ -28,8 +28,8 @@ export async function readThrough(
   const { request, response, bucket, key, query } = call;
   const isMissing = error instanceof ObjectError && (error.code === "NoSuchKey" || error.code === "NoSuchVersion");
   const isFromSite = ["proxy", "replication"].some((name) => request.headers.has(`x-minio-source-${name}-request`));
-  if (!isMissing || isFromSite || !call.replication.readThrough.mayHave(bucket, key) || !(await mayRead(call, kind)))
-    throw error;
+  if (!isMissing || isFromSite || !call.replication.readThrough.mayHave(bucket, key)) throw error;
+  if (!(await mayRead(call, kind))) throw error;
 
   const headers = Object.fromEntries([...request.headers].filter(([name]) => FORWARDED.test(name)));
   const wanted = { bucket, key, kind, versionId: query.get("versionId"), partNumber: query.get("partNumber"), headers };
@@ -39,12 +39,14 @@ export async function readThrough(
     if (!Object.hasOwn(S3_ERRORS, found.errorCode)) throw error;
     throw new WireError(found.errorCode as S3Code, S3_ERRORS[found.errorCode as S3Code].message);
   }
+
   const returned = [...found.headers].flatMap(([name, value]): Header[] =>
     RETURNED.test(name) ? [[usualCase(name), value]] : [],
   );
   if (kind === "tagging") returned.push(["X-Minio-Tagging-Proxied", "true"]);
   adjust?.(returned);
   returned.push(...call.commonHeaders);
+
   if (found.status === 304) {
     await response.send(304, returned, "");
     return null;

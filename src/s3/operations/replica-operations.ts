@@ -61,8 +61,10 @@ export function replicated(handler: (call: Call) => Promise<Reply>): Operation["
     demandSignedReplication(call);
     refuseUnsupported(call);
     if (hasAcl(call)) throw unobeyed("an access control list");
+
     call.sender = await senderOf(call);
     if (!call.request.headers.has(REPLICATION_CHECK)) return await handler(call);
+
     await bucketOf(call.objects, call.bucket);
     throw new WireError("ReplicationPermissionCheck", "The caller may replicate to this bucket. Nothing was written.");
   };
@@ -107,10 +109,13 @@ export async function replicateSettings(call: Call): Promise<Reply> {
   refuseConditions(call);
   const target = targetOf(call);
   const source = copySourceOf(call);
-  if (source.bucket !== call.bucket || source.key !== call.key || (source.versionId ?? "null") !== target.versionId)
+  if (source.bucket !== call.bucket || source.key !== call.key || (source.versionId ?? "null") !== target.versionId) {
     throw new WireError("InvalidRequest", "A replicated copy must have the same version as its source and its target.");
+  }
+
   const modTimeNs = sourceTime(call);
   await mergeSettings(call.objects, { ...target, modTimeNs, settings: settingsFrom(call) });
+
   const document = xmlDocument("CopyObjectResult", [
     ["LastModified", isoDate(modTimeNs)],
     ["ETag", quoted(opaqueEtag(sourceEtagFrom(call)))],
@@ -121,16 +126,18 @@ export async function replicateSettings(call: Call): Promise<Reply> {
 export async function replicateDelete(call: Call): Promise<Reply> {
   refuseConditions(call);
   const target = targetOf(call);
-  let isMarker = call.request.headers.get(SOURCE_MARKER) === "true";
-  if (isMarker) await receiveMarker(call.objects, { ...target, modTimeNs: sourceTime(call) });
-  else {
-    // MinIO only sends the time of the delete. No version that it meant can be newer than that.
-    const versionNs = pastTimeFrom(call, "x-sherd-version-mtime");
-    const modTimeNs = versionNs ?? sourceTime(call);
-    const hasExactTime = versionNs !== null && call.sender?.kind !== "import";
-    const holdEndNs = pastTimeFrom(call, SETTING_TIMES.legalHold);
-    isMarker = await receivePurge(call.objects, { ...target, modTimeNs, hasExactTime, holdEndNs });
+  if (call.request.headers.get(SOURCE_MARKER) === "true") {
+    await receiveMarker(call.objects, { ...target, modTimeNs: sourceTime(call) });
+    return reply(204, { "x-amz-version-id": target.versionId, "x-amz-delete-marker": "true" });
   }
+
+  // MinIO only sends the time of the delete. No version that it meant can be newer than that.
+  const versionNs = pastTimeFrom(call, "x-sherd-version-mtime");
+  const modTimeNs = versionNs ?? sourceTime(call);
+  const hasExactTime = versionNs !== null && call.sender?.kind !== "import";
+  const holdEndNs = pastTimeFrom(call, SETTING_TIMES.legalHold);
+
+  const isMarker = await receivePurge(call.objects, { ...target, modTimeNs, hasExactTime, holdEndNs });
   return reply(204, { "x-amz-version-id": target.versionId, "x-amz-delete-marker": isMarker ? "true" : null });
 }
 
@@ -147,8 +154,9 @@ function targetOf(call: Call): ReplicaTarget {
   // MinIO's batch jobs name no version if their source bucket has no versioning.
   const mayOmit = call.request.method !== "DELETE" && call.request.headers.has("x-minio-source-replication-request");
   const versionId = versionIdFrom(call.query.get("versionId")) ?? (mayOmit ? "null" : undefined);
-  if (versionId === undefined || versionId === ZERO_ID)
+  if (versionId === undefined || versionId === ZERO_ID) {
     throw invalidArgument("A replicated write must name its version: a UUID, or null.", "versionId");
+  }
   return { bucket: call.bucket, key: call.key, by: call, versionId };
 }
 
@@ -179,11 +187,16 @@ function newReplica(call: Call, isUpload: boolean): NewReplica {
 /** Empty lock headers mean that the lock was cleared. A retention may have ended since the source took it. */
 function settingsFrom(call: Call): SentSettings {
   const lock = (name: string): string => call.parameter(`x-amz-object-lock-${name}`) ?? "";
-  const [mode, hold] = [lock("mode").toUpperCase(), lock("legal-hold").toUpperCase()];
+
+  const mode = lock("mode").toUpperCase();
   if (mode === "" && lock("retain-until-date") !== "") throw unobeyed("a date to retain until without a mode");
   const retention = mode === "" ? null : retentionFrom(mode, lock("retain-until-date"), "InvalidArgument");
-  if (!["", "ON", "OFF"].includes(hold))
+
+  const hold = lock("legal-hold").toUpperCase();
+  if (!["", "ON", "OFF"].includes(hold)) {
     throw invalidArgument("The legal hold must be ON or OFF.", "x-amz-object-lock-legal-hold");
+  }
+
   return {
     tags: { values: [taggingFrom(call.parameter("x-amz-tagging"))], timeNs: tagsTimeFrom(call) },
     retention: {
@@ -199,6 +212,7 @@ function typeOf(call: Call, algorithm: ChecksumName | null): ChecksumType | null
   if (algorithm === null) return null;
   const named = checksumTypeFrom(call.parameter("x-amz-checksum-type"));
   if (named !== null) return named;
+
   const { header, multipartTypes } = checksumAlgorithmOf(algorithm);
   const value = call.parameter(header) ?? "";
   return value !== "" && !/-\d+$/.test(value) && multipartTypes.includes("FULL_OBJECT") ? "FULL_OBJECT" : null;

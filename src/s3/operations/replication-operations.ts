@@ -46,6 +46,7 @@ export async function startResync(call: Call): Promise<Reply> {
   const bucket = await replicatedBucket(call);
   const id = call.query.get("reset-id") || call.objects.rng.uuid();
   if (id.length > RESET_ID_MAX) throw new WireError("InvalidArgument", "The reset id is too long.");
+
   const minAgeMs = minAgeOf(call.query.get("older-than") ?? "");
   return json(await call.replication.startResync(bucket, { arn: call.query.get("arn") ?? "", id, minAgeMs }));
 }
@@ -70,6 +71,7 @@ export async function compareRange(call: Call): Promise<Reply> {
 async function replicatedBucket(call: Call): Promise<Bucket> {
   const bucket = await bucketOf(call.objects, call.bucket);
   if (call.replication.hasRules(bucket)) return bucket;
+
   const code = "ReplicationConfigurationNotFoundError";
   throw new WireError(code, S3_ERRORS[code].message);
 }
@@ -78,8 +80,10 @@ async function replicatedBucket(call: Call): Promise<Bucket> {
 function minAgeOf(text: string): number {
   const units: Readonly<Record<string, number>> = { h: HOUR_MS, m: 60_000, s: 1000, ns: HOUR_MS, µs: 1000 * HOUR_MS };
   const terms = [...text.matchAll(/(\d{1,9}(?:\.\d{1,9})?)(ns|µs|h|m|s)/gy)];
-  if (terms.map(([term]) => term).join("") !== text)
+  if (terms.map(([term]) => term).join("") !== text) {
     throw new WireError("InvalidArgument", "older-than must be a duration, such as 24h.");
+  }
+
   return terms.reduce((sum, [, amount, unit = ""]) => sum + Number(amount) * (units[unit] ?? 0), 0);
 }
 

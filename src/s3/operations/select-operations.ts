@@ -24,14 +24,18 @@ const PROGRESS_MS = 1000;
 const SILENCE_MS = 5000;
 
 export async function selectObjectContent(call: Call): Promise<Reply | null> {
-  if (call.query.get("select-type") !== "2")
+  if (call.query.get("select-type") !== "2") {
     throw new WireError("InvalidRequest", "The select-type of SelectObjectContent must be 2.");
-  if (call.request.headers.has("range"))
+  }
+  if (call.request.headers.has("range")) {
     throw new WireError("UnsupportedRangeHeader", "A Range header is not supported for this operation.");
+  }
   refuseUnsupported(call);
+
   const request = await readSelectRequest(call);
   const versionId = versionIdFrom(call.query.get("versionId"));
   const stream = new SelectStream(call, request.withProgress);
+
   try {
     const counts = await selectObject(
       call.objects,
@@ -65,7 +69,8 @@ class SelectStream {
     private readonly call: Call,
     private readonly withProgress: boolean,
   ) {
-    this.lastFrameMs = this.lastProgressMs = call.objects.clock.elapsedMs();
+    this.lastFrameMs = call.objects.clock.elapsedMs();
+    this.lastProgressMs = this.lastFrameMs;
   }
 
   opened(info: VersionInfo): void {
@@ -120,9 +125,7 @@ class SelectStream {
   }
 }
 
-/**
- * Returns the last offset up to `at` that is not inside a UTF-8 character, so that each payload can be decoded alone.
- */
+/** Returns the last offset up to `at` that is not inside a UTF-8 character, so that each payload decodes alone. */
 function endOfCharacter(bytes: Uint8Array, at: number): number {
   let end = at;
   while (end < bytes.length && ((bytes[end] as number) & 0xc0) === 0x80) end--;

@@ -1,6 +1,6 @@
 /**
- * Operations on website settings. Logging, transfer acceleration and payment by the
- * requester are not supported: they can only be read and turned off. Source: docs/s3.md §1.3, §4.18.
+ * Operations on website settings. Logging, transfer acceleration and payment by the requester are not supported: they
+ * can only be read and turned off. Source: docs/s3.md §1.3, §4.18.
  */
 import { storedWebsite } from "../../bucket/website.ts";
 import { headBucket, ownDocument, setOwnDocument } from "../../object/buckets.ts";
@@ -18,8 +18,9 @@ async function documentOf(call: Call, root: string): Promise<XmlElement> {
 
 export async function getBucketWebsite(call: Call): Promise<Reply> {
   const document = await ownDocument(call.objects, call.bucket, "website");
-  if (document.length === 0)
+  if (document.length === 0) {
     throw new WireError("NoSuchWebsiteConfiguration", S3_ERRORS.NoSuchWebsiteConfiguration.message);
+  }
   return reply(200, { "Content-Type": "application/xml" }, document);
 }
 
@@ -53,11 +54,13 @@ export const putBucketLogging = staysOff(
   (d) => d.children.length === 0,
   "Access logging to a bucket",
 );
+
 export const putBucketAccelerate = staysOff(
   "AccelerateConfiguration",
   (d) => childText(d, "Status") === "Suspended",
   "Transfer acceleration",
 );
+
 export const putBucketRequestPayment = staysOff(
   "RequestPaymentConfiguration",
   (d) => childText(d, "Payer") === "BucketOwner",
