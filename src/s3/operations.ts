@@ -160,9 +160,11 @@ type Change = {
   /** MinIO's action for removing the setting, where AWS has none. Either can allow, and either can deny. */
   readonly alsoRemoves?: string;
 };
+
 const bucketSettings = (name: string, key: string, get: Operation["run"], change: Change = {}): Operation[] => {
   const called = change.called ?? `Bucket${name}`;
   const removal = change.deletes === true ? `s3:Delete${called}` : `s3:Put${called}`;
+
   return [
     op(`GetBucket${name}`, "GET", "bucket", get, { query: [key], action: `s3:Get${called}` }),
     op(`PutBucket${name}`, "PUT", "bucket", change.put ?? notImplemented, { query: [key], action: `s3:Put${called}` }),
@@ -173,6 +175,7 @@ const bucketSettings = (name: string, key: string, get: Operation["run"], change
     }),
   ];
 };
+
 const REFUSED_BUCKET = [
   "inventory",
   "metrics",
@@ -400,6 +403,7 @@ const ROWS: Readonly<Record<Target, ReadonlyMap<string, readonly Operation[]>>> 
   bucket: rowsOf("bucket"),
   object: rowsOf("object"),
 };
+
 function rowsOf(target: Target): Map<string, Operation[]> {
   return Map.groupBy(
     OPERATIONS.filter((operation) => operation.target === target),
@@ -416,6 +420,7 @@ const REPLICATED: readonly Operation[] = [
   replica("ReplicateObject", "PUT", replicateObject, { streams: true }),
   replica("ReplicateDelete", "DELETE", replicateDelete, { action: "s3:ReplicateDelete" }),
 ];
+
 function replica(name: string, method: string, run: Parameters<typeof replicated>[0], columns: Columns): Operation {
   return op(name, method, "object", replicated(run), { action: "s3:ReplicateObject", rights: toReplicate, ...columns });
 }
@@ -457,6 +462,7 @@ const SUB_RESOURCES: Readonly<Record<Target, ReadonlySet<string>>> = {
   bucket: subResourcesOf("bucket"),
   object: subResourcesOf("object"),
 };
+
 function subResourcesOf(target: Target): ReadonlySet<string> {
   const keys = OPERATIONS.filter((o) => o.target === target).flatMap((o) => o.query);
   return new Set(keys.filter((key) => !key.includes("=") && key !== "partNumber"));
@@ -474,22 +480,30 @@ export function findOperation(
 ): Operation | "not-implemented" | null {
   const rows = ROWS[target].get(method);
   if (rows === undefined) return null;
+
   if (target === "object" && method !== "GET" && isReplicated(headers)) {
     const row = replicatedOperation(method, query, headers);
     if (row !== undefined) return row;
   }
+
   for (const row of rows) {
     if (query.size === 0 && row.query.length > 0) continue;
     if (row.header !== null && !headers.has(row.header) && !isHoisted(query, row.header)) continue;
     if (!hasKeys(query, row.query)) continue;
-    if (row.query.length === 0 && query.size > 0) {
-      const isWrite = method === "PUT" || method === "DELETE";
-      for (const [key, value] of query)
-        if (isWrite ? mayMeanMore(target, key, value) : SUB_RESOURCES[target].has(key)) return "not-implemented";
-    }
-    return row;
+
+    const isPlainRow = row.query.length === 0 && query.size > 0;
+    return isPlainRow && namesOtherOperation(method, target, query) ? "not-implemented" : row;
   }
   return null;
+}
+
+/** Whether a request that only fits a row without query keys may mean an operation that has no row. */
+function namesOtherOperation(method: string, target: Target, query: ReadonlyMap<string, string>): boolean {
+  const isWrite = method === "PUT" || method === "DELETE";
+  for (const [key, value] of query) {
+    if (isWrite ? mayMeanMore(target, key, value) : SUB_RESOURCES[target].has(key)) return true;
+  }
+  return false;
 }
 
 /** Whether the query contains the header, as in presigned URLs. */

@@ -106,14 +106,16 @@ class S3Surface implements Surface {
   handle(): Promise<number> {
     const { options, served } = this;
     const { request } = served.exchange;
+
     const place = placeOf(request.rawPath, request.headers.get("host") ?? "", options);
     this.place = place;
     served.bucket = place.bucket;
     served.key = place.key;
     checkRequest(served.exchange, place);
+
     const pairs = parseQuery(request.rawQuery);
     const query = pairs.length === 0 ? NO_QUERY : new Map(pairs);
-    const target = place.bucket === "" ? "service" : place.key === "" ? "bucket" : "object";
+    const target = targetOf(place);
     const isBrowser = place.isSite || request.method === "OPTIONS" || request.headers.has("origin");
     return isBrowser ? this.serveBrowser(pairs, query, target) : this.operate(pairs, query, target);
   }
@@ -128,9 +130,11 @@ class S3Surface implements Surface {
       await response.send(200, [...this.commonHeaders, ...preflight(request, bucket, options.cors, target)], "");
       return 200;
     }
+
     const cors = corsHeaders(request, bucket, options.cors);
     if (cors.length > 0) this.commonHeaders = [...this.commonHeaders, ...cors];
     if (!place.isSite) return await this.operate(pairs, query, target);
+
     served.named("Website");
     const facts = { place, query, pairs, requestId: served.id, commonHeaders: this.commonHeaders };
     return await serveWebsite(visitOf(options, served, facts));
@@ -140,21 +144,26 @@ class S3Surface implements Surface {
     const { options, served, commonHeaders } = this;
     const { exchange } = served;
     const { request, response } = exchange;
+
     const found = findOperation(request.method, target, query, request.headers);
     const operation = found === "not-implemented" ? null : found;
     this.operation = operation;
     served.named(operation?.name ?? "Unknown");
+
     const form = operation?.isForm === true ? await formOf(options, request, this.place.bucket) : null;
     const identity = form?.identity ?? authenticate(request, pairs, authOf(options, operation), this.place.hostBucket);
     const { principal } = identity;
     exchange.signedBy(principal.parentUser === "" ? principal.userName : principal.parentUser);
     served.caller = principal;
+
     if (form !== null) {
       this.place = { ...this.place, key: form.key };
       served.key = form.key;
     }
+
     demandStreamingFits(operation, identity);
     if (operation === null) throw noOperation(found, request.method, target, query);
+
     const facts = { response, place: this.place, query, identity, form, requestId: served.id, commonHeaders };
     let call = callOf(operation, options, form?.request ?? request, facts);
     if (!isAdmitted(operation, call)) {
@@ -162,9 +171,11 @@ class S3Surface implements Surface {
       if (objects !== call.objects) call = callOf(operation, { ...options, objects }, request, facts);
     }
     if (request.headers.has(BUCKET_GENERATION)) await demandSameBucket(call);
+
     this.handled = call;
     const reply = await operation.run(call);
     served.objects = call.namedObjects;
+
     if (reply === null) return 200; // the handler has sent the response
     if (call.earlyResponse?.stop() === true) await call.earlyResponse.finish(String(reply.body));
     else await response.send(reply.status, reply.headers.concat(commonHeaders), reply.body);
@@ -177,15 +188,18 @@ class S3Surface implements Surface {
     const early = handled?.earlyResponse?.stop() === true ? handled.earlyResponse : null;
     const error = handled === null || operation === null ? cause : await errorSeenBy(handled, operation, cause);
     if (handled === null) countRejection(options, error);
+
     const { request } = served.exchange;
     const { bucket, key } = place;
     const code = errorCodeOf(error);
     const status = errorStatusOf(code);
+
     const headers: (readonly [string, string])[] = [...this.commonHeaders];
     if (error instanceof ObjectError) headers.push(...objectErrorHeaders(error));
     // It tells a sender that this is sherd, also behind a proxy that replaces the Server header.
     if (code === "ReplicationPermissionCheck") headers.push(["x-sherd-replication", "1"]);
     if (status === 503 || status === 429) headers.push(["Retry-After", "60"]);
+
     const refusal = { status, code, headers, error, about: { bucket, key } };
     if (request.method === "HEAD" || status === 304) {
       headers.push(
@@ -194,6 +208,7 @@ class S3Surface implements Surface {
       );
       return { ...refusal, body: "" };
     }
+
     headers.push(["Content-Type", "application/xml"]);
     const where = { bucket, key, resource: request.rawPath, method: request.method, requestId: served.id };
     const body = errorDocument(error, { ...where, hostId: options.hostId });
@@ -246,11 +261,14 @@ function noOperation(
 ): WireError {
   const notAllowed = (resourceType: string): WireError =>
     new WireError("MethodNotAllowed", S3_ERRORS.MethodNotAllowed.message, { method, resourceType });
+
   if (found === null) return notAllowed(target.toUpperCase());
-  if (target === "object" && method === "GET" && query.has("uploads"))
+  if (target === "object" && method === "GET" && query.has("uploads")) {
     return new WireError("InvalidRequest", "Key is not expected for the GET method ?uploads subresource");
-  if (target === "object" && method === "PUT" && query.has("partNumber"))
+  }
+  if (target === "object" && method === "PUT" && query.has("partNumber")) {
     return invalidArgument("A part needs the id of its upload: uploadId.", "uploadId");
+  }
   if (target === "object" && method === "PUT" && query.has("uploadId")) return notAllowed("UPLOAD");
   return new WireError("NotImplemented", "The request has an unknown sub-resource.");
 }
@@ -278,6 +296,7 @@ function isAdmitted(operation: Operation, call: Call): boolean {
  */
 async function admit(operation: Operation, call: Call): Promise<ObjectContext> {
   await authorize(operation, call);
+
   try {
     if (operation.needsBucket) await bucketOf(call.objects, call.bucket);
     return call.objects;
@@ -293,7 +312,7 @@ function visitOf(
   facts: {
     place: Place;
     query: ReadonlyMap<string, string>;
-    pairs: readonly (readonly [string, string])[];
+    pairs: Pairs;
     requestId: string;
     commonHeaders: HeaderList;
   },
@@ -329,8 +348,10 @@ type PlaceOptions = Pick<S3Options, "domains" | "websiteDomains" | "dropsLeading
 function placeOf(rawPath: string, host: string, { domains, websiteDomains, dropsLeadingSlashes }: PlaceOptions): Place {
   const decoded = decodePercent(rawPath);
   const path = decoded.startsWith("/") ? decoded.slice(1) : decoded;
+
   const site = websiteDomains.length === 0 ? "" : siteOf(host, websiteDomains);
   if (site !== "") return { bucket: site, key: withoutLeadingSlashes(path), hostBucket: site, isSite: true };
+
   const name = domains.length === 0 ? "" : host.replace(/:\d+$/, "").toLowerCase();
   for (const domain of domains) {
     if (name.length > domain.length + 1 && name.endsWith(`.${domain}`)) {
@@ -339,10 +360,16 @@ function placeOf(rawPath: string, host: string, { domains, websiteDomains, drops
       if (bucket !== "minio") return { bucket, key, hostBucket: bucket, isSite: false };
     }
   }
+
   const slash = path.indexOf("/");
   const bucket = slash < 0 ? path : path.slice(0, slash);
   const key = slash < 0 ? "" : path.slice(slash + 1);
   return { bucket, key: dropsLeadingSlashes ? withoutLeadingSlashes(key) : key, hostBucket: "", isSite: false };
+}
+
+function targetOf({ bucket, key }: Place): Target {
+  if (bucket === "") return "service";
+  return key === "" ? "bucket" : "object";
 }
 
 function checkRequest(exchange: HttpExchange, place: Place): void {
@@ -350,15 +377,16 @@ function checkRequest(exchange: HttpExchange, place: Place): void {
   if (request.rawPath.length > PATH_BYTES_MAX) throw new WireError("KeyTooLongError", "Your key is too long.");
   demandShortHeaders(request.headers);
   demandOnce(request);
-  if (place.bucket === "" && place.key !== "")
+
+  if (place.bucket === "" && place.key !== "") {
     throw new WireError("InvalidBucketName", "The path begins with two slashes. Does the endpoint end with one?");
-  if (place.bucket === "." || place.bucket === "..")
+  }
+  if (place.bucket === "." || place.bucket === "..") {
     throw new WireError("XMinioInvalidResourceName", 'Resource name contains bad components such as ".." or ".".');
+  }
 }
 
-/**
- * Headers that must not be repeated. The HTTP server joins repeated values by commas; the expression recognizes that.
- */
+/** Headers that must not be repeated. The HTTP server joins repeated values by commas, which `twice` recognizes. */
 const ONCE: readonly (readonly [name: string, twice: RegExp])[] = [
   ["authorization", /,\s*(?:AWS4-HMAC-SHA256|AWS|Basic|Bearer)\b/i],
   ["x-amz-date", /(?:Z|GMT)\s*,/],
@@ -370,31 +398,36 @@ const ONCE: readonly (readonly [name: string, twice: RegExp])[] = [
 function demandOnce({ headers }: HttpRequest): void {
   for (const [name, twice] of ONCE) {
     const value = headers.get(name);
-    if (value?.includes(",") === true && twice.test(value))
+    if (value?.includes(",") === true && twice.test(value)) {
       throw new WireError("InvalidRequest", `The header ${name} must not be repeated.`);
+    }
   }
 }
 
 /** Throws if the body is sent in signed or unsigned chunks (`STREAMING-…`) and the operation is not an upload. */
 function demandStreamingFits(operation: Operation | null, identity: Identity): void {
-  if (identity.payload.kind === "chunked" && operation?.streams !== true)
+  if (identity.payload.kind === "chunked" && operation?.streams !== true) {
     throw new WireError("InvalidRequest", "The value of x-amz-content-sha256 header is invalid.");
+  }
 }
 
 function objectErrorHeaders(error: ObjectError): [string, string][] {
-  if (error.code === "DeleteMarker") {
-    const versionId = String(error.detail["versionId"]);
-    const headers: [string, string][] = [["x-amz-delete-marker", "true"]];
-    headers.push(["x-amz-version-id", versionId]);
-    const { replication } = error.detail;
-    if (typeof replication === "string") headers.push(["x-minio-replication-deletemarker-status", replication]);
-    const modTime = error.detail["modTimeNs"];
-    if (error.detail["named"] === true && typeof modTime === "bigint")
-      headers.push(["Last-Modified", new Date(Number(modTime / 1_000_000n)).toUTCString()]);
-    return headers;
-  }
+  if (error.code === "DeleteMarker") return markerHeaders(error.detail);
+
   const info = error.detail["info"];
   return info === undefined ? [] : validatorHeaders(info as VersionInfo);
+}
+
+function markerHeaders({ versionId, replication, named, modTimeNs }: ObjectError["detail"]): [string, string][] {
+  const headers: [string, string][] = [
+    ["x-amz-delete-marker", "true"],
+    ["x-amz-version-id", String(versionId)],
+  ];
+  if (typeof replication === "string") headers.push(["x-minio-replication-deletemarker-status", replication]);
+  if (named === true && typeof modTimeNs === "bigint") {
+    headers.push(["Last-Modified", new Date(Number(modTimeNs / 1_000_000n)).toUTCString()]);
+  }
+  return headers;
 }
 
 const SERVER = ["Server", "sherd"] as const;

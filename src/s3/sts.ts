@@ -95,6 +95,7 @@ class StsSurface implements Surface {
   async handle(): Promise<number> {
     const { exchange, id } = this.served;
     const { action, result } = await run(exchange.request, this.options, (name) => this.served.named(name));
+
     const metadata: XmlNode = ["ResponseMetadata", [["RequestId", id]]];
     const body = xmlDocument(`${action}Response`, [[`${action}Result`, result], metadata], NAMESPACE);
     await exchange.response.send(200, this.headers, body);
@@ -118,8 +119,10 @@ class StsSurface implements Surface {
 
 function factsOf(error: unknown): { readonly code: string; readonly status: number; readonly message: string } {
   if (error instanceof StsError) return { code: error.code, status: STATUS[error.code], message: error.message };
+
   const known = error instanceof IamError ? IAM_CODES[error.code] : undefined;
   if (known !== undefined) return { code: known, status: STATUS[known], message: messageOf(error) };
+
   if (error instanceof WireError) {
     // STS has no codes for authentication failures. The message says what is wrong.
     const isMalformed = errorStatusOf(error.code) === 400;
@@ -129,6 +132,7 @@ function factsOf(error: unknown): { readonly code: string; readonly status: numb
       message: error.message,
     };
   }
+
   const code = errorCodeOf(error);
   return {
     code: code === "InternalError" ? code : "STSNotInitialized",
@@ -146,9 +150,12 @@ async function run(
 ): Promise<{ readonly action: string; readonly result: readonly (XmlNode | null)[] }> {
   const body = await wholeBody(request, BODY_BYTES_MAX, options.auth.nowMs);
   const form = new Map([...formOf(Buffer.from(body).toString("latin1")), ...parseQuery(request.rawQuery)]);
+
   const version = form.get("Version") ?? "";
-  if (version !== VERSION)
+  if (version !== VERSION) {
     throw new StsError("MissingParameter", `Invalid STS API version ${version.slice(0, 20)}, expecting ${VERSION}`);
+  }
+
   const action = form.get("Action") ?? "";
   const result = await runAction(action, { request, form, body, options, named });
   return { action, result };
@@ -170,6 +177,7 @@ async function runAction(action: string, call: StsCall): Promise<readonly (XmlNo
     policy: text("Policy"),
     tokenRevokeType: text("TokenRevokeType"),
   };
+
   switch (action) {
     case "AssumeRole": {
       call.named(action);
@@ -225,9 +233,11 @@ async function runAction(action: string, call: StsCall): Promise<readonly (XmlNo
 function signer({ request, body, options }: StsCall): { signer: FoundIdentity; values: RequestValues } {
   const sha256 = new Bun.CryptoHasher("sha256").update(body).digest("hex");
   const given = request.headers.get("x-amz-content-sha256");
-  if (given !== undefined && given.toLowerCase() !== sha256)
+  if (given !== undefined && given.toLowerCase() !== sha256) {
     throw new WireError("XAmzContentSHA256Mismatch", "The SHA-256 of the body does not match x-amz-content-sha256.");
+  }
   if (!request.headers.has("authorization")) throw new StsError("AccessDenied", "Access Denied");
+
   const headers = new Map([...request.headers, ["x-amz-content-sha256", sha256]]);
   const { method, rawPath, rawQuery, remoteAddress, isTls } = request;
   const hashed: HttpRequest = {
@@ -243,8 +253,10 @@ function signer({ request, body, options }: StsCall): { signer: FoundIdentity; v
       return request.signal;
     },
   };
+
   const identity = authenticate(hashed, parseQuery(rawQuery), { ...forAnyRegion(options.auth), isSts: true });
   if (identity.found === null) throw new StsError("AccessDenied", "Access Denied");
+
   const { region, nowMs } = options.auth;
   const parameter = (name: string): string | undefined => request.headers.get(name);
   return {
@@ -254,12 +266,13 @@ function signer({ request, body, options }: StsCall): { signer: FoundIdentity; v
 }
 
 function credentialsOf(identity: StoredIdentity): XmlNode {
+  const expiration = new Date(Number((identity.expiresNs ?? 0n) / 1_000_000n));
   return [
     "Credentials",
     [
       ["AccessKeyId", identity.accessKey],
       ["SecretAccessKey", identity.secretKey],
-      ["Expiration", new Date(Number((identity.expiresNs ?? 0n) / 1_000_000n)).toISOString().replace(/\.000Z$/, "Z")],
+      ["Expiration", expiration.toISOString().replace(/\.000Z$/, "Z")],
       ["SessionToken", clientTokenOf(identity)],
     ],
   ];
@@ -268,8 +281,10 @@ function credentialsOf(identity: StoredIdentity): XmlNode {
 /** Parses the fields of a form, in order. Values are decoded as UTF-8. Throws StsError. */
 export function formOf(text: string): [string, string][] {
   const pairs = text.split("&", FIELDS_MAX + 1);
-  if (pairs.length > FIELDS_MAX)
+  if (pairs.length > FIELDS_MAX) {
     throw new StsError("InvalidParameterValue", `A form has ${FIELDS_MAX} fields at most.`);
+  }
+
   return pairs
     .filter((pair) => pair !== "")
     .map((pair) => {

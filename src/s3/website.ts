@@ -44,12 +44,15 @@ export function siteOf(host: string, domains: readonly string[]): string {
 /** Serves the request and returns the status. */
 export async function serveWebsite(visit: Visit): Promise<number> {
   const { method } = visit.request;
-  if (method !== "GET" && method !== "HEAD")
+  if (method !== "GET" && method !== "HEAD") {
     throw new WireError("MethodNotAllowed", "The specified method is not allowed against this resource.");
+  }
+
   const site = await siteDocument(visit);
   const early = site.redirectAll ?? routeOf(site, visit.key, null);
-  if (early !== null)
-    return "redirect" in early ? await redirect(visit, early.redirect, early.prefix) : await redirect(visit, early, "");
+  if (early !== null && "redirect" in early) return await redirect(visit, early.redirect, early.prefix);
+  if (early !== null) return await redirect(visit, early, "");
+
   const isFolder = visit.key === "" || visit.key.endsWith("/");
   try {
     const key = isFolder ? `${visit.key}${site.index}` : visit.key;
@@ -58,6 +61,7 @@ export async function serveWebsite(visit: Visit): Promise<number> {
       await visit.response.send(301, [["Location", location], ...visit.commonHeaders], "");
       return 301;
     }
+
     const call = await visit.callFor(key);
     if (isFolder) auditObject(visit.objects, call, "GetObject", { bucket: visit.bucket, key, versionId: null });
     await (method === "HEAD" ? headObject(call) : getObject(call));
@@ -65,9 +69,11 @@ export async function serveWebsite(visit: Visit): Promise<number> {
   } catch (error) {
     const status = error instanceof OperatingError ? errorStatusOf(errorCodeOf(error)) : 500;
     if (visit.response.headSent || (status !== 404 && status !== 403)) throw error;
+
     if (!isFolder && (await canRead(visit, `${visit.key}/${site.index}`))) return await toFolder(visit);
     const rule = routeOf(site, visit.key, status);
     if (rule !== null) return await redirect(visit, rule.redirect, rule.prefix);
+
     if (site.error === "" || !(await canRead(visit, site.error))) throw error;
     await errorPage(visit, site.error, status);
     return status;
@@ -76,8 +82,10 @@ export async function serveWebsite(visit: Visit): Promise<number> {
 
 async function siteDocument(visit: Visit): Promise<Website> {
   const bucket = await visit.objects.buckets.get(visit.bucket);
-  if (bucket === null)
+  if (bucket === null) {
     throw new ObjectError("NoSuchBucket", "The specified bucket does not exist", { bucket: visit.bucket });
+  }
+
   const site = parseStoredWebsite(bucket.metadata.own.get("website"));
   if (site === null) throw new WireError("NoSuchWebsiteConfiguration", S3_ERRORS.NoSuchWebsiteConfiguration.message);
   return site;
@@ -132,6 +140,7 @@ async function errorPage(visit: Visit, key: string, status: number): Promise<voi
     },
   };
   if (opened.inline === null) await opened.stream(sink, 0, sizeBytes);
+
   const page = opened.inline ?? Buffer.concat(chunks);
   const type = headerValue(metadata.get("content-type") ?? "text/html");
   await visit.response.send(status, [["Content-Type", type], ...visit.commonHeaders], page);
