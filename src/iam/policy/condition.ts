@@ -21,6 +21,7 @@ export interface Condition {
 
 /** Compares a value of the request with one of the document. */
 type Test = (actual: string, values: ConditionValues) => boolean;
+
 interface Operator {
   readonly negated: boolean;
   readonly test: (wanted: string, hasVariables: boolean) => { readonly test: Test; readonly needs?: readonly string[] };
@@ -28,6 +29,7 @@ interface Operator {
 
 const QUALIFIERS = ["ForAllValues:", "ForAnyValue:"] as const;
 type Qualifier = (typeof QUALIFIERS)[number] | "";
+
 const VALUES_MAX = 1000;
 
 function text(isWild: boolean, negated: boolean): Operator {
@@ -93,8 +95,9 @@ function boolean(): Operator {
     negated: false,
     test: (wanted) => {
       const flag = wanted.toLowerCase();
-      if (flag !== "true" && flag !== "false")
+      if (flag !== "true" && flag !== "false") {
         throw malformed(`Condition value ${JSON.stringify(wanted)} is not true or false.`);
+      }
       return { test: (actual) => actual.toLowerCase() === flag };
     },
   };
@@ -123,9 +126,11 @@ function arnFields(arnText: string): string[] {
   let from = 0;
   let depth = 0;
   for (let i = 0; i < arnText.length && fields.length < 5; i++) {
-    if (arnText.startsWith("${", i)) depth++;
-    else if (arnText[i] === "}" && depth > 0) depth--;
-    else if (arnText[i] === ":" && depth === 0) {
+    if (arnText.startsWith("${", i)) {
+      depth++;
+    } else if (arnText[i] === "}" && depth > 0) {
+      depth--;
+    } else if (arnText[i] === ":" && depth === 0) {
       fields.push(arnText.slice(from, i));
       from = i + 1;
     }
@@ -177,44 +182,53 @@ const OPERATORS: ReadonlyMap<string, Operator> = new Map([
 
 export function parseConditions(document: unknown, hasVariables: boolean): Condition[] {
   if (document === undefined) return [];
+
   const conditions: Condition[] = [];
-  for (const [name, block] of entriesOf(document, "Condition"))
-    for (const [key, wanted] of entriesOf(block, `Condition ${name}`))
-      conditions.push(conditionOf(name, key, { wanted: wantedOf(wanted), hasVariables }));
+  for (const [name, block] of entriesOf(document, "Condition")) {
+    for (const [key, wanted] of entriesOf(block, `Condition ${name}`)) {
+      conditions.push(conditionOf(name, key, wantedOf(wanted), hasVariables));
+    }
+  }
   return conditions;
 }
 
-function conditionOf(name: string, keyName: string, deps: { wanted: string[]; hasVariables: boolean }): Condition {
+function conditionOf(name: string, keyName: string, wanted: readonly string[], hasVariables: boolean): Condition {
   const qualifier: Qualifier = QUALIFIERS.find((q) => name.startsWith(q)) ?? "";
   const rest = name.slice(qualifier.length);
   const ifExists = rest.endsWith("IfExists");
   const operator = ifExists ? rest.slice(0, -"IfExists".length) : rest;
-  if (!/^[A-Za-z0-9-]+:[^\s]/.test(keyName))
+
+  if (!/^[A-Za-z0-9-]+:[^\s]/.test(keyName)) {
     throw malformed(`${JSON.stringify(keyName.slice(0, 128))} is not a condition key.`);
+  }
   const key = conditionKey(keyName);
   const isOptional = ifExists || qualifier === "ForAllValues:";
-  const facts = { key, operator, wanted: deps.wanted, isOptional };
-  if (operator === "Null" && !ifExists) return { ...facts, needs: [key], holds: nullTest(key, deps.wanted) };
+  const facts = { key, operator, wanted, isOptional };
+  if (operator === "Null" && !ifExists) return { ...facts, needs: [key], holds: nullTest(key, wanted) };
+
   const found = OPERATORS.get(operator);
   if (found === undefined) throw malformed(`Condition operator ${JSON.stringify(name.slice(0, 128))} is not known.`);
-  const tests = deps.wanted.map((value) => found.test(value, deps.hasVariables));
+
+  const tests = wanted.map((value) => found.test(value, hasVariables));
   const { negated } = found;
   const agrees = (actual: string, values: ConditionValues): boolean =>
     tests.some(({ test }) => test(actual, values)) !== negated;
-  const absent = isOptional || (negated && qualifier === "");
+  const holdsIfAbsent = isOptional || (negated && qualifier === "");
+
   return {
     ...facts,
     needs: [key, ...tests.flatMap((t) => t.needs ?? [])],
     holds(values) {
       const actual = values.get(key);
-      if (actual === undefined || actual.length === 0) return absent;
+      if (actual === undefined || actual.length === 0) return holdsIfAbsent;
+
       const all = qualifier === "ForAllValues:" || (qualifier === "" && negated);
       return all ? actual.every((v) => agrees(v, values)) : actual.some((v) => agrees(v, values));
     },
   };
 }
 
-/** The Null operator: "true" demands that the request does not have the key. */
+/** The Null operator: "true" requires that the request does not have the key. */
 function nullTest(key: string, wanted: readonly string[]): (values: ConditionValues) => boolean {
   const flags = wanted.map((value) => value.toLowerCase());
   if (flags.some((flag) => flag !== "true" && flag !== "false")) throw malformed("Null takes true or false.");
@@ -225,14 +239,16 @@ function wantedOf(value: unknown): string[] {
   const list = Array.isArray(value) ? value : [value];
   if (list.length === 0 || list.length > VALUES_MAX) throw malformed("A condition needs between 1 and 1000 values.");
   return list.map((one) => {
-    if (typeof one !== "string" && typeof one !== "number" && typeof one !== "boolean")
+    if (typeof one !== "string" && typeof one !== "number" && typeof one !== "boolean") {
       throw malformed("A condition's value must be a text, a number or true or false.");
+    }
     return String(one);
   });
 }
 
 function entriesOf(value: unknown, what: string): [string, unknown][] {
-  if (typeof value !== "object" || value === null || Array.isArray(value))
+  if (typeof value !== "object" || value === null || Array.isArray(value)) {
     throw malformed(`${what.slice(0, 128)} must be an object.`);
+  }
   return Object.entries(value);
 }

@@ -72,11 +72,13 @@ export function minioReads(policy: Policy): boolean {
 }
 
 function readsStatement({ principals, actionNames, actions, resources, conditions }: Statement): boolean {
-  if (principals === null || principals.negated || actions.negated || resources === null || resources.negated)
-    return false;
+  if (principals === null || resources === null) return false;
+  if (principals.negated || actions.negated || resources.negated) return false;
+
   if (!principals.list.every((name) => !name.includes(":") || name.startsWith("arn:"))) return false;
   if (!actionNames.every((name) => ACTIONS.has(name))) return false;
   if (!resources.list.every(({ source }) => source.startsWith("arn:aws:s3:::"))) return false;
+
   const lists = actionNames.every((name) => name === "s3:ListBucket");
   return conditions.every((condition) => readsCondition(condition, lists));
 }

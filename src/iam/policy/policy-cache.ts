@@ -11,6 +11,7 @@ export class PolicyCache {
     const key = `${kind} ${document}`;
     const known = this.compiled.get(key);
     if (known !== undefined) return known;
+
     const policy = parsePolicy(document, kind);
     if (this.compiled.size >= DOCUMENTS_MAX) this.compiled.delete(this.compiled.keys().next().value as string);
     this.compiled.set(key, policy);

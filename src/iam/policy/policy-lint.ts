@@ -83,6 +83,7 @@ const RESOURCE_STARTS = ["arn:aws:s3:::", "arn:minio:kms:::"];
 export function lintPolicy(policy: Policy, document: unknown): void {
   const listed = isObject(document) ? document["Statement"] : [];
   for (const statement of [listed].flat()) if (isObject(statement)) demandKnownElements(statement);
+
   for (const action of new Set(policy.statements.flatMap(({ actionNames }) => actionNames))) demandAction(action);
   for (const statement of policy.statements) {
     for (const { source } of statement.resources?.list ?? []) demandResource(source);
@@ -95,8 +96,9 @@ export function lintPolicy(policy: Policy, document: unknown): void {
 function demandKnownElements(statement: Readonly<Record<string, unknown>>): void {
   for (const [name, value] of Object.entries(statement)) {
     if (ELEMENTS.includes(name) || name.toLowerCase() === "sid") continue;
-    if (isObject(value) || ELEMENTS.some((known) => known.toLowerCase() === name.toLowerCase()))
+    if (isObject(value) || ELEMENTS.some((known) => known.toLowerCase() === name.toLowerCase())) {
       throw malformed(`Unknown field ${quoted(name)}`);
+    }
   }
 }
 
@@ -119,8 +121,9 @@ function demandResource(source: string): void {
 }
 
 function demandKey(key: string): void {
-  if (!OPEN_KEYS.test(key) && !CONDITION_KEYS.has(key.split("/", 1)[0] as string))
+  if (!OPEN_KEYS.test(key) && !CONDITION_KEYS.has(key.split("/", 1)[0] as string)) {
     throw malformed(`Policy has an invalid condition key ${quoted(key)}`);
+  }
 }
 
 /**
@@ -130,8 +133,10 @@ function demandKey(key: string): void {
 function demandDenial({ actions, actionNames, resources, conditions }: Statement): void {
   for (const key of conditions.flatMap(({ needs }) => needs)) demandKey(key);
   if (resources === null) return;
+
   for (const key of resources.list.flatMap(({ variables }) => variables)) demandKey(key);
   if (actions.negated || resources.negated) return;
+
   const hasBuckets = resources.list.some(({ source }) => !source.includes("/"));
   const hasObjects = resources.list.some(({ source }) => /[/*?$]/.test(source));
   const applies = (action: string): boolean => {

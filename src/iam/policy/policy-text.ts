@@ -14,6 +14,7 @@ interface Variable {
   readonly key: string;
   readonly otherwise: string | null;
 }
+
 type Part = { readonly text: string; readonly isLiteral: boolean } | Variable;
 
 const VARIABLE_BYTES_MAX = 512;
@@ -39,15 +40,19 @@ export class PolicyText {
   ) {}
 
   /** Parses a text. `isWild` says that `*` and `?` are wildcards. */
-  static parse(text: string, deps: { readonly isWild: boolean; readonly hasVariables: boolean }): PolicyText {
-    const parts = deps.hasVariables ? partsOf(text) : [{ text, isLiteral: false }];
+  static parse(
+    text: string,
+    { isWild, hasVariables }: { readonly isWild: boolean; readonly hasVariables: boolean },
+  ): PolicyText {
+    const parts = hasVariables ? partsOf(text) : [{ text, isLiteral: false }];
     const variables = parts.flatMap((part) => ("key" in part ? [part.key] : []));
-    const fixed = variables.length > 0 ? null : build(parts, deps.isWild, null);
-    return new PolicyText(parts, deps.isWild, fixed, variables, text);
+    const fixed = variables.length > 0 ? null : build(parts, isWild, null);
+    return new PolicyText(parts, isWild, fixed, variables, text);
   }
 
   matches(text: string, values: ConditionValues): boolean {
-    return (this.fixed ?? build(this.parts, this.isWild, values, text.length))?.matches(text) ?? false;
+    const glob = this.fixed ?? build(this.parts, this.isWild, values, text.length);
+    return glob?.matches(text) ?? false;
   }
 
   /** Whether every text that begins with `start` matches. False if that is not certain. */
@@ -102,8 +107,11 @@ function build(
       filled += value.length;
       if (filled > lengthMax) return null;
       builder.literal(value);
-    } else if (part.isLiteral || !isWild) builder.literal(part.text);
-    else builder.pattern(part.text);
+    } else if (part.isLiteral || !isWild) {
+      builder.literal(part.text);
+    } else {
+      builder.pattern(part.text);
+    }
   }
   return builder.build();
 }
@@ -115,18 +123,22 @@ function partsOf(text: string): Part[] {
     const open = text.indexOf("${", from);
     const close = open < 0 ? -1 : text.indexOf("}", open);
     if (close < 0 || close - open > VARIABLE_BYTES_MAX) break;
+
     if (open > from) parts.push({ text: text.slice(from, open), isLiteral: false });
     parts.push(variableOf(text.slice(open + 2, close)));
     from = close + 1;
   }
+
   if (from < text.length) parts.push({ text: text.slice(from), isLiteral: false });
   return parts;
 }
 
 function variableOf(inner: string): Part {
   if (inner === "*" || inner === "?" || inner === "$") return { text: inner, isLiteral: true };
+
   const comma = inner.indexOf(",");
   if (comma < 0) return { key: conditionKey(inner.trim()), otherwise: null };
+
   const quoted = inner.slice(comma + 1).trim();
   const otherwise = quoted.length >= 2 && quoted.startsWith("'") && quoted.endsWith("'") ? quoted.slice(1, -1) : quoted;
   return { key: conditionKey(inner.slice(0, comma).trim()), otherwise };

@@ -31,6 +31,7 @@ export interface Patterns<T> {
   readonly list: readonly T[];
   readonly negated: boolean;
 }
+
 export interface Statement {
   readonly effect: "Allow" | "Deny";
   /** Names of principals; "*" means everyone. Null in identity policies. */
@@ -48,6 +49,7 @@ export interface Statement {
    */
   readonly administersBy: "any action" | "admin actions" | "none";
 }
+
 export interface Policy {
   readonly version: string;
   readonly statements: readonly Statement[];
@@ -107,12 +109,15 @@ function applies(statement: Statement, action: string, question: AccessRequest):
   const { actions, principals, resources, conditions } = statement;
   if (actions.list.some((glob) => glob.matches(action)) === actions.negated) return false;
   if (question.needsName === true && statement.effect === "Allow" && !spellsOut(statement, action)) return false;
+
   const isAdmin = action.startsWith("admin:");
   if (isAdmin && statement.effect === "Allow" && !administers(statement, action)) return false;
+
   if (principals !== null) {
     const isSelected = principals.list.some((name) => name === "*" || question.principalNames.includes(name));
     if (isSelected === principals.negated) return false;
   }
+
   if (question.reach !== undefined) return appliesToMany(statement, question);
   if (resources !== null && !isAdmin && !action.startsWith("sts:")) {
     const names = (resource: string): boolean => resources.list.some((text) => text.matches(resource, question.values));
@@ -120,6 +125,7 @@ function applies(statement: Statement, action: string, question: AccessRequest):
     const isNamed = names(question.resource) || (isListing && names(`${question.resource}/`));
     if (isNamed === resources.negated) return false;
   }
+
   return conditions.every((condition) => condition.holds(question.values));
 }
 
@@ -163,15 +169,19 @@ function administers({ actions, actionNames, administersBy }: Statement, action:
 
 /** Compiles a policy. Unknown elements are ignored, as in MinIO. Throws PolicyError. */
 export function parsePolicy(json: string | Uint8Array, kind: PolicyKind = "identity"): Policy {
-  if (json.length > POLICY_BYTES_MAX)
+  if (json.length > POLICY_BYTES_MAX) {
     throw new PolicyError("PolicyTooLarge", `Policy exceeds the maximum allowed document size of ${POLICY_BYTES_MAX}.`);
+  }
+
   const document = objectOf(parseJson(json), "Policy");
   const version = document["Version"];
   if (!VERSIONS.includes(version)) throw malformed("The policy must contain a valid version string");
+
   const listed = document["Statement"];
   const items = Array.isArray(listed) ? listed : [listed];
   if (listed === undefined || items.length === 0) throw malformed("Missing required field Statement");
   if (items.length > STATEMENTS_MAX) throw malformed(`A policy can have at most ${STATEMENTS_MAX} statements.`);
+
   const hasVariables = version !== "2008-10-17";
   const statements = items.map((item) => statementOf(objectOf(item, "Statement"), kind, hasVariables));
   const needed = [...new Set(statements.flatMap(keysOf))];
@@ -203,27 +213,29 @@ function parseJson(json: string | Uint8Array): unknown {
 function statementOf(item: Record<string, unknown>, kind: PolicyKind, hasVariables: boolean): Statement {
   const effect = item["Effect"];
   if (effect !== "Allow" && effect !== "Deny") throw malformed("Missing or invalid field Effect");
+
   const actions = oneOf(item, "Action", "NotAction");
   if (actions === null) throw malformed("Missing required field Action");
-  for (const action of actions.list)
+  for (const action of actions.list) {
     if (action !== "*" && !/^[a-z0-9-]+:[A-Za-z0-9*?]+$/i.test(action)) throw malformed("Policy has invalid action");
+  }
+
   const resources = oneOf(item, "Resource", "NotResource");
-  if (resources === null && (kind === "resource" || actions.list.some((a) => /^(\*|s3:.*)$/i.test(a))))
+  if (resources === null && (kind === "resource" || actions.list.some((a) => /^(\*|s3:.*)$/i.test(a)))) {
     throw malformed("Missing required field Resource");
-  if (kind === "resource" && effect === "Allow" && item["NotPrincipal"] !== undefined)
+  }
+  if (kind === "resource" && effect === "Allow" && item["NotPrincipal"] !== undefined) {
     throw malformed("Allow with NotPrincipal is not allowed.");
+  }
+
+  const parseResource = (text: string): PolicyText =>
+    PolicyText.parse(resourceOf(text), { isWild: true, hasVariables });
   return {
     effect,
     principals: kind === "resource" ? principalsOf(item) : refusePrincipal(item),
     actions: { negated: actions.negated, list: actions.list.map((name) => Glob.of(name.toLowerCase())) },
     actionNames: actions.list,
-    resources:
-      resources === null
-        ? null
-        : {
-            negated: resources.negated,
-            list: resources.list.map((r) => PolicyText.parse(resourceOf(r), { isWild: true, hasVariables })),
-          },
+    resources: resources && { negated: resources.negated, list: resources.list.map(parseResource) },
     conditions: parseConditions(item["Condition"], hasVariables),
     administersBy: administrationOf(resources),
   };
@@ -242,25 +254,30 @@ function resourceOf(text: string): string {
 }
 
 function refusePrincipal(item: Record<string, unknown>): null {
-  if (item["Principal"] !== undefined || item["NotPrincipal"] !== undefined)
+  if (item["Principal"] !== undefined || item["NotPrincipal"] !== undefined) {
     throw malformed("Policy document should not specify a principal.");
+  }
   return null;
 }
 
 function principalsOf(item: Record<string, unknown>): Patterns<string> {
   const negated = item["NotPrincipal"] !== undefined;
   if (negated && item["Principal"] !== undefined) throw malformed("Statement has both Principal and NotPrincipal");
+
   const given = negated ? item["NotPrincipal"] : item["Principal"];
   if (given === undefined) throw malformed("Missing required field Principal");
   if (given === "*") return { negated, list: ["*"] };
+
   const list: string[] = [];
   for (const [type, names] of Object.entries(objectOf(given, "Principal"))) {
-    if (!["AWS", "CanonicalUser", "Service", "Federated"].includes(type))
+    if (!["AWS", "CanonicalUser", "Service", "Federated"].includes(type)) {
       throw malformed("Invalid principal in policy");
+    }
     // Services and federated sessions do not exist here. Their names are kept, so that a statement for them alone
     // matches no principal.
     for (const name of textsOf(names, "Principal")) list.push(type === "AWS" ? name : `${type}:${name}`);
   }
+
   if (list.length === 0) throw malformed("Invalid principal in policy");
   return { negated, list };
 }

@@ -98,9 +98,9 @@ const OF_OBJECTS = [
 
 export const S3_ACTION_NAMES: readonly string[] = [...OF_BUCKETS, ...OF_OBJECTS].map((name) => `s3:${name}`).sort();
 
-const asWritten = (names: readonly string[]): readonly string[] => names.map((name) => `s3:${name}`.toLowerCase());
-const BUCKET_ACTIONS = asWritten(OF_BUCKETS);
-const OBJECT_ACTIONS = asWritten(OF_OBJECTS);
+const inLowerCase = (names: readonly string[]): readonly string[] => names.map((name) => `s3:${name}`.toLowerCase());
+const BUCKET_ACTIONS = inLowerCase(OF_BUCKETS);
+const OBJECT_ACTIONS = inLowerCase(OF_OBJECTS);
 
 /** Returns the kinds of resources to which the matching actions apply. If both are false, no action matches. */
 export function reachOf(action: string): { readonly buckets: boolean; readonly objects: boolean } {
