@@ -10,6 +10,7 @@ export interface SystemDocuments
   extends Pick<Store, "readDocument" | "writeDocument" | "removeDocument" | "changeDocument" | "listDocuments"> {
   readVersion(bucket: string, key: string): Promise<{ readonly modTimeNs: bigint } | null>;
 }
+
 const SYSTEM = ".minio.sys";
 
 export class ConfigDocuments {
@@ -45,7 +46,8 @@ export class ConfigDocuments {
 
   /** Returns when the document was written, in ns since 1970, or null if it does not exist. */
   async writtenNs(path: string): Promise<bigint | null> {
-    return (await this.store.readVersion(SYSTEM, path))?.modTimeNs ?? null;
+    const version = await this.store.readVersion(SYSTEM, path);
+    return version?.modTimeNs ?? null;
   }
 
   /** See Store.listDocuments. */

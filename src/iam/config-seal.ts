@@ -26,6 +26,7 @@ export class ConfigSeal {
   async open(path: string, stored: Uint8Array): Promise<Uint8Array> {
     const { kms, codec, envelope, rootUser, rootPassword } = this.options;
     if (isText(stored)) return stored;
+
     if (hasKmsHead(stored)) {
       if (kms !== null) return await openDocument(kms, codec, path, stored);
       throw new SealError(
@@ -33,6 +34,7 @@ export class ConfigSeal {
         `${path} is sealed by a KMS, but none is configured: set the MINIO_KMS_… variables that MinIO had`,
       );
     }
+
     if (!looksSealed(stored)) throw new SealError("Malformed", `${path} is neither text nor sealed`);
     return await envelope.open(`${rootUser}:${rootPassword}`, stored);
   }
@@ -45,6 +47,7 @@ export class ConfigSeal {
 
 function isText(bytes: Uint8Array): boolean {
   if (isSealedDocument(bytes)) return false;
+
   try {
     new TextDecoder("utf-8", { fatal: true }).decode(bytes);
     return true;

@@ -43,6 +43,7 @@ export interface StoredIdentity extends Revocable {
   /** For a session or a shared link of a user: identifies the user's secret key at the time (`secret-binding.ts`). */
   readonly secretTag?: string | undefined;
 }
+
 export interface StoredGroup extends Revocable {
   readonly isEnabled: boolean;
   readonly members: readonly string[];
@@ -50,12 +51,14 @@ export interface StoredGroup extends Revocable {
   readonly memberIds?: ReadonlyMap<string, string> | undefined;
   readonly updatedNs: bigint;
 }
+
 export interface StoredPolicy extends Revocable {
   /** The document as the client sent it. */
   readonly document: JsonObject;
   readonly createdNs: bigint;
   readonly updatedNs: bigint;
 }
+
 export interface StoredMapping extends Revocable {
   readonly policies: readonly string[];
   /** For a user's policies: its `userId` when they were attached, or "". Undefined in documents written by MinIO. */
@@ -71,6 +74,7 @@ export function decodeIdentity(bytes: Uint8Array): StoredIdentity {
   const status = text("status");
   const expiresNs = timeOf(credentials["expiration"]);
   const sessionToken = text("sessionToken");
+
   return {
     accessKey: text("accessKey"),
     secretKey: text("secretKey"),
@@ -199,6 +203,7 @@ export function policyNames(list: string): string[] {
 export function tokenClaims(token: string): JsonObject {
   const part = token.split(".")[1];
   if (part === undefined) return {};
+
   try {
     const claims: unknown = JSON.parse(Buffer.from(part, "base64url").toString("utf8"));
     return isObject(claims) ? claims : {};

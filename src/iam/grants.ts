@@ -25,6 +25,7 @@ interface Piece {
   readonly resource: string;
   readonly conditions: readonly Condition[];
 }
+
 interface Steps {
   left: number;
 }
@@ -34,12 +35,16 @@ export function mayGrant(maker: Principal, right: Right): boolean {
   if (isUnrestricted(maker)) return true;
   if (right === "root") return false;
   if (right.length === 0) return true;
+
   const steps: Steps = { left: STEPS_MAX };
   const layers = layersOf(maker);
   if (layers.every((layer) => hasEverything(layer, steps))) return true;
-  for (const statement of right)
-    for (const piece of piecesOf(statement))
+
+  for (const statement of right) {
+    for (const piece of piecesOf(statement)) {
       if (!layers.every((layer) => has(layer, piece, steps)) || steps.left < 0) return false;
+    }
+  }
   return true;
 }
 
@@ -59,24 +64,20 @@ function hasEverything(layer: readonly Statement[], steps: Steps): boolean {
   return has(layer, { ...all, action: "admin:*" }, steps) && has(layer, { ...all, action: "s3:*" }, steps);
 }
 
-function* piecesOf({
-  effect,
-  actions,
-  actionNames,
-  resources,
-  conditions,
-  administersBy,
-}: Statement): Generator<Piece> {
-  for (const name of actions.negated ? ["*"] : actionNames)
+function* piecesOf(statement: Statement): Generator<Piece> {
+  const { effect, actions, actionNames, resources, conditions, administersBy } = statement;
+  for (const name of actions.negated ? ["*"] : actionNames) {
     for (const service of SERVICES) {
       const action = name === "*" ? `${service}*` : name.toLowerCase();
       if (!action.startsWith(service)) continue;
+
       if (service === "admin:") {
         const isGiven =
           !actions.negated && administersBy !== "none" && (name !== "*" || administersBy === "any action");
         if (effect === "Deny" || isGiven) yield { action, resource: "", conditions };
         continue;
       }
+
       const named = resources === null || resources.negated ? ["*"] : resources.list.map(({ source }) => source);
       for (const source of named) {
         if (service === "kms:" && source.startsWith("arn:aws:s3:")) continue;
@@ -84,6 +85,7 @@ function* piecesOf({
         yield { action, resource, conditions };
       }
     }
+  }
 }
 
 function has(layer: readonly Statement[], piece: Piece, steps: Steps): boolean {
@@ -96,23 +98,27 @@ function has(layer: readonly Statement[], piece: Piece, steps: Steps): boolean {
 function allowsAll(statement: Statement, piece: Piece, steps: Steps): boolean {
   const { actions, actionNames, resources, conditions, administersBy } = statement;
   const isAdmin = piece.action.startsWith("admin:");
-  if (--steps.left < 0 || actions.negated || (isAdmin && administersBy === "none")) return false;
-  const isAction = actionNames.some(
-    (name) =>
-      !(isAdmin && name === "*" && administersBy !== "any action") && covers(name.toLowerCase(), piece.action, steps),
-  );
+  if (!takeStep(steps) || actions.negated || (isAdmin && administersBy === "none")) return false;
+
+  const isAction = actionNames.some((name) => {
+    const isOnlyForBuckets = isAdmin && name === "*" && administersBy !== "any action";
+    return !isOnlyForBuckets && covers(name.toLowerCase(), piece.action, steps);
+  });
   if (!isAction || !conditions.every((wanted) => piece.conditions.some((given) => isSame(wanted, given)))) return false;
+
   if (isAdmin || resources === null) return true;
   if (resources.negated) return false;
   return resources.list.some(({ source }) => !source.includes("${") && covers(source, piece.resource, steps));
 }
 
 function deniesSome({ actions, actionNames, resources }: Statement, piece: Piece, steps: Steps): boolean {
-  if (--steps.left < 0 || actions.negated) return true;
+  if (!takeStep(steps) || actions.negated) return true;
   if (!actionNames.some((name) => meets(name.toLowerCase(), piece.action, steps))) return false;
   if (piece.action.startsWith("admin:") || resources === null || resources.negated) return true;
+
   const denied = resources.list.map(({ source }) => widened(source));
   if (denied.some((source) => meets(source, piece.resource, steps))) return true;
+
   // `bucket` and `bucket/*` both name the listing, so a Deny of one must keep its holder from giving the other.
   const isListing = LISTING_ACTIONS.some(
     (action) =>
@@ -134,9 +140,8 @@ export function isOfCaller(key: string): boolean {
  * because they also hold for values that they do not name.
  */
 function isSame(a: Condition, b: Condition): boolean {
-  if (a.key !== b.key || a.operator !== b.operator || a.isOptional || b.isOptional || a.operator.includes("Not"))
-    return false;
-  if (isOfCaller(a.key)) return false;
+  if (a.key !== b.key || a.operator !== b.operator) return false;
+  if (a.isOptional || b.isOptional || a.operator.includes("Not") || isOfCaller(a.key)) return false;
   return (
     a.needs.length === 1 && a.wanted.length === b.wanted.length && a.wanted.every((value, i) => value === b.wanted[i])
   );
@@ -150,31 +155,51 @@ function widened(source: string): string {
 
 /** Whether `wide` matches everything that `narrow` matches. Only a star covers a star. */
 function covers(wide: string, narrow: string, steps: Steps): boolean {
-  let [at, token, star, resume] = [0, 0, -1, 0];
+  let at = 0;
+  let token = 0;
+  // The last star in `wide`, and where in `narrow` the text that it matches ends.
+  let star = -1;
+  let resume = 0;
+
   while (at < narrow.length) {
-    if (--steps.left < 0) return false;
+    if (!takeStep(steps)) return false;
+
     const wanted = wide[token];
     const given = narrow[at];
     if (wanted === "*") {
-      star = token++;
+      star = token;
       resume = at;
+      token++;
     } else if (wanted !== undefined && (wanted === given || (wanted === "?" && given !== "*"))) {
       token++;
       at++;
     } else if (star >= 0) {
+      resume++;
+      at = resume;
       token = star + 1;
-      at = ++resume;
-    } else return false;
+    } else {
+      return false;
+    }
   }
+
   while (wide[token] === "*") token++;
   return token === wide.length;
 }
 
 /** Whether a text may match both patterns. If both have wildcards, the texts before the first ones decide. */
 function meets(a: string, b: string, steps: Steps): boolean {
-  const [inA, inB] = [a.search(/[*?]/), b.search(/[*?]/)];
+  const inA = a.search(/[*?]/);
+  const inB = b.search(/[*?]/);
   if (inA < 0) return covers(b, a, steps);
   if (inB < 0) return covers(a, b, steps);
-  const [before, other] = [a.slice(0, inA), b.slice(0, inB)];
-  return before.startsWith(other) || other.startsWith(before);
+
+  const headOfA = a.slice(0, inA);
+  const headOfB = b.slice(0, inB);
+  return headOfA.startsWith(headOfB) || headOfB.startsWith(headOfA);
+}
+
+/** Counts one step of work. Returns false if STEPS_MAX is exceeded. */
+function takeStep(steps: Steps): boolean {
+  steps.left--;
+  return steps.left >= 0;
 }

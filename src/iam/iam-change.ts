@@ -179,10 +179,13 @@ export class IamChange implements IamWriter {
   /** Throws if a limit is reached. Temporary keys are never refused; old ones are evicted instead. */
   private demandRoom(kind: IdentityKind, parent: string): void {
     if (kind === "sts" || (kind === "service" && parent === this.options.root.accessKey)) return;
-    if (this.state.identities[kind].size >= IDENTITIES_MAX)
+
+    if (this.state.identities[kind].size >= IDENTITIES_MAX) {
       throw new IamError("TooMany", `There are ${IDENTITIES_MAX} access keys of this kind, which is the limit.`);
-    if (kind === "service" && this.state.countOf(kind, parent) >= KEYS_OF_USER_MAX.service)
+    }
+    if (kind === "service" && this.state.countOf(kind, parent) >= KEYS_OF_USER_MAX.service) {
       throw new IamError("TooMany", `A user has ${KEYS_OF_USER_MAX.service} access keys at most.`);
+    }
   }
 }
 
@@ -199,6 +202,7 @@ export async function inBatches<T>(items: readonly T[], work: (item: T) => Promi
     const outcomes = await Promise.allSettled(items.slice(at, at + BATCH).map(work));
     const errors = outcomes.flatMap((outcome): unknown[] => (outcome.status === "rejected" ? [outcome.reason] : []));
     if (errors.length === 0) continue;
+
     const conflicts = errors.filter((error) => error instanceof WriteConflict);
     const other = errors.find((error) => !(error instanceof WriteConflict));
     throw other ?? new WriteConflict(conflicts.flatMap(({ paths }) => paths));

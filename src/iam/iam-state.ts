@@ -56,6 +56,7 @@ export function documentName(path: string): DocumentName | null {
     const name = path.slice(start.length, -suffix.length);
     return name === "" ? null : name;
   };
+
   for (const [kind, folder] of Object.entries(IDENTITY_FOLDERS) as [IdentityKind, string][]) {
     const name = between(folder, "/identity.json");
     if (name !== null) return { type: "identity", kind, name };
@@ -64,6 +65,7 @@ export function documentName(path: string): DocumentName | null {
     const name = between(folder, ".json");
     if (name !== null) return { type: "mapping", kind, name };
   }
+
   const group = between("groups/", "/members.json");
   if (group !== null) return { type: "group", name: group };
   const policy = between("policies/", "/policy.json");
@@ -176,14 +178,14 @@ export class IamState {
     else this.setPolicy(name.name, null);
   }
 
-  /**
-   * Whether the stored document is the one that was loaded, based on its timestamp. `stored` is null if it is absent.
-   */
+  /** Whether the stored document is the one that was loaded, by its timestamp. `stored` is null if it is absent. */
   knows(name: DocumentName, stored: Uint8Array | null): boolean {
     const known = this.get(name);
     const knownNs = known?.updatedNs ?? GO_ZERO_TIME;
+
     // Only canned policies are known without a document. Anything else was removed, and must not be written back.
     if (stored === null) return known === undefined || (name.type === "policy" && knownNs === GO_ZERO_TIME);
+
     const storedNs = writtenNs(name, stored);
     return storedNs === GO_ZERO_TIME || storedNs === knownNs;
   }
@@ -197,22 +199,28 @@ export class IamState {
   setIdentity(kind: IdentityKind, identity: StoredIdentity): void {
     const { accessKey, parentUser } = identity;
     this.dropIdentity(kind, accessKey);
+
     this.known[kind].set(accessKey, identity);
     if (kind === "user" && accessKey.includes("@")) link(this.mailNames, accessKey.toLowerCase(), accessKey);
+
     const siblings = this.children[kind].get(parentUser);
     if (siblings === undefined) this.children[kind].set(parentUser, new Map([[accessKey, identity]]));
     else siblings.set(accessKey, identity);
+
     this.onChange({ type: "identity", kind, name: accessKey });
   }
 
   dropIdentity(kind: IdentityKind, accessKey: string): void {
     const identity = this.known[kind].get(accessKey);
     if (identity === undefined) return;
+
     this.known[kind].delete(accessKey);
     if (kind === "user") unlink(this.mailNames, accessKey.toLowerCase(), accessKey);
+
     const siblings = this.children[kind].get(identity.parentUser);
     siblings?.delete(accessKey);
     if (siblings?.size === 0) this.children[kind].delete(identity.parentUser);
+
     this.onChange({ type: "identity", kind, name: accessKey });
   }
 
@@ -220,6 +228,7 @@ export class IamState {
   setMapping(kind: MappingKind, name: string, mapping: StoredMapping | null): void {
     for (const policy of this.mappings[kind].get(name)?.policies ?? []) unlink(this.holders[kind], policy, name);
     for (const policy of mapping?.policies ?? []) link(this.holders[kind], policy, name);
+
     if (mapping === null) this.mappings[kind].delete(name);
     else this.mappings[kind].set(name, mapping);
     this.onChange({ type: "mapping", kind, name });
@@ -237,6 +246,7 @@ export class IamState {
   isOfBuiltinUser({ userId, parentUser, claims, sessionToken }: StoredIdentity): boolean {
     if (userId !== undefined) return true;
     if (PROVIDER_NAME.test(parentUser) || this.mappings.sts.has(parentUser)) return false;
+
     const all = { ...tokenClaims(sessionToken), ...claims };
     return !PROVIDER_CLAIMS.some((claim) => claim in all);
   }
@@ -267,15 +277,21 @@ export class IamState {
   /** Returns the oldest temporary key of a user. */
   oldestSession(parent: string): string | undefined {
     let oldest: StoredIdentity | undefined;
-    for (const identity of this.children.sts.get(parent)?.values() ?? [])
+    for (const identity of this.children.sts.get(parent)?.values() ?? []) {
       if (oldest === undefined || identity.updatedNs < oldest.updatedNs) oldest = identity;
+    }
     return oldest?.accessKey;
   }
 
   /** Returns the user with the most keys of a kind, or "" if there are none. */
   userWithMostKeys(kind: "service" | "sts"): string {
-    let [name, most] = ["", 0];
-    for (const [parent, { size }] of this.children[kind]) if (size > most) [name, most] = [parent, size];
+    let name = "";
+    let most = 0;
+    for (const [parent, { size }] of this.children[kind]) {
+      if (size <= most) continue;
+      name = parent;
+      most = size;
+    }
     return name;
   }
 
@@ -307,9 +323,11 @@ export class IamState {
 
   setGroup(name: string, group: StoredGroup | null): void {
     this.onChange({ type: "group", name });
+
     for (const member of this.groups.get(name)?.members ?? []) unlink(this.memberships, member, name);
     if (group === null) this.groups.delete(name);
     else this.groups.set(name, group);
+
     for (const member of group?.members ?? []) link(this.memberships, member, name);
   }
 
@@ -319,6 +337,7 @@ export class IamState {
       this.policies.set(name, policy);
       return;
     }
+
     const canned = CANNED_POLICIES.get(name);
     if (canned === undefined) this.policies.delete(name);
     else this.policies.set(name, { document: canned, createdNs: GO_ZERO_TIME, updatedNs: GO_ZERO_TIME });

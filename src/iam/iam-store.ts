@@ -101,13 +101,16 @@ export class IamStore implements Identities, IamWriter {
       if (!this.loaded) throw this.notLoaded();
       if (!this.options.register.isGood) throw new IamError("NotLoaded", "This node cannot read its peers' changes");
     }
+
     const found = this.principals.find(accessKey);
     if (found?.principal.kind === "service-account") this.keyUse.note(accessKey);
     return found;
   }
+
   accountById(canonicalId: string): Account | null {
     return this.principals.accountById(canonicalId);
   }
+
   accountByName(userName: string): Account | null {
     return this.principals.accountByName(userName);
   }
@@ -118,15 +121,18 @@ export class IamStore implements Identities, IamWriter {
   get isLoaded(): boolean {
     return this.loaded && this.options.register.isGood;
   }
+
   /** Throws IamError with NotLoaded if the identities have not been read. */
   get state(): IamState {
     if (!this.loaded) throw this.notLoaded();
     return this.current;
   }
+
   /** Resolves when the identities have been loaded for the first time. Null if they already are. */
   get firstRead(): Promise<void> | null {
     return this.loaded ? null : this.firstLoad.promise;
   }
+
   get known(): Principals {
     return this.principals;
   }
@@ -203,15 +209,18 @@ export class IamStore implements Identities, IamWriter {
     const { gaps } = this;
     const changed = new Set<string>();
     this.changedDuringReload = changed;
+
     const state = await this.readAll();
     for (let round = 0; changed.size > BATCH && round < CATCH_UP_ROUNDS; round++) {
       const paths = [...changed];
       changed.clear();
       await this.readInto(state, paths);
     }
+
     using _ = await this.locks.acquire(STATE_LOCK);
     await this.readInto(state, [...changed]);
     if (gaps !== this.gaps || this.stopped) return false;
+
     this.current = state;
     this.principals = this.principalsOf(state);
     this.loaded = true;
@@ -230,8 +239,10 @@ export class IamStore implements Identities, IamWriter {
       if (this.changedDuringReload === null) this.schedule(0);
       return;
     }
+
     const named = [...new Set(paths)].filter((path) => documentName(path) !== null);
     if (named.length === 0) return;
+
     using _ = await this.locks.acquire(STATE_LOCK);
     for (const path of named) this.changedDuringReload?.add(path);
     if (this.loaded) await this.readInto(this.current, named);
@@ -243,12 +254,14 @@ export class IamStore implements Identities, IamWriter {
       await pace.pause(); // drives that respond from memory would never yield to the event loop
       const name = documentName(path);
       if (name === null || this.stopped) return;
+
       const bytes = await this.options.documents.read(path).catch((error: unknown) => {
         // Temporary keys change constantly, and skipping one affects no other identity's permissions.
-        if (error instanceof QuorumError && !this.loaded && name.type === "identity" && name.kind === "sts")
-          return null;
+        const isTemporaryKey = name.type === "identity" && name.kind === "sts";
+        if (error instanceof QuorumError && !this.loaded && isTemporaryKey) return null;
         throw error;
       });
+
       // A corrupt group or mapping throws, and its previous state is kept.
       if (bytes === null || name.type === "identity") state.drop(name);
       if (bytes !== null) this.take(state, name, { path, bytes });
@@ -260,6 +273,7 @@ export class IamStore implements Identities, IamWriter {
     const { documents } = this.options;
     const paths = await documents.list(IAM_FOLDER, isLeafPath);
     if (!paths.includes(FORMAT_PATH)) await this.markFormat();
+
     await this.readInto(state, paths);
     await this.dateBarePolicies(state);
     return state;
@@ -292,8 +306,10 @@ export class IamStore implements Identities, IamWriter {
       state.take(name, bytes);
     } catch (error) {
       if (!(error instanceof FormatError)) throw error;
-      if (name.type === "group" || name.type === "mapping")
+      if (name.type === "group" || name.type === "mapping") {
         throw new FormatError(`${path} is damaged: ${error.message}`);
+      }
+
       this.options.log.error("identity document is damaged", { path, message: error.message });
       if (name.type === "policy") state.setPolicy(name.name, { document: {}, createdNs: 0n, updatedNs: 0n });
     }
@@ -308,14 +324,17 @@ export class IamStore implements Identities, IamWriter {
   async change<T>(work: (change: IamChange) => Promise<T>, by?: Requester): Promise<T> {
     const { register } = this.options;
     await register.poll();
+
     const written: Written = { paths: new Set(), revokes: false };
     try {
       using _turn = await this.locks.acquire(`user ${by?.user ?? ""}`);
       using _queue = await this.locks.acquire(QUEUE_LOCK);
       return await this.changeLocked(work, written, by);
     } finally {
-      if (written.paths.size > 0) this.changes.emit();
-      if (written.paths.size > 0) await register.announce(written.paths, written.revokes);
+      if (written.paths.size > 0) {
+        this.changes.emit();
+        await register.announce(written.paths, written.revokes);
+      }
     }
   }
 
@@ -354,6 +373,7 @@ export class IamStore implements Identities, IamWriter {
   private async removeExpired(): Promise<void> {
     const now = BigInt(this.options.clock.nowMs()) * 1_000_000n;
     const expired = [...this.current.identities.sts.values()].filter((i) => i.expiresNs !== null && i.expiresNs <= now);
+
     try {
       await inBatches(expired, async ({ accessKey }) => {
         if (this.stopped) return;

@@ -13,10 +13,13 @@ export function ldapOptions(values: ReadonlyMap<string, string>): LdapOptions | 
       .split(";")
       .map((base) => base.trim())
       .filter((base) => base !== "");
+
   if (value("server_addr") === "" || value("enable") === "off") return null;
+
+  const encryption = isOn("server_starttls") ? "starttls" : "tls";
   return {
     server: value("server_addr"),
-    transport: isOn("server_insecure") ? "plain" : isOn("server_starttls") ? "starttls" : "tls",
+    transport: isOn("server_insecure") ? "plain" : encryption,
     verifiesCertificate: !isOn("tls_skip_verify"),
     lookupDn: value("lookup_bind_dn"),
     lookupPassword: value("lookup_bind_password"),

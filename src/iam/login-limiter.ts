@@ -42,12 +42,11 @@ class Tries {
     const left = Math.max(0, this.count(key, nowMs) + tries);
     this.spent.delete(key);
     if (left === 0) return;
+
     this.spent.set(key, { tries: left, atMs: nowMs });
     if (this.spent.size <= KNOWN_MAX) return;
-    for (const oldest of this.spent.keys()) {
-      this.spent.delete(oldest);
-      return;
-    }
+    const oldest = this.spent.keys().next().value as string;
+    this.spent.delete(oldest);
   }
 }
 
@@ -81,12 +80,14 @@ export class LoginLimiter {
     const isOverAddress = this.ofAddress.isOver(network, nowMs);
     const isUnderAttack = isOverAddress || this.ofName.isOver(name.toLowerCase(), nowMs);
     if (isUnderAttack && this.ofNameThere.count(there, nowMs) > 0) return null;
+
     const spend = (tries: number): void => {
       const atMs = this.nowMs();
       if (!isOverAddress) this.ofAddress.add(network, tries, atMs);
       this.ofNameThere.add(there, tries, atMs);
       this.ofName.add(name.toLowerCase(), tries, atMs);
     };
+
     spend(1);
     return { refund: () => spend(-1) };
   }

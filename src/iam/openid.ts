@@ -54,8 +54,10 @@ export function openIdConfig(name: string, values: ReadonlyMap<string, string>):
   const value = (key: string): string => values.get(key) ?? "";
   const clientId = value("client_id");
   if (value("config_url") === "" || clientId === "" || value("enable") === "off") return null;
+
   const policies = policyNames(value("role_policy"));
   const id = createHash("sha1").update(clientId).digest("base64url");
+  const scopes = (value("scopes") || "profile,email").match(/[^\s,]+/g) ?? [];
   return {
     name,
     configUrl: value("config_url"),
@@ -66,7 +68,7 @@ export function openIdConfig(name: string, values: ReadonlyMap<string, string>):
     login: {
       displayName: value("display_name"),
       clientSecret: value("client_secret"),
-      scopes: [...new Set(["openid", ...((value("scopes") || "profile,email").match(/[^\s,]+/g) ?? [])])],
+      scopes: [...new Set(["openid", ...scopes])],
       redirectUri: value("redirect_uri_dynamic") === "on" ? "" : value("redirect_uri"),
     },
   };
@@ -89,7 +91,8 @@ export class OpenIdProviders {
 
   /** Returns the URL of a provider's sign-in page, or "" if it has none. */
   async authorizationEndpoint(name: string): Promise<string> {
-    return (await this.named(name).discover()).authorizationUri;
+    const { authorizationUri } = await this.named(name).discover();
+    return authorizationUri;
   }
 
   /** Sends a grant to a provider's token endpoint with the client's credentials (RFC 6749, sections 4.1.3 and 6). */
@@ -144,15 +147,18 @@ class Provider {
 
   async verify(token: string, accessToken: string): Promise<VerifiedToken> {
     if (token.length > TOKEN_CHARS_MAX) throw new ProviderError("Refused", "The token is too long.");
+
     const discovered = await this.discover();
     const claims = await this.signedClaims(token, discovered);
     const { sub, exp } = claims;
-    if (typeof sub !== "string" || sub === "")
+    if (typeof sub !== "string" || sub === "") {
       throw new ProviderError("Refused", "STS JWT Token has `sub` claim missing, `sub` claim is mandatory");
+    }
     if (typeof exp !== "number") throw new ProviderError("Refused", "The token has no `exp` claim.");
     this.demandAudience(claims);
-    const more =
-      this.config.takesUserInfo && accessToken !== "" ? await this.userInfo(discovered, sub, accessToken) : {};
+
+    const wantsUserInfo = this.config.takesUserInfo && accessToken !== "";
+    const more = wantsUserInfo ? await this.userInfo(discovered, sub, accessToken) : {};
     const parent = createHash("sha256").update(`openid:${sub}:${discovered.issuer}`).digest("base64url");
     return { config: this.config, claims: { ...more, ...claims }, subject: sub, parent, expiresMs: exp * 1000 };
   }
@@ -162,10 +168,12 @@ class Provider {
       return await this.checked(token, discovered);
     } catch (error) {
       // The provider may have changed its keys since they were fetched.
-      if (!(error instanceof errors.JWKSNoMatchingKey) || this.clock.elapsedMs() - this.keysAtMs < REFETCH_MS)
+      if (!(error instanceof errors.JWKSNoMatchingKey) || this.clock.elapsedMs() - this.keysAtMs < REFETCH_MS) {
         throw refused(error);
+      }
       this.keys = null;
     }
+
     try {
       return await this.checked(token, discovered);
     } catch (error) {
@@ -185,29 +193,35 @@ class Provider {
   private demandAudience({ aud, azp }: JWTPayload): void {
     const { clientId } = this.config;
     const audiences = Array.isArray(aud) ? aud : [aud];
-    if (!audiences.includes(clientId) && azp !== clientId)
+    if (!audiences.includes(clientId) && azp !== clientId) {
       throw new ProviderError("Refused", "Neither `aud` nor `azp` of the token is the configured client.");
+    }
   }
 
   async requestTokens(grant: Readonly<Record<string, string>>): Promise<JsonObject> {
     const { tokenUri, takesSecretInForm } = await this.discover();
     const { clientId, login } = this.config;
+
     const form = new URLSearchParams({ ...grant, client_id: clientId });
     if (login.clientSecret === "") return await this.fetched(tokenUri, {}, form);
     if (takesSecretInForm) {
       form.set("client_secret", login.clientSecret);
       return await this.fetched(tokenUri, {}, form);
     }
+
     const credentials = btoa([clientId, login.clientSecret].map(encodeURIComponent).join(":"));
     return await this.fetched(tokenUri, { authorization: `Basic ${credentials}` }, form);
   }
 
   async discover(): Promise<Discovered> {
     if (this.discovered !== null && this.discovered.untilMs > this.clock.elapsedMs()) return this.discovered;
+
     const document = await this.discovery.get(0, () => this.fetched(this.config.configUrl));
     const text = (name: string): string => (typeof document[name] === "string" ? document[name] : "");
-    if (text("issuer") === "" || text("jwks_uri") === "")
+    if (text("issuer") === "" || text("jwks_uri") === "") {
       throw new ProviderError("Unreachable", "The provider's discovery document names no issuer or keys.");
+    }
+
     const untilMs = this.clock.elapsedMs() + KEPT_MS;
     this.discovered = {
       issuer: text("issuer"),
@@ -223,8 +237,10 @@ class Provider {
 
   private async keySet({ jwksUri }: Discovered): Promise<ReturnType<typeof createLocalJWKSet>> {
     if (this.keys !== null && this.clock.elapsedMs() - this.keysAtMs < KEPT_MS) return this.keys;
+
     const document = await this.keyDocument.get(0, () => this.fetched(jwksUri));
     if (!Array.isArray(document["keys"])) throw new ProviderError("Unreachable", "The provider's keys cannot be read.");
+
     this.keys = createLocalJWKSet(document as unknown as JSONWebKeySet);
     this.keysAtMs = this.clock.elapsedMs();
     return this.keys;
@@ -251,11 +267,13 @@ class Provider {
 
 function refused(error: unknown): unknown {
   if (error instanceof errors.JWTExpired) return new ProviderError("Expired", "The token is expired.");
-  if (error instanceof errors.JOSEError)
+  if (error instanceof errors.JOSEError) {
     return new ProviderError("Refused", `The token is not valid: ${error.message}`, {}, { cause: error });
+  }
   // A malformed key or signature in the token also leads here.
-  if (error instanceof TypeError || (error instanceof Error && error.name === "DataError"))
+  if (error instanceof TypeError || (error instanceof Error && error.name === "DataError")) {
     return new ProviderError("Refused", "The token cannot be verified.", {}, { cause: error });
+  }
   return error;
 }
 

@@ -78,6 +78,7 @@ export class PasswordEnvelope {
   async sealWith(head: Uint8Array, password: string, plain: Uint8Array, by?: Cancellation): Promise<Uint8Array> {
     const { key, cipher } = await this.derive(head, password, by);
     const sealed = sealSegments(this.codec, { cipher, key, nonce: head.subarray(SALT_BYTES + 1) }, plain);
+
     const out = new Uint8Array(HEAD_BYTES + sealed.length);
     out.set(head);
     out.set(sealed, HEAD_BYTES);
@@ -86,6 +87,7 @@ export class PasswordEnvelope {
 
   async open(password: string, blob: Uint8Array, by?: Cancellation): Promise<Uint8Array> {
     if (blob.length < HEAD_BYTES + 16) throw new SealError("Malformed", "an encrypted payload is truncated");
+
     const { key, cipher } = await this.derive(blob, password, by);
     const nonce = blob.subarray(SALT_BYTES + 1, HEAD_BYTES);
     const plain = openSegments(this.codec, { cipher, key, nonce }, blob.subarray(HEAD_BYTES));
@@ -102,6 +104,7 @@ export class PasswordEnvelope {
     const salt = head.subarray(0, SALT_BYTES);
     const algorithm = head[SALT_BYTES];
     const cipher = algorithm === ARGON2_CHACHA ? "ChaCha20-Poly1305" : "AES-256-GCM";
+
     await this.slots.acquire(1, by?.client);
     try {
       by?.throwIfAborted();
@@ -124,6 +127,7 @@ function argon2(password: string, salt: Uint8Array): Promise<Uint8Array> {
     memory: ARGON2_MEMORY_KIB,
     passes: 1,
   };
+
   (nodeCrypto as unknown as Argon2).argon2("argon2id", parameters, (error, key) =>
     error === null || error === undefined ? resolve(key) : reject(error),
   );

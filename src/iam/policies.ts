@@ -11,8 +11,10 @@ import { demandGroup, demandUser, isPlainName } from "./users.ts";
 
 /** Parses a policy document from a client. */
 export function policyDocument(bytes: Uint8Array | string): JsonObject {
-  if (bytes.length > POLICY_BYTES_MAX)
+  if (bytes.length > POLICY_BYTES_MAX) {
     throw new IamError("PolicyTooLarge", `The policy exceeds the maximum of ${POLICY_BYTES_MAX} bytes.`);
+  }
+
   try {
     const policy = parsePolicy(bytes);
     const text = typeof bytes === "string" ? bytes : new TextDecoder("utf-8", { fatal: true }).decode(bytes);
@@ -46,13 +48,16 @@ function withoutSingles(document: JsonObject): JsonObject {
 
 /** Creates or replaces a named policy. Throws IamError if the name or the document is invalid. */
 export async function putPolicy(iam: IamWriter, name: string, document: JsonObject): Promise<void> {
-  if (!isPlainName(name) || /[\s,]/.test(name))
+  if (!isPlainName(name) || /[\s,]/.test(name)) {
     throw new IamError(
       "InvalidPolicyName",
       "A policy's name must not contain spaces, commas, slashes or control characters.",
     );
-  if (typeof document["Version"] !== "string" || document["Version"] === "")
+  }
+  if (typeof document["Version"] !== "string" || document["Version"] === "") {
     throw new IamError("MalformedPolicy", "Version cannot be empty expecting '2012-10-17'");
+  }
+
   await iam.change(async (change) => {
     const { state } = change;
     const known = state.policies.get(name);
@@ -68,10 +73,15 @@ export async function removePolicy(iam: IamWriter, name: string): Promise<void> 
   await iam.change(async (change) => {
     const { state } = change;
     if (!state.policies.has(name)) return; // as on MinIO, so that a script can be run again
-    for (const kind of ["user", "group", "sts"] as const)
-      for (const holder of state.holdersOf(kind, name))
-        if (isThere(state, kind, holder))
+
+    for (const kind of ["user", "group", "sts"] as const) {
+      for (const holder of state.holdersOf(kind, name)) {
+        if (isThere(state, kind, holder)) {
           throw new IamError("PolicyInUse", "The policy cannot be removed, as it is in use");
+        }
+      }
+    }
+
     await change.putPolicy(name, null);
   });
 }
@@ -119,9 +129,11 @@ export async function changeAttached(
     const { state } = change;
     demandTarget(iam, state, target);
     if (how === "attach") demandPolicies(state, names);
+
     const known = attachedTo(state, target);
     const changed = names.filter((name) => known.includes(name) === (how === "detach"));
     if (changed.length === 0) throw new IamError("NoChange", "The specified policy change is already in effect.");
+
     const policies = how === "attach" ? [...known, ...changed] : known.filter((name) => !changed.includes(name));
     await putAttached(change, target, policies);
     return changed;
@@ -143,8 +155,9 @@ function demandTarget(iam: IamWriter, state: IamState, { kind, name }: Target): 
 
 /** Throws IamError with NoSuchPolicy unless every named policy exists. */
 export function demandPolicies(state: IamState, names: readonly string[]): void {
-  for (const name of names)
+  for (const name of names) {
     if (!state.policies.has(name)) throw new IamError("NoSuchPolicy", "The canned policy does not exist.");
+  }
 }
 
 /** Merges several policies into one document. Returns null if none of them exists. */
@@ -153,6 +166,7 @@ export function mergedDocument(state: IamState, names: readonly string[]): JsonO
     .map((name) => state.policies.get(name)?.document)
     .filter((document) => document !== undefined);
   if (documents.length === 0) return null;
+
   const seen = new Set<string>();
   const statements = documents
     .flatMap((document): readonly unknown[] => {
@@ -161,7 +175,9 @@ export function mergedDocument(state: IamState, names: readonly string[]): JsonO
     })
     .filter((statement) => {
       const text = JSON.stringify(statement);
-      return text !== undefined && !seen.has(text) && seen.add(text);
+      if (text === undefined || seen.has(text)) return false;
+      seen.add(text);
+      return true;
     });
   return { Version: "2012-10-17", Statement: statements };
 }

@@ -59,7 +59,9 @@ export const LINK_NAME = /^link-[A-Za-z0-9]{8}$/;
 export function findAgain(identities: Identities, signer: FoundIdentity): FoundIdentity | null {
   const found = identities.find(signer.principal.accessKey);
   if (found === null || found === signer) return found;
-  const [now, before] = [found.principal, signer.principal];
+
+  const now = found.principal;
+  const before = signer.principal;
   const isSame = found.secretKey === signer.secretKey && found.sessionToken === signer.sessionToken;
   return isSame && now.kind === before.kind && now.parentUser === before.parentUser ? found : null;
 }

@@ -71,6 +71,7 @@ export class Principals implements Identities {
       this.kept.delete(changed.name);
       return;
     }
+
     this.kept.clear();
     if (changed.type === "policy") this.compiled.delete(changed.name);
     if (changed.type === "identity" && this.accounts !== null) this.updateAccount(this.accounts, changed.name);
@@ -78,13 +79,16 @@ export class Principals implements Identities {
 
   find(accessKey: string): FoundIdentity | null {
     if (accessKey === this.root.accessKey) return this.rootFound;
+
     const known = this.kept.get(accessKey);
     if (known !== undefined && (known.expiresMs === null || known.expiresMs > this.clock.nowMs())) return known.found;
+
     const made = this.make(accessKey);
     if (made === null) {
       this.kept.delete(accessKey);
       return null;
     }
+
     if (this.kept.size >= KEPT_MAX) this.kept.delete(this.kept.keys().next().value as string);
     this.kept.set(accessKey, made);
     return made.found;
@@ -108,6 +112,7 @@ export class Principals implements Identities {
     const { state } = this;
     const identity = state.identities.user.get(user);
     if (identity !== undefined && !identity.isEnabled) return null;
+
     const own = identity === undefined ? state.mapped("sts", user) : state.mapped("user", user);
     const names = new Set(own);
     for (const group of new Set([...state.groupsOf(user), ...groups])) {
@@ -139,8 +144,10 @@ export class Principals implements Identities {
     return names.flatMap((name) => {
       const known = this.compiled.get(name);
       if (known !== undefined) return [known];
+
       const stored = this.state.policies.get(name);
       if (stored === undefined) return [];
+
       const made = compiledOrDenied(stored.document);
       this.compiled.set(name, made);
       return [made];
@@ -150,13 +157,16 @@ export class Principals implements Identities {
   private make(accessKey: string): Kept | null {
     const entry = this.state.find(accessKey);
     if (entry === null || !entry.identity.isEnabled) return null;
+
     const { kind, identity } = entry;
     const expiresMs = identity.expiresNs === null ? null : Number(identity.expiresNs / 1_000_000n);
     if (expiresMs !== null && expiresMs <= this.clock.nowMs()) return null;
     if (kind === "sts" && !isSignedBy(identity.sessionToken, this.root.secretKey)) return null;
     if (isOfOldSecret(this.state, identity)) return null;
+
     const principal = kind === "user" ? this.user(accessKey) : this.child(kind, identity);
     if (principal === null) return null;
+
     const sessionToken = kind === "sts" ? clientTokenOf(identity) : null;
     const found = { secretKey: identity.secretKey, sessionToken, principal };
     if (kind !== "service" || expiresMs === null || !isLinkKey(identity)) return { found, expiresMs };
@@ -183,8 +193,10 @@ export class Principals implements Identities {
     const parent = identity.parentUser;
     const claims = { ...tokenClaims(identity.sessionToken), ...identity.claims };
     if (parent === "" || (kind === "service" && claims["parent"] !== parent)) return null; // the key has no owner
+
     const isRoots = parent === this.root.accessKey;
     if (isRoots ? identity.userId !== undefined : this.state.isOrphan(identity)) return null;
+
     const groups = [...new Set([...this.state.groupsOf(parent), ...identity.groups])];
     const names = isRoots ? [] : this.effectiveNames(parent, identity.groups, claims);
     const restriction = kind === "service" ? servicePolicy(claims) : sessionPolicy(claims);
@@ -208,14 +220,17 @@ export class Principals implements Identities {
   effectiveNames(parent: string, groups: readonly string[], claims: JsonObject): readonly string[] | null {
     const role = claims["roleArn"];
     if (typeof role === "string") return this.roles.get(role) ?? [];
+
     const names = this.policyNamesOf(parent, groups);
     if (names === null || names.length > 0) return names;
+
     const claimed = claims["policy"];
     return typeof claimed === "string" && !this.state.identities.user.has(parent) ? policyNames(claimed) : [];
   }
 
   private allAccounts(): ReadonlyMap<string, Account> {
     if (this.accounts !== null) return this.accounts;
+
     const accounts = new Map([[ROOT_ACCOUNT_ID, { canonicalId: ROOT_ACCOUNT_ID, displayName: ROOT_DISPLAY_NAME }]]);
     for (const name of this.state.identities.user.keys()) this.updateAccount(accounts, name);
     this.accounts = accounts;
@@ -242,6 +257,7 @@ export function compiledOrDenied(document: JsonObject): Policy {
 export function inlineDocument(claims: JsonObject): JsonObject | null {
   const encoded = claims["sessionPolicy"];
   if (encoded === undefined) return null;
+
   try {
     const document: unknown = JSON.parse(Buffer.from(String(encoded), "base64").toString("utf8"));
     return (document ?? {}) as JsonObject;
@@ -275,16 +291,13 @@ const LDAP_CLAIMS: Readonly<Record<string, string>> = { ldapUser: "ldap:user", l
 
 /** Converts a token's claims to condition keys and values. */
 function conditionClaims(claims: JsonObject, groups: readonly string[]): Map<string, string | readonly string[]> {
+  const isText = (entry: unknown): entry is string => typeof entry === "string";
   const found = new Map<string, string | readonly string[]>();
   for (const [name, value] of Object.entries(claims)) {
     const key = LDAP_CLAIMS[name] ?? `jwt:${name}`;
     if (typeof value === "string") found.set(key, value);
     else if (typeof value === "number" || typeof value === "boolean") found.set(key, String(value));
-    else if (Array.isArray(value))
-      found.set(
-        key,
-        value.filter((entry) => typeof entry === "string"),
-      );
+    else if (Array.isArray(value)) found.set(key, value.filter(isText));
   }
   if (found.has("ldap:user")) found.set("ldap:groups", groups);
   return found;

@@ -40,8 +40,11 @@ async function moveKeysToRoot(iam: IamStore): Promise<void> {
 
   if (oldName !== null) {
     let keys = 0;
-    for (let moved = BATCH; moved === BATCH; keys += moved)
+    let moved = BATCH;
+    while (moved === BATCH) {
       moved = await iam.change((change) => moveSome(change, oldName));
+      keys += moved;
+    }
     log.info("root was renamed", { from: oldName, keys });
   }
 

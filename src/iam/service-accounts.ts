@@ -40,20 +40,25 @@ export interface NewServiceAccount {
 /** Creates a service account and returns it with its keys. Throws IamError, for example NameInUse. */
 export async function addServiceAccount(iam: IamWriter, wanted: NewServiceAccount): Promise<StoredIdentity> {
   const { clock, rng, root } = iam.options;
-  if ((wanted.accessKey === "") !== (wanted.secretKey === ""))
+  if ((wanted.accessKey === "") !== (wanted.secretKey === "")) {
     throw new IamError(
       wanted.accessKey === "" ? "InvalidAccessKey" : "InvalidSecretKey",
       "Access key and secret key must be given together.",
     );
+  }
+
   const accessKey = wanted.accessKey || newAccessKey(rng);
   const secretKey = wanted.secretKey || newSecretKey(rng);
+
   demandAccessKey(accessKey);
   if (wanted.isForSite !== true) demandNoSiteKey(accessKey);
   demandSecretKey(secretKey);
   demandWords(wanted.name, wanted.description);
   demandExpiry(wanted.expiresNs, clock.nowMs());
-  if (accessKey === wanted.parent || accessKey === root.accessKey)
+  if (accessKey === wanted.parent || accessKey === root.accessKey) {
     throw new IamError("ActionNotAllowed", "A service account cannot have the access key of its parent or of root.");
+  }
+
   const claims = { ...wanted.claims, parent: wanted.parent, accessKey, ...policyClaims(wanted.inlinePolicy) };
   const identity: StoredIdentity = {
     accessKey,
@@ -68,9 +73,11 @@ export async function addServiceAccount(iam: IamWriter, wanted: NewServiceAccoun
     description: wanted.description,
     updatedNs: clock.nowNs(),
   };
+
   await iam.change(async (change) => {
     const { state } = change;
     if (state.find(accessKey) !== null) throw new IamError("NameInUse", "The access key is in use already.");
+
     const isBuiltin = state.identities.user.has(wanted.parent) || state.isOfBuiltinUser(identity);
     const userId = isBuiltin ? userIdForKey(change, wanted.parent) : undefined;
     const secretTag = isLinkKey(identity) ? secretTagOf(state, identity) : undefined;
@@ -100,17 +107,18 @@ export async function updateServiceAccount(
   if (wanted.secretKey !== undefined) demandSecretKey(wanted.secretKey);
   demandWords(wanted.name ?? "", wanted.description ?? "");
   if (wanted.expiresNs !== undefined) demandExpiry(wanted.expiresNs, clock.nowMs());
+
   await iam.change(async (change) => {
     const { state } = change;
     const known = demandServiceAccount(state, accessKey);
     const secretKey = wanted.secretKey ?? known.secretKey;
-    const { sessionPolicy, ...rest } = { ...tokenClaims(known.sessionToken), ...known.claims } as Record<
-      string,
-      unknown
-    >;
+
+    const stored: JsonObject = { ...tokenClaims(known.sessionToken), ...known.claims };
+    const { sessionPolicy, ...rest } = stored;
     const kept = sessionPolicy === undefined ? {} : { sessionPolicy };
     const policy = wanted.inlinePolicy === undefined ? kept : policyClaims(wanted.inlinePolicy);
     const claims = { ...rest, ...policy };
+
     const updated: StoredIdentity = {
       ...known,
       secretKey,
@@ -122,6 +130,7 @@ export async function updateServiceAccount(
       expiresNs: wanted.expiresNs === undefined ? known.expiresNs : wanted.expiresNs,
       updatedNs: clock.nowNs(),
     };
+
     // A key that becomes a link is bound from now on. One that is bound stays so, or renaming would revive it.
     const secretTag = known.secretTag ?? (isLinkKey(updated) ? secretTagOf(state, updated) : undefined);
     await change.putIdentity("service", { ...updated, secretTag });
@@ -153,25 +162,30 @@ export function inlinePolicy(value: unknown): JsonObject | null {
 
 function policyClaims(document: JsonObject | null): JsonObject {
   if (document === null) return { "sa-policy": "inherited-policy" };
+
   const text = JSON.stringify(document);
-  if (Buffer.byteLength(text) > INLINE_BYTES_MAX)
+  if (Buffer.byteLength(text) > INLINE_BYTES_MAX) {
     throw new IamError("PolicyTooLarge", `An inline policy has at most ${INLINE_BYTES_MAX} bytes.`);
+  }
   return { "sa-policy": "embedded-policy", sessionPolicy: Buffer.from(text).toString("base64") };
 }
 
 function demandWords(name: string, description: string): void {
-  if (name !== "" && (name.length > NAME_MAX || !/^[A-Za-z][A-Za-z0-9_ -]*$/.test(name)))
+  if (name !== "" && (name.length > NAME_MAX || !/^[A-Za-z][A-Za-z0-9_ -]*$/.test(name))) {
     throw new IamError(
       "InvalidArgument",
       `A name has up to ${NAME_MAX} ASCII letters, digits, blanks, "_" and "-", and begins with a letter.`,
     );
-  if (description.length > DESCRIPTION_MAX)
+  }
+  if (description.length > DESCRIPTION_MAX) {
     throw new IamError("InvalidArgument", `A description has at most ${DESCRIPTION_MAX} characters.`);
+  }
 }
 
 function demandExpiry(expiresNs: bigint | null, nowMs: number): void {
   if (expiresNs === null) return;
   const left = Number(expiresNs / 1_000_000n) - nowMs;
-  if (left < EXPIRES_MIN_MS || left > EXPIRES_MAX_MS)
+  if (left < EXPIRES_MIN_MS || left > EXPIRES_MAX_MS) {
     throw new IamError("InvalidArgument", "An expiration is between 15 minutes and 365 days from now.");
+  }
 }

@@ -38,6 +38,7 @@ export function clientTokenOf({ sessionToken, clientSignature }: StoredIdentity)
 export function isSignedBy(token: string, secret: string): boolean {
   const [head, body, signature, ...rest] = token.split(".");
   if (head === undefined || body === undefined || signature === undefined || rest.length > 0) return false;
+
   const wanted = createHmac("sha512", secret).update(`${head}.${body}`).digest();
   const given = Buffer.from(signature, "base64url");
   return given.length === wanted.length && timingSafeEqual(given, wanted);

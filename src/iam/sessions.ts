@@ -58,6 +58,7 @@ export async function addSession(iam: IamStore, wanted: NewSession): Promise<Sto
     exp: expiresS,
     parent: wanted.parent,
   };
+
   const identity: StoredIdentity = {
     accessKey,
     secretKey: newSecretKey(rng),
@@ -72,12 +73,15 @@ export async function addSession(iam: IamStore, wanted: NewSession): Promise<Sto
     description: "",
     updatedNs: clock.nowNs(),
   };
+
   const { parent, attach } = wanted;
   await iam.writerFor({ user: parent, confirm: () => wanted.confirm?.() }).change(async (change) => {
     const { state } = change;
     const userId = wanted.isOurs === true ? userIdForKey(change, parent) : undefined;
-    if (userId !== undefined && state.identities.user.get(parent)?.isEnabled !== true)
+    if (userId !== undefined && state.identities.user.get(parent)?.isEnabled !== true) {
       throw new IamError("NoSuchUser", "The user is disabled.");
+    }
+
     if (attach !== null) await change.putMapping("sts", parent, { policies: attach, updatedNs: clock.nowNs() });
     await change.putIdentity("sts", { ...identity, userId, secretTag: secretTagOf(state, identity) });
     await evictIfFull(iam, change, parent);
@@ -93,9 +97,11 @@ async function evictIfFull(iam: IamStore, change: IamChange, parent: string): Pr
   const { state } = change;
   const isOwn = state.countOf("sts", parent) > KEYS_OF_USER_MAX.sts;
   if (!isOwn && state.identities.sts.size <= IDENTITIES_MAX) return;
+
   const user = isOwn ? parent : state.userWithMostKeys("sts");
   const oldest = state.oldestSession(user);
   if (oldest === undefined) return;
+
   iam.noteEviction(user);
   await change.evict("sts", oldest);
 }
@@ -109,8 +115,9 @@ export function sessionsOf(state: IamState, user: string, type: string | null): 
 
 /** Removes temporary keys, in as many changes as that takes. */
 export async function removeSessions(iam: IamWriter, accessKeys: readonly string[]): Promise<void> {
-  for (let at = 0; at < accessKeys.length; at += BATCH)
+  for (let at = 0; at < accessKeys.length; at += BATCH) {
     await iam.change((change) => inBatches(accessKeys.slice(at, at + BATCH), (key) => change.dropIdentity("sts", key)));
+  }
 }
 
 /** Removes the claims that only sherd may set from a provider's token. */
@@ -120,11 +127,14 @@ export function foreignClaims(claims: JsonObject): JsonObject {
 
 function encodedPolicy(text: string): string {
   const document = policyDocument(text);
-  if (typeof document["Version"] !== "string" || document["Version"] === "")
+  if (typeof document["Version"] !== "string" || document["Version"] === "") {
     throw new IamError("MalformedPolicy", "Version cannot be empty expecting '2012-10-17'");
+  }
+
   const json = JSON.stringify(document);
-  if (Buffer.byteLength(json) > SESSION_POLICY_BYTES_MAX)
+  if (Buffer.byteLength(json) > SESSION_POLICY_BYTES_MAX) {
     throw new IamError("PolicyTooLarge", `A session policy has at most ${SESSION_POLICY_BYTES_MAX} bytes.`);
+  }
   return Buffer.from(json).toString("base64");
 }
 
@@ -134,11 +144,13 @@ function encodedPolicy(text: string): string {
  */
 export function sessionEnd(duration: string, nowMs: number, latestMs: number | null = null): number {
   const seconds = duration === "" ? SESSION_SECONDS.usual : Number(duration);
-  if (!Number.isInteger(seconds) || seconds < SESSION_SECONDS.min || seconds > SESSION_SECONDS.max)
+  if (!Number.isInteger(seconds) || seconds < SESSION_SECONDS.min || seconds > SESSION_SECONDS.max) {
     throw new IamError(
       "InvalidArgument",
       `DurationSeconds is a number from ${SESSION_SECONDS.min} to ${SESSION_SECONDS.max}.`,
     );
+  }
+
   const end = nowMs + seconds * 1000;
   return latestMs === null ? end : Math.min(end, latestMs);
 }

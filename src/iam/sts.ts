@@ -26,6 +26,7 @@ export type StsErrorCode =
   | "InvalidClientCertificate"
   | "Throttling"
   | "STSNotInitialized";
+
 export class StsError extends OperatingError<StsErrorCode> {}
 
 export interface StsProviders {
@@ -59,8 +60,10 @@ export async function assumeRole(
   request: SessionRequest,
 ): Promise<StoredIdentity> {
   const { principal } = signer;
-  if (principal.kind !== "root" && principal.kind !== "user")
+  if (principal.kind !== "root" && principal.kind !== "user") {
     throw new StsError("AccessDenied", "Temporary keys and service accounts cannot create temporary keys.");
+  }
+
   return await addSession(iam, {
     ...request,
     parent: principal.userName,
@@ -71,8 +74,9 @@ export async function assumeRole(
     isOurs: true,
     confirm() {
       const present = findAgain(iam, signer);
-      if (present === null || deniesAssumeRole(present.principal, values, request))
+      if (present === null || deniesAssumeRole(present.principal, values, request)) {
         throw new StsError("AccessDenied", "Access Denied");
+      }
     },
   });
 }
@@ -89,10 +93,9 @@ function deniesAssumeRole({ policies }: Principal, given: ConditionValues, reque
 }
 
 function durationValue(key: string, { duration }: SessionRequest): readonly string[] | undefined {
+  if (key !== "sts:durationseconds") return undefined;
   // The number as `sessionEnd` reads it: "9e3" must not pass a condition that "9000" does not.
-  return key === "sts:durationseconds"
-    ? [String(duration === "" ? SESSION_SECONDS.usual : Number(duration))]
-    : undefined;
+  return [String(duration === "" ? SESSION_SECONDS.usual : Number(duration))];
 }
 
 /** Issues temporary credentials for an OpenID token, and returns its subject. Throws StsError. */
@@ -103,21 +106,26 @@ export async function assumeRoleWithWebIdentity(
 ): Promise<{ readonly identity: StoredIdentity; readonly subject: string }> {
   if (providers.openId.isEmpty) throw unsupported(from.action);
   if (from.token === "") throw new StsError("MissingParameter", "The token is missing.");
+
   const verifiedToken = await verified(providers.openId, from);
   const { role, claimName } = verifiedToken.config;
   const { state } = iam;
   const named = role === null ? claimedPolicies(verifiedToken.claims, claimName) : role.policies;
-  if (named.length === 0)
+  if (named.length === 0) {
     throw new StsError(
       "InvalidParameterValue",
       `${claimName} claim missing from the JWT token, credentials will not be generated`,
     );
+  }
+
   const policies = named.filter((name) => state.policies.has(name));
-  if (policies.length === 0)
+  if (policies.length === 0) {
     throw new StsError(
       "InvalidParameterValue",
       `None of the given policies (\`${named.join(",")}\`) are defined, credentials will not be generated`,
     );
+  }
+
   const claims: JsonObject = foreignClaims(verifiedToken.claims);
   demandNotDenied(iam, policies, request);
   const identity = await addSession(iam, {
@@ -131,6 +139,13 @@ export async function assumeRoleWithWebIdentity(
   return { identity, subject: verifiedToken.subject };
 }
 
+const CODES_OF_PROVIDERS: Readonly<Record<ProviderError["code"], StsErrorCode>> = {
+  NoProvider: "InvalidParameterValue",
+  Refused: "InvalidParameterValue",
+  Expired: "ExpiredToken",
+  Unreachable: "STSNotInitialized",
+};
+
 async function verified(
   openId: OpenIdProviders,
   from: { readonly action: string; readonly token: string; readonly accessToken: string; readonly roleArn: string },
@@ -139,13 +154,7 @@ async function verified(
     return await openId.verify(from.token, from.roleArn, from.accessToken);
   } catch (cause) {
     if (!(cause instanceof ProviderError)) throw cause;
-    const code =
-      cause.code === "Expired"
-        ? "ExpiredToken"
-        : cause.code === "Unreachable"
-          ? "STSNotInitialized"
-          : "InvalidParameterValue";
-    throw new StsError(code, cause.message, {}, { cause });
+    throw new StsError(CODES_OF_PROVIDERS[cause.code], cause.message, {}, { cause });
   }
 }
 
@@ -153,8 +162,9 @@ async function verified(
 function demandNotDenied(iam: IamStore, names: readonly string[], request: SessionRequest): void {
   const values = { get: (key: string) => durationValue(key, request) };
   const question = { action: "sts:AssumeRoleWithWebIdentity", resource: "", principalNames: [], values };
-  if (evaluate(iam.known.policiesNamed(names), question) === "deny")
+  if (evaluate(iam.known.policiesNamed(names), question) === "deny") {
     throw new StsError("AccessDenied", "this user does not have enough permission");
+  }
 }
 
 /** Maximum name length, because the rate limiter stores names. */
@@ -168,19 +178,24 @@ export async function assumeRoleWithLdapIdentity(
 ): Promise<StoredIdentity> {
   const { ldap } = providers;
   if (ldap === null) throw unsupported(from.action);
-  if (from.name === "" || from.password === "")
+  if (from.name === "" || from.password === "") {
     throw new StsError("MissingParameter", "LDAPUsername and LDAPPassword cannot be empty");
+  }
   if (from.name.length > LDAP_NAME_MAX) throw new StsError("InvalidParameterValue", "LDAPUsername is too long");
+
   const expiresMs = sessionEnd(request.duration, iam.options.clock.nowMs());
   const attempt = loginLimiter.begin(from.name, from.address);
   if (attempt === null) throw new StsError("Throttling", "Too many wrong passwords: try again in a minute.");
   const user = await loggedIn(ldap, from, attempt);
   if (user === null) throw new StsError("AccessDenied", "The LDAP server knows no such user with this password.");
+
   const dn = normalDn(user.dn);
   const groups = user.groups.map(normalDn);
   const names = iam.known.policyNamesOf(dn, groups);
-  if (names === null || names.length === 0)
+  if (names === null || names.length === 0) {
     throw new StsError("AccessDenied", `No policy is attached to the user ${user.dn} or one of its groups.`);
+  }
+
   const claims = { ldapUser: dn, ldapActualUser: user.dn, ldapUsername: from.name };
   return await addSession(iam, { ...request, parent: dn, groups, claims, expiresMs, attach: null });
 }
@@ -209,14 +224,19 @@ export async function assumeRoleWithCertificate(
 ): Promise<StoredIdentity> {
   if (!providers.certificates) throw unsupported(from.action);
   if (!from.isTls) throw new StsError("InsecureConnection", "Certificates are presented over TLS only.");
+
   const { certificate } = from;
   if (certificate === null) throw new StsError("MissingParameter", "No client certificate provided");
-  if (!certificate.isTrusted)
+  if (!certificate.isTrusted) {
     throw new StsError("InvalidClientCertificate", "The certificate is not trusted for client authentication.");
+  }
+
   const name = certificate.commonName;
   if (name === "") throw new StsError("MissingParameter", "certificate subject CN cannot be empty");
-  if (!iam.state.policies.has(name))
+  if (!iam.state.policies.has(name)) {
     throw new StsError("InvalidParameterValue", `There is no policy with the name of the certificate, ${name}.`);
+  }
+
   const expiresMs = sessionEnd(request.duration, iam.options.clock.nowMs(), certificate.expiresMs);
   return await addSession(iam, {
     ...request,

@@ -25,12 +25,13 @@ export const NO_IDENTITY = {
 } as const satisfies Partial<StoredIdentity>;
 
 export function demandAccessKey(accessKey: string): void {
-  if (accessKey.length < ACCESS_KEY_MIN || !isPlainName(accessKey) || /[=,]/.test(accessKey))
+  if (accessKey.length < ACCESS_KEY_MIN || !isPlainName(accessKey) || /[=,]/.test(accessKey)) {
     throw new IamError(
       "InvalidAccessKey",
       `The access key must have at least ${ACCESS_KEY_MIN} characters, ` +
         'and none of "=", ",", "/" and control characters.',
     );
+  }
 }
 
 /** Whether an access key is reserved for another site. Such a key is not replicated, so no caller may have one. */
@@ -40,16 +41,18 @@ export function isSiteKey(accessKey: string): boolean {
 
 /** Throws IamError for an access key that only site replication may make or change. */
 export function demandNoSiteKey(accessKey: string): void {
-  if (isSiteKey(accessKey))
+  if (isSiteKey(accessKey)) {
     throw new IamError(
       "ActionNotAllowed",
       `Access keys that begin with ${SITE_KEY_PREFIX} belong to site replication.`,
     );
+  }
 }
 
 export function demandSecretKey(secretKey: string): void {
-  if (secretKey.length < SECRET_KEY_MIN || secretKey.length > NAME_BYTES_MAX)
+  if (secretKey.length < SECRET_KEY_MIN || secretKey.length > NAME_BYTES_MAX) {
     throw new IamError("InvalidSecretKey", `The secret key must have at least ${SECRET_KEY_MIN} characters.`);
+  }
 }
 
 /** Whether the name can be a part of a document's path. */
@@ -70,15 +73,19 @@ export async function putUser(iam: IamWriter, accessKey: string, wanted: UserCha
   demandAccessKey(accessKey);
   demandNoSiteKey(accessKey);
   demandSecretKey(wanted.secretKey);
+
   await iam.change(async (change) => {
     const { state, options } = change;
     demandNotRoot(iam, accessKey);
-    if (state.identities.service.has(accessKey) || state.identities.sts.has(accessKey))
+    if (state.identities.service.has(accessKey) || state.identities.sts.has(accessKey)) {
       throw new IamError("ActionNotAllowed", "The access key is that of a service account or session.");
+    }
+
     const known = state.identities.user.get(accessKey);
     // Other nodes may have added something to an earlier user of this name while it was removed.
     if (known === undefined) await inBatches(cleanupOf(change, accessKey), (step) => step());
     else if (known.secretKey !== wanted.secretKey) await dropUntaggedKeys(change, accessKey);
+
     await change.putIdentity("user", {
       ...NO_IDENTITY,
       accessKey,
@@ -112,7 +119,8 @@ export async function removeKeysOfOldSecrets(iam: IamWriter, user: string): Prom
     return old.length;
   };
 
-  for (let removed = BATCH; removed === BATCH; ) removed = await iam.change(removeSome);
+  let removed = BATCH;
+  while (removed === BATCH) removed = await iam.change(removeSome);
 }
 
 interface BoundKey {
@@ -129,24 +137,30 @@ function boundKeysOf(state: IamState, user: string): BoundKey[] {
 /**
  * Removes a user with its service accounts, sessions, policies and memberships. The user is disabled first, so that it
  * gains nothing when a Deny is removed and cannot add keys. It is removed last, so that an interrupted removal can be
- * repeated. `demand` is called at each step, and throws if the caller may not remove this user.
+ * repeated. `confirm` is called at each step, and throws if the caller may not remove this user.
  */
-export async function removeUser(iam: IamWriter, accessKey: string, demand?: () => void): Promise<void> {
+export async function removeUser(iam: IamWriter, accessKey: string, confirm?: () => void): Promise<void> {
   const step = async (change: IamChange): Promise<boolean> => {
-    demand?.();
+    confirm?.();
     const { isEnabled } = demandUser(iam, change.state, accessKey);
+
     const cleanup = cleanupOf(change, accessKey, BATCH);
     if (cleanup.length > 0 && isEnabled) await setUserStatus(change, accessKey, false);
     await inBatches(cleanup, (one) => one());
     if (cleanup.length === BATCH) return false;
+
     await change.dropIdentity("user", accessKey);
     return true;
   };
-  for (let isDone = false; !isDone; ) isDone = await iam.change(step);
+
+  let isDone = false;
+  while (!isDone) isDone = await iam.change(step);
+
   // Keys that other nodes made meanwhile have no permissions, but they would be listed.
   await iam.change(async (change) => {
-    if (!change.state.identities.user.has(accessKey))
+    if (!change.state.identities.user.has(accessKey)) {
       await inBatches(cleanupOf(change, accessKey, BATCH), (one) => one());
+    }
   });
 }
 
@@ -155,14 +169,17 @@ function cleanupOf(change: IamChange, user: string, limit = Number.POSITIVE_INFI
   const { state, options } = change;
   const exists = state.identities.user.has(user);
   const steps: (() => Promise<void>)[] = [];
-  for (const kind of ["service", "sts"] as const)
+  for (const kind of ["service", "sts"] as const) {
     for (const key of state.keysOf(kind, user)) {
       if (steps.length === limit) return steps;
       if (exists || state.isOfBuiltinUser(key)) steps.push(() => change.dropIdentity(kind, key.accessKey));
     }
+  }
+
   for (const group of state.groupsOf(user)) steps.push(() => dropMembers(change, group, [user]));
-  if (state.mappings.user.has(user))
+  if (state.mappings.user.has(user)) {
     steps.push(() => change.putMapping("user", user, { policies: [], updatedNs: options.clock.nowNs() }));
+  }
   return steps.slice(0, limit);
 }
 
@@ -185,8 +202,10 @@ export async function setUserStatus(iam: IamWriter, accessKey: string, isEnabled
 
 /** Adds members to a group, which is created if it does not exist. */
 export async function addMembers(iam: IamWriter, group: string, members: readonly string[]): Promise<void> {
-  if (!isPlainName(group) || /[=,]/.test(group))
+  if (!isPlainName(group) || /[=,]/.test(group)) {
     throw new IamError("InvalidGroupName", "The group's name is empty or holds characters that a name cannot have.");
+  }
+
   await iam.change(async (change) => {
     const { state } = change;
     const known = state.groups.get(group);
@@ -207,10 +226,12 @@ export async function removeMembers(iam: IamWriter, group: string, members: read
     const { state } = change;
     for (const member of members) demandUser(iam, state, member);
     demandGroup(state, group);
+
     if (members.length > 0) {
       await dropMembers(change, group, members);
       return;
     }
+
     if (state.membersOf(group).length > 0) throw new IamError("GroupNotEmpty", "The specified group is not empty.");
     await change.putMapping("group", group, { policies: [], updatedNs: iam.options.clock.nowNs() });
     await change.putGroup(group, null);
@@ -246,12 +267,15 @@ export function demandUser(iam: IamWriter, state: IamState, accessKey: string): 
   demandNotRoot(iam, accessKey);
   const user = state.identities.user.get(accessKey);
   if (user !== undefined) return user;
-  if (state.find(accessKey) !== null)
+
+  if (state.find(accessKey) !== null) {
     throw new IamError("ActionNotAllowed", "The access key is that of a service account or session.");
+  }
   throw new IamError("NoSuchUser", "The specified user does not exist.");
 }
 
 function demandNotRoot(iam: IamWriter, accessKey: string): void {
-  if (accessKey === iam.options.root.accessKey)
+  if (accessKey === iam.options.root.accessKey) {
     throw new IamError("ActionNotAllowed", "The root user cannot be changed here.");
+  }
 }
