@@ -11,27 +11,34 @@ export type Numeric = number | bigint | Float;
 /** Converts a value to a number. With `untyped`, which CSV needs, strings are parsed. */
 export function numericOf(value: Value, untyped: boolean): Numeric {
   if (isNumeric(value)) return value;
+
   const parsed = untyped && typeof value === "string" ? parseNumber(value) : null;
-  if (parsed === null)
+  if (parsed === null) {
     throw new SelectError("InvalidDataType", "The SQL expression calculates with a value that is not a number.");
+  }
   return parsed;
 }
 
 export function calculate(operator: Arithmetic, a: Numeric, b: Numeric): Numeric {
   if (a instanceof Float || b instanceof Float) {
-    const [x, y] = [floatOf(a), floatOf(b)];
+    const x = floatOf(a);
+    const y = floatOf(b);
     if (y === 0 && (operator === "/" || operator === "%")) throw divideByZero();
     return new Float(FLOATS[operator](x, y));
   }
+
   if (typeof a === "number" && typeof b === "number" && operator !== "/" && operator !== "%") {
     const result = FLOATS[operator](a, b);
     if (Number.isSafeInteger(result)) return result;
   }
-  const [x, y] = [BigInt(a), BigInt(b)];
+
+  const x = BigInt(a);
+  const y = BigInt(b);
   if (y === 0n && (operator === "/" || operator === "%")) throw divideByZero();
   const result = integer(INTEGERS[operator](x, y));
-  if (result === null)
+  if (result === null) {
     throw new SelectError("IntegerOverflow", "The result of a calculation does not fit into 64 bits.");
+  }
   return result;
 }
 
@@ -50,6 +57,7 @@ const FLOATS: Readonly<Record<Arithmetic, (x: number, y: number) => number>> = {
   "/": (x, y) => x / y,
   "%": (x, y) => x % y,
 };
+
 const INTEGERS: Readonly<Record<Arithmetic, (x: bigint, y: bigint) => bigint>> = {
   "+": (x, y) => x + y,
   "-": (x, y) => x - y,

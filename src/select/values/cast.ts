@@ -29,13 +29,16 @@ export const CAST_TYPES: ReadonlyMap<string, CastType> = new Map<string, CastTyp
 
 export function castValue(value: Value, type: CastType): Value {
   if (value === undefined || value === null) return value;
+
   const result = CASTS[type](value);
-  if (result === null)
+  if (result === null) {
     throw new SelectError("CastFailed", `An attempt to convert a value to ${type} with CAST failed.`);
+  }
   return result;
 }
 
 type Present = Exclude<Value, null | undefined>;
+
 const CASTS: Readonly<Record<CastType, (value: Present) => Value>> = {
   int(value) {
     if (typeof value === "string") return parseInteger(value);
@@ -54,8 +57,10 @@ const CASTS: Readonly<Record<CastType, (value: Present) => Value>> = {
     if (typeof value === "boolean") return value;
     if (typeof value === "number" || typeof value === "bigint") return Number(value) !== 0;
     if (value instanceof Float) return value.value !== 0;
+
     const word = typeof value === "string" ? value.trim().toLowerCase() : "";
-    return word === "true" ? true : word === "false" ? false : null;
+    if (word === "true") return true;
+    return word === "false" ? false : null;
   },
   string: (value) => csvText(value),
   timestamp(value) {

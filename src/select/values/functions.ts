@@ -6,15 +6,13 @@ import { SelectError } from "./errors.ts";
 import type { TrimSide } from "./statement.ts";
 import { parseTimestamp, Timestamp } from "./timestamp.ts";
 import { formatTimestamp } from "./timestamp-format.ts";
-import { equalValues, type Value } from "./value.ts";
+import { equalValues, isAbsent, type Value } from "./value.ts";
 
 export interface SelectFunction {
   readonly argumentsMin: number;
   readonly argumentsMax: number;
   readonly run: (args: readonly Value[], nowMs: number) => Value;
 }
-
-const isAbsent = (value: Value): value is null | undefined => value === null || value === undefined;
 
 function textOf(value: Value, name: string): string {
   if (typeof value === "string") return value;
@@ -47,8 +45,9 @@ const BY_NAME: Readonly<Record<string, SelectFunction>> = {
   utcnow: { argumentsMin: 0, argumentsMax: 0, run: (_, nowMs) => new Timestamp(nowMs, 0, "second") },
   to_timestamp: ofText("TO_TIMESTAMP", (text) => {
     const timestamp = parseTimestamp(text.trim());
-    if (timestamp === null)
+    if (timestamp === null) {
       throw new SelectError("ValueParseFailure", "The argument of TO_TIMESTAMP is not a timestamp.");
+    }
     return timestamp;
   }),
   to_string: {
@@ -56,8 +55,9 @@ const BY_NAME: Readonly<Record<string, SelectFunction>> = {
     argumentsMax: 2,
     run([timestamp, pattern]) {
       if (isAbsent(timestamp) || isAbsent(pattern)) return null;
-      if (!(timestamp instanceof Timestamp))
+      if (!(timestamp instanceof Timestamp)) {
         throw new SelectError("IncorrectSqlFunctionArgumentType", "TO_STRING needs a timestamp.");
+      }
       return formatTimestamp(timestamp, textOf(pattern, "TO_STRING"));
     },
   },
@@ -66,6 +66,7 @@ const BY_NAME: Readonly<Record<string, SelectFunction>> = {
 export const FUNCTIONS: ReadonlyMap<string, SelectFunction> = new Map(Object.entries(BY_NAME));
 
 const SURROGATES = /[\ud800-\udfff]/;
+
 function characterCount(text: string): number {
   return SURROGATES.test(text) ? [...text].length : text.length;
 }
@@ -76,11 +77,15 @@ function characterCount(text: string): number {
  */
 function substring([value, start, length]: readonly Value[]): Value {
   if (isAbsent(value) || isAbsent(start) || length === null) return null;
+
   const text = textOf(value, "SUBSTRING");
-  if (typeof start !== "number" || (length !== undefined && typeof length !== "number"))
+  if (typeof start !== "number" || (length !== undefined && typeof length !== "number")) {
     throw new SelectError("IncorrectSqlFunctionArgumentType", "SUBSTRING needs whole numbers.");
-  if (typeof length === "number" && length < 0)
+  }
+  if (typeof length === "number" && length < 0) {
     throw new SelectError("EvaluatorInvalidArguments", "SUBSTRING needs a length that is not negative.");
+  }
+
   const from = Math.max(0, start - 1);
   const to = typeof length === "number" ? Math.max(0, start - 1 + length) : Number.POSITIVE_INFINITY;
   return SURROGATES.test(text) ? [...text].slice(from, to).join("") : text.slice(from, to);
@@ -90,8 +95,11 @@ function substring([value, start, length]: readonly Value[]): Value {
 export function trim(text: string, side: TrimSide, characters: string | null): string {
   const set = new Set(characters === null ? [" "] : [...characters]);
   const parts = SURROGATES.test(text) ? [...text] : text;
-  let [from, to] = [0, parts.length];
-  if (side !== "trailing") while (from < to && set.has(parts[from] as string)) from++;
-  if (side !== "leading") while (to > from && set.has(parts[to - 1] as string)) to--;
+
+  let from = 0;
+  let to = parts.length;
+  while (side !== "trailing" && from < to && set.has(parts[from] as string)) from++;
+  while (side !== "leading" && to > from && set.has(parts[to - 1] as string)) to--;
+
   return typeof parts === "string" ? parts.slice(from, to) : parts.slice(from, to).join("");
 }

@@ -15,10 +15,13 @@ export interface LikeMatcher {
 
 /** Compiles a pattern. `escapedBy` is the escape character, or null for none. */
 export function likeMatcher(pattern: string, escapedBy: string | null): LikeMatcher {
-  if (pattern.length > PATTERN_CHARACTERS_MAX)
+  if (pattern.length > PATTERN_CHARACTERS_MAX) {
     throw new SelectError("LikeInvalidInputs", `A LIKE pattern has at most ${PATTERN_CHARACTERS_MAX} characters.`);
-  if (escapedBy !== null && [...escapedBy].length !== 1)
+  }
+  if (escapedBy !== null && [...escapedBy].length !== 1) {
     throw new SelectError("LikeInvalidInputs", "The escape of LIKE must be one character.");
+  }
+
   const units = new Units();
   const builder = new GlobBuilder();
   let hasOne = false;
@@ -26,19 +29,25 @@ export function likeMatcher(pattern: string, escapedBy: string | null): LikeMatc
   for (let at = 0; at < characters.length; at++) {
     const c = characters[at] as string;
     if (c === escapedBy) {
-      const next = characters[++at];
-      if (next !== "%" && next !== "_" && next !== escapedBy)
+      at++;
+      const next = characters[at];
+      if (next !== "%" && next !== "_" && next !== escapedBy) {
         throw new SelectError(
           "EvaluatorLikePatternInvalidEscapeSequence",
           "The escape of a LIKE pattern must stand before %, _ or itself.",
         );
+      }
       builder.literal(units.of(next));
-    } else if (c === "%") builder.any();
-    else if (c === "_") {
+    } else if (c === "%") {
+      builder.any();
+    } else if (c === "_") {
       hasOne = true;
       builder.one();
-    } else builder.literal(units.of(c));
+    } else {
+      builder.literal(units.of(c));
+    }
   }
+
   const glob = builder.build();
   const { stepsPerCharacter } = glob;
   // Without _ and without pairs in the pattern, UTF-16 units can be compared directly.
@@ -64,6 +73,7 @@ class Units {
 
   of(character: string): string {
     if (character.length === 1) return character;
+
     let unit = this.known.get(character);
     if (unit === undefined) {
       unit = String.fromCharCode(FIRST_SURROGATE + 1 + this.known.size);

@@ -21,17 +21,20 @@ export class Row {
   /** Charges for characters that an expression will read. Throws if the record has taken too many steps. */
   spend(steps: number): void {
     this.spent += steps;
-    if (this.spent > STEPS_MAX)
+    if (this.spent > STEPS_MAX) {
       throw new SelectError(
         "EvaluatorInvalidArguments",
         "The SQL expression takes too many steps for a record this long.",
       );
+    }
   }
+
   /** Call before the next record is evaluated. */
   renew(): void {
     this.spent = 0;
   }
 }
+
 export type Evaluate = (row: Row) => Value;
 
 export interface Columns {
@@ -76,8 +79,10 @@ export class CsvColumns implements Columns {
   read(path: readonly PathStep[]): Evaluate {
     const steps = withoutRowName(path, this.alias);
     const [first] = steps;
-    if (steps.length !== 1 || first?.kind !== "name")
+    if (steps.length !== 1 || first?.kind !== "name") {
       throw new SelectError("InvalidKeyPath", "A path into a CSV record is the name of a column.");
+    }
+
     const index = this.indexOf(first.name, first.quoted);
     this.fieldsNeeded = Math.max(this.fieldsNeeded, index + 1);
     return (row) => row.fields[index];
@@ -94,11 +99,14 @@ export class CsvColumns implements Columns {
       if (same.isRepeated) throw new SelectError("AmbiguousFieldName", "A column name matches several columns.");
       return (exact ?? same).first;
     }
+
     const position = POSITION.exec(name)?.[1];
-    if (position === undefined)
+    if (position === undefined) {
       throw new SelectError("MissingHeaders", "A column of the SQL expression is not in the file.");
-    if (Number(position) === 0)
+    }
+    if (Number(position) === 0) {
       throw new SelectError("InvalidColumnIndex", "The index of a column is not valid: the first is _1.");
+    }
     return Number(position) - 1;
   }
 }
@@ -129,9 +137,11 @@ export class JsonColumns implements Columns {
   read(path: readonly PathStep[]): Evaluate {
     const steps = withoutRowName(path, this.alias);
     if (steps.length < path.length) return (row) => walk(row, row.value, steps, 0);
+
     const first = path[0] as PathStep & { kind: "name" };
     const isRow = first.name === "_1" || (this.alias === null && first.name === this.rowName);
     if (!isRow) return (row) => walk(row, row.value, path, 0);
+
     // A member of this name takes precedence.
     return (row) => {
       const found = member(row.value, first.name, first.quoted);
@@ -152,8 +162,11 @@ export function walk(row: Row, value: Value, steps: readonly PathStep[], from: n
     if (step.kind === "name") {
       if (!step.quoted && isStruct(at) && !at.has(step.name)) row.spend(at.size); // the search reads all names
       at = member(at, step.name, step.quoted);
-    } else if (step.kind === "index") at = Array.isArray(at) ? (at[step.index] as Value) : undefined;
-    else return undefined;
+    } else if (step.kind === "index") {
+      at = Array.isArray(at) ? (at[step.index] as Value) : undefined;
+    } else {
+      return undefined;
+    }
     if (at === undefined) return undefined;
   }
   return at;
@@ -162,9 +175,13 @@ export function walk(row: Row, value: Value, steps: readonly PathStep[], from: n
 /** Returns a member by its name. The case of unquoted names is ignored if there is no exact match. */
 export function member(value: Value, name: string, quoted: boolean): Value {
   if (!isStruct(value)) return undefined;
+
   const exact = value.get(name);
   if (exact !== undefined || quoted) return exact;
+
   const lower = name.toLowerCase();
-  for (const [key, found] of value) if (key.length === name.length && key.toLowerCase() === lower) return found;
+  for (const [key, found] of value) {
+    if (key.length === name.length && key.toLowerCase() === lower) return found;
+  }
   return undefined;
 }

@@ -12,12 +12,14 @@ const MONTHS = [
 const PATTERN_CHARACTERS_MAX = 256;
 
 type Symbol = (parts: Parts, timestamp: Timestamp) => string;
+
 const pad = (n: number, width: number): string => String(n).padStart(width, "0");
 const month = (p: Parts): string => MONTHS[p.month - 1] as string;
 const offset =
   (separator: string, zulu: boolean): Symbol =>
   (_, { offsetMinutes }) =>
     zulu ? offsetText(offsetMinutes, separator) : signedOffset(offsetMinutes, separator);
+
 /** Leaves out the minutes if they are 0. */
 const shortOffset =
   (zulu: boolean): Symbol =>
@@ -61,27 +63,36 @@ const SYMBOLS: Readonly<Record<string, Symbol>> = {
 };
 
 export function formatTimestamp(timestamp: Timestamp, pattern: string): string {
-  if (pattern.length > PATTERN_CHARACTERS_MAX)
+  if (pattern.length > PATTERN_CHARACTERS_MAX) {
     throw new SelectError("EvaluatorInvalidArguments", "A timestamp format is too long.");
+  }
+
   const parts = partsOf(timestamp);
   let out = "";
   for (let at = 0; at < pattern.length; ) {
     const c = pattern[at] as string;
     if (c === "'") {
       const end = pattern.indexOf("'", at + 1);
-      if (end < 0)
+      if (end < 0) {
         throw new SelectError(
           "EvaluatorUnterminatedTimestampFormatPatternToken",
           "A quoted text in a timestamp format does not end.",
         );
+      }
       out += end === at + 1 ? "'" : pattern.slice(at + 1, end);
       at = end + 1;
       continue;
     }
+
     let end = at + 1;
     while (pattern[end] === c) end++;
     const token = pattern.slice(at, end);
-    out += /[A-Za-z]/.test(c) ? symbolOf(token)(parts, timestamp) : token;
+    if (/[A-Za-z]/.test(c)) {
+      const format = symbolOf(token);
+      out += format(parts, timestamp);
+    } else {
+      out += token;
+    }
     at = end;
   }
   return out;

@@ -26,14 +26,22 @@ const MS_MAX = 253_402_300_799_999;
 export function parseTimestamp(text: string): Timestamp | null {
   const match = EXTENDED.exec(text) ?? BASIC.exec(text);
   if (match === null) return null;
+
   const number = (index: number, fallback: number): number =>
     match[index] === undefined ? fallback : Number(match[index]);
-  const [year, month, day] = [number(1, 1), number(2, 1), number(3, 1)];
-  const [hour, minute, second] = [number(4, 0), number(5, 0), number(6, 0)];
+  const year = number(1, 1);
+  const month = number(2, 1);
+  const day = number(3, 1);
   if (month < 1 || month > 12 || day < 1 || day > daysIn(year, month)) return null;
+
+  const hour = number(4, 0);
+  const minute = number(5, 0);
+  const second = number(6, 0);
   if (hour > 23 || minute > 59 || second > 59) return null;
+
   const offsetMinutes = offsetOf(match[8]);
   if (offsetMinutes === null) return null;
+
   const fraction = Number((match[7] ?? "0").padEnd(3, "0").slice(0, 3));
   const ms = utc(year, month, day) + ((hour * 60 + minute - offsetMinutes) * 60 + second) * 1000 + fraction;
   const written = (match as (string | undefined)[]).slice(1, 7).indexOf(undefined);
@@ -42,7 +50,9 @@ export function parseTimestamp(text: string): Timestamp | null {
 
 function offsetOf(text: string | undefined): number | null {
   if (text === undefined || text === "Z") return 0;
-  const [hours, minutes] = [Number(text.slice(1, 3)), Number(text.slice(-2))];
+
+  const hours = Number(text.slice(1, 3));
+  const minutes = Number(text.slice(-2));
   if (hours > 23 || minutes > 59) return null;
   return (text.startsWith("-") ? -1 : 1) * (hours * 60 + minutes);
 }
@@ -55,6 +65,7 @@ export function inRange(timestamp: Timestamp): Timestamp | null {
 function daysIn(year: number, month: number): number {
   return new Date(Date.UTC(2000 + (year % 400), month, 0)).getUTCDate();
 }
+
 /** Returns the start of a day. Date.UTC cannot be used, because it adds 1900 to years below 100. */
 function utc(year: number, month: number, day: number): number {
   const date = new Date(0);
@@ -72,6 +83,7 @@ export interface Parts {
   readonly second: number;
   readonly millisecond: number;
 }
+
 export function partsOf(timestamp: Timestamp): Parts {
   const local = new Date(timestamp.ms + timestamp.offsetMinutes * 60_000);
   return {
@@ -95,12 +107,17 @@ export function dateAdd(part: DatePart, quantity: number, timestamp: Timestamp):
   const finer = DATE_PARTS.indexOf(part) > DATE_PARTS.indexOf(timestamp.precision);
   const minutely = part === "hour" && finer ? "minute" : part; // hours are always shown with minutes
   const precision = finer ? minutely : timestamp.precision;
-  if (part !== "year" && part !== "month")
+
+  if (part !== "year" && part !== "month") {
     return inRange(new Timestamp(timestamp.ms + quantity * MS_OF[part], timestamp.offsetMinutes, precision));
+  }
+
   const { year, month, day } = partsOf(timestamp);
   const months = year * 12 + (month - 1) + quantity * (part === "year" ? 12 : 1);
-  const [newYear, newMonth] = [Math.floor(months / 12), (((months % 12) + 12) % 12) + 1];
+  const newYear = Math.floor(months / 12);
+  const newMonth = (((months % 12) + 12) % 12) + 1;
   if (newYear < 1 || newYear > 9999) return null;
+
   const newDay = Math.min(day, daysIn(newYear, newMonth));
   const moved = utc(newYear, newMonth, newDay) - utc(year, month, day);
   return inRange(new Timestamp(timestamp.ms + moved, timestamp.offsetMinutes, precision));
@@ -109,15 +126,19 @@ export function dateAdd(part: DatePart, quantity: number, timestamp: Timestamp):
 /** Returns the number of complete units between two timestamps. 23 hours are 0 days. */
 export function dateDiff(part: DatePart, from: Timestamp, to: Timestamp): number {
   if (part !== "year" && part !== "month") return Math.trunc((to.ms - from.ms) / MS_OF[part]) + 0;
-  const forward = to.ms >= from.ms;
-  const [early, late] = forward ? [from, to] : [to, from];
-  const [a, b] = [partsOf(new Timestamp(early.ms, 0, "second")), partsOf(new Timestamp(late.ms, 0, "second"))];
-  let months = (b.year - a.year) * 12 + b.month - a.month;
-  const into = (p: Parts): number =>
+
+  const isForward = to.ms >= from.ms;
+  const early = partsOf(new Timestamp(Math.min(from.ms, to.ms), 0, "second"));
+  const late = partsOf(new Timestamp(Math.max(from.ms, to.ms), 0, "second"));
+
+  const msIntoMonth = (p: Parts): number =>
     p.day * MS_OF.day + p.hour * MS_OF.hour + p.minute * MS_OF.minute + p.second * MS_OF.second + p.millisecond;
-  if (into(b) < into(a)) months--;
+  let months = (late.year - early.year) * 12 + late.month - early.month;
+  if (msIntoMonth(late) < msIntoMonth(early)) months--;
+
   const units = part === "year" ? Math.trunc(months / 12) : months;
-  return units === 0 ? 0 : forward ? units : -units;
+  if (units === 0) return 0; // never -0
+  return isForward ? units : -units;
 }
 
 /** Formats a timestamp by ISO 8601 with its precision. */
@@ -127,6 +148,7 @@ export function timestampText(timestamp: Timestamp): string {
   const date = `${pad(p.year, 4)}-${pad(p.month)}-${pad(p.day)}`;
   const time = `${pad(p.hour)}:${pad(p.minute)}`;
   const fraction = p.millisecond === 0 ? "" : `.${pad(p.millisecond, 3)}`;
+
   switch (timestamp.precision) {
     case "year":
       return `${pad(p.year, 4)}T`;
@@ -146,6 +168,7 @@ export function timestampText(timestamp: Timestamp): string {
 export function offsetText(minutes: number, separator: string): string {
   return minutes === 0 ? "Z" : signedOffset(minutes, separator);
 }
+
 export function signedOffset(minutes: number, separator: string): string {
   const size = Math.abs(minutes);
   const pad = (n: number): string => String(n).padStart(2, "0");

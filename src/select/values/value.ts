@@ -9,12 +9,14 @@ import { Timestamp, timestampText } from "./timestamp.ts";
 export class Float {
   constructor(readonly value: number) {}
 }
+
 /** A decimal of a Parquet file. It is calculated with as a Float, and written with all its digits. */
 export class Decimal extends Float {
   constructor(readonly text: string) {
     super(Number(text));
   }
 }
+
 export type Struct = ReadonlyMap<string, Value>;
 export type List = readonly Value[];
 export type Value = undefined | null | boolean | number | bigint | string | Float | Timestamp | List | Struct;
@@ -23,6 +25,11 @@ export type Value = undefined | null | boolean | number | bigint | string | Floa
 export const RECORD_CHARACTERS_MAX = 1024 * 1024;
 const INT64_MAX = 2n ** 63n - 1n;
 const INT64_MIN = -(2n ** 63n);
+
+// Character codes.
+const PLUS = 43;
+const MINUS = 45;
+const ZERO = 48;
 
 /** Returns an integer as a number if that is exact, otherwise as a bigint. null if it needs more than 64 bits. */
 export function integer(value: bigint): number | bigint | null {
@@ -36,23 +43,30 @@ export function integer(value: bigint): number | bigint | null {
  * 64 bits.
  */
 export function parseInteger(text: string): number | bigint | null {
-  const length = text.length;
-  if (length > 0 && length < 16) {
-    const first = text.charCodeAt(0);
-    const isSigned = first === 45 || first === 43;
-    let at = isSigned ? 1 : 0;
-    let value = 0;
-    if (at < length) {
-      for (; at < length; at++) {
-        const digit = text.charCodeAt(at) - 48;
-        if (digit < 0 || digit > 9) break;
-        value = value * 10 + digit;
-      }
-      if (at === length) return first === 45 ? 0 - value : value;
-    }
-  }
+  const short = shortInteger(text);
+  if (short !== null) return short;
+
   const trimmed = text.trim();
-  return /^[+-]?\d{1,40}$/.test(trimmed) ? integer(BigInt(trimmed.startsWith("+") ? trimmed.slice(1) : trimmed)) : null;
+  if (!/^[+-]?\d{1,40}$/.test(trimmed)) return null;
+  return integer(BigInt(trimmed.startsWith("+") ? trimmed.slice(1) : trimmed));
+}
+
+/** The fast path of `parseInteger`: a sign and digits that certainly fit into a number. Null for any other text. */
+function shortInteger(text: string): number | null {
+  const { length } = text;
+  if (length === 0 || length >= 16) return null;
+
+  const first = text.charCodeAt(0);
+  const start = first === MINUS || first === PLUS ? 1 : 0;
+  if (start === length) return null;
+
+  let value = 0;
+  for (let at = start; at < length; at++) {
+    const digit = text.charCodeAt(at) - ZERO;
+    if (digit < 0 || digit > 9) return null;
+    value = value * 10 + digit;
+  }
+  return first === MINUS ? 0 - value : value;
 }
 
 /** Longer texts are not taken for numbers. */
@@ -63,31 +77,45 @@ const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d{1,4})?$/;
 export function parseNumber(text: string): number | bigint | Float | null {
   const whole = parseInteger(text);
   if (whole !== null) return whole;
+
   const trimmed = text.trim();
   if (trimmed.length > NUMBER_CHARACTERS_MAX || !DECIMAL.test(trimmed)) return null;
   const value = Number(trimmed);
   return Number.isFinite(value) ? new Float(value) : null;
 }
 
+/** Whether the value is null or MISSING. */
+export function isAbsent(value: Value): value is null | undefined {
+  return value === null || value === undefined;
+}
+
 export function isNumeric(value: Value): value is number | bigint | Float {
   return typeof value === "number" || value instanceof Float || typeof value === "bigint";
 }
+
 export function isStruct(value: Value): value is Struct {
   return value instanceof Map;
 }
 
 /** Returns -1, 0 or 1, or null if the values are not comparable. Neither may be null or MISSING. */
 export function compareValues(a: Value, b: Value): number | null {
-  if (typeof a === "number" && typeof b === "number") return a < b ? -1 : a > b ? 1 : 0;
+  if (typeof a === "number" && typeof b === "number") return compareNumbers(a, b);
   if (typeof a === "string" && typeof b === "string") return a === b ? 0 : compareText(a, b);
+
   if (isNumeric(a) && isNumeric(b)) {
-    const [x, y] = [a instanceof Float ? a.value : a, b instanceof Float ? b.value : b];
-    if (Number.isNaN(x) || Number.isNaN(y)) return null;
-    return x < y ? -1 : x > y ? 1 : 0;
+    const x = a instanceof Float ? a.value : a;
+    const y = b instanceof Float ? b.value : b;
+    return Number.isNaN(x) || Number.isNaN(y) ? null : compareNumbers(x, y);
   }
+
   if (typeof a === "boolean" && typeof b === "boolean") return Number(a) - Number(b);
   if (a instanceof Timestamp && b instanceof Timestamp) return Math.sign(a.ms - b.ms);
   return null;
+}
+
+function compareNumbers(a: number | bigint, b: number | bigint): number {
+  if (a < b) return -1;
+  return a > b ? 1 : 0;
 }
 
 /**
@@ -97,22 +125,28 @@ export function compareValues(a: Value, b: Value): number | null {
 function compareText(a: string, b: string): number {
   const length = Math.min(a.length, b.length);
   for (let i = 0; i < length; i++) {
-    const [x, y] = [a.charCodeAt(i), b.charCodeAt(i)];
+    const x = a.charCodeAt(i);
+    const y = b.charCodeAt(i);
     if (x === y) continue;
-    const isSurrogate = (c: number): boolean => c >= 0xd800 && c <= 0xdfff;
     if (isSurrogate(x) !== isSurrogate(y)) return isSurrogate(x) ? 1 : -1;
     return x < y ? -1 : 1;
   }
   return a.length < b.length ? -1 : 1;
 }
 
+function isSurrogate(unit: number): boolean {
+  return unit >= 0xd800 && unit <= 0xdfff;
+}
+
 /** Compares lists and objects by their members, and other values by compareValues. */
 export function equalValues(a: Value, b: Value): boolean {
   if (a === b) return true;
-  if (Array.isArray(a) && Array.isArray(b))
+  if (Array.isArray(a) && Array.isArray(b)) {
     return a.length === b.length && a.every((value: Value, i) => equalValues(value, b[i] as Value));
-  if (isStruct(a) && isStruct(b))
+  }
+  if (isStruct(a) && isStruct(b)) {
     return a.size === b.size && [...a].every(([name, value]) => b.has(name) && equalValues(value, b.get(name)));
+  }
   return a !== null && b !== null && a !== undefined && b !== undefined && compareValues(a, b) === 0;
 }
 
