@@ -72,6 +72,7 @@ function comparison(reader: TokenReader): Expression {
       left = made(reader, { kind: "compare", operator: token.text as Comparison, left, right });
       continue;
     }
+
     const next = predicate(reader, left);
     if (next === null) return left;
     left = next;
@@ -83,12 +84,15 @@ function predicate(reader: TokenReader, operand: Expression): Expression | null 
   if (reader.takeWord("is")) {
     const negated = reader.takeWord("not");
     const what = reader.next().word;
-    if (what !== "null" && what !== "missing" && what !== "true" && what !== "false")
+    if (what !== "null" && what !== "missing" && what !== "true" && what !== "false") {
       throw new SelectError("ParseExpectedKeyword", "IS is followed by [NOT] NULL, MISSING, TRUE or FALSE.");
+    }
     return made(reader, { kind: "is", operand, what: what satisfies IsTest, negated });
   }
+
   const follows = reader.isWord("not") ? reader.peek(1).word : reader.token.word;
   if (follows !== "like" && follows !== "in" && follows !== "between") return null;
+
   const negated = reader.takeWord("not");
   reader.next();
   if (follows === "in") return made(reader, { kind: "in", operand, list: listOf(reader), negated });
@@ -97,6 +101,7 @@ function predicate(reader: TokenReader, operand: Expression): Expression | null 
     const escapedBy = reader.takeWord("escape") ? concatenation(reader) : null;
     return made(reader, { kind: "like", operand, pattern, escape: escapedBy, negated });
   }
+
   const low = concatenation(reader);
   reader.expectWord("and");
   return made(reader, { kind: "between", operand, low, high: concatenation(reader), negated });
@@ -105,11 +110,13 @@ function predicate(reader: TokenReader, operand: Expression): Expression | null 
 function listOf(reader: TokenReader): Expression[] {
   const closing = reader.takeSymbol("[") ? "]" : ")";
   if (closing === ")") reader.expectSymbol("(");
+
   const list: Expression[] = [];
   do {
     if (list.length >= LIST_MAX) throw new SelectError("ExpressionTooLong", `IN takes at most ${LIST_MAX} values.`);
     list.push(parseExpression(reader));
   } while (reader.takeSymbol(","));
+
   reader.expectSymbol(closing);
   return list;
 }
@@ -134,8 +141,12 @@ function leftAssociative(reader: TokenReader, operators: readonly Arithmetic[], 
 }
 
 function signed(reader: TokenReader): Expression {
-  const kind = reader.takeSymbol("-") ? "negate" : reader.takeSymbol("+") ? "plus" : null;
-  if (kind === null) return primary(reader);
+  if (reader.takeSymbol("-")) return withSign(reader, "negate");
+  if (reader.takeSymbol("+")) return withSign(reader, "plus");
+  return primary(reader);
+}
+
+function withSign(reader: TokenReader, kind: "negate" | "plus"): Expression {
   return reader.nested(() => made(reader, { kind, operand: signed(reader) }));
 }
 
@@ -147,6 +158,7 @@ function primary(reader: TokenReader): Expression {
     reader.expectSymbol(")");
     return inner;
   }
+
   switch (token.kind) {
     case "number":
     case "string":
@@ -157,8 +169,9 @@ function primary(reader: TokenReader): Expression {
     case "quoted":
       return named(reader);
     case "symbol":
-      if (token.text === "*")
+      if (token.text === "*") {
         throw new SelectError("ParseUnsupportedCallWithStar", "* stands alone in a SELECT list or in COUNT(*).");
+      }
       throw reader.unexpected("ParseUnexpectedToken", "expected an expression");
     case "end":
       throw reader.unexpected("ParseExpectedExpression", "expected an expression");
@@ -170,19 +183,22 @@ function named(reader: TokenReader): Expression {
   if (kind === "name") {
     if (word === "case") return reader.nested(() => parseCase(reader, parseExpression));
     if (word === "cast") return reader.nested(() => parseCast(reader, parseExpression));
-    if (reader.peek(1).kind === "symbol" && reader.peek(1).text === "(")
+    if (reader.peek(1).kind === "symbol" && reader.peek(1).text === "(") {
       return reader.nested(() => parseCall(reader, parseExpression));
+    }
     if (LITERALS.has(word)) {
       reader.next();
       return made(reader, { kind: "literal", value: LITERALS.get(word) });
     }
     if (NOT_A_NAME.has(word)) throw reader.unexpected("ParseUnexpectedToken", "expected an expression");
   }
+
   reader.next();
   // `S3Object[*]` at the start of a path means the row.
   const isTable = kind === "name" && word === "s3object";
-  if (isTable && reader.isSymbol("[") && reader.peek(1).text === "*")
+  if (isTable && reader.isSymbol("[") && reader.peek(1).text === "*") {
     for (let left = 3; left > 0; left--) reader.next();
+  }
   return made(reader, {
     kind: "path",
     steps: [{ kind: "name", name: text, quoted: kind === "quoted" }, ...parseSteps(reader, false)],

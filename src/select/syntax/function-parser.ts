@@ -17,6 +17,7 @@ const ARGUMENTS_MAX = 1000;
 export function parseCase(reader: TokenReader, expression: Rule): Expression {
   reader.expectWord("case");
   const subject = reader.isWord("when") ? null : expression(reader);
+
   const branches: { when: Expression; result: Expression }[] = [];
   while (reader.takeWord("when")) {
     const when = expression(reader);
@@ -24,6 +25,7 @@ export function parseCase(reader: TokenReader, expression: Rule): Expression {
     branches.push({ when, result: expression(reader) });
   }
   if (branches.length === 0) throw reader.unexpected("ParseExpectedWhenClause", "expected WHEN");
+
   const otherwise = reader.takeWord("else") ? expression(reader) : null;
   reader.expectWord("end");
   reader.count();
@@ -35,6 +37,7 @@ export function parseCast(reader: TokenReader, expression: Rule): Expression {
   reader.expectSymbol("(", "ParseExpectedLeftParenAfterCast");
   const operand = expression(reader);
   if (!reader.takeWord("as")) throw reader.unexpected("ParseCastArity", "CAST is CAST(expression AS type)");
+
   const type = typeOf(reader);
   reader.expectSymbol(")", "ParseExpectedRightParenBuiltinFunctionCall");
   reader.count();
@@ -46,10 +49,12 @@ function typeOf(reader: TokenReader): CastType {
   const type = CAST_TYPES.get(word);
   if (type === undefined) throw new SelectError("ParseExpectedTypeName", "CAST needs the name of a type.");
   if (word === "double") reader.takeWord("precision");
+
   if (!reader.takeSymbol("(")) return type;
   do {
-    if (reader.next().kind !== "number")
+    if (reader.next().kind !== "number") {
       throw new SelectError("ParseInvalidTypeParam", "The parameters of a type are numbers.");
+    }
   } while (reader.takeSymbol(","));
   reader.expectSymbol(")");
   return type;
@@ -59,32 +64,40 @@ export function parseCall(reader: TokenReader, expression: Rule): Expression {
   const name = reader.next().word;
   reader.expectSymbol("(", "ParseExpectedLeftParenBuiltinFunctionCall");
   reader.count();
+
   const special = AGGREGATES.has(name) ? aggregate : SPECIAL.get(name);
   if (special !== undefined) {
     const result = special(reader, expression, name);
     reader.expectSymbol(")", "ParseExpectedRightParenBuiltinFunctionCall");
     return result;
   }
+
   const args = argumentsOf(reader, expression);
   const castType = CAST_TYPES.get(name);
   // INT(x) means CAST(x AS INT), as in Ceph.
-  if (castType !== undefined && args.length === 1)
+  if (castType !== undefined && args.length === 1) {
     return { kind: "cast", operand: args[0] as Expression, type: castType };
+  }
+
   const known = FUNCTIONS.get(name);
-  if (known === undefined)
+  if (known === undefined) {
     throw new SelectError("UnsupportedFunction", "The SQL expression calls an unknown function.");
-  if (args.length < known.argumentsMin || args.length > known.argumentsMax)
+  }
+  if (args.length < known.argumentsMin || args.length > known.argumentsMax) {
     throw new SelectError("EvaluatorInvalidArguments", `${name.toUpperCase()} has a wrong number of arguments.`);
+  }
   return { kind: "call", name, args };
 }
 
 function argumentsOf(reader: TokenReader, expression: Rule): Expression[] {
   const args: Expression[] = [];
   if (reader.takeSymbol(")")) return args;
+
   do {
     if (args.length >= ARGUMENTS_MAX) throw new SelectError("ExpressionTooLong", "A function has too many arguments.");
     args.push(expression(reader));
   } while (reader.takeSymbol(","));
+
   reader.expectSymbol(")", "ParseExpectedRightParenBuiltinFunctionCall");
   return args;
 }
@@ -95,10 +108,12 @@ function aggregate(reader: TokenReader, expression: Rule, name: string): Express
     reader.next();
     return { kind: "aggregate", name: "count", argument: null };
   }
+
   if (reader.isWord("distinct")) throw new SelectError("UnsupportedSqlStructure", "DISTINCT is not supported.");
   const argument = expression(reader);
-  if (reader.isSymbol(","))
+  if (reader.isSymbol(",")) {
     throw new SelectError("ParseNonUnaryAgregateFunctionCall", "An aggregate function takes one argument.");
+  }
   return { kind: "aggregate", name: name as AggregateName, argument };
 }
 
@@ -107,8 +122,10 @@ type Special = (reader: TokenReader, expression: Rule, name: string) => Expressi
 const SPECIAL_FORMS: Readonly<Record<string, Special>> = {
   trim(reader, expression) {
     const side = sideOf(reader);
-    if (side !== null && reader.takeWord("from"))
+    if (side !== null && reader.takeWord("from")) {
       return { kind: "trim", side, characters: null, operand: expression(reader) };
+    }
+
     const first = expression(reader);
     if (!reader.takeWord("from")) return { kind: "trim", side: side ?? "both", characters: null, operand: first };
     return { kind: "trim", side: side ?? "both", characters: first, operand: expression(reader) };

@@ -6,6 +6,7 @@
 import { SelectError } from "../values/errors.ts";
 
 export type TokenKind = "name" | "quoted" | "string" | "number" | "ion" | "symbol" | "end";
+
 export interface Token {
   readonly kind: TokenKind;
   /** Names as they are written. Literals and quoted names without their quotes. */
@@ -29,8 +30,10 @@ const isNameStart = (c: string): boolean =>
 const isNamePart = (c: string): boolean => isNameStart(c) || isDigit(c);
 
 export function tokensOf(sql: string): Token[] {
-  if (Buffer.byteLength(sql) > EXPRESSION_BYTES_MAX)
+  if (Buffer.byteLength(sql) > EXPRESSION_BYTES_MAX) {
     throw new SelectError("ExpressionTooLong", "The SQL expression is too long: the maximum is 256 KiB.");
+  }
+
   const tokens: Token[] = [];
   let at = skipBlanks(sql, 0);
   while (at < sql.length) {
@@ -53,7 +56,9 @@ function skipBlanks(sql: string, from: number): number {
       const end = sql.indexOf("*/", at + 2);
       if (end < 0) throw new SelectError("LexerInvalidChar", "A comment in the SQL expression does not end.");
       at = end + 2;
-    } else return at;
+    } else {
+      return at;
+    }
   }
 }
 
@@ -61,17 +66,21 @@ function tokenAt(sql: string, at: number): [Token, number] {
   const c = sql[at] as string;
   const closing = CLOSING[c];
   if (closing !== undefined) return delimited(sql, at, closing);
+
   if (isNameStart(c)) {
     let end = at + 1;
     while (end < sql.length && isNamePart(sql[end] as string)) end++;
     const text = sql.slice(at, end);
     return [{ kind: "name", text, word: text.toLowerCase(), at }, end];
   }
+
   if (isDigit(c) || (c === "." && isDigit(sql[at + 1] ?? ""))) return numberAt(sql, at);
+
   const two = sql.slice(at, at + 2);
-  const symbol = SYMBOLS_OF_TWO.has(two) ? two : SYMBOLS_OF_ONE.has(c) ? c : null;
-  if (symbol === null)
+  const symbol = SYMBOLS_OF_TWO.has(two) ? two : c;
+  if (symbol === c && !SYMBOLS_OF_ONE.has(c)) {
     throw new SelectError("LexerInvalidChar", `The SQL expression has an invalid character at position ${at + 1}.`);
+  }
   return [{ kind: "symbol", text: symbol === "!=" ? "<>" : symbol, word: "", at }, at + symbol.length];
 }
 
@@ -82,11 +91,13 @@ function delimited(sql: string, at: number, kind: TokenKind): [Token, number] {
   let from = at + 1;
   for (;;) {
     const end = sql.indexOf(quote, from);
-    if (end < 0)
+    if (end < 0) {
       throw new SelectError(
         kind === "ion" ? "LexerInvalidIONLiteral" : "LexerInvalidLiteral",
         `A literal that begins at position ${at + 1} of the SQL expression does not end.`,
       );
+    }
+
     text += sql.slice(from, end);
     if (sql[end + 1] !== quote) return [{ kind, text, word: "", at }, end + 1];
     text += quote;
@@ -100,6 +111,7 @@ function numberAt(sql: string, at: number): [Token, number] {
     while (end < sql.length && isDigit(sql[end] as string)) end++;
     return end;
   };
+
   let end = digits(at);
   if (sql[end] === "." && (isDigit(sql[end + 1] ?? "") || !isNameStart(sql[end + 1] ?? ""))) end = digits(end + 1);
   if (sql[end] === "e" || sql[end] === "E") {
@@ -107,7 +119,9 @@ function numberAt(sql: string, at: number): [Token, number] {
     const exponent = digits(end + 1 + sign);
     if (exponent > end + 1 + sign) end = exponent;
   }
-  if (isNameStart(sql[end] ?? ""))
+
+  if (isNameStart(sql[end] ?? "")) {
     throw new SelectError("LexerInvalidLiteral", `A number at position ${at + 1} of the SQL expression is malformed.`);
+  }
   return [{ kind: "number", text: sql.slice(at, end), word: "", at }, end];
 }

@@ -30,21 +30,27 @@ const ITEMS_MAX = 4096;
 /** Parses an S3 Select statement into a syntax tree. Throws SelectError. */
 export function parseSelect(sql: string): Statement {
   const reader = new TokenReader(tokensOf(sql));
-  if (!reader.takeWord("select"))
+  if (!reader.takeWord("select")) {
     throw new SelectError("ParseUnsupportedSelect", "The SQL expression must be a SELECT statement.");
+  }
   if (reader.isWord("distinct")) throw new SelectError("UnsupportedSqlStructure", "SELECT DISTINCT is not supported.");
+
   const items = selectList(reader);
-  if (!reader.takeWord("from"))
+  if (!reader.takeWord("from")) {
     throw reader.token.kind === "end"
       ? new SelectError("ParseSelectMissingFrom", "The SELECT statement has no FROM.")
       : reader.unexpected("ParseUnexpectedToken", "expected FROM");
+  }
+
   const { from, alias } = fromClause(reader);
   const where = reader.takeWord("where") ? parseExpression(reader) : null;
   const limit = reader.takeWord("limit") ? limitOf(reader) : null;
+
   reader.takeSymbol(";");
   if (reader.token.kind !== "end") {
-    if (NOT_THERE.has(reader.token.word))
+    if (NOT_THERE.has(reader.token.word)) {
       throw new SelectError("UnsupportedSqlStructure", `${reader.token.word.toUpperCase()} is not supported.`);
+    }
     throw reader.unexpected("ParseUnexpectedToken", "nothing more was expected");
   }
   return { items, from, alias, where, limit };
@@ -52,8 +58,10 @@ export function parseSelect(sql: string): Statement {
 
 /** Parses the SELECT list. Returns null for `*` or `alias.*`. */
 function selectList(reader: TokenReader): SelectItem[] | null {
-  if (reader.isWord("from") || reader.token.kind === "end")
+  if (reader.isWord("from") || reader.token.kind === "end") {
     throw new SelectError("ParseEmptySelect", "The SELECT list is empty.");
+  }
+
   const isAliasStar =
     reader.token.kind === "name" &&
     reader.peek(1).text === "." &&
@@ -61,16 +69,20 @@ function selectList(reader: TokenReader): SelectItem[] | null {
     reader.peek(2).kind === "symbol";
   if (reader.isSymbol("*") || isAliasStar) {
     for (let left = isAliasStar ? 3 : 1; left > 0; left--) reader.next();
-    if (reader.isSymbol(","))
+    if (reader.isSymbol(",")) {
       throw new SelectError("ParseAsteriskIsNotAloneInSelectList", "Other expressions are not allowed beside *.");
+    }
     return null;
   }
+
   const items: SelectItem[] = [];
   do {
-    if (reader.isSymbol("*"))
+    if (reader.isSymbol("*")) {
       throw new SelectError("ParseAsteriskIsNotAloneInSelectList", "Other expressions are not allowed beside *.");
-    if (items.length >= ITEMS_MAX)
+    }
+    if (items.length >= ITEMS_MAX) {
       throw new SelectError("ExpressionTooLong", `A SELECT list has at most ${ITEMS_MAX} expressions.`);
+    }
     const expression = parseExpression(reader);
     items.push({ expression, alias: aliasOf(reader) });
   } while (reader.takeSymbol(","));
@@ -87,12 +99,15 @@ function aliasOf(reader: TokenReader): string | null {
   if (isMarked) throw reader.unexpected("ParseExpectedIdentForAlias", "expected a name after AS");
   return null;
 }
+
 const RESERVED = new Set(["from", "where", "limit", "as", ...NOT_THERE]);
 
 function fromClause(reader: TokenReader): { from: readonly PathStep[]; alias: string | null } {
   if (reader.isSymbol("(")) throw new SelectError("UnsupportedSqlStructure", "Subqueries are not supported.");
-  if (reader.token.kind !== "name" || !reader.takeWord(TABLE))
+  if (reader.token.kind !== "name" || !reader.takeWord(TABLE)) {
     throw new SelectError("InvalidDataSource", "The data source of FROM must be S3Object.");
+  }
+
   const from = parseSteps(reader, true);
   const alias = aliasOf(reader);
   if (reader.isSymbol(",")) throw new SelectError("UnsupportedSqlStructure", "FROM has one data source only.");
@@ -101,9 +116,11 @@ function fromClause(reader: TokenReader): { from: readonly PathStep[]; alias: st
 
 function limitOf(reader: TokenReader): number {
   if (reader.isSymbol("-")) throw new SelectError("EvaluatorNegativeLimit", "LIMIT must not be negative.");
+
   const token = reader.next();
   const limit = Number(token.text);
-  if (token.kind !== "number" || !/^\d+$/.test(token.text) || !Number.isSafeInteger(limit))
+  if (token.kind !== "number" || !/^\d+$/.test(token.text) || !Number.isSafeInteger(limit)) {
     throw new SelectError("ParseExpectedNumber", "LIMIT must be a whole number.");
+  }
   return limit;
 }

@@ -2,8 +2,10 @@
  * Parses the steps of a path: .name, ."name", ['name'] and [n]. FROM can also have the wildcards [*] and .*. Throws
  * SelectError.
  */
+
 import { SelectError } from "../values/errors.ts";
 import type { PathStep } from "../values/statement.ts";
+import type { Token } from "./lexer.ts";
 import type { TokenReader } from "./token-reader.ts";
 
 const STEPS_MAX = 64;
@@ -24,23 +26,30 @@ function afterDot(reader: TokenReader, wildcards: boolean): PathStep {
     reader.next();
     return { kind: "name", name: token.text, quoted: token.kind === "quoted" };
   }
+
   if (!reader.isSymbol("*")) throw reader.unexpected("ParseInvalidPathComponent", "expected a name");
-  if (!wildcards)
+  if (!wildcards) {
     throw new SelectError("ParseInvalidContextForWildcardInSelectList", "A wildcard is not allowed in this path.");
+  }
   reader.next();
   return { kind: "members" };
 }
 
 function inBrackets(reader: TokenReader, wildcards: boolean): PathStep {
-  const token = reader.next();
-  let step: PathStep;
-  if (token.kind === "string") step = { kind: "name", name: token.text, quoted: true };
-  else if (token.kind === "number" && /^\d{1,9}$/.test(token.text)) step = { kind: "index", index: Number(token.text) };
-  else if (token.kind === "symbol" && token.text === "*") {
-    if (!wildcards)
-      throw new SelectError("ParseCannotMixSqbAndWildcardInSelectList", "A wildcard is not allowed in this path.");
-    step = { kind: "elements" };
-  } else throw new SelectError("ParseInvalidPathComponent", "A path's brackets hold a number, a 'name' or *.");
+  const step = stepOf(reader.next(), wildcards);
   reader.expectSymbol("]");
   return step;
+}
+
+function stepOf({ kind, text }: Token, wildcards: boolean): PathStep {
+  if (kind === "string") return { kind: "name", name: text, quoted: true };
+  if (kind === "number" && /^\d{1,9}$/.test(text)) return { kind: "index", index: Number(text) };
+
+  if (kind !== "symbol" || text !== "*") {
+    throw new SelectError("ParseInvalidPathComponent", "A path's brackets hold a number, a 'name' or *.");
+  }
+  if (!wildcards) {
+    throw new SelectError("ParseCannotMixSqbAndWildcardInSelectList", "A wildcard is not allowed in this path.");
+  }
+  return { kind: "elements" };
 }

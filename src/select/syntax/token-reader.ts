@@ -19,9 +19,11 @@ export class TokenReader {
   get token(): Token {
     return this.tokens[this.at] as Token;
   }
+
   peek(ahead: number): Token {
     return this.tokens[Math.min(this.at + ahead, this.tokens.length - 1)] as Token;
   }
+
   next(): Token {
     const token = this.token;
     if (token.kind !== "end") this.at++;
@@ -31,30 +33,36 @@ export class TokenReader {
   isSymbol(text: string): boolean {
     return this.token.kind === "symbol" && this.token.text === text;
   }
+
   takeSymbol(text: string): boolean {
     if (!this.isSymbol(text)) return false;
     this.at++;
     return true;
   }
+
   expectSymbol(text: string, code: SelectErrorCode = "ParseExpectedTokenType"): void {
     if (!this.takeSymbol(text)) throw this.unexpected(code, `expected "${text}"`);
   }
+
   isWord(word: string): boolean {
     return this.token.word === word;
   }
+
   takeWord(word: string): boolean {
     if (!this.isWord(word)) return false;
     this.at++;
     return true;
   }
+
   expectWord(word: string): void {
     if (!this.takeWord(word)) throw this.unexpected("ParseExpectedKeyword", `expected ${word.toUpperCase()}`);
   }
 
   /** Runs a rule one level deeper. Throws if that is too deep. */
   nested<T>(rule: () => T): T {
-    if (++this.depth > DEPTH_MAX)
-      throw new SelectError("UnsupportedSyntax", "The SQL expression is nested too deeply.");
+    this.depth++;
+    if (this.depth > DEPTH_MAX) throw new SelectError("UnsupportedSyntax", "The SQL expression is nested too deeply.");
+
     const result = rule();
     this.depth--;
     return result;
@@ -62,8 +70,10 @@ export class TokenReader {
 
   /** Counts a part of the expression. Throws if there are too many. */
   count(): void {
-    if (++this.nodes > NODES_MAX)
+    this.nodes++;
+    if (this.nodes > NODES_MAX) {
       throw new SelectError("ExpressionTooLong", `The SQL expression has more than ${NODES_MAX} parts.`);
+    }
   }
 
   unexpected(code: SelectErrorCode, what: string): SelectError {
