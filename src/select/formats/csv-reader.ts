@@ -8,6 +8,8 @@ import { SelectError } from "../values/errors.ts";
 import type { Row } from "../values/row.ts";
 import { RECORD_CHARACTERS_MAX } from "../values/value.ts";
 
+const CR = 13;
+
 export interface CsvInput {
   readonly recordDelimiter: string;
   readonly fieldDelimiter: string;
@@ -45,6 +47,7 @@ export class CsvReader {
     this.nextField = -1;
     this.nextRecord = -1;
   }
+
   end(): void {
     this.ended = true;
   }
@@ -56,14 +59,13 @@ export class CsvReader {
       const start = this.at;
       const end = this.recordFrom(start);
       const isComment = comment !== "" && this.text.startsWith(comment, start);
-      if (!isComment && this.quoteFrom(start) < end) {
-        if (!this.quoted(row)) return this.more(start);
-        return true;
-      }
+      if (!isComment && this.quoteFrom(start) < end) return this.quoted(row) || this.more(start);
+
       if (end === Number.POSITIVE_INFINITY && !this.ended) return this.more(start);
       const stop = Math.min(end, this.text.length);
       if (stop - start > RECORD_CHARACTERS_MAX) throw tooLong();
       this.at = stop + this.format.recordDelimiter.length;
+
       const last = this.withoutReturn(start, stop);
       if (isComment || last === start) continue;
       this.plain(row, start, last);
@@ -83,34 +85,35 @@ export class CsvReader {
     if (this.nextRecord < at) this.nextRecord = found(this.text.indexOf(this.format.recordDelimiter, at));
     return this.nextRecord;
   }
+
   private fieldFrom(at: number): number {
     if (this.nextField < at) this.nextField = found(this.text.indexOf(this.format.fieldDelimiter, at));
     return this.nextField;
   }
+
   private quoteFrom(at: number): number {
     if (this.nextQuote < at) this.nextQuote = found(this.text.indexOf(this.format.quote, at));
     return this.nextQuote;
   }
 
   private withoutReturn(start: number, stop: number): number {
-    return this.format.recordDelimiter === "\n" && stop > start && this.text.charCodeAt(stop - 1) === 13
-      ? stop - 1
-      : stop;
+    const endsWithReturn =
+      this.format.recordDelimiter === "\n" && stop > start && this.text.charCodeAt(stop - 1) === CR;
+    return endsWithReturn ? stop - 1 : stop;
   }
 
   private plain(row: Row, start: number, stop: number): void {
     const { fields } = row;
     const width = this.format.fieldDelimiter.length;
     const needed = this.fieldsNeeded;
+
     let count = 0;
     let at = start;
     while (count < needed) {
       const end = this.fieldFrom(at);
-      if (end >= stop) {
-        fields[count++] = this.text.slice(at, stop);
-        break;
-      }
-      fields[count++] = this.text.slice(at, end);
+      fields[count] = this.text.slice(at, Math.min(end, stop));
+      count++;
+      if (end >= stop) break;
       at = end + width;
     }
     fields.length = count;
@@ -121,7 +124,9 @@ export class CsvReader {
     const { text, format } = this;
     const { fields } = row;
     let at = this.at;
-    for (let count = 0; ; ) {
+    let count = 0;
+
+    for (;;) {
       let value = "";
       if (text.startsWith(format.quote, at)) {
         const inner = this.insideQuotes(at + format.quote.length);
@@ -129,14 +134,22 @@ export class CsvReader {
         value = inner.value;
         at = inner.next;
       }
-      const [field, record] = [this.fieldFrom(at), this.recordFrom(at)];
+
+      const field = this.fieldFrom(at);
+      const record = this.recordFrom(at);
       if (record === Number.POSITIVE_INFINITY && field === record && !this.ended) return false;
+
       const isLast = record <= field;
       const end = Math.min(field, record, text.length);
       value += text.slice(at, isLast ? this.withoutReturn(at, end) : end);
-      if (count < this.fieldsNeeded) fields[count++] = value;
+      if (count < this.fieldsNeeded) {
+        fields[count] = value;
+        count++;
+      }
+
       at = end + (isLast ? format.recordDelimiter : format.fieldDelimiter).length;
       if (!isLast) continue;
+
       fields.length = count;
       if (at - this.at > RECORD_CHARACTERS_MAX) throw tooLong();
       this.at = at;
@@ -153,6 +166,7 @@ export class CsvReader {
     const { quote, escape: escapeCharacter } = format;
     let value = "";
     let start = from;
+
     for (let at = from; at < text.length; at++) {
       const c = text[at] as string;
       if (c === escapeCharacter && escapeCharacter !== quote) {
@@ -172,6 +186,7 @@ export class CsvReader {
         at++;
       }
     }
+
     if (this.ended) throw new SelectError("CSVParsingError", "A quoted field of the CSV file does not end.");
     return null;
   }
@@ -188,6 +203,7 @@ export class CsvReader {
 function found(index: number): number {
   return index < 0 ? Number.POSITIVE_INFINITY : index;
 }
+
 function tooLong(): SelectError {
   return new SelectError("OverMaxRecordSize", "The length of a record in the input is greater than 1 MiB.");
 }

@@ -17,14 +17,16 @@ export async function gunzip(
   consume: (bytes: Uint8Array) => Promise<void>,
 ): Promise<void> {
   const inflate = createGunzip();
+
   // When a stream is destroyed, node never calls the callback of a pending write. The event "close" ends it instead.
-  let broken: ((error: Error) => void) | null = null;
-  inflate.on("close", () => broken?.(new Closed()));
+  let failWrite: ((error: Error) => void) | null = null;
+  inflate.on("close", () => failWrite?.(new Closed()));
   const write = (bytes: Uint8Array): Promise<void> =>
     new Promise((resolve, reject) => {
-      broken = reject;
+      failWrite = reject;
       inflate.write(bytes, (error) => (error ? reject(error) : resolve()));
     });
+
   const produced = produce({ write }).then(
     () => {
       inflate.end();
@@ -35,6 +37,7 @@ export async function gunzip(
       return { error };
     },
   );
+
   const consumed = consumeAll(inflate, consume).then(
     () => null,
     (error: unknown) => {
@@ -42,9 +45,12 @@ export async function gunzip(
       return { error };
     },
   );
-  const [failedOutput, failedInput] = [await consumed, await produced];
-  const failure =
-    failedOutput !== null && !isPremature(failedOutput.error) ? failedOutput : (failedInput ?? failedOutput);
+
+  const failedOutput = await consumed;
+  const failedInput = await produced;
+  if (failedOutput !== null && !isPremature(failedOutput.error)) throw failedOutput.error;
+
+  const failure = failedInput ?? failedOutput;
   if (failure !== null) throw failure.error;
 }
 
@@ -83,8 +89,9 @@ function isPremature(error: unknown): boolean {
 
 function asSelectError(error: unknown): unknown {
   const code = error instanceof Error && "code" in error ? String(error.code) : "";
-  if (code === "Z_BUF_ERROR")
+  if (code === "Z_BUF_ERROR") {
     return new SelectError("TruncatedInput", "Object decompression failed: the compressed data ends too early.");
+  }
   return code.startsWith("Z_") ? notIn("gzip") : error;
 }
 

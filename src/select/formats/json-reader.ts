@@ -8,7 +8,21 @@ import { SelectError } from "../values/errors.ts";
 import type { Row } from "../values/row.ts";
 import type { PathStep } from "../values/statement.ts";
 import { RECORD_CHARACTERS_MAX } from "../values/value.ts";
-import { JSON_DEPTH_MAX, jsonError, parseJson, parseJsonString } from "./json-value.ts";
+import {
+  BACKSLASH,
+  COLON,
+  COMMA,
+  isBlank,
+  JSON_DEPTH_MAX,
+  jsonError,
+  LEFT_BRACE,
+  LEFT_BRACKET,
+  parseJson,
+  parseJsonString,
+  QUOTE,
+  RIGHT_BRACE,
+  RIGHT_BRACKET,
+} from "./json-value.ts";
 
 /** The kinds of tokens that can follow. */
 type Expect = "value" | "first-value" | "first-name" | "name" | "colon" | "separator";
@@ -23,7 +37,18 @@ interface Frame {
   isMatch: boolean;
   matches: number;
 }
+
 const SKIP = -1;
+
+/** The token has completed a record that is MISSING. */
+const MISSING = Symbol("MISSING");
+/** The token has completed no record. */
+const GO_ON = Symbol("GO_ON");
+/** The token is incomplete, or there is none. */
+const NEEDS_TEXT = Symbol("NEEDS_TEXT");
+
+/** The result of reading a token. A string is the text of the record that it has completed. */
+type Outcome = string | typeof MISSING | typeof GO_ON | typeof NEEDS_TEXT;
 
 /** Returns the records that the path `from` selects. It is the path in the statement's FROM. */
 export class JsonReader {
@@ -47,13 +72,17 @@ export class JsonReader {
   push(text: string): void {
     const kept = [this.at, this.recordFrom, this.nameFrom].filter((place) => place >= 0);
     const from = Math.min(...kept);
+
     this.text = this.text.slice(from) + text;
     this.at -= from;
     if (this.recordFrom >= 0) this.recordFrom -= from;
     if (this.nameFrom >= 0) this.nameFrom -= from;
-    if (Math.max(this.text.length - text.length, 0) > RECORD_CHARACTERS_MAX)
+
+    if (Math.max(this.text.length - text.length, 0) > RECORD_CHARACTERS_MAX) {
       throw new SelectError("OverMaxRecordSize", "The length of a record in the input is greater than 1 MiB.");
+    }
   }
+
   end(): void {
     this.ended = true;
   }
@@ -62,73 +91,86 @@ export class JsonReader {
   next(row: Row): boolean {
     for (;;) {
       const found = this.step();
-      if (found === false) return false;
-      if (found === true) continue;
+      if (found === NEEDS_TEXT) return false;
+      if (found === GO_ON) continue;
+
       row.value = found === MISSING ? undefined : parseJson(found);
       return true;
     }
   }
 
-  /**
-   * Reads one token. Returns the text of a record that is complete, MISSING, true to continue, or false if more text is
-   * needed.
-   */
-  private step(): string | typeof MISSING | boolean {
+  /** Reads one token. */
+  private step(): Outcome {
     if (this.inString) return this.goOnInString();
+
     const { text } = this;
     let code = text.charCodeAt(this.at);
-    while (code === 32 || code === 10 || code === 13 || code === 9) code = text.charCodeAt(++this.at);
-    if (this.at >= text.length) {
-      if (this.ended && this.stack.length > 0)
-        throw new SelectError("TruncatedInput", "Object decompression or parsing failed: the JSON ends too early.");
-      return false;
+    while (isBlank(code)) {
+      this.at++;
+      code = text.charCodeAt(this.at);
     }
+
+    if (this.at >= text.length) {
+      if (this.ended && this.stack.length > 0) {
+        throw new SelectError("TruncatedInput", "Object decompression or parsing failed: the JSON ends too early.");
+      }
+      return NEEDS_TEXT;
+    }
+
     switch (this.expect) {
       case "value":
       case "first-value":
-        return code === 93 && this.expect === "first-value" ? this.close(code) : this.value(code);
+        return code === RIGHT_BRACKET && this.expect === "first-value" ? this.close(code) : this.value(code);
       case "first-name":
       case "name":
-        if (code === 125 && this.expect === "first-name") return this.close(code);
-        if (code !== 34) throw jsonError();
-        this.nameFrom = this.at++;
+        if (code === RIGHT_BRACE && this.expect === "first-name") return this.close(code);
+        if (code !== QUOTE) throw jsonError();
+        this.nameFrom = this.at;
+        this.at++;
         this.inString = true;
-        return true;
+        return GO_ON;
       case "colon":
-        if (code !== 58) throw jsonError();
+        if (code !== COLON) throw jsonError();
         this.at++;
         this.expect = "value";
-        return true;
+        return GO_ON;
       case "separator":
         return this.separator(code);
     }
   }
 
-  private separator(code: number): string | typeof MISSING | boolean {
-    if (code !== 44) return this.close(code);
+  private separator(code: number): Outcome {
+    if (code !== COMMA) return this.close(code);
+
     const frame = this.stack.at(-1) as Frame;
     this.at++;
     frame.index++;
     this.expect = frame.isObject ? "name" : "value";
-    return true;
+    return GO_ON;
   }
 
   /** Reads the start of a value and determines its place on the path. */
-  private value(code: number): string | typeof MISSING | boolean {
-    const isContainer = code === 123 || code === 91;
+  private value(code: number): Outcome {
+    const isContainer = code === LEFT_BRACE || code === LEFT_BRACKET;
     // A number or word is complete only if another character follows it.
-    if (!isContainer && code !== 34 && !this.ended && this.scalarEnd() === this.text.length) return false;
+    if (!isContainer && code !== QUOTE && !this.ended && this.scalarEnd() === this.text.length) return NEEDS_TEXT;
+
     const place = this.recordFrom >= 0 ? SKIP : this.placeOf();
     const { steps } = this;
-    if (place > steps.length || (place === steps.length && !(code === 91 && steps.at(-1)?.kind === "name"))) {
+    // If the path ends with the name of an array, its elements are the records.
+    const isNamedArray = place === steps.length && code === LEFT_BRACKET && steps.at(-1)?.kind === "name";
+    if (isNamedArray) return this.open(code, place);
+    if (place >= steps.length) {
       this.recordFrom = this.at;
       this.recordDepth = this.stack.length;
       return isContainer ? this.open(code, SKIP) : this.scalar(code);
     }
-    if (place === steps.length) return this.open(code, place);
+
     const step = place === SKIP ? undefined : steps[place];
-    const fits = step !== undefined && (code === 123 ? isOfObject(step) : code === 91 && !isOfObject(step));
+    const fits =
+      step !== undefined && (code === LEFT_BRACE ? isOfObject(step) : code === LEFT_BRACKET && !isOfObject(step));
     if (fits) return this.open(code, place);
+
     const after = isContainer ? this.open(code, SKIP) : this.scalar(code);
     return step === undefined ? after : MISSING;
   }
@@ -138,46 +180,52 @@ export class JsonReader {
     const frame = this.stack.at(-1);
     if (frame === undefined) return 0;
     if (frame.step === SKIP) return SKIP;
+
     const step = this.steps[frame.step];
     const isMatch = frame.isObject ? frame.isMatch : step?.kind !== "index" || step.index === frame.index;
     if (!isMatch) return SKIP;
+
     frame.matches++;
     return frame.step + 1;
   }
 
-  private open(code: number, step: number): true {
+  private open(code: number, step: number): Outcome {
     if (this.stack.length >= JSON_DEPTH_MAX) throw jsonError();
-    const isObject = code === 123;
+
+    const isObject = code === LEFT_BRACE;
     this.stack.push({ isObject, step, index: 0, isMatch: false, matches: 0 });
     this.expect = isObject ? "first-name" : "first-value";
     this.at++;
-    return true;
+    return GO_ON;
   }
 
-  private close(code: number): string | typeof MISSING | boolean {
+  private close(code: number): Outcome {
     const frame = this.stack.pop();
-    if (frame === undefined || code !== (frame.isObject ? 125 : 93)) throw jsonError();
+    if (frame === undefined || code !== (frame.isObject ? RIGHT_BRACE : RIGHT_BRACKET)) throw jsonError();
+
     this.at++;
     const record = this.valueEnded();
     if (frame.step !== SKIP && frame.step < this.steps.length && frame.matches === 0) return MISSING;
     return record;
   }
 
-  private valueEnded(): string | true {
+  private valueEnded(): Outcome {
     this.expect = this.stack.length === 0 ? "value" : "separator";
-    if (this.recordFrom < 0 || this.stack.length > this.recordDepth) return true;
+    if (this.recordFrom < 0 || this.stack.length > this.recordDepth) return GO_ON;
+
     const record = this.text.slice(this.recordFrom, this.at);
     this.recordFrom = -1;
-    if (record.length > RECORD_CHARACTERS_MAX)
+    if (record.length > RECORD_CHARACTERS_MAX) {
       throw new SelectError("OverMaxRecordSize", "The length of a record in the input is greater than 1 MiB.");
+    }
     return record;
   }
 
-  private scalar(code: number): string | true {
-    if (code === 34) {
+  private scalar(code: number): Outcome {
+    if (code === QUOTE) {
       this.inString = true;
       this.at++;
-      return true;
+      return GO_ON;
     }
     this.at = this.scalarEnd();
     return this.valueEnded();
@@ -190,46 +238,57 @@ export class JsonReader {
     return end;
   }
 
-  private goOnInString(): string | boolean {
+  private goOnInString(): Outcome {
     const { text } = this;
     let at = this.at;
     for (; at < text.length; at++) {
       const code = text.charCodeAt(at);
-      if (code === 34) return this.stringEnded(at + 1);
-      if (code !== 92) continue;
+      if (code === QUOTE) return this.stringEnded(at + 1);
+      if (code !== BACKSLASH) continue;
       if (at + 1 >= text.length) break;
       at++;
     }
+
     this.at = at;
     if (this.ended) throw jsonError();
-    return false;
+    return NEEDS_TEXT;
   }
 
-  private stringEnded(next: number): string | boolean {
+  private stringEnded(next: number): Outcome {
     const from = this.nameFrom;
     this.inString = false;
     this.nameFrom = -1;
     this.at = next;
     if (from < 0) return this.valueEnded();
+
     this.expect = "colon";
     const frame = this.stack.at(-1) as Frame;
-    if (frame.step !== SKIP && this.recordFrom < 0)
+    if (frame.step !== SKIP && this.recordFrom < 0) {
       frame.isMatch = isNamed(this.steps[frame.step], parseJsonString(this.text.slice(from, next)));
-    return true;
+    }
+    return GO_ON;
   }
 }
-const MISSING = Symbol("MISSING");
 
 function isOfObject(step: PathStep): boolean {
   return step.kind === "name" || step.kind === "members";
 }
+
 function isNamed(step: PathStep | undefined, name: string): boolean {
   if (step?.kind !== "name") return true;
   return name === step.name || (!step.quoted && name.toLowerCase() === step.name.toLowerCase());
 }
+
 /** Whether a character can belong to a number or word. parseJson checks the result. */
 function isOfScalar(code: number): boolean {
   return (
-    code > 32 && code !== 44 && code !== 93 && code !== 125 && code !== 34 && code !== 91 && code !== 123 && code !== 58
+    code > 32 &&
+    code !== COMMA &&
+    code !== RIGHT_BRACKET &&
+    code !== RIGHT_BRACE &&
+    code !== QUOTE &&
+    code !== LEFT_BRACKET &&
+    code !== LEFT_BRACE &&
+    code !== COLON
   );
 }

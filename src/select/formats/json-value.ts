@@ -9,6 +9,16 @@ import { Float, integer, type Value } from "../values/value.ts";
 export const JSON_DEPTH_MAX = 128;
 const NUMBER = /-?(?:0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?/y;
 
+// The character codes of JSON's punctuation.
+export const QUOTE = 34;
+export const COMMA = 44;
+export const COLON = 58;
+export const LEFT_BRACKET = 91;
+export const BACKSLASH = 92;
+export const RIGHT_BRACKET = 93;
+export const LEFT_BRACE = 123;
+export const RIGHT_BRACE = 125;
+
 export function jsonError(): SelectError {
   return new SelectError(
     "JSONParsingError",
@@ -33,10 +43,13 @@ export function parseJsonString(literal: string): string {
   }
 }
 
-const isBlank = (code: number): boolean => code === 32 || code === 10 || code === 13 || code === 9;
+export function isBlank(code: number): boolean {
+  return code === 32 || code === 10 || code === 13 || code === 9;
+}
 
 class JsonText {
   private at = 0;
+
   constructor(private readonly text: string) {}
 
   demandEnd(): void {
@@ -48,17 +61,17 @@ class JsonText {
     if (depth > JSON_DEPTH_MAX) throw jsonError();
     this.skipBlanks();
     switch (this.text.charCodeAt(this.at)) {
-      case 34:
+      case QUOTE:
         return this.string();
-      case 123:
+      case LEFT_BRACE:
         return this.object(depth);
-      case 91:
+      case LEFT_BRACKET:
         return this.array(depth);
-      case 116:
+      case 116: // t
         return this.word("true", true);
-      case 102:
+      case 102: // f
         return this.word("false", false);
-      case 110:
+      case 110: // n
         return this.word("null", null);
       default:
         return this.number();
@@ -79,8 +92,9 @@ class JsonText {
     const from = this.at;
     for (let at = from + 1; at < this.text.length; at++) {
       const code = this.text.charCodeAt(at);
-      if (code === 92) at++;
-      else if (code === 34) {
+      if (code === BACKSLASH) {
+        at++;
+      } else if (code === QUOTE) {
         this.at = at + 1;
         return parseJsonString(this.text.slice(from, at + 1));
       }
@@ -92,6 +106,7 @@ class JsonText {
     NUMBER.lastIndex = this.at;
     const match = NUMBER.exec(this.text);
     if (match === null) throw jsonError();
+
     const [literal, fraction, exponent] = match;
     this.at += literal.length;
     if (fraction !== undefined || exponent !== undefined) return new Float(Number(literal));
@@ -103,17 +118,18 @@ class JsonText {
     const members = new Map<string, Value>();
     this.at++;
     this.skipBlanks();
-    if (this.take(125)) return members;
+    if (this.take(RIGHT_BRACE)) return members;
+
     do {
       this.skipBlanks();
-      if (this.text.charCodeAt(this.at) !== 34) throw jsonError();
+      if (this.text.charCodeAt(this.at) !== QUOTE) throw jsonError();
       const name = this.string();
       this.skipBlanks();
-      if (!this.take(58)) throw jsonError();
+      if (!this.take(COLON)) throw jsonError();
       members.set(name, this.value(depth + 1));
       this.skipBlanks();
-    } while (this.take(44));
-    if (!this.take(125)) throw jsonError();
+    } while (this.take(COMMA));
+    if (!this.take(RIGHT_BRACE)) throw jsonError();
     return members;
   }
 
@@ -121,12 +137,13 @@ class JsonText {
     const members: Value[] = [];
     this.at++;
     this.skipBlanks();
-    if (this.take(93)) return members;
+    if (this.take(RIGHT_BRACKET)) return members;
+
     do {
       members.push(this.value(depth + 1));
       this.skipBlanks();
-    } while (this.take(44));
-    if (!this.take(93)) throw jsonError();
+    } while (this.take(COMMA));
+    if (!this.take(RIGHT_BRACKET)) throw jsonError();
     return members;
   }
 

@@ -13,10 +13,12 @@ export interface CsvOutput {
   readonly escape: string;
   readonly quoteAlways: boolean;
 }
+
 export interface JsonOutput {
   readonly kind: "json";
   readonly recordDelimiter: string;
 }
+
 export type OutputFormat = CsvOutput | JsonOutput;
 export type Members = readonly (readonly [name: string, value: Value])[];
 
@@ -25,8 +27,9 @@ export function recordWriter(format: OutputFormat): (members: Members) => string
   const write = format.kind === "csv" ? csvWriter(format) : jsonWriter(format);
   return (members) => {
     const text = write(members);
-    if (text.length > RECORD_CHARACTERS_MAX)
+    if (text.length > RECORD_CHARACTERS_MAX) {
       throw new SelectError("OverMaxRecordSize", "The length of a record in the result is greater than 1 MiB.");
+    }
     return text;
   };
 }
@@ -35,15 +38,18 @@ function csvWriter(format: CsvOutput): (members: Members) => string {
   const { fieldDelimiter, recordDelimiter, quote, escape: escapedBy } = format;
   const parts = [quote, fieldDelimiter, recordDelimiter, "\n", "\r"].filter((text) => text !== "");
   const special = new RegExp(parts.map((text) => text.replace(/[^\w]/g, "\\$&")).join("|"));
+
   const quoted = (text: string): string => {
     const inner = escapedBy === quote ? text : text.replaceAll(escapedBy, () => escapedBy + escapedBy);
     return quote + inner.replaceAll(quote, () => escapedBy + quote) + quote;
   };
+
   const field = (value: Value): string => {
     const text = csvText(value);
     if (quote === "") return text;
     return format.quoteAlways || special.test(text) ? quoted(text) : text;
   };
+
   return (members) => {
     let text = "";
     for (let i = 0; i < members.length; i++) {
@@ -51,6 +57,7 @@ function csvWriter(format: CsvOutput): (members: Members) => string {
       text += field((members[i] as Members[number])[1]);
       if (text.length > RECORD_CHARACTERS_MAX) return text;
     }
+
     // An empty field alone is quoted, because readers would skip the blank line.
     return (text === "" && members.length === 1 ? quote + quote : text) + recordDelimiter;
   };

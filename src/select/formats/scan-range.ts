@@ -33,6 +33,7 @@ export class ScanRange {
     let input = this.kept.length === 0 ? bytes : Buffer.concat([this.kept, bytes]);
     this.position += bytes.length;
     this.kept = new Uint8Array(0);
+
     if (!this.started) {
       const at = Buffer.from(input.buffer, input.byteOffset, input.length).indexOf(this.delimiter);
       if (at < 0) return this.keep(input, input.length - this.delimiter.length + 1);
@@ -40,6 +41,7 @@ export class ScanRange {
       from += at + this.delimiter.length;
       input = input.subarray(at + this.delimiter.length);
     }
+
     // `from` can only be compared before the first record. Later it is inside a record that began in the range.
     if (from > this.last && !this.passed) this.finished = true;
     return this.finished ? input.subarray(0, 0) : this.upToEnd(input, from);
@@ -47,14 +49,17 @@ export class ScanRange {
 
   private upToEnd(input: Uint8Array, from: number): Uint8Array {
     this.passed = true;
+
     // The last record ends with the first delimiter whose end is after `last`.
     const search = Math.max(0, this.last + 1 - this.delimiter.length - from);
     if (search >= input.length) return input;
+
     const at = Buffer.from(input.buffer, input.byteOffset, input.length).indexOf(this.delimiter, search);
     if (at >= 0) {
       this.finished = true;
       return input.subarray(0, at + this.delimiter.length);
     }
+
     const cut = Math.max(search, input.length - this.delimiter.length + 1);
     const out = input.subarray(0, Math.min(cut, input.length));
     this.keep(input, cut);
