@@ -67,8 +67,9 @@ async function snappy(input: Cursor, out: Uint8Array, pause: Pause): Promise<voi
   let pausedAt = 0;
   while (filled < out.length) {
     const tag = input.byte();
-    if ((tag & 3) !== 0) filled += snappyCopy(tag, input, out, filled);
-    else {
+    if ((tag & 3) !== 0) {
+      filled += snappyCopy(tag, input, out, filled);
+    } else {
       const literal = snappyLiteral(tag, input);
       if (literal.length > out.length - filled) throw wrongSize();
       if (literal.length > PIECE_BYTES) await copyInPieces(literal, out.subarray(filled), pause);

@@ -84,8 +84,9 @@ export class ParquetColumns implements Columns {
   /** `_1` is the first column. */
   private nameAt(name: string): string | undefined {
     const position = Number(POSITION.exec(name)?.[1]);
-    if (position === 0)
+    if (position === 0) {
       throw new SelectError("InvalidColumnIndex", "The index of a column is not valid: the first is _1.");
+    }
     return this.names[position - 1];
   }
 }

@@ -58,7 +58,10 @@ export function plain(cursor: Cursor, element: Element): Decoder {
   switch (element.type) {
     case "BOOLEAN": {
       let bit = 0;
-      return () => bitsAt(cursor.bytes, 8 * cursor.at + bit++, 1) === 1;
+      return () => {
+        bit++;
+        return bitsAt(cursor.bytes, 8 * cursor.at + bit - 1, 1) === 1;
+      };
     }
     case "INT32":
       return () => view.getInt32(cursor.advance(4), true);
@@ -200,7 +203,8 @@ class Deltas {
       this.miniblock = 0;
     }
 
-    this.width = this.widths[this.miniblock++] as number;
+    this.width = this.widths[this.miniblock] as number;
+    this.miniblock++;
     if (this.width > 64) throw damaged("a difference has more than 64 bits");
     this.bit = 8 * cursor.advance(Math.min((this.miniblockValues / 8) * this.width, cursor.left));
     this.leftInMiniblock = this.miniblockValues;
@@ -276,6 +280,9 @@ function bitsAt(bytes: Uint8Array, bit: number, width: number): number {
   let at = Math.floor(bit / 8);
   let read = 8 - (bit % 8);
   let value = (bytes[at] ?? 0) >>> (bit % 8);
-  for (; read < width; read += 8) value |= (bytes[++at] as number) << read;
+  for (; read < width; read += 8) {
+    at++;
+    value |= (bytes[at] as number) << read;
+  }
   return width === 32 ? value >>> 0 : value & ~(-1 << width);
 }

@@ -62,8 +62,9 @@ export async function readFooter(source: Source): Promise<Footer> {
 
   let leaves: readonly Leaf[] | null = null;
   for (const { id, type } of fieldsOf(cursor)) {
-    if (id === FILE_FIELD.rowGroups && type === TYPE.list && leaves !== null)
+    if (id === FILE_FIELD.rowGroups && type === TYPE.list && leaves !== null) {
       return { leaves, rowGroups: rowGroupsOf(cursor, leaves.length, source) };
+    }
 
     const value = skip(cursor, type);
     if (id === FILE_FIELD.schema && type === TYPE.list) {
@@ -128,8 +129,9 @@ async function chunkStarts(cursor: Cursor, columns: number, source: Source): Pro
   const starts: number[] = [];
   while (starts.length < columns) {
     starts.push(cursor.at);
-    if (skip(cursor, TYPE.struct).length > CHUNK_METADATA_BYTES_MAX)
+    if (skip(cursor, TYPE.struct).length > CHUNK_METADATA_BYTES_MAX) {
       throw tooLarge("the metadata of a column is longer than 1 MiB");
+    }
     await source.pause();
   }
   return starts;

@@ -70,7 +70,8 @@ export class GroupReader implements Disposable {
       this.record = new PartialRecord();
       this.filled = 0;
       this.pieceCharacters += 1 + record.characters;
-      if (this.rowsRead++ < this.skipped) continue;
+      this.rowsRead++;
+      if (this.rowsRead <= this.skipped) continue;
 
       row.value = record.finish();
       return true;

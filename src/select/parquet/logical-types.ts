@@ -52,12 +52,16 @@ export function converterOf(element: Element): Convert {
 /** Returns null if the chunk has no statistics, or if their order may not be that of the converted values. */
 export function boundsOf({ min, max }: Chunk, element: Element): Bounds | null {
   const isBytes = element.type === "BYTE_ARRAY" || element.type === "FIXED_LEN_BYTE_ARRAY";
-  const isOrdered = isBytes ? ["STRING", "UTF8", "DECIMAL"].includes(annotationOf(element) ?? "") : true;
+  const isOrdered = !isBytes || ["STRING", "UTF8", "DECIMAL"].includes(annotationOf(element) ?? "");
   if (min === undefined || max === undefined || !isOrdered || element.type === "INT96") return null;
   if (Math.max(min.length, max.length) > BOUND_BYTES_MAX) return null;
 
   const convert = converterOf(element);
-  const bound = (bytes: Uint8Array): Value => convert(isBytes ? bytes : plain(new Cursor(bytes), element)());
+  const bound = (bytes: Uint8Array): Value => {
+    if (isBytes) return convert(bytes);
+    const decode = plain(new Cursor(bytes), element);
+    return convert(decode());
+  };
   const bounds = { min: bound(min), max: bound(max) };
 
   // A writer may have cut a long bound inside of a character.
@@ -78,8 +82,9 @@ function integerConverter(element: Element): (stored: number | bigint) => Value 
     const unitsPerMs = UNITS_PER_MS[unit] ?? 1n;
     return (units) => timestamp(floorDivide(BigInt(units), unitsPerMs), "second") ?? whole(units);
   }
-  if (annotation.startsWith("UINT_") || element.logical_type?.isSigned === false)
+  if (annotation.startsWith("UINT_") || element.logical_type?.isSigned === false) {
     return (bits) => (typeof bits === "number" ? bits >>> 0 : decimal(BigInt.asUintN(64, bits), 0));
+  }
 
   return whole;
 }
@@ -94,8 +99,9 @@ function bytesConverter(element: Element): (stored: Uint8Array) => Value {
   }
   if (annotation === "FLOAT16" && length === 2) return (bytes) => new Float(parseFloat16(bytes) ?? Number.NaN);
   if (annotation === "UUID" && length === 16) return uuid;
-  if (annotation === "INTERVAL")
+  if (annotation === "INTERVAL") {
     throw new SelectError("UnsupportedParquetType", "Parquet's type INTERVAL is not supported.");
+  }
 
   return (bytes) => UTF8.decode(bytes);
 }
@@ -123,8 +129,9 @@ function floorDivide(dividend: bigint, divisor: bigint): number {
 
 function scaleOf(element: Element): number {
   const scale = element.logical_type?.scale ?? element.scale ?? 0;
-  if (scale < 0 || scale > SCALE_MAX)
+  if (scale < 0 || scale > SCALE_MAX) {
     throw new SelectError("UnsupportedParquetType", `A decimal has 0 to ${SCALE_MAX} digits after its point.`);
+  }
   return scale;
 }
 

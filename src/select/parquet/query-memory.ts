@@ -39,8 +39,9 @@ export class QueryMemory implements Disposable {
   /** Call before `bytes` are allocated. Throws Shortage, or OverMaxParquetBlockSize beyond the limit. */
   take(bytes: number): void {
     const needed = this.usedBytes + bytes;
-    if (needed > this.limitBytes)
+    if (needed > this.limitBytes) {
       throw tooLarge(`its footer and one page of each column need more than ${Math.floor(this.limitBytes / MIB)} MiB`);
+    }
 
     if (needed > this.reservedBytes) {
       this.wantedBytes = 2 * needed;

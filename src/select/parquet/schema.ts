@@ -55,6 +55,7 @@ interface Node {
   readonly element: Element;
   readonly children: readonly Node[];
 }
+
 type Way = Pick<Leaf, "steps" | "defined" | "repeats">;
 
 /** `schema` is the footer's list of schema elements, which `skip` of thrift.ts has measured. */
@@ -94,8 +95,9 @@ function nodeOf(elements: Iterator<Element, undefined>, depth: number): Node {
 
   const element = elements.next().value;
   if (element === undefined) throw damaged("its schema ends too early");
-  if (element.name.length > NAME_CHARACTERS_MAX)
+  if (element.name.length > NAME_CHARACTERS_MAX) {
     throw tooLarge(`a name has more than ${NAME_CHARACTERS_MAX} characters`);
+  }
 
   const children: Node[] = [];
   while (children.length < (element.num_children ?? 0)) children.push(nodeOf(elements, depth + 1));
@@ -104,8 +106,9 @@ function nodeOf(elements: Iterator<Element, undefined>, depth: number): Node {
 
 function addMembers({ children }: Node, way: Way, leaves: Leaf[]): void {
   const names = new Set(children.map(({ element }) => element.name));
-  if (names.size < children.length)
+  if (names.size < children.length) {
     throw new SelectError("AmbiguousFieldName", "The Parquet file has several columns of the same name.");
+  }
 
   for (const child of children) addMember(child, child.element.name, way, leaves);
 }

@@ -55,7 +55,8 @@ export function decodeStruct<T>(cursor: Cursor, shape: z.ZodType<T>, what: strin
 
 function skipValue(cursor: Cursor, type: number, depth: number, budget: { left: number }): void {
   if (depth > DEPTH_MAX) throw damaged("its metadata is nested too deeply");
-  if (--budget.left < 0) throw tooLarge("its metadata has too many parts");
+  budget.left--;
+  if (budget.left < 0) throw tooLarge("its metadata has too many parts");
 
   switch (type) {
     case TYPE.true:
