@@ -25,24 +25,31 @@ export class Aggregate {
       this.count++;
       return;
     }
+
     const value = this.argument(row);
     if (value === null || value === undefined) return;
+
     this.count++;
-    if (this.name === "sum" || this.name === "avg")
+    if (this.name === "sum" || this.name === "avg") {
       this.total = calculate("+", this.total, numericOf(value, this.untyped));
-    else if (this.name !== "count") this.compare(value);
+    } else if (this.name !== "count") {
+      this.compare(value);
+    }
   }
 
   private compare(given: Value): void {
     const value = this.untyped && typeof given === "string" ? (parseNumber(given) ?? given) : given;
     if (value instanceof Float && Number.isNaN(value.value)) return; // it has no order
+
     if (this.extreme === null) {
       this.extreme = value;
       return;
     }
+
     const order = compareValues(value, this.extreme);
-    if (order === null)
+    if (order === null) {
       throw new SelectError("IncorrectSqlFunctionArgumentType", "MIN and MAX need values of one kind.");
+    }
     if (this.name === "min" ? order < 0 : order > 0) this.extreme = value;
   }
 

@@ -6,7 +6,7 @@ import { SelectError } from "./values/errors.ts";
 import { likeMatcher } from "./values/like.ts";
 import type { Evaluate } from "./values/row.ts";
 import type { Comparison, Expression } from "./values/statement.ts";
-import { compareValues, equalValues, isNumeric, parseNumber, type Value } from "./values/value.ts";
+import { compareValues, equalValues, isAbsent, isNumeric, parseNumber, type Value } from "./values/value.ts";
 
 type Of<K extends Expression["kind"]> = Extract<Expression, { readonly kind: K }>;
 type Compile = (expression: Expression) => Evaluate;
@@ -27,16 +27,21 @@ const HOLDS: Readonly<Record<Comparison, (order: number) => boolean>> = {
   ">=": (order) => order >= 0,
 };
 
+/** The result for values that are not comparable. For the other operators it is unknown. */
+const ON_MISMATCH: Readonly<Partial<Record<Comparison, boolean>>> = { "=": false, "<>": true };
+
 export function compileCompare(operator: Comparison, left: Evaluate, right: Evaluate, untyped: boolean): Evaluate {
   const holds = HOLDS[operator];
-  const onMismatch = operator === "=" ? false : operator === "<>" ? true : null;
+  const onMismatch = ON_MISMATCH[operator] ?? null;
   return (row) => {
     const a = left(row);
     if (a === null || a === undefined) return null;
     const b = right(row);
     if (b === null || b === undefined) return null;
-    if (typeof a === "object" && typeof b === "object" && onMismatch !== null && compareValues(a, b) === null)
+
+    if (typeof a === "object" && typeof b === "object" && onMismatch !== null && compareValues(a, b) === null) {
       return equalValues(a, b) !== onMismatch;
+    }
     const order = orderOf(a, b, untyped);
     return order === null ? onMismatch : holds(order);
   };
@@ -58,17 +63,21 @@ function orderOf(a: Value, b: Value, untyped: boolean): number | null {
 }
 
 export function compileBetween(expression: Of<"between">, compiled: Compile, untyped: boolean): Evaluate {
-  const [operand, low, high] = [expression.operand, expression.low, expression.high].map(compiled) as [
-    Evaluate,
-    Evaluate,
-    Evaluate,
-  ];
+  const operand = compiled(expression.operand);
+  const low = compiled(expression.low);
+  const high = compiled(expression.high);
   const { negated } = expression;
+
   return (row) => {
-    const [value, from, to] = [operand(row), low(row), high(row)];
-    for (const v of [value, from, to]) if (v === null || v === undefined) return null;
-    const [above, below] = [orderOf(value, from, untyped), orderOf(value, to, untyped)];
-    return above === null || below === null ? null : (above >= 0 && below <= 0) !== negated;
+    const value = operand(row);
+    const from = low(row);
+    const to = high(row);
+    if (isAbsent(value) || isAbsent(from) || isAbsent(to)) return null;
+
+    const above = orderOf(value, from, untyped);
+    const below = orderOf(value, to, untyped);
+    if (above === null || below === null) return null;
+    return (above >= 0 && below <= 0) !== negated;
   };
 }
 
@@ -79,10 +88,12 @@ export function compileIn(expression: Of<"in">, compiled: Compile, untyped: bool
   const strings = list.every((e) => e.kind === "literal" && typeof e.value === "string")
     ? new Set(list.map((e) => (e as Of<"literal">).value))
     : null;
+
   return (row) => {
     const value = operand(row);
     if (value === null || value === undefined) return null;
     if (strings !== null && typeof value === "string") return strings.has(value) !== negated;
+
     let unknown = false;
     for (const member of members) {
       const candidate = member(row);
@@ -97,26 +108,35 @@ export function compileIn(expression: Of<"in">, compiled: Compile, untyped: bool
 const LIKE_STEPS_MAX = 8 * 1024 * 1024;
 
 export function compileLike(expression: Of<"like">, compiled: Compile): Evaluate {
-  const [operand, pattern] = [compiled(expression.operand), compiled(expression.pattern)];
+  const operand = compiled(expression.operand);
+  const pattern = compiled(expression.pattern);
   const escapeBy = expression.escape === null ? null : compiled(expression.escape);
   const { negated } = expression;
+
   // The matcher of the last pattern is kept, because most patterns are constant.
-  let [lastPattern, lastEscape]: [string | null, string | null] = [null, null];
+  let lastPattern: string | null = null;
+  let lastEscape: string | null = null;
   let matches = likeMatcher("", null);
+
   return (row) => {
     const value = operand(row);
     const wanted = pattern(row);
     const escapedBy = escapeBy === null ? "" : escapeBy(row);
-    for (const v of [value, wanted, escapedBy]) if (v === null || v === undefined) return null;
-    if (typeof value !== "string" || typeof wanted !== "string" || typeof escapedBy !== "string")
+    if (isAbsent(value) || isAbsent(wanted) || isAbsent(escapedBy)) return null;
+    if (typeof value !== "string" || typeof wanted !== "string" || typeof escapedBy !== "string") {
       throw new SelectError("LikeInvalidInputs", "LIKE needs strings.");
+    }
+
     if (wanted !== lastPattern || escapedBy !== lastEscape) {
       matches = likeMatcher(wanted, escapeBy === null ? null : escapedBy);
-      [lastPattern, lastEscape] = [wanted, escapedBy];
+      lastPattern = wanted;
+      lastEscape = escapedBy;
     }
+
     const steps = value.length * matches.stepsPerCharacter;
-    if (steps > LIKE_STEPS_MAX)
+    if (steps > LIKE_STEPS_MAX) {
       throw new SelectError("LikeInvalidInputs", "Matching a LIKE pattern with a long value takes too many steps.");
+    }
     row.spend(steps);
     return matches.test(value) !== negated;
   };

@@ -22,11 +22,13 @@ export interface Scope {
   /** Whether columns can be read. It is false in a SELECT list with aggregates, where a column has no single value. */
   readonly mayRead: boolean;
 }
+
 type Of<K extends Expression["kind"]> = Extract<Expression, { readonly kind: K }>;
 
 export function compileExpression(expression: Expression, scope: Scope): Evaluate {
   const evaluate = compileKind(expression, scope);
   if (!MAKES_TEXT.has(expression.kind)) return evaluate;
+
   // Strings and lists are charged by their length, because the expression around them may read every element.
   return (row) => {
     const value = evaluate(row);
@@ -40,21 +42,24 @@ const MAKES_TEXT: ReadonlySet<Expression["kind"]> = new Set(["path", "concat", "
 function compileKind(expression: Expression, scope: Scope): Evaluate {
   const compiled = (e: Expression): Evaluate => compileExpression(e, scope);
   const { untyped } = scope.columns;
+
   switch (expression.kind) {
     case "literal": {
       const { value } = expression;
       return () => value;
     }
     case "path":
-      if (!scope.mayRead)
+      if (!scope.mayRead) {
         throw new SelectError(
           "UnsupportedSqlStructure",
           "Columns and aggregate functions cannot be selected together.",
         );
+      }
       return scope.columns.read(expression.steps);
     case "aggregate":
-      if (scope.aggregate === null)
+      if (scope.aggregate === null) {
         throw new SelectError("UnsupportedSqlOperation", "An aggregate function is not allowed here.");
+      }
       return scope.aggregate(expression.name, expression.argument);
     case "compare":
       return compileCompare(expression.operator, compiled(expression.left), compiled(expression.right), untyped);
@@ -112,7 +117,8 @@ function compileScalar(expression: Scalar, compiled: (e: Expression) => Evaluate
     case "concat":
       return lifted([expression.left, expression.right].map(compiled), joined);
     case "cast": {
-      const [operand, { type }] = [compiled(expression.operand), expression];
+      const operand = compiled(expression.operand);
+      const { type } = expression;
       return (row) => castValue(operand(row), type);
     }
     case "trim": {
@@ -133,11 +139,12 @@ function compileScalar(expression: Scalar, compiled: (e: Expression) => Evaluate
       return lifted([expression.quantity, expression.operand].map(compiled), (quantity, value) => {
         if (typeof quantity !== "number") throw argumentType("DATE_ADD needs a whole number.");
         const result = dateAdd(part, quantity, timestampOf(value));
-        if (result === null)
+        if (result === null) {
           throw new SelectError(
             "EvaluatorInvalidArguments",
             "The result of DATE_ADD is outside of the years 1 to 9999.",
           );
+        }
         return result;
       });
     }
@@ -155,23 +162,26 @@ function compileScalar(expression: Scalar, compiled: (e: Expression) => Evaluate
 function compileCall(expression: Of<"call">, compiled: (e: Expression) => Evaluate, nowMs: number): Evaluate {
   const args = expression.args.map(compiled);
   const known = FUNCTIONS.get(expression.name);
-  if (known === undefined)
+  if (known === undefined) {
     throw new SelectError("UnsupportedFunction", "The SQL expression calls an unknown function.");
-  return (row) =>
-    known.run(
-      args.map((arg) => arg(row)),
-      nowMs,
-    );
+  }
+
+  return (row) => {
+    const values = args.map((arg) => arg(row));
+    return known.run(values, nowMs);
+  };
 }
 
 /** Makes a function return null if an operand is null or MISSING. */
 function lifted(operands: readonly Evaluate[], run: (a: Value, b: Value) => Value): Evaluate {
   const [first, second] = operands as [Evaluate, Evaluate | undefined];
-  if (second === undefined)
+  if (second === undefined) {
     return (row) => {
       const a = first(row);
       return a === null || a === undefined ? null : run(a, undefined);
     };
+  }
+
   return (row) => {
     const a = first(row);
     if (a === null || a === undefined) return null;
@@ -183,10 +193,12 @@ function lifted(operands: readonly Evaluate[], run: (a: Value, b: Value) => Valu
 function argumentType(message: string): SelectError {
   return new SelectError("IncorrectSqlFunctionArgumentType", message);
 }
+
 function timestampOf(value: Value): Timestamp {
   if (value instanceof Timestamp) return value;
   throw argumentType("A date function needs a timestamp.");
 }
+
 function stringOf(value: Value): string {
   if (typeof value === "string") return value;
   throw argumentType("TRIM needs a string.");
@@ -195,23 +207,21 @@ function stringOf(value: Value): string {
 /** Concatenates two values. The length is limited to that of a record. */
 function joined(a: Value, b: Value): string {
   const text = csvText(a) + csvText(b);
-  if (text.length > RECORD_CHARACTERS_MAX)
+  if (text.length > RECORD_CHARACTERS_MAX) {
     throw new SelectError("OverMaxRecordSize", "The length of a value is greater than 1 MiB.");
+  }
   return text;
 }
 
 function compileIs(expression: Of<"is">, operand: Evaluate): Evaluate {
   const { what, negated } = expression;
-  return (row) => {
-    const value = operand(row);
-    const holds =
-      what === "missing"
-        ? value === undefined
-        : what === "null"
-          ? value === undefined || value === null
-          : value === (what === "true");
-    return holds !== negated;
-  };
+  return (row) => isOfKind(operand(row), what) !== negated;
+}
+
+function isOfKind(value: Value, what: Of<"is">["what"]): boolean {
+  if (what === "missing") return value === undefined;
+  if (what === "null") return value === undefined || value === null;
+  return value === (what === "true");
 }
 
 function compileLogic(isOr: boolean, left: Evaluate, right: Evaluate): Evaluate {
@@ -231,6 +241,7 @@ function compileCase(expression: Of<"case">, compiled: (e: Expression) => Evalua
     result: compiled(branch.result),
   }));
   const otherwise = expression.otherwise === null ? () => null : compiled(expression.otherwise);
+
   return (row) => {
     for (const { when, result } of branches) if (truthOf(when(row)) === true) return result(row);
     return otherwise(row);

@@ -12,14 +12,12 @@ export interface OutputColumn {
   readonly name: string;
   readonly evaluate: Evaluate;
 }
+
 export interface Plan {
   readonly where: Evaluate | null;
   /** null for `*`. */
   readonly columns: readonly OutputColumn[] | null;
-  /**
-   * Aggregates to update for each record. If `isAggregated`, the output is one record after the last one of the
-   * input.
-   */
+  /** Aggregates to update for each record. If `isAggregated`, the output is one record, at the end of the input. */
   readonly aggregates: readonly Aggregate[];
   readonly isAggregated: boolean;
   /** The most records in the output. */
@@ -28,10 +26,11 @@ export interface Plan {
 
 /** Compiles a parsed statement for these columns. `nowMs` is the value of UTCNOW. Throws SelectError. */
 export function compileStatement(statement: Statement, columns: Columns, nowMs: number): Plan {
-  const aggregates: Aggregate[] = [];
-  const isAggregated = statement.items?.some(({ expression }) => hasAggregate(expression)) ?? false;
   const scope: Scope = { columns, nowMs, aggregate: null, mayRead: true };
+  const isAggregated = statement.items?.some(({ expression }) => hasAggregate(expression)) ?? false;
   const where = statement.where === null ? null : compileExpression(statement.where, scope);
+
+  const aggregates: Aggregate[] = [];
   const inList: Scope = {
     ...scope,
     mayRead: !isAggregated,
@@ -46,6 +45,7 @@ export function compileStatement(statement: Statement, columns: Columns, nowMs: 
     name: alias ?? nameOf(expression) ?? `_${index + 1}`,
     evaluate: compileExpression(expression, inList),
   }));
+
   return {
     where,
     columns: list ?? null,
@@ -112,6 +112,7 @@ function childrenOf(expression: Expression): readonly Expression[] {
       throw new SelectError("UnsupportedSqlOperation", "An aggregate function is not allowed here.");
   }
 }
+
 function present(expression: Expression | null): readonly Expression[] {
   return expression === null ? [] : [expression];
 }

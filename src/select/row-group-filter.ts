@@ -60,8 +60,9 @@ export class RowGroupFilter {
       const { operand, low, high } = condition;
       return all([this.comparison(operand, ">=", low), this.comparison(operand, "<=", high)]);
     }
-    if (condition.kind === "in" && !condition.negated)
+    if (condition.kind === "in" && !condition.negated) {
       return any(condition.list.map((item) => this.comparison(condition.operand, "=", item)));
+    }
 
     return ALWAYS;
   }
@@ -84,7 +85,8 @@ export class RowGroupFilter {
   private constantOf(expression: Expression): Value {
     const columns = { ...ANY_COLUMNS, untyped: false };
     try {
-      return compileExpression(expression, { columns, nowMs: this.nowMs, aggregate: null, mayRead: false })(this.row);
+      const evaluate = compileExpression(expression, { columns, nowMs: this.nowMs, aggregate: null, mayRead: false });
+      return evaluate(this.row);
     } catch (error) {
       if (error instanceof SelectError) return undefined;
       throw error;

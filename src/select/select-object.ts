@@ -69,6 +69,7 @@ export async function selectObject(
     conditions: {},
   });
   receiver.opened?.(object.info);
+
   const opened = pressureAware(object, ctx.transforms, signal);
   const count = { bytesScanned: 0, bytesProcessed: 0 };
   const yieldNow = async (): Promise<void> => {
@@ -76,6 +77,7 @@ export async function selectObject(
     signal.throwIfAborted();
   };
   await yieldNow(); // the drives may respond to many selects at once
+
   const sizeBytes = opened.info.sizeBytes;
   const range = scanRangeOf(request, sizeBytes);
   const run = new SelectRun({
@@ -88,11 +90,13 @@ export async function selectObject(
     yieldNow,
     emit: (text) => receiver.records(text),
   });
+
   if (request.input.kind === "parquet") {
     await readParquet(ctx, request, { opened, run, count, receiver });
     await run.end();
     return count;
   }
+
   const consume = async (bytes: Uint8Array): Promise<void> => {
     await yieldNow();
     count.bytesProcessed += bytes.length;
@@ -101,6 +105,7 @@ export async function selectObject(
     if (run.finished) throw new Finished();
   };
   const produce = (sink: ByteSink): Promise<void> => readAll(opened, range, sizeBytes, sink, count);
+
   try {
     if (run.finished) throw new Finished();
     if (request.packing === null) await produce({ write: consume });
@@ -109,6 +114,7 @@ export async function selectObject(
   } catch (error) {
     if (!(error instanceof Finished)) throw error;
   }
+
   await run.end();
   return count;
 }
@@ -177,11 +183,14 @@ async function readAll(
     if (wanted.length > 0) await sink.write(wanted);
     if (range?.finished === true) throw new Finished();
   });
+
   const from = range?.readFrom ?? 0;
   if (from >= sizeBytes) return;
+
   const { inline } = opened;
   if (inline === null) await opened.stream({ write }, from, sizeBytes - from);
   else await write(inline.subarray(from));
+
   const rest = range?.rest() ?? null;
   if (rest !== null && rest.length > 0) await sink.write(rest);
 }
@@ -189,13 +198,16 @@ async function readAll(
 function scanRangeOf(request: SelectObjectRequest, sizeBytes: number): ScanRange | null {
   const { scanRange, input, packing } = request;
   if (scanRange === null || input.kind === "parquet") return null;
+
   const isSupported =
     packing === null && (input.kind === "csv" ? !input.csv.allowQuotedRecordDelimiter : input.type === "LINES");
-  if (!isSupported)
+  if (!isSupported) {
     throw new SelectError(
       "UnsupportedScanRangeInput",
       "A scan range is possible for uncompressed CSV without quoted record delimiters, JSON in lines, and Parquet.",
     );
+  }
+
   const { start, end } = offsetsOf(scanRange, sizeBytes);
   const delimiter = input.kind === "csv" ? input.csv.recordDelimiter : "\n";
   return new ScanRange(start, end, Buffer.from(delimiter));
@@ -208,8 +220,9 @@ function offsetsOf(
 ): { readonly start: number; readonly end: number } {
   const start = first ?? Math.max(0, sizeBytes - (last ?? 0));
   const end = first === null || last === null ? sizeBytes - 1 : Math.min(last, sizeBytes - 1);
-  if (start > end || start >= sizeBytes)
+  if (start > end || start >= sizeBytes) {
     throw new SelectError("InvalidScanRange", "The scan range is not valid for the size of the object.");
+  }
   return { start, end };
 }
 
@@ -224,6 +237,7 @@ async function headerBefore(
 ): Promise<readonly string[] | null> {
   if (input.kind !== "csv" || input.header === "NONE") return null;
   if (input.header === "IGNORE") return [];
+
   const length = Math.min(sizeBytes, RECORD_CHARACTERS_MAX);
   let read: Uint8Array = new Uint8Array(0);
   let header: readonly string[] | null = null;
@@ -232,6 +246,7 @@ async function headerBefore(
     header = headerOf(read, input.csv, false);
     return header === null ? Promise.resolve() : Promise.reject(new Finished());
   });
+
   try {
     const { inline } = opened;
     if (inline === null) await opened.stream({ write }, 0, length);
@@ -239,5 +254,6 @@ async function headerBefore(
   } catch (error) {
     if (!(error instanceof Finished)) throw error;
   }
+
   return header ?? headerOf(read, input.csv, true) ?? [];
 }

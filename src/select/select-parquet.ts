@@ -49,9 +49,10 @@ class Scan {
     const { columns, filter } = this.plan;
     const needed = leaves.filter((leaf) => columns.needs(leaf));
 
-    let index = 0;
+    let groupsSeen = 0;
     for await (const group of rowGroups) {
-      if (index++ < this.groupsDone) continue;
+      groupsSeen++;
+      if (groupsSeen <= this.groupsDone) continue;
 
       if (group.rows > 0 && this.isInRange(group)) {
         const chunks = await this.chunksOf(group, needed);

@@ -17,13 +17,16 @@ export interface CsvSource {
   readonly header: "USE" | "IGNORE" | "NONE";
   readonly csv: CsvInput;
 }
+
 export interface JsonSource {
   readonly kind: "json";
   readonly type: "LINES" | "DOCUMENT";
 }
+
 export interface ParquetSource {
   readonly kind: "parquet";
 }
+
 export type InputFormat = CsvSource | JsonSource | ParquetSource;
 
 export interface RecordReader {
@@ -82,6 +85,7 @@ export class SelectRun {
     this.csv = input.kind === "csv" ? new CsvReader(input.csv) : null;
     this.json = input.kind === "json" ? new JsonReader(statement.from) : null;
     this.write = recordWriter(options.output);
+
     this.headerDue = input.kind === "csv" && input.header !== "NONE" && options.header === null;
     if (statement.limit === 0) this.finished = true;
     if (!this.headerDue && input.kind !== "parquet") this.begin(options.header);
@@ -115,6 +119,7 @@ export class SelectRun {
       this.json?.end();
       await this.read(rest);
     }
+
     // An input without records has no header, so that columns cannot be missing.
     const plan = this.plan ?? compileStatement(this.options.statement, ANY_COLUMNS, this.options.nowMs);
     if (plan.isAggregated && plan.limit > 0) {
@@ -140,10 +145,12 @@ export class SelectRun {
   private begin(header: readonly string[] | null): void {
     const { statement, input } = this.options;
     this.headerDue = false;
+
     const columns = input.kind === "csv" ? new CsvColumns(statement.alias, header) : jsonColumns(statement);
     const plan = this.useColumns(columns);
-    if (this.csv !== null && columns instanceof CsvColumns)
+    if (this.csv !== null && columns instanceof CsvColumns) {
       this.csv.fieldsNeeded = plan.columns === null ? Number.POSITIVE_INFINITY : Math.max(1, columns.fieldsNeeded);
+    }
   }
 
   private async read(text: string): Promise<void> {
@@ -157,6 +164,7 @@ export class SelectRun {
     for (let rowsRead = 1; !this.finished && reader.next(this.row); rowsRead++) {
       if (this.headerDue) this.begin((this.options.input as CsvSource).header === "USE" ? [...this.row.fields] : null);
       else this.take();
+
       if (this.block.length >= BLOCK_CHARACTERS) await this.flush();
       const isDue = rowsRead % this.recordsPerClockRead === 0 || this.row.spent > STEPS_PER_CLOCK_READ;
       if (isDue && this.isSliceOver()) await this.pause();
@@ -183,24 +191,29 @@ export class SelectRun {
     const { row } = this;
     const plan = this.plan as Plan;
     this.stepsLeft -= row.spent; // steps of the record before
-    if (this.stepsLeft < 0)
+    if (this.stepsLeft < 0) {
       throw new SelectError("EvaluatorInvalidArguments", "The SQL expression takes too many steps for its input.");
+    }
+
     row.renew();
     if (plan.where !== null && truthOf(plan.where(row)) !== true) return;
     if (plan.isAggregated) {
       for (const aggregate of plan.aggregates) aggregate.add(row);
       return;
     }
+
     this.block += this.write(
       plan.columns === null
         ? (this.columns as Columns).all(row)
         : plan.columns.map(({ name, evaluate }) => [name, evaluate(row)] as const),
     );
-    if (++this.answered >= plan.limit) this.finished = true;
+    this.answered++;
+    if (this.answered >= plan.limit) this.finished = true;
   }
 
   private async flush(): Promise<void> {
     if (this.block === "") return;
+
     const { block } = this;
     this.block = "";
     await this.options.emit(block);
@@ -219,5 +232,7 @@ export function headerOf(bytes: Uint8Array, format: CsvInput, isWhole: boolean):
   const row = new Row();
   reader.push(new TextDecoder("utf-8").decode(bytes, { stream: true }));
   if (isWhole) reader.end();
-  return reader.next(row) ? row.fields : isWhole ? [] : null;
+
+  if (reader.next(row)) return row.fields;
+  return isWhole ? [] : null;
 }
