@@ -83,7 +83,7 @@ export class IamChange implements IamWriter {
   async putIdentity(kind: IdentityKind, wanted: StoredIdentity): Promise<void> {
     const { accessKey, parentUser } = wanted;
     const before = this.state.identities[kind].get(accessKey);
-    if (before === undefined) this.demandRoom(kind, parentUser);
+    if (before === undefined) this.requireRoom(kind, parentUser);
     else this.written.revokes = true;
 
     const name = { type: "identity", kind, name: accessKey } as const;
@@ -177,7 +177,7 @@ export class IamChange implements IamWriter {
   }
 
   /** Throws if a limit is reached. Temporary keys are never refused; old ones are evicted instead. */
-  private demandRoom(kind: IdentityKind, parent: string): void {
+  private requireRoom(kind: IdentityKind, parent: string): void {
     if (kind === "sts" || (kind === "service" && parent === this.options.root.accessKey)) return;
 
     if (this.state.identities[kind].size >= IDENTITIES_MAX) {

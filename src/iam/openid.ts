@@ -155,7 +155,7 @@ class Provider {
       throw new ProviderError("Refused", "STS JWT Token has `sub` claim missing, `sub` claim is mandatory");
     }
     if (typeof exp !== "number") throw new ProviderError("Refused", "The token has no `exp` claim.");
-    this.demandAudience(claims);
+    this.requireAudience(claims);
 
     const wantsUserInfo = this.config.takesUserInfo && accessToken !== "";
     const more = wantsUserInfo ? await this.userInfo(discovered, sub, accessToken) : {};
@@ -190,7 +190,7 @@ class Provider {
     return payload;
   }
 
-  private demandAudience({ aud, azp }: JWTPayload): void {
+  private requireAudience({ aud, azp }: JWTPayload): void {
     const { clientId } = this.config;
     const audiences = Array.isArray(aud) ? aud : [aud];
     if (!audiences.includes(clientId) && azp !== clientId) {

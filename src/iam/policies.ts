@@ -7,7 +7,7 @@ import type { IamState, MappingKind } from "./iam-state.ts";
 import { POLICY_BYTES_MAX, parsePolicy } from "./policy/policy.ts";
 import { PolicyError } from "./policy/policy-error.ts";
 import { lintPolicy } from "./policy/policy-lint.ts";
-import { demandGroup, demandUser, isPlainName } from "./users.ts";
+import { isPlainName, requireGroup, requireUser } from "./users.ts";
 
 /** Parses a policy document from a client. */
 export function policyDocument(bytes: Uint8Array | string): JsonObject {
@@ -112,8 +112,8 @@ export function attachedTo(state: IamState, target: Target): readonly string[] {
 export async function setAttached(iam: IamWriter, target: Target, names: readonly string[]): Promise<void> {
   await iam.change(async (change) => {
     const { state } = change;
-    demandTarget(iam, state, target);
-    demandPolicies(state, names);
+    requireTarget(iam, state, target);
+    requirePolicies(state, names);
     await putAttached(change, target, names);
   });
 }
@@ -127,8 +127,8 @@ export async function changeAttached(
 ): Promise<readonly string[]> {
   return await iam.change(async (change) => {
     const { state } = change;
-    demandTarget(iam, state, target);
-    if (how === "attach") demandPolicies(state, names);
+    requireTarget(iam, state, target);
+    if (how === "attach") requirePolicies(state, names);
 
     const known = attachedTo(state, target);
     const changed = names.filter((name) => known.includes(name) === (how === "detach"));
@@ -148,13 +148,13 @@ export async function putAttached(change: IamChange, target: Target, policies: r
   await change.putMapping(mappingOf(target), target.name, { policies, userId, updatedNs });
 }
 
-function demandTarget(iam: IamWriter, state: IamState, { kind, name }: Target): void {
-  if (kind === "user") demandUser(iam, state, name);
-  else if (kind === "group") demandGroup(state, name);
+function requireTarget(iam: IamWriter, state: IamState, { kind, name }: Target): void {
+  if (kind === "user") requireUser(iam, state, name);
+  else if (kind === "group") requireGroup(state, name);
 }
 
 /** Throws IamError with NoSuchPolicy unless every named policy exists. */
-export function demandPolicies(state: IamState, names: readonly string[]): void {
+export function requirePolicies(state: IamState, names: readonly string[]): void {
   for (const name of names) {
     if (!state.policies.has(name)) throw new IamError("NoSuchPolicy", "The canned policy does not exist.");
   }

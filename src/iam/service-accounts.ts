@@ -11,7 +11,7 @@ import { policyDocument } from "./policies.ts";
 import { isEmptyPolicy } from "./principals.ts";
 import { isLinkKey, secretTagOf } from "./secret-binding.ts";
 import { signToken } from "./session-token.ts";
-import { demandAccessKey, demandNoSiteKey, demandSecretKey, userIdForKey } from "./users.ts";
+import { requireAccessKey, requireNoSiteKey, requireSecretKey, userIdForKey } from "./users.ts";
 
 const INLINE_BYTES_MAX = 4096;
 const EXPIRES_MIN_MS = 15 * 60_000;
@@ -50,11 +50,11 @@ export async function addServiceAccount(iam: IamWriter, wanted: NewServiceAccoun
   const accessKey = wanted.accessKey || newAccessKey(rng);
   const secretKey = wanted.secretKey || newSecretKey(rng);
 
-  demandAccessKey(accessKey);
-  if (wanted.isForSite !== true) demandNoSiteKey(accessKey);
-  demandSecretKey(secretKey);
-  demandWords(wanted.name, wanted.description);
-  demandExpiry(wanted.expiresNs, clock.nowMs());
+  requireAccessKey(accessKey);
+  if (wanted.isForSite !== true) requireNoSiteKey(accessKey);
+  requireSecretKey(secretKey);
+  requireWords(wanted.name, wanted.description);
+  requireExpiry(wanted.expiresNs, clock.nowMs());
   if (accessKey === wanted.parent || accessKey === root.accessKey) {
     throw new IamError("ActionNotAllowed", "A service account cannot have the access key of its parent or of root.");
   }
@@ -103,14 +103,14 @@ export async function updateServiceAccount(
   wanted: ServiceAccountChange,
 ): Promise<void> {
   const { clock } = iam.options;
-  demandNoSiteKey(accessKey);
-  if (wanted.secretKey !== undefined) demandSecretKey(wanted.secretKey);
-  demandWords(wanted.name ?? "", wanted.description ?? "");
-  if (wanted.expiresNs !== undefined) demandExpiry(wanted.expiresNs, clock.nowMs());
+  requireNoSiteKey(accessKey);
+  if (wanted.secretKey !== undefined) requireSecretKey(wanted.secretKey);
+  requireWords(wanted.name ?? "", wanted.description ?? "");
+  if (wanted.expiresNs !== undefined) requireExpiry(wanted.expiresNs, clock.nowMs());
 
   await iam.change(async (change) => {
     const { state } = change;
-    const known = demandServiceAccount(state, accessKey);
+    const known = requireServiceAccount(state, accessKey);
     const secretKey = wanted.secretKey ?? known.secretKey;
 
     const stored: JsonObject = { ...tokenClaims(known.sessionToken), ...known.claims };
@@ -141,13 +141,13 @@ export async function updateServiceAccount(
 export async function removeServiceAccount(iam: IamWriter, accessKey: string): Promise<void> {
   await iam.change(async (change) => {
     const { state } = change;
-    demandServiceAccount(state, accessKey);
+    requireServiceAccount(state, accessKey);
     await change.dropIdentity("service", accessKey);
   });
 }
 
 /** Returns a service account. Throws IamError with NoSuchAccessKey. */
-export function demandServiceAccount(state: IamState, accessKey: string): StoredIdentity {
+export function requireServiceAccount(state: IamState, accessKey: string): StoredIdentity {
   const known = state.identities.service.get(accessKey);
   if (known === undefined) throw new IamError("NoSuchAccessKey", "The specified service account is not found.");
   return known;
@@ -170,7 +170,7 @@ function policyClaims(document: JsonObject | null): JsonObject {
   return { "sa-policy": "embedded-policy", sessionPolicy: Buffer.from(text).toString("base64") };
 }
 
-function demandWords(name: string, description: string): void {
+function requireWords(name: string, description: string): void {
   if (name !== "" && (name.length > NAME_MAX || !/^[A-Za-z][A-Za-z0-9_ -]*$/.test(name))) {
     throw new IamError(
       "InvalidArgument",
@@ -182,7 +182,7 @@ function demandWords(name: string, description: string): void {
   }
 }
 
-function demandExpiry(expiresNs: bigint | null, nowMs: number): void {
+function requireExpiry(expiresNs: bigint | null, nowMs: number): void {
   if (expiresNs === null) return;
   const left = Number(expiresNs / 1_000_000n) - nowMs;
   if (left < EXPIRES_MIN_MS || left > EXPIRES_MAX_MS) {

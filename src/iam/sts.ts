@@ -127,7 +127,7 @@ export async function assumeRoleWithWebIdentity(
   }
 
   const claims: JsonObject = foreignClaims(verifiedToken.claims);
-  demandNotDenied(iam, policies, request);
+  requireNotDenied(iam, policies, request);
   const identity = await addSession(iam, {
     ...request,
     parent: verifiedToken.parent,
@@ -159,7 +159,7 @@ async function verified(
 }
 
 /** Throws if a policy denies a session of this duration. */
-function demandNotDenied(iam: IamStore, names: readonly string[], request: SessionRequest): void {
+function requireNotDenied(iam: IamStore, names: readonly string[], request: SessionRequest): void {
   const values = { get: (key: string) => durationValue(key, request) };
   const question = { action: "sts:AssumeRoleWithWebIdentity", resource: "", principalNames: [], values };
   if (evaluate(iam.known.policiesNamed(names), question) === "deny") {

@@ -24,7 +24,7 @@ export const NO_IDENTITY = {
   description: "",
 } as const satisfies Partial<StoredIdentity>;
 
-export function demandAccessKey(accessKey: string): void {
+export function requireAccessKey(accessKey: string): void {
   if (accessKey.length < ACCESS_KEY_MIN || !isPlainName(accessKey) || /[=,]/.test(accessKey)) {
     throw new IamError(
       "InvalidAccessKey",
@@ -40,7 +40,7 @@ export function isSiteKey(accessKey: string): boolean {
 }
 
 /** Throws IamError for an access key that only site replication may make or change. */
-export function demandNoSiteKey(accessKey: string): void {
+export function requireNoSiteKey(accessKey: string): void {
   if (isSiteKey(accessKey)) {
     throw new IamError(
       "ActionNotAllowed",
@@ -49,7 +49,7 @@ export function demandNoSiteKey(accessKey: string): void {
   }
 }
 
-export function demandSecretKey(secretKey: string): void {
+export function requireSecretKey(secretKey: string): void {
   if (secretKey.length < SECRET_KEY_MIN || secretKey.length > NAME_BYTES_MAX) {
     throw new IamError("InvalidSecretKey", `The secret key must have at least ${SECRET_KEY_MIN} characters.`);
   }
@@ -70,13 +70,13 @@ export interface UserChange {
 
 /** Creates a user, or changes the secret key of an existing one, which ends its sessions and shared links. */
 export async function putUser(iam: IamWriter, accessKey: string, wanted: UserChange): Promise<void> {
-  demandAccessKey(accessKey);
-  demandNoSiteKey(accessKey);
-  demandSecretKey(wanted.secretKey);
+  requireAccessKey(accessKey);
+  requireNoSiteKey(accessKey);
+  requireSecretKey(wanted.secretKey);
 
   await iam.change(async (change) => {
     const { state, options } = change;
-    demandNotRoot(iam, accessKey);
+    requireNotRoot(iam, accessKey);
     if (state.identities.service.has(accessKey) || state.identities.sts.has(accessKey)) {
       throw new IamError("ActionNotAllowed", "The access key is that of a service account or session.");
     }
@@ -142,7 +142,7 @@ function boundKeysOf(state: IamState, user: string): BoundKey[] {
 export async function removeUser(iam: IamWriter, accessKey: string, confirm?: () => void): Promise<void> {
   const step = async (change: IamChange): Promise<boolean> => {
     confirm?.();
-    const { isEnabled } = demandUser(iam, change.state, accessKey);
+    const { isEnabled } = requireUser(iam, change.state, accessKey);
 
     const cleanup = cleanupOf(change, accessKey, BATCH);
     if (cleanup.length > 0 && isEnabled) await setUserStatus(change, accessKey, false);
@@ -195,7 +195,7 @@ export function userIdForKey({ state, options }: IamChange, parent: string): str
 export async function setUserStatus(iam: IamWriter, accessKey: string, isEnabled: boolean): Promise<void> {
   await iam.change(async (change) => {
     const { state } = change;
-    const user = demandUser(iam, state, accessKey);
+    const user = requireUser(iam, state, accessKey);
     await change.putIdentity("user", { ...user, isEnabled, updatedNs: iam.options.clock.nowNs() });
   });
 }
@@ -211,7 +211,7 @@ export async function addMembers(iam: IamWriter, group: string, members: readonl
     const known = state.groups.get(group);
     const all = [...new Set([...(known?.members ?? []), ...members])];
     const memberIds = new Map(known?.memberIds);
-    for (const member of members) memberIds.set(member, demandUser(iam, state, member).userId ?? "");
+    for (const member of members) memberIds.set(member, requireUser(iam, state, member).userId ?? "");
 
     const updatedNs = iam.options.clock.nowNs();
     // Another site may have attached policies to an earlier group of this name while it was removed.
@@ -224,8 +224,8 @@ export async function addMembers(iam: IamWriter, group: string, members: readonl
 export async function removeMembers(iam: IamWriter, group: string, members: readonly string[]): Promise<void> {
   await iam.change(async (change) => {
     const { state } = change;
-    for (const member of members) demandUser(iam, state, member);
-    demandGroup(state, group);
+    for (const member of members) requireUser(iam, state, member);
+    requireGroup(state, group);
 
     if (members.length > 0) {
       await dropMembers(change, group, members);
@@ -242,13 +242,13 @@ export async function removeMembers(iam: IamWriter, group: string, members: read
 export async function setGroupStatus(iam: IamWriter, group: string, isEnabled: boolean): Promise<void> {
   await iam.change(async (change) => {
     const { state } = change;
-    const known = demandGroup(state, group);
+    const known = requireGroup(state, group);
     await change.putGroup(group, { ...known, isEnabled, updatedNs: iam.options.clock.nowNs() });
   });
 }
 
 async function dropMembers(change: IamChange, group: string, gone: readonly string[]): Promise<void> {
-  const known = demandGroup(change.state, group);
+  const known = requireGroup(change.state, group);
   const leaving = new Set(gone);
   const members = known.members.filter((member) => !leaving.has(member));
   const memberIds = new Map([...(known.memberIds ?? [])].filter(([member]) => !leaving.has(member)));
@@ -256,15 +256,15 @@ async function dropMembers(change: IamChange, group: string, gone: readonly stri
 }
 
 /** Returns a group. Throws IamError with NoSuchGroup. */
-export function demandGroup(state: IamState, group: string): NonNullable<ReturnType<IamState["groups"]["get"]>> {
+export function requireGroup(state: IamState, group: string): NonNullable<ReturnType<IamState["groups"]["get"]>> {
   const known = state.groups.get(group);
   if (known === undefined) throw new IamError("NoSuchGroup", "The specified group does not exist.");
   return known;
 }
 
 /** Returns a user. Throws for root, service accounts and sessions. */
-export function demandUser(iam: IamWriter, state: IamState, accessKey: string): StoredIdentity {
-  demandNotRoot(iam, accessKey);
+export function requireUser(iam: IamWriter, state: IamState, accessKey: string): StoredIdentity {
+  requireNotRoot(iam, accessKey);
   const user = state.identities.user.get(accessKey);
   if (user !== undefined) return user;
 
@@ -274,7 +274,7 @@ export function demandUser(iam: IamWriter, state: IamState, accessKey: string): 
   throw new IamError("NoSuchUser", "The specified user does not exist.");
 }
 
-function demandNotRoot(iam: IamWriter, accessKey: string): void {
+function requireNotRoot(iam: IamWriter, accessKey: string): void {
   if (accessKey === iam.options.root.accessKey) {
     throw new IamError("ActionNotAllowed", "The root user cannot be changed here.");
   }

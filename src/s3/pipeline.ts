@@ -25,11 +25,11 @@ import { validatorHeaders } from "./operations/object-operations.ts";
 import { asPut } from "./operations/post-object.ts";
 import { findOperation } from "./operations.ts";
 import { authorize, isAuthorized, missingKeySeenBy } from "./rights/authorize.ts";
-import { BUCKET_GENERATION, demandSameBucket } from "./rights/replica-rights.ts";
+import { BUCKET_GENERATION, requireSameBucket } from "./rights/replica-rights.ts";
 import { serveWebsite, siteOf, type Visit } from "./website.ts";
 import { errorCodeOf, errorDocument, errorMessageOf, errorStatusOf } from "./wire/error-reply.ts";
 import { S3_ERRORS, type S3Code } from "./wire/errors.ts";
-import { demandShortHeaders } from "./wire/header-bound.ts";
+import { requireShortHeaders } from "./wire/header-bound.ts";
 import { decodePercent, parseQuery } from "./wire/query.ts";
 import { invalidArgument, WireError } from "./wire/wire-error.ts";
 
@@ -161,7 +161,7 @@ class S3Surface implements Surface {
       served.key = form.key;
     }
 
-    demandStreamingFits(operation, identity);
+    requireStreamingFits(operation, identity);
     if (operation === null) throw noOperation(found, request.method, target, query);
 
     const facts = { response, place: this.place, query, identity, form, requestId: served.id, commonHeaders };
@@ -170,7 +170,7 @@ class S3Surface implements Surface {
       const objects = await admit(operation, call);
       if (objects !== call.objects) call = callOf(operation, { ...options, objects }, request, facts);
     }
-    if (request.headers.has(BUCKET_GENERATION)) await demandSameBucket(call);
+    if (request.headers.has(BUCKET_GENERATION)) await requireSameBucket(call);
 
     this.handled = call;
     const reply = await operation.run(call);
@@ -375,8 +375,8 @@ function targetOf({ bucket, key }: Place): Target {
 function checkRequest(exchange: HttpExchange, place: Place): void {
   const { request } = exchange;
   if (request.rawPath.length > PATH_BYTES_MAX) throw new WireError("KeyTooLongError", "Your key is too long.");
-  demandShortHeaders(request.headers);
-  demandOnce(request);
+  requireShortHeaders(request.headers);
+  requireOnce(request);
 
   if (place.bucket === "" && place.key !== "") {
     throw new WireError("InvalidBucketName", "The path begins with two slashes. Does the endpoint end with one?");
@@ -395,7 +395,7 @@ const ONCE: readonly (readonly [name: string, twice: RegExp])[] = [
   ),
 ];
 
-function demandOnce({ headers }: HttpRequest): void {
+function requireOnce({ headers }: HttpRequest): void {
   for (const [name, twice] of ONCE) {
     const value = headers.get(name);
     if (value?.includes(",") === true && twice.test(value)) {
@@ -405,7 +405,7 @@ function demandOnce({ headers }: HttpRequest): void {
 }
 
 /** Throws if the body is sent in signed or unsigned chunks (`STREAMING-…`) and the operation is not an upload. */
-function demandStreamingFits(operation: Operation | null, identity: Identity): void {
+function requireStreamingFits(operation: Operation | null, identity: Identity): void {
   if (identity.payload.kind === "chunked" && operation?.streams !== true) {
     throw new WireError("InvalidRequest", "The value of x-amz-content-sha256 header is invalid.");
   }

@@ -4,7 +4,7 @@
  */
 import { expect } from "bun:test";
 import type { ByteSource } from "../../src/core/streams/byte-stream.ts";
-import { demandAllowed, parsePostPolicy } from "../../src/s3/auth/post-policy.ts";
+import { parsePostPolicy, requireAllowed } from "../../src/s3/auth/post-policy.ts";
 import { claimV2, signaturesV2, uncoveredParameter } from "../../src/s3/auth/sigv2.ts";
 import { formBoundary, openForm } from "../../src/s3/wire/form-data.ts";
 import { parseQuery } from "../../src/s3/wire/query.ts";
@@ -82,7 +82,7 @@ fuzz("policies of POST uploads", {
     const policy = parsePostPolicy(Buffer.from(input).toString("base64"));
     expect(Number.isFinite(policy.expiresMs)).toBe(true);
     if (policy.size !== null) expect(policy.size.min).toBeGreaterThanOrEqual(0);
-    demandAllowed(
+    requireAllowed(
       policy,
       new Map([
         ["key", "abc"],

@@ -7,9 +7,9 @@ import type { ConditionValues } from "../../iam/policy/policy-text.ts";
 import { inlineDocument, isEmptyPolicy } from "../../iam/principals.ts";
 import {
   addServiceAccount,
-  demandServiceAccount,
   inlinePolicy,
   removeServiceAccount,
+  requireServiceAccount,
   type ServiceAccountChange,
   updateServiceAccount,
 } from "../../iam/service-accounts.ts";
@@ -136,12 +136,12 @@ export async function changeServiceAccount(call: AdminCall): Promise<AdminReply>
   // A restricted key can neither widen its own permissions, nor take over another key of its owner.
   const isTakeover = ({ parentUser }: StoredIdentity): boolean =>
     parentUser !== call.ownUser || call.principal.sessionPolicy !== null;
-  const granted = isTakeover(demandServiceAccount(call.context.iam.state, accessKey))
+  const granted = isTakeover(requireServiceAccount(call.context.iam.state, accessKey))
     ? await bucketStatements(call)
     : null;
   await call.change(async (change) => {
     call.demand("UpdateServiceAccount", false, withDuration(call, expiresNs));
-    const known = demandServiceAccount(change.state, accessKey);
+    const known = requireServiceAccount(change.state, accessKey);
     if (isTakeover(known)) demandToActAs(call, holderOf(known), granted);
     await updateServiceAccount(change, accessKey, wanted);
   });
@@ -156,7 +156,7 @@ export async function infoServiceAccount(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
   const { state } = call.context.iam;
   if (!isOwner(call, state.identities.service.get(accessKey))) call.demand("ListServiceAccounts");
-  return await call.sealed(described(call, demandServiceAccount(state, accessKey)));
+  return await call.sealed(described(call, requireServiceAccount(state, accessKey)));
 }
 
 export async function infoTemporaryAccount(call: AdminCall): Promise<AdminReply> {

@@ -8,7 +8,7 @@ import { isObject, type JsonObject, policyNames, tokenClaims } from "../../iam/d
 import type { IamChange } from "../../iam/iam-change.ts";
 import { IamError } from "../../iam/iam-error.ts";
 import type { MappingKind } from "../../iam/iam-state.ts";
-import { demandPolicies, policyDocument, putAttached } from "../../iam/policies.ts";
+import { policyDocument, putAttached, requirePolicies } from "../../iam/policies.ts";
 import { inlineDocument } from "../../iam/principals.ts";
 import { isOfOldSecret } from "../../iam/secret-binding.ts";
 import { addServiceAccount, inlinePolicy, updateServiceAccount } from "../../iam/service-accounts.ts";
@@ -153,7 +153,7 @@ async function imported(call: AdminCall): Promise<Outcome> {
         const policies = policyNames(String(value["policy"] ?? ""));
         demandAttachingNotDenied(call);
         demandPoliciesNamed(call, [...policies, ...change.state.mapped(kind, name)]);
-        demandPolicies(change.state, policies);
+        requirePolicies(change.state, policies);
         await putAttached(change, { kind, name }, policies);
       }),
     );

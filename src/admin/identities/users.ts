@@ -5,12 +5,12 @@ import type { IamState } from "../../iam/iam-state.ts";
 import { setAttached } from "../../iam/policies.ts";
 import {
   addMembers,
-  demandGroup,
-  demandUser,
   putUser,
   removeKeysOfOldSecrets,
   removeMembers,
   removeUser,
+  requireGroup,
+  requireUser,
   setGroupStatus,
   setUserStatus,
 } from "../../iam/users.ts";
@@ -82,7 +82,7 @@ export function getUserInfo(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
   call.demand("GetUser", accessKey === call.principal.accessKey);
   const { iam } = call.context;
-  return Promise.resolve(jsonReply(userInfo(iam.state, demandUser(iam, iam.state, accessKey))));
+  return Promise.resolve(jsonReply(userInfo(iam.state, requireUser(iam, iam.state, accessKey))));
 }
 
 export async function listUsers(call: AdminCall): Promise<AdminReply> {
@@ -127,7 +127,7 @@ export async function updateGroupMembers(call: AdminCall): Promise<AdminReply> {
 export function getGroup(call: AdminCall): Promise<AdminReply> {
   const name = call.parameter("group");
   const { state } = call.context.iam;
-  const group = demandGroup(state, name);
+  const group = requireGroup(state, name);
   return Promise.resolve(
     jsonReply({
       name,

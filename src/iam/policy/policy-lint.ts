@@ -82,18 +82,18 @@ const RESOURCE_STARTS = ["arn:aws:s3:::", "arn:minio:kms:::"];
 /** `document` is the parsed JSON of `policy`. */
 export function lintPolicy(policy: Policy, document: unknown): void {
   const listed = isObject(document) ? document["Statement"] : [];
-  for (const statement of [listed].flat()) if (isObject(statement)) demandKnownElements(statement);
+  for (const statement of [listed].flat()) if (isObject(statement)) requireKnownElements(statement);
 
-  for (const action of new Set(policy.statements.flatMap(({ actionNames }) => actionNames))) demandAction(action);
+  for (const action of new Set(policy.statements.flatMap(({ actionNames }) => actionNames))) requireAction(action);
   for (const statement of policy.statements) {
-    for (const { source } of statement.resources?.list ?? []) demandResource(source);
-    for (const { key } of statement.conditions) demandKey(key);
-    if (statement.effect === "Deny") demandDenial(statement);
+    for (const { source } of statement.resources?.list ?? []) requireResource(source);
+    for (const { key } of statement.conditions) requireKey(key);
+    if (statement.effect === "Deny") requireDenial(statement);
   }
 }
 
 /** Unknown elements are ignored, as in MinIO. A misspelt condition must not be: the statement would always apply. */
-function demandKnownElements(statement: Readonly<Record<string, unknown>>): void {
+function requireKnownElements(statement: Readonly<Record<string, unknown>>): void {
   for (const [name, value] of Object.entries(statement)) {
     if (ELEMENTS.includes(name) || name.toLowerCase() === "sid") continue;
     if (isObject(value) || ELEMENTS.some((known) => known.toLowerCase() === name.toLowerCase())) {
@@ -107,12 +107,12 @@ function isOther(action: string): boolean {
   return OTHER_ACTIONS.some((name) => pattern.matches(name.toLowerCase()));
 }
 
-function demandAction(action: string): void {
+function requireAction(action: string): void {
   const { buckets, objects } = reachOf(action);
   if (!buckets && !objects && !isOther(action)) throw malformed(`Policy has invalid action ${quoted(action)}`);
 }
 
-function demandResource(source: string): void {
+function requireResource(source: string): void {
   const wild = source.search(/[*?]/);
   const fits = (start: string): boolean =>
     (source.startsWith(start) && source.length > start.length) ||
@@ -120,7 +120,7 @@ function demandResource(source: string): void {
   if (!RESOURCE_STARTS.some(fits)) throw malformed(`Policy has invalid resource ${quoted(source)}`);
 }
 
-function demandKey(key: string): void {
+function requireKey(key: string): void {
   if (!OPEN_KEYS.test(key) && !CONDITION_KEYS.has(key.split("/", 1)[0] as string)) {
     throw malformed(`Policy has an invalid condition key ${quoted(key)}`);
   }
@@ -130,11 +130,11 @@ function demandKey(key: string): void {
  * An Allow that matches nothing is noticed on first use, and MinIO accepts it. A Deny that matches nothing is never
  * noticed.
  */
-function demandDenial({ actions, actionNames, resources, conditions }: Statement): void {
-  for (const key of conditions.flatMap(({ needs }) => needs)) demandKey(key);
+function requireDenial({ actions, actionNames, resources, conditions }: Statement): void {
+  for (const key of conditions.flatMap(({ needs }) => needs)) requireKey(key);
   if (resources === null) return;
 
-  for (const key of resources.list.flatMap(({ variables }) => variables)) demandKey(key);
+  for (const key of resources.list.flatMap(({ variables }) => variables)) requireKey(key);
   if (actions.negated || resources.negated) return;
 
   const hasBuckets = resources.list.some(({ source }) => !source.includes("/"));

@@ -117,7 +117,7 @@ export class Access {
   }
 
   /** Throws AccessDenied, or NoSuchBucket to an anonymous caller if the bucket does not exist. */
-  async demand(wanted: Wanted): Promise<void> {
+  async require(wanted: Wanted): Promise<void> {
     if (!(await this.may(wanted))) throw denied();
   }
 

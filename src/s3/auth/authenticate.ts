@@ -168,9 +168,9 @@ function authenticateHeader(request: HttpRequest, query: Query, authorization: s
   }
 
   const found = identityOf(signer, options, "AuthorizationHeaderMalformed");
-  demandSigned(request, signer.signedHeaders);
+  requireSigned(request, signer.signedHeaders);
   const hash = request.headers.get("x-amz-content-sha256") ?? EMPTY_SHA256;
-  demandPayloadHash(hash);
+  requirePayloadHash(hash);
 
   const key = signer.keyOf(found.secretKey, signingKeys);
   const parts = {
@@ -188,7 +188,7 @@ function authenticateHeader(request: HttpRequest, query: Query, authorization: s
     isSignedOtherwise(parts, request.rawQuery, { scope: signer, date: date.text, key, signature });
   if (!isValid) throw mismatch(explained(parts, signer, date.text, signature));
 
-  demandSessionToken(found, sessionTokenOf(request, query));
+  requireSessionToken(found, sessionTokenOf(request, query));
   return {
     principal: found.principal,
     found,
@@ -243,7 +243,7 @@ function payloadMode(hash: string, signer: ChunkSigner | null): PayloadMode {
  * Throws if the header is neither a hash nor a payload mode. Runs before the signature is verified, because the client
  * needs this error rather than a mismatch.
  */
-function demandPayloadHash(hash: string): void {
+function requirePayloadHash(hash: string): void {
   if (hash.length !== EMPTY_SHA256.length && !PAYLOAD_MODES.has(hash)) throw noPayloadHash(hash);
 }
 
@@ -300,7 +300,7 @@ function authenticatePresigned(request: HttpRequest, query: Query, options: Auth
     });
   }
 
-  demandSigned(request, signedHeaders);
+  requireSigned(request, signedHeaders);
   const hash =
     valueIn(query, "X-Amz-Content-Sha256") ?? request.headers.get("x-amz-content-sha256") ?? UNSIGNED_PAYLOAD;
   const rest = query.filter(([k]) => k !== "X-Amz-Signature");
@@ -319,7 +319,7 @@ function authenticatePresigned(request: HttpRequest, query: Query, options: Auth
     isSignedOtherwise(parts, request.rawQuery, { scope, date: dateText, key, signature });
   if (!isValid) throw mismatch(explained(parts, scope, dateText, signature));
 
-  demandSessionToken(found, sessionTokenOf(request, query));
+  requireSessionToken(found, sessionTokenOf(request, query));
   return {
     principal: found.principal,
     found,
@@ -350,7 +350,7 @@ function secondsFrom(text: string, isLink: () => boolean): number {
 }
 
 function authenticateV2(request: HttpRequest, query: Query, options: AuthOptions, hostBucket: string): Identity {
-  demandV2Allowed(options);
+  requireV2Allowed(options);
   const claim = claimV2(request.headers.get("authorization"), query);
   if (claim === null) throw invalidArgument("The signature, its access key or its date is missing.", "Authorization");
 
@@ -360,7 +360,7 @@ function authenticateV2(request: HttpRequest, query: Query, options: AuthOptions
   if (uncovered !== undefined) {
     throw new WireError("AccessDenied", `Signature Version 2 does not cover the query parameter ${uncovered}.`);
   }
-  demandCoveredV2(request);
+  requireCoveredV2(request);
 
   const found = identityOfKey(claim.accessKey, options);
   const { method, rawPath: path } = request;
@@ -368,7 +368,7 @@ function authenticateV2(request: HttpRequest, query: Query, options: AuthOptions
   const wanted = signaturesV2({ method, path, hostBucket, query, headers, date: date.text }, found.secretKey);
   if (!wanted.some((signature) => sameSignature(signature, claim.signature))) throw mismatch();
 
-  demandSessionToken(found, headers.get("x-amz-security-token"));
+  requireSessionToken(found, headers.get("x-amz-security-token"));
   const hash = headers.get("x-amz-content-sha256") ?? UNSIGNED_PAYLOAD;
   if (isSignedStream(hash)) throw new WireError("XAmzContentSHA256Mismatch", "Signed chunks need Signature Version 4.");
   return {
@@ -387,7 +387,7 @@ function authenticateV2(request: HttpRequest, query: Query, options: AuthOptions
  * Throws if a header that can change the request is not covered. Signature Version 2 covers only `x-amz-*`, so that
  * anyone who sees the request could add others.
  */
-function demandCoveredV2(request: HttpRequest): void {
+function requireCoveredV2(request: HttpRequest): void {
   for (const name of request.headers.keys()) {
     if (mustBeSigned(name) && !name.startsWith("x-amz-")) {
       throw new WireError("AccessDenied", `Signature Version 2 does not cover the header ${name}.`);
@@ -420,7 +420,7 @@ function dateOfV2(
   return { text, signedAtMs: ms };
 }
 
-function demandV2Allowed(options: AuthOptions): void {
+function requireV2Allowed(options: AuthOptions): void {
   if (!options.signatureV2) {
     throw new WireError("InvalidRequest", "The authorization mechanism is not supported. Use AWS4-HMAC-SHA256.");
   }
@@ -447,7 +447,7 @@ export function authenticateForm(fields: Fields, options: AuthOptions): Identity
     ? signerV4(fields, policy, options)
     : { ...signerV2(fields, policy, options), signedAtMs: null };
 
-  demandSessionToken(found, fields.get("x-amz-security-token"));
+  requireSessionToken(found, fields.get("x-amz-security-token"));
   return {
     principal: found.principal,
     found,
@@ -483,7 +483,7 @@ interface Signer {
 function signerV2(fields: Fields, policy: string, options: AuthOptions): Signer {
   const accessKey = fieldOf(fields, "AWSAccessKeyId");
   const signature = fieldOf(fields, "Signature");
-  demandV2Allowed(options);
+  requireV2Allowed(options);
 
   const found = identityOfKey(accessKey, options);
   if (!sameSignature(signatureV2(found.secretKey, policy), signature)) {
@@ -569,7 +569,7 @@ function mustBeSigned(name: string): boolean {
 }
 
 /** Throws unless the signature covers `host` and every header that can change what the request does. */
-function demandSigned(request: HttpRequest, signedHeaders: readonly string[]): void {
+function requireSigned(request: HttpRequest, signedHeaders: readonly string[]): void {
   let missing = signedHeaders.includes("host") ? "" : "host";
   for (const name of request.headers.keys()) {
     if (!mustBeSigned(name) || signedHeaders.includes(name)) continue;
@@ -594,7 +594,7 @@ function valueIn(query: Query, name: string): string | undefined {
 }
 
 /** Throws unless a temporary key comes with its session token and any other key without one. */
-export function demandSessionToken({ sessionToken }: FoundIdentity, given: string | undefined): void {
+export function requireSessionToken({ sessionToken }: FoundIdentity, given: string | undefined): void {
   if (sessionToken === null && given === undefined) return;
 
   const wanted = Buffer.from(sessionToken ?? "");

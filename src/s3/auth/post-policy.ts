@@ -127,7 +127,7 @@ function equalities(condition: unknown): Condition[] {
  * Throws AccessDenied unless the policy allows these fields. They must include the bucket, and the key as it will be
  * stored.
  */
-export function demandAllowed(policy: PostPolicy, fields: ReadonlyMap<string, string>, nowMs: number): void {
+export function requireAllowed(policy: PostPolicy, fields: ReadonlyMap<string, string>, nowMs: number): void {
   const deny = (why: string): WireError => new WireError("AccessDenied", `Invalid according to Policy: ${why}`);
   if (policy.expiresMs <= nowMs) throw deny("Policy expired.");
 

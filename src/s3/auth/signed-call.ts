@@ -9,7 +9,7 @@ import { readText } from "../../core/streams/read-whole.ts";
 import type { HttpRequest } from "../../http/server.ts";
 import type { ConditionValues } from "../../iam/policy/policy-text.ts";
 import type { FoundIdentity, Principal, RequestOrigin } from "../../iam/principal.ts";
-import { demandShortHeaders } from "../wire/header-bound.ts";
+import { requireShortHeaders } from "../wire/header-bound.ts";
 import { parseQuery } from "../wire/query.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { type AuthOptions, authenticate, forAnyRegion } from "./authenticate.ts";
@@ -40,7 +40,7 @@ export interface SignedCall {
 
 /** Authenticates a request. Anonymous requests and presigned URLs are refused. */
 export function signedCall(request: HttpRequest, options: AuthOptions): SignedCall {
-  demandShortHeaders(request.headers);
+  requireShortHeaders(request.headers);
 
   const query = parseQuery(request.rawQuery);
   const identity = authenticate(request, query, forAnyRegion(options)); // madmin signs for the region ""

@@ -135,11 +135,11 @@ export class ChunkedReader implements ByteSource {
     this.checkChunk();
     await this.trailer();
     this.state = "end";
-    await this.demandEnd();
+    await this.requireEnd();
   }
 
   /** Throws if anything follows the last chunk, except for a few line ends: minio-go sends one too many. */
-  private async demandEnd(): Promise<void> {
+  private async requireEnd(): Promise<void> {
     let bytes = 0;
     let rest = this.pending ?? (await this.options.source.next());
     this.pending = null;

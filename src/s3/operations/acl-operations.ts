@@ -24,7 +24,7 @@ import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
 import { versionIdFrom, versionIdHeader } from "../call/headers.ts";
 import { readDocument } from "../call/request-body.ts";
 import { type AclOwners, aclDocument, aclFromDocument, aclFromHeaders, GRANT_HEADERS } from "../rights/acl-document.ts";
-import { demandNotBlocked } from "../rights/authorize.ts";
+import { requireNotBlocked } from "../rights/authorize.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { ownershipFrom } from "./public-access.ts";
@@ -58,7 +58,7 @@ export async function putBucketAcl(call: Call): Promise<Reply> {
   const { bucket, settings, hasLists } = await bucketFound(call);
   const { owner } = settings;
   const acl = await requestedAcl(call, { owner, bucketOwner: owner });
-  await demandAccepted(call, acl, { settings, hasLists });
+  await requireAccepted(call, acl, { settings, hasLists });
 
   if (hasLists) {
     const documents = new Map<OwnDocument, Uint8Array>([["acl", bucketAclDocument(acl)]]);
@@ -98,7 +98,7 @@ export async function putObjectAcl(call: Call): Promise<Reply> {
 
   const owner = hasLists ? call.access.accountOf(current.owner) : settings.owner;
   const acl = await requestedAcl(call, { owner, bucketOwner: settings.owner });
-  await demandAccepted(call, acl, { settings, hasLists });
+  await requireAccepted(call, acl, { settings, hasLists });
   if (!hasLists) return reply(200);
 
   const written = await writeAcl(call.objects, requested, {
@@ -129,9 +129,9 @@ async function requestedAcl(call: Call, owners: AclOwners): Promise<Acl> {
  * Throws if the bucket does not accept the ACL. In a bucket without ACLs a private one is accepted, unless the bucket
  * itself turned ACLs off.
  */
-async function demandAccepted(call: Call, acl: Acl, { settings, hasLists }: Omit<Found, "bucket">): Promise<void> {
+async function requireAccepted(call: Call, acl: Acl, { settings, hasLists }: Omit<Found, "bucket">): Promise<void> {
   if (!hasLists && (!isPrivate(acl) || settings.ownership !== null)) throw notSupported();
-  if (isPublic(acl)) await demandNotBlocked(call, "BlockPublicAcls");
+  if (isPublic(acl)) await requireNotBlocked(call, "BlockPublicAcls");
 }
 
 function notSupported(): WireError {
@@ -169,7 +169,7 @@ export function ownOfNewBucket(call: Call): ReadonlyMap<OwnDocument, Uint8Array>
 }
 
 /** Throws BucketAlreadyExists if the existing bucket belongs to another account. */
-export async function demandOwnBucket(call: Call): Promise<void> {
+export async function requireOwnBucket(call: Call): Promise<void> {
   const { settings } = await bucketFound(call);
   if (call.access.hasAccounts && settings.owner !== call.access.principal.canonicalId) {
     throw new WireError("BucketAlreadyExists", S3_ERRORS.BucketAlreadyExists.message);
@@ -195,10 +195,10 @@ export async function aclOfNewVersion(call: Call): Promise<ReadonlyMap<string, U
   const owner = !hasLists || isGiven ? bucketOwner : writer;
 
   const requested = aclFromHeaders(call, accounts, { owner, bucketOwner });
-  if (requested !== null && isPublic(requested)) await demandNotBlocked(call, "BlockPublicAcls");
+  if (requested !== null && isPublic(requested)) await requireNotBlocked(call, "BlockPublicAcls");
 
   if (!hasLists) {
-    if (requested !== null) demandHarmless(call, settings, requested, canned);
+    if (requested !== null) requireHarmless(call, settings, requested, canned);
     return NO_ENTRIES;
   }
 
@@ -217,7 +217,7 @@ function ignoreAcl(call: Call, canned: string): typeof NO_ENTRIES {
  * Throws if a bucket without ACLs does not accept this one. A private ACL is accepted. Others are ignored if they are
  * canned and ACLs are off by the server's default. A bucket that turned ACLs off itself refuses them, as on AWS.
  */
-function demandHarmless(call: Call, settings: AccessSettings, requested: Acl, canned: string): void {
+function requireHarmless(call: Call, settings: AccessSettings, requested: Acl, canned: string): void {
   const isStrict = settings.ownership !== null;
   if (isPrivate(requested) && !(isStrict && canned === "private")) return;
   if (isStrict || canned === "") throw notSupported();

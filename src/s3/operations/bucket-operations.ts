@@ -24,13 +24,13 @@ import { denied } from "../auth/access.ts";
 import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
 import { checkTags, encodeTags, isoDate, versionIdFrom, versionIdHeader } from "../call/headers.ts";
 import { readDocument, readXmlRequest, xmlOf } from "../call/request-body.ts";
-import { demandTagging, onObject, visibleBuckets } from "../rights/authorize.ts";
+import { onObject, requireTagging, visibleBuckets } from "../rights/authorize.ts";
 import { ownerNode } from "../rights/owners.ts";
 import { S3_ERRORS, type S3Code } from "../wire/errors.ts";
 import { decodeTags } from "../wire/header-text.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { child, childrenOf, childText, parseXml, type XmlElement, type XmlNode, xmlDocument } from "../wire/xml.ts";
-import { demandOwnBucket, ownOfNewBucket } from "./acl-operations.ts";
+import { ownOfNewBucket, requireOwnBucket } from "./acl-operations.ts";
 import { publishBucketEvent } from "./event-operations.ts";
 import { decodeToken } from "./list-operations.ts";
 import { readThrough } from "./read-through.ts";
@@ -112,7 +112,7 @@ export async function createBucket(call: Call): Promise<Reply> {
   const document = await readDocument(call, DOCUMENT_BYTES_MAX);
   const root = document.length === 0 ? null : await xmlOf(call, document, "CreateBucketConfiguration");
   const constraint = root === null ? "" : (childText(root, "LocationConstraint") ?? "");
-  demandPlace(call.objects.region, constraint);
+  requirePlace(call.objects.region, constraint);
 
   const tagging = root === null ? null : await taggingOfNewBucket(call, root);
   const own = ownOfNewBucket(call);
@@ -122,7 +122,7 @@ export async function createBucket(call: Call): Promise<Reply> {
     publishBucketEvent(call, "s3:BucketCreated:*");
   } catch (error) {
     if (!(error instanceof Error && "code" in error && error.code === "BucketAlreadyOwnedByYou")) throw error;
-    await demandOwnBucket(call);
+    await requireOwnBucket(call);
 
     // In us-east-1 AWS lets an owner create a bucket again, unless the request has settings that would get lost. In all
     // other regions, and if no region is configured, it is an error.
@@ -135,7 +135,7 @@ export async function createBucket(call: Call): Promise<Reply> {
 }
 
 /** Throws unless the location constraint fits the server's region. AWS refuses the name us-east-1; MinIO takes it. */
-function demandPlace(region: string, constraint: string): void {
+function requirePlace(region: string, constraint: string): void {
   const isHere = region === "" || constraint === region;
   if (constraint === "" || isHere || (constraint === "EU" && region === "eu-west-1")) return;
 
@@ -156,9 +156,9 @@ async function taggingOfNewBucket(call: Call, root: XmlElement): Promise<Uint8Ar
   const tags = tagsOf(child(root, "Tags"));
   if (tags.length === 0) return null;
 
-  demandFewTags(tags);
+  requireFewTags(tags);
   checkTags(tags, BUCKET_TAGS_MAX);
-  await call.access.demand({ anyOf: ["s3:PutBucketTagging"], bucket: call.bucket, key: "", isNew: true });
+  await call.access.require({ anyOf: ["s3:PutBucketTagging"], bucket: call.bucket, key: "", isNew: true });
   return new TextEncoder().encode(xmlDocument("Tagging", [tagSet(tags)]));
 }
 
@@ -254,7 +254,7 @@ export async function getObjectTagging(call: Call): Promise<Reply | null> {
 
 export async function putObjectTagging(call: Call): Promise<Reply> {
   const tags = await readTags(call);
-  await demandTagging(call, tags);
+  await requireTagging(call, tags);
   checkTags(tags, OBJECT_TAGS_MAX);
   return await setTags(call, encodeTags(tags), 200);
 }
@@ -284,7 +284,7 @@ export async function getBucketTagging(call: Call): Promise<Reply> {
   return reply(200, { "Content-Type": "application/xml" }, document);
 }
 
-function demandFewTags(tags: readonly unknown[]): void {
+function requireFewTags(tags: readonly unknown[]): void {
   if (tags.length > BUCKET_TAGS_MAX) {
     throw new WireError("BadRequest", `Bucket tag count cannot be greater than ${BUCKET_TAGS_MAX}`);
   }
@@ -292,7 +292,7 @@ function demandFewTags(tags: readonly unknown[]): void {
 
 export async function putBucketTagging(call: Call): Promise<Reply> {
   const tags = await readTags(call);
-  demandFewTags(tags);
+  requireFewTags(tags);
   checkTags(tags, BUCKET_TAGS_MAX);
 
   const document = tags.length === 0 ? "" : xmlDocument("Tagging", [tagSet(tags)]);

@@ -28,7 +28,7 @@ const KEY_LENGTH_MAX = 1024;
 const NAMES = z.array(z.string().min(1).max(KEY_LENGTH_MAX)).min(1);
 
 export async function downloadArchive(call: Call): Promise<null> {
-  demandSignedForm(call);
+  requireSignedForm(call);
 
   const document = await readDocument(call, FORM_BYTES_MAX);
   const form = new URLSearchParams(Buffer.from(document).toString());
@@ -49,7 +49,7 @@ export async function downloadArchive(call: Call): Promise<null> {
 }
 
 /** The form selects the objects. Whoever sees a presigned URL could otherwise post it again for any others. */
-function demandSignedForm({ identity: { payload } }: Call): void {
+function requireSignedForm({ identity: { payload } }: Call): void {
   if (payload.kind !== "plain" || payload.sha256 === null) {
     throw new WireError("AccessDenied", "The signature must cover the SHA-256 of the form.");
   }

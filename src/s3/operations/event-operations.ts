@@ -9,7 +9,7 @@ import type { VersionInfo } from "../../object/context/types.ts";
 import { FeedLimitError } from "../../observe/live/feed.ts";
 import { type Call, type Reply, reply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";
-import { demandSomeEvents, visibleEvents } from "../rights/visible-events.ts";
+import { requireSomeEvents, visibleEvents } from "../rights/visible-events.ts";
 import { parseQuery } from "../wire/query.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
 
@@ -36,7 +36,7 @@ export async function listenForEvents(call: Call): Promise<null> {
   }
   const keepAlive =
     ping === undefined ? { text: " ", everyMs: 500 } : { text: '{"Records":null}\n', everyMs: Number(ping) * 1000 };
-  await demandSomeEvents(call);
+  await requireSomeEvents(call);
 
   const { clock } = call.objects;
   const { listeners } = call.notifier;

@@ -111,7 +111,7 @@ async function extractAll(call: Call, archive: TarReader, options: Options): Pro
 async function store(call: Call, member: TarMember, options: Options): Promise<void> {
   const key = keyOf(member, options.prefix);
   checkKey(key);
-  const by = await call.callerFor(() => call.access.demand(onObject("s3:PutObject", call.bucket, key, "")));
+  const by = await call.callerFor(() => call.access.require(onObject("s3:PutObject", call.bucket, key, "")));
 
   const fields = new Map(
     [...member.records]

@@ -11,7 +11,7 @@ import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
 import { versionIdFrom, versionIdHeader } from "../call/headers.ts";
 import { retentionFrom } from "../call/lock-headers.ts";
 import { hasBodyDigest, readXmlRequest } from "../call/request-body.ts";
-import { demandLock, isBypassRequested } from "../rights/authorize.ts";
+import { isBypassRequested, requireLock } from "../rights/authorize.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { child, childText, xmlDocument } from "../wire/xml.ts";
@@ -43,14 +43,14 @@ export async function getObjectRetention(call: Call): Promise<Reply> {
 }
 
 export async function putObjectRetention(call: Call): Promise<Reply> {
-  demandDigest(call);
+  requireDigest(call);
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "Retention");
   const mode = childText(root, "Mode");
   const date = childText(root, "RetainUntilDate");
   const isEmpty = mode === undefined && date === undefined;
   const retention = isEmpty ? null : retentionFrom(mode, date, "MalformedXML");
 
-  await demandLock(call, "s3:PutObjectRetention", {
+  await requireLock(call, "s3:PutObjectRetention", {
     "x-amz-object-lock-mode": mode,
     "x-amz-object-lock-retain-until-date": date,
   });
@@ -75,12 +75,12 @@ export async function getObjectLegalHold(call: Call): Promise<Reply> {
 }
 
 export async function putObjectLegalHold(call: Call): Promise<Reply> {
-  demandDigest(call);
+  requireDigest(call);
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "LegalHold");
   const hold = child(root, "Status")?.text.trim();
   if (hold !== "ON" && hold !== "OFF") throw new WireError("MalformedXML", "The status must be ON or OFF.");
 
-  await demandLock(call, "s3:PutObjectLegalHold", { "x-amz-object-lock-legal-hold": hold });
+  await requireLock(call, "s3:PutObjectLegalHold", { "x-amz-object-lock-legal-hold": hold });
   const result = await putLegalHold(call.objects, { ...versionOf(call), legalHold: hold });
   return reply(200, { "x-amz-version-id": versionIdHeader(result) });
 }
@@ -95,7 +95,7 @@ function versionOf(call: Call): TaggingRequest {
   };
 }
 
-function demandDigest(call: Call): void {
+function requireDigest(call: Call): void {
   if (!hasBodyDigest(call)) {
     throw new WireError("MissingContentMD5", "Missing required header for this request: Content-Md5 or a checksum.");
   }

@@ -59,7 +59,7 @@ import { lockFrom } from "../call/lock-headers.ts";
 import { refuseChosenVersion } from "../call/replica.ts";
 import { readXmlRequest, requestBody } from "../call/request-body.ts";
 import { isVeeamDocument, veeamDocument } from "../call/veeam-documents.ts";
-import { demandDeletion, isBypassRequested, onObject } from "../rights/authorize.ts";
+import { isBypassRequested, onObject, requireDeletion } from "../rights/authorize.ts";
 import { errorCodeOf, errorMessageOf } from "../wire/error-reply.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { child, childrenOf, childText, type XmlNode, xmlDocument } from "../wire/xml.ts";
@@ -427,7 +427,7 @@ async function deleteBelow(call: Call): Promise<Reply> {
     bucket: call.bucket,
     key: call.key,
     by: call,
-    demand: (key, versionId) => demandDeletion(call, key, versionId),
+    demand: (key, versionId) => requireDeletion(call, key, versionId),
   });
   return reply(204);
 }
@@ -536,7 +536,7 @@ async function authorizedDeletion(call: Call, entry: DeleteEntry): Promise<Delet
 
   const key = call.keyOf(entry.key);
   checkKey(key);
-  const by = await call.callerFor(() => demandDeletion(call, key, versionId, entry.etag));
+  const by = await call.callerFor(() => requireDeletion(call, key, versionId, entry.etag));
 
   const version = versionId === undefined ? {} : { versionId };
   return { bucket: call.bucket, key, by, conditions, bypassGovernance: isBypassRequested(call), ...version };

@@ -15,7 +15,7 @@ import { policyTarget } from "../../object/buckets.ts";
 import { bucketOf } from "../../object/context/context.ts";
 import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
 import { readDocument } from "../call/request-body.ts";
-import { demandNotBlocked } from "../rights/authorize.ts";
+import { requireNotBlocked } from "../rights/authorize.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { xmlDocument } from "../wire/xml.ts";
@@ -39,7 +39,7 @@ export async function putBucketPolicy(call: Call): Promise<Reply> {
   if (hasNoStatements(document)) return await deleteBucketPolicy(call);
 
   const policy = checkedPolicy(document, call.bucket);
-  if (isPublicPolicy(policy)) await demandNotBlocked(call, "BlockPublicPolicy");
+  if (isPublicPolicy(policy)) await requireNotBlocked(call, "BlockPublicPolicy");
   await storePolicy(call, bucket, minioReads(policy) ? { minio: document } : { own: document });
   return reply(204);
 }
@@ -80,7 +80,7 @@ export async function getBucketPolicyStatus(call: Call): Promise<Reply> {
 function checkedPolicy(document: Uint8Array, bucket: string): Policy {
   try {
     const policy = parsePolicy(document, "resource");
-    for (const statement of policy.statements) demandOwnResources(statement, bucket);
+    for (const statement of policy.statements) requireOwnResources(statement, bucket);
     lintPolicy(policy, JSON.parse(new TextDecoder().decode(document)));
     return policy;
   } catch (cause) {
@@ -90,7 +90,7 @@ function checkedPolicy(document: Uint8Array, bucket: string): Policy {
 }
 
 /** Throws MalformedPolicy unless every resource is in this bucket and every action applies to one of the resources. */
-function demandOwnResources({ resources, actionNames, actions }: Statement, bucket: string): void {
+function requireOwnResources({ resources, actionNames, actions }: Statement, bucket: string): void {
   const sources = (resources?.list ?? []).map(({ source }) => source);
   const whole = `arn:aws:s3:::${bucket}`;
   if (!sources.every((source) => source === whole || source.startsWith(`${whole}/`) || reaches(source, whole))) {

@@ -8,7 +8,7 @@ import { HeldSource, readWhole } from "../../core/streams/read-whole.ts";
 import type { HttpRequest } from "../../http/server.ts";
 import { putObject as put } from "../../object/put-object.ts";
 import { authenticateForm } from "../auth/authenticate.ts";
-import { demandAllowed, type PostPolicy, parsePostPolicy } from "../auth/post-policy.ts";
+import { type PostPolicy, parsePostPolicy, requireAllowed } from "../auth/post-policy.ts";
 import { type Call, type PostedForm, type RawBody, type Reply, reply, xmlReply } from "../call/call.ts";
 import { encryptionHeaders } from "../call/encryption-headers.ts";
 import {
@@ -84,7 +84,7 @@ export async function asPut(
 
   const policyText = fields.get("policy");
   const policy = policyText === undefined ? null : parsePostPolicy(policyText);
-  if (policy !== null) demandAllowed(policy, fields, auth.nowMs());
+  if (policy !== null) requireAllowed(policy, fields, auth.nowMs());
 
   const headers = headersOf(request.headers, fields);
   const file = await measured(form, Number(length), policy);

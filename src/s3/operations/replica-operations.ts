@@ -47,7 +47,7 @@ import {
 } from "../call/replica.ts";
 import { requestBody } from "../call/request-body.ts";
 import { hasAcl } from "../rights/operation-rights.ts";
-import { demandSignedReplication, senderOf } from "../rights/replica-rights.ts";
+import { requireSignedReplication, senderOf } from "../rights/replica-rights.ts";
 import { invalidArgument, WireError } from "../wire/wire-error.ts";
 import { xmlDocument } from "../wire/xml.ts";
 import { completeWith, uploadCreated, uploadPartWith } from "./multipart-operations.ts";
@@ -58,7 +58,7 @@ import { completeWith, uploadCreated, uploadPartWith } from "./multipart-operati
  */
 export function replicated(handler: (call: Call) => Promise<Reply>): Operation["run"] {
   return async (call) => {
-    demandSignedReplication(call);
+    requireSignedReplication(call);
     refuseUnsupported(call);
     if (hasAcl(call)) throw unobeyed("an access control list");
 

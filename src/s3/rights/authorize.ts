@@ -15,14 +15,14 @@ import { decodeTags } from "../wire/header-text.ts";
 /** Throws AccessDenied unless the caller may use the operation. */
 export async function authorize(operation: Operation, call: Call): Promise<void> {
   const expected = call.parameter(EXPECTED_OWNER);
-  if (expected !== undefined) await demandExpectedOwner(call, expected, call.bucket);
+  if (expected !== undefined) await requireExpectedOwner(call, expected, call.bucket);
 
   if (operation.hasSource) {
     const source = copySourceOf(call);
     const { bucket, key } = source;
     call.access.values.setCopySource(`${bucket}/${key}`);
     if (operation.makesVersion) await seeCopiedTags(call, source);
-    await demandExpectedOwner(call, call.parameter("x-amz-source-expected-bucket-owner"), bucket);
+    await requireExpectedOwner(call, call.parameter("x-amz-source-expected-bucket-owner"), bucket);
   }
 
   if (call.access.mayEverything) return;
@@ -64,7 +64,7 @@ export async function requestsLock(call: Call): Promise<boolean> {
  * Authorizes PutObjectRetention or PutObjectLegalHold after the body is read, if policies have conditions on what it
  * sets. `lock` has the values by the names of the corresponding headers.
  */
-export async function demandLock(
+export async function requireLock(
   call: Call,
   action: "s3:PutObjectRetention" | "s3:PutObjectLegalHold",
   lock: Readonly<Record<string, string | undefined>>,
@@ -74,15 +74,15 @@ export async function demandLock(
 
   await call.require(async () => {
     if (!(await requestsLock(call))) return;
-    await call.access.demand(onObject(action, call.bucket, call.key, call.query.get("versionId")));
+    await call.access.require(onObject(action, call.bucket, call.key, call.query.get("versionId")));
     if (action === "s3:PutObjectRetention") {
-      for (const wanted of onBypass(call, call.key)) await call.access.demand(wanted);
+      for (const wanted of onBypass(call, call.key)) await call.access.require(wanted);
     }
   });
 }
 
 /** Throws AccessDenied if the bucket blocks public access of this kind. That holds for root, too. */
-export async function demandNotBlocked(call: Call, kind: "BlockPublicAcls" | "BlockPublicPolicy"): Promise<void> {
+export async function requireNotBlocked(call: Call, kind: "BlockPublicAcls" | "BlockPublicPolicy"): Promise<void> {
   await call.require(async () => {
     const bucket = await call.access.bucket(call.bucket);
     if (bucket !== null && call.access.settings(bucket).block?.[kind] === true) throw denied();
@@ -102,7 +102,7 @@ export function isAuthorized(operation: Operation, call: Call): boolean {
 }
 
 /** Throws AccessDenied if the bucket belongs to another account than the client expects. */
-async function demandExpectedOwner(call: Call, expected: string | undefined, bucket: string): Promise<void> {
+async function requireExpectedOwner(call: Call, expected: string | undefined, bucket: string): Promise<void> {
   if (expected === undefined || bucket === "") return;
   const owner = await call.access.ownerOf(bucket);
   if (owner !== null && owner !== expected) throw denied();
@@ -140,7 +140,7 @@ export function onBypass(call: Call, key: string): Wanted[] {
 }
 
 /** Throws unless the caller may delete this key, as one of several in a request. `etag` is the deletion's condition. */
-export async function demandDeletion(
+export async function requireDeletion(
   call: Call,
   key: string,
   versionId: string | undefined,
@@ -148,15 +148,15 @@ export async function demandDeletion(
 ): Promise<void> {
   const headers = { "if-match": etag };
   for (const wanted of [onObject("s3:DeleteObject", call.bucket, key, versionId), ...onBypass(call, key)]) {
-    await call.access.demand({ ...wanted, versionId, headers });
+    await call.access.require({ ...wanted, versionId, headers });
   }
 }
 
 /** Authorizes PutObjectTagging after the body is read, because policies can have conditions on its tags. */
-export async function demandTagging(call: Call, tags: readonly (readonly [string, string])[]): Promise<void> {
+export async function requireTagging(call: Call, tags: readonly (readonly [string, string])[]): Promise<void> {
   call.access.values.setRequestTags(tags);
   await call.require(() =>
-    call.access.demand(onObject("s3:PutObjectTagging", call.bucket, call.key, call.query.get("versionId"))),
+    call.access.require(onObject("s3:PutObjectTagging", call.bucket, call.key, call.query.get("versionId"))),
   );
 }
 

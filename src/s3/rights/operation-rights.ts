@@ -87,15 +87,15 @@ export const toDownloadSome: Rights = ({ access }) => {
   return [];
 };
 
-/** Leaves the decision to the handler (`demandTagging`) if policies have conditions on the new tags. */
+/** Leaves the decision to the handler (`requireTagging`) if policies have conditions on the new tags. */
 export const toTag: Rights = async (call, operation) =>
   (await requestsTags(call)) ? [] : onKey(call, operation, call.key);
 
-/** Leaves the decision to the handler (`demandLock`) if policies have conditions on the new legal hold. */
+/** Leaves the decision to the handler (`requireLock`) if policies have conditions on the new legal hold. */
 export const toHold: Rights = async (call, operation) =>
   (await requestsLock(call)) ? [] : onKey(call, operation, call.key);
 
-/** Leaves the decision to the handler (`demandLock`) if policies have conditions on the new retention. */
+/** Leaves the decision to the handler (`requireLock`) if policies have conditions on the new retention. */
 export const toRetain: Rights = async (call, operation) =>
   (await requestsLock(call)) ? [] : [...onKey(call, operation, call.key), ...onBypass(call, call.key)];
 

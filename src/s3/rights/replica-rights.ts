@@ -66,7 +66,7 @@ function toWrite(call: Call): Wanted {
  * Throws AccessDenied unless the signature covers the headers of replication. Otherwise the holder of a presigned URL
  * could add them, and use the signer's right to replicate: to backdate a version, or to pass a GOVERNANCE retention.
  */
-export function demandSignedReplication({ identity, request }: Call): void {
+export function requireSignedReplication({ identity, request }: Call): void {
   if (identity.isPresigned || identity.signatureVersion !== "AWS4-HMAC-SHA256") throw denied();
 
   const signed = /SignedHeaders=([^,\s]*)/.exec(request.headers.get("authorization") ?? "")?.[1]?.split(";") ?? [];
@@ -79,7 +79,7 @@ export function demandSignedReplication({ identity, request }: Call): void {
  * Throws NoSuchBucket if a peer site means an earlier or a later bucket of this name. Otherwise versions would pass
  * between a removed bucket and its successor while only one of the two sites knows of the change.
  */
-export async function demandSameBucket({ access, request, objects, bucket }: Call): Promise<void> {
+export async function requireSameBucket({ access, request, objects, bucket }: Call): Promise<void> {
   if (!access.isSitePeer) return;
 
   const { metadata } = await bucketOf(objects, bucket);

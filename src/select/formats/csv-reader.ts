@@ -178,7 +178,7 @@ export class CsvReader {
         if (at + 1 >= text.length && !this.ended) return null; // another quote may follow
         if (escapeCharacter !== quote || text[at + 1] !== quote) {
           value += text.slice(start, at);
-          this.demandOneLine(value);
+          this.requireOneLine(value);
           return { value, next: at + 1 };
         }
         value += text.slice(start, at + 1);
@@ -191,7 +191,7 @@ export class CsvReader {
     return null;
   }
 
-  private demandOneLine(value: string): void {
+  private requireOneLine(value: string): void {
     if (this.format.allowQuotedRecordDelimiter || !value.includes(this.format.recordDelimiter)) return;
     throw new SelectError(
       "CSVEscapingRecordDelimiter",

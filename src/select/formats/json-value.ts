@@ -29,7 +29,7 @@ export function jsonError(): SelectError {
 export function parseJson(text: string): Value {
   const parser = new JsonText(text);
   const value = parser.value(0);
-  parser.demandEnd();
+  parser.requireEnd();
   return value;
 }
 
@@ -52,7 +52,7 @@ class JsonText {
 
   constructor(private readonly text: string) {}
 
-  demandEnd(): void {
+  requireEnd(): void {
     this.skipBlanks();
     if (this.at < this.text.length) throw jsonError();
   }
