@@ -93,23 +93,23 @@ function isThere(state: IamState, kind: MappingKind, name: string): boolean {
   return true;
 }
 
-export interface Target {
+export interface PolicyHolder {
   /** "ldap-group" is a group that only the LDAP server knows. Its policies are stored with those of other groups. */
   readonly kind: MappingKind | "ldap-group";
   readonly name: string;
 }
 
-function mappingOf({ kind }: Target): MappingKind {
+function mappingOf({ kind }: PolicyHolder): MappingKind {
   return kind === "ldap-group" ? "group" : kind;
 }
 
 /** Returns the names of the policies attached directly to a user or group. */
-export function attachedTo(state: IamState, target: Target): readonly string[] {
+export function attachedTo(state: IamState, target: PolicyHolder): readonly string[] {
   return state.mapped(mappingOf(target), target.name);
 }
 
 /** Replaces the attached policies. An empty list detaches all. */
-export async function setAttached(iam: IamWriter, target: Target, names: readonly string[]): Promise<void> {
+export async function setAttached(iam: IamWriter, target: PolicyHolder, names: readonly string[]): Promise<void> {
   await iam.change(async (change) => {
     const { state } = change;
     requireTarget(iam, state, target);
@@ -121,7 +121,7 @@ export async function setAttached(iam: IamWriter, target: Target, names: readonl
 /** Attaches or detaches policies. Returns those that changed, and throws NoChange if there are none. */
 export async function changeAttached(
   iam: IamWriter,
-  target: Target,
+  target: PolicyHolder,
   names: readonly string[],
   how: "attach" | "detach",
 ): Promise<readonly string[]> {
@@ -141,14 +141,14 @@ export async function changeAttached(
 }
 
 /** Like `setAttached`, but checks nothing. An import may name a user or group that does not exist. */
-export async function putAttached(change: IamChange, target: Target, policies: readonly string[]): Promise<void> {
+export async function putAttached(change: IamChange, target: PolicyHolder, policies: readonly string[]): Promise<void> {
   const user = target.kind === "user" ? change.state.identities.user.get(target.name) : undefined;
   const userId = user === undefined ? undefined : (user.userId ?? "");
   const updatedNs = change.options.clock.nowNs();
   await change.putMapping(mappingOf(target), target.name, { policies, userId, updatedNs });
 }
 
-function requireTarget(iam: IamWriter, state: IamState, { kind, name }: Target): void {
+function requireTarget(iam: IamWriter, state: IamState, { kind, name }: PolicyHolder): void {
   if (kind === "user") requireUser(iam, state, name);
   else if (kind === "group") requireGroup(state, name);
 }

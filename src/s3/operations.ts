@@ -8,7 +8,7 @@
 
 import { RANGE_QUERY } from "../replication/comparison/key-range.ts";
 import { WRITE_OFFSET } from "./call/headers.ts";
-import type { Operation, OperationFacts, Target } from "./call/operation.ts";
+import type { Operation, OperationFacts, OperationTarget } from "./call/operation.ts";
 import { isReplicated } from "./call/replica.ts";
 import { getBucketAcl, getObjectAcl, putBucketAcl, putObjectAcl } from "./operations/acl-operations.ts";
 import { deleteBucketEncryption, putBucketEncryption } from "./operations/bucket-encryption.ts";
@@ -128,7 +128,13 @@ import { toReplicate } from "./rights/replica-rights.ts";
 /** Columns of a row that differ from the defaults in `op`. */
 type Columns = Partial<Pick<Operation, "query" | "header" | "action" | "rights"> & OperationFacts>;
 
-function op(name: string, method: string, target: Target, run: Operation["run"], columns: Columns = {}): Operation {
+function op(
+  name: string,
+  method: string,
+  target: OperationTarget,
+  run: Operation["run"],
+  columns: Columns = {},
+): Operation {
   return {
     name,
     method,
@@ -398,13 +404,13 @@ export const OPERATIONS: readonly Operation[] = [
 ];
 
 /** The rows grouped by target and method, so that a request is compared with few of them. */
-const ROWS: Readonly<Record<Target, ReadonlyMap<string, readonly Operation[]>>> = {
+const ROWS: Readonly<Record<OperationTarget, ReadonlyMap<string, readonly Operation[]>>> = {
   service: rowsOf("service"),
   bucket: rowsOf("bucket"),
   object: rowsOf("object"),
 };
 
-function rowsOf(target: Target): Map<string, Operation[]> {
+function rowsOf(target: OperationTarget): Map<string, Operation[]> {
   return Map.groupBy(
     OPERATIONS.filter((operation) => operation.target === target),
     ({ method }) => method,
@@ -448,7 +454,7 @@ const HARMLESS = /^(x-id|versionId|X-Amz-.*|AWSAccessKeyId|Signature|Expires|res
  * is so for known sub-resources and for keys without a value. Other keys with a value are headers of a presigned URL
  * (`If-None-Match=*`) or the client's own. They are ignored, as on AWS and MinIO.
  */
-function mayMeanMore(target: Target, key: string, value: string): boolean {
+function mayMeanMore(target: OperationTarget, key: string, value: string): boolean {
   if (HARMLESS.test(key)) return false;
   return value === "" || key === "partNumber" || SUB_RESOURCES[target].has(key);
 }
@@ -457,13 +463,13 @@ function mayMeanMore(target: Target, key: string, value: string): boolean {
  * Sub-resources by target. A plain GET, HEAD or POST ignores unknown query keys, but must not answer a request for one
  * of these.
  */
-const SUB_RESOURCES: Readonly<Record<Target, ReadonlySet<string>>> = {
+const SUB_RESOURCES: Readonly<Record<OperationTarget, ReadonlySet<string>>> = {
   service: new Set(),
   bucket: subResourcesOf("bucket"),
   object: subResourcesOf("object"),
 };
 
-function subResourcesOf(target: Target): ReadonlySet<string> {
+function subResourcesOf(target: OperationTarget): ReadonlySet<string> {
   const keys = OPERATIONS.filter((o) => o.target === target).flatMap((o) => o.query);
   return new Set(keys.filter((key) => !key.includes("=") && key !== "partNumber"));
 }
@@ -474,7 +480,7 @@ function subResourcesOf(target: Target): ReadonlySet<string> {
  */
 export function findOperation(
   method: string,
-  target: Target,
+  target: OperationTarget,
   query: ReadonlyMap<string, string>,
   headers: ReadonlyMap<string, string>,
 ): Operation | "not-implemented" | null {
@@ -498,7 +504,7 @@ export function findOperation(
 }
 
 /** Whether a request that only fits a row without query keys may mean an operation that has no row. */
-function namesOtherOperation(method: string, target: Target, query: ReadonlyMap<string, string>): boolean {
+function namesOtherOperation(method: string, target: OperationTarget, query: ReadonlyMap<string, string>): boolean {
   const isWrite = method === "PUT" || method === "DELETE";
   for (const [key, value] of query) {
     if (isWrite ? mayMeanMore(target, key, value) : SUB_RESOURCES[target].has(key)) return true;

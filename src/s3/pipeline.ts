@@ -18,7 +18,7 @@ import { denied } from "./auth/access.ts";
 import { type AuthOptions, authenticate, forAnyRegion, type Identity } from "./auth/authenticate.ts";
 import type { Call, PostedForm } from "./call/call.ts";
 import { withoutLeadingSlashes } from "./call/headers.ts";
-import type { Operation, Target } from "./call/operation.ts";
+import type { Operation, OperationTarget } from "./call/operation.ts";
 import { type CallDeps, type CallFacts, RequestCall } from "./call/request-call.ts";
 import { corsHeaders, preflight } from "./operations/cors.ts";
 import { validatorHeaders } from "./operations/object-operations.ts";
@@ -26,7 +26,7 @@ import { asPut } from "./operations/post-object.ts";
 import { findOperation } from "./operations.ts";
 import { authorize, isAuthorized, missingKeySeenBy } from "./rights/authorize.ts";
 import { BUCKET_GENERATION, requireSameBucket } from "./rights/replica-rights.ts";
-import { serveWebsite, siteOf, type Visit } from "./website.ts";
+import { serveWebsite, siteOf, type WebsiteVisit } from "./website.ts";
 import { errorCodeOf, errorDocument, errorMessageOf, errorStatusOf } from "./wire/error-reply.ts";
 import { S3_ERRORS, type S3Code } from "./wire/errors.ts";
 import { requireShortHeaders } from "./wire/header-bound.ts";
@@ -121,7 +121,11 @@ class S3Surface implements Surface {
   }
 
   /** Serves a request from a page of another origin, a preflight request or a website's visitor. */
-  private async serveBrowser(pairs: Pairs, query: ReadonlyMap<string, string>, target: Target): Promise<number> {
+  private async serveBrowser(
+    pairs: Pairs,
+    query: ReadonlyMap<string, string>,
+    target: OperationTarget,
+  ): Promise<number> {
     const { options, served, place } = this;
     const { request, response } = served.exchange;
     const bucket = request.headers.has("origin") ? await bucketOfBrowser(options, place) : null;
@@ -140,7 +144,7 @@ class S3Surface implements Surface {
     return await serveWebsite(visitOf(options, served, facts));
   }
 
-  private async operate(pairs: Pairs, query: ReadonlyMap<string, string>, target: Target): Promise<number> {
+  private async operate(pairs: Pairs, query: ReadonlyMap<string, string>, target: OperationTarget): Promise<number> {
     const { options, served, commonHeaders } = this;
     const { exchange } = served;
     const { request, response } = exchange;
@@ -256,7 +260,7 @@ function authOf(options: Serving, operation: Operation | null): AuthOptions {
 function noOperation(
   found: ReturnType<typeof findOperation>,
   method: string,
-  target: Target,
+  target: OperationTarget,
   query: ReadonlyMap<string, string>,
 ): WireError {
   const notAllowed = (resourceType: string): WireError =>
@@ -316,7 +320,7 @@ function visitOf(
     requestId: string;
     commonHeaders: HeaderList;
   },
-): Visit {
+): WebsiteVisit {
   const { request, response } = served.exchange;
   const { place, commonHeaders } = facts;
   const identity = authenticate(request, facts.pairs, options.auth, place.hostBucket);
@@ -367,7 +371,7 @@ function placeOf(rawPath: string, host: string, { domains, websiteDomains, drops
   return { bucket, key: dropsLeadingSlashes ? withoutLeadingSlashes(key) : key, hostBucket: "", isSite: false };
 }
 
-function targetOf({ bucket, key }: Place): Target {
+function targetOf({ bucket, key }: Place): OperationTarget {
   if (bucket === "") return "service";
   return key === "" ? "bucket" : "object";
 }

@@ -22,7 +22,7 @@ import { WireError } from "./wire/wire-error.ts";
 
 const ERROR_PAGE_BYTES_MAX = 1024 * 1024;
 
-export interface Visit {
+export interface WebsiteVisit {
   readonly bucket: string;
   /** The requested path without its leading slash. "" is the site's root. */
   readonly key: string;
@@ -42,7 +42,7 @@ export function siteOf(host: string, domains: readonly string[]): string {
 }
 
 /** Serves the request and returns the status. */
-export async function serveWebsite(visit: Visit): Promise<number> {
+export async function serveWebsite(visit: WebsiteVisit): Promise<number> {
   const { method } = visit.request;
   if (method !== "GET" && method !== "HEAD") {
     throw new WireError("MethodNotAllowed", "The specified method is not allowed against this resource.");
@@ -80,7 +80,7 @@ export async function serveWebsite(visit: Visit): Promise<number> {
   }
 }
 
-async function siteDocument(visit: Visit): Promise<Website> {
+async function siteDocument(visit: WebsiteVisit): Promise<Website> {
   const bucket = await visit.objects.buckets.get(visit.bucket);
   if (bucket === null) {
     throw new ObjectError("NoSuchBucket", "The specified bucket does not exist", { bucket: visit.bucket });
@@ -91,20 +91,20 @@ async function siteDocument(visit: Visit): Promise<Website> {
   return site;
 }
 
-async function redirect(visit: Visit, to: WebsiteRedirect, prefix: string): Promise<number> {
+async function redirect(visit: WebsiteVisit, to: WebsiteRedirect, prefix: string): Promise<number> {
   const host = visit.request.headers.get("host") ?? "";
   const location = locationOf(to, { key: visit.key, host, isTls: visit.request.isTls, prefix });
   await visit.response.send(to.code, [["Location", location], ...visit.commonHeaders], "");
   return to.code;
 }
 
-async function toFolder(visit: Visit): Promise<number> {
+async function toFolder(visit: WebsiteVisit): Promise<number> {
   const path = visit.key.split("/").map(encodeURIComponent).join("/");
   await visit.response.send(302, [["Location", `/${path}/`], ...visit.commonHeaders], "");
   return 302;
 }
 
-async function canRead(visit: Visit, key: string): Promise<boolean> {
+async function canRead(visit: WebsiteVisit, key: string): Promise<boolean> {
   try {
     await using _ = await open(visit, key);
     return true;
@@ -115,18 +115,18 @@ async function canRead(visit: Visit, key: string): Promise<boolean> {
 }
 
 /** Returns the redirect location in the object's metadata, or null. */
-async function redirectOf(visit: Visit, key: string): Promise<string | null> {
+async function redirectOf(visit: WebsiteVisit, key: string): Promise<string | null> {
   await using opened = await open(visit, key);
   return opened.info.metadata.get(REDIRECT_LOCATION_KEY) ?? null;
 }
 
-async function open(visit: Visit, key: string): Promise<Awaited<ReturnType<typeof openObject>>> {
+async function open(visit: WebsiteVisit, key: string): Promise<Awaited<ReturnType<typeof openObject>>> {
   const { bucket, objects } = visit;
   await visit.callFor(key);
   return await openObject(objects, { bucket, key, conditions: {} });
 }
 
-async function errorPage(visit: Visit, key: string, status: number): Promise<void> {
+async function errorPage(visit: WebsiteVisit, key: string, status: number): Promise<void> {
   await using opened = await open(visit, key);
   const { sizeBytes, metadata } = opened.info;
   if (sizeBytes > ERROR_PAGE_BYTES_MAX) throw new WireError("EntityTooLarge", "The website's error page is too large.");

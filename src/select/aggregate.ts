@@ -4,7 +4,7 @@
  */
 import { calculate, floatOf, type Numeric, numericOf } from "./values/arithmetic.ts";
 import { SelectError } from "./values/errors.ts";
-import type { Evaluate, Row } from "./values/row.ts";
+import type { Evaluate, InputRow } from "./values/row.ts";
 import type { AggregateName } from "./values/statement.ts";
 import { compareValues, Float, parseNumber, type Value } from "./values/value.ts";
 
@@ -20,7 +20,7 @@ export class Aggregate {
     private readonly untyped: boolean,
   ) {}
 
-  add(row: Row): void {
+  add(row: InputRow): void {
     if (this.argument === null) {
       this.count++;
       return;

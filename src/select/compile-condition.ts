@@ -5,7 +5,7 @@
 import { SelectError } from "./values/errors.ts";
 import { likeMatcher } from "./values/like.ts";
 import type { Evaluate } from "./values/row.ts";
-import type { Comparison, Expression } from "./values/statement.ts";
+import type { ComparisonOperator, Expression } from "./values/statement.ts";
 import { compareValues, equalValues, isAbsent, isNumeric, parseNumber, type Value } from "./values/value.ts";
 
 type Of<K extends Expression["kind"]> = Extract<Expression, { readonly kind: K }>;
@@ -18,7 +18,7 @@ export function truthOf(value: Value): boolean | null {
   throw new SelectError("InvalidDataType", "The SQL expression has a condition that is neither true nor false.");
 }
 
-const HOLDS: Readonly<Record<Comparison, (order: number) => boolean>> = {
+const HOLDS: Readonly<Record<ComparisonOperator, (order: number) => boolean>> = {
   "=": (order) => order === 0,
   "<>": (order) => order !== 0,
   "<": (order) => order < 0,
@@ -28,9 +28,14 @@ const HOLDS: Readonly<Record<Comparison, (order: number) => boolean>> = {
 };
 
 /** The result for values that are not comparable. For the other operators it is unknown. */
-const ON_MISMATCH: Readonly<Partial<Record<Comparison, boolean>>> = { "=": false, "<>": true };
+const ON_MISMATCH: Readonly<Partial<Record<ComparisonOperator, boolean>>> = { "=": false, "<>": true };
 
-export function compileCompare(operator: Comparison, left: Evaluate, right: Evaluate, untyped: boolean): Evaluate {
+export function compileCompare(
+  operator: ComparisonOperator,
+  left: Evaluate,
+  right: Evaluate,
+  untyped: boolean,
+): Evaluate {
   const holds = HOLDS[operator];
   const onMismatch = ON_MISMATCH[operator] ?? null;
   return (row) => {

@@ -13,7 +13,7 @@ import type { AggregateName, Expression } from "./values/statement.ts";
 import { dateAdd, dateDiff, partsOf, Timestamp } from "./values/timestamp.ts";
 import { csvText, RECORD_CHARACTERS_MAX, type Value } from "./values/value.ts";
 
-export interface Scope {
+export interface ExpressionScope {
   readonly columns: Columns;
   /** The time that UTCNOW returns, the same for all records. */
   readonly nowMs: number;
@@ -25,7 +25,7 @@ export interface Scope {
 
 type Of<K extends Expression["kind"]> = Extract<Expression, { readonly kind: K }>;
 
-export function compileExpression(expression: Expression, scope: Scope): Evaluate {
+export function compileExpression(expression: Expression, scope: ExpressionScope): Evaluate {
   const evaluate = compileKind(expression, scope);
   if (!MAKES_TEXT.has(expression.kind)) return evaluate;
 
@@ -39,7 +39,7 @@ export function compileExpression(expression: Expression, scope: Scope): Evaluat
 
 const MAKES_TEXT: ReadonlySet<Expression["kind"]> = new Set(["path", "concat", "cast", "trim", "call", "case"]);
 
-function compileKind(expression: Expression, scope: Scope): Evaluate {
+function compileKind(expression: Expression, scope: ExpressionScope): Evaluate {
   const compiled = (e: Expression): Evaluate => compileExpression(e, scope);
   const { untyped } = scope.columns;
 
@@ -101,7 +101,7 @@ type Scalar = Of<
   "negate" | "plus" | "concat" | "arithmetic" | "cast" | "trim" | "extract" | "date-add" | "date-diff" | "call"
 >;
 
-function compileScalar(expression: Scalar, compiled: (e: Expression) => Evaluate, scope: Scope): Evaluate {
+function compileScalar(expression: Scalar, compiled: (e: Expression) => Evaluate, scope: ExpressionScope): Evaluate {
   const { untyped } = scope.columns;
   switch (expression.kind) {
     case "arithmetic": {

@@ -3,10 +3,10 @@
  * comparison with null or MISSING is null. WHERE selects a record only if its condition is true.
  */
 import { Aggregate } from "./aggregate.ts";
-import { compileExpression, type Scope } from "./compile-expression.ts";
+import { compileExpression, type ExpressionScope } from "./compile-expression.ts";
 import { SelectError } from "./values/errors.ts";
 import type { Columns, Evaluate } from "./values/row.ts";
-import type { Expression, Statement } from "./values/statement.ts";
+import type { Expression, SelectStatement } from "./values/statement.ts";
 
 export interface OutputColumn {
   readonly name: string;
@@ -25,13 +25,13 @@ export interface Plan {
 }
 
 /** Compiles a parsed statement for these columns. `nowMs` is the value of UTCNOW. Throws SelectError. */
-export function compileStatement(statement: Statement, columns: Columns, nowMs: number): Plan {
-  const scope: Scope = { columns, nowMs, aggregate: null, mayRead: true };
+export function compileStatement(statement: SelectStatement, columns: Columns, nowMs: number): Plan {
+  const scope: ExpressionScope = { columns, nowMs, aggregate: null, mayRead: true };
   const isAggregated = statement.items?.some(({ expression }) => hasAggregate(expression)) ?? false;
   const where = statement.where === null ? null : compileExpression(statement.where, scope);
 
   const aggregates: Aggregate[] = [];
-  const inList: Scope = {
+  const inList: ExpressionScope = {
     ...scope,
     mayRead: !isAggregated,
     aggregate(name, argument) {

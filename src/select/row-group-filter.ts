@@ -6,15 +6,15 @@ import { compileExpression } from "./compile-expression.ts";
 import type { ParquetColumns } from "./parquet/columns.ts";
 import type { Bounds } from "./parquet/logical-types.ts";
 import { SelectError } from "./values/errors.ts";
-import { ANY_COLUMNS, Row } from "./values/row.ts";
-import type { Comparison, Expression } from "./values/statement.ts";
+import { ANY_COLUMNS, InputRow } from "./values/row.ts";
+import type { ComparisonOperator, Expression } from "./values/statement.ts";
 import { compareValues, type Value } from "./values/value.ts";
 
 /** Takes the bounds of each leaf by its index. */
 type MayMatch = (bounds: ReadonlyMap<number, Bounds | null>) => boolean;
 
 const ALWAYS: MayMatch = () => true;
-const MIRRORED: Readonly<Record<Comparison, Comparison>> = {
+const MIRRORED: Readonly<Record<ComparisonOperator, ComparisonOperator>> = {
   "=": "=",
   "<>": "<>",
   "<": ">",
@@ -23,7 +23,7 @@ const MIRRORED: Readonly<Record<Comparison, Comparison>> = {
   ">=": "<=",
 };
 /** Each takes how the least and the greatest value compare with the constant. */
-const IS_POSSIBLE: Readonly<Record<Comparison, (least: number, greatest: number) => boolean>> = {
+const IS_POSSIBLE: Readonly<Record<ComparisonOperator, (least: number, greatest: number) => boolean>> = {
   "=": (least, greatest) => least <= 0 && greatest >= 0,
   "<>": () => true, // NaN differs from everything, and is not within the bounds
   "<": (least) => least < 0,
@@ -37,7 +37,7 @@ export class RowGroupFilter {
   readonly leaves = new Set<number>();
   readonly mayMatch: MayMatch;
   /** All constants together may take the steps of one record. */
-  private readonly row = new Row();
+  private readonly row = new InputRow();
 
   constructor(
     where: Expression | null,
@@ -67,7 +67,7 @@ export class RowGroupFilter {
     return ALWAYS;
   }
 
-  private comparison(column: Expression, operator: Comparison, other: Expression): MayMatch {
+  private comparison(column: Expression, operator: ComparisonOperator, other: Expression): MayMatch {
     const leaf = column.kind === "path" ? this.columns.flatLeafOf(column.steps) : undefined;
     const constant = leaf === undefined ? undefined : this.constantOf(other);
     if (leaf === undefined || constant === undefined) return ALWAYS;

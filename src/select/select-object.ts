@@ -17,7 +17,7 @@ import { QueryMemory } from "./parquet/query-memory.ts";
 import type { Source } from "./parquet/source.ts";
 import { headerOf, type InputFormat, SelectRun } from "./select-run.ts";
 import { SelectError } from "./values/errors.ts";
-import type { Statement } from "./values/statement.ts";
+import type { SelectStatement } from "./values/statement.ts";
 import { RECORD_CHARACTERS_MAX } from "./values/value.ts";
 
 export interface SelectObjectRequest {
@@ -27,7 +27,7 @@ export interface SelectObjectRequest {
   /** The client's key for SSE-C. */
   readonly customerKey?: Uint8Array | undefined;
   readonly signal: Cancellation;
-  readonly statement: Statement;
+  readonly statement: SelectStatement;
   readonly input: InputFormat;
   /** null if the content is not compressed. */
   readonly packing: Packing | null;

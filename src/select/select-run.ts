@@ -7,10 +7,10 @@ import { compileStatement, type Plan } from "./compile.ts";
 import { truthOf } from "./compile-condition.ts";
 import { type CsvInput, CsvReader } from "./formats/csv-reader.ts";
 import { JsonReader } from "./formats/json-reader.ts";
-import { type Members, type OutputFormat, recordWriter } from "./formats/output-format.ts";
+import { type OutputFormat, type OutputRecord, recordWriter } from "./formats/output-format.ts";
 import { SelectError } from "./values/errors.ts";
-import { ANY_COLUMNS, type Columns, CsvColumns, JsonColumns, Row } from "./values/row.ts";
-import type { Statement } from "./values/statement.ts";
+import { ANY_COLUMNS, type Columns, CsvColumns, InputRow, JsonColumns } from "./values/row.ts";
+import type { SelectStatement } from "./values/statement.ts";
 
 export interface CsvSource {
   readonly kind: "csv";
@@ -31,11 +31,11 @@ export type InputFormat = CsvSource | JsonSource | ParquetSource;
 
 export interface RecordReader {
   /** Puts the next record into `row`. Returns false if the piece of the input has no further one. */
-  next(row: Row): boolean;
+  next(row: InputRow): boolean;
 }
 
 export interface SelectRunOptions {
-  readonly statement: Statement;
+  readonly statement: SelectStatement;
   readonly input: InputFormat;
   readonly output: OutputFormat;
   /** Column names if the header is not in the input, otherwise null. */
@@ -67,10 +67,10 @@ export class SelectRun {
   /** Whether LIMIT is reached, so that no more input is needed. */
   finished = false;
   private readonly decoder = new TextDecoder("utf-8", { fatal: true });
-  private readonly row = new Row();
+  private readonly row = new InputRow();
   private readonly csv: CsvReader | null;
   private readonly json: JsonReader | null;
-  private readonly write: (members: Members) => string;
+  private readonly write: (members: OutputRecord) => string;
   private plan: Plan | null = null;
   private columns: Columns | null = null;
   private headerDue: boolean;
@@ -221,7 +221,7 @@ export class SelectRun {
   }
 }
 
-function jsonColumns(statement: Statement): JsonColumns {
+function jsonColumns(statement: SelectStatement): JsonColumns {
   const last = statement.from.at(-1);
   return new JsonColumns(statement.alias, last?.kind === "name" ? last.name : null);
 }
@@ -229,7 +229,7 @@ function jsonColumns(statement: Statement): JsonColumns {
 /** Returns the column names in the first record. null if more bytes are needed. */
 export function headerOf(bytes: Uint8Array, format: CsvInput, isWhole: boolean): readonly string[] | null {
   const reader = new CsvReader(format);
-  const row = new Row();
+  const row = new InputRow();
   reader.push(new TextDecoder("utf-8").decode(bytes, { stream: true }));
   if (isWhole) reader.end();
 

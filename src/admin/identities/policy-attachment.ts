@@ -10,11 +10,11 @@ import { isDn, normalDn } from "../../iam/ldap.ts";
 import {
   attachedTo,
   changeAttached,
+  type PolicyHolder,
   policyDocument,
   putPolicy,
   removePolicy,
   setAttached,
-  type Target,
 } from "../../iam/policies.ts";
 import { POLICY_BYTES_MAX } from "../../iam/policy/policy.ts";
 import { addRevision, removeRevisions } from "../../iam/policy-history.ts";
@@ -94,7 +94,7 @@ export async function removeCannedPolicy(call: AdminCall): Promise<AdminReply> {
  * Returns the user or group of this name. If LDAP is configured, the name of an unknown user is taken for that of an
  * LDAP user.
  */
-function targetNamed(call: AdminCall, name: string, isGroup: boolean): Target {
+function targetNamed(call: AdminCall, name: string, isGroup: boolean): PolicyHolder {
   const isProviders = call.context.providers.ldap !== null && !call.context.iam.state.identities.user.has(name);
   return { kind: isGroup ? "group" : isProviders ? "sts" : "user", name };
 }
@@ -137,7 +137,7 @@ async function change(call: AdminCall, how: "attach" | "detach", whose: "builtin
   const policies = textsField(body, "policies");
   if ((user === "") === (group === "") || policies.length === 0)
     throw new AdminError("InvalidRequest", "Policies, and either a user or a group, must be given.");
-  const target: Target =
+  const target: PolicyHolder =
     whose === "ldap"
       ? await ldapTarget(call, user, group)
       : group === ""
@@ -153,7 +153,7 @@ async function change(call: AdminCall, how: "attach" | "detach", whose: "builtin
 }
 
 /** Finds a group by DN, or a user by DN or login name. */
-async function ldapTarget(call: AdminCall, user: string, group: string): Promise<Target> {
+async function ldapTarget(call: AdminCall, user: string, group: string): Promise<PolicyHolder> {
   const { ldap } = call.context.providers;
   if (ldap === null) throw new AdminError("XMinioLDAPNotEnabled", "LDAP is not configured.");
   if (group !== "") return { kind: "ldap-group", name: normalDn(group) };

@@ -79,12 +79,12 @@ export interface AccessRequest {
 
 export type Reach = "any version" | "any key below";
 
-export type Verdict = "allow" | "deny" | "none";
+export type PolicyVerdict = "allow" | "deny" | "none";
 
 /** Evaluates policies for one request: "deny" if any Deny applies, else "allow" if any Allow does, else "none". */
-export function evaluate(policies: readonly Policy[], question: AccessRequest): Verdict {
+export function evaluate(policies: readonly Policy[], question: AccessRequest): PolicyVerdict {
   const action = question.action.toLowerCase();
-  let verdict: Verdict = "none";
+  let verdict: PolicyVerdict = "none";
   for (const { statements } of policies) {
     for (const statement of statements) {
       if (statement.effect === "Allow" && verdict === "allow") continue;

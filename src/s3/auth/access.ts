@@ -18,8 +18,8 @@ import {
   allowsSome,
   evaluate,
   type Policy,
+  type PolicyVerdict,
   type Reach,
-  type Verdict,
 } from "../../iam/policy/policy.ts";
 import { isPublicPolicy } from "../../iam/policy/public-policy.ts";
 import { type Accounts, isUnrestricted, type Principal, ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
@@ -33,7 +33,7 @@ import type { AccessFacts, VersionAccess } from "./access-facts.ts";
 import type { RequestValues } from "./request-values.ts";
 
 /** A permission that is needed: at least one of the actions is allowed, and none is denied. */
-export interface Wanted {
+export interface WantedAccess {
   readonly anyOf: readonly [string, ...string[]];
   /** Whether `anyOf` is a plain action and its counterpart for versions. By AWS's rule only the latter counts. */
   readonly hasVersionAction?: boolean;
@@ -80,7 +80,10 @@ const VERSION_ACTIONS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Returns the actions that decide a request with this version id. */
-export function actionsOn(action: string, versionId: string | undefined): Pick<Wanted, "anyOf" | "hasVersionAction"> {
+export function actionsOn(
+  action: string,
+  versionId: string | undefined,
+): Pick<WantedAccess, "anyOf" | "hasVersionAction"> {
   const versioned = versionId === undefined || versionId === "" ? undefined : VERSION_ACTIONS.get(action);
   return versioned === undefined ? { anyOf: [action] } : { anyOf: [action, versioned], hasVersionAction: true };
 }
@@ -117,7 +120,7 @@ export class Access {
   }
 
   /** Throws AccessDenied, or NoSuchBucket to an anonymous caller if the bucket does not exist. */
-  async require(wanted: Wanted): Promise<void> {
+  async require(wanted: WantedAccess): Promise<void> {
     if (!(await this.may(wanted))) throw denied();
   }
 
@@ -132,12 +135,12 @@ export class Access {
     return canonicalId === ROOT_ACCOUNT_ID && this.facts.isSiteKey(accessKey);
   }
 
-  async may(wanted: Wanted): Promise<boolean> {
+  async may(wanted: WantedAccess): Promise<boolean> {
     return (await this.verdict(wanted)) === "allow";
   }
 
   /** Looks up the bucket and, if policies or ACLs need it, the version. Then it decides. */
-  async verdict(wanted: Wanted): Promise<Verdict> {
+  async verdict(wanted: WantedAccess): Promise<PolicyVerdict> {
     const { principal } = this;
     if (this.mayEverything || this.isSitePeer) return "allow";
 
@@ -157,7 +160,7 @@ export class Access {
    * The one function that decides rights on buckets and objects. It reads nothing, so it can run under a key's lock.
    * `bucket` and `version` are null if they do not exist.
    */
-  decide(wanted: Wanted, bucket: Bucket | null, version: VersionAccess | null): Verdict {
+  decide(wanted: WantedAccess, bucket: Bucket | null, version: VersionAccess | null): PolicyVerdict {
     if (this.mayEverything || this.isSitePeer) return "allow";
 
     const subject = this.subjectOf(wanted, bucket, version);
@@ -175,7 +178,7 @@ export class Access {
    * Whether the caller might be allowed one of these actions on some key in the bucket. Operations whose keys are in
    * the body call this before reading it. It is always true for authenticated callers; each key is authorized later.
    */
-  async mayBeAllowed(anyOf: Wanted["anyOf"], bucket: string): Promise<boolean> {
+  async mayBeAllowed(anyOf: WantedAccess["anyOf"], bucket: string): Promise<boolean> {
     if (this.principal.kind !== "anonymous") return true;
     if (await this.may({ anyOf, bucket, key: "" })) return true; // granted by an ACL
 
@@ -184,7 +187,7 @@ export class Access {
   }
 
   /** Whether a policy allows one of the actions on anything, under any conditions. `bucket` may be "". */
-  async isAllowedSomewhere(anyOf: Wanted["anyOf"], bucket: string): Promise<boolean> {
+  async isAllowedSomewhere(anyOf: WantedAccess["anyOf"], bucket: string): Promise<boolean> {
     if (await this.may({ anyOf, bucket, key: "" })) return true;
 
     const found = bucket === "" ? null : await this.bucket(bucket);
@@ -229,11 +232,11 @@ export class Access {
   }
 
   /** Returns the version's tags, URL-encoded. "" means that there are none. */
-  async taggingOf(wanted: Wanted): Promise<string> {
+  async taggingOf(wanted: WantedAccess): Promise<string> {
     return (await this.facts.version(wanted))?.metaUsr.get(TAGGING_KEY) ?? "";
   }
 
-  async exists(wanted: Wanted): Promise<boolean> {
+  async exists(wanted: WantedAccess): Promise<boolean> {
     return (await this.facts.version(wanted)) !== null;
   }
 
@@ -277,7 +280,7 @@ export class Access {
   }
 
   /** Whether the tags or the ACL of the version can change the verdict. */
-  private dependsOnVersion(wanted: Wanted, bucket: Bucket): boolean {
+  private dependsOnVersion(wanted: WantedAccess, bucket: Bucket): boolean {
     if (wanted.key === "") return false;
     if (isOfObject(wanted) && this.hasLists(this.facts.settings(bucket))) return true;
     return this.applicablePolicies(this.facts.policyOf(bucket)).some((policy) => policy.needs(EXISTING_TAGS));
@@ -287,7 +290,7 @@ export class Access {
     return this.ownershipOf(settings) !== "BucketOwnerEnforced";
   }
 
-  private subjectOf(wanted: Wanted, bucket: Bucket | null, version: VersionAccess | null): Subject {
+  private subjectOf(wanted: WantedAccess, bucket: Bucket | null, version: VersionAccess | null): Subject {
     const { facts } = this;
     const attached = bucket === null ? [] : facts.policyOf(bucket);
     const values = this.valuesFor(wanted, attached, version);
@@ -308,7 +311,7 @@ export class Access {
     return sessionPolicy === null ? [...policies, ...attached] : [...policies, sessionPolicy, ...attached];
   }
 
-  private valuesFor(wanted: Wanted, attached: readonly Policy[], version: VersionAccess | null): RequestValues {
+  private valuesFor(wanted: WantedAccess, attached: readonly Policy[], version: VersionAccess | null): RequestValues {
     const { headers, prefix, versionId } = wanted;
     let values = headers === undefined ? this.values : this.values.withHeaders(headers);
     if (prefix !== undefined) values = values.withPrefix(prefix);
@@ -321,7 +324,7 @@ export class Access {
     return values;
   }
 
-  private verdictOn(action: string, wanted: Wanted, subject: Subject): Verdict {
+  private verdictOn(action: string, wanted: WantedAccess, subject: Subject): PolicyVerdict {
     const { principal } = this;
     const question = questionOf(action, wanted, { principal, values: subject.values });
     const byIdentity = principal.canonicalId === ROOT_ACCOUNT_ID ? "allow" : evaluate(principal.policies, question);
@@ -386,14 +389,14 @@ const OBJECT_PERMISSIONS: ReadonlyMap<string, Permission> = new Map([
 ]);
 
 /** Whether the ACL and the owner of the object decide, instead of the bucket's. */
-function isOfObject({ key, reach, isForOwner, anyOf }: Wanted): boolean {
+function isOfObject({ key, reach, isForOwner, anyOf }: WantedAccess): boolean {
   const isBucket = key === "" && reach === undefined;
   return !isBucket && isForOwner !== true && anyOf.some((action) => OBJECT_PERMISSIONS.has(action));
 }
 
 function questionOf(
   action: string,
-  wanted: Wanted,
+  wanted: WantedAccess,
   by: { readonly principal: Principal; readonly values: RequestValues },
 ): AccessRequest {
   const path = wanted.key === "" && wanted.reach === undefined ? wanted.bucket : `${wanted.bucket}/${wanted.key}`;

@@ -1,14 +1,14 @@
 /** Gives the paths outside of the S3 API the verdicts of `Access` on their equal requests (ADR 0131). */
 import type { Principal, RequestOrigin } from "../../iam/principal.ts";
 import type { EqualRequest, UserRights } from "../../object/context/user-rights.ts";
-import { Access, actionsOn, type Wanted } from "./access.ts";
+import { Access, actionsOn, type WantedAccess } from "./access.ts";
 import type { AccessFacts } from "./access-facts.ts";
 import type { AuthOptions } from "./authenticate.ts";
 import { RequestValues } from "./request-values.ts";
 
 /** Stands for the id of every version. Conditions on the id do not see it. */
 const ANY_ID = "*";
-const TO_ADMINISTER: Wanted = { anyOf: ["admin:AttachUserOrGroupPolicy"], bucket: "", key: "" };
+const TO_ADMINISTER: WantedAccess = { anyOf: ["admin:AttachUserOrGroupPolicy"], bucket: "", key: "" };
 
 /** Returns the rights of the caller for whom `access` decides. Query and headers of its request do not count. */
 export function rightsOf(access: Access): UserRights {
@@ -43,7 +43,7 @@ export function rightsFrom(
   return rightsOf(new Access(facts, principal, values));
 }
 
-function wantedBy({ action, orElse, bucket, object, prefix, headers = {} }: EqualRequest): Wanted {
+function wantedBy({ action, orElse, bucket, object, prefix, headers = {} }: EqualRequest): WantedAccess {
   const name = typeof bucket === "string" ? bucket : bucket.name;
   const versionId = object?.kind === "version" ? object.version.versionId : object && ANY_ID;
   const actions = actionsOn(action, versionId);

@@ -61,7 +61,7 @@ export interface Call extends Caller {
 }
 
 /** The response of a handler. Handlers that stream send the response themselves and return null. */
-export interface Reply {
+export interface S3Reply {
   readonly status: number;
   readonly headers: HeaderList;
   readonly body: string | Uint8Array;
@@ -70,7 +70,7 @@ export interface Reply {
 /** Headers by name. Those without a value are left out. */
 export type HeaderValues = Readonly<Record<string, string | null | undefined>>;
 
-export function reply(status: number, headers: HeaderValues = {}, body: string | Uint8Array = ""): Reply {
+export function reply(status: number, headers: HeaderValues = {}, body: string | Uint8Array = ""): S3Reply {
   const list: Header[] = [];
   for (const name of Object.keys(headers)) {
     const value = headers[name];
@@ -79,7 +79,7 @@ export function reply(status: number, headers: HeaderValues = {}, body: string |
   return { status, headers: list, body };
 }
 
-export function xmlReply(status: number, document: string, headers: HeaderValues = {}): Reply {
+export function xmlReply(status: number, document: string, headers: HeaderValues = {}): S3Reply {
   return reply(status, { "Content-Type": "application/xml", ...headers }, document);
 }
 

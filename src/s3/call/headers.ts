@@ -445,19 +445,19 @@ export function withoutLeadingSlashes(text: string): string {
   return text.startsWith("/") ? text.replace(/^\/+/, "") : text;
 }
 
-export interface CopySource {
+export interface CopySourceName {
   readonly bucket: string;
   readonly key: string;
   readonly versionId?: string;
 }
 
-export function copySourceOf(call: Call): CopySource {
+export function copySourceOf(call: Call): CopySourceName {
   const source = copySourceFrom(call.parameter(COPY_SOURCE) ?? "");
   return { ...source, key: call.keyOf(source.key) };
 }
 
 /** Parses `x-amz-copy-source`. */
-export function copySourceFrom(header: string): CopySource {
+export function copySourceFrom(header: string): CopySourceName {
   const question = header.indexOf("?");
   const path = decodedSource(question < 0 ? header : header.slice(0, question)).replace(/^\/+/, "");
   const slash = path.indexOf("/");

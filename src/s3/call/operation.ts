@@ -3,28 +3,28 @@
  * handler.
  */
 import type { Rescue } from "../../object/context/rescue.ts";
-import type { Wanted } from "../auth/access.ts";
-import type { Call, Reply } from "./call.ts";
+import type { WantedAccess } from "../auth/access.ts";
+import type { Call, S3Reply } from "./call.ts";
 
-export type Target = "service" | "bucket" | "object";
+export type OperationTarget = "service" | "bucket" | "object";
 
 /**
  * Returns the permissions that the caller needs, or throws AccessDenied. Handlers check permissions that depend on the
  * body.
  */
-export type Rights = (call: Call, operation: Operation) => readonly Wanted[] | Promise<readonly Wanted[]>;
+export type Rights = (call: Call, operation: Operation) => readonly WantedAccess[] | Promise<readonly WantedAccess[]>;
 
 export interface Operation extends OperationFacts {
   readonly name: string;
   readonly method: string;
-  readonly target: Target;
+  readonly target: OperationTarget;
   /** Query keys that the request must have. "k=v" also requires the value. */
   readonly query: readonly string[];
   /** A header that the request must have. */
   readonly header: string | null;
   readonly action: string;
   readonly rights: Rights;
-  readonly run: (call: Call) => Promise<Reply | null>;
+  readonly run: (call: Call) => Promise<S3Reply | null>;
 }
 
 export interface OperationFacts {

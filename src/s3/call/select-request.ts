@@ -9,7 +9,7 @@ import type { SelectObjectRequest } from "../../select/select-object.ts";
 import type { InputFormat } from "../../select/select-run.ts";
 import { parseSelect } from "../../select/syntax/parser.ts";
 import { ANY_COLUMNS } from "../../select/values/row.ts";
-import type { Statement } from "../../select/values/statement.ts";
+import type { SelectStatement } from "../../select/values/statement.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { child, type XmlElement } from "../wire/xml.ts";
 import type { Call } from "./call.ts";
@@ -52,12 +52,12 @@ export async function readSelectRequest(call: Call): Promise<ParsedSelect> {
   };
 }
 
-function isWholeTable({ from }: Statement): boolean {
+function isWholeTable({ from }: SelectStatement): boolean {
   return from.length === 1 && from[0]?.kind === "elements";
 }
 
 /** Parsing and compiling cannot pause, so each of them waits for its share of a turn. */
-async function statementOf(root: XmlElement, { objects, signal }: Call): Promise<Statement> {
+async function statementOf(root: XmlElement, { objects, signal }: Call): Promise<SelectStatement> {
   const expression = required(root, "Expression").text;
   if (expression.trim() === "") throw missing("Expression");
 

@@ -7,7 +7,7 @@ import { quotaBytes } from "../../bucket/quota.ts";
 import { bucketOf } from "../../object/context/context.ts";
 import { WireError } from "../wire/wire-error.ts";
 import { xmlDocument } from "../wire/xml.ts";
-import { type Call, type Reply, xmlReply } from "./call.ts";
+import { type Call, type S3Reply, xmlReply } from "./call.ts";
 import { httpDate, quoted, rangeFrom } from "./headers.ts";
 
 const FOLDER = ".system-d26a9498-cb7c-4a87-a44a-8ae204f5ba6c/";
@@ -21,7 +21,7 @@ export function isVeeamDocument(key: string): boolean {
 }
 
 /** Serves GET and HEAD of a key for which `isVeeamDocument` holds. */
-export async function veeamDocument(call: Call): Promise<Reply> {
+export async function veeamDocument(call: Call): Promise<S3Reply> {
   const document = call.key === SYSTEM ? systemDocument() : await capacityDocument(call);
   const headers = {
     ETag: quoted(createHash("md5").update(document).digest("hex")),

@@ -20,7 +20,7 @@ import type { OwnDocument } from "../../bucket/metadata-format.ts";
 import { ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
 import { getObjectAcl as readAcl, storedAcl, putObjectAcl as writeAcl } from "../../object/acl.ts";
 import { bucketOf, knownBucket, settingsTarget } from "../../object/context/context.ts";
-import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
+import { type Call, reply, type S3Reply, xmlReply } from "../call/call.ts";
 import { versionIdFrom, versionIdHeader } from "../call/headers.ts";
 import { readDocument } from "../call/request-body.ts";
 import { type AclOwners, aclDocument, aclFromDocument, aclFromHeaders, GRANT_HEADERS } from "../rights/acl-document.ts";
@@ -48,13 +48,13 @@ function foundIn(call: Call, bucket: Bucket): Found {
   return { bucket, settings, hasLists: call.access.ownershipOf(settings) !== "BucketOwnerEnforced" };
 }
 
-export async function getBucketAcl(call: Call): Promise<Reply> {
+export async function getBucketAcl(call: Call): Promise<S3Reply> {
   const { settings, hasLists } = await bucketFound(call);
   const acl = hasLists ? settings.acl : privateAcl(settings.owner);
   return xmlReply(200, aclDocument(acl, call.access.accounts, call.access.hasAccounts));
 }
 
-export async function putBucketAcl(call: Call): Promise<Reply> {
+export async function putBucketAcl(call: Call): Promise<S3Reply> {
   const { bucket, settings, hasLists } = await bucketFound(call);
   const { owner } = settings;
   const acl = await requestedAcl(call, { owner, bucketOwner: owner });
@@ -82,7 +82,7 @@ function requestedVersion(call: Call): Parameters<typeof readAcl>[1] {
   };
 }
 
-export async function getObjectAcl(call: Call): Promise<Reply> {
+export async function getObjectAcl(call: Call): Promise<S3Reply> {
   const { settings, hasLists } = await bucketFound(call);
   const { acl: stored, info } = await readAcl(call.objects, requestedVersion(call), settings.owner);
   const acl = hasLists ? byAccount(stored, (id) => call.access.accountOf(id)) : privateAcl(settings.owner);
@@ -91,7 +91,7 @@ export async function getObjectAcl(call: Call): Promise<Reply> {
   });
 }
 
-export async function putObjectAcl(call: Call): Promise<Reply> {
+export async function putObjectAcl(call: Call): Promise<S3Reply> {
   const { settings, hasLists } = await bucketFound(call);
   const requested = requestedVersion(call);
   const { acl: current } = await readAcl(call.objects, requested, settings.owner, true);

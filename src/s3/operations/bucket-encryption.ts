@@ -3,13 +3,13 @@
  */
 import { storedEncryption } from "../../bucket/encryption.ts";
 import { setBucketDocument } from "../../object/buckets.ts";
-import { type Call, type Reply, reply } from "../call/call.ts";
+import { type Call, reply, type S3Reply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";
 import { WireError } from "../wire/wire-error.ts";
 
 const DOCUMENT_BYTES_MAX = 64 * 1024;
 
-export async function putBucketEncryption(call: Call): Promise<Reply> {
+export async function putBucketEncryption(call: Call): Promise<S3Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "ServerSideEncryptionConfiguration");
   const { document, keyId } = storedEncryption(root);
 
@@ -25,7 +25,7 @@ export async function putBucketEncryption(call: Call): Promise<Reply> {
   return reply(200);
 }
 
-export async function deleteBucketEncryption(call: Call): Promise<Reply> {
+export async function deleteBucketEncryption(call: Call): Promise<S3Reply> {
   await setBucketDocument(call.objects, call.bucket, "encryption", "");
   return reply(204);
 }

@@ -21,7 +21,7 @@ import { hasObjectLock } from "../../object/object-lock.ts";
 import { requestRestore } from "../../object/restore-object.ts";
 import { getTagging, putTagging } from "../../object/tagging.ts";
 import { denied } from "../auth/access.ts";
-import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
+import { type Call, reply, type S3Reply, xmlReply } from "../call/call.ts";
 import { checkTags, encodeTags, isoDate, versionIdFrom, versionIdHeader } from "../call/headers.ts";
 import { readDocument, readXmlRequest, xmlOf } from "../call/request-body.ts";
 import { onObject, requireTagging, visibleBuckets } from "../rights/authorize.ts";
@@ -41,7 +41,7 @@ const FIRST_REGION = "us-east-1";
 const OBJECT_TAGS_MAX = 10;
 const BUCKET_TAGS_MAX = 50;
 
-export async function listBuckets(call: Call): Promise<Reply> {
+export async function listBuckets(call: Call): Promise<S3Reply> {
   const prefix = call.query.get("prefix") ?? "";
   const max = bucketsMaxFrom(call.query.get("max-buckets") ?? "");
   const token = call.query.get("continuation-token") ?? "";
@@ -107,7 +107,7 @@ function bucketsMaxFrom(value: string): number {
   return Number(value);
 }
 
-export async function createBucket(call: Call): Promise<Reply> {
+export async function createBucket(call: Call): Promise<S3Reply> {
   const objectLock = call.request.headers.get("x-amz-bucket-object-lock-enabled")?.toLowerCase() === "true";
   const document = await readDocument(call, DOCUMENT_BYTES_MAX);
   const root = document.length === 0 ? null : await xmlOf(call, document, "CreateBucketConfiguration");
@@ -162,7 +162,7 @@ async function taggingOfNewBucket(call: Call, root: XmlElement): Promise<Uint8Ar
   return new TextEncoder().encode(xmlDocument("Tagging", [tagSet(tags)]));
 }
 
-export async function headBucket(call: Call): Promise<Reply> {
+export async function headBucket(call: Call): Promise<S3Reply> {
   await head(call.objects, call.bucket);
 
   // A configured region is on every response already.
@@ -170,7 +170,7 @@ export async function headBucket(call: Call): Promise<Reply> {
   return reply(200, { "Content-Type": "application/xml", "x-amz-bucket-arn": arnOf(call.bucket), ...region });
 }
 
-export async function deleteBucket(call: Call): Promise<Reply> {
+export async function deleteBucket(call: Call): Promise<S3Reply> {
   if (call.request.headers.get("x-minio-force-delete") === "true") await empty(call);
   await remove(call.objects, call.bucket);
   publishBucketEvent(call, "s3:BucketRemoved:*");
@@ -195,7 +195,7 @@ async function empty(call: Call): Promise<void> {
   await deletePrefix(call.objects, { bucket: call.bucket, key: "", by: call, demand });
 }
 
-export async function getBucketLocation(call: Call): Promise<Reply> {
+export async function getBucketLocation(call: Call): Promise<S3Reply> {
   await head(call.objects, call.bucket);
   const { region } = call.objects;
   return xmlReply(
@@ -204,7 +204,7 @@ export async function getBucketLocation(call: Call): Promise<Reply> {
   );
 }
 
-export async function getBucketVersioning(call: Call): Promise<Reply> {
+export async function getBucketVersioning(call: Call): Promise<S3Reply> {
   const versioning = await versioningOf(call.objects, call.bucket);
   const nodes: (XmlNode | null)[] = [
     versioning.status === "" ? null : ["Status", versioning.status],
@@ -214,7 +214,7 @@ export async function getBucketVersioning(call: Call): Promise<Reply> {
   return xmlReply(200, xmlDocument("VersioningConfiguration", nodes));
 }
 
-export async function putBucketVersioning(call: Call): Promise<Reply> {
+export async function putBucketVersioning(call: Call): Promise<S3Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "VersioningConfiguration");
   await setVersioning(call.objects, call.bucket, parseVersioning(root));
   return reply(200);
@@ -237,7 +237,7 @@ function tagSet(tags: readonly (readonly [string, string])[]): XmlNode {
   ];
 }
 
-export async function getObjectTagging(call: Call): Promise<Reply | null> {
+export async function getObjectTagging(call: Call): Promise<S3Reply | null> {
   const versionId = versionIdFrom(call.query.get("versionId"));
   const info = await getTagging(call.objects, {
     bucket: call.bucket,
@@ -252,7 +252,7 @@ export async function getObjectTagging(call: Call): Promise<Reply | null> {
   });
 }
 
-export async function putObjectTagging(call: Call): Promise<Reply> {
+export async function putObjectTagging(call: Call): Promise<S3Reply> {
   const tags = await readTags(call);
   await requireTagging(call, tags);
   checkTags(tags, OBJECT_TAGS_MAX);
@@ -278,7 +278,7 @@ function tagsOf(set: XmlElement | undefined): (readonly [string, string])[] {
   });
 }
 
-export async function getBucketTagging(call: Call): Promise<Reply> {
+export async function getBucketTagging(call: Call): Promise<S3Reply> {
   const document = await bucketTagging(call.objects, call.bucket);
   if (document.length === 0) throw new WireError("NoSuchTagSet", S3_ERRORS.NoSuchTagSet.message);
   return reply(200, { "Content-Type": "application/xml" }, document);
@@ -290,7 +290,7 @@ function requireFewTags(tags: readonly unknown[]): void {
   }
 }
 
-export async function putBucketTagging(call: Call): Promise<Reply> {
+export async function putBucketTagging(call: Call): Promise<S3Reply> {
   const tags = await readTags(call);
   requireFewTags(tags);
   checkTags(tags, BUCKET_TAGS_MAX);
@@ -300,16 +300,16 @@ export async function putBucketTagging(call: Call): Promise<Reply> {
   return reply(200); // AWS returns 204, but minio-js accepts only 200
 }
 
-export async function deleteBucketTagging(call: Call): Promise<Reply> {
+export async function deleteBucketTagging(call: Call): Promise<S3Reply> {
   await setBucketTagging(call.objects, call.bucket, new Uint8Array(0));
   return reply(204);
 }
 
-export async function deleteObjectTagging(call: Call): Promise<Reply> {
+export async function deleteObjectTagging(call: Call): Promise<S3Reply> {
   return await setTags(call, "", 204);
 }
 
-async function setTags(call: Call, tagging: string, status: number): Promise<Reply> {
+async function setTags(call: Call, tagging: string, status: number): Promise<S3Reply> {
   const versionId = versionIdFrom(call.query.get("versionId"));
   const result = await putTagging(call.objects, {
     bucket: call.bucket,
@@ -322,7 +322,7 @@ async function setTags(call: Call, tagging: string, status: number): Promise<Rep
 }
 
 /** Responds 202 if a copy is being made, and 200 if there is one already. */
-export async function restoreObject(call: Call): Promise<Reply> {
+export async function restoreObject(call: Call): Promise<S3Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "RestoreRequest");
   const days = childText(root, "Days") ?? "";
   if (!/^[1-9]\d{0,5}$/.test(days)) throw new WireError("MalformedXML", "Days must be at least 1.");
@@ -340,7 +340,7 @@ export async function restoreObject(call: Call): Promise<Reply> {
 type Stored = Parameters<typeof bucketDocument>[2];
 
 /** Returns a handler that reads a document of the bucket as it is stored. Without one it throws `missing`. */
-export function getStored(which: Stored, missing: S3Code): (call: Call) => Promise<Reply> {
+export function getStored(which: Stored, missing: S3Code): (call: Call) => Promise<S3Reply> {
   return async (call) => {
     const document = await bucketDocument(call.objects, call.bucket, which);
     if (document.length === 0) throw new WireError(missing, S3_ERRORS[missing].message);
@@ -348,27 +348,27 @@ export function getStored(which: Stored, missing: S3Code): (call: Call) => Promi
   };
 }
 
-export function removeStored(which: Stored): (call: Call) => Promise<Reply> {
+export function removeStored(which: Stored): (call: Call) => Promise<S3Reply> {
   return async (call) => {
     await setBucketDocument(call.objects, call.bucket, which, "");
     return reply(204);
   };
 }
 
-export async function getNotification(call: Call): Promise<Reply> {
+export async function getNotification(call: Call): Promise<S3Reply> {
   const document = await bucketDocument(call.objects, call.bucket, "notification");
   return document.length > 0
     ? reply(200, { "Content-Type": "application/xml" }, document)
     : xmlReply(200, xmlDocument("NotificationConfiguration", []));
 }
 
-export function getEmpty(root: string, children: readonly XmlNode[] = []): (call: Call) => Promise<Reply> {
+export function getEmpty(root: string, children: readonly XmlNode[] = []): (call: Call) => Promise<S3Reply> {
   return async (call) => {
     await head(call.objects, call.bucket);
     return xmlReply(200, xmlDocument(root, children));
   };
 }
 
-export function notImplemented(_call: Call): Promise<Reply> {
+export function notImplemented(_call: Call): Promise<S3Reply> {
   return Promise.reject(new WireError("NotImplemented", S3_ERRORS.NotImplemented.message));
 }

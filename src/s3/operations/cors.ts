@@ -8,7 +8,7 @@ import { CORS_METHODS, type CorsRule, matchCors, parseCors, storedCors } from ".
 import type { HeaderList } from "../../http/response.ts";
 import type { HttpRequest } from "../../http/server.ts";
 import { ownDocument, setOwnDocument } from "../../object/buckets.ts";
-import { type Call, type Reply, reply } from "../call/call.ts";
+import { type Call, reply, type S3Reply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
@@ -30,19 +30,19 @@ export function globalCors(origins: readonly string[]): readonly CorsRule[] {
   return [{ id: "", origins, methods, headers: ["*"], exposed, maxAge: null }];
 }
 
-export async function getBucketCors(call: Call): Promise<Reply> {
+export async function getBucketCors(call: Call): Promise<S3Reply> {
   const document = await ownDocument(call.objects, call.bucket, "cors");
   if (document.length === 0) throw new WireError("NoSuchCORSConfiguration", S3_ERRORS.NoSuchCORSConfiguration.message);
   return reply(200, { "Content-Type": "application/xml" }, document);
 }
 
-export async function putBucketCors(call: Call): Promise<Reply> {
+export async function putBucketCors(call: Call): Promise<S3Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "CORSConfiguration");
   await setOwnDocument(call.objects, call.bucket, "cors", storedCors(parseCors(root)));
   return reply(200);
 }
 
-export async function deleteBucketCors(call: Call): Promise<Reply> {
+export async function deleteBucketCors(call: Call): Promise<S3Reply> {
   await setOwnDocument(call.objects, call.bucket, "cors", new Uint8Array(0));
   return reply(204);
 }

@@ -7,7 +7,7 @@ import { bucketOf } from "../../object/context/context.ts";
 import type { EventContent } from "../../object/context/events.ts";
 import type { VersionInfo } from "../../object/context/types.ts";
 import { FeedLimitError } from "../../observe/live/feed.ts";
-import { type Call, type Reply, reply } from "../call/call.ts";
+import { type Call, reply, type S3Reply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";
 import { requireSomeEvents, visibleEvents } from "../rights/visible-events.ts";
 import { parseQuery } from "../wire/query.ts";
@@ -16,7 +16,7 @@ import { invalidArgument, WireError } from "../wire/wire-error.ts";
 const DOCUMENT_BYTES_MAX = 1024 * 1024;
 const NO_RULES = [] as const;
 
-export async function putBucketNotification(call: Call): Promise<Reply> {
+export async function putBucketNotification(call: Call): Promise<S3Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "NotificationConfiguration");
   const { notification } = await bucketOf(call.objects, call.bucket);
   const document = storedNotification(root, await call.notifier.arnChecker(), notification);

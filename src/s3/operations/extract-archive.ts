@@ -14,7 +14,7 @@ import { headBucket } from "../../object/buckets.ts";
 import { checkKey } from "../../object/context/names.ts";
 import type { Encryption, ObjectBody } from "../../object/context/types.ts";
 import { putObject as put } from "../../object/put-object.ts";
-import { type Call, pausesOf, type Reply, reply } from "../call/call.ts";
+import { type Call, pausesOf, reply, type S3Reply } from "../call/call.ts";
 import { encryptionFrom } from "../call/encryption-headers.ts";
 import {
   conditionsFrom,
@@ -34,7 +34,7 @@ import { putObject } from "./object-operations.ts";
 const OPTION = "x-amz-meta-minio-snowball-";
 const METADATA_RECORD = "minio.metadata.";
 
-export async function extractArchive(call: Call): Promise<Reply> {
+export async function extractArchive(call: Call): Promise<S3Reply> {
   if (call.parameter("x-amz-meta-snowball-auto-extract")?.toLowerCase() !== "true") return await putObject(call);
 
   refuseUnsupported(call);

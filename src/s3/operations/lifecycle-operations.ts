@@ -6,7 +6,7 @@
 import type { Due } from "../../bucket/lifecycle.ts";
 import { storedLifecycle } from "../../bucket/lifecycle-document.ts";
 import { lifecycleOf, putLifecycle } from "../../object/buckets.ts";
-import { type Call, type Reply, reply } from "../call/call.ts";
+import { type Call, reply, type S3Reply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
@@ -19,7 +19,7 @@ const DOCUMENT_BYTES_MAX = 2 * 1024 * 1024;
 const TRANSITION_MINIMUM = "x-amz-transition-default-minimum-object-size";
 const DEFAULT_MINIMUM = "all_storage_classes_128K";
 
-export async function getBucketLifecycle(call: Call): Promise<Reply> {
+export async function getBucketLifecycle(call: Call): Promise<S3Reply> {
   const { document, updatedAtMs, transitionMinimum } = await lifecycleOf(call.objects, call.bucket);
   if (document.length === 0) {
     throw new WireError("NoSuchLifecycleConfiguration", S3_ERRORS.NoSuchLifecycleConfiguration.message);
@@ -38,7 +38,7 @@ export async function getBucketLifecycle(call: Call): Promise<Reply> {
   );
 }
 
-export async function putBucketLifecycle(call: Call): Promise<Reply> {
+export async function putBucketLifecycle(call: Call): Promise<S3Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "LifecycleConfiguration");
   const minimum = call.parameter(TRANSITION_MINIMUM) || DEFAULT_MINIMUM;
   if (minimum !== DEFAULT_MINIMUM && minimum !== "varies_by_storage_class") {

@@ -6,7 +6,7 @@ import { escapeXml } from "../../core/formats/xml.ts";
 import type { ListedObject } from "../../object/context/types.ts";
 import { behindMarker, listObjects, listVersions } from "../../object/list-objects.ts";
 import { requestedArchive } from "../call/archive-key.ts";
-import { type Call, type Reply, xmlReply } from "../call/call.ts";
+import { type Call, type S3Reply, xmlReply } from "../call/call.ts";
 import { integerFrom, queryEscape } from "../call/headers.ts";
 import { onObject } from "../rights/authorize.ts";
 import { listedMetadata } from "../rights/listed-metadata.ts";
@@ -107,7 +107,7 @@ function delimiterNode(common: Common): XmlNode | null {
   return common.delimiter === "" ? null : ["Delimiter", common.encode(common.delimiter)];
 }
 
-export async function listObjectsV1(call: Call): Promise<Reply> {
+export async function listObjectsV1(call: Call): Promise<S3Reply> {
   const common = commonParameters(call);
   const marker = call.query.get("marker") ?? "";
   const page = await listObjects(call.objects, {
@@ -139,7 +139,7 @@ export async function listObjectsV1(call: Call): Promise<Reply> {
   );
 }
 
-export async function listObjectsV2(call: Call): Promise<Reply> {
+export async function listObjectsV2(call: Call): Promise<S3Reply> {
   const common = commonParameters(call);
   const token = call.query.get("continuation-token");
   const startAfter = call.query.get("start-after") ?? "";
@@ -201,7 +201,7 @@ export function decodeToken(token: string): string {
   return text;
 }
 
-export async function listObjectVersions(call: Call): Promise<Reply> {
+export async function listObjectVersions(call: Call): Promise<S3Reply> {
   const common = commonParameters(call);
   const keyMarker = call.query.get("key-marker") ?? "";
   const versionIdMarker = call.query.get("version-id-marker") ?? "";

@@ -7,7 +7,7 @@ import { legalHoldOf, parseLockConfiguration, retentionOf } from "../../bucket/o
 import { putLockConfiguration } from "../../object/buckets.ts";
 import type { TaggingRequest } from "../../object/context/types.ts";
 import { lockedVersion, putLegalHold, putRetention } from "../../object/object-lock.ts";
-import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
+import { type Call, reply, type S3Reply, xmlReply } from "../call/call.ts";
 import { versionIdFrom, versionIdHeader } from "../call/headers.ts";
 import { retentionFrom } from "../call/lock-headers.ts";
 import { hasBodyDigest, readXmlRequest } from "../call/request-body.ts";
@@ -19,13 +19,13 @@ import { publishAccess } from "./event-operations.ts";
 
 const DOCUMENT_BYTES_MAX = 64 * 1024;
 
-export async function putObjectLockConfiguration(call: Call): Promise<Reply> {
+export async function putObjectLockConfiguration(call: Call): Promise<S3Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "ObjectLockConfiguration");
   await putLockConfiguration(call.objects, call.bucket, parseLockConfiguration(root));
   return reply(200);
 }
 
-export async function getObjectRetention(call: Call): Promise<Reply> {
+export async function getObjectRetention(call: Call): Promise<S3Reply> {
   const info = await lockedVersion(call.objects, versionOf(call));
   const retention = retentionOf(info.metadata);
   if (retention === null) {
@@ -42,7 +42,7 @@ export async function getObjectRetention(call: Call): Promise<Reply> {
   );
 }
 
-export async function putObjectRetention(call: Call): Promise<Reply> {
+export async function putObjectRetention(call: Call): Promise<S3Reply> {
   requireDigest(call);
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "Retention");
   const mode = childText(root, "Mode");
@@ -63,7 +63,7 @@ export async function putObjectRetention(call: Call): Promise<Reply> {
   return reply(200, { "x-amz-version-id": versionIdHeader(result) });
 }
 
-export async function getObjectLegalHold(call: Call): Promise<Reply> {
+export async function getObjectLegalHold(call: Call): Promise<S3Reply> {
   const info = await lockedVersion(call.objects, versionOf(call));
   const hold = legalHoldOf(info.metadata);
   if (hold === null) {
@@ -74,7 +74,7 @@ export async function getObjectLegalHold(call: Call): Promise<Reply> {
   return xmlReply(200, xmlDocument("LegalHold", [["Status", hold]]));
 }
 
-export async function putObjectLegalHold(call: Call): Promise<Reply> {
+export async function putObjectLegalHold(call: Call): Promise<S3Reply> {
   requireDigest(call);
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "LegalHold");
   const hold = child(root, "Status")?.text.trim();

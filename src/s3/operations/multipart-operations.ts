@@ -26,7 +26,7 @@ import {
   uploadPart as upload,
   uploadPartCopy as uploadCopy,
 } from "../../object/multipart.ts";
-import { type Call, pausesOf, type Reply, reply, xmlReply } from "../call/call.ts";
+import { type Call, pausesOf, reply, type S3Reply, xmlReply } from "../call/call.ts";
 import { customerKeyFrom, encryptionHeaders, readingKeyFrom } from "../call/encryption-headers.ts";
 import {
   checksumHeaders,
@@ -59,7 +59,7 @@ const PARTS_BETWEEN_PAUSES = 256;
 const COMPLETE_DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
 const PARTS_MAX = 1000;
 
-export async function createMultipartUpload(call: Call): Promise<Reply> {
+export async function createMultipartUpload(call: Call): Promise<S3Reply> {
   const metadata = newMetadata(call);
   const internal = await aclOfNewVersion(call);
   const result = await create(call.objects, {
@@ -75,7 +75,7 @@ export async function createMultipartUpload(call: Call): Promise<Reply> {
 }
 
 /** Returns the response to CreateMultipartUpload. */
-export function uploadCreated(call: Call, result: CreateUploadResult): Reply {
+export function uploadCreated(call: Call, result: CreateUploadResult): S3Reply {
   const document = xmlDocument("InitiateMultipartUploadResult", [
     ["Bucket", call.bucket],
     ["Key", call.key],
@@ -97,12 +97,12 @@ function uploadIdOf(call: Call): string {
   return call.query.get("uploadId") ?? "";
 }
 
-export function uploadPart(call: Call): Promise<Reply> {
+export function uploadPart(call: Call): Promise<S3Reply> {
   return uploadPartWith(call, call.objects, "client");
 }
 
 /** UploadPart for a client or for replication. */
-export async function uploadPartWith(call: Call, objects: ObjectContext, origin: Origin): Promise<Reply> {
+export async function uploadPartWith(call: Call, objects: ObjectContext, origin: Origin): Promise<S3Reply> {
   refuseUnsupported(call);
   const result = await upload(objects, {
     origin,
@@ -122,7 +122,7 @@ export async function uploadPartWith(call: Call, objects: ObjectContext, origin:
   });
 }
 
-export async function uploadPartCopy(call: Call): Promise<Reply> {
+export async function uploadPartCopy(call: Call): Promise<S3Reply> {
   refuseUnsupported(call);
   const result = await uploadCopy(call.objects, {
     bucket: call.bucket,
@@ -162,7 +162,7 @@ function checksumNodes(checksum: { readonly algorithm: ChecksumName; readonly va
   return checksum === null ? [] : [[`Checksum${checksum.algorithm}`, checksum.value]];
 }
 
-export async function listParts(call: Call): Promise<Reply> {
+export async function listParts(call: Call): Promise<S3Reply> {
   const marker = integerFrom(call.query.get("part-number-marker"), "part-number-marker", 0, { min: 0, max: 10_000 });
   const maxParts = integerFrom(call.query.get("max-parts"), "max-parts", PARTS_MAX, { min: 0, max: PARTS_MAX });
   const page = await parts(call.objects, {
@@ -208,7 +208,7 @@ function partNode(part: PartInfo): XmlNode {
   ];
 }
 
-export function completeMultipartUpload(call: Call): Promise<Reply> {
+export function completeMultipartUpload(call: Call): Promise<S3Reply> {
   return completeWith(call, call.objects, {});
 }
 
@@ -217,7 +217,7 @@ export async function completeWith(
   call: Call,
   objects: ObjectContext,
   overrides: Partial<CompleteUploadRequest>,
-): Promise<Reply> {
+): Promise<S3Reply> {
   refuseLockHeaders(call);
   const body = await readDocument(call, COMPLETE_DOCUMENT_BYTES_MAX, "object");
   const listed = body.length === 0 ? [] : await partsFrom(call, await xmlOf(call, body, "CompleteMultipartUpload"));
@@ -351,7 +351,7 @@ function initiatedMsFrom(call: Call): number | null {
   return ms > call.objects.clock.nowMs() ? null : ms;
 }
 
-export async function abortMultipartUpload(call: Call): Promise<Reply> {
+export async function abortMultipartUpload(call: Call): Promise<S3Reply> {
   await abort(call.objects, {
     bucket: call.bucket,
     key: call.key,
@@ -362,7 +362,7 @@ export async function abortMultipartUpload(call: Call): Promise<Reply> {
   return reply(204);
 }
 
-export async function listMultipartUploads(call: Call): Promise<Reply> {
+export async function listMultipartUploads(call: Call): Promise<S3Reply> {
   const common = commonParameters(call, "max-uploads");
   const keyMarker = call.query.get("key-marker") ?? "";
   const uploadIdMarker = keyMarker === "" ? "" : (call.query.get("upload-id-marker") ?? "");
@@ -416,7 +416,7 @@ export async function listMultipartUploads(call: Call): Promise<Reply> {
 
 const ATTRIBUTES = ["ETag", "Checksum", "ObjectParts", "StorageClass", "ObjectSize"] as const;
 
-export async function getObjectAttributes(call: Call): Promise<Reply> {
+export async function getObjectAttributes(call: Call): Promise<S3Reply> {
   refuseUnsupported(call);
   const requested = (call.parameter("x-amz-object-attributes") ?? "")
     .split(",")

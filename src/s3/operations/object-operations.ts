@@ -31,7 +31,7 @@ import { openObject } from "../../object/get-object.ts";
 import { hasObjectLock } from "../../object/object-lock.ts";
 import { putObject as put } from "../../object/put-object.ts";
 import { requestedArchive } from "../call/archive-key.ts";
-import { type Call, type HeaderValues, pausesOf, type Reply, reply, xmlReply } from "../call/call.ts";
+import { type Call, type HeaderValues, pausesOf, reply, type S3Reply, xmlReply } from "../call/call.ts";
 import { customerKeyFrom, encryptionFrom, encryptionHeaders, readingKeyFrom } from "../call/encryption-headers.ts";
 import {
   type ByteRange,
@@ -73,14 +73,14 @@ const DELETE_DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
 const DELETE_KEYS_MAX = 1000;
 const DELETES_AT_ONCE = 16;
 
-export async function putObject(call: Call): Promise<Reply> {
+export async function putObject(call: Call): Promise<S3Reply> {
   const metadata = newMetadata(call);
   const internal = await aclOfNewVersion(call);
   const result = await put(call.objects, newObject(call, metadata, internal));
   return reply(200, putHeaders(result));
 }
 
-export async function appendObject(call: Call): Promise<Reply> {
+export async function appendObject(call: Call): Promise<S3Reply> {
   const metadata = newMetadata(call, true);
   const value = call.parameter(WRITE_OFFSET) ?? "";
   const offset = Number(value);
@@ -120,16 +120,16 @@ function putHeaders(result: PutObjectResult): Record<string, string | null> {
   return headers;
 }
 
-export function getObject(call: Call): Promise<Reply | null> {
+export function getObject(call: Call): Promise<S3Reply | null> {
   return isVeeamDocument(call.key) ? storedOrVeeam(call, true) : serveObject(call, true);
 }
 
-export function headObject(call: Call): Promise<Reply | null> {
+export function headObject(call: Call): Promise<S3Reply | null> {
   return isVeeamDocument(call.key) ? storedOrVeeam(call, false) : serveObject(call, false);
 }
 
 /** A stored object with the key of a Veeam document takes precedence over the virtual one. */
-async function storedOrVeeam(call: Call, withBody: boolean): Promise<Reply | null> {
+async function storedOrVeeam(call: Call, withBody: boolean): Promise<S3Reply | null> {
   try {
     return await serveObject(call, withBody);
   } catch (error) {
@@ -144,7 +144,7 @@ async function showsTags({ request, access, bucket, key, query }: Call): Promise
   return await access.may(onObject("s3:GetObjectTagging", bucket, key, query.get("versionId")));
 }
 
-async function serveObject(call: Call, withBody: boolean): Promise<Reply | null> {
+async function serveObject(call: Call, withBody: boolean): Promise<S3Reply | null> {
   const archive = requestedArchive(call, call.key);
   if (archive !== null) {
     return await serveMember(call, archive, { withBody, overrideHeaders: (headers) => overrideHeaders(call, headers) });
@@ -334,7 +334,7 @@ export function sourceOf(call: Call): CopySource {
   };
 }
 
-export async function copyObject(call: Call): Promise<Reply> {
+export async function copyObject(call: Call): Promise<S3Reply> {
   refuseUnsupported(call);
   refuseChosenVersion(call);
 
@@ -394,7 +394,7 @@ export function writeHeaders({ versionId, sourceVersionId, encryption }: Accepte
   };
 }
 
-export async function deleteObject(call: Call): Promise<Reply> {
+export async function deleteObject(call: Call): Promise<S3Reply> {
   if (call.request.headers.get("x-minio-force-delete") === "true") return await deleteBelow(call);
 
   const versionId = versionIdFrom(call.query.get("versionId"));
@@ -414,7 +414,7 @@ export async function deleteObject(call: Call): Promise<Reply> {
 }
 
 /** Deletes all versions of the key and of all keys below it. This is MinIO's extension. */
-async function deleteBelow(call: Call): Promise<Reply> {
+async function deleteBelow(call: Call): Promise<S3Reply> {
   if (hasObjectLock(await bucketOf(call.objects, call.bucket))) {
     throw invalidArgument(
       "force-delete is forbidden on Object Locking enabled buckets",
@@ -457,7 +457,7 @@ function deleteConditions(size: string | undefined, time: string | undefined): C
   };
 }
 
-export async function deleteObjects(call: Call): Promise<Reply> {
+export async function deleteObjects(call: Call): Promise<S3Reply> {
   const root = await readXmlRequest(call, DELETE_DOCUMENT_BYTES_MAX, "Delete");
   const requested = childrenOf(root, "Object");
   if (requested.length === 0 || requested.length > DELETE_KEYS_MAX) {

@@ -13,7 +13,7 @@ import { isPublicPolicy } from "../../iam/policy/public-policy.ts";
 import { reachOf } from "../../iam/policy/s3-actions.ts";
 import { policyTarget } from "../../object/buckets.ts";
 import { bucketOf } from "../../object/context/context.ts";
-import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
+import { type Call, reply, type S3Reply, xmlReply } from "../call/call.ts";
 import { readDocument } from "../call/request-body.ts";
 import { requireNotBlocked } from "../rights/authorize.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
@@ -22,7 +22,7 @@ import { xmlDocument } from "../wire/xml.ts";
 
 const NOTHING = new Uint8Array(0);
 
-export async function getBucketPolicy(call: Call): Promise<Reply> {
+export async function getBucketPolicy(call: Call): Promise<S3Reply> {
   const bucket = await bucketOf(call.objects, call.bucket);
   return reply(200, { "Content-Type": "application/json" }, storedPolicy(bucket));
 }
@@ -33,7 +33,7 @@ function storedPolicy(bucket: Bucket): Uint8Array {
   return document;
 }
 
-export async function putBucketPolicy(call: Call): Promise<Reply> {
+export async function putBucketPolicy(call: Call): Promise<S3Reply> {
   const bucket = await bucketOf(call.objects, call.bucket);
   const document = await readDocument(call, 4 * POLICY_BYTES_MAX);
   if (hasNoStatements(document)) return await deleteBucketPolicy(call);
@@ -50,7 +50,7 @@ function hasNoStatements(document: Uint8Array): boolean {
   return /^\{(?:"\w+":"[^"]*",)*"Statement":\[\](?:,"\w+":"[^"]*")*\}$/.test(text);
 }
 
-export async function deleteBucketPolicy(call: Call): Promise<Reply> {
+export async function deleteBucketPolicy(call: Call): Promise<S3Reply> {
   await storePolicy(call, await bucketOf(call.objects, call.bucket), {});
   return reply(204);
 }
@@ -68,7 +68,7 @@ async function storePolicy(
   );
 }
 
-export async function getBucketPolicyStatus(call: Call): Promise<Reply> {
+export async function getBucketPolicyStatus(call: Call): Promise<S3Reply> {
   const bucket = await bucketOf(call.objects, call.bucket);
   const settings = call.access.settings(bucket);
   const hasLists = call.access.ownershipOf(settings) !== "BucketOwnerEnforced";

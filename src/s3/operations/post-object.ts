@@ -9,7 +9,7 @@ import type { HttpRequest } from "../../http/server.ts";
 import { putObject as put } from "../../object/put-object.ts";
 import { authenticateForm } from "../auth/authenticate.ts";
 import { type PostPolicy, parsePostPolicy, requireAllowed } from "../auth/post-policy.ts";
-import { type Call, type PostedForm, type RawBody, type Reply, reply, xmlReply } from "../call/call.ts";
+import { type Call, type PostedForm, type RawBody, reply, type S3Reply, xmlReply } from "../call/call.ts";
 import { encryptionHeaders } from "../call/encryption-headers.ts";
 import {
   checksumHeaders,
@@ -236,7 +236,7 @@ function requestOf(own: HttpRequest, headers: ReadonlyMap<string, string>, body:
   };
 }
 
-export async function postObject(call: Call): Promise<Reply> {
+export async function postObject(call: Call): Promise<S3Reply> {
   const { form } = call;
   if (form === null) {
     throw new WireError("MethodNotAllowed", "The specified method is not allowed against this resource.");

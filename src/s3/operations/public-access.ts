@@ -14,7 +14,7 @@ import {
 import { isPrivate } from "../../bucket/acl.ts";
 import type { OwnDocument } from "../../bucket/metadata-format.ts";
 import { bucketOf, settingsTarget } from "../../object/context/context.ts";
-import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
+import { type Call, reply, type S3Reply, xmlReply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
@@ -22,7 +22,7 @@ import { child, childrenOf, childText, type XmlNode, xmlDocument } from "../wire
 
 const DOCUMENT_BYTES_MAX = 64 * 1024;
 
-export async function getPublicAccessBlock(call: Call): Promise<Reply> {
+export async function getPublicAccessBlock(call: Call): Promise<S3Reply> {
   const { block } = call.access.settings(await bucketOf(call.objects, call.bucket));
   if (block === null) {
     throw new WireError("NoSuchPublicAccessBlockConfiguration", S3_ERRORS.NoSuchPublicAccessBlockConfiguration.message);
@@ -32,7 +32,7 @@ export async function getPublicAccessBlock(call: Call): Promise<Reply> {
   return xmlReply(200, xmlDocument("PublicAccessBlockConfiguration", flags));
 }
 
-export async function putPublicAccessBlock(call: Call): Promise<Reply> {
+export async function putPublicAccessBlock(call: Call): Promise<S3Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "PublicAccessBlockConfiguration");
   const flags = BLOCKS.map((name): [string, boolean] => {
     const text = childText(root, name)?.trim().toLowerCase() ?? "false";
@@ -45,12 +45,12 @@ export async function putPublicAccessBlock(call: Call): Promise<Reply> {
   return reply(200);
 }
 
-export async function deletePublicAccessBlock(call: Call): Promise<Reply> {
+export async function deletePublicAccessBlock(call: Call): Promise<S3Reply> {
   await setOwn(call, "publicAccessBlock", "");
   return reply(204);
 }
 
-export async function getOwnershipControls(call: Call): Promise<Reply> {
+export async function getOwnershipControls(call: Call): Promise<S3Reply> {
   const settings = call.access.settings(await bucketOf(call.objects, call.bucket));
   const ownership = call.access.ownershipOf(settings);
   if (settings.ownership === null && ownership !== "BucketOwnerEnforced") {
@@ -59,7 +59,7 @@ export async function getOwnershipControls(call: Call): Promise<Reply> {
   return xmlReply(200, xmlDocument("OwnershipControls", [["Rule", [["ObjectOwnership", ownership]]]]));
 }
 
-export async function putOwnershipControls(call: Call): Promise<Reply> {
+export async function putOwnershipControls(call: Call): Promise<S3Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "OwnershipControls");
   const rules = childrenOf(root, "Rule");
   const rule = rules[0];
@@ -77,7 +77,7 @@ export async function putOwnershipControls(call: Call): Promise<Reply> {
   return reply(200);
 }
 
-export async function deleteOwnershipControls(call: Call): Promise<Reply> {
+export async function deleteOwnershipControls(call: Call): Promise<S3Reply> {
   await setOwn(call, "ownershipControls", OWNERSHIP_REMOVED);
   return reply(204);
 }

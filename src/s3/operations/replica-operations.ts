@@ -17,7 +17,7 @@ import {
   receivePurge,
   type SentSettings,
 } from "../../object/replica/replica-changes.ts";
-import { type Call, type Reply, reply, xmlReply } from "../call/call.ts";
+import { type Call, reply, type S3Reply, xmlReply } from "../call/call.ts";
 import { encryptionFrom, encryptionHeaders } from "../call/encryption-headers.ts";
 import {
   checksumNameFrom,
@@ -56,7 +56,7 @@ import { completeWith, uploadCreated, uploadPartWith } from "./multipart-operati
  * Wraps a handler with what all replicated writes share. A permission check ends here, after the permissions were
  * checked and before anything is written. Senders treat its error as success.
  */
-export function replicated(handler: (call: Call) => Promise<Reply>): Operation["run"] {
+export function replicated(handler: (call: Call) => Promise<S3Reply>): Operation["run"] {
   return async (call) => {
     requireSignedReplication(call);
     refuseUnsupported(call);
@@ -70,7 +70,7 @@ export function replicated(handler: (call: Call) => Promise<Reply>): Operation["
   };
 }
 
-export async function replicateObject(call: Call): Promise<Reply> {
+export async function replicateObject(call: Call): Promise<S3Reply> {
   const replica = newReplica(call, false);
   const { etag, encryption } = await putReplica(call.objects, {
     ...replica,
@@ -82,7 +82,7 @@ export async function replicateObject(call: Call): Promise<Reply> {
   return reply(200, { ETag: quoted(etag), "x-amz-version-id": replica.versionId, ...encryptionHeaders(encryption) });
 }
 
-export async function replicateUpload(call: Call): Promise<Reply> {
+export async function replicateUpload(call: Call): Promise<S3Reply> {
   // Some releases of MinIO send the checksum without naming its algorithm.
   const implied = CHECKSUM_ALGORITHMS.find(({ header }) => call.parameter(header))?.name;
   const checksumAlgorithm = checksumNameFrom(call.parameter("x-amz-checksum-algorithm") ?? implied);
@@ -90,11 +90,11 @@ export async function replicateUpload(call: Call): Promise<Reply> {
   return uploadCreated(call, await createReplicaUpload(call.objects, request));
 }
 
-export function replicatePart(call: Call): Promise<Reply> {
+export function replicatePart(call: Call): Promise<S3Reply> {
   return uploadPartWith(call, withoutDefaults(call), "replica");
 }
 
-export function completeReplica(call: Call): Promise<Reply> {
+export function completeReplica(call: Call): Promise<S3Reply> {
   const size = call.request.headers.get("x-minio-replication-actual-object-size") ?? "";
   return completeWith(call, withoutDefaults(call), {
     origin: "replica",
@@ -105,7 +105,7 @@ export function completeReplica(call: Call): Promise<Reply> {
 }
 
 /** A copy onto itself, which carries the version's tags, retention and hold. */
-export async function replicateSettings(call: Call): Promise<Reply> {
+export async function replicateSettings(call: Call): Promise<S3Reply> {
   refuseConditions(call);
   const target = targetOf(call);
   const source = copySourceOf(call);
@@ -123,7 +123,7 @@ export async function replicateSettings(call: Call): Promise<Reply> {
   return xmlReply(200, document, { "x-amz-version-id": target.versionId });
 }
 
-export async function replicateDelete(call: Call): Promise<Reply> {
+export async function replicateDelete(call: Call): Promise<S3Reply> {
   refuseConditions(call);
   const target = targetOf(call);
   if (call.request.headers.get(SOURCE_MARKER) === "true") {

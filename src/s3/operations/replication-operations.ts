@@ -5,7 +5,7 @@ import { replicationRules } from "../../bucket/replication-rules.ts";
 import { putReplication, removeReplication } from "../../object/buckets.ts";
 import { bucketOf } from "../../object/context/context.ts";
 import { isPrefix } from "../../object/context/names.ts";
-import { type Call, type Reply, reply } from "../call/call.ts";
+import { type Call, reply, type S3Reply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";
 import { mayList } from "../rights/authorize.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
@@ -15,7 +15,7 @@ const DOCUMENT_BYTES_MAX = 1024 * 1024;
 const RESET_ID_MAX = 128;
 const HOUR_MS = 3_600_000;
 
-export async function putBucketReplication(call: Call): Promise<Reply> {
+export async function putBucketReplication(call: Call): Promise<S3Reply> {
   const root = await readXmlRequest(call, DOCUMENT_BYTES_MAX, "ReplicationConfiguration");
   await putReplication(
     call.objects,
@@ -27,22 +27,22 @@ export async function putBucketReplication(call: Call): Promise<Reply> {
 }
 
 /** Removes the rules together with the remote targets. The status is 200, because MinIO's clients accept no other. */
-export async function deleteBucketReplication(call: Call): Promise<Reply> {
+export async function deleteBucketReplication(call: Call): Promise<S3Reply> {
   await removeReplication(call.objects, call.bucket);
   return reply(200);
 }
 
-export async function getReplicationMetrics(call: Call): Promise<Reply> {
+export async function getReplicationMetrics(call: Call): Promise<S3Reply> {
   const metrics = await call.replication.metrics(await replicatedBucket(call));
   return json(call.query.get("replication-metrics") === "2" ? metrics : metrics.currStats);
 }
 
-export async function checkReplication(call: Call): Promise<Reply> {
+export async function checkReplication(call: Call): Promise<S3Reply> {
   await call.replication.checkStoredRules(await replicatedBucket(call));
   return reply(200);
 }
 
-export async function startResync(call: Call): Promise<Reply> {
+export async function startResync(call: Call): Promise<S3Reply> {
   const bucket = await replicatedBucket(call);
   const id = call.query.get("reset-id") || call.objects.rng.uuid();
   if (id.length > RESET_ID_MAX) throw new WireError("InvalidArgument", "The reset id is too long.");
@@ -51,13 +51,13 @@ export async function startResync(call: Call): Promise<Reply> {
   return json(await call.replication.startResync(bucket, { arn: call.query.get("arn") ?? "", id, minAgeMs }));
 }
 
-export async function getResyncStatus(call: Call): Promise<Reply> {
+export async function getResyncStatus(call: Call): Promise<S3Reply> {
   const bucket = await replicatedBucket(call);
   return json(await call.replication.resyncStatus(bucket, call.query.get("arn") ?? "", await mayList(call, "")));
 }
 
 /** This bucket is the target. See replication/comparison/key-range.ts. */
-export async function compareRange(call: Call): Promise<Reply> {
+export async function compareRange(call: Call): Promise<S3Reply> {
   const text = (name: string): string => call.query.get(name) ?? "";
   const range = { prefix: text("prefix"), after: text("after"), last: text("last") };
   if (!Object.values(range).every(isPrefix)) throw new WireError("InvalidArgument", "The range is not one of keys.");
@@ -87,6 +87,6 @@ function minAgeOf(text: string): number {
   return terms.reduce((sum, [, amount, unit = ""]) => sum + Number(amount) * (units[unit] ?? 0), 0);
 }
 
-function json(document: object): Reply {
+function json(document: object): S3Reply {
   return reply(200, { "Content-Type": "application/json" }, JSON.stringify(document));
 }

@@ -8,7 +8,7 @@ import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import { HttpError } from "../../http/error.ts";
 import type { VersionInfo } from "../../object/context/types.ts";
 import { type SelectProgress, selectObject } from "../../select/select-object.ts";
-import type { Call, Reply } from "../call/call.ts";
+import type { Call, S3Reply } from "../call/call.ts";
 import { readingKeyFrom } from "../call/encryption-headers.ts";
 import { refuseUnsupported, versionIdFrom } from "../call/headers.ts";
 import { readSelectRequest } from "../call/select-request.ts";
@@ -23,7 +23,7 @@ const PROGRESS_MS = 1000;
 /** Time without a frame after which a continuation frame tells the client that the query is running. */
 const SILENCE_MS = 5000;
 
-export async function selectObjectContent(call: Call): Promise<Reply | null> {
+export async function selectObjectContent(call: Call): Promise<S3Reply | null> {
   if (call.query.get("select-type") !== "2") {
     throw new WireError("InvalidRequest", "The select-type of SelectObjectContent must be 2.");
   }

@@ -4,7 +4,7 @@
  */
 import { storedWebsite } from "../../bucket/website.ts";
 import { headBucket, ownDocument, setOwnDocument } from "../../object/buckets.ts";
-import { type Call, type Reply, reply } from "../call/call.ts";
+import { type Call, reply, type S3Reply } from "../call/call.ts";
 import { readXmlRequest } from "../call/request-body.ts";
 import { S3_ERRORS } from "../wire/errors.ts";
 import { WireError } from "../wire/wire-error.ts";
@@ -16,7 +16,7 @@ async function documentOf(call: Call, root: string): Promise<XmlElement> {
   return await readXmlRequest(call, DOCUMENT_BYTES_MAX, root);
 }
 
-export async function getBucketWebsite(call: Call): Promise<Reply> {
+export async function getBucketWebsite(call: Call): Promise<S3Reply> {
   const document = await ownDocument(call.objects, call.bucket, "website");
   if (document.length === 0) {
     throw new WireError("NoSuchWebsiteConfiguration", S3_ERRORS.NoSuchWebsiteConfiguration.message);
@@ -24,13 +24,13 @@ export async function getBucketWebsite(call: Call): Promise<Reply> {
   return reply(200, { "Content-Type": "application/xml" }, document);
 }
 
-export async function putBucketWebsite(call: Call): Promise<Reply> {
+export async function putBucketWebsite(call: Call): Promise<S3Reply> {
   const document = storedWebsite(await documentOf(call, "WebsiteConfiguration"));
   await setOwnDocument(call.objects, call.bucket, "website", document);
   return reply(200);
 }
 
-export async function deleteBucketWebsite(call: Call): Promise<Reply> {
+export async function deleteBucketWebsite(call: Call): Promise<S3Reply> {
   await setOwnDocument(call.objects, call.bucket, "website", new Uint8Array(0));
   return reply(204);
 }
@@ -40,7 +40,7 @@ function staysOff(
   root: string,
   isOff: (document: XmlElement) => boolean,
   what: string,
-): (call: Call) => Promise<Reply> {
+): (call: Call) => Promise<S3Reply> {
   return async (call) => {
     const document = await documentOf(call, root);
     await headBucket(call.objects, call.bucket);

@@ -6,7 +6,7 @@
  */
 import type { ListedBucket } from "../../bucket/catalog.ts";
 import { isUnrestricted } from "../../iam/principal.ts";
-import { actionsOn, denied, type Wanted } from "../auth/access.ts";
+import { actionsOn, denied, type WantedAccess } from "../auth/access.ts";
 import type { Call } from "../call/call.ts";
 import { copySourceOf } from "../call/headers.ts";
 import type { Operation } from "../call/operation.ts";
@@ -41,7 +41,7 @@ const REQUEST_TAGS = "s3:requestobjecttag";
  * A copy has the tags of its source unless the directive says REPLACE. Policies must see those instead of the ignored
  * header.
  */
-async function seeCopiedTags(call: Call, source: Omit<Wanted, "anyOf">): Promise<void> {
+async function seeCopiedTags(call: Call, source: Omit<WantedAccess, "anyOf">): Promise<void> {
   const { access } = call;
   if (call.parameter("x-amz-tagging-directive") === "REPLACE" || access.mayEverything) return;
   if (!(await requestsTags(call))) return;
@@ -116,7 +116,7 @@ export async function missingKeySeenBy(call: Call, operation: Operation): Promis
   return !operation.readsObject || (await mayList(call)) ? "told" : "denied";
 }
 
-async function isMissing(wanted: Wanted, call: Call): Promise<boolean> {
+async function isMissing(wanted: WantedAccess, call: Call): Promise<boolean> {
   return wanted.bucket === call.bucket && wanted.key === call.key && !(await call.access.exists(wanted));
 }
 
@@ -129,12 +129,12 @@ export async function mayList(call: Call, prefix = call.key): Promise<boolean> {
  * Returns the permission for an action on a key. If a version is named, the action's counterpart for versions suffices,
  * too.
  */
-export function onObject(action: string, bucket: string, key: string, versionId?: string): Wanted {
+export function onObject(action: string, bucket: string, key: string, versionId?: string): WantedAccess {
   return { ...actionsOn(action, versionId), bucket, key, versionId };
 }
 
 /** Returns the permission to bypass governance retention if the request asks for that. */
-export function onBypass(call: Call, key: string): Wanted[] {
+export function onBypass(call: Call, key: string): WantedAccess[] {
   if (!isBypassRequested(call)) return [];
   return [onObject("s3:BypassGovernanceRetention", call.bucket, key, call.query.get("versionId"))];
 }

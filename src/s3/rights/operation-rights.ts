@@ -3,7 +3,7 @@
  * need their own action on the bucket or key, and more if headers set tags, object lock or an ACL. Source: docs/s3.md
  * §1.2 to §1.4.
  */
-import { denied, type Wanted } from "../auth/access.ts";
+import { denied, type WantedAccess } from "../auth/access.ts";
 import { requestedArchive } from "../call/archive-key.ts";
 import type { Call } from "../call/call.ts";
 import { copySourceOf } from "../call/headers.ts";
@@ -99,7 +99,7 @@ export const toHold: Rights = async (call, operation) =>
 export const toRetain: Rights = async (call, operation) =>
   (await requestsLock(call)) ? [] : [...onKey(call, operation, call.key), ...onBypass(call, call.key)];
 
-function onKey(call: Call, operation: Operation, key: string): Wanted[] {
+function onKey(call: Call, operation: Operation, key: string): WantedAccess[] {
   const wanted = [onObject(operation.action, call.bucket, key, call.query.get("versionId"))];
   if (operation.hasSource) {
     const source = copySourceOf(call);
@@ -120,7 +120,7 @@ const HEADER_ACTIONS: readonly (readonly [header: string, action: string])[] = [
  * Returns the permissions that headers of a new version need. Without the one for ACLs, a caller who may only write
  * could make the object public. `isForOwner`: other accounts own what they write and need none.
  */
-function onHeaders(call: Call): Wanted[] {
+function onHeaders(call: Call): WantedAccess[] {
   const { bucket, key } = call;
   const wanted = HEADER_ACTIONS.filter(([header]) => call.parameter(header) !== undefined).map(([, action]) =>
     onObject(action, bucket, key),

@@ -5,7 +5,7 @@
 import { generationOf } from "../../bucket/metadata-format.ts";
 import { bucketOf, noSuchBucket } from "../../object/context/context.ts";
 import type { Sender } from "../../object/context/types.ts";
-import { denied, type Wanted } from "../auth/access.ts";
+import { denied, type WantedAccess } from "../auth/access.ts";
 import { rightsOf } from "../auth/equal-requests.ts";
 import type { Call } from "../call/call.ts";
 import type { Rights } from "../call/operation.ts";
@@ -50,13 +50,13 @@ function isNamed(call: Call): Promise<boolean> {
 }
 
 /** A client's request for a delete marker names no version. */
-function toDelete({ bucket, key, request, query }: Call): Wanted {
+function toDelete({ bucket, key, request, query }: Call): WantedAccess {
   const versionId = request.headers.get(SOURCE_MARKER) === "true" ? undefined : query.get("versionId");
   return { ...onObject("s3:DeleteObject", bucket, key, versionId), headers: {} };
 }
 
 /** A client's write names no version, and cannot store SSE-C without a header that policies see. */
-function toWrite(call: Call): Wanted {
+function toWrite(call: Call): WantedAccess {
   const headers = Object.fromEntries(call.request.headers);
   if (hasSeal(call)) headers["x-amz-server-side-encryption-customer-algorithm"] = "AES256";
   return { ...onObject("s3:PutObject", call.bucket, call.key), headers };

@@ -19,7 +19,7 @@ const PAGE_BYTES = 64 * 1024;
 /** A field: its width in bytes, and its value. */
 type Field = readonly [2 | 4 | 8, number];
 
-export interface ZipMember {
+export interface StreamedZipMember {
   /** At most 4 KiB. A name that ends with "/" is a folder. */
   readonly name: string;
   readonly sizeBytes: number;
@@ -43,7 +43,7 @@ export class ZipWriter {
     return this.pages.length * PAGE_BYTES;
   }
 
-  async add({ name: text, sizeBytes, modTimeMs, stream }: ZipMember): Promise<void> {
+  async add({ name: text, sizeBytes, modTimeMs, stream }: StreamedZipMember): Promise<void> {
     const name = Buffer.from(text);
     const start = this.offset;
     const isLarge = sizeBytes >= MAX_32;

@@ -5,7 +5,7 @@
  * Throws SelectError.
  */
 import { SelectError } from "../values/errors.ts";
-import type { Row } from "../values/row.ts";
+import type { InputRow } from "../values/row.ts";
 import { RECORD_CHARACTERS_MAX } from "../values/value.ts";
 
 const CR = 13;
@@ -53,7 +53,7 @@ export class CsvReader {
   }
 
   /** Fills the row with the next record. Returns false if more text is needed or the input has ended. */
-  next(row: Row): boolean {
+  next(row: InputRow): boolean {
     const { comment } = this.format;
     while (this.at < this.text.length) {
       const start = this.at;
@@ -102,7 +102,7 @@ export class CsvReader {
     return endsWithReturn ? stop - 1 : stop;
   }
 
-  private plain(row: Row, start: number, stop: number): void {
+  private plain(row: InputRow, start: number, stop: number): void {
     const { fields } = row;
     const width = this.format.fieldDelimiter.length;
     const needed = this.fieldsNeeded;
@@ -120,7 +120,7 @@ export class CsvReader {
   }
 
   /** Parses a record with quotes. Returns false if it is incomplete. */
-  private quoted(row: Row): boolean {
+  private quoted(row: InputRow): boolean {
     const { text, format } = this;
     const { fields } = row;
     let at = this.at;

@@ -5,7 +5,7 @@
  * path ends with the name of an array, each element is a record, as in MinIO. Throws SelectError.
  */
 import { SelectError } from "../values/errors.ts";
-import type { Row } from "../values/row.ts";
+import type { InputRow } from "../values/row.ts";
 import type { PathStep } from "../values/statement.ts";
 import { RECORD_CHARACTERS_MAX } from "../values/value.ts";
 import {
@@ -88,7 +88,7 @@ export class JsonReader {
   }
 
   /** Fills the row with the next record. Returns false if more text is needed or the input has ended. */
-  next(row: Row): boolean {
+  next(row: InputRow): boolean {
     for (;;) {
       const found = this.step();
       if (found === NEEDS_TEXT) return false;

@@ -20,10 +20,10 @@ export interface JsonOutput {
 }
 
 export type OutputFormat = CsvOutput | JsonOutput;
-export type Members = readonly (readonly [name: string, value: Value])[];
+export type OutputRecord = readonly (readonly [name: string, value: Value])[];
 
 /** Returns a function that formats a record and ends it with the record delimiter. It throws OverMaxRecordSize. */
-export function recordWriter(format: OutputFormat): (members: Members) => string {
+export function recordWriter(format: OutputFormat): (members: OutputRecord) => string {
   const write = format.kind === "csv" ? csvWriter(format) : jsonWriter(format);
   return (members) => {
     const text = write(members);
@@ -34,7 +34,7 @@ export function recordWriter(format: OutputFormat): (members: Members) => string
   };
 }
 
-function csvWriter(format: CsvOutput): (members: Members) => string {
+function csvWriter(format: CsvOutput): (members: OutputRecord) => string {
   const { fieldDelimiter, recordDelimiter, quote, escape: escapedBy } = format;
   const parts = [quote, fieldDelimiter, recordDelimiter, "\n", "\r"].filter((text) => text !== "");
   const special = new RegExp(parts.map((text) => text.replace(/[^\w]/g, "\\$&")).join("|"));
@@ -54,7 +54,7 @@ function csvWriter(format: CsvOutput): (members: Members) => string {
     let text = "";
     for (let i = 0; i < members.length; i++) {
       if (i > 0) text += fieldDelimiter;
-      text += field((members[i] as Members[number])[1]);
+      text += field((members[i] as OutputRecord[number])[1]);
       if (text.length > RECORD_CHARACTERS_MAX) return text;
     }
 
@@ -63,6 +63,6 @@ function csvWriter(format: CsvOutput): (members: Members) => string {
   };
 }
 
-function jsonWriter({ recordDelimiter }: JsonOutput): (members: Members) => string {
+function jsonWriter({ recordDelimiter }: JsonOutput): (members: OutputRecord) => string {
   return (members) => jsonObject(members) + recordDelimiter;
 }

@@ -1,8 +1,8 @@
 /** ParquetColumns resolves the paths of a statement in a Parquet schema, and notes which leaves they need. */
 import { SelectError } from "../values/errors.ts";
-import { type Columns, type Evaluate, POSITION, type Row, walk, withoutRowName } from "../values/row.ts";
-import type { PathStep, Statement } from "../values/statement.ts";
-import type { Struct, Value } from "../values/value.ts";
+import { type Columns, type Evaluate, type InputRow, POSITION, walk, withoutRowName } from "../values/row.ts";
+import type { PathStep, SelectStatement } from "../values/statement.ts";
+import type { StructValue, Value } from "../values/value.ts";
 import type { Leaf } from "./schema.ts";
 
 /** A tree of the names in all paths, in lower case. `isWhole` marks where a path ends. */
@@ -22,7 +22,7 @@ export class ParquetColumns implements Columns {
   private readonly flat = new Map<string, number>();
 
   constructor(
-    private readonly statement: Statement,
+    private readonly statement: SelectStatement,
     leaves: readonly Leaf[],
   ) {
     this.wanted = { isWhole: statement.items === null, members: new Map() };
@@ -48,8 +48,8 @@ export class ParquetColumns implements Columns {
     return (row) => walk(row, row.value, steps, 0);
   }
 
-  all(row: Row): (readonly [string, Value])[] {
-    return [...(row.value as Struct)];
+  all(row: InputRow): (readonly [string, Value])[] {
+    return [...(row.value as StructValue)];
   }
 
   /** Whether a path that was read can reach this leaf. */

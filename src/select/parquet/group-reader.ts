@@ -1,7 +1,7 @@
 /**
  * GroupReader reads the records of one row group, from the columns that a query needs. Throws SelectError or Shortage.
  */
-import type { Row } from "../values/row.ts";
+import type { InputRow } from "../values/row.ts";
 import type { Chunk } from "./footer.ts";
 import { PAGE_HEADER_BYTES_MAX, PageReader } from "./pages.ts";
 import { ColumnReader, PartialRecord } from "./records.ts";
@@ -59,7 +59,7 @@ export class GroupReader implements Disposable {
   }
 
   /** Puts the next record into `row`. If it returns false and the group is not done, call `advance`. */
-  next(row: Row): boolean {
+  next(row: InputRow): boolean {
     while (!this.isDone && this.pieceCharacters < PIECE_CHARACTERS) {
       const { record, columns } = this;
       for (; this.filled < columns.length; this.filled++) {

@@ -2,12 +2,12 @@
  * Assembles records from the columns of a Parquet file, one record at a time. Each column adds its values to the record
  * at the places that their levels name. Throws SelectError or Shortage. Source: Melnik et al., "Dremel" (2010).
  */
-import { csvText, RECORD_CHARACTERS_MAX, type Struct, type Value } from "../values/value.ts";
+import { csvText, RECORD_CHARACTERS_MAX, type StructValue, type Value } from "../values/value.ts";
 import { damaged } from "./cursor.ts";
 import { recordTooLong } from "./encodings.ts";
 import { type Convert, converterOf } from "./logical-types.ts";
 import type { Page, PageReader } from "./pages.ts";
-import type { Step } from "./schema.ts";
+import type { NestingStep } from "./schema.ts";
 
 /** What each step to a value adds to the length of a record, besides its name. */
 const STEP_CHARACTERS = 8;
@@ -28,10 +28,10 @@ export class PartialRecord {
     if (this.characters > RECORD_CHARACTERS_MAX) throw recordTooLong();
   }
 
-  finish(): Struct {
+  finish(): StructValue {
     // A map is noted after the one that contains it, and must be converted before it.
     for (let map = this.maps.pop(); map !== undefined; map = this.maps.pop()) {
-      const entries = valueAt(map.parent, map.slot) as readonly Struct[];
+      const entries = valueAt(map.parent, map.slot) as readonly StructValue[];
       const struct = new Map(entries.map((entry) => [csvText(entry.get("key")), entry.get("value")]));
       put(map.parent, map.slot, struct);
     }
@@ -102,7 +102,7 @@ export class ColumnReader {
 
     let container: Container = record.members;
     for (let depth = 0; depth < steps.length; depth++) {
-      const step = steps[depth] as Step;
+      const step = steps[depth] as NestingStep;
       if (step.kind !== "member" && definition < step.exists) return;
 
       const slot = step.kind === "member" ? step.name : this.indexAt(depth, repetition - step.repeats);
@@ -132,7 +132,7 @@ export class ColumnReader {
 }
 
 /** Returns the struct or list in a slot. The first column that reaches it creates it. */
-function containerAt(record: PartialRecord, parent: Container, slot: Slot, inner: Step): Container {
+function containerAt(record: PartialRecord, parent: Container, slot: Slot, inner: NestingStep): Container {
   const found = valueAt(parent, slot);
   if (found === null) throw damaged("its columns disagree about a null");
   if (found !== undefined) return found as Container;

@@ -36,7 +36,7 @@ export type Element = z.infer<typeof ELEMENT>;
  * A step from a value into a part of it. The part is null if the definition level is below `defined`. A list or a map
  * is empty if the level is below `exists`, and gets a further element at the repetition level `repeats`.
  */
-export type Step =
+export type NestingStep =
   | { readonly kind: "member"; readonly name: string; readonly defined: number }
   | { readonly kind: "list" | "map"; readonly exists: number; readonly repeats: number; readonly defined: number };
 
@@ -45,7 +45,7 @@ export interface Leaf {
   readonly index: number;
   readonly element: Element;
   /** The first step is a member of the record. */
-  readonly steps: readonly Step[];
+  readonly steps: readonly NestingStep[];
   /** The highest definition level and repetition level. */
   readonly defined: number;
   readonly repeats: number;

@@ -4,7 +4,7 @@
  * path-parser.ts. Throws SelectError.
  */
 import { SelectError } from "../values/errors.ts";
-import type { Arithmetic, Comparison, Expression, IsTest } from "../values/statement.ts";
+import type { Arithmetic, ComparisonOperator, Expression, IsTest } from "../values/statement.ts";
 import { parseTimestamp } from "../values/timestamp.ts";
 import { parseNumber, type Value } from "../values/value.ts";
 import { parseCall, parseCase, parseCast } from "./function-parser.ts";
@@ -69,7 +69,7 @@ function comparison(reader: TokenReader): Expression {
     if (token.kind === "symbol" && COMPARISONS.has(token.text)) {
       reader.next();
       const right = concatenation(reader);
-      left = made(reader, { kind: "compare", operator: token.text as Comparison, left, right });
+      left = made(reader, { kind: "compare", operator: token.text as ComparisonOperator, left, right });
       continue;
     }
 

@@ -4,7 +4,7 @@
  * SelectError. Source: AWS's SQL reference for S3 Select.
  */
 import { SelectError } from "../values/errors.ts";
-import type { PathStep, SelectItem, Statement } from "../values/statement.ts";
+import type { PathStep, SelectItem, SelectStatement } from "../values/statement.ts";
 import { parseExpression } from "./expression-parser.ts";
 import { tokensOf } from "./lexer.ts";
 import { parseSteps } from "./path-parser.ts";
@@ -28,7 +28,7 @@ const NOT_THERE = new Set([
 const ITEMS_MAX = 4096;
 
 /** Parses an S3 Select statement into a syntax tree. Throws SelectError. */
-export function parseSelect(sql: string): Statement {
+export function parseSelect(sql: string): SelectStatement {
   const reader = new TokenReader(tokensOf(sql));
   if (!reader.takeWord("select")) {
     throw new SelectError("ParseUnsupportedSelect", "The SQL expression must be a SELECT statement.");

@@ -1,5 +1,5 @@
 /**
- * Row is a record as expressions see it. Columns converts paths of the statement to functions that read a row.
+ * InputRow is a record as expressions see it. Columns converts paths of the statement to functions that read a row.
  */
 import { SelectError } from "./errors.ts";
 import type { PathStep } from "./statement.ts";
@@ -9,7 +9,7 @@ import { isStruct, type Value } from "./value.ts";
 const STEPS_MAX = 4 * 1024 * 1024;
 
 /** The current record. The reader fills it again for each one: `fields` for CSV, `value` for JSON and Parquet. */
-export class Row {
+export class InputRow {
   /** Steps of the current record. */
   spent = 0;
 
@@ -35,7 +35,7 @@ export class Row {
   }
 }
 
-export type Evaluate = (row: Row) => Value;
+export type Evaluate = (row: InputRow) => Value;
 
 export interface Columns {
   /** Whether strings are compared and calculated as the numbers that their text means. */
@@ -43,7 +43,7 @@ export interface Columns {
   /** Returns a function that reads a path. Throws if the column cannot exist. */
   read(steps: readonly PathStep[]): Evaluate;
   /** Returns all names and values in order, for `*`. */
-  all(row: Row): (readonly [name: string, value: Value])[];
+  all(row: InputRow): (readonly [name: string, value: Value])[];
 }
 
 /** Accepts all columns. It serves to check a statement before there is data. */
@@ -88,7 +88,7 @@ export class CsvColumns implements Columns {
     return (row) => row.fields[index];
   }
 
-  all(row: Row): (readonly [string, Value])[] {
+  all(row: InputRow): (readonly [string, Value])[] {
     return row.fields.map((field, index) => [this.header?.[index] || `_${index + 1}`, field] as const);
   }
 
@@ -149,13 +149,13 @@ export class JsonColumns implements Columns {
     };
   }
 
-  all(row: Row): (readonly [string, Value])[] {
+  all(row: InputRow): (readonly [string, Value])[] {
     return isStruct(row.value) ? [...row.value] : [["_1", row.value]];
   }
 }
 
 /** Follows the steps from the one at `from` on. Returns undefined where they lead nowhere. */
-export function walk(row: Row, value: Value, steps: readonly PathStep[], from: number): Value {
+export function walk(row: InputRow, value: Value, steps: readonly PathStep[], from: number): Value {
   let at = value;
   for (let i = from; i < steps.length; i++) {
     const step = steps[i] as PathStep;

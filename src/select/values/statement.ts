@@ -12,7 +12,7 @@ export type PathStep =
   | { readonly kind: "elements" }
   | { readonly kind: "members" };
 
-export type Comparison = "=" | "<>" | "<" | "<=" | ">" | ">=";
+export type ComparisonOperator = "=" | "<>" | "<" | "<=" | ">" | ">=";
 export type Arithmetic = "+" | "-" | "*" | "/" | "%";
 export type AggregateName = "count" | "sum" | "avg" | "min" | "max";
 export type TrimSide = "leading" | "trailing" | "both";
@@ -23,7 +23,12 @@ export type Expression =
   | { readonly kind: "path"; readonly steps: readonly PathStep[] }
   | OfOne<"not" | "negate" | "plus">
   | OfTwo<"and" | "or" | "concat">
-  | { readonly kind: "compare"; readonly operator: Comparison; readonly left: Expression; readonly right: Expression }
+  | {
+      readonly kind: "compare";
+      readonly operator: ComparisonOperator;
+      readonly left: Expression;
+      readonly right: Expression;
+    }
   | {
       readonly kind: "arithmetic";
       readonly operator: Arithmetic;
@@ -84,7 +89,7 @@ export interface SelectItem {
   readonly alias: string | null;
 }
 
-export interface Statement {
+export interface SelectStatement {
   /** null for `*`. */
   readonly items: readonly SelectItem[] | null;
   /** The steps after S3Object. */

@@ -17,9 +17,9 @@ export class Decimal extends Float {
   }
 }
 
-export type Struct = ReadonlyMap<string, Value>;
+export type StructValue = ReadonlyMap<string, Value>;
 export type List = readonly Value[];
-export type Value = undefined | null | boolean | number | bigint | string | Float | Timestamp | List | Struct;
+export type Value = undefined | null | boolean | number | bigint | string | Float | Timestamp | List | StructValue;
 
 /** Longest record in the input or the output. */
 export const RECORD_CHARACTERS_MAX = 1024 * 1024;
@@ -93,7 +93,7 @@ export function isNumeric(value: Value): value is number | bigint | Float {
   return typeof value === "number" || value instanceof Float || typeof value === "bigint";
 }
 
-export function isStruct(value: Value): value is Struct {
+export function isStruct(value: Value): value is StructValue {
   return value instanceof Map;
 }
 

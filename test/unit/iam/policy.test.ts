@@ -3,7 +3,7 @@
  * variables, limits.
  */
 import { describe, expect, test } from "bun:test";
-import { evaluate, type Policy, parsePolicy, type Verdict } from "../../../src/iam/policy/policy.ts";
+import { evaluate, type Policy, type PolicyVerdict, parsePolicy } from "../../../src/iam/policy/policy.ts";
 import { conditionKey } from "../../../src/iam/policy/policy-text.ts";
 
 type Facts = Readonly<Record<string, string | readonly string[]>>;
@@ -11,7 +11,7 @@ type Facts = Readonly<Record<string, string | readonly string[]>>;
 function asked(
   policy: object,
   what: { action?: string; resource?: string; names?: string[]; facts?: Facts } = {},
-): Verdict {
+): PolicyVerdict {
   const kind = /"(Not)?Principal":/.test(JSON.stringify(policy)) ? "resource" : "identity";
   const values = new Map(
     Object.entries(what.facts ?? {}).map(([k, v]) => [conditionKey(k), typeof v === "string" ? [v] : v]),

@@ -7,11 +7,11 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { Glob } from "bun";
 import { stringToSignV2, uncoveredParameter } from "../../../src/s3/auth/sigv2.ts";
-import type { Operation, Target } from "../../../src/s3/call/operation.ts";
+import type { Operation, OperationTarget } from "../../../src/s3/call/operation.ts";
 import { findOperation, OPERATIONS } from "../../../src/s3/operations.ts";
 import { parseQuery } from "../../../src/s3/wire/query.ts";
 
-function find(method: string, target: Target, query = "", header = ""): string | null {
+function find(method: string, target: OperationTarget, query = "", header = ""): string | null {
   const found = findOperation(
     method,
     target,

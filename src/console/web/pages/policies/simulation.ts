@@ -1,5 +1,11 @@
 /** Evaluates policies with the server's own code, statement by statement, to tell which one decides. */
-import { evaluate, type Policy, type PolicyKind, parsePolicy, type Verdict } from "../../../../iam/policy/policy.ts";
+import {
+  evaluate,
+  type Policy,
+  type PolicyKind,
+  type PolicyVerdict,
+  parsePolicy,
+} from "../../../../iam/policy/policy.ts";
 import { lineAt, type Span, statementSpans } from "./policy-text.ts";
 
 export interface Rule {
@@ -52,7 +58,7 @@ export function simulate(rules: readonly Rule[], { user, action, path }: Questio
     values,
   };
   const { deny = [], allow = [] } = Object.groupBy(rules, ({ policy }) => evaluate([policy], request));
-  const verdict: Verdict = deny.length > 0 ? "deny" : allow.length > 0 ? "allow" : "none";
+  const verdict: PolicyVerdict = deny.length > 0 ? "deny" : allow.length > 0 ? "allow" : "none";
   const needed = rules.flatMap(({ policy }) =>
     policy.statements.flatMap(({ conditions }) => conditions.flatMap(({ needs }) => needs)),
   );
