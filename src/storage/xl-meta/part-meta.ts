@@ -55,18 +55,21 @@ export function decodePartMeta(bytes: Uint8Array): PartRecord {
   if (reader.remaining === 0) return part;
 
   const end = bytes.length - reader.remaining;
-  if (!checksumOf(bytes.subarray(0, end)).equals(bytes.subarray(end)))
+  if (!checksumOf(bytes.subarray(0, end)).equals(bytes.subarray(end))) {
     throw new FormatError("part record: wrong checksum");
+  }
   return part;
 }
 
 export function writePartRecord(writer: MsgpackWriter, part: PartRecord): void {
   const hasChecksums = part.checksums.size > 0;
   writer.mapHeader(5 + (part.index === null ? 0 : 1) + (hasChecksums ? 1 : 0) + (part.parity === undefined ? 0 : 1));
+
   if (part.parity !== undefined) {
     writer.str("sherd-parity");
     writer.int(part.parity);
   }
+
   // MinIO would complete the upload with shards of the wrong size. Without its ETag it refuses the part.
   writer.str(part.parity === undefined ? "e" : "sherd-etag");
   writer.str(part.etag);
@@ -78,10 +81,12 @@ export function writePartRecord(writer: MsgpackWriter, part: PartRecord): void {
   writer.int(part.actualBytes);
   writer.str("mt");
   writer.time(part.modTime);
+
   if (part.index !== null) {
     writer.str("i");
     writer.bin(part.index);
   }
+
   if (!hasChecksums) return;
   writer.str("crc");
   writer.mapHeader(part.checksums.size);
@@ -94,6 +99,7 @@ export function writePartRecord(writer: MsgpackWriter, part: PartRecord): void {
 export function readPartRecord(reader: MsgpackReader): PartRecord {
   const tag = reader.peek();
   if ((tag & 0xf0) === 0x90 || tag === 0xdc || tag === 0xdd) return readOldRecord(reader);
+
   const out: Mutable<PartRecord> = {
     etag: "",
     number: 0,
@@ -103,6 +109,7 @@ export function readPartRecord(reader: MsgpackReader): PartRecord {
     index: null,
     checksums: new Map(),
   };
+
   const count = reader.mapHeader();
   for (let field = 0; field < count; field++) readField(reader, out, reader.str());
   return out;
@@ -161,11 +168,13 @@ function readOldRecord(reader: MsgpackReader): PartRecord {
       reader.skip();
       continue;
     }
+
     if (reader.arrayHeader() !== 1) throw new FormatError("part record: not exactly one part");
     // The part itself must be a map: an array here would recurse.
-    if ((reader.peek() & 0xf0) === 0x80) part = readPartRecord(reader);
-    else throw new FormatError("part record: part is not a map");
+    if ((reader.peek() & 0xf0) !== 0x80) throw new FormatError("part record: part is not a map");
+    part = readPartRecord(reader);
   }
+
   if (part === null) throw new FormatError("part record: no part");
   return part;
 }

@@ -24,6 +24,7 @@ const EMPTY: ReadonlyMap<string, string> = new Map();
 /** Parses a list into ARN → value. Items without an ARN are ignored. */
 export function parseTargetList(entry: Uint8Array | null | undefined): ReadonlyMap<string, string> {
   if (entry == null || entry.length === 0) return EMPTY;
+
   const values = new Map<string, string>();
   for (const item of Buffer.from(entry.buffer, entry.byteOffset, entry.length).toString("utf8").split(";")) {
     const at = item.lastIndexOf("=");
@@ -57,9 +58,8 @@ export function encodeFailure({ timeNs, reason }: Failure): string {
 
 /** The entry of FAILURE_KEY for one target, or null. */
 export function failureOf(metaSys: ReadonlyMap<string, Uint8Array>, arn: string): Failure | null {
-  const [, time, reason = ""] =
-    /^(\d{1,19}) (.*)$/.exec(parseTargetList(metaSys.get(FAILURE_KEY)).get(arn) ?? "") ?? [];
-  return time === undefined
-    ? null
-    : { timeNs: BigInt(time), reason: Buffer.from(reason, "base64url").toString("utf8") };
+  const text = parseTargetList(metaSys.get(FAILURE_KEY)).get(arn) ?? "";
+  const [, time, reason = ""] = /^(\d{1,19}) (.*)$/.exec(text) ?? [];
+  if (time === undefined) return null;
+  return { timeNs: BigInt(time), reason: Buffer.from(reason, "base64url").toString("utf8") };
 }

@@ -26,6 +26,7 @@ export function uuidOfHex(hex: string): string {
 /** Parses a UUID into its 16 bytes. Throws FormatError if the text is not one. */
 export function uuidBytes(text: string): Uint8Array {
   if (text.length !== 36) throw notUuid(text);
+
   const raw = new Uint8Array(UUID_BYTES);
   let at = 0;
   for (let index = 0; index < 36; index += 2) {
@@ -33,10 +34,12 @@ export function uuidBytes(text: string): Uint8Array {
       if (text.charCodeAt(index) !== 0x2d) throw notUuid(text);
       index++;
     }
+
     const high = nibble(text.charCodeAt(index));
     const low = nibble(text.charCodeAt(index + 1));
     if (high < 0 || low < 0) throw notUuid(text);
-    raw[at++] = (high << 4) | low;
+    raw[at] = (high << 4) | low;
+    at++;
   }
   return raw;
 }

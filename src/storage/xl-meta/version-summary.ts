@@ -59,6 +59,7 @@ export function deleteMarkerSummary(versionId: string, modTimeMs: number): Versi
 export function summarize(version: AnyVersion): VersionSummary {
   const common = { versionId: version.versionId, modTimeMs: Number(version.modTime / 1_000_000n) };
   if (version.type === 2) return deleteMarkerSummary(common.versionId, common.modTimeMs);
+
   const meta = version.type === 1 ? version.metaUsr : version.meta;
   return {
     ...common,
@@ -81,6 +82,7 @@ function tierOf(version: AnyVersion): string | null {
 function ownerOf(metaSys: ReadonlyMap<string, Uint8Array>): string {
   const list = metaSys.get(ACL_KEY);
   if (list === undefined || list.length === 0) return "";
+
   try {
     const { owner } = JSON.parse(Buffer.from(list).toString("utf8")) as { owner?: unknown };
     return typeof owner === "string" ? owner : "";
@@ -97,6 +99,7 @@ function clientBytes(version: Exclude<AnyVersion, { type: 2 }>): number {
     const size = Number(Buffer.from(text).toString("latin1"));
     if (Number.isSafeInteger(size) && size >= 0) return size;
   }
+
   if (version.type !== 1 || !(metaSys.has(COMPRESSION_KEY) || isEncrypted(metaSys))) return version.sizeBytes;
   return version.partActualSizes.reduce((sum, size) => sum + Math.max(0, size), 0);
 }
@@ -110,6 +113,7 @@ function checksumShape(metaSys: ReadonlyMap<string, Uint8Array>): VersionSummary
   const own = metaSys.get(OWN_CHECKSUM_KEY);
   const bytes = own ?? metaSys.get(CHECKSUM_KEY);
   if (bytes === undefined || isEncrypted(metaSys)) return null;
+
   try {
     const [record] = decodeChecksumRecords(bytes, own !== undefined);
     return record === undefined ? null : { algorithm: record.algorithm, type: record.type };
@@ -123,9 +127,11 @@ export function summaryText(v: VersionSummary): string | null {
   const { etag, storageClass, checksum, owner, tagging } = v;
   const algorithm = checksum?.algorithm ?? "";
   const type = checksum?.type ?? "";
+
   const texts = `${etag} ${storageClass} ${algorithm} ${type} ${owner} ${tagging}`;
   // biome-ignore lint/suspicious/noControlCharactersInRegex: these two are the separators
   if (/[\u001e\u001f]/.test(texts) || !texts.isWellFormed()) return null;
+
   const numbers = `${v.versionId}${FIELD}${v.modTimeMs}${FIELD}${v.isDeleteMarker ? 1 : 0}${FIELD}${v.sizeBytes}`;
   const text = `${numbers}${FIELD}${etag}${FIELD}${storageClass}${FIELD}${algorithm}${FIELD}${type}`;
   // Empty fields at the end are left out.
@@ -152,6 +158,7 @@ export function summaryOfFields(fields: readonly string[], at: number): VersionS
 export function joinSummaries(texts: readonly string[]): string {
   return texts.join(RECORD);
 }
+
 export function splitSummaries(text: string): VersionSummary[] {
   return text === "" ? [] : text.split(RECORD).map((one) => summaryOfFields(one.split(FIELD), 0));
 }

@@ -59,16 +59,20 @@ export function readContainer(bytes: Uint8Array): Container {
   if (bytes.length <= PREFIX_BYTES) throw new FormatError(`xl.meta: ${bytes.length} bytes are too few`);
   const hasMagic = bytes[0] === 0x58 && bytes[1] === 0x4c && bytes[2] === 0x32 && bytes[3] === 0x20;
   if (!hasMagic) return fromXlJson(bytes);
+
   const minor = readMinor(bytes);
   const reader = new MsgpackReader(bytes, PREFIX_BYTES);
   if (minor === 0) return { versions: readUnindexed(reader), inline: new InlineSection(EMPTY) };
+
   const payload = reader.bin();
   if (minor >= 2) {
     const stored = reader.uint();
     const computed = payloadChecksum(payload);
-    if (stored !== computed)
+    if (stored !== computed) {
       throw new FormatError(`xl.meta: checksum ${stored.toString(16)} is not ${computed.toString(16)}`);
+    }
   }
+
   const inline = new InlineSection(bytes, reader.offset);
   const inside = new MsgpackReader(payload);
   return { versions: minor >= 3 ? readIndexed(inside) : readUnindexed(inside), inline };
@@ -77,6 +81,7 @@ export function readContainer(bytes: Uint8Array): Container {
 function readMinor(bytes: Uint8Array): number {
   // The first releases wrote version 1.0 as "1   ".
   if (bytes[4] === 0x31 && bytes[5] === 0x20 && bytes[6] === 0x20 && bytes[7] === 0x20) return 0;
+
   const major = (bytes[4] as number) | ((bytes[5] as number) << 8);
   const minor = (bytes[6] as number) | ((bytes[7] as number) << 8);
   if (major !== 1 || minor > MINOR_WRITTEN) throw new FormatError(`xl.meta: version ${major}.${minor} is not known`);
@@ -105,6 +110,7 @@ function readUnindexed(reader: MsgpackReader): XlVersion[] {
       reader.skip();
       continue;
     }
+
     const count = reader.takeNil() ? 0 : reader.arrayHeader();
     for (let entry = 0; entry < count; entry++) {
       const body = reader.skip();
@@ -118,11 +124,15 @@ function readIndexed(reader: MsgpackReader): XlVersion[] {
   const headerVersion = reader.uint();
   const metaVersion = reader.uint();
   const count = reader.int();
-  if (headerVersion < 1 || headerVersion > HEADER_VERSION)
+
+  if (headerVersion < 1 || headerVersion > HEADER_VERSION) {
     throw new FormatError(`xl.meta: header version ${headerVersion}`);
+  }
   if (metaVersion < 1 || metaVersion > META_VERSION) throw new FormatError(`xl.meta: meta version ${metaVersion}`);
-  if (count < 0 || count * INDEX_ENTRY_BYTES_MIN > reader.remaining)
+  if (count < 0 || count * INDEX_ENTRY_BYTES_MIN > reader.remaining) {
     throw new FormatError(`xl.meta: ${count} versions`);
+  }
+
   const versions: XlVersion[] = [];
   for (let index = 0; index < count; index++) {
     const header = readHeader(reader.binReader(), headerVersion);
@@ -138,8 +148,10 @@ export function writeContainer(versions: readonly XlVersion[], inline: InlineSec
   let bound = PREFIX_BYTES + 32 + inline.sizeBound();
   for (const { body } of versions) bound += HEADER_BYTES_MAX + 8 + body.length;
   const writer = new MsgpackWriter(bound);
+
   writer.raw(Uint8Array.of(0x58, 0x4c, 0x32, 0x20, 1, 0, MINOR_WRITTEN, 0, 0xc6, 0, 0, 0, 0));
   const start = writer.length;
+
   writer.uint(HEADER_VERSION);
   writer.uint(META_VERSION);
   writer.int(versions.length);
@@ -150,6 +162,7 @@ export function writeContainer(versions: readonly XlVersion[], inline: InlineSec
     writer.patchByte(at - 1, writer.length - at);
     writer.bin(body);
   }
+
   const payload = writer.finish().subarray(start);
   writer.patchUint32(start - 4, payload.length);
   const sum = payloadChecksum(payload);
@@ -223,6 +236,7 @@ export class InlineSection {
       writer.raw(this.#file.subarray(this.#start));
       return;
     }
+
     const entries = this.#parsed();
     if (entries.size === 0) return;
     writer.uint(SECTION_VERSION);
@@ -245,6 +259,7 @@ export class InlineSection {
 function parseEntries(file: Uint8Array, start: number): Map<string, Uint8Array> {
   const entries = new Map<string, Uint8Array>();
   if (file.length === start || file[start] !== SECTION_VERSION) return entries;
+
   const reader = new MsgpackReader(file, start + 1);
   try {
     const count = reader.mapHeader();
@@ -290,11 +305,13 @@ function mentionsPartIndex(body: Uint8Array): boolean {
 function utcTimes(body: Uint8Array): AnyVersion | null {
   const version = decodeVersion(body);
   if (version.type !== 2) return null;
+
   const metaSys = new Map(version.metaSys);
   let isChanged = false;
   for (const key of REPLICATION_TIMES) {
     const stored = metaSys.get(key);
     if (stored === undefined) continue;
+
     const text = Buffer.from(stored).toString("latin1");
     const time = parseRfc3339(text);
     const utc = time === null ? text : formatRfc3339(time);
@@ -308,10 +325,12 @@ function utcTimes(body: Uint8Array): AnyVersion | null {
 function withoutBadIndices(body: Uint8Array): ObjectVersion | null {
   const version = decodeVersion(body);
   if (version.type !== 1 || version.partIndices === null) return null;
+
   const release = version.writerRelease ?? 0;
   const compression = version.metaSys.get(COMPRESSION_KEY);
   if (release <= BAD_INDEX_AFTER || release >= BAD_INDEX_BEFORE || compression === undefined) return null;
   if (Buffer.from(compression).toString("latin1") !== S2) return null;
+
   const kept = version.partIndices.map((index, part) =>
     (version.partActualSizes[part] ?? 0) > INDEXED_PART_BYTES ? index : EMPTY,
   );

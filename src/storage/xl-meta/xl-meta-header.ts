@@ -23,8 +23,10 @@ export const INLINE_DATA_KEY = "x-minio-internal-inline-data";
 export const FREE_VERSION_KEY = "x-minio-internal-free-version";
 /** In a version that was given its modTime: the stamp of the commit that wrote it, in decimal digits. */
 export const WRITE_STAMP_KEY = "x-minio-internal-sherd-born";
+
 const WRITE_STAMP_ENCODED = encodedKey(WRITE_STAMP_KEY);
 const STAMP_DIGITS_MAX = 19;
+
 export const TRANSITION_STATUS_KEY = "x-minio-internal-transition-status";
 const RESTORED = /^ongoing-request="false", expiry-date="([^"]*)"$/;
 
@@ -71,6 +73,7 @@ export class XlHeader {
   get writeStamp(): bigint {
     const from = this.#writeStamp ?? this.modTime;
     if (typeof from === "bigint") return from;
+
     this.#writeStamp = writeStampIn(from, this.modTime);
     return this.#writeStamp;
   }
@@ -112,6 +115,7 @@ function writeStampOf(version: AnyVersion, modTime: bigint): bigint {
 /** Does not decode the body: a read needs the stamps of all versions of a key, from every drive. */
 function writeStampIn(body: Uint8Array, modTime: bigint): bigint {
   if (!Buffer.prototype.includes.call(body, WRITE_STAMP_ENCODED)) return modTime;
+
   try {
     return stampAbove(systemEntryOf(body, WRITE_STAMP_ENCODED), modTime);
   } catch (error) {
@@ -197,15 +201,18 @@ const NULL_ID_ENCODED = encodedBytes(NULL_ID);
 export function readHeader(reader: MsgpackReader, headerVersion: number): XlHeader {
   const count = reader.arrayHeader();
   if (count !== HEADER_LENGTHS[headerVersion]) throw new FormatError(`xl.meta: header of ${count} fields`);
+
   const id = reader.takeKey(NULL_ID_ENCODED) ? NULL_ID : reader.bin();
   if (id.length !== UUID_BYTES) throw new FormatError(`xl.meta: version id of ${id.length} bytes`);
   const modTime = reader.int64();
+
   let signature = 0;
   if (headerVersion >= 2) {
     const raw = reader.binReader();
     if (raw.remaining !== 4) throw new FormatError(`xl.meta: signature of ${raw.remaining} bytes`);
     signature = raw.fixed32();
   }
+
   const type = reader.uint();
   const flags = reader.uint();
   const ecN = headerVersion >= 3 ? reader.uint() : 0;
@@ -249,6 +256,7 @@ export class VersionHash {
   addUser(map: ReadonlyMap<string, string>): this {
     return this.add(SEED_USER).addMap(map);
   }
+
   addSystem(map: ReadonlyMap<string, Uint8Array>): this {
     return this.add(SEED_SYSTEM).addMap(map);
   }
@@ -259,6 +267,7 @@ export class VersionHash {
       given[0] = Bun.hash.xxHash3(key);
       const keyLow = ((words[0] as number) ^ KEY_MASK[0]) >>> 0;
       const keyHigh = ((words[1] as number) ^ KEY_MASK[1]) >>> 0;
+
       given[0] = Bun.hash.xxHash3(map.get(key) as string | Uint8Array);
       const low = keyLow + (((words[0] as number) ^ VALUE_MASK[0]) >>> 0);
       const carry = low >= TWO_32 ? 1 : 0;
@@ -283,6 +292,7 @@ export function signatureOf(version: AnyVersion | Uint8Array): number {
   const v = version instanceof Uint8Array ? decodeVersion(version) : version;
   const writer = new MsgpackWriter();
   const hash = new VersionHash();
+
   if (v.type === 1) {
     hash.addUser(v.metaUsr).addSystem(v.metaSys);
     writeObjectFields(writer, v, "signed");
@@ -293,5 +303,6 @@ export function signatureOf(version: AnyVersion | Uint8Array): number {
     hash.addUser(v.meta);
     writeLegacy(writer, { ...v, erasureIndex: 0, release: "", meta: new Map() });
   }
+
   return hash.add(Bun.hash.xxHash64(writer.finish())).folded();
 }

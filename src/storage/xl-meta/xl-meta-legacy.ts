@@ -80,7 +80,10 @@ const EMPTY: LegacyVersion = {
 function readFields(reader: MsgpackReader, field: (key: string) => boolean): void {
   if (reader.takeNil()) return;
   const count = reader.mapHeader();
-  for (let index = 0; index < count; index++) if (!field(reader.str())) reader.skip();
+  for (let index = 0; index < count; index++) {
+    const isRead = field(reader.str());
+    if (!isRead) reader.skip();
+  }
 }
 
 function readList<T>(reader: MsgpackReader, item: () => T): T[] {
@@ -163,6 +166,7 @@ export function writeLegacy(writer: MsgpackWriter, v: LegacyVersion): void {
   writer.str(v.formatVersion);
   writer.str("Format");
   writer.str(v.format);
+
   writer.str("Stat");
   writer.mapHeader(5);
   writer.str("Size");
@@ -175,20 +179,25 @@ export function writeLegacy(writer: MsgpackWriter, v: LegacyVersion): void {
   writer.bool(v.statDir);
   writer.str("Mode");
   writer.uint(v.statMode);
+
   writeErasure(writer, v);
+
   writer.str("Minio");
   writer.mapHeader(1);
   writer.str("Release");
   writer.str(v.release);
+
   writer.str("Meta");
   writer.mapHeader(v.meta.size);
   for (const [key, value] of v.meta) {
     writer.str(key);
     writer.str(value);
   }
+
   writer.str("Parts");
   writer.arrayHeader(v.parts.length);
   for (const part of v.parts) writePartRecord(writer, part);
+
   writer.str("VersionID");
   writer.str(v.versionId === "null" ? "" : v.versionId);
   writer.str("DataDir");
@@ -208,9 +217,11 @@ function writeErasure(writer: MsgpackWriter, v: LegacyVersion): void {
   writer.int(v.blockSizeBytes);
   writer.str("Index");
   writer.int(v.erasureIndex);
+
   writer.str("Distribution");
   writer.arrayHeader(v.distribution.length);
   for (const shard of v.distribution) writer.int(shard);
+
   writer.str("Checksums");
   writer.arrayHeader(v.checksums.length);
   for (const checksum of v.checksums) {
@@ -264,14 +275,17 @@ export function parseXlJson(bytes: Uint8Array): LegacyVersion {
   } catch (cause) {
     throw new FormatError("neither xl.meta nor xl.json", { cause });
   }
+
   const version = text(json, "version");
   if (text(json, "format") !== "xl" || !(version === "1.0.0" || version === "1.0.1")) {
     throw new FormatError(`xl.json: unknown format ${JSON.stringify(version.slice(0, 32))}`);
   }
+
   const stat = section(json, "stat");
   const erasure = section(json, "erasure");
   const modTime = parseRfc3339(text(stat, "modTime"));
   if (modTime === null) throw new FormatError("xl.json: no modification time");
+
   return {
     ...EMPTY,
     versionId: text(json, "versionId") || "null",

@@ -149,6 +149,7 @@ export function readVersion(reader: MsgpackReader): AnyVersion {
   let marker: Mutable<DeleteMarkerVersion> | undefined;
   let legacy: LegacyVersion | undefined;
   const unknown = new Unknown();
+
   for (let index = 0; index < count; index++) {
     const key = reader.strOf(WRAPPER_KEYS);
     if (key === "Type") type = reader.uint();
@@ -158,9 +159,14 @@ export function readVersion(reader: MsgpackReader): AnyVersion {
     else if (key === "V1Obj") legacy = reader.takeNil() ? undefined : readLegacy(reader);
     else unknown.inWrapper(key, reader.skip());
   }
-  const version = type === 1 ? object : type === 2 ? marker : type === 3 ? legacy : undefined;
+
+  let version: Mutable<ObjectVersion> | Mutable<DeleteMarkerVersion> | LegacyVersion | undefined;
+  if (type === VERSION_TYPE.object) version = object;
+  else if (type === VERSION_TYPE.deleteMarker) version = marker;
+  else if (type === VERSION_TYPE.legacy) version = legacy;
   if (version === undefined) throw new FormatError(`xl.meta: version of type ${type} without its body`);
   if (version.type === VERSION_TYPE.legacy) return { ...version, writerRelease: release };
+
   version.writerRelease = release;
   if (unknown.keys !== null) version.unknownKeys = unknown.keys;
   return version;
@@ -205,6 +211,7 @@ function readObject(reader: MsgpackReader, unknown: Unknown): Mutable<ObjectVers
     metaUsr: NO_NAMES,
     writerRelease: null,
   };
+
   const count = reader.mapHeader();
   let expected = 0;
   for (let index = 0; index < count; index++) {
@@ -221,6 +228,7 @@ function readObject(reader: MsgpackReader, unknown: Unknown): Mutable<ObjectVers
         continue;
       }
     }
+
     readObjectKey(reader, out, OBJECT_KEYS[position] as ObjectKey);
     expected = position + 1;
   }
@@ -297,6 +305,7 @@ function readMarker(reader: MsgpackReader, unknown: Unknown): Mutable<DeleteMark
     metaSys: NO_NAMES,
     writerRelease: null,
   };
+
   const count = reader.mapHeader();
   for (let index = 0; index < count; index++) {
     const key = reader.str();
@@ -370,6 +379,7 @@ export function dataDirOf(body: Uint8Array): string {
       reader.skip();
       continue;
     }
+
     if (reader.takeNil()) continue;
     const fields = reader.mapHeader();
     for (let field = 0; field < fields; field++) {
@@ -415,6 +425,7 @@ export function encodeDeleteMarker(v: DeleteMarkerVersion): Uint8Array {
 export function encodeVersion(v: AnyVersion): Uint8Array {
   if (v.type === VERSION_TYPE.object) return encodeObjectVersion(v);
   if (v.type === VERSION_TYPE.deleteMarker) return encodeDeleteMarker(v);
+
   const writer = new MsgpackWriter();
   writeWrapperStart(writer, VERSION_TYPE.legacy, v);
   writer.str("V1Obj");
@@ -479,10 +490,12 @@ export function writeObjectFields(writer: MsgpackWriter, v: ObjectVersion, form:
   const signed = form === "signed";
   const unknown = signed ? undefined : v.unknownKeys?.body;
   writer.mapHeader(17 + (v.partIndices === null ? 0 : 1) + (unknown?.size ?? 0));
+
   writer.str("ID");
   writer.bin(versionIdBytes(v.versionId));
   writer.str("DDir");
   writer.bin(v.dataDir === "" ? new Uint8Array(UUID_BYTES) : uuidBytes(v.dataDir));
+
   writer.str("EcAlgo");
   writer.uint(1);
   writer.str("EcM");
@@ -499,17 +512,21 @@ export function writeObjectFields(writer: MsgpackWriter, v: ObjectVersion, form:
   for (const shard of v.distribution) writer.uint(shard);
   writer.str("CSumAlgo");
   writer.uint(1);
+
   writeParts(writer, v, signed);
+
   writer.str("Size");
   writer.int(v.sizeBytes);
   writer.str("MTime");
   writer.int64(v.modTime);
+
   writer.str("MetaSys");
   if (signed) writer.nil();
   else writeMetaSys(writer, v.metaSys);
   writer.str("MetaUsr");
   if (signed) writer.nil();
   else writeMetaUsr(writer, v.metaUsr);
+
   if (unknown !== undefined) writeUnknown(writer, unknown);
   return indexOffset;
 }
@@ -517,17 +534,21 @@ export function writeObjectFields(writer: MsgpackWriter, v: ObjectVersion, form:
 function writeParts(writer: MsgpackWriter, v: ObjectVersion, signed: boolean): void {
   writer.str("PartNums");
   writeInts(writer, v.partNumbers);
+
   writer.str("PartETags");
-  if (v.partEtags === null || (signed && v.partEtags.every((etag) => etag === ""))) writer.nil();
-  else {
+  if (v.partEtags === null || (signed && v.partEtags.every((etag) => etag === ""))) {
+    writer.nil();
+  } else {
     writer.arrayHeader(v.partEtags.length);
     for (const etag of v.partEtags) writer.str(etag);
   }
+
   writer.str("PartSizes");
   writeInts(writer, v.partSizes);
   writer.str("PartASizes");
   if (signed && v.partActualSizes.length === 0) writer.nil();
   else writeInts(writer, v.partActualSizes);
+
   if (v.partIndices === null) return;
   writer.str("PartIdx");
   writer.arrayHeader(v.partIndices.length);
@@ -542,6 +563,7 @@ export function writeMarkerFields(writer: MsgpackWriter, v: DeleteMarkerVersion,
   writer.bin(versionIdBytes(v.versionId));
   writer.str("MTime");
   writer.int64(v.modTime);
+
   if (form === "signed") return;
   writer.str("MetaSys");
   writeMetaSys(writer, v.metaSys);

@@ -46,6 +46,7 @@ export class XlMeta {
   static shared(bytes: Uint8Array): XlMeta {
     const known = SHARED.get(bytes);
     if (known !== undefined) return known;
+
     const fresh = XlMeta.decode(bytes);
     SHARED.set(bytes, fresh);
     return fresh;
@@ -87,6 +88,7 @@ export class XlMeta {
   inlineData(versionId: string): Uint8Array | undefined {
     const found = this.#inline.get(versionId);
     if (found !== undefined || this.#inline.keys().length === 0) return found;
+
     const version = this.find(versionId);
     const dataDir = version === undefined ? "" : dataDirOf(version.body);
     return dataDir === "" ? undefined : this.#inline.get(dataDir);
@@ -106,9 +108,11 @@ export class XlMeta {
     const { versionId } = version.header;
     const replaced = this.find(versionId);
     const freed = replaced === undefined ? "" : this.dataDirFreedBy(versionId);
+
     this.#put(version);
     if (inline !== undefined) this.#inline.set(versionId, inline);
     else if (replaced !== undefined) this.#inline.delete(versionId);
+
     const isKept = freed !== "" && freed === dataDirOf(version.body);
     return { version, replaced, freedDataDir: isKept ? "" : freed };
   }
@@ -117,6 +121,7 @@ export class XlMeta {
   removeVersion(versionId: string): XlVersion | undefined {
     const at = this.#indexOf(versionId);
     if (at < 0) return undefined;
+
     this.#inline.delete(versionId);
     this.#forgetPositions();
     return this.#versions.splice(at, 1)[0];
@@ -126,9 +131,14 @@ export class XlMeta {
   removeVersions(versionIds: ReadonlySet<string>): number {
     const versions = this.#versions;
     let kept = 0;
-    for (const version of versions)
-      if (versionIds.has(version.header.versionId)) this.#inline.delete(version.header.versionId);
-      else versions[kept++] = version;
+    for (const version of versions) {
+      if (versionIds.has(version.header.versionId)) {
+        this.#inline.delete(version.header.versionId);
+      } else {
+        versions[kept] = version;
+        kept++;
+      }
+    }
     return versions.splice(kept).length;
   }
 
@@ -145,13 +155,18 @@ export class XlMeta {
   ): XlVersion | undefined {
     const found = this.find(versionId);
     if (found === undefined) return undefined;
+
     const old = decodeVersion(found.body);
     const time = { modTime: modTime ?? old.modTime };
     let next: AnyVersion;
-    if (old.type === 1)
+    if (old.type === 1) {
       next = { ...old, ...time, metaUsr: merged(old.metaUsr, metaUsr), metaSys: merged(old.metaSys, metaSys) };
-    else if (old.type === 2) next = { ...old, ...time, metaSys: merged(old.metaSys, metaSys) };
-    else next = { ...old, ...time, meta: merged(old.meta, metaUsr) };
+    } else if (old.type === 2) {
+      next = { ...old, ...time, metaSys: merged(old.metaSys, metaSys) };
+    } else {
+      next = { ...old, ...time, meta: merged(old.meta, metaUsr) };
+    }
+
     this.#put({ header: headerOf(next), body: encodeVersion(next) });
     return found;
   }
@@ -162,6 +177,7 @@ export class XlMeta {
    */
   sharedDataDirCount(versionId: string, dataDir: string): number {
     if (this.#inline.get(versionId) !== undefined) return 0;
+
     let count = 0;
     for (const { header, body } of this.#versions) {
       if (header.type !== 1 || !header.usesDataDir || header.versionId === versionId) continue;
@@ -194,17 +210,23 @@ export class XlMeta {
     if (header.type === 3) return dataDirOf(body);
     if (header.type !== 1 || !header.usesDataDir) return "";
     if (header.isInline && this.#inline.get(header.versionId) !== undefined) return "";
+
     const dataDir = dataDirOf(body);
     return dataDir === ZERO_DATA_DIR ? "" : dataDir;
   }
 
   #indexOf(versionId: string): number {
     const versions = this.#versions;
+
     // A listing looks up every version. Scanning for each would be quadratic.
-    if (versions.length > SCANS_MAX && ++this.#scans > SCANS_MAX) {
-      this.#positions ??= new Map(versions.map(({ header }, at) => [header.versionId, at] as const).reverse());
-      return this.#positions.get(versionId) ?? -1;
+    if (versions.length > SCANS_MAX) {
+      this.#scans++;
+      if (this.#scans > SCANS_MAX) {
+        this.#positions ??= new Map(versions.map(({ header }, at) => [header.versionId, at] as const).reverse());
+        return this.#positions.get(versionId) ?? -1;
+      }
     }
+
     for (let at = 0; at < versions.length; at++) if (versions[at]?.header.versionId === versionId) return at;
     return -1;
   }
@@ -216,15 +238,18 @@ export class XlMeta {
 
   #put(version: XlVersion): void {
     this.#forgetPositions();
+
     const versions = this.#versions;
     const at = versions.findIndex(({ header }) => sameId(header, version.header));
     if (at >= 0) {
       versions[at] = version;
       const isBefore = (a?: XlVersion, b?: XlVersion): boolean => !a || !b || compareHeaders(a.header, b.header) <= 0;
-      if (!isBefore(versions[at - 1], version) || !isBefore(version, versions[at + 1]))
+      if (!isBefore(versions[at - 1], version) || !isBefore(version, versions[at + 1])) {
         versions.sort((a, b) => compareHeaders(a.header, b.header));
+      }
       return;
     }
+
     const before = versions.findIndex(({ header }) => header.modTime <= version.header.modTime);
     versions.splice(before < 0 ? versions.length : before, 0, version);
   }
@@ -273,8 +298,10 @@ export function isReadable(bytes: Uint8Array | null): boolean {
  */
 export function stampOf(bytes: Uint8Array | null): bigint {
   if (bytes === null) return 0n;
+
   let newest: bigint | null = null;
-  for (const { header } of versionsIn(bytes)?.versions ?? [])
+  for (const { header } of versionsIn(bytes)?.versions ?? []) {
     if (newest === null || header.writeStamp > newest) newest = header.writeStamp;
+  }
   return newest ?? 1n;
 }
