@@ -7,6 +7,8 @@ interface Sum {
   ms: number;
 }
 
+const NO_CALLS: Readonly<Sum> = { calls: 0, ms: 0 };
+
 export class CallTimes {
   private current = new Map<string, Sum>();
   private previous = new Map<string, Sum>();
@@ -15,8 +17,9 @@ export class CallTimes {
   note(call: string, ms: number, nowMs: number): void {
     this.rotate(nowMs);
     const sum = this.current.get(call);
-    if (sum === undefined) this.current.set(call, { calls: 1, ms });
-    else {
+    if (sum === undefined) {
+      this.current.set(call, { calls: 1, ms });
+    } else {
       sum.calls++;
       sum.ms += ms;
     }
@@ -25,19 +28,20 @@ export class CallTimes {
   /** Mean times in ms by the names of the calls. */
   meanMs(nowMs: number): ReadonlyMap<string, number> {
     this.rotate(nowMs);
-    const names = new Set([...this.previous.keys(), ...this.current.keys()]);
-    return new Map(
-      [...names].map((name) => {
-        const both = [this.previous.get(name), this.current.get(name)];
-        const total = (of: (sum: Sum) => number): number => both.reduce((all, sum) => all + (sum ? of(sum) : 0), 0);
-        return [name, total((sum) => sum.ms) / total((sum) => sum.calls)];
-      }),
-    );
+
+    const means = new Map<string, number>();
+    for (const name of new Set([...this.previous.keys(), ...this.current.keys()])) {
+      const previous = this.previous.get(name) ?? NO_CALLS;
+      const current = this.current.get(name) ?? NO_CALLS;
+      means.set(name, (previous.ms + current.ms) / (previous.calls + current.calls));
+    }
+    return means;
   }
 
   private rotate(nowMs: number): void {
     const passed = nowMs - this.startedMs;
     if (passed < WINDOW_MS) return;
+
     this.previous = passed < 2 * WINDOW_MS ? this.current : new Map();
     this.current = new Map();
     this.startedMs = nowMs;

@@ -13,10 +13,8 @@ export class CallerHolds {
   /** Holds the key on local drives. A number that is in use is ignored. */
   holdNow(number: number, drives: readonly Drive[], key: ObjectPath): void {
     if (this.isOver || this.numbered.has(number)) return;
-    this.numbered.set(
-      number,
-      drives.flatMap(({ local }) => local?.holdNow(key) ?? []),
-    );
+    const holds = drives.flatMap(({ local }) => local?.holdNow(key) ?? []);
+    this.numbered.set(number, holds);
   }
 
   async releaseNumber(number: number): Promise<DriveOutcome<void>> {
@@ -30,6 +28,7 @@ export class CallerHolds {
     const response = await drive.hold(key, dataDir);
     if (!response.ok || !response.value) return response;
     if (this.isOver) return await drive.release(key).then(() => response);
+
     const name = `${drive.id} ${nameOf(key)}`;
     const known = this.held.get(name);
     if (known === undefined) this.held.set(name, { drive, key, holds: 1 });
@@ -42,7 +41,9 @@ export class CallerHolds {
     const name = `${drive.id} ${nameOf(key)}`;
     const known = this.held.get(name);
     if (known === undefined) return { ok: true, value: undefined };
-    if (--known.holds === 0) this.held.delete(name);
+
+    known.holds--;
+    if (known.holds === 0) this.held.delete(name);
     return await drive.release(key);
   }
 
@@ -51,7 +52,10 @@ export class CallerHolds {
     this.isOver = true;
     const all = [...this.held.values()];
     this.held.clear();
+
     await Promise.all([...this.numbered.keys()].map((number) => this.releaseNumber(number)));
-    for (const { drive, key, holds } of all) for (let i = 0; i < holds; i++) await drive.release(key);
+    for (const { drive, key, holds } of all) {
+      for (let i = 0; i < holds; i++) await drive.release(key);
+    }
   }
 }

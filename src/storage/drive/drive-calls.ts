@@ -103,12 +103,13 @@ export interface CallForwarder {
  */
 export function forwarding<T>(table: Readonly<Record<keyof T, CallPolicy>>): abstract new () => T & CallForwarder {
   abstract class Forwarding {}
-  for (const [name, policy] of Object.entries<CallPolicy>(table))
+  for (const [name, policy] of Object.entries<CallPolicy>(table)) {
     Object.defineProperty(Forwarding.prototype, name, {
       writable: true, // methods of a class are writable too
       value(this: CallForwarder, a: unknown, b: unknown, c: unknown, d: unknown) {
         return this.forward(name as CallName, policy, a, b, c, d);
       },
     });
+  }
   return Forwarding as abstract new () => T & CallForwarder;
 }

@@ -28,10 +28,12 @@ export type DriveErrorCode =
   | "Exists"
   | "NotEmpty"
   | "Denied"; // EACCES, a file where a directory should be
+
 export class DriveError extends OperatingError<DriveErrorCode> {
   /** Set if the call timed out while the drive still uses the caller's buffers. Resolves when they are released. */
   buffersFreed: Promise<void> | null = null;
 }
+
 export type DriveOutcome<T> = Outcome<T, DriveError>;
 
 /** Resolves when the drive no longer uses the caller's buffers. Undefined: it does not use them now. */
@@ -117,6 +119,7 @@ export interface PutChange {
    */
   readonly singleVersion?: SingleVersion;
 }
+
 /** An xl.meta with a single version. `writeTo` makes its bytes directly in their destination. */
 export interface SingleVersion {
   readonly length: number;
@@ -126,6 +129,7 @@ export interface SingleVersion {
   /** The id of the version if its data are inline, else null. */
   readonly inlineVersion: string | null;
 }
+
 export interface PatchChange {
   readonly kind: "patch";
   readonly versionId: string;
@@ -134,6 +138,7 @@ export interface PatchChange {
   readonly metaUsr: ReadonlyMap<string, string | null>;
   readonly metaSys: ReadonlyMap<string, Uint8Array | null>;
 }
+
 export type Change =
   | PutChange
   | { readonly kind: "delete-version"; readonly versionId: string }
@@ -175,6 +180,7 @@ export interface CommitTerms {
    */
   readonly basis?: number;
 }
+
 export type CommitResponse =
   | { readonly accepted: true }
   | { readonly accepted: false; readonly reason: "stale" | "doubt" | "prior" | "missing"; readonly stamp: Stamp };
@@ -208,6 +214,7 @@ export interface Frame {
   /** The slot is for the shard alone. Its hash is verified all the same. */
   readonly withoutHash?: boolean;
 }
+
 export interface ShardFile extends ObjectPath {
   readonly dataDir: string;
   readonly part: number;
@@ -224,6 +231,7 @@ export interface DirectoryEntry {
   readonly name: string;
   readonly isDirectory: boolean;
 }
+
 /** A range of part numbers, both ends included. */
 export interface PartNumbers {
   readonly first: number;
@@ -322,12 +330,14 @@ export interface ListCalls {
   /** Lists the bucket's keys that received a version delete since the response that returned `token`. */
   removals(bucket: string, token: string | null): Promise<DriveOutcome<Removals>>;
 }
+
 export interface Removals {
   /** Identifies the moment of this response. */
   readonly token: string;
   /** Null: no token was given, or the drive no longer knows, after a restart or very many deletes. */
   readonly paths: readonly string[] | null;
 }
+
 export interface KeyWithChildren {
   readonly state: KeyState;
   readonly directories: readonly string[];
@@ -470,6 +480,7 @@ export interface IndexRangeRequest {
   readonly last: string | null;
   readonly limit: number;
 }
+
 export interface IndexRangeResponse {
   /** Hash over the parts of the rows that must be the same on every drive. */
   readonly hash: bigint;
@@ -479,6 +490,7 @@ export interface IndexRangeResponse {
   /** Key -> hash of its row; null unless requested. */
   readonly rows: ReadonlyMap<string, bigint> | null;
 }
+
 export interface IndexVerified {
   readonly keys: number;
   /** The number of rows that differed from the directory tree and were corrected. */

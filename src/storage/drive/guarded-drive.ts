@@ -56,9 +56,8 @@ const LOGGED: ReadonlySet<string> = new Set<CallName>(["commit", "fence", "rollB
 function markIncomplete(outcome: DriveOutcome<unknown>): DriveOutcome<unknown> {
   if (!outcome.ok) return outcome;
   const value = outcome.value as KeyState | { readonly state: KeyState };
-  return good(
-    "state" in value ? { ...value, state: { ...value.state, isIncomplete: true } } : { ...value, isIncomplete: true },
-  );
+  if ("state" in value) return good({ ...value, state: { ...value.state, isIncomplete: true } });
+  return good({ ...value, isIncomplete: true });
 }
 
 function ignoreRejection(): void {}
@@ -86,6 +85,7 @@ export interface GuardOptions {
 export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements Drive, LocalAccess {
   readonly maintenance: DriveMaintenance = new GuardedMaintenance(this);
   private health: DriveState = "ok";
+
   /** Counts refusals, I/O errors and timeouts. As long as it is unchanged, every call was executed. */
   errorCount = 0;
   /** When a call last failed because the drive was full, on the monotonic clock. */
@@ -94,6 +94,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private refusedCalls = 0;
   private timeouts = 0;
   private ioErrors = 0;
+
   private readonly times = new CallTimes();
   /** True from `takeOffline` until `attach`. */
   private isOut = false;
@@ -120,12 +121,15 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   get id(): string {
     return this.drive?.id ?? this.options.place?.id ?? "";
   }
+
   get endpoint(): string {
     return this.drive?.endpoint ?? this.options.place?.endpoint ?? "";
   }
+
   get state(): DriveState {
     return this.health === "ok" && this.drive !== null ? this.drive.state : this.health;
   }
+
   get progress(): WriteProgress {
     return this.stalls.progress;
   }
@@ -148,16 +152,19 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   get isIdle(): boolean {
     return this.inFlight === 0;
   }
+
   /** Refuses all further calls. Calls in flight run to completion. */
   takeOffline(): void {
     this.isOut = true;
     this.setState("faulty");
   }
+
   /** Drops the drive, which the caller has closed. */
   leaveEmpty(): void {
     assert(this.isOut && this.isIdle, "a drive is detached only when it has no calls in flight");
     this.drive = null;
   }
+
   attach(drive: Drive): void {
     assert(this.drive === null && this.isIdle, "a drive is attached only to an empty slot");
     this.drive = drive;
@@ -174,6 +181,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
   override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): GuardedResult {
     if (this.options.spans?.wants("storage") !== true) return this.pass(this.drive, name, policy, a, b, c, d);
+
     const startedMs = this.options.clock.elapsedMs();
     const result = this.pass(this.drive, name, policy, a, b, c, d);
     // A rejection is handled by the caller, who gets the same promise.
@@ -185,6 +193,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   trace(name: string, subject: unknown, startedMs: number, outcome: DriveOutcome<unknown>): void {
     const { spans, clock } = this.options;
     if (spans?.wants("storage") !== true) return;
+
     const { bucket, path } = (subject ?? {}) as Partial<ObjectPath>;
     spans.publish({
       type: "storage",
@@ -219,9 +228,12 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   ): GuardedResult {
     const refusal = this.refusal();
     if (refusal !== null) return Promise.resolve(bad(refusal));
+
     const calls = to as AnyCalls;
-    if (this.isIncomplete && SHOWS_STATE.has(name))
+    if (this.isIncomplete && SHOWS_STATE.has(name)) {
       return this.timed(name, calls[name](a, b, c, d).then(markIncomplete));
+    }
+
     switch (policy) {
       case "timed":
         return this.timed(name, calls[name](a, b, c, d));
@@ -240,6 +252,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   override async hold(...args: Parameters<Drive["hold"]>): Promise<DriveOutcome<boolean>> {
     const refusal = this.refusal();
     if (refusal !== null) return bad(refusal);
+
     const holding = (this.drive as Drive).hold(...args);
     const response = await this.timed("hold", holding);
     if (!response.ok) holding.then((late) => (late.ok && late.value ? this.release(args[0]) : undefined), this.broken);
@@ -259,36 +272,44 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   get local(): LocalAccess | null {
     return this.drive === null || this.drive.local === null ? null : this;
   }
+
   get shardAccess(): ShardAccess | undefined {
     return this.health === "faulty" ? undefined : this.drive?.shardAccess;
   }
+
   holdNow(key: ObjectPath): KeyHold {
     return this.drive?.local?.holdNow(key) ?? NO_HOLD;
   }
+
   hasLargeMeta(key: ObjectPath): boolean {
     return this.drive?.local?.hasLargeMeta?.(key) ?? false;
   }
+
   readNow(key: ObjectPath): KeyState | null {
     if (this.state !== "ok" || this.isIncomplete) return null;
     const state = this.drive?.local?.readNow(key) ?? null;
     if (state !== null) this.recordOutcome(null);
     return state;
   }
+
   copyNow(key: ObjectPath, into: Uint8Array): number {
     if (this.state !== "ok" || this.isIncomplete) return -1;
     const bytes = this.drive?.local?.copyNow(key, into) ?? -1;
     if (bytes > 0) this.recordOutcome(null);
     return bytes;
   }
+
   copy(key: ObjectPath, into: Uint8Array): Promise<DriveOutcome<number>> {
     const local = this.drive?.local ?? null;
     if (local === null || this.state !== "ok" || this.isIncomplete) return Promise.resolve(good(-1));
     return this.refused() ?? this.held(this.run(local.copy(key, into)));
   }
+
   commitNow(key: ObjectPath, change: Change, terms: CommitTerms, waiter: CommitWaiter): boolean {
     if (this.refusal() !== null) return false;
     const call = new GuardedCommit(this, key, waiter, this.options.clock.elapsedMs());
     if (this.drive?.local?.commitNow(key, change, terms, call) !== true) return false;
+
     this.inFlight++;
     this.stalls.began();
     this.watch.watch(call);
@@ -304,9 +325,11 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
       this.recordOutcome(outcome.ok ? null : outcome.error);
       return response;
     }
+
     this.inFlight++;
     if (LOGGED.has(what)) this.stalls.began();
     const startedMs = this.options.clock.elapsedMs();
+
     return new Promise((resolve, reject) => {
       const call = this.watch.begin(() => resolve(this.hung(what)));
       response.then(
@@ -351,6 +374,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private held<T>(running: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
     const { promise, resolve, reject } = Promise.withResolvers<DriveOutcome<T>>();
     const { deadlineMs } = this;
+
     const call = this.watch.begin(() => {
       this.timeouts++;
       this.setState("faulty");
@@ -362,6 +386,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
       error.buffersFreed = running.then(free, free);
       resolve(bad(error));
     });
+
     running.then(
       (outcome) => {
         this.watch.end(call);
@@ -378,10 +403,12 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private async opened(opening: Promise<DriveOutcome<ShardWriter>>): Promise<DriveOutcome<ShardWriter>> {
     const running = this.run(opening);
     const writer = await this.held(running);
-    if (!writer.ok && writer.error.buffersFreed !== null)
+    if (!writer.ok && writer.error.buffersFreed !== null) {
       // The caller has abandoned the writer.
       running.then((late) => (late.ok ? late.value.abort() : undefined), this.broken);
+    }
     if (!writer.ok) return writer;
+
     const { value } = writer;
     return good({
       write: (bytes, offset) => this.refused() ?? this.held(this.run(value.write(bytes, offset))),
@@ -441,6 +468,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
       this.refusedCalls++;
       return new DriveError("Faulty", `${this.endpoint} is offline until it responds again`);
     }
+
     const max = this.options.inFlightMax ?? IN_FLIGHT_MAX;
     if (this.inFlight < max) return null;
     this.errorCount++;
@@ -451,15 +479,18 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     if (error?.code === "Io") this.ioErrors++;
     if (error?.code === "NoSpace") this.noSpaceMs = this.options.clock.elapsedMs();
     if (error?.code === "Faulty" || error?.code === "Io" || error?.code === "Timeout") this.errorCount++;
+
     if (error?.code === "Faulty") {
       this.setState("faulty", error); // there is no drive behind it
       return;
     }
+
     if (error === null || (error.code !== "Io" && error.code !== "Timeout")) {
       this.failures = 0;
       if (this.health === "suspect") this.setState("ok");
       return;
     }
+
     this.failures++;
     if (this.failures >= FAULTY_AFTER) this.setState("faulty");
     else if (this.failures >= SUSPECT_AFTER && this.health === "ok") this.setState("suspect");
@@ -477,6 +508,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     this.options.clock.after(this.options.probeMs ?? PROBE_MS, () => {
       const { drive } = this;
       if (drive === null || this.isOut) return;
+
       drive.space().then((outcome) => {
         if (this.drive !== drive || this.isOut) return;
         this.failures = 0;

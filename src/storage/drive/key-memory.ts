@@ -42,7 +42,8 @@ export class KeyMemory {
     private floor: Stamp,
     keysMax = REMEMBERED_MAX,
   ) {
-    this.keys = new Generations<Memory>(Math.min(Math.max(keysMax, REMEMBERED_MIN), REMEMBERED_MAX), (forgotten) => {
+    const capacity = Math.min(Math.max(keysMax, REMEMBERED_MIN), REMEMBERED_MAX);
+    this.keys = new Generations<Memory>(capacity, (forgotten) => {
       for (const { promised, last } of forgotten.values()) this.floor = later(this.floor, later(promised, last));
     });
     this.highest = floor;
@@ -51,10 +52,12 @@ export class KeyMemory {
   get(name: string): Memory | undefined {
     return this.keys.peek(name);
   }
+
   hasAccepted(name: string, stamp: Stamp): boolean {
     const memory = this.keys.peek(name);
     return memory !== undefined && hasAccepted(memory, stamp);
   }
+
   promised(name: string): Stamp {
     return later(this.keys.peek(name)?.promised ?? 0n, this.floor);
   }
@@ -63,6 +66,7 @@ export class KeyMemory {
   of(name: string): Memory {
     const known = this.keys.get(name);
     if (known !== undefined) return known;
+
     const fresh: Memory = {
       stamp: 0n,
       promised: this.floor,
@@ -80,23 +84,28 @@ export class KeyMemory {
     if (memory.stamp !== 0n) {
       memory.earlier ??= [];
       memory.earlier.push(memory.stamp);
-      if (memory.earlier.length >= ACCEPTED_MAX)
+      if (memory.earlier.length >= ACCEPTED_MAX) {
         memory.forgotten = later(memory.forgotten, memory.earlier.shift() as Stamp);
+      }
     }
+
     memory.stamp = stamp;
     memory.last = later(memory.last, stamp);
     this.promise(name, stamp);
   }
+
   promise(name: string, stamp: Stamp): void {
     const memory = this.of(name);
     memory.promised = later(memory.promised, stamp);
     this.highest = later(this.highest, stamp);
   }
+
   fence(name: string, stamp: Stamp): void {
     const memory = this.of(name);
     memory.fenced = later(memory.fenced, stamp);
     this.promise(name, stamp);
   }
+
   /** Records that the operation `expect` was rolled back, and that the key is at `stamp` again. */
   rollBack(name: string, expect: Stamp, stamp: Stamp): void {
     const memory = this.of(name);

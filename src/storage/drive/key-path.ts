@@ -93,6 +93,7 @@ function escaped(key: string): string {
   }
   return path;
 }
+
 function escapeOf(character: string): string {
   return `%${character.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`;
 }
@@ -109,6 +110,7 @@ export function unescaped(name: string): string {
     .slice(0, -1)
     .replace(/%(00|25|2F|5C)/g, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));
 }
+
 /** True for a key's own directory, false for one with longer keys in it. */
 export function isWholeKey(name: string): boolean {
   return name.endsWith(WHOLE);

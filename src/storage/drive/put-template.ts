@@ -55,8 +55,9 @@ export class PutTemplate {
 
   /** The xl.meta of a key with only this version, for the given size of inline data; -1 = none. */
   fileOf(inlineBytes: number): SingleVersionFile {
-    if (this.file?.inlineBytes !== inlineBytes)
+    if (this.file?.inlineBytes !== inlineBytes) {
       this.file = new SingleVersionFile(this.header, this.encoded, inlineBytes);
+    }
     return this.file;
   }
 }
@@ -69,6 +70,7 @@ export class ReceivedPuts {
   complete(put: PutChange): PutChange {
     const known = this.fromLast(put);
     if (known !== null) return known;
+
     const version = decodeVersion(put.body);
     const isUsual = version.type === 1 && put.body.length <= KEPT_BODY_BYTES_MAX;
     this.last = isUsual ? new PutTemplate(version) : null;
@@ -95,27 +97,35 @@ class TemplatePut implements PutChange, SingleVersion {
   get header(): XlHeader {
     return this.template.header;
   }
+
   get versionId(): string {
     return this.template.version.versionId;
   }
+
   get dataDir(): string {
     return this.template.version.dataDir;
   }
+
   get body(): Uint8Array {
     return this.template.bodyOf(this.shard);
   }
+
   get singleVersion(): SingleVersion {
     return this;
   }
+
   get parsed(): XlMeta {
     return this.template.parsed;
   }
+
   get inlineVersion(): string | null {
     return this.inline.length > 0 && this.header.isInline ? this.versionId : null;
   }
+
   get length(): number {
     return this.file.head.length + this.inline.length;
   }
+
   writeTo(target: Uint8Array, at: number): void {
     this.file.writeTo(target, at, { shard: this.shard, inline: this.inline });
   }
@@ -123,6 +133,7 @@ class TemplatePut implements PutChange, SingleVersion {
   private get file(): SingleVersionFile {
     return this.template.fileOf(this.data.kind === "inline" ? this.data.bytes.length : -1);
   }
+
   private get inline(): Uint8Array {
     return this.data.kind === "inline" ? this.data.bytes : NOTHING;
   }
@@ -143,6 +154,7 @@ class SingleVersionFile {
     const versions = writeContainer([{ header, body }], new InlineSection(NOTHING));
     this.payloadEnd = versions.length - CHECKSUM_BYTES;
     this.indexAt = this.payloadEnd - body.length + indexOffset; // the payload ends with the body
+
     const writer = new MsgpackWriter(versions.length + 64);
     writer.raw(versions);
     if (inlineBytes >= 0) InlineSection.writeHead(writer, header.versionId, inlineBytes);
@@ -151,15 +163,18 @@ class SingleVersionFile {
 
   writeTo(target: Uint8Array, at: number, own: { readonly shard: number; readonly inline: Uint8Array }): void {
     assert(own.shard >= 1 && own.shard <= 0x7f, "a shard number fits a template");
+
     const { head } = this;
     target.set(head, at);
     target[at + this.indexAt] = own.shard;
+
     const end = at + this.payloadEnd;
     const sum = payloadChecksum(target.subarray(at + PAYLOAD_AT, end));
     target[end + 1] = sum >>> 24;
     target[end + 2] = sum >>> 16;
     target[end + 3] = sum >>> 8;
     target[end + 4] = sum;
+
     target.set(own.inline, at + head.length);
   }
 }

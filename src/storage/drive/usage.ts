@@ -9,6 +9,7 @@ export const SUM = { objects: 0, versions: 1, deleteMarkers: 2, bytes: 3, sizes:
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
+
 /** Name of each range, and the size below which a version falls into it. The first match counts. */
 const SIZE_RANGES = [
   ["LESS_THAN_1024_B", KIB],
@@ -22,6 +23,7 @@ const SIZE_RANGES = [
   ["BETWEEN_128_MB_AND_512_MB", 512 * MIB],
   ["GREATER_THAN_512_MB", Number.POSITIVE_INFINITY],
 ] as const;
+
 const COUNT_RANGES = [
   ["UNVERSIONED", 1],
   ["SINGLE_VERSION", 2],
@@ -57,22 +59,27 @@ export function countsOf(versions: readonly CountedVersion[]): number[] {
   const counts: number[] = [];
   const [latest] = versions;
   if (latest === undefined) return counts;
+
   let data = 0;
   let bytes = 0;
-  for (const { isDeleteMarker, sizeBytes } of versions)
-    if (!isDeleteMarker) {
-      data++;
-      bytes += sizeBytes;
-    }
+  for (const { isDeleteMarker, sizeBytes } of versions) {
+    if (isDeleteMarker) continue;
+    data++;
+    bytes += sizeBytes;
+  }
   add(counts, SUM.objects, latest.isDeleteMarker ? 0 : 1);
   add(counts, SUM.versions, data);
   add(counts, SUM.deleteMarkers, versions.length - data);
   add(counts, SUM.bytes, bytes);
+
   for (let range = 0; range < SIZE_RANGES.length; range++) {
     let inRange = 0;
-    for (const version of versions) if (!version.isDeleteMarker && rangeOf(version.sizeBytes) === range) inRange++;
+    for (const version of versions) {
+      if (!version.isDeleteMarker && rangeOf(version.sizeBytes) === range) inRange++;
+    }
     add(counts, SUM.sizes + range, inRange);
   }
+
   const isUnversioned = versions.length === 1 && latest.versionId === NULL_VERSION_ID;
   const many = COUNT_RANGES.findIndex(([, below]) => versions.length < below);
   add(counts, SUM.versionCounts + (isUnversioned ? 0 : Math.max(1, many)), 1);
@@ -93,11 +100,11 @@ function rangeOf(sizeBytes: number): number {
 export function usageOf(sums: ReadonlyMap<number, number>): BucketUsage {
   const at = (sum: number): number => sums.get(sum) ?? 0;
   const sizes = new Map<string, number>(SIZE_RANGES.map(([name], i) => [name, at(SUM.sizes + i)]));
+
   // An older range of MinIO, reported together with the ranges that replaced it.
-  sizes.set(
-    "BETWEEN_1024B_AND_1_MB",
-    SIZE_RANGES.slice(1, 5).reduce((sum, _, i) => sum + at(SUM.sizes + 1 + i), 0),
-  );
+  const upToOneMib = SIZE_RANGES.slice(1, 5).reduce((sum, _, i) => sum + at(SUM.sizes + 1 + i), 0);
+  sizes.set("BETWEEN_1024B_AND_1_MB", upToOneMib);
+
   return {
     objects: at(SUM.objects),
     versions: at(SUM.versions),
@@ -113,7 +120,9 @@ const USAGE_COUNTS = ["objects", "versions", "deleteMarkers", "bytes"] as const;
 /** The usage of several sets together. */
 export function addUsage(parts: readonly BucketUsage[]): BucketUsage {
   const total = { objects: 0, versions: 0, deleteMarkers: 0, bytes: 0 };
-  const [sizes, versionCounts] = [new Map<string, number>(), new Map<string, number>()];
+  const sizes = new Map<string, number>();
+  const versionCounts = new Map<string, number>();
+
   for (const part of parts) {
     for (const name of USAGE_COUNTS) total[name] += part[name];
     for (const [name, count] of part.sizes) sizes.set(name, (sizes.get(name) ?? 0) + count);
