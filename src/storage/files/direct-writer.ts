@@ -32,10 +32,10 @@ export class DirectWriter implements ShardWriter {
     deps: DirectWriterDeps,
   ): Promise<DirectWriter | number> {
     const staysOpen = disk.keptFiles?.tryAcquire(1) !== false;
-    const { error, results } = await disk.run(
-      [before, step.openDirect(path), ...(staysOpen ? [step.keep()] : [])],
-      true,
-    );
+    const steps = [before, step.openDirect(path)];
+    if (staysOpen) steps.push(step.keep());
+
+    const { error, results } = await disk.run(steps, true);
     if (error === 0) return new DirectWriter(disk, path, staysOpen ? (results[2] as number) : null, deps);
     if (staysOpen) disk.keptFiles?.release(1);
     return error;

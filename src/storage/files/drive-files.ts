@@ -62,6 +62,7 @@ export class DriveFiles {
     const { error, folder } = await this.statSystem();
     if (error !== 0) return this.unmounted(error);
     if (this.folder === null || folder === this.folder) return null;
+
     const isSameDevice = folder.split(":")[0] === this.folder.split(":")[0];
     const explanation = `${this.endpoint}: another drive is in its place: was it replaced?`;
     return new DriveError("Faulty", explanation, { endpoint: this.endpoint, isMissing: true, isSameDevice });
@@ -70,6 +71,7 @@ export class DriveFiles {
   outcome(what: string, errno: number): DriveOutcome<void> {
     return errno === 0 ? good(undefined) : bad(this.error(what, errno));
   }
+
   error(what: string, errno: number): DriveError {
     return driveError(this.endpoint, what, errno);
   }
@@ -77,25 +79,31 @@ export class DriveFiles {
   bucketDirectory(bucket: string): string {
     return `${this.root}/${bucket}`;
   }
+
   objectDirectory(key: ObjectPath): string {
     const { bucket, path } = storedAs(key);
     return `${this.root}/${bucket}/${path}`;
   }
+
   /** The folder above those that are created for a key, and removed when they are empty. */
   baseDirectory(key: ObjectPath): string {
     return isEscaped(key.path) ? `${this.system}/${SYSTEM_PATHS.buckets}` : this.bucketDirectory(key.bucket);
   }
+
   /** The folder of the bucket's escaped keys. */
   escapedDirectory(bucket: string): string {
     return `${this.system}/${escapedFolder(bucket)}`;
   }
+
   /** The directory for staged data. It is directly below tmp, because one more level would cost as much as a file. */
   stageDirectory(op: string, dataDir: string): string {
     return `${this.root}/${stagePath(op, dataDir)}`;
   }
+
   newTmpPath(): string {
     return `${this.root}/${SYSTEM_BUCKET}/tmp/${this.rng.uuid()}`;
   }
+
   /** A new path in the trash. */
   trash(): string {
     return `${this.root}/${SYSTEM_BUCKET}/tmp/.trash/${this.rng.uuid()}`;
@@ -103,13 +111,11 @@ export class DriveFiles {
 
   /** The data directories that a change adds to its key. */
   sourceDirectories(change: Change): readonly NewDirectory[] {
-    if (change.kind === "replace")
-      return change.dataDirs.map((name) => ({
-        name,
-        from: stagePath(change.op, name),
-        keepParts: null,
-      }));
+    if (change.kind === "replace") {
+      return change.dataDirs.map((name) => ({ name, from: stagePath(change.op, name), keepParts: null }));
+    }
     if (change.kind !== "put") return NO_DIRECTORIES;
+
     switch (change.data.kind) {
       case "inline":
       case "none":
@@ -160,11 +166,12 @@ export class DriveFiles {
 
   private readNow(path: string): Uint8Array | null | undefined {
     if (this.disk.readCached === undefined) return undefined;
+
     const buffer = this.buffers.pop() ?? new Uint8Array(new ArrayBuffer(META_BUFFER_BYTES));
     const bytes = this.disk.readCached(path, buffer, this.root);
-    const known = bytes === -Errno.EAGAIN ? undefined : bytes < 0 ? null : buffer.slice(0, bytes);
+    const content = bytes < 0 ? null : buffer.slice(0, bytes);
     this.buffers.push(buffer);
-    return known;
+    return bytes === -Errno.EAGAIN ? undefined : content;
   }
 
   /** Reads a small file; null = absent. */
@@ -175,16 +182,17 @@ export class DriveFiles {
 
   private async waitForSmall(path: string): Promise<DriveOutcome<Uint8Array | null>> {
     const buffer = this.buffers.pop() ?? new Uint8Array(new ArrayBuffer(META_BUFFER_BYTES));
+
     // "Absent" counts only if the drive is there before and after. One task checks all of it.
     const isThere = step.stat(this.system);
-    const { error, failedStep, results } = await this.disk.run(
-      [isThere, step.readFile(path, buffer, Ignore.enoent), isThere],
-      true,
-    );
+    const steps = [isThere, step.readFile(path, buffer, Ignore.enoent), isThere];
+    const { error, failedStep, results } = await this.disk.run(steps, true);
+
     const size = results[1] ?? 0;
     const isRead = size >= 0 && (error === 0 || failedStep === 2);
     const bytes = isRead ? buffer.slice(0, size) : null;
     if (this.buffers.length < POOLED_BUFFERS_MAX) this.buffers.push(buffer);
+
     if (bytes !== null) return good(bytes);
     if (error === 0) return good(null);
     if (failedStep !== 1) return bad(this.unmounted(error));
@@ -209,8 +217,9 @@ export class DriveFiles {
     const { error, results } = await this.disk.run([step.readFile(path, large)]);
     if (error === 0) return good(large.subarray(0, results[0]));
     if (error === Errno.ENOENT) return await this.absent();
-    if (error === Errno.E2BIG && (results[0] ?? 0) < META_BYTES_MAX)
+    if (error === Errno.E2BIG && (results[0] ?? 0) < META_BYTES_MAX) {
       return await this.readLarge(path, (results[0] ?? 0) + 65_536); // the file has grown since
+    }
     return bad(this.error(`read ${path}`, error));
   }
 
@@ -220,10 +229,12 @@ export class DriveFiles {
       const buffer = (isFirst ? this.directoryBuffers.pop() : undefined) ?? new Uint8Array(new ArrayBuffer(capacity));
       const { error, results } = await this.disk.run([step.readdir(path, buffer)], true);
       const used = results[0] ?? 0;
+
       // The names are copies, so the buffer can be used again.
       const entries = error === 0 ? parseEntries(buffer.subarray(0, used)) : null;
       if (isFirst && this.directoryBuffers.length < POOLED_BUFFERS_MAX) this.directoryBuffers.push(buffer);
       if (entries !== null) return good(entries);
+
       if (error !== Errno.E2BIG) {
         const absent = error === Errno.ENOENT ? await this.absent() : good(null);
         return absent.ok ? bad(this.error(`list ${path}`, error)) : absent;
@@ -237,8 +248,10 @@ export class DriveFiles {
     const place = path === "" ? this.bucketDirectory(bucket) : this.objectDirectory({ bucket, path });
     const found = await this.readDirectory(place);
     if (!found.ok) return found;
+
     if (bucket === SYSTEM_BUCKET) return good(found.value.filter(({ name }) => name !== ESCAPED_FOLDER));
     if (path !== "") return found;
+
     const { error } = await this.disk.run([step.stat(this.escapedDirectory(bucket))], true);
     if (error === Errno.ENOENT || error === Errno.ENOTDIR) return found;
     if (error !== 0) return bad(this.error(`stat the escaped keys of ${bucket}`, error));
@@ -249,14 +262,13 @@ export class DriveFiles {
   async discardDirectory(key: ObjectPath, name: string): Promise<DriveOutcome<void>> {
     const directory = this.objectDirectory(key);
     const trash = this.trash();
-    const { error } = await this.disk.run(
-      [
-        step.rename(`${directory}/${name}`, trash, Ignore.enoent),
-        step.rmdirUp(directory, this.baseDirectory(key)),
-        step.removeTree(trash, Ignore.any),
-      ],
-      true,
-    );
+    const steps = [
+      step.rename(`${directory}/${name}`, trash, Ignore.enoent),
+      step.rmdirUp(directory, this.baseDirectory(key)),
+      step.removeTree(trash, Ignore.any),
+    ];
+
+    const { error } = await this.disk.run(steps, true);
     return error === 0 || error === Errno.ENOTDIR ? good(undefined) : bad(this.error(`discard ${name}`, error));
   }
 
@@ -265,10 +277,12 @@ export class DriveFiles {
     const directory = `${this.objectDirectory(key)}/${name}`;
     const entries = await this.readDirectory(directory);
     if (!entries.ok) return entries.error.code === "NotFound" ? good(undefined) : entries;
+
     const kept = new Set(keep.map((number) => `part.${number}`));
     const steps = entries.value
       .filter((e) => !kept.has(e.name))
       .map((e) => step.unlink(`${directory}/${e.name}`, Ignore.enoent));
+
     for (let at = 0; at < steps.length; at += 64) {
       const { error } = await this.disk.run(steps.slice(at, at + 64), true);
       if (error !== 0) return bad(this.error("drop unlisted parts", error));
@@ -280,18 +294,17 @@ export class DriveFiles {
   async moveDirectories(key: ObjectPath, dirs: readonly NewDirectory[], replaces: boolean): Promise<number> {
     const directory = this.objectDirectory(key);
     let left = dirs;
+
     for (let attempt = 1; ; attempt++) {
-      const { error } = await this.disk.run(
-        [
-          step.mkdirPath(directory, this.baseDirectory(key)),
-          // A heal replaces a damaged directory with the same name.
-          ...(replaces && attempt === 1 ? left : []).map(({ name }) =>
-            step.rename(`${directory}/${name}`, this.trash(), Ignore.enoent),
-          ),
-          ...left.map(({ name, from }) => step.rename(`${this.root}/${from}`, `${directory}/${name}`)),
-        ],
-        true,
-      );
+      // A heal replaces a damaged directory with the same name.
+      const replaced = replaces && attempt === 1 ? left : NO_DIRECTORIES;
+      const steps = [
+        step.mkdirPath(directory, this.baseDirectory(key)),
+        ...replaced.map(({ name }) => step.rename(`${directory}/${name}`, this.trash(), Ignore.enoent)),
+        ...left.map(({ name, from }) => step.rename(`${this.root}/${from}`, `${directory}/${name}`)),
+      ];
+      const { error } = await this.disk.run(steps, true);
+
       // The removal of another key may delete an empty parent between mkdir and rename, so it is created again.
       if (error !== Errno.ENOENT || attempt === MOVE_ATTEMPTS) return error;
       const there = await Promise.all(left.map(({ name }) => this.disk.run([step.stat(`${directory}/${name}`)], true)));
@@ -300,25 +313,24 @@ export class DriveFiles {
   }
 
   async moveDirectoryBack(key: ObjectPath, dir: NewDirectory): Promise<DriveOutcome<void>> {
-    const { error } = await this.disk.run(
-      [
-        step.rename(`${this.objectDirectory(key)}/${dir.name}`, `${this.root}/${dir.from}`, Ignore.enoent),
-        step.rmdirUp(this.objectDirectory(key), this.baseDirectory(key)),
-      ],
-      true,
-    );
+    const directory = this.objectDirectory(key);
+    const steps = [
+      step.rename(`${directory}/${dir.name}`, `${this.root}/${dir.from}`, Ignore.enoent),
+      step.rmdirUp(directory, this.baseDirectory(key)),
+    ];
+
+    const { error } = await this.disk.run(steps, true);
     return error === 0 ? good(undefined) : bad(this.error(`give back ${dir.name}`, error));
   }
 
   async space(): Promise<DriveOutcome<DriveSpace>> {
     const missing = await this.missing();
     if (missing !== null) return bad(missing);
+
     const out = new BigUint64Array(new ArrayBuffer(1024));
-    const { error } = await this.disk.run(
-      [step.statvfs(`${this.root}/${SYSTEM_BUCKET}`, new Uint8Array(out.buffer))],
-      true,
-    );
+    const { error } = await this.disk.run([step.statvfs(this.system, new Uint8Array(out.buffer))], true);
     if (error !== 0) return bad(this.error("statvfs", error));
+
     const at = (i: number): number => Number(out[i] ?? 0n);
     const reserved = at(1) - at(2); // space reserved for root counts neither as free nor as used, as in MinIO and df
     return good({

@@ -45,9 +45,11 @@ export class GroupSync {
   private async start(before: Promise<number> | null): Promise<number> {
     if (before !== null) await before;
     else await Promise.resolve(); // lets callers in the same event-loop tick join
+
     this.running = this.next;
     this.next = null;
     this.syncs++;
+
     const error = await this.syncOnce();
     if (this.next === null) this.running = null;
     return error;
@@ -56,7 +58,8 @@ export class GroupSync {
   private async syncOnce(): Promise<number> {
     let error: number = Errno.ENOENT;
     for (const path of this.paths) {
-      ({ error } = await this.disk.run([step.syncfs(path)]));
+      const result = await this.disk.run([step.syncfs(path)]);
+      error = result.error;
       if (error !== Errno.ENOENT) break;
     }
     return error;

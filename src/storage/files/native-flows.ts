@@ -164,7 +164,8 @@ class NativeDownload implements Download {
     this.isRunning = false;
 
     const hasRun = failedStep !== 0;
-    if (hasRun) this.state = error !== 0 ? "failed" : struct.get(PLAN.at) === this.plan.to ? "complete" : "open";
+    if (hasRun && error !== 0) this.state = "failed";
+    else if (hasRun) this.state = struct.get(PLAN.at) === this.plan.to ? "complete" : "open";
     if (this.isClosed) this.release();
 
     const { sent } = this;

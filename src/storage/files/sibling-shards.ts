@@ -26,6 +26,7 @@ export class SiblingShards implements ShardReader {
 
   readFrame(file: ShardFile, frame: Frame): Promise<DriveOutcome<boolean>> {
     if (this.overdue > 0) return Promise.resolve(good(false));
+
     const { promise, resolve, reject } = Promise.withResolvers<DriveOutcome<boolean>>();
     const reading = this.read(file, frame);
     const cancel = this.clock.after(WAIT_MS.call, () => {
@@ -36,6 +37,7 @@ export class SiblingShards implements ShardReader {
       });
       resolve(bad(error));
     });
+
     reading.then((errno) => {
       cancel();
       resolve(good(errno === 0));

@@ -18,15 +18,17 @@ export async function whileResponsive<T extends object>(
   const { promise: stalled, resolve } = Promise.withResolvers<null>();
   let { ended } = disk;
   let sinceMs = clock.elapsedMs();
+
   const poll = (): (() => void) =>
     clock.after(POLL_MS, () => {
       if (disk.ended !== ended) {
-        ({ ended } = disk);
+        ended = disk.ended;
         sinceMs = clock.elapsedMs();
       }
       if (clock.elapsedMs() - sinceMs >= SILENT_MS) resolve(null);
       else stop = poll();
     });
+
   let stop = poll();
   try {
     return await Promise.race([work, stalled]);
