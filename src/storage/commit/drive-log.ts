@@ -44,6 +44,7 @@ export interface LogOptions extends LogSize {
   /** Reserves space for startup and deletes, and scales the log to a small drive (ADR 0062). Default: no. */
   readonly reservesSpace?: boolean;
 }
+
 /** The defaults for each drive. */
 export const LOG_DEFAULTS: LogOptions = {
   segmentBytes: 16 * 1024 * 1024,
@@ -51,6 +52,7 @@ export const LOG_DEFAULTS: LogOptions = {
   applyAfterMs: 60_000,
   reservesSpace: true,
 };
+
 const IMAGE_BYTES_MAX = 256 * 1024;
 
 export interface DriveLogOptions {
@@ -88,10 +90,12 @@ export class DriveLog {
     this.overlay = overlay;
     this.memory = memory;
     this.images = images;
+
     const { retryMs = LOG_RETRY_MS, keysMax = Number.POSITIVE_INFINITY } = options.size;
     this.health = new LogHealth({ endpoint: files.endpoint, clock, retryMs, warn });
     const reserve = options.size.reservesSpace ? this.newReserve() : null;
     this.reserve = reserve;
+
     const log = new CommitLog({
       disk,
       clock,
@@ -107,6 +111,7 @@ export class DriveLog {
       onFull: reserve === null ? undefined : () => reserve.spend(),
     });
     this.log = log;
+
     this.apply = new ApplyLog({
       files,
       log,
@@ -127,6 +132,7 @@ export class DriveLog {
       reserve,
       afterMs: options.size.applyAfterMs ?? 0,
     });
+
     this.commits = new KeyWrites({
       files,
       log,
@@ -164,6 +170,7 @@ export class DriveLog {
   get session(): string {
     return this.at.session;
   }
+
   get hasGap(): boolean {
     return this.at.end.damage !== null;
   }
@@ -171,30 +178,28 @@ export class DriveLog {
   static async open(options: DriveLogOptions): Promise<DriveOutcome<DriveLog>> {
     const opened = await openFiles(options);
     if (!opened.ok) return opened;
+
     const end = await replay(options, opened.value);
     if (!end.ok) return end;
+
     const session = options.rng.uuid();
     // An empty log starts over with a new mark.
     const mark = end.value.segment === null ? newMark(options.rng) : opened.value.note.mark;
     const drive = new DriveLog(options, { ...opened.value, end: end.value, session, mark });
-    if (end.value.damage === null) {
-      const begun = await drive.begin();
-      if (begun?.code !== "NoSpace") return begun === null ? good(drive) : bad(begun);
-      const explanation = `${begun.message}: the drive rejects writes until there is space for its commit log; reads continue`;
-      drive.health.suspend(
-        new DriveError("NoSpace", explanation, begun.detail),
-        async () => (await drive.begin()) === null,
-      );
+
+    if (end.value.damage !== null) {
+      drive.damagedAt = await drive.notedAt();
+      drive.health.end(damagedLog(options.files.endpoint, end.value.damage));
       return good(drive);
     }
-    const { endpoint } = options.files;
-    drive.damagedAt = await drive.notedAt();
-    drive.health.end(
-      new DriveError(
-        "ReadOnly",
-        `${endpoint}: the commit log is damaged: ${end.value.damage}. The drive rejects writes; reads continue. Run: sherd drive repair ${endpoint}: intact records are kept, and the rest is rebuilt from the other drives`,
-      ),
-    );
+
+    const failure = await drive.begin();
+    if (failure === null) return good(drive);
+    if (failure.code !== "NoSpace") return bad(failure);
+
+    const explanation = `${failure.message}: the drive rejects writes until there is space for its commit log; reads continue`;
+    const hasBegun = async (): Promise<boolean> => (await drive.begin()) === null;
+    drive.health.suspend(new DriveError("NoSpace", explanation, failure.detail), hasBegun);
     return good(drive);
   }
 
@@ -207,13 +212,17 @@ export class DriveLog {
       if (error !== 0) return files.error("wipe the torn end of the commit log", error);
     }
     if (end.segment !== null) segments.resume(end.segment);
+
     if (this.health.failure !== null) await files.disk.run([step.mkdirPath(`${files.system}/sherd/log`, files.root)]);
     await images.sweep();
+
     // Data that the replay moved out of tmp must be durable before tmp is cleared.
     const moved = await groupSync.sync();
     if (moved !== 0) return files.error("sync", moved);
+
     const renewed = await renewTmp(this.options, session);
     if (renewed !== 0) return files.error("prepare the system directories", renewed);
+
     const isEmpty = end.segment === null;
     const next: CheckpointNote = {
       sequence: isEmpty ? end.sequence : note.sequence,
@@ -224,20 +233,25 @@ export class DriveLog {
       offset: isEmpty ? 0 : note.offset,
       mark,
     };
+
     // The second write allocates the note's other slot, so that no checkpoint needs a new block.
     const isNew = this.reserve !== null && !this.at.isKnown;
-    const noted = (await noteFile.write(next)) || (isNew ? await noteFile.write(next) : 0);
+    let noted = await noteFile.write(next);
+    if (noted === 0 && isNew) noted = await noteFile.write(next);
     if (noted !== 0) return files.error("write the initial checkpoint", noted);
+
     const synced = await groupSync.sync();
     if (synced !== 0) return files.error("sync", synced);
+
     await this.reserve?.open();
     return null;
   }
 
   /** True if an in-doubt record refers to data of `op` (an operation id or an upload path), which may yet be moved. */
   awaits(op: string): boolean {
-    for (const { doubt } of this.overlay.doubts())
+    for (const { doubt } of this.overlay.doubts()) {
       if (doubt?.newDirs.some(({ from }) => from.includes(op)) === true) return true;
+    }
     return false;
   }
 
@@ -286,6 +300,7 @@ export class DriveLog {
     await this.apply.close();
     await this.health.close();
     await this.reserve?.close();
+
     const { noteFile, segments, memory, session, mark } = this.at;
     const { files, disk } = this.options;
     if (isEmpty) {
@@ -295,6 +310,13 @@ export class DriveLog {
     }
     await segments.close();
   }
+}
+
+function damagedLog(endpoint: string, damage: string): DriveError {
+  return new DriveError(
+    "ReadOnly",
+    `${endpoint}: the commit log is damaged: ${damage}. The drive rejects writes; reads continue. Run: sherd drive repair ${endpoint}: intact records are kept, and the rest is rebuilt from the other drives`,
+  );
 }
 
 /** A random mark (the salt in each record). Never 0, which denotes a log without marks. */
@@ -319,6 +341,7 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
   const { files, disk, rng, groupSync } = options;
   const space = options.size.reservesSpace === true ? await files.space() : null;
   const size = space?.ok === true ? logSizeFor(options.size, space.value.totalBytes) : options.size;
+
   const system = `${files.root}/${SYSTEM_BUCKET}`;
   const directory = `${system}/sherd/log`;
   const { error } = await disk.run([
@@ -327,11 +350,14 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
   ]);
   // A full drive that never had a log opens read-only: `begin` creates the directory once it can.
   if (error !== 0 && error !== Errno.ENOSPC) return bad(files.error("prepare the commit log", error));
+
   const noteFile = new NoteFile(disk, `${directory}/checkpoint`, options.guard);
   const found = await noteFile.read();
-  if (typeof found === "number") return bad(files.error("read the checkpoint of the commit log", found));
+  if (found.kind === "unreadable") return bad(files.error("read the checkpoint of the commit log", found.errno));
+
   const segments = await LogSegments.open(disk, directory, size, () => groupSync.sync());
   if (typeof segments === "number") return bad(files.error("open the commit log", segments));
+
   const overlay = new Overlay();
   const inRecordBytesMax = Math.min(IMAGE_BYTES_MAX, size.segmentBytes / 8);
   const images = new LogImages({
@@ -342,6 +368,7 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
     inRecordBytesMax,
     keptBytesMax: options.size.cachedMetaBytes,
   });
+
   const fresh: CheckpointNote = {
     sequence: 0,
     floor: 0n,
@@ -351,10 +378,14 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
     offset: 0,
     mark: 0,
   };
-  const isLost = found === "damaged" || (found === null && segments.all.length > 0);
-  const note = found === null || found === "damaged" ? fresh : found;
+  const note = found.kind === "intact" ? found.note : fresh;
+
+  const isLost = found.kind === "damaged" || (found.kind === "absent" && segments.all.length > 0);
   const isMixed = await hadConcurrentOwners(disk, files.root, noteFile.slots);
-  const damage = isLost ? "its checkpoint file cannot be read" : isMixed ? TWO_OWNERS : null;
+  let damage: string | null = null;
+  if (isLost) damage = "its checkpoint file cannot be read";
+  else if (isMixed) damage = TWO_OWNERS;
+
   return good({
     note,
     noteFile,
@@ -363,24 +394,30 @@ async function openFiles(options: DriveLogOptions): Promise<DriveOutcome<Opened>
     memory: new KeyMemory(note.floor, options.size.keysMax),
     images,
     damage,
-    isKnown: found !== null,
+    isKnown: found.kind !== "absent",
   });
 }
 
 async function replay(options: DriveLogOptions, opened: Opened): Promise<DriveOutcome<LogEnd>> {
   const { files, disk, changes, warn } = options;
   const { note, segments, overlay, memory, images, damage } = opened;
+
   const marker = await disk.run([step.stat(markerOf(files.root, note.session))], true);
   const isForeign = !note.isClean && marker.error !== 0;
   await changes?.replayFrom(opened.isKnown && damage === null ? note.sequence + 1 : null);
+
   const recovery = new LogRecovery({ files, overlay, memory, images, changes, warn, isForeign });
   const end = await readLog(disk, segments, note, (found) => recovery.take(found));
-  if (typeof end === "number")
+  if (typeof end === "number") {
     return bad(files.error("read the commit log (with sherd stopped, sherd drive repair keeps what can be read)", end));
+  }
+
   const kept = changes?.after ?? 0;
-  if (end.damage !== null || (end.segment !== null && kept > end.sequence))
+  if (end.damage !== null || (end.segment !== null && kept > end.sequence)) {
     changes?.giveUp("its commit log is incomplete");
+  }
   if (damage !== null || end.damage !== null) return good({ ...end, damage: damage ?? end.damage });
+
   const failed = await recovery.finish();
   // The index may hold higher sequences than a log that starts over.
   return failed === null ? good({ ...end, sequence: Math.max(end.sequence, kept) }) : bad(failed);

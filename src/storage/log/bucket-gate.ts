@@ -15,22 +15,26 @@ export class BucketGate {
     this.inside.set(bucket, (this.inside.get(bucket) ?? 0) + 1);
     return true;
   }
+
   leave(bucket: string): void {
     const left = (this.inside.get(bucket) ?? 1) - 1;
-    if (left > 0) this.inside.set(bucket, left);
-    else {
-      this.inside.delete(bucket);
-      this.closed.get(bucket)?.();
-      if (this.watchers.size === 0) return;
-      this.watchers.get(bucket)?.resolve();
-      this.watchers.delete(bucket);
+    if (left > 0) {
+      this.inside.set(bucket, left);
+      return;
     }
+
+    this.inside.delete(bucket);
+    this.closed.get(bucket)?.();
+    if (this.watchers.size === 0) return;
+    this.watchers.get(bucket)?.resolve();
+    this.watchers.delete(bucket);
   }
 
   /** Resolves when every commit that is in a bucket now has left it. */
   async passed(): Promise<void> {
-    for (const bucket of this.inside.keys())
+    for (const bucket of this.inside.keys()) {
       if (!this.watchers.has(bucket)) this.watchers.set(bucket, Promise.withResolvers<void>());
+    }
     await Promise.all([...this.watchers.values()].map(({ promise }) => promise));
   }
 
@@ -40,9 +44,11 @@ export class BucketGate {
    */
   async close(bucket: string): Promise<Disposable | null> {
     if (this.closed.has(bucket)) return null;
+
     const { promise, resolve } = Promise.withResolvers<void>();
     this.closed.set(bucket, resolve);
     if (this.inside.has(bucket)) await promise;
+
     return {
       [Symbol.dispose]: () => {
         this.closed.delete(bucket);
@@ -53,9 +59,11 @@ export class BucketGate {
   isKnown(bucket: string): boolean {
     return this.known.has(bucket);
   }
+
   learn(bucket: string): void {
     this.known.add(bucket);
   }
+
   forget(bucket: string): void {
     this.known.delete(bucket);
   }

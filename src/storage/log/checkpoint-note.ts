@@ -31,6 +31,13 @@ export interface CheckpointNote {
   readonly mark: number;
 }
 
+export type FoundNote =
+  | { readonly kind: "intact"; readonly note: CheckpointNote }
+  | { readonly kind: "absent" }
+  /** Neither slot is intact. */
+  | { readonly kind: "damaged" }
+  | { readonly kind: "unreadable"; readonly errno: number };
+
 export class NoteFile {
   private counter = 0;
   /** The slots as they were read, the newer first. A damaged slot is left out. */
@@ -43,20 +50,22 @@ export class NoteFile {
     private readonly guard: readonly Step[] = [],
   ) {}
 
-  /** Reads the note. Null: there is none. "damaged": neither slot is intact. A number: the errno. */
-  async read(): Promise<CheckpointNote | null | number | "damaged"> {
+  async read(): Promise<FoundNote> {
     const bytes = new Uint8Array(new ArrayBuffer(2 * SLOT_STRIDE));
     const { error, results } = await this.disk.run([step.readFile(this.path, bytes)], true);
-    if (error === Errno.ENOENT) return null;
-    if (error !== 0) return error;
+    if (error === Errno.ENOENT) return { kind: "absent" };
+    if (error !== 0) return { kind: "unreadable", errno: error };
+
     const slots = [0, SLOT_STRIDE].flatMap((at) => parseSlot(bytes.subarray(at, at + SLOT_BYTES)) ?? []);
     slots.sort((a, b) => b.counter - a.counter);
     this.slots = slots.map(({ note }) => note);
+
     const [best] = slots;
     this.counter = Math.max(this.counter, best?.counter ?? 0);
-    if (best !== undefined) return best.note;
-    const written = bytes.subarray(0, results[0]).some((byte) => byte !== 0);
-    return written ? "damaged" : null;
+    if (best !== undefined) return { kind: "intact", note: best.note };
+
+    const isWritten = bytes.subarray(0, results[0]).some((byte) => byte !== 0);
+    return isWritten ? { kind: "damaged" } : { kind: "absent" };
   }
 
   /**
@@ -67,6 +76,7 @@ export class NoteFile {
     this.counter++;
     const slot = writeSlot(this.counter, note);
     const at = (this.counter % 2) * SLOT_STRIDE;
+
     const steps = [...this.guard, step.openAppend(this.path), step.pwrite(slot, at), step.fdatasync()];
     const { error } = await this.disk.run(steps);
     if (error !== 0) this.counter--; // a retry must not overwrite the only slot that is known to be intact
@@ -77,6 +87,7 @@ export class NoteFile {
 function writeSlot(counter: number, note: CheckpointNote): Uint8Array {
   const bytes = new Uint8Array(new ArrayBuffer(FILE_BYTES), 0, SLOT_BYTES);
   const view = new DataView(bytes.buffer);
+
   view.setUint32(0, MAGIC, true);
   view.setBigUint64(8, BigInt(counter), true);
   view.setBigUint64(16, BigInt(note.sequence), true);
@@ -86,6 +97,7 @@ function writeSlot(counter: number, note: CheckpointNote): Uint8Array {
   view.setInt32(52, note.segment, true);
   view.setUint32(56, note.offset, true);
   view.setUint32(60, note.mark, true);
+
   view.setUint32(4, crc32c(bytes.subarray(8)), true);
   return bytes;
 }

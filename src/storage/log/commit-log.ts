@@ -42,6 +42,7 @@ export interface Placed {
   readonly segment: Segment;
   readonly offset: number;
 }
+
 /** Called for a durable record with its location and the offsets of its images. */
 export type Absorb = (placed: Placed, images: ImageOffsets) => void;
 /** Receives the outcome of an append. */
@@ -52,11 +53,13 @@ export interface Recorded {
   /** Called at the end. Null: the record and its whole batch are durable and absorbed. */
   over(failure: DriveError | null): void;
 }
+
 interface Waiting {
   readonly offset: number;
   readonly images: ImageOffsets;
   readonly listener: Recorded;
 }
+
 interface Batch {
   readonly bytes: Uint8Array;
   readonly writer: RecordWriter;
@@ -91,6 +94,7 @@ export class CommitLog {
   /** The number of syncs and of records so far, for the metrics. */
   syncs = 0;
   records = 0;
+
   private next: number;
   private durable: number;
   private readonly batches: Batch[] = [];
@@ -120,34 +124,42 @@ export class CommitLog {
   get failure(): DriveError | null {
     return this.options.health.failure;
   }
+
   /** Every record up to this sequence is durable and absorbed. */
   get durableSequence(): number {
     return this.durable;
   }
+
   /** The last sequence in the oldest segment that is full; 0 = no segment is full. */
   get firstClosedSequence(): number {
     return this.options.segments.firstClosedSequence;
   }
+
   /** Bytes of the full segments that hold no record after `sequence`. */
   bytesUpTo(sequence: number): number {
     return this.options.segments.bytesUpTo(sequence);
   }
+
   get usedFraction(): number {
     const { segments, keysFraction } = this.options;
     return Math.max(segments.usedBytes / segments.totalBytes, Math.min(1, keysFraction?.() ?? 0));
   }
+
   get size(): { readonly usedBytes: number; readonly totalBytes: number } {
     const { usedBytes, totalBytes } = this.options.segments;
     return { usedBytes, totalBytes };
   }
+
   /** True if the log takes records without delay. */
   get isOpen(): boolean {
     return this.failure === null && this.usedFraction <= SLOW_FROM;
   }
+
   /** Appends a record without delay. Allowed only while `isOpen`. */
   post(record: LogRecord, listener: Recorded): void {
     this.enqueue(this.batches, record, listener);
   }
+
   /** Appends a record. Resolves to null when it is durable and absorbed. */
   append(record: LogRecord, absorb: Absorb = NOTHING): Promise<DriveError | null> {
     return this.isOpen ? this.recorded(this.batches, record, absorb) : this.appendSlowly(record, absorb);
@@ -157,6 +169,7 @@ export class CommitLog {
     const over = (this.usedFraction - SLOW_FROM) / (1 - SLOW_FROM);
     const refusal = this.failure === null ? null : await this.options.health.refusal();
     if (refusal !== null) return refusal;
+
     if (over > 0) {
       this.options.expedite();
       await this.options.clock.sleep(DELAY_MAX_MS * over * over);
@@ -218,6 +231,7 @@ export class CommitLog {
   private recorded(queue: Batch[], record: LogRecord, absorb: Absorb): Promise<DriveError | null> {
     const { failure } = this;
     if (failure !== null) return Promise.resolve(failure);
+
     const { promise, resolve } = Promise.withResolvers<DriveError | null>();
     this.enqueue(queue, record, { absorb, over: resolve, retries: true });
     return promise;
@@ -230,6 +244,7 @@ export class CommitLog {
       batch = this.batch();
       queue.push(batch);
     }
+
     const offset = batch.fill;
     const { padded, images } = batch.writer.write(record, offset);
     batch.fill += padded;
@@ -240,6 +255,7 @@ export class CommitLog {
   private batch(): Batch {
     const spare = this.spare.pop();
     if (spare !== undefined) return spare;
+
     const bytes = new Uint8Array(new ArrayBuffer(this.batchBytes));
     return { bytes, writer: new RecordWriter(bytes, this.options.mark), fill: 0, waiting: [] };
   }
@@ -254,12 +270,15 @@ export class CommitLog {
       const queue = this.urgent.length > 0 ? this.urgent : this.batches;
       const [batch] = queue;
       if (batch === undefined) break;
+
       const room = this.failure ?? (await this.makeRoom(batch, queue === this.urgent));
       if (room === "wait") continue; // an urgent record may have come
+
       queue.shift();
       const error = room === "there" ? await this.write(batch) : room;
       this.isConcurrent = batch.waiting.length > 1;
       for (const { listener } of batch.waiting) listener.over(error);
+
       batch.fill = 0;
       batch.waiting = [];
       if (this.spare.length < SPARE_BATCHES_MAX) this.spare.push(batch);
@@ -273,6 +292,7 @@ export class CommitLog {
    */
   private async gather(): Promise<void> {
     if (!this.isConcurrent) return;
+
     const { clock } = this.options;
     const beganMs = clock.elapsedMs();
     for (let tick = 0; tick < GATHER_TICKS && !this.isGathered; tick++) {
@@ -289,10 +309,12 @@ export class CommitLog {
     const segment = this.options.segments.active as Segment;
     const settles = this.takeSettles(batch, segment.sizeBytes - segment.fill);
     if (batch.fill === 0) return null;
+
     const first = this.next;
     const count = batch.waiting.length + (settles.length > 0 ? 1 : 0);
     const bytes = batch.bytes.subarray(0, batch.fill);
     const { disk, guard } = this.options;
+
     const { error, failedStep } = await disk.run([
       step.use(segment.descriptor),
       step.seal(bytes, first),
@@ -303,18 +325,25 @@ export class CommitLog {
     ]);
     this.syncs++;
     this.records += count;
+
     if (error !== 0) {
       this.settles.unshift(...settles);
       if (error === Errno.ESTALE && guard.length > 0) return this.taken();
-      return failedStep === 3 + guard.length ? this.lose(error) : await this.refused(error, segment, bytes);
+      const isOfSync = failedStep === 3 + guard.length;
+      return isOfSync ? this.lose(error) : await this.refused(error, segment, bytes);
     }
+
     this.next += count;
     const start = segment.fill;
     segment.fill += batch.fill;
     segment.lastSequence = first + count - 1;
+
     let sequence = first;
-    for (const { offset, images, listener } of batch.waiting)
-      listener.absorb({ sequence: sequence++, segment, offset: start + offset }, images);
+    for (const { offset, images, listener } of batch.waiting) {
+      listener.absorb({ sequence, segment, offset: start + offset }, images);
+      sequence++;
+    }
+
     this.durable = segment.lastSequence;
     this.options.segments.prepare(this.options.onFull);
     return null;
@@ -332,21 +361,28 @@ export class CommitLog {
   private async makeRoom(batch: Batch, isUrgent: boolean): Promise<"there" | "wait" | DriveError> {
     const { segments } = this.options;
     const { active } = segments;
+
     this.isOnLastSegment &&= segments.freeCount === 0;
     const fits = active !== null && active.fill + Math.max(batch.fill, ROOM_BYTES_MIN) <= active.sizeBytes;
     const isThere = fits && (isUrgent || !this.isOnLastSegment);
-    if (isThere && !isUrgent) this.fullSinceMs = null;
-    if (isThere) return "there";
-    if (segments.freeCount >= (isUrgent || (active === null && segments.isCapped) ? 1 : 2)) {
-      const error = await segments.advance();
-      this.isOnLastSegment = error === 0 && isUrgent && active !== null;
-      if (error === Errno.ENOSPC || error === Errno.EDQUOT) {
-        await this.options.onFull?.();
-        if (segments.isCapped && active !== null) return "wait"; // applying frees a segment that is there
-      }
-      return error === 0 ? "wait" : this.stop(error, async () => (await segments.advance()) === 0);
+    if (isThere) {
+      if (!isUrgent) this.fullSinceMs = null;
+      return "there";
     }
-    return await this.waitForRoom(!isUrgent && batch.waiting.every(({ listener }) => listener.retries === true));
+
+    // The last free segment is kept for urgent records, unless a capped log has no other.
+    const mayTakeLast = isUrgent || (active === null && segments.isCapped);
+    if (segments.freeCount < (mayTakeLast ? 1 : 2)) {
+      return await this.waitForRoom(!isUrgent && batch.waiting.every(({ listener }) => listener.retries === true));
+    }
+
+    const error = await segments.advance();
+    this.isOnLastSegment = error === 0 && isUrgent && active !== null;
+    if (error === Errno.ENOSPC || error === Errno.EDQUOT) {
+      await this.options.onFull?.();
+      if (segments.isCapped && active !== null) return "wait"; // applying frees a segment that is there
+    }
+    return error === 0 ? "wait" : this.stop(error, async () => (await segments.advance()) === 0);
   }
 
   private async waitForRoom(mayGiveUp: boolean): Promise<"wait" | DriveError> {
@@ -397,11 +433,14 @@ export class CommitLog {
    */
   private async refused(errno: number, segment: Segment, bytes: Uint8Array): Promise<DriveError> {
     const { disk, segments, endpoint } = this.options;
-    const [from, to] = [segment.fill, segment.fill + bytes.length];
+    const from = segment.fill;
+    const to = from + bytes.length;
     const wipe = async (): Promise<boolean> => (await segments.wipe(segment, from, to)) === 0;
+
     const head = new Uint8Array(new ArrayBuffer(4096), 0, HEADER_BYTES);
     const read = await disk.run([step.use(segment.descriptor), step.pread(head, from)], true);
     const isAbsent = read.error === 0 && !head.every((byte, i) => byte === bytes[i]);
+
     const failure = this.stop(errno, wipe);
     if (isAbsent || (await wipe())) return failure;
     return new DriveError("Io", `${endpoint}: write the commit log: ${errnoText(errno)}`, { endpoint, errno });
@@ -415,6 +454,7 @@ export class CommitLog {
     const until = isTemporary ? "it is writable again" : "it is reopened, which is retried automatically";
     const explanation = `the commit log cannot be written: ${errnoText(errno)}. The drive rejects writes until ${until}; reads continue. To fix this, ${errnoRemedy(errno)}`;
     const failure = new DriveError(isFull ? "NoSpace" : "ReadOnly", `${endpoint}: ${explanation}`, { endpoint, errno });
+
     if (isTemporary) health.suspend(failure, attempt);
     else health.end(failure);
     return failure;

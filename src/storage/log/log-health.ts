@@ -22,6 +22,7 @@ export class LogHealth {
   failure: DriveError | null = null;
   /** The number of failures, for the metrics. */
   failures = 0;
+
   private attempt: (() => Promise<boolean>) | null = null;
   private attempting: Promise<void> | null = null;
   private attemptedMs = 0;
@@ -46,6 +47,7 @@ export class LogHealth {
   /** Stops writing until the log is opened again. */
   end(failure: DriveError): void {
     if (this.failure !== null && this.attempt === null) return;
+
     this.failures++;
     this.failure = failure;
     this.attempt = null;
@@ -56,6 +58,7 @@ export class LogHealth {
   /** Stops writing until `attempt` returns true. */
   suspend(failure: DriveError, attempt: () => Promise<boolean>): void {
     if (this.failure !== null) return;
+
     this.failures++;
     this.failure = failure;
     this.attempt = attempt;
@@ -97,6 +100,7 @@ export class LogHealth {
     const isHealthy = await attempt();
     this.attemptedMs = this.options.clock.elapsedMs();
     if (!isHealthy || this.attempt !== attempt) return;
+
     this.failure = null;
     this.attempt = null;
     this.stopTimer?.();

@@ -54,8 +54,9 @@ export class LogImages {
     const needed = new Set(images.flatMap((image) => (image?.kind === "file" ? [image.name] : [])));
 
     let bytes = 0;
-    for (const [name, sequence] of this.files)
+    for (const [name, sequence] of this.files) {
       if (sequence !== UNRECORDED && !needed.has(name)) bytes += this.sizes.get(name) ?? 0;
+    }
     return bytes;
   }
 
@@ -73,10 +74,12 @@ export class LogImages {
   async store(meta: Uint8Array | null, known: Image | null): Promise<DriveOutcome<StoredImage | null>> {
     const stored = this.storeNow(meta);
     if (meta === null || stored !== undefined) return good(stored ?? null);
+
     const { disk, rng, directory, drive } = this.parts;
     const name = known?.kind === "file" ? known.name : `${PREFIX}${rng.uuid()}`;
     this.files.set(name, UNRECORDED);
     if (known?.kind === "file") return good({ kind: "file", name });
+
     this.sizes.set(name, meta.length);
     this.fileBytes += meta.length;
     const { error } = await disk.run([
@@ -84,6 +87,7 @@ export class LogImages {
       step.openRead(directory),
       step.fsync(),
     ]);
+
     if (error === 0) return good({ kind: "file", name });
     await this.abandon({ kind: "file", name });
     return bad(drive.error("write an image of xl.meta", error));
@@ -98,7 +102,9 @@ export class LogImages {
 
   /** For a record that the log has refused. Its files stay as long as a record up to `sequence` may name them too. */
   disown({ image, prev }: CommitRecord, sequence: number): void {
-    for (const stored of [image, prev]) if (stored?.kind === "file") this.files.set(stored.name, sequence);
+    for (const stored of [image, prev]) {
+      if (stored?.kind === "file") this.files.set(stored.name, sequence);
+    }
   }
 
   /** The image of a record that has been written. `at`: where the image begins in the record. */
@@ -108,6 +114,7 @@ export class LogImages {
       this.files.set(stored.name, placed.sequence);
       return { kind: "file", name: stored.name };
     }
+
     const { segment, offset } = placed;
     const inlineVersion = stored.kind === "made" ? stored.bytes.inlineVersion : null;
     return { kind: "segment", segment, offset: offset + at, sizeBytes: stored.bytes.length, inlineVersion };
@@ -156,9 +163,11 @@ export class LogImages {
     if (image === null) return null;
     const kept = this.kept.get(image);
     if (kept !== undefined || image.kind === "file") return kept;
+
     const { disk, drive } = this.parts;
     if (image.kind === "tree") return drive.readMetaNow(image.key);
     if (disk.preadCached === undefined) return undefined;
+
     const bytes = imageBuffer(image);
     const { segment, offset } = image;
     return disk.preadCached(segment.descriptor, bytes, offset, bytes.length) === bytes.length ? bytes : undefined;
@@ -172,6 +181,7 @@ export class LogImages {
     if (image.kind === "file") return -1;
     const { disk, drive } = this.parts;
     if (image.kind === "tree") return drive.copyMetaNow(image.key, into);
+
     const { segment, offset, sizeBytes } = image;
     if (sizeBytes > into.length) return -1;
     return disk.preadCached?.(segment.descriptor, into, offset, sizeBytes) ?? -1;
@@ -199,10 +209,12 @@ export class LogImages {
     if (image.kind === "tree") return await drive.readMeta(image.key);
     if (image.kind === "file") {
       const found = await drive.readSmall(`${directory}/${image.name}`);
-      if (found.ok && found.value === null)
+      if (found.ok && found.value === null) {
         return bad(new DriveError("Corrupt", `${drive.endpoint}: the commit log lacks ${image.name}`));
+      }
       return found;
     }
+
     const bytes = imageBuffer(image);
     if (this.copyNow(image, bytes) > 0) return good(bytes);
     const copied = await this.copy(image, bytes);
@@ -232,9 +244,11 @@ export class LogImages {
       this.fileBytes -= this.sizes.get(name) ?? 0;
       this.sizes.delete(name);
     }
+
     const steps = names.map((name) => step.unlink(this.pathOf(name), Ignore.any));
-    for (let at = 0; at < steps.length; at += REMOVE_AT_ONCE)
+    for (let at = 0; at < steps.length; at += REMOVE_AT_ONCE) {
       await this.parts.disk.run(steps.slice(at, at + REMOVE_AT_ONCE), true);
+    }
   }
 }
 

@@ -15,6 +15,7 @@ export const HEADER_BYTES = 24;
 const ALIGN = 8;
 const TYPE = { commit: 1, settle: 2, fence: 3, rollBack: 4, promise: 5, dropBucket: 6, remove: 7 } as const;
 const TYPE_MAX = 7;
+
 const HAS_IMAGE = 1;
 const IMAGE_IN_FILE = 2;
 const HAS_PREV = 4;
@@ -33,6 +34,7 @@ export type StoredImage =
   /** Encoded directly into the record when that is written. */
   | { readonly kind: "made"; readonly bytes: Omit<SingleVersion, "parsed"> }
   | { readonly kind: "file"; readonly name: string };
+
 /**
  * The state that a commit replaced. "before": the state that the log had of the key before this record, or the
  * directory tree's if the log had none.
@@ -56,6 +58,7 @@ export interface CommitRecord {
   /** Data directories that no version refers to after the change. */
   readonly oldDirs: readonly string[];
 }
+
 export type LogRecord =
   | CommitRecord
   /** The commits with these sequences are settled. */
@@ -74,6 +77,7 @@ export interface RecordHeader {
   /** The sequence of the first record in the same batch. */
   readonly batchStart: number;
 }
+
 /** Where the images begin, relative to the record; 0 = the record has none. */
 export interface ImageOffsets {
   readonly image: number;
@@ -90,8 +94,9 @@ export function recordBytesMax(record: LogRecord): number {
     case "commit": {
       let bytes = HEADER_BYTES + 64 + keyMax(record.key);
       bytes += imageBytes(record.image) + imageBytes(record.prev);
-      for (const dir of record.newDirs)
+      for (const dir of record.newDirs) {
         bytes += 16 + textMax(dir.name) + textMax(dir.from) + 2 * (dir.keepParts?.length ?? 0);
+      }
       for (const dir of record.oldDirs) bytes += 2 + textMax(dir);
       return paddedLength(bytes);
     }
@@ -110,15 +115,14 @@ export function recordBytesMax(record: LogRecord): number {
 function keyMax({ bucket, path }: ObjectPath): number {
   return ESCAPED_BYTES_MAX + textMax(bucket) + textMax(path);
 }
+
 function textMax(text: string): number {
   return text.length * 3;
 }
+
 function imageBytes(image: StoredPrev | null): number {
-  return image === null || image.kind === "before"
-    ? 0
-    : image.kind === "file"
-      ? textMax(image.name)
-      : image.bytes.length;
+  if (image === null || image.kind === "before") return 0;
+  return image.kind === "file" ? textMax(image.name) : image.bytes.length;
 }
 
 /** Writes records into one buffer, which the caller provides. */
@@ -142,12 +146,14 @@ export class RecordWriter {
     this.at = offset + HEADER_BYTES;
     const images = this.body(record, offset);
     const end = this.at;
+
     view.setUint32(offset, end - offset, true);
     view.setUint32(offset + 4, 0, true);
     view.setUint32(offset + 8, 0, true);
     view.setUint32(offset + 12, 0, true);
     view.setUint32(offset + 16, (this.mark & 255) << 24, true);
     view.setUint32(offset + 20, (this.mark & ~255) | TYPE[record.type], true);
+
     const padded = paddedLength(end - offset);
     this.bytes.fill(0, end, offset + padded);
     return { padded, images };
@@ -179,10 +185,12 @@ export class RecordWriter {
 
   private commit(record: CommitRecord, offset: number): ImageOffsets {
     const { image, prev } = record;
+
     this.stamp(record.stamp);
     this.stamp(record.prevStamp);
     this.u32(
-      (image === null ? 0 : image.kind === "file" ? HAS_IMAGE | IMAGE_IN_FILE : HAS_IMAGE) |
+      (image === null ? 0 : HAS_IMAGE) |
+        (image?.kind === "file" ? IMAGE_IN_FILE : 0) |
         (prev === null ? 0 : HAS_PREV) |
         (prev?.kind === "file" ? PREV_IN_FILE : 0) |
         (prev?.kind === "before" ? PREV_IN_LOG : 0) |
@@ -191,10 +199,12 @@ export class RecordWriter {
         (record.fastQuorum << FAST_QUORUM_SHIFT),
     );
     if (record.basis !== 0) this.u32(record.basis);
+
     this.u16(record.newDirs.length);
     this.u16(record.oldDirs.length);
     const lengths = this.at; // the place for the lengths of the two images
     this.at += 8;
+
     this.key(record.key);
     for (const dir of record.newDirs) {
       this.text(dir.name);
@@ -203,6 +213,7 @@ export class RecordWriter {
       for (const part of dir.keepParts ?? []) this.u16(part);
     }
     for (const dir of record.oldDirs) this.text(dir);
+
     const imageAt = this.at;
     this.view.setUint32(lengths, this.image(image), true);
     const prevAt = this.at;
@@ -222,32 +233,39 @@ export class RecordWriter {
 
   private image(image: StoredPrev | null): number {
     if (image === null || image.kind === "before") return 0;
+
     const from = this.at;
     if (image.kind === "file") {
       this.at += this.buffer.write(image.name, from);
       return this.at - from;
     }
+
     if (image.kind === "bytes") this.bytes.set(image.bytes, from);
     else image.bytes.writeTo(this.bytes, from);
     this.at += image.bytes.length;
     return this.at - from;
   }
+
   private u16(value: number): void {
     this.view.setUint16(this.at, value, true);
     this.at += 2;
   }
+
   private u32(value: number): void {
     this.view.setUint32(this.at, value, true);
     this.at += 4;
   }
+
   private u64(value: number): void {
     this.u32((value % 2 ** 32) >>> 0);
     this.u32(Math.floor(value / 2 ** 32));
   }
+
   private stamp(value: Stamp): void {
     this.view.setBigUint64(this.at, value, true);
     this.at += 8;
   }
+
   private text(text: string): void {
     const written = this.buffer.write(text, this.at + 2);
     this.u16(written);
@@ -262,6 +280,7 @@ export function sealRecords(bytes: Uint8Array, first: number): void {
   for (let at = 0; at + HEADER_BYTES <= bytes.length; position++) {
     const length = view.getUint32(at, true);
     if (length === 0) return;
+
     const sequence = first + position;
     view.setUint32(at + 8, (sequence % 2 ** 32) >>> 0, true);
     view.setUint32(at + 12, Math.floor(sequence / 2 ** 32), true);
@@ -280,9 +299,11 @@ export function readHeader(bytes: Uint8Array, at: number, mark: number, verified
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const length = view.getUint32(at, true);
   if (length < HEADER_BYTES || at + length > bytes.length) return null;
+
   const high = view.getUint32(at + 12, true);
   const type = view.getUint8(at + 20);
   if (high >= 2 ** 21 || type === 0 || type > TYPE_MAX || markAt(view, at) !== mark) return null;
+
   const sequence = high * 2 ** 32 + view.getUint32(at + 8, true);
   const position = view.getUint32(at + 16, true) & 0x00ff_ffff;
   if (position > sequence) return null;
@@ -347,10 +368,10 @@ class RecordReader {
   read(): DecodedRecord | null {
     const type = this.view.getUint8(20);
     if (type === TYPE.commit) return this.commit();
+
     const record = this.small(type);
-    return record === null || this.isShort || this.at !== this.bytes.length
-      ? null
-      : { record, images: { image: 0, prev: 0 } };
+    if (record === null || this.isShort || this.at !== this.bytes.length) return null;
+    return { record, images: { image: 0, prev: 0 } };
   }
 
   private small(type: number): LogRecord | null {
@@ -389,10 +410,12 @@ class RecordReader {
     const imageLength = this.u32();
     const prevLength = this.u32();
     const key = this.key();
+
     const newDirs: NewDirectory[] = [];
     for (let i = 0; i < newCount && !this.isShort; i++) newDirs.push(this.newDirectory());
     const oldDirs: string[] = [];
     for (let i = 0; i < oldCount && !this.isShort; i++) oldDirs.push(this.text());
+
     const images = { image: this.at, prev: this.at + imageLength };
     const image = this.image(imageLength, flags & HAS_IMAGE, flags & IMAGE_IN_FILE);
     const isBefore = (flags & PREV_IN_LOG) !== 0;
@@ -400,6 +423,7 @@ class RecordReader {
     const known = isBefore ? { kind: "before" as const } : null;
     const prev = known ?? this.image(prevLength, flags & HAS_PREV, flags & PREV_IN_FILE);
     if (this.isShort || this.at !== this.bytes.length) return null;
+
     const heals = (flags & HEALS) !== 0;
     const fastQuorum = (flags >>> FAST_QUORUM_SHIFT) & 255;
     return {
@@ -413,20 +437,24 @@ class RecordReader {
     const from = this.text();
     const count = this.u32();
     if (count === 0xffff_ffff) return { name, from, keepParts: null };
+
     const keepParts: number[] = [];
     for (let i = 0; i < count && !this.isShort; i++) keepParts.push(this.u16());
     return { name, from, keepParts };
   }
+
   private image(length: number, has: number, inFile: number): StoredImage | null {
     const at = this.take(length);
     if (has === 0) return null;
     if (inFile !== 0) return { kind: "file", name: this.isShort ? "" : this.buffer.toString("utf8", at, at + length) };
     return { kind: "bytes", bytes: this.isShort ? new Uint8Array(0) : this.bytes.subarray(at, at + length) };
   }
+
   private key(): ObjectPath {
     const bucket = this.text();
     return fromStored({ bucket, path: this.text() });
   }
+
   /** Skips `length` bytes, and returns the position before them. */
   private take(length: number): number {
     const at = this.at;
@@ -434,22 +462,27 @@ class RecordReader {
     else this.at += length;
     return at;
   }
+
   private u16(): number {
     const at = this.take(2);
     return this.isShort ? 0 : this.view.getUint16(at, true);
   }
+
   private u32(): number {
     const at = this.take(4);
     return this.isShort ? 0 : this.view.getUint32(at, true);
   }
+
   private u64(): number {
     const low = this.u32();
     return this.u32() * 2 ** 32 + low;
   }
+
   private stamp(): Stamp {
     const at = this.take(8);
     return this.isShort ? 0n : this.view.getBigUint64(at, true);
   }
+
   private text(): string {
     const length = this.u16();
     const at = this.take(length);

@@ -16,6 +16,7 @@ export interface FoundRecord extends DecodedRecord {
   readonly segment: Segment;
   readonly offset: number;
 }
+
 export interface LogEnd {
   /** The sequence of the last record, or of the checkpoint if none follows it. */
   readonly sequence: number;
@@ -40,11 +41,17 @@ export async function readLog(
 
 /** The bytes of a segment from `from` on. */
 interface Piece {
+  readonly kind: "piece";
   readonly segment: Segment;
   readonly from: number;
   readonly bytes: Uint8Array;
   /** The checksums of records that begin before this offset were verified. */
   readonly verifiedTo: number;
+}
+
+interface Unreadable {
+  readonly kind: "unreadable";
+  readonly errno: number;
 }
 
 class LogReader {
@@ -62,26 +69,30 @@ class LogReader {
   async read(note: CheckpointNote): Promise<LogEnd | number> {
     this.expected = note.sequence + 1;
     this.mark = note.mark;
-    let last: Segment | null = null;
+
     const noted = this.segments.all.find((s) => s.index === note.segment);
-    if (noted !== undefined && noted.sizeBytes < note.offset)
-      return {
-        sequence: note.sequence,
-        segment: null,
-        torn: [],
-        damage: `segment-${noted.index} ends before the checkpoint`,
-      };
+    if (noted !== undefined && noted.sizeBytes < note.offset) {
+      const damage = `segment-${noted.index} ends before the checkpoint`;
+      return { sequence: note.sequence, segment: null, torn: [], damage };
+    }
+
+    let last: Segment | null = null;
     let piece = noted === undefined ? await this.startingWith(this.expected) : await this.load(noted, note.offset);
-    while (piece !== null && this.damage === null) {
-      if (typeof piece === "number") return piece;
+    while (piece.kind !== "none" && this.damage === null) {
+      if (piece.kind === "unreadable") return piece.errno;
       const { segment } = piece;
       segment.fill = await this.run(piece);
+
       // A segment without a record is not marked as visited: the next record may be at its start.
-      if (segment.lastSequence > 0) this.visited.add(segment);
-      if (segment.lastSequence > 0) last = segment;
-      else segment.fill = 0;
+      if (segment.lastSequence > 0) {
+        this.visited.add(segment);
+        last = segment;
+      } else {
+        segment.fill = 0;
+      }
       piece = await this.startingWith(this.expected);
     }
+
     const torn = await this.scanRest();
     if (typeof torn === "number") return torn;
     return { sequence: this.expected - 1, segment: last, torn, damage: this.damage };
@@ -92,11 +103,13 @@ class LogReader {
     for (let at = 0; ; ) {
       const header = readHeader(bytes, at, this.mark, verifiedTo);
       if (header === null || header.sequence !== this.expected) return from + at;
+
       const decoded = decodeBody(bytes, at, header);
       if (decoded === null) {
         this.damage = `record ${header.sequence} in segment-${segment.index} has a type that this version does not know`;
         return from + at;
       }
+
       const more = this.each({ ...decoded, sequence: header.sequence, segment, offset: from + at });
       if (more !== undefined) await more;
       segment.lastSequence = header.sequence;
@@ -105,19 +118,21 @@ class LogReader {
     }
   }
 
-  private async startingWith(sequence: number): Promise<Piece | null | number> {
+  private async startingWith(sequence: number): Promise<Piece | Unreadable | { readonly kind: "none" }> {
     const head = new Uint8Array(new ArrayBuffer(4096), 0, HEADER_BYTES);
     for (const segment of this.segments.all) {
       if (this.visited.has(segment)) continue;
       const { error } = await this.disk.run([step.use(segment.descriptor), step.pread(head, 0)], true);
-      if (error !== 0) return error;
+      if (error !== 0) return { kind: "unreadable", errno: error };
+
       const view = new DataView(head.buffer, 0, HEADER_BYTES);
       if (view.getUint32(8, true) + view.getUint32(12, true) * 2 ** 32 !== sequence) continue;
+
       const piece = await this.load(segment, 0);
-      if (typeof piece === "number") return piece;
+      if (piece.kind === "unreadable") return piece;
       if (readHeader(piece.bytes, 0, this.mark, piece.verifiedTo) !== null) return piece;
     }
-    return null;
+    return { kind: "none" };
   }
 
   /** Scans all bytes after the end, for the rest of a torn batch or for records that prove corruption. */
@@ -125,12 +140,14 @@ class LogReader {
     const torn: Segment[] = [];
     for (const segment of this.segments.all) {
       const piece = await this.load(segment, this.visited.has(segment) ? segment.fill : 0);
-      if (typeof piece === "number") return piece;
+      if (piece.kind === "unreadable") return piece.errno;
+
       const rest = this.restOf(piece.bytes);
       if (rest === "nothing") continue;
       torn.push(segment);
-      if (rest === "later")
+      if (rest === "later") {
         this.damage ??= `record ${this.expected} is damaged or missing, but later records exist (segment-${segment.index})`;
+      }
     }
     return torn;
   }
@@ -143,6 +160,7 @@ class LogReader {
       if (length < HEADER_BYTES) continue;
       const sequence = view.getUint32(at + 8, true) + view.getUint32(at + 12, true) * 2 ** 32;
       if (sequence < this.expected || sequence > this.expected + AHEAD_MAX) continue;
+
       const header = readHeader(bytes, at, this.mark);
       if (header === null) continue;
       if (header.batchStart > this.expected) return "later";
@@ -151,11 +169,13 @@ class LogReader {
     return rest;
   }
 
-  private async load(segment: Segment, from: number): Promise<Piece | number> {
+  private async load(segment: Segment, from: number): Promise<Piece | Unreadable> {
     const bytes = new Uint8Array(new ArrayBuffer(segment.sizeBytes - from));
-    if (bytes.length === 0) return { segment, from, bytes, verifiedTo: 0 };
+    if (bytes.length === 0) return { kind: "piece", segment, from, bytes, verifiedTo: 0 };
+
     const steps = [step.use(segment.descriptor), step.pread(bytes, from), step.sound(bytes)];
     const { error, results } = await this.disk.run(steps);
-    return error === 0 ? { segment, from, bytes, verifiedTo: results[2] as number } : error;
+    if (error !== 0) return { kind: "unreadable", errno: error };
+    return { kind: "piece", segment, from, bytes, verifiedTo: results[2] as number };
   }
 }

@@ -30,6 +30,7 @@ export interface LostRecords {
   /** The key that the corrupt bytes appear to name; null = none. */
   readonly probableKey: string | null;
 }
+
 /** An intact record of the corrupt log. */
 export interface SalvagedRecord {
   readonly segment: Segment;
@@ -39,6 +40,7 @@ export interface SalvagedRecord {
   readonly end: number;
   readonly mark: number;
 }
+
 /** The intact records of one segment after the checkpoint, in order. */
 interface SalvagedPart {
   readonly segment: Segment;
@@ -49,6 +51,7 @@ interface SalvagedPart {
   /** Offset of a corrupt range -> the key that its record may have had. */
   readonly probableKeys: Map<number, string | null>;
 }
+
 export interface Salvage {
   /** The records in the order in which a repair writes them again. */
   readonly records: readonly SalvagedRecord[];
@@ -70,6 +73,7 @@ export async function salvage(disk: Disk, segments: LogSegments, note: Checkpoin
   let highest = note?.sequence ?? 0;
   let unreadableBytes = 0;
   const mark = note?.mark ?? (await currentMark(disk, segments));
+
   for (const segment of segments.all) {
     const { bytes, unreadable } = await readSegment(disk, segment);
     unreadableBytes += unreadable;
@@ -78,6 +82,7 @@ export async function salvage(disk: Disk, segments: LogSegments, note: Checkpoin
     highest = Math.max(highest, part.sequences.at(-1) as number);
     parts.push(part);
   }
+
   parts.sort((a, b) => (a.sequences[0] as number) - (b.sequences[0] as number));
   const present = note === null ? latestEra(parts) : parts;
   const lost = missing(present, note);
@@ -87,7 +92,8 @@ export async function salvage(disk: Disk, segments: LogSegments, note: Checkpoin
 
 function recordsOf({ segment, sequences, offsets, ends }: SalvagedPart, mark: number): SalvagedRecord[] {
   return sequences.map((sequence, i) => {
-    const [offset, end] = [offsets[i] as number, ends[i] as number];
+    const offset = offsets[i] as number;
+    const end = ends[i] as number;
     return { segment, sequence, offset, end, mark };
   });
 }
@@ -102,8 +108,12 @@ async function currentMark(disk: Disk, segments: LogSegments): Promise<number> {
     const { bytes } = await readSegment(disk, segment);
     let at = 0;
     let mark = claimedMark(bytes, at);
-    while (mark === null && at + HEADER_BYTES < bytes.length) mark = claimedMark(bytes, (at += 8));
+    while (mark === null && at + HEADER_BYTES < bytes.length) {
+      at += 8;
+      mark = claimedMark(bytes, at);
+    }
     if (mark === null) continue;
+
     const { sequence } = readHeader(bytes, at, mark) as RecordHeader;
     const isHead = at === 0;
     const isBetter = isHead === best.isHead ? sequence > best.sequence : isHead;
@@ -120,6 +130,7 @@ export async function readSegment(
   const bytes = new Uint8Array(new ArrayBuffer(segment.sizeBytes));
   const whole = await disk.run([step.use(segment.descriptor), step.pread(bytes, 0)]);
   if (whole.error === 0) return { bytes, unreadable: 0 };
+
   let unreadable = 0;
   for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
     const piece = bytes.subarray(at, at + PIECE_BYTES);
@@ -139,6 +150,7 @@ function intactRecords(segment: Segment, bytes: Uint8Array, after: number, mark:
   const part: SalvagedPart = { segment, sequences: [], offsets: [], ends: [], probableKeys: new Map() };
   let last = after;
   let isHole = false;
+
   for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
     const header = readHeader(bytes, at, mark);
     if (header === null || decodeRecord(bytes, at, mark) === null) {
@@ -147,6 +159,7 @@ function intactRecords(segment: Segment, bytes: Uint8Array, after: number, mark:
       at = afterHole(bytes, at, last, mark);
       continue;
     }
+
     isHole = false;
     if (header.sequence <= last && part.sequences.length > 0) break;
     const end = at + paddedLength(header.length);
@@ -167,6 +180,7 @@ function intactRecords(segment: Segment, bytes: Uint8Array, after: number, mark:
  */
 function afterHole(bytes: Uint8Array, at: number, last: number, mark: number): number {
   if (mark !== 0) return at + 8;
+
   const length = new DataView(bytes.buffer, bytes.byteOffset + at, 4).getUint32(0, true);
   const next = at + paddedLength(length);
   if (length >= HEADER_BYTES && next < bytes.length) {
@@ -196,6 +210,7 @@ function missing(parts: readonly SalvagedPart[], note: CheckpointNote | null): L
   const lost: LostRecords[] = [];
   let last = note === null ? (parts[0]?.sequences[0] ?? 1) - 1 : note.sequence;
   let before: SalvagedPart | null = null;
+
   for (const part of parts) {
     for (const [i, sequence] of part.sequences.entries()) {
       if (sequence > last + 1) {

@@ -18,6 +18,7 @@ export interface LogSize {
   readonly segmentBytes: number;
   readonly totalBytes: number;
 }
+
 export interface Segment {
   readonly index: number;
   readonly descriptor: number;
@@ -59,9 +60,11 @@ export class LogSegments {
   ): Promise<LogSegments | number> {
     assert(size.segmentBytes % 4096 === 0 && size.totalBytes >= 3 * size.segmentBytes, "a log of three segments");
     const log = new LogSegments(disk, directory, size, sync);
+
     const names = new Uint8Array(new ArrayBuffer(256 * 1024));
     const listed = await disk.run([step.readdir(directory, names)]);
     if (listed.error !== 0) return listed.error === Errno.ENOENT ? log : listed.error;
+
     const text = Buffer.from(names.buffer, 0, listed.results[0] as number).toString("latin1");
     const found = [...text.matchAll(/segment-([0-9]{1,6})(?![0-9])/g)].map((match) => Number(match[1]));
     for (const index of found.sort((a, b) => a - b)) {
@@ -74,20 +77,25 @@ export class LogSegments {
   get all(): readonly Segment[] {
     return this.segments;
   }
+
   get segmentBytes(): number {
     return this.size.segmentBytes;
   }
+
   get active(): Segment | null {
     return this.current;
   }
+
   /** Bytes in use, including the unused rest of full segments. */
   get usedBytes(): number {
     let used = 0;
-    for (const segment of this.segments)
+    for (const segment of this.segments) {
       if (segment === this.current) used += segment.fill;
       else if (segment.lastSequence > 0) used += segment.sizeBytes;
+    }
     return used;
   }
+
   /** The last sequence in the oldest full segment; 0 = no segment is full. */
   get firstClosedSequence(): number {
     let first = 0;
@@ -97,23 +105,28 @@ export class LogSegments {
     }
     return first;
   }
+
   /** Bytes of the full segments that hold no record after `sequence`. */
   bytesUpTo(sequence: number): number {
     let bytes = 0;
-    for (const segment of this.segments)
-      if (segment !== this.current && segment.lastSequence > 0 && segment.lastSequence <= sequence)
-        bytes += segment.sizeBytes;
+    for (const segment of this.segments) {
+      const isFull = segment !== this.current && segment.lastSequence > 0;
+      if (isFull && segment.lastSequence <= sequence) bytes += segment.sizeBytes;
+    }
     return bytes;
   }
+
   get totalBytes(): number {
     if (this.isCapped) return this.limit * this.size.segmentBytes;
     return Math.max(this.size.totalBytes, this.segments.length * this.size.segmentBytes);
   }
+
   /** The number of segments that can be taken, including those that do not exist yet. */
   get freeCount(): number {
     const made = this.segments.filter((s) => s.lastSequence === 0 && s !== this.current).length;
     return made + Math.max(0, this.limit - this.segments.length);
   }
+
   private get limit(): number {
     if (this.isCapped) return Math.max(1, this.segments.length);
     return Math.floor(this.size.totalBytes / this.size.segmentBytes);
@@ -132,10 +145,12 @@ export class LogSegments {
     const { current } = this;
     if (current === null || current === this.preparedFor || current.fill < current.sizeBytes * PREPARE_FROM) return;
     this.preparedFor = current;
+
     const isThere = this.segments.some(
       (s) => s !== current && s.sizeBytes === this.size.segmentBytes && s.lastSequence === 0,
     );
     if (isThere || this.segments.length >= this.limit) return;
+
     this.preparing = this.allocate(this.segments.length + 1).then(async (error) => {
       if (error === Errno.ENOSPC || error === Errno.EDQUOT) await onFull?.();
       this.preparing = null;
@@ -153,8 +168,10 @@ export class LogSegments {
   async allocate(count: number): Promise<number> {
     using _ = this.making.take("") ?? (await this.making.acquire(""));
     while (this.missingBytes(count) > 0) {
-      const error = (await this.make()) || (await this.enlarge(this.segments.at(-1) as Segment));
-      if (error !== 0) return error;
+      const unmade = await this.make();
+      if (unmade !== 0) return unmade;
+      const unfilled = await this.enlarge(this.segments.at(-1) as Segment);
+      if (unfilled !== 0) return unfilled;
     }
     return 0;
   }
@@ -163,6 +180,7 @@ export class LogSegments {
   async advance(): Promise<number> {
     await this.preparing;
     using _ = this.making.take("") ?? (await this.making.acquire(""));
+
     let next = this.segments.find((s) => s.lastSequence === 0 && s !== this.current);
     if (next === undefined) {
       if (this.isCapped && this.current !== null) return Errno.ENOSPC;
@@ -171,9 +189,11 @@ export class LogSegments {
       if (error !== 0) return error;
       next = this.segments.at(-1) as Segment;
     }
+
     // The file is new, or a crash interrupted its creation.
     const error = next.sizeBytes < this.size.segmentBytes ? await this.enlarge(next) : 0;
     if (error !== 0) return error;
+
     next.fill = 0;
     this.current = next;
     return 0;
@@ -191,6 +211,7 @@ export class LogSegments {
       segment.fill = 0;
       freed = true;
     }
+
     const { current } = this;
     if (rewind && current !== null && current.lastSequence > 0 && current.lastSequence <= sequence) {
       // The active segment is written from its start again. Its old records have lower sequences than the new ones.
@@ -224,6 +245,7 @@ export class LogSegments {
     const filled = await this.fillWithZeros(segment.descriptor, 0, this.size.segmentBytes);
     if (filled === Errno.ENOSPC || filled === Errno.EDQUOT) await this.remove(segment);
     if (filled !== 0) return filled;
+
     const synced = await this.sync();
     if (synced === 0) segment.sizeBytes = this.size.segmentBytes; // until then `advance` repeats this
     return synced;
@@ -236,11 +258,10 @@ export class LogSegments {
   }
 
   private async openSegment(index: number): Promise<number> {
-    const { error, results } = await this.disk.run(
-      [step.openReadWrite(this.path(index)), step.fstat(), step.keep()],
-      true,
-    );
+    const steps = [step.openReadWrite(this.path(index)), step.fstat(), step.keep()];
+    const { error, results } = await this.disk.run(steps, true);
     if (error !== 0) return error;
+
     const [, sizeBytes, descriptor] = results as [number, number, number];
     this.segments.push({ index, descriptor, sizeBytes, lastSequence: 0, fill: 0 });
     return 0;
@@ -249,9 +270,11 @@ export class LogSegments {
   private async fillWithZeros(descriptor: number, from: number, to: number): Promise<number> {
     for (let at = from; at < to; ) {
       const steps = [step.use(descriptor)];
-      for (; at < to && steps.length <= ZEROS_AT_ONCE; at += this.zeros.length)
+      for (; at < to && steps.length <= ZEROS_AT_ONCE; at += this.zeros.length) {
         steps.push(step.pwrite(this.zeros.subarray(0, Math.min(this.zeros.length, to - at)), at));
+      }
       steps.push(step.fdatasync());
+
       const { error } = await this.disk.run(steps);
       if (error !== 0) return error;
     }

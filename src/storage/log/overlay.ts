@@ -19,6 +19,7 @@ export interface SegmentImage {
   /** The id of the only version, if it is known to have its data inline. Else null. */
   readonly inlineVersion: string | null;
 }
+
 export type Image =
   | SegmentImage
   /** In a file beside the segments. */
@@ -37,6 +38,7 @@ export interface Doubt {
   readonly fastQuorum: number;
   readonly basis: number;
 }
+
 export interface Entry {
   readonly name: string;
   readonly key: ObjectPath;
@@ -55,6 +57,7 @@ export interface Entry {
    */
   arriving: Promise<DriveError | null> | null;
 }
+
 interface Node {
   readonly parent: Node | null;
   /** The name in the parent; "" for the root. */
@@ -70,6 +73,7 @@ interface Node {
 function isLive(entry: Entry): boolean {
   return entry.image !== null || (entry.doubt !== null && entry.doubt.prev.image !== null);
 }
+
 function newNode(parent: Node | null, name: string): Node {
   return { parent, name, children: null, entry: null, live: 0, gone: 0 };
 }
@@ -90,15 +94,19 @@ export class Overlay {
   get size(): number {
     return this.nodes.size;
   }
+
   get settledSize(): number {
     return this.nodes.size - this.doubtful.size;
   }
+
   get(name: string): Entry | undefined {
     return this.nodes.get(name)?.entry ?? undefined;
   }
+
   oldest(): Entry | undefined {
     return this.nodes.values().next().value?.entry ?? undefined;
   }
+
   /**
    * All entries, directory by directory. The result is a copy, because deleting from a Map during its iteration is
    * slow.
@@ -106,9 +114,11 @@ export class Overlay {
   all(): Entry[] {
     return collect(this.root, []);
   }
+
   doubts(): IterableIterator<Entry> {
     return this.doubtful.values();
   }
+
   doubtsIn(bucket: string): Entry[] {
     return this.doubtful.size === 0 ? [] : [...this.doubtful.values()].filter((entry) => entry.key.bucket === bucket);
   }
@@ -120,9 +130,11 @@ export class Overlay {
     if (isNewest && known !== undefined) this.nodes.delete(name);
     const node = known ?? this.make(entry.key);
     if (isNewest || known === undefined) this.nodes.set(name, node);
+
     const before = node.entry;
     node.entry = entry;
     this.imageBytes += bytesInSegment(entry) - bytesInSegment(before);
+
     if (entry.doubt !== null) this.doubtful.set(name, entry);
     else this.doubtful.delete(name);
     count(node, before === null ? null : isLive(before), isLive(entry));
@@ -131,8 +143,10 @@ export class Overlay {
   drop(entry: Entry): void {
     const node = this.nodes.get(entry.name);
     if (node === undefined || node.entry !== entry) return;
+
     this.nodes.delete(entry.name);
     if (entry.doubt !== null) this.doubtful.delete(entry.name);
+
     node.entry = null;
     this.imageBytes -= bytesInSegment(entry);
     count(node, isLive(entry), null);
@@ -144,6 +158,7 @@ export class Overlay {
   settle(entry: Entry): void {
     const node = this.nodes.get(entry.name);
     if (node === undefined || node.entry !== entry) return;
+
     const wasLive = isLive(entry);
     entry.doubt = null;
     this.doubtful.delete(entry.name);
@@ -153,10 +168,12 @@ export class Overlay {
   /** Names in a directory that the overlay shows, of keys and of directories. */
   names(bucket: string, path: string): string[] {
     const names: string[] = [];
-    for (const [name, child] of this.find(bucket, path)?.children ?? [])
+    for (const [name, child] of this.find(bucket, path)?.children ?? []) {
       if (child.live > 0 || (child.entry !== null && isLive(child.entry))) names.push(name);
+    }
     return names;
   }
+
   /** Settled entries below a directory that hide keys of the directory tree. */
   goneBelow(bucket: string, path: string): Entry[] {
     const gone: Entry[] = [];
@@ -167,10 +184,12 @@ export class Overlay {
         visit(child);
       }
     };
+
     const node = this.find(bucket, path);
     if (node !== undefined) visit(node);
     return gone;
   }
+
   /** All entries of a bucket. */
   inBucket(bucket: string): Entry[] {
     const node = this.root.children?.get(bucket);
@@ -223,6 +242,7 @@ function bytesInSegment(entry: Entry | null): number {
  */
 function count(node: Node, before: boolean | null, after: boolean | null): void {
   if (before === after) return;
+
   const live = (after === true ? 1 : 0) - (before === true ? 1 : 0);
   const gone = (after === false ? 1 : 0) - (before === false ? 1 : 0);
   for (let above = node.parent; above !== null; above = above.parent) {

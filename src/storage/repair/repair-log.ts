@@ -16,7 +16,7 @@ import type { Stamp } from "../drive/drive.ts";
 import { errnoText } from "../drive/errno-text.ts";
 import { later } from "../drive/key-memory.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
-import { type CheckpointNote, NoteFile } from "../log/checkpoint-note.ts";
+import { type CheckpointNote, type FoundNote, NoteFile } from "../log/checkpoint-note.ts";
 import { decodeRecord, type LogRecord, paddedLength, RecordWriter, sealRecords, setMark } from "../log/log-record.ts";
 import { readLog } from "../log/log-replay.ts";
 import { type LostRecords, readSegment, type Salvage, type SalvagedRecord, salvage } from "../log/log-salvage.ts";
@@ -37,6 +37,7 @@ export interface RepairOptions {
   /** Called after each record that was read or written again. */
   readonly onProgress?: (done: number, total: number) => void;
 }
+
 export interface RepairReport {
   readonly drive: string;
   /** The corruption as startup would describe it; null = the log is intact. */
@@ -60,6 +61,7 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
   const { disk, root, size } = options;
   const format = await disk.run([step.stat(`${root}/${SYSTEM_BUCKET}/format.json`)]);
   if (format.error !== 0) fail(root, "there is no format.json: this is not a formatted drive", format.error);
+
   const intact = {
     drive: root,
     damage: null,
@@ -70,18 +72,22 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
     isMixed: false,
     movedTo: null,
   };
+
   const directory = logDirectory(root);
   const segments = await LogSegments.open(disk, directory, size, () => Promise.resolve(0));
   if (segments === Errno.ENOENT) return intact;
   if (typeof segments === "number") return fail(root, "the commit log cannot be opened", segments);
+
   try {
     const noteFile = new NoteFile(disk, `${directory}/checkpoint`);
     const found = await noteFile.read();
-    const note = found === null || found === "damaged" || typeof found === "number" ? null : found;
+    const note = found.kind === "intact" ? found.note : null;
+
     const mixed = await MixedLog.read(disk, root, segments, noteFile.slots);
     const isMixed = mixed.isMixed || (await hadConcurrentOwners(disk, root, noteFile.slots));
     const damage = isMixed ? TWO_OWNERS : await damageOf(disk, segments, found);
     if (damage === null) return intact;
+
     const salvaged = isMixed ? await mixed.salvage() : await salvage(disk, segments, note);
     return await new Repair(options, { segments, note, noteFile, damage }).run(salvaged);
   } finally {
@@ -89,13 +95,12 @@ export async function repairLog(options: RepairOptions): Promise<RepairReport> {
   }
 }
 
-type FoundNote = Awaited<ReturnType<NoteFile["read"]>>;
+async function damageOf(disk: Disk, segments: LogSegments, found: FoundNote): Promise<string | null> {
+  if (found.kind === "absent") return segments.all.length > 0 ? "its checkpoint file is missing" : null;
+  if (found.kind === "damaged") return "its checkpoint file cannot be read";
+  if (found.kind === "unreadable") return `its checkpoint file cannot be read: ${errnoText(found.errno)}`;
 
-async function damageOf(disk: Disk, segments: LogSegments, note: FoundNote): Promise<string | null> {
-  if (note === null) return segments.all.length > 0 ? "its checkpoint file is missing" : null;
-  if (note === "damaged") return "its checkpoint file cannot be read";
-  if (typeof note === "number") return `its checkpoint file cannot be read: ${errnoText(note)}`;
-  const end = await readLog(disk, segments, note, () => undefined);
+  const end = await readLog(disk, segments, found.note, () => undefined);
   return typeof end === "number" ? `a part of it cannot be read: ${errnoText(end)}` : end.damage;
 }
 
@@ -123,6 +128,7 @@ class Repair {
   async run(found: Salvage): Promise<RepairReport> {
     const { root, dryRun } = this.options;
     await this.eachRecord(found, (_, record, place) => this.inspect(record, place));
+
     const report: RepairReport = {
       drive: root,
       damage: this.before.damage,
@@ -148,6 +154,7 @@ class Repair {
       if (!segments.has(segment) && !found.isMixed) segments.clear();
       const bytes = segments.get(segment) ?? (await readSegment(this.options.disk, segment)).bytes;
       segments.set(segment, bytes);
+
       const decoded = decodeRecord(bytes, offset, mark);
       if (decoded === null) fail(this.options.root, "the log changed during the repair: is a server running?", 0);
       await each(bytes.subarray(offset, end), decoded.record, place);
@@ -158,6 +165,7 @@ class Repair {
   private async inspect(record: LogRecord, place: SalvagedRecord): Promise<void> {
     if ("stamp" in record) this.highestStamp = later(this.highestStamp, record.stamp);
     if (record.type !== "commit") return;
+
     for (const image of [record.image, record.prev]) {
       if (image?.kind !== "file") continue;
       this.named.add(image.name);
@@ -171,23 +179,26 @@ class Repair {
     const time = new Date(clock.nowMs()).toISOString();
     const movedTo = `${root}/${SYSTEM_BUCKET}/sherd/damaged-log-${time.replaceAll(/[:.]/g, "-")}`;
     const done = { ...report, movedTo };
+
     await markRebuild(disk, root);
     await this.refuseStarts(found);
+
+    const text = new TextEncoder().encode(`${JSON.stringify({ time, ...done }, null, 2)}\n`);
     await this.must("write the report", [
       step.mkdirPath(movedTo, root),
-      step.writeFile(
-        `${movedTo}/report.json`,
-        new TextEncoder().encode(`${JSON.stringify({ time, ...done }, null, 2)}\n`),
-      ),
+      step.writeFile(`${movedTo}/report.json`, text),
       step.syncfs(root),
     ]);
+
     const first = await this.writeSegments(found);
     await this.moveAside(movedTo);
+
     // The key index may have seen more or fewer changes than the log now has.
     await this.must("remove the mark of the key index", [
       step.unlink(`${root}/${SYSTEM_BUCKET}/tmp/sherd-index`, Ignore.any),
       step.syncfs(root),
     ]);
+
     const noted = await this.before.noteFile.write({
       sequence: found.highest,
       floor: later(this.highestStamp, clock.nowNs()), // lost records may have promised any stamp up to now
@@ -210,6 +221,7 @@ class Repair {
     const { disk, root, rng } = this.options;
     const { note, noteFile } = this.before;
     if (!isMixed || note?.isClean !== true || (await hadConcurrentOwners(disk, root, noteFile.slots))) return;
+
     const noted = await noteFile.write({ ...note, session: rng.uuid() });
     if (noted !== 0) fail(root, "the checkpoint file cannot be written", noted);
   }
@@ -222,37 +234,44 @@ class Repair {
     const { root, size } = this.options;
     const first = Math.max(-1, ...this.before.segments.all.map((segment) => segment.index)) + 1;
     const places = new Map(found.records.map(({ sequence }, i) => [sequence, found.highest + 1 + i]));
+
     let next = found.highest + 1;
     let bytes = new Uint8Array(new ArrayBuffer(size.segmentBytes));
     let fill = 0;
     let index = first;
+
     const write = async (): Promise<void> => {
       // A segment appears atomically: a partial one would hide records that the old segments still have.
-      const [aside, path] = [`${logDirectory(root)}/repaired`, `${logDirectory(root)}/segment-${index++}`];
+      const aside = `${logDirectory(root)}/repaired`;
+      const path = `${logDirectory(root)}/segment-${index}`;
       await this.must("write a segment", [step.writeFile(aside, bytes, { sync: true }), step.rename(aside, path)]);
+
+      index++;
       bytes = new Uint8Array(new ArrayBuffer(size.segmentBytes));
       fill = 0;
     };
+
     const put = async (raw: Uint8Array): Promise<void> => {
       if (fill + raw.length > bytes.length) await write();
       bytes.set(raw, fill);
       const record = bytes.subarray(fill, fill + raw.length);
       setMark(record, found.mark);
-      sealRecords(record, next++);
+      sealRecords(record, next);
+      next++;
       fill += raw.length;
     };
+
     // A log without records would not count as damaged while the old segments are moved.
     if (found.records.length === 0) await put(settleRecord([], found.mark));
     await this.eachRecord(found, async (raw, record, place) => {
-      if (record.type === "settle")
-        await put(
-          settleRecord(
-            record.sequences.flatMap((s) => places.get(s) ?? []),
-            found.mark,
-          ),
-        );
-      else await put(this.unusable.has(place) ? settleRecord([], found.mark) : raw);
+      if (record.type === "settle") {
+        const sequences = record.sequences.flatMap((sequence) => places.get(sequence) ?? []);
+        await put(settleRecord(sequences, found.mark));
+      } else {
+        await put(this.unusable.has(place) ? settleRecord([], found.mark) : raw);
+      }
     });
+
     await write();
     await this.must("sync", [step.syncfs(root)]);
     return first;
@@ -262,16 +281,22 @@ class Repair {
   private async moveAside(movedTo: string): Promise<void> {
     const { disk, root } = this.options;
     const directory = logDirectory(root);
+
     const note = new Uint8Array(new ArrayBuffer(16 * 1024));
     const read = await disk.run([step.readFile(`${directory}/checkpoint`, note)]);
-    if (read.error === 0)
+    if (read.error === 0) {
       await this.must("copy the checkpoint file", [
         step.writeFile(`${movedTo}/checkpoint`, note.subarray(0, read.results[0]), { sync: true }),
       ]);
+    }
+
     const names = this.before.segments.all.map(({ index }) => `segment-${index}`);
-    for (const image of await this.images()) if (!this.named.has(image)) names.push(image);
-    for (const name of names)
+    for (const image of await this.images()) {
+      if (!this.named.has(image)) names.push(image);
+    }
+    for (const name of names) {
       await this.must(`move ${name}`, [step.rename(`${directory}/${name}`, `${movedTo}/${name}`)]);
+    }
     await this.must("sync", [step.syncfs(root)]);
   }
 
@@ -280,6 +305,7 @@ class Repair {
     const names = new Uint8Array(new ArrayBuffer(1024 * 1024));
     const { error, results } = await disk.run([step.readdir(logDirectory(root), names)]);
     if (error !== 0) fail(root, "list the commit log", error);
+
     const text = Buffer.from(names.buffer, 0, results[0] as number).toString("latin1");
     return text.match(/image-[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g) ?? [];
   }

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Change } from "../../../src/storage/drive/drive.ts";
 import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
-import { type CheckpointNote, NoteFile } from "../../../src/storage/log/checkpoint-note.ts";
+import { NoteFile } from "../../../src/storage/log/checkpoint-note.ts";
 import {
   claimedMark,
   HEADER_BYTES,
@@ -168,7 +168,9 @@ test("a log from before there were marks is read, and gets one when it is stoppe
     log.fill(0, at + 21, at + 24);
   }
   const note = new NoteFile(old, `${LOG_FOLDER}/checkpoint`);
-  const known = (await note.read()) as CheckpointNote;
+  const found = await note.read();
+  if (found.kind !== "intact") throw new Error(`the checkpoint file is ${found.kind}`);
+  const known = found.note;
   sealRecords(log, known.sequence + 1);
   await old.run([step.openAppend(SEGMENT), step.pwrite(log, 0)]);
   for (let slot = 0; slot < 2; slot++) await note.write({ ...known, mark: 0 });
