@@ -64,8 +64,9 @@ export class Ballast {
     const zeros = new Uint8Array(new ArrayBuffer(MIB));
 
     let { error } = await disk.run([step.mkdir(reserveDirectory(root), Ignore.eexist)]);
-    for (let at = 0; at < bytes && error === 0; at += MIB)
+    for (let at = 0; at < bytes && error === 0; at += MIB) {
       ({ error } = await disk.run([step.openAppend(partial), step.pwrite(zeros.subarray(0, bytes - at), at)]));
+    }
     if (error === 0) ({ error } = await disk.run([step.rename(partial, path)]));
 
     if (error === 0) this.record(path, bytes);

@@ -63,6 +63,7 @@ export interface SpaceReserveDeps {
 export class SpaceReserve implements LedgerDrive {
   /** True while a change of a large key waits for the images of earlier ones to be freed. */
   isWaitingForImages = false;
+
   private isFull = false;
   private isOpen = false;
   /** The size that the ballast should have. */
@@ -73,6 +74,7 @@ export class SpaceReserve implements LedgerDrive {
   private polling: Promise<void> | null = null;
   private nextMeasurement: Promise<void> | null = null;
   private draining: Promise<unknown> | null = null;
+
   private readonly ledger: SpaceLedger;
   private readonly ballast: Ballast;
   private readonly oversized: OversizedKeys;
