@@ -86,9 +86,11 @@ export class ApplyLog {
   full: DriveError | null = null;
   /** The value of `full` as found so far by the current pass. */
   private fullNow: DriveError | null = null;
+
   private isMissing = false;
   private readonly deferred = new Set<Entry>();
   private removed = 0;
+
   private readonly passLock = processLocks();
   private lastCommitMs = 0;
   private stopTimer: (() => void) | null = null;
@@ -113,6 +115,7 @@ export class ApplyLog {
     this.lastCommitMs = this.parts.clock.elapsedMs();
     this.parts.reserve?.poll(this.lastCommitMs);
     if (this.running !== null) return; // the running pass reschedules when it ends
+
     if (this.isTight) this.applySoon();
     else this.schedule();
     if (this.parts.log.usedFraction > URGENT_FROM) this.expedite();
@@ -124,6 +127,7 @@ export class ApplyLog {
    */
   expedite(): void {
     if (this.isClosed || this.running !== null) return;
+
     const { log } = this.parts;
     const isNeeded = (): boolean => log.usedFraction > URGENT_FROM;
     const oldest = (): number => (log.firstClosedSequence > 0 ? log.firstClosedSequence : Infinity);
@@ -144,8 +148,10 @@ export class ApplyLog {
   /** Applies the current records as soon as the drive is idle, whatever their age. */
   applyWhenIdle(): void {
     if (this.parts.overlay.size === 0 || this.isTight || this.full !== null) return;
+
     this.isExpedited = true;
     if (this.running !== null) return; // the running pass reschedules when it ends
+
     this.stopTimer?.();
     this.stopTimer = null;
     this.schedule();
@@ -164,6 +170,7 @@ export class ApplyLog {
     this.stopTimer = this.parts.clock.after(ms, () => {
       this.stopTimer = null;
       if (this.isClosed) return;
+
       const idleMs = this.parts.clock.elapsedMs() - this.lastCommitMs;
       if (idleMs < IDLE_MS && this.full === null && !this.isTight) this.wait(IDLE_MS - idleMs);
       else this.running ??= this.idle();
@@ -178,13 +185,17 @@ export class ApplyLog {
       () => isUrgent || this.lastCommitMs === before,
       () => limit,
     );
-    if (this.lastCommitMs === before) this.reschedule();
-    else {
-      this.running = null; // the pass was interrupted; resume when the drive is idle again
-      if (this.isTight) this.applySoon();
-      else if (this.isExpedited) this.schedule();
-      else if (this.stopTimer === null && !this.isClosed) this.wait(IDLE_MS);
+
+    if (this.lastCommitMs === before) {
+      this.reschedule();
+      return;
     }
+
+    // The pass was interrupted; resume when the drive is idle again.
+    this.running = null;
+    if (this.isTight) this.applySoon();
+    else if (this.isExpedited) this.schedule();
+    else if (this.stopTimer === null && !this.isClosed) this.wait(IDLE_MS);
   }
 
   /** Called at the end of a pass. The remaining records are too recent or in doubt; settling one calls `touched`. */
@@ -200,6 +211,7 @@ export class ApplyLog {
     this.waiters++; // the running pass stops pausing
     if (this.running !== null) await this.running;
     this.waiters--;
+
     await this.pass(() => true);
     await this.parts.log.quiet();
     await this.pass(() => true); // records that arrived during the first pass
@@ -218,6 +230,7 @@ export class ApplyLog {
   async applyNow(entries: readonly Entry[]): Promise<DriveError | null> {
     if (entries.length === 0) return null;
     using _ = await this.acquireUrgently();
+
     for (let at = 0; at < entries.length; at += KEYS_PER_TASK) {
       const failed = await this.applySome(entries.slice(at, at + KEYS_PER_TASK));
       if (failed !== null) return failed;
@@ -237,19 +250,23 @@ export class ApplyLog {
   private async pass(shouldContinue: () => boolean, last: () => number = everything, isSteady = false): Promise<void> {
     using _ = await this.passLock.acquire("");
     this.isMissing = false;
+
     for (let more = true; more && this.parts.log.failure === null; ) {
       const before = this.checkpointSequence;
       const { removed } = this;
       this.parts.log.flush();
       const limit = Math.min(last(), this.parts.log.durableSequence);
       const failed = await this.applyUpTo(limit, shouldContinue, isSteady);
+
       const reached = failed === null ? await this.checkpointAndRelocate(limit) : this.checkpointSequence;
       if (failed !== null) this.fail(failed);
       if (this.isMissing) break;
+
       const hasSpent = this.full !== null && this.parts.reserve !== null && (await this.parts.reserve.spend());
       const madeProgress = reached > before || (this.full !== null && this.removed > removed);
       more = shouldContinue() && (hasSpent || (madeProgress && this.parts.overlay.size > 0));
     }
+
     if (this.full !== null && this.stopTimer === null && !this.isClosed) this.wait(FULL_RETRY_MS);
   }
 
@@ -279,10 +296,12 @@ export class ApplyLog {
       this.onMissing();
       return;
     }
+
     if (failure.code !== "ReadOnly") {
       health.end(untilStart(failure));
       return;
     }
+
     health.suspend(withConsequence(failure, "the drive rejects writes until its file system is writable"), async () => {
       using _ = await this.passLock.acquire("");
       return (await this.applyUpTo(log.durableSequence, () => true)) === null;
@@ -292,24 +311,30 @@ export class ApplyLog {
   private async applyUpTo(limit: number, shouldContinue: () => boolean, isSteady = false): Promise<DriveError | null> {
     const { clock } = this.parts;
     this.fullNow = null;
+
     let tasks = 0;
     let some: Entry[] = [];
     for (const { name } of this.parts.overlay.all()) {
       const entry = this.parts.overlay.get(name); // the entry may have changed since the list was made
       if (entry === undefined || entry.doubt !== null || entry.placed.sequence > limit) continue;
       if (this.fullNow !== null && entry.image !== null) continue; // removals continue, because they may make space
+
       some.push(entry);
       if (some.length < KEYS_PER_TASK) continue;
+
       const beganMs = clock.elapsedMs();
       const failed = await this.applySome(some);
       if (failed !== null || !shouldContinue()) return failed;
+
       if (isSteady) {
         await this.pause(clock.elapsedMs() - beganMs);
-        const unsynced = ++tasks % TASKS_PER_SYNC === 0 ? await this.sync() : null;
+        tasks++;
+        const unsynced = tasks % TASKS_PER_SYNC === 0 ? await this.sync() : null;
         if (unsynced !== null) return unsynced;
       }
       some = [];
     }
+
     const failed = some.length > 0 ? await this.applySome(some) : null;
     this.becomeFull(this.fullNow);
     return failed;
@@ -327,6 +352,7 @@ export class ApplyLog {
     const { groupSync, files, health } = this.parts;
     const synced = await groupSync.sync();
     if (synced === 0) return null;
+
     const failure = files.error("sync", synced);
     if (!isAbsence(failure)) health.end(untilStart(failure));
     return failure;
@@ -341,10 +367,12 @@ export class ApplyLog {
 
   private async applySome(entries: readonly Entry[]): Promise<DriveError | null> {
     const { disk } = this.parts.files;
+
     // ENOENT for a key is trusted only if the drive itself is present before and after.
     const steps: Step[] = [this.presence(), ...this.parts.guard];
     const owners: (Entry | null)[] = steps.map(() => null);
     let source = -1;
+
     for (const entry of entries) {
       const { image } = entry;
       if (image === null) {
@@ -357,17 +385,24 @@ export class ApplyLog {
         continue;
       } else {
         const { descriptor } = image.segment;
-        if (descriptor !== source) steps.push(step.use(descriptor));
-        if (descriptor !== source) owners.push(null);
-        source = descriptor;
+        if (descriptor !== source) {
+          steps.push(step.use(descriptor));
+          owners.push(null);
+          source = descriptor;
+        }
         steps.push(this.placing(entry, { offset: image.offset, bytes: image.sizeBytes }));
       }
       while (owners.length < steps.length) owners.push(entry);
     }
+
     steps.push(this.presence());
     const failed = this.checkStepResults(await disk.run(steps), steps, owners);
     if (failed !== null) return failed;
-    for (const entry of entries) if (!this.deferred.delete(entry)) this.finished(entry);
+
+    for (const entry of entries) {
+      const wasDeferred = this.deferred.delete(entry);
+      if (!wasDeferred) this.finished(entry);
+    }
     return null;
   }
 
@@ -390,9 +425,11 @@ export class ApplyLog {
   /** Classifies one key's error. On ENOSPC the key stays in the log and the others proceed. */
   private evaluate(entry: Entry, errno: number): DriveError | null {
     if (errno === 0 || HARMLESS.includes(errno)) return null;
+
     const { overlay } = this.parts;
     const now = overlay.get(entry.name);
     if (now?.isNew === true) overlay.set({ ...now, isNew: false }, false); // a part of the key may be in the tree
+
     const failure = this.error(entry, errno);
     if (failure.code !== "NoSpace") return failure;
     this.deferred.add(entry);
@@ -426,6 +463,7 @@ export class ApplyLog {
     const { files, images } = this.parts;
     const meta = await images.read(entry.image);
     if (!meta.ok) return this.evaluate(entry, Errno.EIO);
+
     const directory = files.objectDirectory(entry.key);
     const tmp = files.newTmpPath();
     const steps = [
@@ -436,16 +474,21 @@ export class ApplyLog {
       step.rename(tmp, `${directory}/xl.meta`),
       this.presence(),
     ];
+
     const { error, failedStep } = await files.disk.run(steps);
-    if (error !== 0) await files.disk.run([step.unlink(tmp, Ignore.any)]);
-    const isPresence = (error !== 0 && failedStep <= this.parts.guard.length) || failedStep === steps.length - 1;
-    return error !== 0 && isPresence ? this.error(entry, error) : this.evaluate(entry, error);
+    if (error === 0) return null;
+
+    await files.disk.run([step.unlink(tmp, Ignore.any)]);
+    // A failure of the guard or of a presence check concerns the drive, not the key.
+    const isOfDrive = failedStep <= this.parts.guard.length || failedStep === steps.length - 1;
+    return isOfDrive ? this.error(entry, error) : this.evaluate(entry, error);
   }
 
   private finished(entry: Entry): void {
     const { overlay } = this.parts;
     this.applied++;
     if (entry.image === null) this.removed++;
+
     const now = overlay.get(entry.name);
     if (now === undefined) return;
     if (now.doubt === null && now.placed === entry.placed && now.image === entry.image) overlay.drop(now);
@@ -457,14 +500,17 @@ export class ApplyLog {
     const oldest = overlay.oldest();
     const sequence = oldest === undefined ? log.durableSequence : oldest.placed.sequence - 1;
     if (sequence <= this.checkpointSequence) return null;
+
     const place =
       oldest === undefined ? log.nextPlace : { segment: oldest.placed.segment.index, offset: oldest.placed.offset };
     await this.waitForSink(sequence);
     const unsynced = await this.sync();
     if (unsynced !== null) return unsynced;
+
     const next: CheckpointNote = { sequence, floor: memory.highest, isClean: false, session, mark, ...place };
     const noted = await note.write(next);
     if (noted !== 0) return files.error("write the checkpoint", noted);
+
     this.checkpointSequence = sequence;
     this.checkpointMs = this.parts.clock.elapsedMs();
     log.release(sequence);
@@ -479,6 +525,7 @@ export class ApplyLog {
   private async waitForSink(sequence: number): Promise<void> {
     const { changes, clock } = this.parts;
     if (changes === null) return;
+
     const { promise, resolve } = Promise.withResolvers<"late">();
     const stop = clock.after(SINK_TIMEOUT_MS, () => resolve("late"));
     const outcome = await Promise.race([changes.keep(sequence), promise]);

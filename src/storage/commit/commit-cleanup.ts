@@ -20,6 +20,7 @@ export async function cleanUpAfterSettle(
     const pruned = keepParts === null ? good(undefined) : await files.keepOnlyParts(key, name, keepParts);
     if (!pruned.ok) return pruned;
   }
+
   for (const dir of doubt.oldDirs) {
     const gone = await files.discardDirectory(key, dir);
     if (!gone.ok) return gone;

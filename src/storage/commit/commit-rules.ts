@@ -48,6 +48,7 @@ function decideChange(
   overDamage: boolean,
 ): Applied | "missing" | "prior" | "damaged" {
   if (change.kind === "delete-versions" && hasOnlySome(meta, change.versionIds)) return "prior";
+
   const applied = applyChange(meta, change);
   if (applied === null) return isReadable(meta) ? "missing" : "damaged";
   return applied.replacesDamaged && !overDamage ? "damaged" : applied;
@@ -144,18 +145,23 @@ const REMOVED_INLINE: Applied = { ...GONE, freedDirs: NO_DIRECTORIES, replacesDa
  * replace it.
  */
 export function applyChange(current: Uint8Array | null, change: Change): Applied | null {
-  if (current === null && change.kind === "put" && change.singleVersion !== undefined)
+  if (current === null && change.kind === "put" && change.singleVersion !== undefined) {
     return new AppliedSingleVersion(change.singleVersion, NO_DIRECTORIES);
-  if (current !== null && change.kind === "delete-version" && isOnly(current, change.versionId))
+  }
+  if (current !== null && change.kind === "delete-version" && isOnly(current, change.versionId)) {
     return gone(XlMeta.shared(current), change.versionId);
+  }
+
   const found = readMeta(current, XlMeta.decode);
   const meta = typeof found === "string" ? XlMeta.empty() : found;
   const replacesDamaged = found === "unreadable";
+
   switch (change.kind) {
     case "put": {
       const freed = meta.dataDirFreedBy(change.versionId);
       const freedDirs = freed === "" || freed === change.dataDir ? [] : [freed];
       const isAll = !replacesDamaged && meta.versions.every(({ header }) => header.versionId === change.versionId);
+
       if (isAll && change.singleVersion !== undefined) return new AppliedSingleVersion(change.singleVersion, freedDirs);
       meta.putBody(change.body, change.data.kind === "inline" ? change.data.bytes : undefined, change.header);
       return { ...encoded(meta), freedDirs, replacesDamaged };
@@ -163,12 +169,14 @@ export function applyChange(current: Uint8Array | null, change: Change): Applied
     case "delete-version": {
       if (meta.find(change.versionId) === undefined) return null;
       const freed = meta.dataDirFreedBy(change.versionId);
+
       meta.removeVersion(change.versionId); // another version is left
       return { ...encoded(meta), freedDirs: freed === "" ? [] : [freed], replacesDamaged: false };
     }
     case "delete-versions": {
       const before = meta.dataDirs();
       if (meta.removeVersions(new Set(change.versionIds)) === 0) return null;
+
       const kept = meta.dataDirs();
       const freedDirs = [...before].filter((dir) => !kept.has(dir));
       return { ...(meta.versions.length === 0 ? GONE : encoded(meta)), freedDirs, replacesDamaged: false };
@@ -177,8 +185,10 @@ export function applyChange(current: Uint8Array | null, change: Change): Applied
     case "patch-versions": {
       // All or none, because a resolver infers the whole change from one holder.
       const patches = change.kind === "patch" ? [change] : change.patches;
-      if (patches.some(({ versionId, writeStamp }) => meta.find(versionId)?.header.writeStamp !== writeStamp))
+      if (patches.some(({ versionId, writeStamp }) => meta.find(versionId)?.header.writeStamp !== writeStamp)) {
         return null;
+      }
+
       for (const { versionId, metaUsr, metaSys } of patches) meta.patchMeta(versionId, metaUsr, metaSys);
       return { ...encoded(meta), freedDirs: [], replacesDamaged: false };
     }
@@ -186,6 +196,7 @@ export function applyChange(current: Uint8Array | null, change: Change): Applied
       const old = meta.dataDirs();
       const parsed = XlMeta.decode(change.meta);
       if (parsed.versions.length === 0) return { ...GONE, freedDirs: [...old], replacesDamaged: false };
+
       const now = new Set(parsed.dataDirs());
       return {
         meta: change.meta,
@@ -224,6 +235,7 @@ class AppliedSingleVersion implements Applied {
     this.single.writeTo(bytes, 0);
     return bytes;
   }
+
   get parsed(): XlMeta {
     return this.single.parsed;
   }

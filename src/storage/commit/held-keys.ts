@@ -46,7 +46,10 @@ export class HeldKeys {
   /** Called by Hold. */
   release(name: string): Promise<void> {
     const key = this.held.get(name);
-    if (key === undefined || --key.holds > 0) return NOTHING;
+    if (key === undefined) return NOTHING;
+    key.holds--;
+    if (key.holds > 0) return NOTHING;
+
     this.held.delete(name);
     return key.later.length === 0 ? NOTHING : this.track(name, removeAll(key.later));
   }
@@ -79,7 +82,9 @@ export class HeldKeys {
   /** Runs a bucket's deferred removals now, cutting off its readers. */
   async leave(bucket: string): Promise<void> {
     const due: Removal[] = [];
-    for (const [name, { later }] of this.held) if (name.startsWith(`${bucket}/`)) due.push(...later.splice(0));
+    for (const [name, { later }] of this.held) {
+      if (name.startsWith(`${bucket}/`)) due.push(...later.splice(0));
+    }
     await removeAll(due);
   }
 }

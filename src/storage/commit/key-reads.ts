@@ -47,6 +47,7 @@ export function stateShown(
   promised: Stamp,
 ): KeyState {
   if (entry === undefined) return { meta, stamp: later(known, stampOf(meta)), prev: null, promised };
+
   const { stamp, doubt } = entry;
   if (doubt === null) return { meta, stamp, prev: null, promised };
   const state = { meta, stamp, prev: { meta: before, stamp: doubt.prev.stamp }, promised };
@@ -93,12 +94,14 @@ export class KeyReads {
   async copy(key: ObjectPath, into: Uint8Array): Promise<DriveOutcome<number>> {
     const known = this.copyNow(key, into);
     if (known !== NOT_IN_MEMORY) return good(known);
+
     const { overlay, images, files } = this.parts;
     const name = nameOf(key);
     const entry = overlay.get(name);
     const { drops } = overlay;
     const image = entry?.image;
     const copied = await (image?.kind === "segment" ? images.copy(image, into) : files.copyMeta(key, into));
+
     // The segment may have been overwritten, or the key half applied.
     const isSame = overlay.get(name) === entry && (entry !== undefined || overlay.drops === drops);
     return isSame || !copied.ok ? copied : good(-1);
@@ -124,6 +127,7 @@ export class KeyReads {
   private stateNow(key: ObjectPath, name: string, entry: Entry | undefined): KeyState | null {
     const { images, files } = this.parts;
     if (entry !== undefined && entry.arriving !== null) return null;
+
     const meta = entry === undefined ? files.readMetaNow(key) : images.readNow(entry.image);
     const before = entry === undefined || entry.doubt === null ? null : images.readNow(entry.doubt.prev.image);
     return meta === undefined || before === undefined ? null : this.shown(name, entry, meta, before);
@@ -141,18 +145,22 @@ export class KeyReads {
       if (entry !== undefined) {
         const missing = purpose === "rollBack" || entry.arriving === null ? null : await this.awaitData(entry);
         if (missing !== null) return bad(missing);
+
         const meta = await images.read(entry.image);
         if (!meta.ok) return meta;
         const before = entry.doubt === null ? NOTHING : await images.read(entry.doubt.prev.image);
         if (!before.ok) return before;
+
         const now = overlay.get(name);
         if (now !== entry && now?.placed !== entry.placed) continue; // its segment may have been overwritten
         return good(this.shown(name, entry, meta.value, before.value));
       }
+
       const { drops } = overlay;
       const meta = await files.waitForMeta(key);
       // The key was applied during the read, so the read may be torn.
       if (overlay.get(name) !== undefined || overlay.drops !== drops) continue;
+
       // There is a directory named xl.meta, because MinIO stored a key of that name below this one. So this key does
       // not exist, and cannot be written.
       const isFolder = purpose === "read" && !meta.ok && meta.error.detail["errno"] === Errno.EISDIR;
@@ -180,15 +188,21 @@ export class KeyReads {
     const { key, doubt } = entry;
     // The commit has been settled or rolled back.
     if (doubt === null || this.parts.overlay.get(entry.name) !== entry) return null;
+
     const { files } = this.parts;
     const left: NewDirectory[] = [];
     for (const dir of doubt.newDirs) {
       const staged = await files.disk.run([step.stat(`${files.root}/${dir.from}`)], true);
-      const place = step.stat(`${files.objectDirectory(key)}/${dir.name}`);
-      const error = staged.error === Errno.ENOENT ? (await files.disk.run([place], true)).error : staged.error;
-      if (error !== 0) return unfinished(files, key, error);
-      if (staged.error === 0) left.push(dir);
+      if (staged.error === 0) {
+        left.push(dir);
+        continue;
+      }
+      if (staged.error !== Errno.ENOENT) return unfinished(files, key, staged.error);
+
+      const placed = await files.disk.run([step.stat(`${files.objectDirectory(key)}/${dir.name}`)], true);
+      if (placed.error !== 0) return unfinished(files, key, placed.error);
     }
+
     const error = left.length === 0 ? 0 : await files.moveDirectories(key, left, doubt.replaces);
     if (error !== 0) return unfinished(files, key, error);
     entry.arriving = null;

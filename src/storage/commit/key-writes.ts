@@ -68,9 +68,11 @@ export interface KeyWritesParts extends CommitParts {
   /** Makes staged files and their names durable before a record refers to them. */
   readonly groupSync: GroupSync;
 }
+
 interface Cleanup extends Pick<Doubt, "newDirs" | "oldDirs"> {
   readonly stamp: Stamp;
 }
+
 type Decided = Pick<Acceptance, "state" | "terms" | "applied">;
 
 /**
@@ -119,8 +121,9 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const { log, changes, gate, files } = this.parts;
     if (this.isSealed || this.parts.reserve?.isLow === true || this.parts.treeFull() !== null) return false;
     if (!log.isOpen || !gate.isKnown(key.bucket) || (changes?.backpressure() ?? null) !== null) return false;
-    if (change.kind === "replace" || files.sourceDirectories(change).length > 0 || !gate.enter(key.bucket))
-      return false;
+    if (change.kind === "replace" || files.sourceDirectories(change).length > 0) return false;
+    if (!gate.enter(key.bucket)) return false;
+
     const lock = this.locks.take(nameOf(key));
     let isPosted = false;
     try {
@@ -148,13 +151,17 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const name = nameOf(key);
     this.removals.note(key, change);
     if (this.isRepeated(name, terms)) return null;
+
     const unread = change.kind === "delete-version" ? this.stateOfInline(name, change.versionId) : null;
     const state = unread ?? this.readToChange(key, name);
     if (state === null) return null;
+
     const applied = unread === null ? decideCommit(state, change, terms) : decideInlineRemoval(unread, terms);
     if (typeof applied === "string") return null;
+
     const stored = this.images.now(key, applied, state);
     if (stored === null) return null;
+
     const record = commitRecord(key, change, { state, terms, stored, applied, newDirs: NO_DIRECTORIES });
     return new QuickCommit(this.parts, { record, applied, wasAbsent: state.meta === null, arriving: null }, held);
   }
@@ -163,11 +170,13 @@ export class KeyWrites extends KeyReads implements LocalAccess {
   async commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitResponse>> {
     const { gate, log, changes, health, files } = this.parts;
     if (!gate.enter(key.bucket)) return bad(noBucket(files, key.bucket));
+
     try {
       const refusal = log.failure === null ? null : await health.refusal();
       if (refusal !== null) return bad(refusal);
       const backpressure = changes?.backpressure() ?? null;
       if (backpressure !== null) await backpressure;
+
       const name = nameOf(key);
       using _ = this.locks.take(name) ?? (await this.locks.acquire(name));
       return await this.commitLocked(key, change, terms);
@@ -183,20 +192,23 @@ export class KeyWrites extends KeyReads implements LocalAccess {
   ): Promise<DriveOutcome<CommitResponse>> {
     this.removals.note(key, change);
     if (this.isRepeated(nameOf(key), terms)) return ACCEPTED;
-    if (this.isSealed && isRefusedBySeal(key, change))
+    if (this.isSealed && isRefusedBySeal(key, change)) {
       return bad(new DriveError("Denied", `${this.parts.files.endpoint} is sealed: its pool is being drained`));
+    }
+
     const current = await this.wait(key, "commit");
     if (!current.ok) return current;
     const state = current.value;
+
     const applied = decideCommit(state, change, terms);
     if (applied === "damaged") return bad(this.damaged(key));
     if (typeof applied === "string") return await this.refuse(key, terms.stamp, state, applied);
+
     const response = await this.accept(key, change, { state, terms, applied });
     // As after a fence at this stamp: the writer rolls back on the other drives, backs off and retries.
     if (response === "busy") return await this.refuse(key, terms.stamp, state, "stale");
-    return response.ok || change.kind !== "put"
-      ? response
-      : bad(await this.undoUnplaced(key, terms.stamp, response.error));
+    if (response.ok || change.kind !== "put") return response;
+    return bad(await this.undoUnplaced(key, terms.stamp, response.error));
   }
 
   /**
@@ -242,9 +254,11 @@ export class KeyWrites extends KeyReads implements LocalAccess {
   private settleKnown(name: string, { settles }: CommitTerms): void {
     const doubtful = this.parts.overlay.get(name);
     if (doubtful?.arriving !== null || doubtful.doubt === null || !settles.includes(doubtful.stamp)) return;
+
     const { stamp, doubt } = doubtful;
-    if (doubt.newDirs.length + doubt.oldDirs.length > 0)
+    if (doubt.newDirs.length + doubt.oldDirs.length > 0) {
       this.cleanups.set(name, [...(this.cleanups.get(name) ?? []), { ...doubt, stamp }]);
+    }
     this.markSettled(doubtful, doubt);
   }
 
@@ -263,6 +277,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
   private async promise(key: ObjectPath, stamp: Stamp, state: KeyState): Promise<DriveError | null> {
     const { log, memory } = this.parts;
     if (stamp <= state.promised) return null;
+
     memory.promise(nameOf(key), stamp);
     return await log.appendUrgent({ type: "promise", key, stamp });
   }
@@ -271,10 +286,12 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const name = nameOf(key);
     const entry = this.parts.overlay.get(name);
     const doubt = entry?.stamp === stamp ? entry.doubt : null;
-    const isQuick =
-      doubt !== null && doubt.newDirs.length === 0 && doubt.oldDirs.length === 0 && !this.cleanups.has(name);
-    const isFree = isQuick && this.parts.log.failure === null && !this.locks.isHeld(name);
-    if (entry === undefined || doubt === null || !isFree) return this.settleSlowly(key, stamp);
+    if (entry === undefined || doubt === null) return this.settleSlowly(key, stamp);
+
+    const needsCleanup = doubt.newDirs.length > 0 || doubt.oldDirs.length > 0 || this.cleanups.has(name);
+    const mustWait = needsCleanup || this.parts.log.failure !== null || this.locks.isHeld(name);
+    if (mustWait) return this.settleSlowly(key, stamp);
+
     this.markSettled(entry, doubt);
     return this.done;
   }
@@ -283,6 +300,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const { log, overlay, files, health } = this.parts;
     const refusal = log.failure === null ? null : await health.refusal();
     if (refusal !== null) return bad(refusal);
+
     const name = nameOf(key);
     using _ = this.locks.take(name) ?? (await this.locks.acquire(name));
     const entry = overlay.get(name);
@@ -294,11 +312,13 @@ export class KeyWrites extends KeyReads implements LocalAccess {
       own = entry.doubt;
       this.markSettled(entry, own);
     }
+
     const earlier = this.takeCleanups(name, stamp);
     for (const { newDirs, oldDirs } of own === null ? earlier : [...earlier, own]) {
-      const isLater = oldDirs.length > 0 && this.held.postpone(name, () => this.discard(key, oldDirs));
-      const cleaning = cleanUpAfterSettle(files, key, { newDirs, oldDirs: isLater ? [] : oldDirs });
-      const cleaned = await (isLater || oldDirs.length === 0 ? cleaning : this.held.track(name, cleaning));
+      const isPostponed = oldDirs.length > 0 && this.held.postpone(name, () => this.discard(key, oldDirs));
+      const dueDirs = isPostponed ? [] : oldDirs;
+      const cleaning = cleanUpAfterSettle(files, key, { newDirs, oldDirs: dueDirs });
+      const cleaned = await (dueDirs.length === 0 ? cleaning : this.held.track(name, cleaning));
       if (!cleaned.ok) return cleaned;
     }
     return good(undefined);
@@ -340,14 +360,17 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const { log, memory, health } = this.parts;
     const refusal = log.failure === null ? null : await health.refusal();
     if (refusal !== null) return bad(refusal);
+
     const name = nameOf(key);
     using _ = await this.locks.acquire(name);
+
     const promised = mayFence(stamp, memory.of(name));
     if (promised) {
       memory.fence(name, stamp);
       const failed = await log.appendUrgent({ type: "fence", key, stamp });
       if (failed !== null) return bad(failed);
     }
+
     const current = await this.read(key);
     if (!current.ok) return current;
     assert(!promised || current.value.promised >= stamp, "a promise never decreases");
@@ -367,6 +390,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const refusal = log.failure === null ? null : await health.refusal();
     if (refusal !== null) return bad(refusal);
     if (!gate.enter(key.bucket)) return bad(noBucket(files, key.bucket));
+
     try {
       const name = nameOf(key);
       using _ = await this.locks.acquire(name);
@@ -385,14 +409,17 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const { log, memory, overlay, files, changes } = this.parts;
     const current = await this.wait(key, "rollBack");
     if (!current.ok) return current;
+
     const decision = decideRollBack(current.value, memory.of(name), { stamp, expect });
     if (decision === "gone") {
       const failure = await this.promise(key, expect, current.value); // the commit may still be in flight
       return failure === null ? good(true) : bad(failure);
     }
+
     const entry = overlay.get(name);
     const doubt = entry?.doubt ?? null;
     if (decision === "refused" || entry === undefined || doubt === null) return good(false);
+
     const meta = current.value.prev?.meta ?? null;
     const failed = await log.appendUrgent({ type: "rollBack", key, stamp, expect }, ({ sequence }) => {
       const { image, stamp: before } = doubt.prev;
@@ -402,6 +429,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
       changes?.changed(sequence, key, readMeta(meta), before);
     });
     if (failed !== null) return bad(failed);
+
     const undone = await cleanUpAfterRollBack(files, key, doubt);
     return undone.ok ? good(true) : undone;
   }
@@ -410,11 +438,13 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     return this.exclusively(key, async (name) => {
       const current = await this.read(key);
       if (!current.ok) return current;
+
       const state = current.value;
       this.removals.note(key, change);
       const applied = decideRollForward(state, this.parts.memory.of(name), { fence, stamp, change });
       if (applied === "damaged") return bad(this.damaged(key));
       if (typeof applied === "string") return good(applied === "there");
+
       const response = await this.accept(key, change, { state, terms: { stamp, basis: UNKNOWN_BASIS }, applied });
       if (response === "busy") return good(false);
       return response.ok ? good(true) : response;
@@ -425,6 +455,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     return this.exclusively(key, async (name) => {
       const current = await this.read(key);
       if (!current.ok) return current;
+
       const decision = decidePrecommit(current.value, this.parts.memory.of(name), { fence, stamp });
       const failed = decision === "mark" ? await this.recordAgain(name, PRECOMMITTED) : null;
       return failed === null ? good(decision !== "refused") : bad(failed);
@@ -454,11 +485,13 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const { log, overlay, images } = this.parts;
     const entry = overlay.get(name);
     if (entry === undefined || entry.doubt === null) return null;
+
     const doubt = { ...entry.doubt, fastQuorum: fastQuorum ?? entry.doubt.fastQuorum };
     const image = await this.storedAgain(entry.image);
     const prev = await this.storedAgain(doubt.prev.image);
     if (!image.ok) return image.error;
     if (!prev.ok) return prev.error;
+
     const record = {
       type: "commit" as const,
       key: entry.key,
@@ -472,11 +505,13 @@ export class KeyWrites extends KeyReads implements LocalAccess {
       newDirs: doubt.newDirs,
       oldDirs: doubt.oldDirs,
     };
+
     // A relocation must not wait for room: the pass that would make it is waiting for the relocation.
     if (fastQuorum === undefined && !log.hasRoomFor(record)) {
       images.disown(record, log.durableSequence);
       return this.parts.files.error("relocate a record", Errno.ENOSPC);
     }
+
     return await log.appendUrgent(record, (placed, at) => {
       const now = overlay.get(name) as Entry;
       const moved = {
@@ -522,29 +557,35 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     const { files, gate, log, images, reserve, onCommit } = this.parts;
     const { state, terms, applied } = at;
     const newDirs = files.sourceDirectories(change);
-    const ready = newDirs.length === 0 && gate.isKnown(key.bucket) ? null : await this.prepare(key, newDirs);
-    if (ready !== null) return bad(ready);
+    const isPrepared = newDirs.length === 0 && gate.isKnown(key.bucket);
+    const unprepared = isPrepared ? null : await this.prepare(key, newDirs);
+    if (unprepared !== null) return bad(unprepared);
+
     const now = this.images.now(key, applied, state);
     const found = now === null ? await this.images.store(key, applied, state) : good(now);
     if (!found.ok) return found;
     const stored = found.value;
+
     const record = commitRecord(key, change, { state, terms, stored, applied, newDirs });
     const moved = newDirs.length > 0 ? Promise.withResolvers<DriveError | null>() : null;
     const facts = { record, applied, wasAbsent: state.meta === null, arriving: moved?.promise ?? null };
     const pending = new PendingCommit(this.parts, facts);
     const absorb: Absorb = (placed, offsets) => pending.absorb(placed, offsets);
+
     // Only deletes can free a log that cannot be applied, so they may use its last segment.
     const isUrgent = reserve?.isOverdrawn === true && isDelete(change);
     const failed = await (isUrgent ? log.appendUrgent(record, absorb) : log.append(record, absorb));
     if (failed?.code === "NoSpace") images.disown(record, log.durableSequence);
     if (failed !== null) return bad(failed);
     onCommit();
+
     if (moved === null) return ACCEPTED;
     const error = await files.moveDirectories(key, newDirs, change.kind === "replace");
     // The record is durable, so the response must not imply that nothing changed.
     const failure = error === 0 ? null : unfinished(files, key, error);
     moved.resolve(failure);
     if (failure !== null) return bad(failure);
+
     const entry = this.parts.overlay.get(nameOf(key));
     if (entry?.stamp === terms.stamp) this.parts.overlay.set({ ...entry, arriving: null }, false);
     return good({ accepted: true });
@@ -559,12 +600,12 @@ export class KeyWrites extends KeyReads implements LocalAccess {
       if (error !== 0) return files.error(`stat bucket ${key.bucket}`, error);
       gate.learn(key.bucket);
     }
+
     if (newDirs.length === 0) return null;
-    const { error } = await files.disk.run(
-      newDirs.map(({ from }) => step.stat(`${files.root}/${from}`)),
-      true,
-    );
+    const stats = newDirs.map(({ from }) => step.stat(`${files.root}/${from}`));
+    const { error } = await files.disk.run(stats, true);
     if (error !== 0) return files.error(`staged data of ${key.bucket}/${key.path}`, error);
+
     const synced = await groupSync.sync();
     return synced === 0 ? null : files.error("sync", synced);
   }
@@ -575,7 +616,8 @@ export function dataDirsIn({ meta, prev }: KeyState): ReadonlySet<string> {
   const named = new Set<string>();
   for (const bytes of [meta, prev?.meta ?? null]) {
     const found = readMeta(bytes);
-    if (typeof found !== "string") for (const dir of found.dataDirs()) named.add(dir);
+    if (typeof found === "string") continue;
+    for (const dir of found.dataDirs()) named.add(dir);
   }
   return named;
 }

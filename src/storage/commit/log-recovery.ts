@@ -93,8 +93,10 @@ export class LogRecovery {
     const { overlay, memory, images } = this.parts;
     const name = nameOf(record.key);
     const old = overlay.get(name);
+
     // A record with the same stamp is the same operation, relocated to a later segment.
     if (old !== undefined && old.doubt !== null && old.stamp !== record.stamp) this.markSettled(old, old.doubt);
+
     const { image: prev, needed } = images.ofPrev(record, found, found.images.prev, old);
     const doubt: Doubt = {
       sequence: found.sequence,
@@ -106,6 +108,7 @@ export class LogRecovery {
       fastQuorum: record.fastQuorum,
       basis: record.basis,
     };
+
     const { sequence, segment, offset } = found;
     const entry: Entry = {
       name,
@@ -117,12 +120,16 @@ export class LogRecovery {
       isNew: false, // a part of the key may be in the directory tree
       arriving: null,
     };
+
     overlay.set(entry, needed === undefined);
     memory.accept(name, record.stamp);
     if (!record.heals) this.doubtful.set(found.sequence, { name, prev: record.prev });
-    if (record.newDirs.length > 0)
+
+    if (record.newDirs.length > 0) {
       this.moves.push({ kind: "bring", key: record.key, dirs: record.newDirs, replaces: record.heals });
+    }
     if (record.heals && record.oldDirs.length > 0) this.moves.push({ kind: "settle", key: record.key, doubt });
+
     if (this.parts.isForeign) this.addFingerprints(name, record, old !== undefined);
     return this.notifySink(found.sequence, record.key, record.image, record.stamp);
   }
@@ -139,6 +146,7 @@ export class LogRecovery {
       changes.changed(sequence, key, readMeta(image?.kind === "bytes" ? image.bytes.slice() : null), stamp);
       return;
     }
+
     return files.readSmall(images.pathOf(image.name)).then((meta) => {
       const found = meta.ok && meta.value !== null ? readMeta(meta.value) : "unreadable";
       changes.changed(sequence, key, found, stamp);
@@ -160,15 +168,17 @@ export class LogRecovery {
   private settle(sequence: number): void {
     const doubtful = this.doubtful.get(sequence);
     const entry = doubtful === undefined ? undefined : this.parts.overlay.get(doubtful.name);
-    if (entry !== undefined && entry.doubt !== null && entry.doubt.sequence === sequence)
+    if (entry !== undefined && entry.doubt !== null && entry.doubt.sequence === sequence) {
       this.markSettled(entry, entry.doubt);
+    }
   }
 
   private markSettled(entry: Entry, doubt: Doubt): void {
     this.doubtful.delete(doubt.sequence);
     this.parts.overlay.settle(entry);
-    if (doubt.newDirs.some((dir) => dir.keepParts !== null) || doubt.oldDirs.length > 0)
+    if (doubt.newDirs.some((dir) => dir.keepParts !== null) || doubt.oldDirs.length > 0) {
       this.moves.push({ kind: "settle", key: entry.key, doubt });
+    }
   }
 
   private rollBack(found: FoundRecord, name: string, expect: bigint): Promise<void> | void {
@@ -178,20 +188,24 @@ export class LogRecovery {
       memory.promise(name, expect);
       return;
     }
+
     const { prev, newDirs, sequence } = entry.doubt;
     const stored = this.doubtful.get(sequence)?.prev ?? null;
     this.doubtful.delete(sequence);
+
     overlay.set({ ...entry, stamp: prev.stamp, image: prev.image, doubt: null }, false);
     memory.rollBack(name, expect, prev.stamp);
     if (newDirs.length > 0) this.moves.push({ kind: "rollBack", key: entry.key, doubt: entry.doubt });
+
     return stored?.kind === "before"
       ? this.notifySinkOfImage(found.sequence, entry.key, prev.image, prev.stamp)
       : this.notifySink(found.sequence, entry.key, stored, prev.stamp);
   }
 
   private addFingerprints(name: string, { image, prev }: CommitRecord, isLogged: boolean): void {
-    let known = this.known.get(name);
-    if (known === undefined) this.known.set(name, (known = new Set()));
+    const known = this.known.get(name) ?? new Set<bigint>();
+    this.known.set(name, known);
+
     for (const state of [image, prev]) {
       if (state === null) known.add(ABSENT);
       else if (state.kind === "bytes") known.add(fingerprint(state.bytes));
@@ -203,9 +217,11 @@ export class LogRecovery {
   async finish(): Promise<DriveError | null> {
     const failed = await this.redoMoves();
     if (failed !== null || !this.parts.isForeign) return failed;
+
     const entries = this.parts.overlay.all();
-    for (let at = 0; at < entries.length; at += READS_AT_ONCE)
+    for (let at = 0; at < entries.length; at += READS_AT_ONCE) {
       await Promise.all(entries.slice(at, at + READS_AT_ONCE).map((entry) => this.compare(entry)));
+    }
     return null;
   }
 
@@ -214,20 +230,24 @@ export class LogRecovery {
     const staged = await files.readDirectory(`${files.root}/${SYSTEM_BUCKET}/tmp`);
     const there = new Set(staged.ok ? staged.value.map((entry) => entry.name) : []);
     const lastMoveIn = this.lastMovesIn();
+
     for (const [at, move] of this.moves.entries()) {
       if (move.kind === "bring") {
         for (const dir of move.dirs) {
           if (dir.keepParts === null && !there.has(stagedName(dir.from))) continue;
           const { error } = await files.disk.run([step.stat(`${files.root}/${dir.from}`)], true);
           if (error === Errno.ENOENT) continue; // it has been moved already
+
           const brought = error === 0 ? await files.moveDirectories(move.key, [dir], move.replaces) : error;
           // If the bucket is gone or the target exists, there is nothing to redo. After any other error the drive lacks
           // the data and is not a holder.
-          if (brought !== 0 && !SUPERSEDED.includes(brought))
+          if (brought !== 0 && !SUPERSEDED.includes(brought)) {
             return files.error(`move data of ${nameOf(move.key)}`, brought);
+          }
         }
         continue;
       }
+
       const { doubt } = move;
       // Data of a rolled-back commit may have been committed again under another stamp. It stays where the later commit
       // put it.
@@ -243,8 +263,10 @@ export class LogRecovery {
   /** Staged directory -> index of the last move that renames it into place. */
   private lastMovesIn(): ReadonlyMap<string, number> {
     const last = new Map<string, number>();
-    for (const [at, move] of this.moves.entries())
-      if (move.kind === "bring") for (const dir of move.dirs) last.set(dir.from, at);
+    for (const [at, move] of this.moves.entries()) {
+      if (move.kind !== "bring") continue;
+      for (const dir of move.dirs) last.set(dir.from, at);
+    }
     return last;
   }
 
@@ -252,18 +274,23 @@ export class LogRecovery {
     const { files, overlay, warn } = this.parts;
     const tree = await files.readMeta(entry.key);
     if (!tree.ok) return;
+
     const known = this.known.get(entry.name);
     if (known === undefined || known.has(tree.value === null ? ABSENT : fingerprint(tree.value))) return;
-    if (known.has(UNLOGGED) && tree.value !== null && isReadable(tree.value) && stampOf(tree.value) <= entry.stamp)
+    if (known.has(UNLOGGED) && tree.value !== null && isReadable(tree.value) && stampOf(tree.value) <= entry.stamp) {
       return;
+    }
+
     const where = `${files.endpoint}: ${entry.name} was changed by another program since sherd stopped`;
     const image = await this.parts.images.read(entry.image);
     const own = image.ok && image.value !== null ? stampOf(image.value) : entry.stamp;
+
     // A file that cannot be decoded has no time. It may be a torn write from applying the log.
     if (tree.value === null || !isReadable(tree.value) || stampOf(tree.value) <= own) {
       warn(`${where}: the version that sherd acknowledged is newer and overwrites it`);
       return;
     }
+
     warn(`${where}: it is newer than the version that sherd acknowledged and is kept`);
     overlay.drop(entry);
   }

@@ -43,9 +43,11 @@ export async function hadConcurrentOwners(
   const [note, before] = slots;
   if (note?.isClean !== true) return false;
   if (before !== undefined && before.session !== note.session) return true;
+
   const names = new Uint8Array(new ArrayBuffer(NAMES_BYTES));
   const { error, results } = await disk.run([step.readdir(`${root}/${SYSTEM_BUCKET}/tmp`, names)], true);
   if (error !== 0) return false;
+
   const text = Buffer.from(names.buffer, 0, results[0]).toString("latin1");
   return [...text.matchAll(/\.sherd-([0-9a-f-]{36})/g)].some(([, session]) => session !== note.session);
 }
@@ -54,6 +56,12 @@ interface Found extends SalvagedRecord {
   readonly record: LogRecord;
   /** The stamp of the record, or of the last record before it that has one. */
   readonly stamp: Stamp;
+}
+
+interface Head {
+  readonly sequence: number;
+  readonly mark: number;
+  readonly segment: Segment | null;
 }
 
 export class MixedLog {
@@ -84,18 +92,22 @@ export class MixedLog {
     const [note] = slots;
     // In a log without marks, client data could pass for a record.
     if (note === undefined || note.mark === 0) return log;
+
     const heads = await log.heads(segments);
     const newest = heads.reduce((a, b) => (b.sequence > a.sequence ? b : a), { sequence: 0, mark: 0, segment: null });
     const marks = new Set([newest.mark, ...slots.map(({ mark }) => mark)].filter((mark) => mark !== 0));
-    for (const segment of segments.all)
-      await log.scan(segment, marks, segment === newest.segment ? newest.sequence : note.sequence + 1);
+    for (const segment of segments.all) {
+      const from = segment === newest.segment ? newest.sequence : note.sequence + 1;
+      await log.scan(segment, marks, from);
+    }
+
     if (note.isClean && log.found.some(({ sequence }) => sequence > note.sequence)) log.isMixed = true;
     return log;
   }
 
   /** The first record of each segment. It identifies the segment's last writer, and cannot be client data. */
-  private async heads(segments: LogSegments): Promise<{ sequence: number; mark: number; segment: Segment | null }[]> {
-    const heads: { sequence: number; mark: number; segment: Segment | null }[] = [];
+  private async heads(segments: LogSegments): Promise<Head[]> {
+    const heads: Head[] = [];
     for (const segment of segments.all) {
       const { bytes } = await readSegment(this.disk, segment);
       const mark = claimedMark(bytes, 0);
@@ -110,11 +122,13 @@ export class MixedLog {
     const { bytes, unreadable } = await readSegment(this.disk, segment);
     this.unreadableBytes += unreadable;
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+
     let highest = 0;
     let stamp = 0n;
     let hole = -1;
     let behind = 0;
     let lastMark = 0;
+
     for (let at = 0; at + HEADER_BYTES <= bytes.length; ) {
       const length = view.getUint32(at, true);
       const mark = length < HEADER_BYTES ? undefined : intactMark(bytes, at, marks);
@@ -124,6 +138,7 @@ export class MixedLog {
         at += 8;
         continue;
       }
+
       const { sequence } = readHeader(bytes, at, mark) as { readonly sequence: number };
       const end = at + paddedLength(length);
       if (sequence >= from) {
@@ -133,10 +148,12 @@ export class MixedLog {
         if (highest > 0 && (!isNext || mark !== lastMark)) this.isMixed = true;
         lastMark = mark;
         highest = Math.max(highest, sequence);
+
         const { record } = decoded;
-        if ("stamp" in record) ({ stamp } = record);
+        if ("stamp" in record) stamp = record.stamp;
         this.found.push({ segment, offset: at, end, sequence, mark, record, stamp });
       }
+
       hole = -1;
       behind = end;
       at = end;
@@ -155,7 +172,8 @@ export class MixedLog {
       const isKept = record.type === "commit" ? await this.isMissing(found, record) : sequence > note.sequence;
       if (isKept && record.type !== "settle") records.push(found);
     }
-    records.sort((a, b) => (a.stamp < b.stamp ? -1 : a.stamp > b.stamp ? 1 : a.sequence - b.sequence));
+
+    records.sort(byStamp);
     const highest = Math.max(...this.slots.map((slot) => slot.sequence), ...this.found.map((r) => r.sequence));
     const { holes: lost, unreadableBytes } = this;
     return { records, lost, highest, kept: records.length, unreadableBytes, mark: note.mark, isMixed: true };
@@ -167,8 +185,10 @@ export class MixedLog {
     const { disk, root, meta } = this;
     const read = await disk.run([step.readFile(`${root}/${bucket}/${path}/${META_FILE}`, meta)], true);
     if (read.error !== 0) return record.image !== null && !this.wasApplied(found);
+
     const tree = meta.slice(0, read.results[0]);
     if (!isReadable(tree)) return true;
+
     const { image } = record;
     if (image?.kind !== "bytes") return stampOf(tree) < record.stamp;
     return stampOf(tree) <= stampOf(image.bytes) && Buffer.compare(tree, image.bytes) !== 0;
@@ -178,6 +198,11 @@ export class MixedLog {
   private wasApplied({ sequence, stamp }: Found): boolean {
     return this.slots.some((slot) => sequence <= slot.sequence && stamp <= slot.floor && isSameRun(stamp, slot.floor));
   }
+}
+
+function byStamp(a: Found, b: Found): number {
+  if (a.stamp === b.stamp) return a.sequence - b.sequence;
+  return a.stamp < b.stamp ? -1 : 1;
 }
 
 /** True if the same process may have issued both stamps. */

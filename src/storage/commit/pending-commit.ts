@@ -57,6 +57,7 @@ export class PendingCommit {
     const name = nameOf(record.key);
     const known = overlay.get(name);
     const { image: prev, needed } = images.ofPrev(record, placed, offsets.prev, known);
+
     const entry: Entry = {
       name,
       key: record.key,
@@ -75,10 +76,12 @@ export class PendingCommit {
       isNew: known?.isNew ?? wasAbsent,
       arriving,
     };
+
     overlay.set(entry, needed === undefined);
     // The bytes of a heal belong to its caller.
-    if (entry.image !== null && applied.single === null && applied.meta !== null && !record.heals)
+    if (entry.image !== null && applied.single === null && applied.meta !== null && !record.heals) {
       images.keep(entry.image, applied.meta, known?.image ?? null);
+    }
     memory.accept(name, record.stamp);
     changes?.changed(placed.sequence, record.key, applied.parsed, record.stamp);
   }
@@ -118,6 +121,7 @@ export interface Acceptance {
 export function commitRecord(key: ObjectPath, change: Change, at: Acceptance): CommitRecord {
   assert(at.state.prev === null, "a drive has at most one operation in doubt for a key");
   assert(at.terms.stamp > at.state.stamp, "the stamps that a drive accepts for a key increase");
+
   return {
     type: "commit",
     key,

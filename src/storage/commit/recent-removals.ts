@@ -13,14 +13,16 @@ export class RecentRemovals {
   count = 0;
 
   note(key: ObjectPath, { kind }: Change): void {
-    if (this.keys !== null && (kind === "delete-version" || kind === "delete-versions"))
-      this.keys[this.count++ % KEYS_MAX] = key;
+    if (this.keys === null || (kind !== "delete-version" && kind !== "delete-versions")) return;
+    this.keys[this.count % KEYS_MAX] = key;
+    this.count++;
   }
 
   /** The paths in the bucket that were recorded since `count` had this value; null = too many to remember. */
   since(count: number, bucket: string): readonly string[] | null {
     this.keys ??= [];
     if (!(count >= 0 && count <= this.count && this.count - count <= KEYS_MAX)) return null;
+
     const paths = new Set<string>();
     for (let at = count; at < this.count; at++) {
       const key = this.keys[at % KEYS_MAX];

@@ -36,9 +36,11 @@ export class RecordImages {
     const name = nameOf(key);
     const image = await images.store(applied.meta, null);
     if (!image.ok) return image;
+
     this.large.delete(name);
     if (image.value?.kind === "file") this.large.add(name);
     if (this.large.size > LARGE_KEYS_MAX) this.large.delete(this.large.values().next().value as string);
+
     const prev = await images.store(state.meta, overlay.get(name)?.image ?? null);
     if (!prev.ok) await images.abandon(image.value);
     return prev.ok ? good({ image: image.value, prev: prev.value }) : prev;

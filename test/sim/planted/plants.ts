@@ -171,7 +171,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "checkpoint before the sync of the tree",
     file: "src/storage/commit/apply-log.ts",
-    find: "    const unsynced = await this.sync();\n    if (unsynced !== null) return unsynced;\n    const next",
+    find: "    const unsynced = await this.sync();\n    if (unsynced !== null) return unsynced;\n\n    const next",
     replace: "    const next",
     by: "test/sim/storage/commit-log-crash.test.ts",
     test: "acknowledged operations survive",
