@@ -43,6 +43,7 @@ export interface IndexOptions {
   readonly rowCache: RowCache;
   readonly warn: (message: string) => void;
 }
+
 export interface DriveIndexOptions extends IndexOptions {
   readonly disk: Disk;
   readonly root: string;
@@ -57,6 +58,7 @@ export class DriveIndex implements CommitSink {
   private index: KeyIndex | null = null;
   private isComplete = false;
   private mark = "";
+
   private isBegun = false;
   private lastSequence = 0;
   /** Keys changed during the current step of the build; null = no step is running. */
@@ -88,6 +90,7 @@ export class DriveIndex implements CommitSink {
   async replayFrom(first: number | null): Promise<void> {
     this.index = await this.openMarked(this.mark, first).catch((error: unknown) => this.unusable(error));
     if (this.index === null) return;
+
     this.lastSequence = Number(this.index.position());
     this.isComplete = this.index.getNote(COMPLETE) === "yes";
   }
@@ -103,6 +106,7 @@ export class DriveIndex implements CommitSink {
   async close(): Promise<void> {
     this.stopping.abort(new Error("the drive is closed"));
     await this.building;
+
     const { index } = this;
     this.index = null;
     try {
@@ -120,6 +124,7 @@ export class DriveIndex implements CommitSink {
   async abandon(): Promise<void> {
     this.stopping.abort(new Error("the drive is offline"));
     await this.building;
+
     const { index } = this;
     this.index = null;
     try {
@@ -145,6 +150,7 @@ export class DriveIndex implements CommitSink {
     this.lastSequence = Math.max(this.lastSequence, sequence);
     const { index } = this;
     if (index === null) return;
+
     try {
       index.note([], BigInt(this.lastSequence));
       await index.flushed();
@@ -160,9 +166,11 @@ export class DriveIndex implements CommitSink {
   changed(sequence: number, key: ObjectPath, meta: FoundMeta, stamp: Stamp): void {
     this.lastSequence = sequence;
     if (key.bucket === SYSTEM_BUCKET) return;
+
     this.touched?.add(`${key.bucket}/${decodeKey(key.path)}`);
-    if (this.correcting.size > 0)
+    if (this.correcting.size > 0) {
       for (const touched of this.correcting) touched.add(`${key.bucket}/${decodeKey(key.path)}`);
+    }
     this.index?.note([indexRow(key, meta, stamp, this.options.rowCache)], BigInt(sequence));
   }
 
@@ -220,8 +228,8 @@ export class DriveIndex implements CommitSink {
 
   /**
    * Corrects rows that differ from the drive. `find` reads the drive and returns the expected rows; `wrongOf` selects
-   * those that differ in the index. Keys that change meanwhile are skipped. Returns the number of corrected rows; null
-   * = the index is unavailable.
+   * those that differ in the index. Keys that change meanwhile are skipped. Returns the number of corrected rows;
+   * null = the index is unavailable.
    */
   async correctRows(
     find: () => Promise<readonly TableChange[]>,
@@ -229,11 +237,13 @@ export class DriveIndex implements CommitSink {
   ): Promise<number | null> {
     const { index } = this;
     if (!this.isComplete || index === null) return null;
+
     const touched = new Set<string>();
     this.correcting.add(touched);
     try {
       const rows = (await find()).filter((row) => !touched.has(`${row.group}/${row.key}`));
       if (this.index !== index || !this.isComplete) return null;
+
       const wrong = await index.read(() => wrongOf(index, rows));
       if (this.index !== index) return null;
       const still = wrong.filter((row) => !touched.has(`${row.group}/${row.key}`));
@@ -261,6 +271,7 @@ export class DriveIndex implements CommitSink {
   private get path(): string {
     return indexPath(this.options.root);
   }
+
   private get markPath(): string {
     return `${this.options.root}/${SYSTEM_BUCKET}/tmp/sherd-index`;
   }
@@ -273,10 +284,13 @@ export class DriveIndex implements CommitSink {
       this.options.warn(`${this.options.endpoint}: the key index is damaged and is being rebuilt`);
       return null;
     }
+
     const identity = opened.getNote(IDENTITY);
     if (mark === `${identity} clean ${ROWS}`) return opened;
-    if (mark === `${identity} open ${ROWS}` && replayFrom !== null && opened.position() + 1n >= BigInt(replayFrom))
-      return opened;
+
+    const isMarkedOpen = mark === `${identity} open ${ROWS}`;
+    if (isMarkedOpen && replayFrom !== null && opened.position() + 1n >= BigInt(replayFrom)) return opened;
+
     await opened.close();
     return null;
   }
@@ -291,8 +305,9 @@ export class DriveIndex implements CommitSink {
       step.unlink(this.markPath, Ignore.enoent),
       step.writeFile(this.markPath, text, { exclusive: true, sync: true }),
     ]);
-    if (error !== 0)
+    if (error !== 0) {
       this.options.warn(`${this.options.endpoint}: cannot write the mark of the key index: ${errnoText(error)}`);
+    }
   }
 
   /** Discards the index: listings walk the directories while a new one is built. */
@@ -343,7 +358,9 @@ export class DriveIndex implements CommitSink {
   }
 
   private async buildOnce(): Promise<void> {
-    const index = (this.index ??= await this.create());
+    this.index ??= await this.create();
+    const { index } = this;
+
     let startedMs = this.options.clock.elapsedMs();
     await buildIndex({
       tree: this.options.tree,
@@ -360,11 +377,14 @@ export class DriveIndex implements CommitSink {
         if (this.index !== index) throw new TableError("Io", "the key index was lost while it was being built");
         index.found(rows.filter((row: TableChange) => !touched.has(`${row.group}/${row.key}`)));
         index.setNote(BUILT_TO, position);
+
         await index.backpressure();
-        await this.pause(Math.max(PAUSE_MS_MIN, (this.options.clock.elapsedMs() - startedMs) * PAUSE_SHARE));
+        const stepMs = this.options.clock.elapsedMs() - startedMs;
+        await this.pause(Math.max(PAUSE_MS_MIN, stepMs * PAUSE_SHARE));
         await this.waitForRoom();
       },
     });
+
     index.setNote(COMPLETE, "yes");
     await index.flushed();
     if (this.index === index) this.isComplete = true;
@@ -377,6 +397,7 @@ export class DriveIndex implements CommitSink {
   private async create(): Promise<KeyIndex> {
     const { tables, clock } = this.options;
     const made = await KeyIndex.create(tables, this.path, (error) => this.lose(error), clock);
+
     made.note([], BigInt(this.lastSequence));
     made.setNote(IDENTITY, this.options.newIdentity());
     this.index = made;

@@ -21,6 +21,7 @@ export interface Tree {
     key: ObjectPath,
   ): Promise<DriveOutcome<{ readonly state: KeyState; readonly directories: readonly string[] }>>;
 }
+
 export interface BuildOptions {
   readonly tree: Tree;
   readonly rowCache: RowCache;
@@ -44,11 +45,12 @@ export async function buildIndex(options: BuildOptions): Promise<void> {
   const at = options.position.indexOf("/");
   const doneBucket = at < 0 ? options.position : options.position.slice(0, at);
   const donePath = at < 0 ? "" : options.position.slice(at + 1);
-  const buckets = [...demand(await options.tree.buckets())].sort(compareKeys);
+
+  const buckets = [...requireOk(await options.tree.buckets())].sort(compareKeys);
   for (const bucket of buckets) {
     const order = compareKeys(bucket, doneBucket);
     if (order < 0) continue;
-    const names = demand(await options.tree.directories(bucket, ""));
+    const names = requireOk(await options.tree.directories(bucket, ""));
     await walk(options, bucket, { base: "", names, done: order === 0 ? donePath.split("/").filter(Boolean) : [] });
   }
 }
@@ -68,6 +70,7 @@ async function walk(options: BuildOptions, bucket: string, level: Level): Promis
   const names = [...level.names]
     .sort(compareKeys)
     .filter((name) => reached === undefined || compareKeys(name, reached) >= 0);
+
   for (let from = 0; from < names.length; from += READS_AT_ONCE) {
     options.signal.throwIfAborted();
     const group = names.slice(from, from + READS_AT_ONCE);
@@ -75,17 +78,20 @@ async function walk(options: BuildOptions, bucket: string, level: Level): Promis
     const results = await Promise.all(
       group.map((name) => options.tree.readWithChildren({ bucket, path: base + name })),
     );
+
     const rows: TableChange[] = [];
     const below: (readonly string[])[] = [];
     for (const [i, readWithChildren] of results.entries()) {
-      const { state, directories } = demand(readWithChildren);
+      const { state, directories } = requireOk(readWithChildren);
       const key = { bucket, path: base + (group[i] as string) };
       if (state.meta !== null) rows.push(indexRow(key, readMeta(state.meta), state.stamp, options.rowCache));
       below.push(withoutDataDirs(directories, state.meta));
     }
+
     // The position stays at the first name of the step until everything below these names is done.
     const before = group[0] as string;
     await options.end(rows, `${bucket}/${base}${before}`);
+
     for (const [i, directories] of below.entries()) {
       if (directories.length === 0) continue;
       const name = group[i] as string;
@@ -103,7 +109,7 @@ function withoutDataDirs(directories: readonly string[], meta: Uint8Array | null
   return own === undefined ? directories : directories.filter((name) => !own.has(name));
 }
 
-function demand<T>(outcome: DriveOutcome<T>): T {
+function requireOk<T>(outcome: DriveOutcome<T>): T {
   if (!outcome.ok) throw new TreeFailed(outcome.error);
   return outcome.value;
 }

@@ -22,31 +22,48 @@ export function listIndex(index: KeyIndex, request: IndexListRequest, doubts: re
   let [from, inclusive] = startOf(request);
   let scanned = 0;
   let step = request.delimiter === "" ? limit : Math.min(limit, ROWS_AFTER_A_SEEK);
+
   for (;;) {
     const withExtra = request.allVersions;
     const range = { bucket: request.bucket, from, inclusive, before, limit: Math.max(1, step), withExtra };
     const slice = withDoubts(index.range(range), range, doubts);
-    let seek: string | null | undefined;
+
+    // The first key after the common prefix that was just listed; null = none was.
+    let seek: string | null = null;
     for (const row of slice.rows) {
       scanned++;
       const group = groupOf(row.key, request);
       if (group !== null && row.inDoubt !== true && !isShown(row.value, request.allVersions)) continue;
+
       entries.push({ key: row.key, group, value: row.value, extra: row.extra, inDoubt: row.inDoubt === true });
-      seek = group === null ? undefined : endOfPrefix(group);
-      if (group === null && entries.length < limit) continue;
-      if (entries.length >= limit) {
-        if (seek === null) return { entries, resume: null, resumeInclusive: false };
-        return { entries, resume: seek ?? row.key, resumeInclusive: seek !== undefined };
+      if (group === null) {
+        if (entries.length < limit) continue;
+        return { entries, resume: row.key, resumeInclusive: false };
       }
+
+      seek = endOfPrefix(group);
+      if (seek === null) return lastPage(entries);
+      if (entries.length >= limit) return { entries, resume: seek, resumeInclusive: true };
       break;
     }
-    if (seek === null) return { entries, resume: null, resumeInclusive: false };
-    if (seek !== undefined) {
-      [from, inclusive, step] = [seek, true, ROWS_AFTER_A_SEEK];
-    } else if (slice.resume === null) return { entries, resume: null, resumeInclusive: false };
-    else [from, inclusive, step] = [slice.resume, false, Math.min(step * 4, limit)];
+
+    if (seek !== null) {
+      from = seek;
+      inclusive = true;
+      step = ROWS_AFTER_A_SEEK;
+    } else if (slice.resume !== null) {
+      from = slice.resume;
+      inclusive = false;
+      step = Math.min(step * 4, limit);
+    } else {
+      return lastPage(entries);
+    }
     if (scanned >= SCANNED_MAX) return { entries, resume: from, resumeInclusive: inclusive };
   }
+}
+
+function lastPage(entries: readonly IndexEntry[]): IndexPage {
+  return { entries, resume: null, resumeInclusive: false };
 }
 
 function startOf({ prefix, after, inclusive }: IndexListRequest): [from: string, inclusive: boolean] {
@@ -68,8 +85,10 @@ function withDoubts(
     if (resume !== null && compareKeys(key, resume) > 0) return false;
     return range.before === null || compareKeys(key, range.before) < 0;
   };
+
   const here = doubts.filter(inRange);
   if (here.length === 0) return { rows, resume };
+
   const wanted = new Set(here);
   const out: Row[] = rows.map((row) => ({ ...row, inDoubt: wanted.delete(row.key) }));
   for (const key of wanted) out.push({ key, value: "", extra: null, inDoubt: true });

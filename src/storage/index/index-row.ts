@@ -58,27 +58,33 @@ export function indexRow(
     const value = [`${UNREADABLE} ${stamp}`, 0, 0, UNKNOWN].join(FIELD);
     return { ...name, value, own: stamp.toString(), extra: null, counts: [] };
   }
+
   const own = stamp.toString();
   const only = meta.versions.length === 1 ? meta.versions[0] : undefined;
   // All drives of a set share the object of a version that was put, and so its row.
   const known = only?.row;
   if (known?.own === own && known.key === name.key && known.group === name.group) return known;
+
   const cached = only === undefined ? cache.get(nameOf(key)) : undefined;
   const versions = indexedVersions(name, meta, cached?.versions ?? []);
   if (versions === null) return indexRow(key, "unreadable", stamp, cache);
-  if (cached?.versions.length === versions.length && versions.every((one, i) => one === cached.versions[i]))
-    return { ...cached.row, own };
+  const isUnchanged =
+    cached?.versions.length === versions.length && versions.every((one, i) => one === cached.versions[i]);
+  if (isUnchanged) return { ...cached.row, own };
+
   const visible = versions.filter(({ summary }) => summary !== null);
   const head = [hashOf(versions.map(({ print }) => print)), dataShardsMax(meta), visible.length].join(FIELD);
+  const latest = visible.length === 0 ? "" : (visible[0]?.text ?? UNKNOWN);
   const secondary = versions.flatMap(({ queued }) => queued);
   const row = {
     ...name,
-    value: `${head}${FIELD}${visible.length === 0 ? "" : (visible[0]?.text ?? UNKNOWN)}`,
+    value: `${head}${FIELD}${latest}`,
     own,
     extra: olderText(visible.slice(1)),
     counts: countsOf(visible.map(({ summary }) => summary as VersionSummary)),
     secondary: secondary.length === 0 ? undefined : secondary,
   };
+
   if (only !== undefined) only.row = row;
   else cache.set(nameOf(key), { row, versions });
   return row;
@@ -110,6 +116,7 @@ function indexedVersion(name: RowName, version: XlVersion): IndexedVersion {
   const { modTime, signature, type } = header;
   const body = header.isFreeVersion ? null : (version.decoded ?? decodeVersion(version.body));
   const summary = body === null || isPurged(body) ? null : summarize(body);
+
   return {
     id: new Uint8Array(header.id),
     modTime,
@@ -164,6 +171,7 @@ export function olderVersions(indexed: IndexedKey, extra: string | null): readon
 
 function olderText(older: readonly IndexedVersion[]): string | null {
   if (older.length === 0) return null;
+
   const texts: string[] = [];
   let length = 0;
   for (const { text } of older) {

@@ -24,16 +24,22 @@ export function verifyRange(
 ): readonly Difference[] {
   const { rows } = readRange(index, { ...range, limit: Number.MAX_SAFE_INTEGER });
   if (rows.length === found.length && hashOf(rows) === hashOf(found)) return [];
+
   const out: Difference[] = [];
   let at = 0;
   for (const row of rows) {
-    for (; at < found.length && compareKeys(keyAt(found, at), row.key) < 0; at++)
+    for (; at < found.length && compareKeys(keyAt(found, at), row.key) < 0; at++) {
       out.push({ key: keyAt(found, at), kind: "missing-in-index" });
+    }
+
     if (at < found.length && keyAt(found, at) === row.key) {
       if (found[at]?.value !== row.value) out.push({ key: row.key, kind: "differs" });
       at++;
-    } else out.push({ key: row.key, kind: "missing-in-tree" });
+    } else {
+      out.push({ key: row.key, kind: "missing-in-tree" });
+    }
   }
+
   for (; at < found.length; at++) out.push({ key: keyAt(found, at), kind: "missing-in-index" });
   return out;
 }
@@ -51,10 +57,12 @@ function readRange(
     const left = Math.min(VERIFIED_KEYS, range.limit - rows.length);
     const request = { bucket: range.bucket, from, inclusive: false, before: null, limit: left, withExtra: false };
     const slice = index.range(request);
+
     for (const row of slice.rows) {
       if (range.last !== null && compareKeys(row.key, range.last) > 0) return { rows, resume: null };
       rows.push(row);
     }
+
     if (slice.resume === null || rows.length >= range.limit) return { rows, resume: slice.resume };
     from = slice.resume;
   }

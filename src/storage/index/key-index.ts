@@ -35,6 +35,7 @@ export interface IndexRange {
   /** True: rows come with the older versions. */
   readonly withExtra: boolean;
 }
+
 export interface IndexSlice {
   /** At most `limit`. */
   readonly rows: readonly TableRow[];
@@ -49,6 +50,7 @@ export class KeyIndex {
   private noted: bigint;
   private held: bigint;
   private readonly notes = new Map<string, string>();
+
   private writing: Promise<void> | null = null;
   private readonly atRoundEnd: (() => void)[] = [];
   private failure: unknown = null;
@@ -80,6 +82,7 @@ export class KeyIndex {
   ): Promise<KeyIndex | "absent" | "damaged"> {
     const table = await tables.open(path);
     if (typeof table === "string") return table;
+
     try {
       return new KeyIndex(table, failed, clock, new Map(await table.read(() => table.notes())));
     } catch (error) {
@@ -105,6 +108,7 @@ export class KeyIndex {
   /** Adds the rows of changes up to `sequence`, which must not decrease. The next read sees them. */
   note(rows: readonly TableChange[], sequence: bigint): void {
     assert(sequence >= this.noted, "change sequence numbers never decrease");
+
     for (const row of rows) this.tail.set(row);
     this.noted = sequence;
     if (this.tail.size >= BATCH_ROWS_MAX) this.stopGathering?.();
@@ -113,7 +117,9 @@ export class KeyIndex {
 
   /** Adds rows that were read from the drive. A row counts only if no change of its key waits to be written. */
   found(rows: readonly TableChange[]): void {
-    for (const row of rows) if (!this.tail.has(row.group, row.key)) this.tail.set(row);
+    for (const row of rows) {
+      if (!this.tail.has(row.group, row.key)) this.tail.set(row);
+    }
     this.startWriting();
   }
 
@@ -123,6 +129,7 @@ export class KeyIndex {
     this.notes.set(name, value);
     this.startWriting();
   }
+
   getNote(name: string): string | null {
     return this.allNotes.get(name) ?? null;
   }
@@ -148,6 +155,7 @@ export class KeyIndex {
     const rows = this.dropped.has(range.bucket) ? [] : this.table.range(request);
     const reach = rows.length < range.limit ? null : ((rows.at(-1) as TableRow).key as string);
     const merged = this.tail.merge(rows, request, reach);
+
     if (merged.length <= range.limit) return { rows: merged, resume: reach };
     const cut = merged.slice(0, range.limit);
     return { rows: cut, resume: (cut.at(-1) as TableRow).key };
@@ -161,14 +169,8 @@ export class KeyIndex {
 
   isEmpty(bucket: string): boolean {
     for (let from = ""; ; ) {
-      const { rows, resume } = this.range({
-        bucket,
-        from,
-        inclusive: false,
-        before: null,
-        limit: 16,
-        withExtra: false,
-      });
+      const range = { bucket, from, inclusive: false, before: null, limit: 16, withExtra: false };
+      const { rows, resume } = this.range(range);
       if (rows.length > 0) return false;
       if (resume === null) return true;
       from = resume;
@@ -287,6 +289,7 @@ export class KeyIndex {
       const dropped = [...this.dropped];
       const notes = [...this.notes];
       const sequence = this.noted;
+
       for (let at = 0; at === 0 || at < changes.length; at += BATCH_ROWS_MAX) {
         const rows = changes.slice(at, at + BATCH_ROWS_MAX);
         const isLast = at + BATCH_ROWS_MAX >= changes.length;
@@ -295,11 +298,18 @@ export class KeyIndex {
           changes: rows,
           notes: isLast ? { ...Object.fromEntries(notes), sequence: sequence.toString() } : {},
         });
-        if (at === 0)
-          for (const [group, mark] of dropped) if (this.dropped.get(group) === mark) this.dropped.delete(group);
+
+        if (at === 0) {
+          for (const [group, mark] of dropped) {
+            if (this.dropped.get(group) === mark) this.dropped.delete(group);
+          }
+        }
         this.tail.written(rows);
       }
-      for (const [name, value] of notes) if (this.notes.get(name) === value) this.notes.delete(name);
+
+      for (const [name, value] of notes) {
+        if (this.notes.get(name) === value) this.notes.delete(name);
+      }
       this.held = sequence;
       this.roundsDone++;
       this.wake();
@@ -318,13 +328,18 @@ class IndexTail {
   get size(): number {
     return this.rows;
   }
+
   has(group: string, key: string): boolean {
     return this.groups.get(group)?.get(key) !== undefined;
   }
 
   set(change: TableChange): void {
     let group = this.groups.get(change.group);
-    if (group === undefined) this.groups.set(change.group, (group = new SortedMap()));
+    if (group === undefined) {
+      group = new SortedMap();
+      this.groups.set(change.group, group);
+    }
+
     const before = group.size;
     group.set(change.key, change);
     this.rows += group.size - before;
@@ -363,6 +378,7 @@ class IndexTail {
   ): readonly TableRow[] {
     const group = this.groups.get(range.group);
     if (group === undefined) return rows;
+
     const out: TableRow[] = [];
     let at = 0;
     for (const [key, change] of group.range(range.from, range.inclusive, range.before)) {
@@ -371,6 +387,7 @@ class IndexTail {
       if (at < rows.length && (rows[at] as TableRow).key === key) at++;
       if (change.value !== null) out.push({ key, value: change.value, extra: change.extra });
     }
+
     for (; at < rows.length; at++) out.push(rows[at] as TableRow);
     return out;
   }

@@ -28,11 +28,13 @@ export function outboxRows(
   if (body.type === 3) return NO_ROWS;
   const isTombstone = isPurged(body);
   if (!isTombstone && !body.metaSys.has(STATUS_KEY)) return NO_ROWS;
+
   const rows: SecondaryRow[] = [];
   const add = (state: QueueState, arn: string, dueNs: bigint): void => {
     const position = queuePosition({ dueNs, versionId: body.versionId, key });
     rows.push({ group: queueName({ bucket, state, arn }), key: position, amount });
   };
+
   for (const [arn, status] of parseTargetList(body.metaSys.get(isTombstone ? PURGE_STATUS_KEY : STATUS_KEY))) {
     if (!isOutstanding(status)) continue;
     // MinIO's FAILED has no record of a refusal. It usually stands for an outage, so it is sent like PENDING.
@@ -40,6 +42,7 @@ export function outboxRows(
     if (failure === null) add("pending", arn, dueTimeOf(body.metaSys, arn) ?? body.modTime);
     else add("failed", arn, failure.timeNs);
   }
+
   if (isTombstone && rows.length === 0) add("confirmed", "", changedAt(version));
   return rows;
 }
