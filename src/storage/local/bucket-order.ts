@@ -28,12 +28,16 @@ export class BucketOrder {
   ): Promise<DriveOutcome<void>> {
     using _ = await this.locks.acquire(bucket);
     const last = this.last.get(bucket);
-    if (stamp === undefined)
-      return kind === "make" && last?.kind === "remove" ? bad(newerStep(kind, bucket, last.kind)) : await step();
+
+    if (stamp === undefined) {
+      if (kind === "make" && last?.kind === "remove") return bad(newerStep(kind, bucket, last.kind));
+      return await step();
+    }
     if (last !== undefined && stamp <= last.stamp) {
       if (last.kind === kind) return good(undefined);
       return bad(newerStep(kind, bucket, last.kind));
     }
+
     const outcome = await step();
     const isDone = outcome.ok || outcome.error.code === (kind === "make" ? "Exists" : "NotFound");
     if (isDone) this.last.set(bucket, { stamp, kind });

@@ -34,11 +34,13 @@ export class DriveNotes {
             step.writeFile(tmp, bytes, { exclusive: true, sync: true }),
             step.rename(tmp, path),
           ];
+
     const { error } = await this.files.disk.run(steps);
     if (error !== 0) {
       await this.files.disk.run([step.unlink(tmp, Ignore.any)]); // on a full drive it holds the last blocks
       return bad(this.files.error(`write the note ${name}`, error));
     }
+
     const synced = isUrgent ? await this.groupSync.sync() : 0;
     return synced === 0 ? good(undefined) : bad(this.files.error("sync", synced));
   }

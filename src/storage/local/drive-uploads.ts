@@ -95,40 +95,45 @@ export class DriveUploads {
     const { files, log, disk, groupSync } = this.parts;
     if (taken !== null) await taken;
     using _ = await this.partLocks.acquire(`${request.uploadPath}/${request.part}`);
-    const upload = this.directory(request.uploadPath);
-    const target = `${upload}/${request.dataDir}/part.${request.part}`;
+
     const refusal = await log.health.refusal();
     if (refusal !== null) return bad(refusal);
+
     const known = await log.commits.read({ bucket: SYSTEM_BUCKET, path: request.uploadPath });
     if (!known.ok) return known;
     if (known.value.meta === null) return files.outcome(`put part into ${request.uploadPath}`, Errno.ENOENT);
     // A Complete in doubt has taken the data directory. If it is rolled back and finds a new directory in that place,
     // all parts of the upload on this drive go to the trash.
     if (log.awaits(request.uploadPath)) return files.outcome(`put part into ${request.uploadPath}`, Errno.ENOENT);
-    const directory = `${upload}/${request.dataDir}`;
+
+    const directory = `${this.directory(request.uploadPath)}/${request.dataDir}`;
+    const target = `${directory}/part.${request.part}`;
     const before = await files.readSmall(`${target}.meta`);
     if (!before.ok) return before;
+
+    // The newest attempt gets the part's name, and the other one is kept aside.
     const beforeNs = before.value === null ? null : sentNs(before.value);
     const isLate = beforeNs !== null && sentNs(request.meta) < beforeNs;
     const isNext = beforeNs !== null && sentNs(request.meta) > beforeNs;
     const place = isLate ? `${directory}/${asideName(request.part, sentNs(request.meta))}` : target;
+
     const tmp = files.newTmpPath();
     const kept = isNext ? keepAside(directory, request.part, beforeNs) : [];
     const first = await disk.run([step.writeFile(tmp, request.meta, { exclusive: true }), ...kept], true);
     if (first.error !== 0) return files.outcome("write part record", first.error);
+
     const synced = await groupSync.sync();
     if (synced !== 0) return files.outcome("sync", synced);
+
     // The old record is removed first and the new one comes last: a part without its record does not exist
     // (docs/format.md §6.3).
-    const { error } = await disk.run(
-      [
-        step.mkdirPath(directory, files.bucketDirectory(SYSTEM_BUCKET)),
-        step.unlink(`${place}.meta`, Ignore.enoent),
-        step.rename(`${files.stageDirectory(request.op, request.dataDir)}/part.1`, place),
-        step.rename(tmp, `${place}.meta`),
-      ],
-      true,
-    );
+    const steps = [
+      step.mkdirPath(directory, files.bucketDirectory(SYSTEM_BUCKET)),
+      step.unlink(`${place}.meta`, Ignore.enoent),
+      step.rename(`${files.stageDirectory(request.op, request.dataDir)}/part.1`, place),
+      step.rename(tmp, `${place}.meta`),
+    ];
+    const { error } = await disk.run(steps, true);
     if (error !== 0) return files.outcome(`put part ${request.part}`, error);
     return files.outcome("sync", await groupSync.sync());
   }
@@ -136,16 +141,21 @@ export class DriveUploads {
   async remove(uploadPath: string): Promise<DriveOutcome<void>> {
     const { files, log, disk, groupSync } = this.parts;
     await Promise.all(this.inFlight.get(uploadPath) ?? []);
-    const refusal =
-      (await log.health.refusal()) ?? (await log.commits.remove({ bucket: SYSTEM_BUCKET, path: uploadPath }));
+
+    const refusal = await log.health.refusal();
     if (refusal !== null) return bad(refusal);
+    const failed = await log.commits.remove({ bucket: SYSTEM_BUCKET, path: uploadPath });
+    if (failed !== null) return bad(failed);
+
     // Without this sync, a power loss could undo a commit's rename out of the upload, and the data would be removed
     // with the upload.
     const synced = await groupSync.sync();
     if (synced !== 0) return files.outcome("sync", synced);
+
     const system = files.bucketDirectory(SYSTEM_BUCKET);
     const trash = files.trash();
     const parent = uploadPath.slice(0, uploadPath.lastIndexOf("/"));
+
     const { error } = await disk.run([
       step.rename(`${system}/${uploadPath}`, trash, Ignore.enoent),
       step.rmdir(`${system}/${parent}`, Ignore.any),

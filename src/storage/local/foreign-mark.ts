@@ -15,13 +15,15 @@ export const FOREIGN_NOTE = "foreign";
  */
 export async function markForeign(files: DriveFiles): Promise<number> {
   const system = `${files.root}/${SYSTEM_BUCKET}`;
-  const [top, config] = [
-    await files.readDirectory(files.root),
-    await files.readDirectory(`${system}/${SYSTEM_PATHS.config}`),
-  ];
+  const top = await files.readDirectory(files.root);
+  const config = await files.readDirectory(`${system}/${SYSTEM_PATHS.config}`);
+
   const hasBuckets = !top.ok || top.value.some(({ name, isDirectory }) => isDirectory && isBucketDirectory(name));
-  if (!hasBuckets && !(config.ok && config.value.length > 0)) return 0;
+  const hasConfig = config.ok && config.value.length > 0;
+  if (!hasBuckets && !hasConfig) return 0;
+
   const folder = `${system}/${SYSTEM_PATHS.sherd}`;
   const write = step.writeFile(`${folder}/${FOREIGN_NOTE}`, new Uint8Array(0), { sync: true });
-  return (await files.disk.run([step.mkdirPath(folder, files.root), write])).error;
+  const { error } = await files.disk.run([step.mkdirPath(folder, files.root), write]);
+  return error;
 }

@@ -95,6 +95,7 @@ export class LocalDrive implements Drive {
   readonly shardAccess: PathAccess;
   /** True if the commit log has lost records, so the absence of a key proves nothing. Determined at open. */
   readonly hasGap: boolean;
+
   private readonly disk: Disk;
   private readonly groupSync: GroupSync;
   private readonly clock: Clock;
@@ -115,6 +116,9 @@ export class LocalDrive implements Drive {
     this.hasGap = log.hasGap;
     this.disk = options.disk;
     this.groupSync = options.groupSync;
+    this.clock = options.clock;
+    this.location = options.location;
+
     this.maintenance = new LocalMaintenance({
       files,
       groupSync: options.groupSync,
@@ -127,8 +131,6 @@ export class LocalDrive implements Drive {
       isWanted: (op) => this.staging.isWanted(op) || this.log.awaits(op),
       reserve: log.reserve,
     });
-    this.clock = options.clock;
-    this.location = options.location;
     this.staging = new DriveStaging(files, options.clock, log.reserve);
     this.uploads = new DriveUploads({ files, log, disk: options.disk, groupSync: options.groupSync });
   }
@@ -141,6 +143,8 @@ export class LocalDrive implements Drive {
     const { root, endpoint, disk, rng, clock, groupSync, warn } = options;
     const files = new DriveFiles(disk, root, endpoint, rng);
     const size = options.log ?? LOG_DEFAULTS;
+
+    // The index is made before the drive, and reads through it only once `begin` is called.
     const holder: { drive: LocalDrive | null } = { drive: null };
     const index =
       options.index == null
@@ -154,9 +158,11 @@ export class LocalDrive implements Drive {
             tree: treeOf(files, () => holder.drive as LocalDrive),
             hasRoom: async () => (await holder.drive?.log.reserve?.hasRoomFor("bookkeeping")) ?? true,
           });
+
     // Must come before tmp is replaced. MinIO empties tmp at its start, and the index's mark with it.
     const unmarked = (await index?.readMark()) === false ? await markForeign(files) : 0;
     if (unmarked !== 0) warn(files.error("record that another server has used the drive", unmarked).message);
+
     const log = await DriveLog.open({
       files,
       disk,
@@ -170,8 +176,10 @@ export class LocalDrive implements Drive {
       changes: options.changes ?? index,
     });
     if (!log.ok) return log;
+
     const sealed = await restoreSeal(new DriveNotes(files, groupSync), options.id, log.value);
     if (!sealed.ok) return sealed;
+
     holder.drive = new LocalDrive(options, files, log.value, index);
     await index?.begin();
     return good(holder.drive);
@@ -181,16 +189,20 @@ export class LocalDrive implements Drive {
   get state(): DriveState {
     return this.log.health.failure === null ? "ok" : "suspect";
   }
+
   get local(): LocalAccess {
     return this.log.commits;
   }
+
   get writeFailure(): DriveError | null {
     return this.log.health.failure;
   }
+
   /** Lets the removals in the commit log free their files now, instead of in a minute or two. */
   applyWhenIdle(): void {
     this.log.apply.applyWhenIdle();
   }
+
   /** The state of the commit log, for the metrics. */
   logStats(): LogStats {
     const { log, apply, overlay, health } = this.log;
@@ -270,6 +282,7 @@ export class LocalDrive implements Drive {
   makeBucket(bucket: string, stamp?: Stamp): Promise<DriveOutcome<void>> {
     return this.buckets.run("make", bucket, stamp, () => this.makeDirectory(bucket));
   }
+
   removeBucket(bucket: string, stamp?: Stamp): Promise<DriveOutcome<void>> {
     return this.buckets.run("remove", bucket, stamp, () => this.removeDirectory(bucket));
   }
@@ -277,13 +290,19 @@ export class LocalDrive implements Drive {
   private async makeDirectory(bucket: string): Promise<DriveOutcome<void>> {
     const refusal = await this.log.health.refusal();
     if (refusal !== null) return bad(refusal);
+
     const directory = this.files.bucketDirectory(bucket);
     // Creates nothing in the empty folder of a mount that is gone.
     const { error, failedStep } = await this.disk.run([step.stat(this.files.system), step.mkdir(directory)]);
     if (error !== 0 && failedStep === 0) return bad(this.files.unmounted(error));
-    if (error === Errno.EEXIST && (await this.disk.run([step.stat(`${directory}/.`)], true)).error === Errno.ENOTDIR)
-      return bad(new DriveError("Denied", `${this.endpoint}: a file is in the way of the bucket ${bucket}`));
+    if (error === Errno.EEXIST) {
+      const existing = await this.disk.run([step.stat(`${directory}/.`)], true);
+      if (existing.error === Errno.ENOTDIR) {
+        return bad(new DriveError("Denied", `${this.endpoint}: a file is in the way of the bucket ${bucket}`));
+      }
+    }
     if (error !== 0) return this.files.outcome(`make bucket ${bucket}`, error);
+
     return this.files.outcome("sync", await this.groupSync.sync());
   }
 
@@ -292,24 +311,28 @@ export class LocalDrive implements Drive {
     const { gate, overlay, apply, log } = this.log;
     const refusal = await this.log.health.refusal();
     if (refusal !== null) return bad(refusal);
+
     await this.log.commits.held.leave(bucket);
     using closed = await gate.close(bucket);
     if (closed === null) return this.files.outcome(`remove bucket ${bucket}`, Errno.ENOENT);
+
     const entries = overlay.inBucket(bucket); // a delete in doubt counts as done, and ends with the bucket
-    if (entries.some((entry) => entry.image !== null))
+    if (entries.some((entry) => entry.image !== null)) {
       return this.files.outcome(`remove bucket ${bucket}`, Errno.ENOTEMPTY);
+    }
     const applied = await apply.applyNow(entries);
     if (applied !== null) return bad(applied);
+
     // Invalidates the log's records of the bucket's keys, so that a new bucket with the same name starts empty.
     const dropped = await log.appendUrgent({ type: "dropBucket", bucket }, ({ sequence }) => {
       for (const entry of overlay.inBucket(bucket)) overlay.drop(entry);
       this.index?.dropped(sequence, bucket);
     });
     if (dropped !== null) return bad(dropped);
+
     gate.forget(bucket);
-    const escaped = await this.removeEmpty(this.files.escapedDirectory(bucket));
-    const error =
-      escaped === 0 || escaped === Errno.ENOENT ? await this.removeEmpty(this.files.bucketDirectory(bucket)) : escaped;
+    let error = await this.removeEmpty(this.files.escapedDirectory(bucket));
+    if (error === 0 || error === Errno.ENOENT) error = await this.removeEmpty(this.files.bucketDirectory(bucket));
     if (error !== 0) return this.files.outcome(`remove bucket ${bucket}`, error);
     return this.files.outcome("sync", await this.groupSync.sync());
   }
@@ -318,8 +341,10 @@ export class LocalDrive implements Drive {
   private async removeEmpty(directory: string): Promise<number> {
     const { error } = await this.disk.run([step.rmdir(directory)], true);
     if (error !== Errno.ENOTEMPTY && error !== Errno.EEXIST) return error;
+
     const entries = await this.files.readDirectory(directory);
     if (!entries.ok || entries.value.some((e) => !e.isDirectory)) return Errno.ENOTEMPTY;
+
     for (const { name } of entries.value) {
       const below = await this.removeEmpty(`${directory}/${name}`);
       if (below !== 0 && below !== Errno.ENOENT) return below;
@@ -334,6 +359,7 @@ export class LocalDrive implements Drive {
       const absent = await this.files.absent();
       if (!absent.ok) return absent;
     }
+
     // Other programs create folders here too, for example lost+found. A folder counts as a bucket if its name can be
     // one, even if it was made by hand.
     return good(entries.value.filter((e) => e.isDirectory && isBucketDirectory(e.name)).map(({ name }) => ({ name })));
@@ -341,6 +367,7 @@ export class LocalDrive implements Drive {
 
   async statBucket(bucket: string): Promise<DriveOutcome<bigint | null>> {
     if (!isBucketDirectory(bucket)) return good(null);
+
     const statBuffer = new BigUint64Array(new ArrayBuffer(1024));
     const stat = step.stat(`${this.files.bucketDirectory(bucket)}/.`, new Uint8Array(statBuffer.buffer));
     const { error } = await this.disk.run([stat], true);
@@ -353,12 +380,15 @@ export class LocalDrive implements Drive {
   stage(op: string, dataDir: string, part: number): Promise<DriveOutcome<ShardWriter>> {
     return this.staging.stage(op, dataDir, part);
   }
+
   stageWhole(op: string, dataDir: string, part: number, bytes: Uint8Array): Promise<DriveOutcome<void>> {
     return this.staging.stageWhole(op, dataDir, part, bytes);
   }
+
   leaseSpace(op: string, dataDir: string, bytes: number): Promise<DriveOutcome<boolean>> {
     return this.staging.leaseSpace(op, dataDir, bytes);
   }
+
   unstage(op: string): Promise<DriveOutcome<void>> {
     return this.staging.unstage(op);
   }
@@ -368,11 +398,13 @@ export class LocalDrive implements Drive {
   read(key: ObjectPath): Promise<DriveOutcome<KeyState>> {
     return this.log.commits.read(key);
   }
+
   commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitResponse>> {
     const op = operationOf(change);
     const commit = (): Promise<DriveOutcome<CommitResponse>> => this.log.commits.commit(key, change, terms);
     if (op !== null && this.staging.has(op)) return this.staging.commit(op, commit);
     if (change.kind !== "put" || change.data.kind !== "upload") return commit();
+
     const { path, keepParts, attempts } = change.data;
     const isDone = async (): Promise<boolean> => {
       const state = await this.log.commits.read(key);
@@ -385,15 +417,19 @@ export class LocalDrive implements Drive {
       isDone,
     });
   }
+
   settle(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
     return this.log.commits.settle(key, stamp);
   }
+
   fence(key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<FenceResponse>> {
     return this.log.commits.fence(key, stamp);
   }
+
   rollBack(key: ObjectPath, stamp: Stamp, expect: Stamp): Promise<DriveOutcome<boolean>> {
     return this.log.commits.rollBack(key, stamp, expect);
   }
+
   /** For remote callers, which name the data directory that they read. Local callers use `holdNow`. */
   async hold(key: ObjectPath, dataDir: string): Promise<DriveOutcome<boolean>> {
     const hold = this.log.commits.holdNow(key);
@@ -401,22 +437,27 @@ export class LocalDrive implements Drive {
     await this.log.commits.held.removalsOver(nameOf(key));
     const { error } = await this.disk.run([step.stat(`${this.files.objectDirectory(key)}/${dataDir}`)], true);
     if (error === 0) return good(true);
+
     await hold.release();
     if (error === Errno.ENOENT || error === Errno.ENOTDIR) return good(false);
     return bad(this.files.error("stat a data directory", error));
   }
+
   async release(key: ObjectPath): Promise<DriveOutcome<void>> {
     await this.log.commits.held.release(nameOf(key));
     return good(undefined);
   }
+
   rollForward(key: ObjectPath, fence: Stamp, stamp: Stamp, change: Change): Promise<DriveOutcome<boolean>> {
     const rollForward = (): Promise<DriveOutcome<boolean>> => this.log.commits.rollForward(key, fence, stamp, change);
     const op = operationOf(change);
     return op !== null && this.staging.has(op) ? this.staging.commit(op, rollForward) : rollForward();
   }
+
   precommit(key: ObjectPath, fence: Stamp, stamp: Stamp): Promise<DriveOutcome<boolean>> {
     return this.log.commits.precommit(key, fence, stamp);
   }
+
   doubts(only: ObjectPath | null): Promise<DriveOutcome<readonly ObjectPath[]>> {
     return Promise.resolve(good(this.log.commits.doubts(only)));
   }
@@ -462,23 +503,25 @@ export class LocalDrive implements Drive {
     const { overlay, apply } = this.log;
     const applied = await apply.applyNow(overlay.goneBelow(bucket, path));
     if (applied !== null) return bad(applied);
+
     const before = overlay.names(bucket, path);
     const entries = await this.files.readKeys(bucket, path);
     if (!entries.ok && (entries.error.code !== "NotFound" || before.length === 0)) return entries;
+
     const found = entries.ok ? entries.value : [];
     if (before.length === 0) return good(found);
     const known = new Set(found.map((entry) => entry.name));
-    return good([...found, ...before.filter((name) => !known.has(name)).map((name) => ({ name, isDirectory: true }))]);
+    const onlyInLog = before.filter((name) => !known.has(name)).map((name) => ({ name, isDirectory: true }));
+    return good([...found, ...onlyInLog]);
   }
 
   async readWithChildren(key: ObjectPath): Promise<DriveOutcome<{ state: KeyState; directories: readonly string[] }>> {
     const [state, entries] = await Promise.all([this.log.commits.read(key), this.readDirectory(key.bucket, key.path)]);
     if (!state.ok) return state;
     if (!entries.ok && entries.error.code !== "NotFound") return entries;
-    return good({
-      state: state.value,
-      directories: entries.ok ? entries.value.filter((e) => e.isDirectory).map((e) => e.name) : [],
-    });
+
+    const directories = entries.ok ? entries.value.filter((e) => e.isDirectory).map((e) => e.name) : [];
+    return good({ state: state.value, directories });
   }
 
   readParts(

@@ -76,6 +76,7 @@ export class LocalMaintenance implements DriveMaintenance {
   readNote(name: string): Promise<DriveOutcome<Uint8Array | null>> {
     return this.notes.read(name);
   }
+
   writeNote(name: string, bytes: Uint8Array | null, isUrgent: boolean): Promise<DriveOutcome<void>> {
     const { reserve } = this.options;
     const write = (): Promise<DriveOutcome<void>> => this.notes.write(name, bytes, isUrgent);
@@ -84,22 +85,28 @@ export class LocalMaintenance implements DriveMaintenance {
     if (reserve === null || bytes === null || bytes.length <= BLOCK_BYTES) return write();
     return reserve.within("bookkeeping", bytes.length + BLOCK_BYTES, write);
   }
+
   noteNames(folder: string): Promise<DriveOutcome<readonly string[]>> {
     return this.notes.names(folder);
   }
+
   async seal(): Promise<DriveOutcome<void>> {
     await this.options.refusePuts();
     return await this.notes.write(SEAL_NOTE, new TextEncoder().encode(this.options.id), true);
   }
+
   quarantine(version: QuarantinedVersion): Promise<DriveOutcome<void>> {
     return this.quarantineStore.keep(version);
   }
+
   quarantined(): Promise<DriveOutcome<readonly QuarantinedVersion[]>> {
     return this.quarantineStore.list();
   }
+
   stageQuarantined(version: QuarantinedVersion, op: string): Promise<DriveOutcome<void>> {
     return this.quarantineStore.stage(version, op);
   }
+
   dropQuarantined(id: string): Promise<DriveOutcome<void>> {
     return this.quarantineStore.drop(id);
   }
@@ -120,6 +127,7 @@ export class LocalMaintenance implements DriveMaintenance {
     const request = { bucket, from: after, inclusive: false, before: null, limit, withExtra: false };
     const slice = (await index?.consult((keys) => keys.range(request))) ?? null;
     if (index === null || slice === null) return good(null);
+
     const names = slice.rows.map(({ key }) => key);
     const range = { bucket, after, last: slice.resume };
     let vanished: readonly string[] = [];
@@ -127,24 +135,26 @@ export class LocalMaintenance implements DriveMaintenance {
       const checked = new Set(rows.map(({ key }) => key));
       const held = rows.flatMap(({ key, value }) => (value === null ? [] : [{ key, value }]));
       const wrong = new Set(verifyRange(keys, range, held).flatMap(({ key }) => (checked.has(key) ? [key] : [])));
+
       const differing = rows.filter(({ key }) => wrong.has(key));
       vanished = differing.filter(({ value }) => !isOfReadableFile(value)).map(({ key }) => key);
       return differing.filter(({ value }) => isOfReadableFile(value));
     });
-    return repaired.ok
-      ? good({ keys: names.length, repaired: repaired.value, vanished, last: slice.resume })
-      : repaired;
+    if (!repaired.ok) return repaired;
+
+    return good({ keys: names.length, repaired: repaired.value, vanished, last: slice.resume });
   }
 
   async indexMissing(bucket: string, paths: readonly string[]): Promise<DriveOutcome<number>> {
     const { index } = this.options;
     if (index === null) return good(0);
+
     let found = 0;
     for (let at = 0; at < paths.length; at += IO_BATCH) {
       const names = paths.slice(at, at + IO_BATCH).map(decodeKey);
-      const missing =
-        (await index.consult((keys) => names.filter((name) => keys.valueOf(bucket, name) === null))) ?? [];
-      if (missing.length === 0) continue;
+      const missing = await index.consult((keys) => names.filter((name) => keys.valueOf(bucket, name) === null));
+      if (missing === null || missing.length === 0) continue;
+
       const added = await this.correctRows(index, bucket, missing, (keys, rows) =>
         rows.filter(({ key, value }) => value !== null && keys.valueOf(bucket, key) === null),
       );
@@ -156,7 +166,10 @@ export class LocalMaintenance implements DriveMaintenance {
 
   async recheckRow(bucket: string, key: string): Promise<DriveOutcome<boolean>> {
     const { index } = this.options;
-    if (index === null || (await index.consult((keys) => keys.valueOf(bucket, key))) === null) return good(false);
+    if (index === null) return good(false);
+    const row = await index.consult((keys) => keys.valueOf(bucket, key));
+    if (row === null) return good(false);
+
     const repaired = await this.correctRows(index, bucket, [key], (keys, rows) =>
       rows.filter(({ value }) => value !== keys.valueOf(bucket, key)),
     );
@@ -167,9 +180,11 @@ export class LocalMaintenance implements DriveMaintenance {
     const { index, lock, read } = this.options;
     const rowOf = async () => (await index?.consult((keys) => keys.valueOf(key.bucket, decodeKey(key.path)))) ?? null;
     if ((await rowOf()) === null) return good(null);
+
     using _ = await lock(key); // a commit changes the file and the row one after the other
     const state = await read(key);
     if (!state.ok) return state;
+
     const row = await rowOf();
     const isVanished = state.value.prev === null && typeof readMeta(state.value.meta) === "string";
     return good(isVanished && row !== null ? fingerprintIn(row) : null);
@@ -198,13 +213,15 @@ export class LocalMaintenance implements DriveMaintenance {
       const rows: TableChange[] = [];
       for (let at = 0; at < names.length; at += IO_BATCH) {
         const some = names.slice(at, at + IO_BATCH);
-        for (const { key, state } of await Promise.all(some.map((name) => this.readKey(bucket, name)))) {
+        const read = await Promise.all(some.map((name) => this.readKey(bucket, name)));
+        for (const { key, state } of read) {
           if (state.ok) rows.push(indexRow(key, readMeta(state.value.meta), state.value.stamp, index.rowCache));
           else failed = state.error;
         }
       }
       return rows;
     };
+
     const wrong = await index.correctRows(find, wrongOf);
     return failed === null ? good(wrong ?? 0) : bad(failed);
   }
@@ -216,6 +233,7 @@ export class LocalMaintenance implements DriveMaintenance {
       const state = await this.options.read(key);
       if (!state.ok || state.value.meta !== null) return { key, state };
     }
+
     const key = { bucket, path: encodeKey(name) };
     return { key, state: await this.options.read(key) };
   }
@@ -228,6 +246,7 @@ export class LocalMaintenance implements DriveMaintenance {
     const { error } = await this.disk.run([step.stat(path, new Uint8Array(statBuffer.buffer))], true);
     if (error === Errno.ENOENT || error === Errno.ENOTDIR) return await this.files.absent();
     if (error !== 0) return bad(this.files.error("stat a data directory", error));
+
     const entries = await this.files.readDirectory(path);
     if (!entries.ok) return entries;
     const onlyParts = entries.value.every((entry) => !entry.isDirectory && /^part\.\d{1,5}$/.test(entry.name));
@@ -237,10 +256,11 @@ export class LocalMaintenance implements DriveMaintenance {
   async discardData(key: ObjectPath, name: string): Promise<DriveOutcome<void>> {
     const state = await this.options.read(key);
     if (!state.ok) return state;
-    if (this.options.isHeld(key) || dataDirsIn(state.value).has(name))
-      return bad(
-        new DriveError("NotEmpty", `${this.files.endpoint}: ${nameOf(key)} is being read, or refers to ${name}`),
-      );
+
+    if (this.options.isHeld(key) || dataDirsIn(state.value).has(name)) {
+      const explanation = `${this.files.endpoint}: ${nameOf(key)} is being read, or refers to ${name}`;
+      return bad(new DriveError("NotEmpty", explanation));
+    }
     return await this.files.discardDirectory(key, name);
   }
 
@@ -250,11 +270,15 @@ export class LocalMaintenance implements DriveMaintenance {
     const state = await this.options.read(key);
     if (!state.ok) return state;
     if (state.value.meta !== null || state.value.prev !== null || this.options.isHeld(key)) return good(null);
+
     const directory = this.files.objectDirectory(key);
     const entries = await this.files.readDirectory(directory);
     if (!entries.ok) return entries.error.code === "NotFound" ? good(0) : entries;
+
     const names = entries.value.filter(({ name, isDirectory }) => isDirectory && isUuidText(name));
-    for (const { name } of removes ? names : []) {
+    if (!removes) return good(names.length);
+
+    for (const { name } of names) {
       const removed = await this.removeShards(key, `${directory}/${name}`);
       if (!removed.ok) return removed;
     }
@@ -265,9 +289,11 @@ export class LocalMaintenance implements DriveMaintenance {
   private async removeShards(key: ObjectPath, directory: string): Promise<DriveOutcome<void>> {
     const entries = await this.files.readDirectory(directory);
     if (!entries.ok) return entries.error.code === "NotFound" ? good(undefined) : entries;
+
     const shards = entries.value.filter(({ name, isDirectory }) => !isDirectory && /^(?:part|sent)\.\d/.test(name));
     const steps = shards.map(({ name }) => step.unlink(`${directory}/${name}`, Ignore.enoent));
     if (steps.length > 0) steps.push(step.rmdirUp(directory, this.files.baseDirectory(key)));
+
     for (let at = 0; at < steps.length; at += IO_BATCH) {
       const { error } = await this.disk.run(steps.slice(at, at + IO_BATCH), true);
       if (error !== 0) return bad(this.files.error("remove leftover shards", error));
@@ -285,14 +311,15 @@ export class LocalMaintenance implements DriveMaintenance {
     for (const folder of [tmp, `${tmp}/.trash`]) {
       const entries = await this.files.readDirectory(folder);
       if (!entries.ok && entries.error.code !== "NotFound") return entries;
+
       for (const { name } of entries.ok ? entries.value : []) {
         if (!isOurs(name) || this.options.isWanted(name.split(".")[0] as string)) continue;
+
         const statBuffer = new BigUint64Array(new ArrayBuffer(1024));
-        const { error } = await this.disk.run(
-          [step.stat(`${folder}/${name}`, new Uint8Array(statBuffer.buffer))],
-          true,
-        );
+        const stat = step.stat(`${folder}/${name}`, new Uint8Array(statBuffer.buffer));
+        const { error } = await this.disk.run([stat], true);
         if (error !== 0 || (statBuffer[1] ?? 0n) > untouchedSinceNs) continue;
+
         const failed = await this.discard(`${folder}/${name}`);
         if (failed !== 0) return bad(this.files.error("sweep staged data", failed));
         swept++;

@@ -26,6 +26,7 @@ export class MetaCopier {
   /** `fileBytes`: the size that each file must have; 0 = any. The result is a promise if a disk read may be needed. */
   copy(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Copied | Promise<Copied> {
     if (fileBytes === 0) return this.read(drives, key, fileBytes);
+
     // One byte more than the files have, so that a longer file shows.
     const into = this.spareBuffers.take(drives.length * fileBytes + 1);
     for (let i = 0; i < drives.length; i++) {
@@ -41,17 +42,21 @@ export class MetaCopier {
   private read(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Promise<Copied> | null {
     if (this.reads + drives.length > READS_MAX) return null;
     this.reads += drives.length;
+
     const { promise, resolve, reject } = Promise.withResolvers<Copied>();
     let isLate = false;
     const stopTimer = this.clock.after(WAIT_MS.copy, () => {
       isLate = true;
       resolve(null);
     });
+
     Promise.all(drives.map((drive) => this.readOne(drive, key, fileBytes))).then((files) => {
       stopTimer();
       this.reads -= drives.length;
       if (!isLate) resolve(this.joined(files, fileBytes));
-      for (const file of files) if (file !== null) this.spareBuffers.give(file);
+      for (const file of files) {
+        if (file !== null) this.spareBuffers.give(file);
+      }
     }, reject);
     return promise;
   }
@@ -60,6 +65,7 @@ export class MetaCopier {
     const into = this.spareBuffers.take(fileBytes === 0 ? COPY_BYTES_MAX : fileBytes + 1);
     const copied = await drive.local?.copy(key, into);
     if (copied?.ok === true && copied.value > 0) return into.subarray(0, copied.value);
+
     if (copied?.ok === false) await copied.error.buffersFreed; // a drive that hangs may still write into the memory
     this.spareBuffers.give(into);
     return null;
@@ -68,6 +74,7 @@ export class MetaCopier {
   private joined(files: readonly Copied[], fileBytes: number): Copied {
     const bytes = fileBytes > 0 ? fileBytes : (files[0]?.length ?? 0);
     if (files.some((file) => file?.length !== bytes)) return null;
+
     const into = this.spareBuffers.take(files.length * bytes);
     for (const [i, file] of files.entries()) into.set(file as Uint8Array, i * bytes);
     return into;

@@ -56,10 +56,12 @@ export class Quarantine {
     const folder = `${FOLDER}/${version.id}`;
     const meta = await this.notes.write(`${folder}/xl.meta`, version.meta, false);
     if (!meta.ok) return meta;
+
     const from = `${this.files.objectDirectory(version)}/${version.dataDir}`;
     const linked =
       version.dataDir === "" ? good(undefined) : await this.link(from, `${this.notes.pathOf(folder)}/data`);
     if (!linked.ok) return linked;
+
     const synced = await this.groupSync.sync();
     if (synced !== 0) return bad(this.files.error("sync", synced));
     return await this.notes.write(`${folder}/version.json`, textOf(version), true);
@@ -72,6 +74,7 @@ export class Quarantine {
   async list(): Promise<DriveOutcome<readonly QuarantinedVersion[]>> {
     const ids = await this.notes.names(FOLDER);
     if (!ids.ok) return ids;
+
     const found: QuarantinedVersion[] = [];
     for (const id of ids.value) {
       const [text, meta] = await Promise.all([
@@ -80,8 +83,9 @@ export class Quarantine {
       ]);
       if (!text.ok) return text;
       if (!meta.ok) return meta;
-      if (DOCUMENT.isNewer(text.value))
+      if (DOCUMENT.isNewer(text.value)) {
         return bad(new DriveError("Denied", `${this.notes.pathOf(`${FOLDER}/${id}`)} is of a newer release of sherd`));
+      }
 
       const version = text.value === null || meta.value === null ? null : versionOf(id, text.value, meta.value);
       if (version !== null) found.push(version);
@@ -109,8 +113,10 @@ export class Quarantine {
   private async link(from: string, to: string): Promise<DriveOutcome<void>> {
     const entries = await this.files.readDirectory(from);
     if (!entries.ok) return entries.error.code === "NotFound" ? good(undefined) : entries;
+
     const made = await this.files.disk.run([step.mkdir(to, Ignore.eexist)]);
     if (made.error !== 0) return bad(this.files.error("create a quarantine directory", made.error));
+
     const names = entries.value.filter((entry) => !entry.isDirectory).map(({ name }) => name);
     for (let at = 0; at < names.length; at += LINKS_AT_ONCE) {
       const steps = names

@@ -38,6 +38,7 @@ interface Named {
 async function attemptsIn(files: DriveFiles, directory: string): Promise<DriveOutcome<Named[]>> {
   const entries = await files.readDirectory(directory);
   if (!entries.ok) return entries.error.code === "NotFound" ? good([]) : entries;
+
   const names = new Set(entries.value.map((e) => e.name));
   const found: Named[] = [];
   for (const name of names) {
@@ -59,6 +60,7 @@ export async function readParts(
   const wanted = found.value
     .filter(({ number }) => only === undefined || (number >= only.first && number <= only.last))
     .sort((a, b) => a.number - b.number);
+
   const parts = new Map<number, { inPlace: Uint8Array | null; aside: Uint8Array[] }>();
   for (let at = 0; at < wanted.length; at += READS_AT_ONCE) {
     const group = wanted.slice(at, at + READS_AT_ONCE);
@@ -66,6 +68,7 @@ export async function readParts(
     for (const [i, outcome] of read.entries()) {
       if (!outcome.ok) return outcome; // a record that cannot be read must not count as absent
       if (outcome.value === null) continue;
+
       const { number, isInPlace } = group[i] as Named;
       const part = parts.get(number) ?? { inPlace: null, aside: [] };
       parts.set(number, part);
@@ -102,23 +105,26 @@ export async function placeAttempts(
       const sent = wanted.get(number) as bigint;
       if (!outcome.ok) return Errno.EIO;
       if (outcome.value !== null && sentNs(outcome.value) === sent) continue;
+
       const place = `${directory}/part.${number}`;
       const aside = `${directory}/${asideName(number, sent)}`;
-      const [shard, record] = [files.newTmpPath(), files.newTmpPath()];
-      const { error } = await disk.run(
-        [
-          step.link(aside, shard),
-          step.link(`${aside}.meta`, record),
-          ...(outcome.value === null ? [] : keepAside(directory, number, sentNs(outcome.value))),
-          step.unlink(`${place}.meta`, Ignore.enoent),
-          step.rename(shard, place),
-          step.rename(record, `${place}.meta`),
-        ],
-        true,
-      );
+      const shard = files.newTmpPath();
+      const record = files.newTmpPath();
+      const steps = [
+        step.link(aside, shard),
+        step.link(`${aside}.meta`, record),
+        ...(outcome.value === null ? [] : keepAside(directory, number, sentNs(outcome.value))),
+        step.unlink(`${place}.meta`, Ignore.enoent),
+        step.rename(shard, place),
+        step.rename(record, `${place}.meta`),
+      ];
+
+      const { error } = await disk.run(steps, true);
+
       if (error !== 0) return error;
       hasMoved = true;
     }
   }
+
   return hasMoved ? await groupSync.sync() : 0;
 }

@@ -296,6 +296,7 @@ export const PLANTS: readonly Plant[] = [
     file: "src/storage/local/drive-uploads.ts",
     find: `    const synced = await groupSync.sync();
     if (synced !== 0) return files.outcome("sync", synced);
+
     const system`,
     replace: "    const system",
     by: "test/sim/storage/upload-power-cut.test.ts",
