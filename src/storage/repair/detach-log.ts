@@ -15,25 +15,31 @@ export async function detachLog(disk: Disk, root: string): Promise<number> {
   const listed = await disk.run([step.readdir(directory, names)]);
   if (listed.error === Errno.ENOENT) return 0;
   if (listed.error !== 0) return listed.error;
+
   const text = Buffer.from(names.buffer, 0, listed.results[0]).toString("latin1");
   for (const name of text.match(/segment-[0-9]{1,6}|checkpoint/g) ?? []) {
     const error = await copyOver(disk, `${directory}/${name}`, `${directory}-copy`);
     if (error !== 0) return error;
   }
+
   return (await disk.run([step.syncfs(root)])).error;
 }
 
 async function copyOver(disk: Disk, path: string, copy: string): Promise<number> {
   const piece = new Uint8Array(new ArrayBuffer(PIECE_BYTES));
 
-  let { error } = await disk.run([step.writeFile(copy, new Uint8Array(0))]);
-  for (let at = 0; error === 0; at += piece.length) {
+  const created = await disk.run([step.writeFile(copy, new Uint8Array(0))]);
+  if (created.error !== 0) return created.error;
+
+  for (let at = 0; ; at += piece.length) {
     const read = await disk.run([step.openRead(path), step.pread(piece, at)]);
     if (read.error !== 0) return read.error;
     const bytes = piece.subarray(0, read.results[1]);
     if (bytes.length === 0) break;
-    ({ error } = await disk.run([step.openReadWrite(copy), step.pwrite(bytes, at)]));
+
+    const written = await disk.run([step.openReadWrite(copy), step.pwrite(bytes, at)]);
+    if (written.error !== 0) return written.error;
   }
-  if (error !== 0) return error;
+
   return (await disk.run([step.openReadWrite(copy), step.fdatasync(), step.rename(copy, path)])).error;
 }

@@ -30,11 +30,10 @@ export async function markRebuild(disk: Disk, root: string): Promise<void> {
     step.writeFile(pathOf(root), new TextEncoder().encode(TEXT), { sync: true }),
     step.syncfs(root),
   ]);
-  if (error !== 0)
-    throw new RebuildMarkError("CannotMark", `${root} cannot be marked as being rebuilt: ${errnoText(error)}`, {
-      root,
-      error,
-    });
+  if (error === 0) return;
+
+  const explanation = `${root} cannot be marked as being rebuilt: ${errnoText(error)}`;
+  throw new RebuildMarkError("CannotMark", explanation, { root, error });
 }
 
 /**
@@ -53,13 +52,8 @@ export async function unmarkRebuild(disk: Disk, root: string): Promise<void> {
     step.unlink(idPathOf(root), Ignore.enoent),
     step.syncfs(root),
   ]);
-  if (error !== 0)
-    throw new RebuildMarkError(
-      "CannotMark",
-      `the mark of a rebuild on ${root} cannot be removed: ${errnoText(error)}`,
-      {
-        root,
-        error,
-      },
-    );
+  if (error === 0) return;
+
+  const explanation = `the mark of a rebuild on ${root} cannot be removed: ${errnoText(error)}`;
+  throw new RebuildMarkError("CannotMark", explanation, { root, error });
 }

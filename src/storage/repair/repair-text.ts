@@ -2,6 +2,7 @@
  * repairText: the report of `sherd drive repair` on one drive, for the terminal. Pure text. Names from the log are
  * quoted.
  */
+import type { LostRecords } from "../log/log-salvage.ts";
 import type { RepairReport } from "./repair-log.ts";
 
 const LOST_SHOWN_MAX = 20;
@@ -10,6 +11,7 @@ const LOST_SHOWN_MAX = 20;
 export function repairText(report: RepairReport): string {
   const { drive, damage, kept, lost, withoutImage, unreadableBytes, isMixed, movedTo } = report;
   if (damage === null) return `${drive}: the commit log is intact, nothing to repair\n`;
+
   const missing = lost.reduce((sum, { first, last }) => sum + last - first + 1, 0);
   const keeps = movedTo === null ? "would be kept" : "are kept";
   const lines = [
@@ -17,21 +19,28 @@ export function repairText(report: RepairReport): string {
     isMixed
       ? `  ${kept} records are intact and not applied yet: they ${keeps}; in ${lost.length} places one server overwrote the other's records`
       : `  ${kept} records are intact and ${keeps}, ${missing} are missing`,
-    ...lost.slice(0, LOST_SHOWN_MAX).map(({ first, last, segment, offset, probableKey }) => {
-      const which = isMixed ? "" : first === last ? `record ${first}, ` : `records ${first} to ${last}, `;
-      return `  missing: ${which}segment-${segment} from byte ${offset}${probableKey === null ? "" : `, perhaps of ${JSON.stringify(probableKey)}`}`;
-    }),
+    ...lost.slice(0, LOST_SHOWN_MAX).map((hole) => holeText(hole, isMixed)),
   ];
+
   if (isMixed) lines.push("  objects deleted while both ran may reappear, if the record of the delete is lost");
   if (lost.length > LOST_SHOWN_MAX) lines.push(`  and ${lost.length - LOST_SHOWN_MAX} more holes: see the report`);
   if (unreadableBytes > 0) lines.push(`  ${unreadableBytes} bytes cannot be read from the drive: replace it soon`);
   if (withoutImage.length > 0) lines.push(`  ${withoutImage.length} records refer to a missing xl.meta image`);
-  if (movedTo === null) lines.push("  nothing was changed; without --dry-run the log is repaired");
-  else {
+
+  if (movedTo === null) {
+    lines.push("  nothing was changed; without --dry-run the log is repaired");
+  } else {
     lines.push(`  the damaged log and report.json are in ${movedTo}`);
     lines.push(
       "  a running server brings the drive back online by itself; until it is rebuilt from the others, it does not vote on what it lacks",
     );
   }
+
   return `${lines.join("\n")}\n`;
+}
+
+function holeText({ first, last, segment, offset, probableKey }: LostRecords, isMixed: boolean): string {
+  const records = first === last ? `record ${first}, ` : `records ${first} to ${last}, `;
+  const key = probableKey === null ? "" : `, perhaps of ${JSON.stringify(probableKey)}`;
+  return `  missing: ${isMixed ? "" : records}segment-${segment} from byte ${offset}${key}`;
 }
