@@ -23,12 +23,13 @@ export async function closeDrives(
 ): Promise<readonly LocalDrive[]> {
   const unresponsive: LocalDrive[] = [];
   const hungDevices = await syncs.syncAll(clock);
+
   const close = async ({ drive, disk, device }: OpenedDrive): Promise<void> => {
     if (drive === null) return;
-    const isClosed =
-      !hungDevices.has(device) && (await whileResponsive(disk, clock, drive.close().then(boxed))) !== null;
-    if (!isClosed) unresponsive.push(drive);
+    const closed = hungDevices.has(device) ? null : await whileResponsive(disk, clock, drive.close().then(boxed));
+    if (closed === null) unresponsive.push(drive);
   };
+
   await Promise.all(opened.map(close));
   return unresponsive;
 }

@@ -97,9 +97,11 @@ export async function hardwareOf({ disk, sysfs }: KernelFiles, { number, source 
     if (name === undefined) break;
 
     const below = (await namesIn(disk, `${folder}/slaves`)) ?? [];
-    if (/^DEVTYPE=partition$/m.test(event)) folder = `${folder}/..`;
-    else if (below.length === 1) folder = `${sysfs}/class/block/${below[0]}`;
-    else {
+    if (/^DEVTYPE=partition$/m.test(event)) {
+      folder = `${folder}/..`;
+    } else if (below.length === 1) {
+      folder = `${sysfs}/class/block/${below[0]}`;
+    } else {
       const model = printable(await readAttribute(disk, `${folder}/device/model`));
       return { device: `/dev/${name}`, model, serial: printable(await serialOf(disk, folder)) };
     }

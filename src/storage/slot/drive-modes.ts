@@ -23,6 +23,7 @@ async function modeOf(disk: DriveDisk, path: string): Promise<number> {
 export async function closeSystemFolder(disk: DriveDisk, root: string): Promise<string | null> {
   const folder = `${root}/${SYSTEM_BUCKET}`;
   if (!isOpenToAny(await modeOf(disk, folder))) return null;
+
   await disk.run([step.chmod(folder, CLOSED)]);
   // Some file systems ignore modes but report success.
   if (!isOpenToAny(await modeOf(disk, folder))) return null;
@@ -34,8 +35,10 @@ export async function hasOpenBuckets(disk: DriveDisk, root: string): Promise<boo
   const mode = await modeOf(disk, root);
   if (!isOpenToOthers(mode)) return false;
   if (isChangedByOthers(mode)) return true;
+
   const names = (await namesIn(disk, root, NAMES_BYTES_MAX)) ?? [];
-  for (const name of names.filter(isBucketDirectory).slice(0, BUCKETS_CHECKED))
+  for (const name of names.filter(isBucketDirectory).slice(0, BUCKETS_CHECKED)) {
     if (isOpenToOthers(await modeOf(disk, `${root}/${name}`))) return true;
+  }
   return false;
 }

@@ -22,6 +22,7 @@ export interface OwnerIdentity {
   /** For example `server` or `heal`. */
   readonly command: string;
 }
+
 /** The message names the drive, its owner and the remedy. */
 export class OwnerError extends OperatingError<"InUse" | "SameDriveTwice" | "Stopped"> {}
 
@@ -63,10 +64,12 @@ interface Owned {
   heartbeats: number;
   stopHeartbeat: () => void;
 }
+
 /** Describes the owner of a drive, for example `sherd server, process 7 on host, since …`. */
 export interface Held {
   readonly heldBy: string;
 }
+
 /** "ours": this process owns the drive. "absent": there is nothing to own. */
 export type Claim = "ours" | "absent" | Held;
 
@@ -93,9 +96,11 @@ export class DriveOwners {
   isOurs(root: string): boolean {
     return this.owned.has(root);
   }
+
   isUnresponsive(root: string): boolean {
     return this.unresponsive.has(root);
   }
+
   isTakeover(root: string): boolean {
     return this.owned.get(root)?.isTakeover === true;
   }
@@ -112,6 +117,7 @@ export class DriveOwners {
   ): Promise<void> {
     const { clock } = this.options;
     await this.refuseTwice(roots);
+
     const untilMs = clock.elapsedMs() + waitMs;
     for (let isLogged = false; ; ) {
       const held = new Map<string, string[]>();
@@ -121,6 +127,7 @@ export class DriveOwners {
       });
       await Promise.all(each);
       if (held.size === 0) return;
+
       await Promise.all(roots.map((root) => this.release(root)));
       const who = [...held].map(([other, theirs]) => inUse(theirs, other)).join("; ");
       if (clock.elapsedMs() >= untilMs) throw new OwnerError("InUse", `${who}. ${ONE_AT_A_TIME}`);
@@ -135,6 +142,7 @@ export class DriveOwners {
   private async refuseTwice(roots: readonly string[]): Promise<void> {
     const { clock } = this.options;
     const seen = new Map<string, string>();
+
     const places = roots.map(async (root) => {
       const facts = new BigUint64Array(new ArrayBuffer(32));
       const disk = this.laneOf(root);
@@ -142,10 +150,13 @@ export class DriveOwners {
       if (stat === null) this.unresponsive.add(root);
       return stat?.error === 0 ? `${facts[2]}:${facts[3]}` : root;
     });
+
     for (const [i, place] of (await Promise.all(places)).entries()) {
-      const [root, other] = [roots[i] as string, seen.get(place)];
-      if (other !== undefined)
+      const root = roots[i] as string;
+      const other = seen.get(place);
+      if (other !== undefined) {
         throw new OwnerError("SameDriveTwice", `${root} and ${other} are the same directory: name each drive once`);
+      }
       seen.set(place, root);
     }
   }
@@ -162,12 +173,14 @@ export class DriveOwners {
   /** Claims one drive, without waiting for another owner. */
   async take(root: string): Promise<Claim> {
     if (this.owned.has(root)) return "ours";
+
     const disk = this.laneOf(root);
     const locked = await disk.run([step.openRead(root), step.lock(), step.keep()]);
     const [, type, descriptor] = locked.results as [number, number, number];
     if (locked.failedStep === 0) return "absent";
     if (locked.error === Errno.EAGAIN) return { heldBy: await this.describeOwner(root) };
     if (locked.error !== 0 && !UNLOCKABLE.includes(locked.error)) return "absent";
+
     const isEnforced = locked.error === 0 && (this.options.localTypes ?? LOCAL_TYPES).has(type);
     const descriptors = locked.error === 0 ? [descriptor] : [];
     const mine = {
@@ -179,11 +192,13 @@ export class DriveOwners {
       heartbeats: 0,
       stopHeartbeat: () => undefined,
     };
+
     const other = isEnforced ? null : await this.otherMachine(root, mine);
     if (other !== null) {
       await this.unlock(mine);
       return { heldBy: other };
     }
+
     this.owned.set(root, mine);
     return "ours";
   }
@@ -195,12 +210,14 @@ export class DriveOwners {
   async mark(root: string): Promise<readonly Step[] | number> {
     const mine = this.owned.get(root);
     if (mine === undefined) return Errno.EAGAIN;
+
     const { identity, rng, clock } = this.options;
     const { host, pid, command } = identity;
     const id = `sherd owner 1\nid ${rng.uuid()}\n`;
     const who = `sherd ${command}, process ${pid} on ${host.slice(0, 255)}, since ${this.since}`;
     const text = `${id}${who}\n${heartbeatText(0)}`;
     const tmp = `${ownerFile(root)}-${rng.uuid()}`;
+
     const { error } = await mine.disk.run([
       step.mkdirPath(`${root}/${SYSTEM_BUCKET}/sherd`, root),
       step.writeFile(tmp, bytesOf(text), { exclusive: true, sync: true }),
@@ -209,8 +226,10 @@ export class DriveOwners {
     if (error !== 0) await mine.disk.run([step.unlink(tmp, Ignore.any)]);
     if (error === Errno.ENOSPC && mine.isEnforced) return []; // the lock is enforced, so the file is only informational
     if (error !== 0) return error;
+
     mine.mark = bytesOf(id);
     if (mine.isEnforced) return [];
+
     mine.stopHeartbeat = this.heartbeat(root, mine, bytesOf(text).length);
     await clock.sleep(RETRY_MS); // if two processes race, the later file wins
     const guard = step.expect(ownerFile(root), mine.mark);
@@ -222,10 +241,12 @@ export class DriveOwners {
   async release(root: string): Promise<void> {
     const mine = this.owned.get(root);
     if (mine === undefined) return;
+
     this.owned.delete(root);
     mine.stopHeartbeat();
-    if (mine.mark !== null)
+    if (mine.mark !== null) {
       await mine.disk.run([step.expect(ownerFile(root), mine.mark), step.unlink(ownerFile(root))]);
+    }
     await this.unlock(mine);
   }
 
@@ -251,8 +272,10 @@ export class DriveOwners {
     const locked = await disk.run([step.openReadWrite(ownerFile(root)), step.lock(), step.keep()]);
     if (locked.error === Errno.EAGAIN) return await this.describeOwner(root);
     if (locked.error === 0) descriptors.push(locked.results[2] as number);
+
     const before = await this.read(root);
     if (before === null) return null;
+
     mine.isTakeover = true;
     for (let heartbeat = 0; heartbeat < MISSED_HEARTBEATS_MAX; heartbeat++) {
       await this.options.clock.sleep(HEARTBEAT_MS);
@@ -265,9 +288,11 @@ export class DriveOwners {
     let stop = (): void => undefined;
     let isOver = false;
     const { clock } = this.options;
+
     const next = (): void => {
       stop = clock.after(HEARTBEAT_MS, () => {
-        const text = bytesOf(heartbeatText(++mine.heartbeats));
+        mine.heartbeats++;
+        const text = bytesOf(heartbeatText(mine.heartbeats));
         const steps = [step.expect(ownerFile(root), mine.mark as Uint8Array), step.openReadWrite(ownerFile(root))];
         const renewed = mine.disk.run([...steps, step.pwrite(text, end - text.length), step.fdatasync()]);
         renewed.then(
@@ -280,6 +305,7 @@ export class DriveOwners {
         );
       });
     };
+
     next();
     return () => {
       isOver = true;
@@ -300,8 +326,8 @@ export class DriveOwners {
   }
 
   private laneOf(root: string): DriveDisk {
-    let lane = this.lanes.get(root);
-    if (lane === undefined) this.lanes.set(root, (lane = this.options.disk.lane()));
+    const lane = this.lanes.get(root) ?? this.options.disk.lane();
+    this.lanes.set(root, lane);
     return lane;
   }
 }
@@ -315,10 +341,12 @@ export function inUse(roots: readonly string[], who: string): string {
 function ownerFile(root: string): string {
   return `${root}/${SYSTEM_BUCKET}/sherd/owner`;
 }
+
 /** The last line of the owner file. Its length is fixed, so it can be overwritten in place. */
 function heartbeatText(heartbeats: number): string {
   return `renewed ${String(heartbeats).padStart(10, "0")}\n`;
 }
+
 function bytesOf(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }

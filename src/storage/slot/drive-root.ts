@@ -95,11 +95,13 @@ export async function inspectRoot(place: Place): Promise<Root> {
     const problem = reading.kind === "offline" ? "its node is not responding" : null;
     return { ...unreadable(place, { problem }), reading };
   }
+
   const folder = await statOf(disk, path);
   if (folder.error === Errno.ENOENT) return await absent(place);
   // Stat through the directory, not just the directory itself, to trigger an automounter.
   const inside = folder.error === 0 ? await statOf(disk, `${path}/.`) : folder;
   if (inside.error !== 0) return unreadable(place, { problem: await whyNot(place, inside.error) });
+
   const { error, bytes } = await readFormat(disk, `${path}/${SYSTEM_BUCKET}/format.json`);
   const found = {
     ...place,
@@ -109,8 +111,9 @@ export async function inspectRoot(place: Place): Promise<Root> {
     isUnresponsive: false,
     problem: null,
   };
-  if (error === Errno.ENOENT)
+  if (error === Errno.ENOENT) {
     return { ...found, mount: await mountKindOf(disk, path), reading: { kind: "unformatted" } };
+  }
   if (error !== 0) return unreadable(place, { problem: await whyNot(place, error) });
   return { ...found, mount: null, reading: readingOf(bytes) };
 }
@@ -131,9 +134,10 @@ async function readFormat(
 export async function preparedFormats({ disk, path }: Place): Promise<ReadonlyMap<string, FormatReading>> {
   const found = new Map<string, FormatReading>();
   for (const name of (await namesIn(disk, `${path}/${SYSTEM_BUCKET}`)) ?? []) {
+    if (!isUuidText(name)) continue;
     const file = `${path}/${SYSTEM_BUCKET}/${name}`;
-    const { error, bytes } = isUuidText(name) ? await readFormat(disk, file) : { error: Errno.ENOENT, bytes: null };
-    if (error === 0 && bytes !== null) found.set(file, readingOf(bytes));
+    const { error, bytes } = await readFormat(disk, file);
+    if (error === 0) found.set(file, readingOf(bytes));
   }
   return found;
 }
@@ -154,11 +158,16 @@ async function absent(place: Place): Promise<Root> {
   const parent = parentOf(path);
   let above = parent;
   while (above !== "/" && (await statOf(disk, above)).error === Errno.ENOENT) above = parentOf(above);
+
   const names = above === "/" ? null : await namesIn(disk, above);
   const isEmpty = names?.every((name) => OF_FILE_SYSTEMS.has(name)) === true;
   const isMounted = (await mountKindOf(disk, above)) === "mounted";
   const isNewMount = isEmpty && isMounted && (await isTopOfMount(disk, above));
-  const mount = isNewMount ? "below new mount" : isEmpty && !isMounted ? "below empty folder" : "to be made";
+
+  let mount: MountKind = "to be made";
+  if (isNewMount) mount = "below new mount";
+  else if (isEmpty && !isMounted) mount = "below empty folder";
+
   const found = { ...place, device: -1, inode: -1, above, isUnresponsive: false, problem: null };
   return { ...found, mount, reading: { kind: "unformatted" } };
 }
@@ -177,6 +186,7 @@ export async function namesIn(
   const buffer = new Uint8Array(new ArrayBuffer(capacity));
   const { error, results } = await disk.run([step.readdir(path, buffer)]);
   if (error !== 0) return null;
+
   const view = Buffer.from(buffer.buffer, 0, results[0]);
   const names: string[] = [];
   for (let at = 0; at + 3 <= view.length; ) {
@@ -189,13 +199,15 @@ export async function namesIn(
 
 /** Whether an existing directory is on the root file system or on another mount. */
 export async function mountKindOf(disk: DriveDisk, path: string): Promise<"mounted" | "root"> {
-  const [own, root] = [await statOf(disk, path), await statOf(disk, "/")];
+  const own = await statOf(disk, path);
+  const root = await statOf(disk, "/");
   if (own.device !== root.device) return "mounted";
   return (await mountOf(disk, path)) === (await mountOf(disk, "/")) ? "root" : "mounted";
 }
 
 async function isTopOfMount(disk: DriveDisk, path: string): Promise<boolean> {
-  const [own, above] = [await statOf(disk, path), await statOf(disk, parentOf(path))];
+  const own = await statOf(disk, path);
+  const above = await statOf(disk, parentOf(path));
   return own.device !== above.device || (await mountOf(disk, path)) !== (await mountOf(disk, parentOf(path)));
 }
 
@@ -203,6 +215,7 @@ async function isTopOfMount(disk: DriveDisk, path: string): Promise<boolean> {
 export async function mountOf(disk: DriveDisk, path: string): Promise<string> {
   const opened = await disk.run([step.openRead(path), step.keep()]);
   if (opened.error !== 0) return "";
+
   const descriptor = opened.results[1] as number;
   const buffer = new Uint8Array(new ArrayBuffer(4096));
   const read = await disk.run([
@@ -210,12 +223,15 @@ export async function mountOf(disk: DriveDisk, path: string): Promise<string> {
     step.readFile(`/proc/self/fdinfo/${descriptor}`, buffer, 0),
   ]);
   if (read.error !== 0) return "";
-  return /^mnt_id:\s*(\d+)/m.exec(Buffer.from(buffer.buffer, 0, read.results[1]).toString("latin1"))?.[1] ?? "";
+
+  const info = Buffer.from(buffer.buffer, 0, read.results[1]).toString("latin1");
+  return /^mnt_id:\s*(\d+)/m.exec(info)?.[1] ?? "";
 }
 
 /** Explains an errno and its remedy. For permission errors, names the file's owner and this process's user. */
 export async function whyNot({ disk, path }: Pick<Place, "disk" | "path">, errno: number): Promise<string> {
   if (errno !== Errno.EACCES && errno !== Errno.EPERM) return `${errnoText(errno)}: ${errnoRemedy(errno)}`;
+
   const own = (await statOf(disk, "/proc/self")).owner;
   for (const part of [path, `${path}/${SYSTEM_BUCKET}`, `${path}/${SYSTEM_BUCKET}/format.json`]) {
     const { error, owner } = await statOf(disk, part);

@@ -81,6 +81,7 @@ export class DriveSlot implements OpenedDrive {
   record: DriveRecord | null;
   /** The drive was empty and its rebuild has not finished. */
   isReplaced: boolean;
+
   private polling: Promise<void> | null;
   private polledMs = 0;
   private why: Fault | null;
@@ -89,6 +90,7 @@ export class DriveSlot implements OpenedDrive {
   private isAttaching = false;
   private isDetaching = false;
   private isClosed = false;
+
   private triedMs = 0;
   private backoffMs = 0;
   private attachedMs: number;
@@ -105,6 +107,7 @@ export class DriveSlot implements OpenedDrive {
     this.why = place.fault;
     this.record = place.record;
     this.attachedMs = clock.elapsedMs();
+
     const { driveId } = formatAt(format, position);
     this.remote = place.remote?.drive(driveId) ?? null;
     this.guard = new GuardedDrive(place.drive, {
@@ -115,6 +118,7 @@ export class DriveSlot implements OpenedDrive {
       ...(deadlineMs === undefined ? {} : { deadlineMs }),
       place: { id: driveId, endpoint: place.endpoint },
     });
+
     this.polling =
       place.opening?.finally(() => {
         this.polling = null;
@@ -125,12 +129,15 @@ export class DriveSlot implements OpenedDrive {
   get isIncomplete(): boolean {
     return this.isReplaced || this.drive?.hasGap === true;
   }
+
   get endpoint(): string {
     return this.options.place.endpoint;
   }
+
   get path(): string {
     return this.options.place.path;
   }
+
   get disk(): OpenedPlace["disk"] {
     return this.options.place.disk;
   }
@@ -138,8 +145,9 @@ export class DriveSlot implements OpenedDrive {
   /** Why the drive is not in use or rejects writes; null = no cause is known. */
   async fault(): Promise<Fault | null> {
     // A call may notice the loss up to a second before the next poll explains it.
-    if (this.isMissing && this.why === null)
+    if (this.isMissing && this.why === null) {
       await whileResponsive(this.disk, this.options.deps.clock, this.explainLoss().then(boxed));
+    }
 
     const failure = this.drive?.writeFailure ?? null;
     return this.why ?? (failure === null ? null : { reason: failure.message, advice: "" });
@@ -148,6 +156,7 @@ export class DriveSlot implements OpenedDrive {
   /** Polls the drive, unless the previous poll is still running, so that calls do not pile up on a hung drive. */
   poll(): Promise<void> {
     if (this.polling !== null || this.isClosed || this.remote !== null) return Promise.resolve();
+
     this.polledMs = this.options.deps.clock.elapsedMs();
     this.polling = this.pollOnce().finally(() => {
       this.polling = null;
@@ -174,15 +183,18 @@ export class DriveSlot implements OpenedDrive {
   private async mustDetach(drive: LocalDrive): Promise<boolean> {
     // The server writes nothing to this drive, so `sherd drive repair` may take it.
     if (drive.hasGap) await this.options.deps.owners?.release(this.path);
+
     if ((await drive.missing()) !== null) {
       this.isMissing = true;
       this.takeOffline(); // first, so that nothing is written to what is in its place
       await this.explainLoss();
       return true;
     }
+
     if (!(await drive.wantsReopening())) return false;
     const servedMs = this.options.deps.clock.elapsedMs() - this.attachedMs;
     if (servedMs < this.reopenMs) return false;
+
     this.reopenMs = servedMs > REOPEN_MS_MAX ? REOPEN_MS_MIN : Math.min(REOPEN_MS_MAX, 2 * this.reopenMs);
     this.warn(`${this.endpoint} is rejecting writes and is being reopened`);
     return true;
@@ -212,8 +224,10 @@ export class DriveSlot implements OpenedDrive {
   private async detach(drive: LocalDrive): Promise<void> {
     this.takeOffline();
     if (!this.guard.isIdle) return;
+
     await drive.abandon();
     await this.options.deps.owners?.release(this.path);
+
     this.guard.leaveEmpty();
     this.drive = null;
     this.isDetaching = false;
@@ -226,12 +240,14 @@ export class DriveSlot implements OpenedDrive {
     const { deps, place, format, position } = this.options;
     const { clock, owners } = deps;
     if (this.backoffMs > 0 && clock.elapsedMs() - this.triedMs < this.backoffMs) return;
+
     await owners?.release(place.path); // the lock may be on the directory underneath a newer mount
     const claim = (await owners?.take(place.path)) ?? "ours";
     if (typeof claim === "object") {
       this.refuse({ reason: inUse(["it"], claim.heldBy), advice: "" });
       return;
     }
+
     const root = await inspectRoot(place);
     const verdict = classifyDrive(root.reading, format, position);
     const wasEmpty = this.wasEmpty;
@@ -240,6 +256,7 @@ export class DriveSlot implements OpenedDrive {
       await owners?.release(place.path);
       return; // wait one more poll, because a mount may be in progress
     }
+
     const used = await useDrive(deps, root, verdict, await this.poolFor(verdict));
     this.triedMs = clock.elapsedMs();
     if (used.drive === null) {
@@ -249,6 +266,7 @@ export class DriveSlot implements OpenedDrive {
       this.refuse(used.fault);
       return;
     }
+
     await this.attach(used, used.drive);
   }
 
@@ -283,6 +301,7 @@ export class DriveSlot implements OpenedDrive {
     this.isMissing = false;
     this.backoffMs = 0;
     this.attachedMs = this.options.deps.clock.elapsedMs();
+
     try {
       await this.options.set.arrives(this, { drive, isReplaced });
     } catch (error) {
@@ -290,9 +309,11 @@ export class DriveSlot implements OpenedDrive {
       await drive.abandon();
       throw error;
     }
+
     this.isAttaching = true;
     this.guard.attach(drive);
     this.isAttaching = false;
+
     const news = isReplaced ? "is online and is being rebuilt from the other drives" : "is back online";
     this.options.log.info("drive online", { message: `${this.endpoint} ${news}` });
     await this.options.set.arrived(this, { drive, isReplaced });
@@ -309,8 +330,11 @@ export class DriveSlot implements OpenedDrive {
       this.why = null;
       if (!this.isAttaching) log.info("drive online", { message: `${this.endpoint} is back online` });
       onOnline();
-    } else if (cause?.detail["isMissing"] === true) this.isMissing = true;
-    else if (!this.isDetaching) log.warn("drive state", { endpoint: this.endpoint, state });
+    } else if (cause?.detail["isMissing"] === true) {
+      this.isMissing = true;
+    } else if (!this.isDetaching) {
+      log.warn("drive state", { endpoint: this.endpoint, state });
+    }
   }
 
   private warn(message: string): void {

@@ -69,14 +69,13 @@ async function adviceForMissing({ disk, path, above }: Root, slot: SlotFacts, ma
 
   const lastMount = slot.last?.mountPoint ?? "";
   const isStillMounted = lastMount !== "" && (await mountAt(disk, above))?.mountPoint === lastMount;
-  if (isStillMounted && isAllowed)
+  if (isStillMounted && isAllowed) {
     return `Run \`${create}\` and it is rebuilt from the other drives, without a restart.`;
+  }
 
   const ifNotMounted = "Mount the drive. If it is not on a disk of its own, create the directory";
-  return (
-    mountAgain(slot) ??
-    (isAllowed ? `${ifNotMounted}. ${REBUILT}` : `${ifNotMounted} and start with --allow-root-drive.`)
-  );
+  const advice = isAllowed ? `${ifNotMounted}. ${REBUILT}` : `${ifNotMounted} and start with --allow-root-drive.`;
+  return mountAgain(slot) ?? advice;
 }
 
 /** The advice for a drive that is known to have had a mount; null = it is not known to. */

@@ -40,8 +40,9 @@ export interface ParsedFormat {
 type Json = Readonly<Record<string, unknown>>;
 
 function asObject(value: unknown, what: string): Json {
-  if (typeof value !== "object" || value === null || Array.isArray(value))
+  if (typeof value !== "object" || value === null || Array.isArray(value)) {
     throw new FormatError(`format.json: ${what} is missing`);
+  }
   return value as Json;
 }
 
@@ -58,12 +59,16 @@ export function parseFormat(bytes: Uint8Array): ParsedFormat {
   } catch (cause) {
     throw new FormatError("format.json: not JSON", { cause });
   }
+
   const json = asObject(root, "the document");
   if (json["version"] !== "1") throw new FormatError(`format.json: version ${String(json["version"])} is not known`);
+
   const kind = json["format"];
   if (kind === "fs") throw new OldModeError(FILE_SYSTEM_MODE);
-  if (kind !== "xl" && kind !== "xl-single")
+  if (kind !== "xl" && kind !== "xl-single") {
     throw new FormatError(`format.json: format ${String(kind)} is not erasure-coded`);
+  }
+
   const deploymentId = asText(json["id"], "the deployment id");
   const xl = asObject(json["xl"], "xl");
   const parsed = xl["version"] === "1" ? fromVersion1(deploymentId, xl) : fromSets(deploymentId, xl);
@@ -73,14 +78,18 @@ export function parseFormat(bytes: Uint8Array): ParsedFormat {
 
 function fromSets(deploymentId: string, xl: Json): ParsedFormat {
   const version = xl["version"];
-  if (version !== "2" && version !== "3")
+  if (version !== "2" && version !== "3") {
     throw new FormatError(`format.json: xl version ${String(version)} is not known`);
+  }
+
   const sets = xl["sets"];
   if (!Array.isArray(sets)) throw new FormatError("format.json: sets are missing");
+
   const distribution = asText(xl["distributionAlgo"], "the distribution algorithm");
   if (distribution !== "SIPMOD+PARITY" && distribution !== "SIPMOD" && distribution !== "CRCMOD") {
     throw new FormatError(`format.json: distribution ${distribution} is not known`);
   }
+
   const driveId = asText(xl["this"], "this drive's id");
   return { format: { deploymentId, driveId, sets: sets.map(asIds), distribution }, version: version === "2" ? 2 : 3 };
 }
@@ -100,15 +109,18 @@ function asIds(value: unknown): string[] {
 export function validateFormat(format: DriveFormat, isSingle = isSingleDrive(format)): void {
   const { sets, deploymentId, driveId } = format;
   if (!isUuidText(deploymentId)) throw new FormatError("format.json: the deployment id is not a UUID");
+
   const setSize = sets[0]?.length ?? 0;
   if (setSize === 0) throw new FormatError("format.json: no drives");
   if (sets.some((set) => set.length !== setSize)) throw new FormatError("format.json: sets of different sizes");
   if (isSingle && !isSingleDrive(format)) throw new FormatError("format.json: a single drive with more than one drive");
+
   const ids = sets.flat();
   if (!ids.every(isUuidText)) throw new FormatError("format.json: a drive id is not a UUID");
   if (new Set(ids).size !== ids.length) throw new FormatError("format.json: a drive occurs twice");
-  if (driveId === OFFLINE_DRIVE_ID || !ids.includes(driveId))
+  if (driveId === OFFLINE_DRIVE_ID || !ids.includes(driveId)) {
     throw new FormatError("format.json: this drive is not in its sets");
+  }
 }
 
 function isSingleDrive(format: DriveFormat): boolean {
@@ -173,7 +185,8 @@ export type DriveVerdict =
   /** The drive belongs to another deployment or position. It is left untouched, and a warning is logged. */
   | {
       readonly kind: "refused";
-      readonly reason: string /** Its position, if it is another. */;
+      readonly reason: string;
+      /** Its position, if it is another. */
       readonly belongsAt: number | null;
     };
 
@@ -190,20 +203,22 @@ export function classifyFormats(readings: readonly FormatReading[], setSize: num
   const total = readings.length;
   const unformatted = readings.filter(({ kind }) => kind === "unformatted").length;
   if (unformatted === total) return { kind: "fresh" };
+
   for (const reading of readings) {
     const reason = reading.kind === "format" ? layoutMismatch(reading.format, total, setSize) : null;
     if (reason !== null) return { kind: "fatal", reason };
   }
+
   const formatQuorum = Math.floor(total / 2) + 1;
   if (unformatted >= formatQuorum) return { kind: "wait", reason: `${unformatted} of ${total} drives are unformatted` };
+
   const reference = mostCommon(readings);
   const needed = Math.max(1, Math.floor(total / 2));
   if (reference === null || reference.count < needed) {
-    return {
-      kind: "wait",
-      reason: `${reference?.count ?? 0} of ${total} drives agree on a format, ${needed} are needed`,
-    };
+    const reason = `${reference?.count ?? 0} of ${total} drives agree on a format, ${needed} are needed`;
+    return { kind: "wait", reason };
   }
+
   const drives = readings.map((reading, position) => classifyDrive(reading, reference.format, position));
   return { kind: "ready", reference: reference.format, drives };
 }
@@ -211,10 +226,10 @@ export function classifyFormats(readings: readonly FormatReading[], setSize: num
 function layoutMismatch(format: DriveFormat, total: number, setSize: number): string | null {
   const drives = format.sets.length * (format.sets[0]?.length ?? 0);
   if (drives !== total) return `format.json describes ${drives} drives, the command line ${total}`;
+
   const found = format.sets[0]?.length ?? 0;
-  return found === setSize
-    ? null
-    : `format.json describes sets of ${found} drives, the command line sets of ${setSize}: set MINIO_ERASURE_SET_DRIVE_COUNT=${found}`;
+  if (found === setSize) return null;
+  return `format.json describes sets of ${found} drives, the command line sets of ${setSize}: set MINIO_ERASURE_SET_DRIVE_COUNT=${found}`;
 }
 
 function layoutKey(format: DriveFormat): string {
@@ -230,8 +245,11 @@ function mostCommon(readings: readonly FormatReading[]): { format: DriveFormat; 
     entry.count++;
     counts.set(key, entry);
   }
+
   let best: { format: DriveFormat; count: number } | null = null;
-  for (const entry of counts.values()) if (best === null || entry.count > best.count) best = entry;
+  for (const entry of counts.values()) {
+    if (best === null || entry.count > best.count) best = entry;
+  }
   return best;
 }
 
@@ -240,13 +258,16 @@ export function classifyDrive(reading: FormatReading, reference: DriveFormat, po
   if (reading.kind === "offline") return { kind: "offline" };
   if (reading.kind === "unformatted") return { kind: "heal", format: formatAt(reference, position) };
   if (reading.kind === "corrupt") return { kind: "refused", reason: reading.reason, belongsAt: null };
+
   const { format } = reading;
   if (format.deploymentId !== reference.deploymentId) {
     const reason = `it belongs to another deployment, ${format.deploymentId}, and these drives to ${reference.deploymentId}`;
     return { kind: "refused", reason, belongsAt: null };
   }
-  if (layoutKey(format) !== layoutKey(reference))
+  if (layoutKey(format) !== layoutKey(reference)) {
     return { kind: "refused", reason: "it belongs to another pool", belongsAt: null };
+  }
+
   const own = positionOf(reference, format.driveId);
   if (own !== position) return { kind: "refused", reason: "it is in the position of another drive", belongsAt: own };
   return { kind: "accepted", format };

@@ -18,9 +18,11 @@ export async function formatRefusal(
   roots: readonly Root[],
 ): Promise<["NotMounted" | "WrongDrive", string] | null> {
   const own = roots.filter(({ remote = null }) => remote === null);
+
   // Data written to a mount point would be hidden by the next mount, or fill the system's disk.
   const why = allowRootDrive ? null : await whyNotMounted(own);
   if (why !== null) return ["NotMounted", why];
+
   for (const root of own) {
     const nesting = await nestingOf(root);
     if (nesting !== null) return ["WrongDrive", `${root.endpoint} cannot be formatted: ${nesting}`];
@@ -31,15 +33,19 @@ export async function formatRefusal(
 /** An error message that lists the unformatted drives on the root file system; null = the drives may be formatted. */
 export async function whyNotMounted(roots: readonly Root[]): Promise<string | null> {
   const existing: Root[] = [];
-  // A directory that contains a system directory was being formatted when a start was interrupted.
-  for (const root of roots)
-    if (root.mount === "root" && (await root.disk.run([step.stat(`${root.path}/${SYSTEM_BUCKET}`)])).error !== 0)
-      existing.push(root);
+  for (const root of roots) {
+    if (root.mount !== "root") continue;
+    // A directory that contains a system directory was being formatted when a start was interrupted.
+    const system = await root.disk.run([step.stat(`${root.path}/${SYSTEM_BUCKET}`)]);
+    if (system.error !== 0) existing.push(root);
+  }
+
   if (existing.length > 0) {
     const which = existing.map(({ endpoint }) => endpoint).join(", ");
     const explanation = `on the root file system and not formatted: ${which}. Are these drives mounted? Nothing was written`;
     return `${explanation}. Mount them and start again. To store data there anyway, start with --allow-root-drive (or MINIO_CI_CD=1), or name directories that do not exist yet, which will be created`;
   }
+
   // For example `/mnt/disk1/data`, each in its own empty directory. New sibling directories are taken to be a test
   // setup.
   const below = roots.filter(({ mount }) => mount === "below empty folder");
@@ -55,12 +61,16 @@ export async function whyNotMounted(roots: readonly Root[]): Promise<string | nu
 export async function finishFormats(roots: readonly Root[]): Promise<boolean> {
   const reference = roots.map(({ reading }) => reading).find((reading) => reading.kind === "format");
   if (reference === undefined) return false;
+
   let isChanged = false;
   for (const [position, root] of roots.entries()) {
     if (root.reading.kind !== "unformatted" || root.remote != null) continue;
     const prepared = [...(await preparedFormats(root))];
     const own = prepared.find(([, found]) => classifyDrive(found, reference.format, position).kind === "accepted");
-    if (own !== undefined) isChanged = (await root.disk.run(takeFormat(root.path, own[0]))).error === 0 || isChanged;
+    if (own === undefined) continue;
+
+    const { error } = await root.disk.run(takeFormat(root.path, own[0]));
+    if (error === 0) isChanged = true;
   }
   return isChanged;
 }
@@ -87,6 +97,7 @@ export async function prepareFormats(options: NewPool, roots: readonly Root[]): 
     const format = present(formats[i], "a format for every drive");
     return { root, format, tmp: tmpFormat(rng, root.path) };
   });
+
   for (const [i, one] of fresh.entries()) {
     const why = await prepare(options, one);
     if (why === null) continue;
@@ -102,6 +113,7 @@ export async function prepare(
   { root, format, tmp }: Fresh,
 ): Promise<string | null> {
   if (root.remote != null) return await root.remote.prepareFormat(format);
+
   const make = root.device < 0 ? [step.mkdirPath(root.path, root.above)] : [];
   const writing = root.disk.run([...make, ...prepareFormat(root.path, tmp, format), step.syncfs(root.path)]);
   const written = await whileResponsive(root.disk, clock, writing);

@@ -26,7 +26,9 @@ export interface NewPoolName {
 export function derivedFormat(name: NewPoolName, setCount: number, setSize: number): DriveFormat {
   let position = 0;
   const nextId = (): string => {
-    const input = JSON.stringify([name.deploymentId, name.argument, name.generation, setSize, position++]);
+    const input = JSON.stringify([name.deploymentId, name.argument, name.generation, setSize, position]);
+    position++;
+
     const hex = createHash("sha256").update(input).digest("hex");
     const groups = [hex.slice(0, 8), hex.slice(8, 12), DERIVED_VERSION + hex.slice(13, 16), `a${hex.slice(17, 20)}`];
     return [...groups, hex.slice(20, 32)].join("-");
@@ -56,6 +58,7 @@ export async function formatOwnDrives(
   const empty = ownEmptyDrives(roots);
   const refusal = await formatRefusal(options, empty);
   if (refusal !== null) throw new StartError(...refusal);
+
   for (const root of empty) {
     const tmp = tmpFormat(options.rng, root.path);
     const why = await prepare(options, { root, format: formatAt(reference, roots.indexOf(root)), tmp });

@@ -10,23 +10,28 @@ import { namesIn, type Place, parentOf } from "./drive-root.ts";
 export async function nestingOf({ disk, path }: Pick<Place, "disk" | "path">): Promise<string | null> {
   const isDrive = async (folder: string): Promise<boolean> =>
     (await disk.run([step.stat(`${folder}/${SYSTEM_BUCKET}/format.json`)])).error === 0;
+
   for (let above = path; above !== "/"; ) {
     above = parentOf(above);
     if (await isDrive(above)) return `it is inside the drive ${above}: name that drive, or a directory outside of it`;
   }
-  for (const name of (await namesIn(disk, path)) ?? [])
-    if (await isDrive(`${path}/${name}`))
+
+  for (const name of (await namesIn(disk, path)) ?? []) {
+    if (await isDrive(`${path}/${name}`)) {
       return `it is not a drive but contains drives, such as ${path}/${name}: name those, or another directory`;
+    }
+  }
   return null;
 }
 
 /** Two of these absolute paths of which the first contains the second; null = there are none. */
 export function nestedPaths(paths: readonly string[]): readonly [string, string] | null {
   const all = new Set(paths);
-  for (const path of paths)
+  for (const path of paths) {
     for (let above = path; above !== "/"; ) {
       above = parentOf(above);
       if (all.has(above)) return [above, path];
     }
+  }
   return null;
 }

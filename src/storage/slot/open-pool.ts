@@ -41,6 +41,7 @@ export interface OpenPoolOptions extends DriveDeps {
   readonly deploymentId: string | null;
   readonly disk: SharedDisk;
 }
+
 /** A drive's location and what was found there. */
 export interface OpenedPlace extends Place {
   /** Null = the drive cannot be used now. */
@@ -54,6 +55,7 @@ export interface OpenedPlace extends Place {
   /** Set if opening timed out but may still complete. A drive that opens late is closed again before this resolves. */
   readonly opening: Promise<void> | null;
 }
+
 export interface OpenedPool {
   readonly format: DriveFormat;
   /** Drives by position; null = the drive cannot be used now. */
@@ -77,8 +79,9 @@ export async function inspectPool(options: Omit<OpenPoolOptions, "deploymentId">
   for (;;) {
     const seen = await inspectOnce(options);
     if (!("why" in seen)) return seen;
-    if (options.others === undefined)
+    if (options.others === undefined) {
       throw new StartError("NoQuorum", `${seen.why}; bring more of the drives back and start again`);
+    }
     await options.others.wait(seen.why);
   }
 }
@@ -94,13 +97,16 @@ export async function inspectOnce(options: Omit<OpenPoolOptions, "deploymentId">
   const roots = await inspectRoots(options);
   refuseTwice(roots);
   if (await finishFormats(roots)) return await inspectOnce(options);
+
   const readings = roots.map((root) => root.reading);
   const verdict = classifyFormats(readings, options.setSize);
-  if (verdict.kind === "fatal")
+  if (verdict.kind === "fatal") {
     throw new StartError(
       "BadFormat",
       `${options.endpoints[0]}…: ${verdict.reason}: pass the deployment's original arguments, with the drives in the same order`,
     );
+  }
+
   if (verdict.kind === "fresh") await refuseFresh(options, roots);
   return verdict.kind === "wait" ? { roots, why: `${verdict.reason}${problemsOf(roots)}` } : { roots, verdict };
 }
@@ -112,6 +118,7 @@ async function inspectRoots(options: Omit<OpenPoolOptions, "deploymentId">): Pro
       const remote = options.others?.remote(endpoint) ?? null;
       const place = { endpoint, path, disk: options.disk.lane(), remote };
       if (remote !== null) return await inspectRoot(place);
+
       const isUnresponsive = options.owners?.isUnresponsive(path) === true;
       const inspected = isUnresponsive ? null : whileResponsive(place.disk, options.clock, inspectRoot(place));
       return (await inspected) ?? unreadable(place, { isUnresponsive: true });
@@ -129,6 +136,7 @@ export async function openPool(options: OpenPoolOptions, seen?: SeenPool): Promi
     await options.others.wait(formatted);
     ({ roots, verdict } = await inspectPool(options));
   }
+
   const reference = verdict.reference;
   if (options.deploymentId !== null && options.deploymentId !== reference.deploymentId) {
     throw new StartError(
@@ -136,12 +144,13 @@ export async function openPool(options: OpenPoolOptions, seen?: SeenPool): Promi
       `the drives ${options.endpoints[0]}… belong to deployment ${reference.deploymentId}, the first pool to ${options.deploymentId}: check the order and the paths of the arguments`,
     );
   }
+
   const rebuildable = await rebuildableSets(roots, verdict.drives, options.setSize);
   const used: Opening[] = [];
-  for (const [i, verdictOfOne] of verdict.drives.entries())
-    used.push(
-      await use(options, roots[i] as Root, verdictOfOne, rebuildable[Math.floor(i / options.setSize)] as boolean),
-    );
+  for (const [i, verdictOfOne] of verdict.drives.entries()) {
+    const isRebuildable = rebuildable[Math.floor(i / options.setSize)] as boolean;
+    used.push(await use(options, roots[i] as Root, verdictOfOne, isRebuildable));
+  }
   return opened(options, reference, roots, used);
 }
 
@@ -158,12 +167,14 @@ async function rebuildableSets(
       sets.push(true);
       continue;
     }
+
     const marks = own.map(async ({ kind }, i) => {
       const { disk, path, remote } = roots[first + i] as Root;
       if (remote != null) return kind === "accepted";
       return kind === "accepted" && !(await isMarkedForRebuild(disk, path));
     });
-    sets.push(canRebuild((await Promise.all(marks)).filter(Boolean).length, setSize));
+    const intact = (await Promise.all(marks)).filter(Boolean).length;
+    sets.push(canRebuild(intact, setSize));
   }
   return sets;
 }
@@ -180,6 +191,7 @@ function opened(
 ): OpenedPool {
   const open = roots.filter((_, i) => used[i]?.hasOpenBuckets === true);
   if (open.length > 0) warn(openDrivesText(open.map(({ path }) => path)));
+
   const places = roots.map(({ endpoint, path, disk, remote = null }, i): OpenedPlace => {
     const { drive, device, fault, record, opening } = used[i] as Opening;
     return { endpoint, path, disk, remote, drive, device, fault, record, opening };
@@ -197,45 +209,53 @@ async function use(
 ): Promise<Opening> {
   if (root.remote != null) {
     // The drive's own node logs this too. Log it here with both positions: the operator may have swapped the hosts.
-    if (verdict.kind === "refused")
+    if (verdict.kind === "refused") {
       options.warn(`${root.endpoint} is not used: ${refusalText(root, verdict, options)}`);
+    }
     return { ...unused(null), opening: null };
   }
+
   const opening = root.isUnresponsive
     ? null
     : useDrive(options, root, verdict, { endpoints: options.endpoints, isStarting: true, canRebuild: isRebuildable });
   const used = opening === null ? null : await whileResponsive(root.disk, options.clock, opening);
+
   const fault = used === null ? UNRESPONSIVE : used.fault;
   if (fault !== null) options.warn(faultText(root.endpoint, fault));
   if (used !== null) return { ...used, opening: null };
+
   const end = opening?.then(({ drive }) => drive?.close()) ?? null;
   return { ...unused(UNRESPONSIVE), opening: end };
 }
 
 /** Lists why drives could not be read, for the end of a message. */
 function problemsOf(roots: readonly Root[]): string {
-  const reasons = roots.flatMap(({ endpoint, isUnresponsive, problem, reading, mount, device }) => {
-    const isAbsent =
-      device < 0 && reading.kind === "unformatted" ? "the directory does not exist: is the drive mounted?" : null;
-    const isEmpty = mount === "root" ? "it is empty and on the root file system: is the drive mounted?" : null;
-    const explanation = isUnresponsive ? "it is not responding" : (problem ?? isAbsent ?? isEmpty);
-    const why = reading.kind === "corrupt" ? reading.reason : explanation;
-    return why === null ? [] : [`${endpoint}: ${why}`];
+  const reasons = roots.flatMap((root) => {
+    const why = problemOf(root);
+    return why === null ? [] : [`${root.endpoint}: ${why}`];
   });
   return reasons.length === 0 ? "" : `; ${reasons.join("; ")}`;
+}
+
+function problemOf({ isUnresponsive, problem, reading, mount, device }: Root): string | null {
+  if (reading.kind === "corrupt") return reading.reason;
+  if (isUnresponsive) return "it is not responding";
+  if (problem !== null) return problem;
+  if (device < 0 && reading.kind === "unformatted") return "the directory does not exist: is the drive mounted?";
+  return mount === "root" ? "it is empty and on the root file system: is the drive mounted?" : null;
 }
 
 function refuseTwice(roots: readonly Root[]): void {
   const seen = new Map<string, string>();
   for (const root of roots) {
     if (root.device < 0) continue;
+
     const name = `${root.device}:${root.inode}`;
     const other = seen.get(name);
-    if (other !== undefined)
-      throw new StartError(
-        "SameDriveTwice",
-        `${root.endpoint} and ${other} are the same directory: name each drive once`,
-      );
+    if (other !== undefined) {
+      const explanation = `${root.endpoint} and ${other} are the same directory: name each drive once`;
+      throw new StartError("SameDriveTwice", explanation);
+    }
     seen.set(name, root.endpoint);
   }
 }
@@ -254,8 +274,10 @@ async function refuseFresh(deps: DriveDeps, roots: readonly Root[]): Promise<voi
 async function formatPool(options: OpenPoolOptions, roots: readonly Root[]): Promise<OpenedPool | string> {
   const first = present(roots[0], "a first drive");
   if (first.remote != null) return `all drives are empty, and the node of ${first.endpoint} formats them`;
+
   const fresh = await prepareFormats(options, roots);
   if (typeof fresh === "string") return fresh;
+
   const used: Opening[] = [];
   for (const one of fresh) used.push(await openFresh(options, one));
   return opened(options, present(fresh[0], "a first drive").format, roots, used);
@@ -263,13 +285,15 @@ async function formatPool(options: OpenPoolOptions, roots: readonly Root[]): Pro
 
 async function openFresh(options: OpenPoolOptions, { root, format, tmp }: Fresh): Promise<Opening> {
   if (root.remote != null) return { ...unused(null), opening: null }; // its own node renames the format into place
-  const opening = (async (): Promise<Used> => {
+
+  const finish = async (): Promise<Used> => {
     const { error } = await root.disk.run(takeFormat(root.path, tmp));
     if (error !== 0) return unused(await whyNot(root, error));
     const there = root.device < 0 ? await inspectRoot(root) : root;
     return there.device < 0 ? unused(there.problem ?? "it is gone") : await open(options, there, format, false);
-  })();
-  const opened = await whileResponsive(root.disk, options.clock, opening.then(boxed));
+  };
+
+  const opened = await whileResponsive(root.disk, options.clock, finish().then(boxed));
   const why = opened === null ? "it is not responding" : (opened.value.fault?.reason ?? null);
   if (opened === null || why !== null) throw new StartError("NoAccess", `${root.endpoint} cannot be formatted: ${why}`);
   return { ...opened.value, opening: null };

@@ -141,16 +141,19 @@ export function refusalText(
 async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat, pool: Pool): Promise<Used> {
   const refusal = await emptyFault(deps, found, pool);
   if (refusal !== null) return unused(refusal);
+
   const isAbsent = found.device < 0;
   if (isAbsent) await found.disk.run([step.mkdirPath(found.path, found.above)]);
   const root = isAbsent ? await inspectRoot(found) : found;
   if (root.device < 0) return unused(root.problem ?? "its directory cannot be created");
+
   try {
     await markRebuild(root.disk, root.path);
   } catch (error) {
     if (!(error instanceof RebuildMarkError)) throw error;
     return unused(`it is empty and cannot be written: ${await whyNot(root, Number(error.detail["error"]))}`);
   }
+
   const tmp = tmpFormat(deps.rng, root.path);
   const { error } = await root.disk.run([...prepareFormat(root.path, tmp, format), ...takeFormat(root.path, tmp)]);
   if (error !== 0) return unused(`it is empty and cannot be written: ${await whyNot(root, error)}`);
@@ -163,6 +166,7 @@ async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat
 export function tmpFormat(rng: Rng, path: string): string {
   return `${path}/${SYSTEM_BUCKET}/${rng.uuid()}`;
 }
+
 /** The steps that write and fsync format.json under the temporary name `tmp`. */
 export function prepareFormat(path: string, tmp: string, format: DriveFormat): readonly Step[] {
   return [
@@ -170,6 +174,7 @@ export function prepareFormat(path: string, tmp: string, format: DriveFormat): r
     step.writeFile(tmp, serializeFormat(format), { exclusive: true, sync: true }),
   ];
 }
+
 /** The steps that durably rename the temporary file to format.json. */
 export function takeFormat(path: string, tmp: string): readonly Step[] {
   return [step.rename(tmp, `${path}/${SYSTEM_BUCKET}/format.json`), step.syncfs(path)];
@@ -179,16 +184,21 @@ export function takeFormat(path: string, tmp: string): readonly Step[] {
 export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isReplaced: boolean): Promise<Used> {
   assert(root.device >= 0, "an opened drive was inspected");
   await root.disk.run([step.unrelatedChildren(root.path)]); // makes the file system place buckets apart from each other
+
   const { rng, clock, syncs, owners, index, commitLog, warn } = deps;
   const claim = await owners?.take(root.path); // only a folder that was just created is not ours yet
   if (typeof claim === "object") return unused(inUse(["it"], claim.heldBy));
+
   if (commitLog?.reservesSpace === true) await releaseStartSpace(root.disk, root.path);
   const guard = (await owners?.mark(root.path)) ?? [];
   if (typeof guard === "number") return unused(`its owner file cannot be written: ${await whyNot(root, guard)}`);
+
   const stillOpen = await closeSystemFolder(root.disk, root.path);
   if (stillOpen !== null) warn(stillOpen);
-  if (owners?.isTakeover(root.path) === true && (await detachLog(root.disk, root.path)) !== 0)
+  if (owners?.isTakeover(root.path) === true && (await detachLog(root.disk, root.path)) !== 0) {
     return unused("its commit log, which another process may still write to, cannot be copied");
+  }
+
   const identity = deps.identify === undefined ? null : await deps.identify(root.disk, root.path);
   const drive = await LocalDrive.open({
     guard,
@@ -205,12 +215,13 @@ export async function open(deps: DriveDeps, root: Root, format: DriveFormat, isR
     ...(commitLog === undefined ? {} : { log: commitLog }),
     warn,
   });
-  if (drive.ok) {
-    await drive.value.remember();
-    const isOpen = await hasOpenBuckets(root.disk, root.path);
-    const record = identity?.record ?? null;
-    return { drive: drive.value, isReplaced, fault: null, record, device: root.device, hasOpenBuckets: isOpen };
+  if (!drive.ok) {
+    const errno = drive.error.detail["errno"];
+    return unused(`${drive.error.message}${typeof errno === "number" ? `: ${await whyNot(root, errno)}` : ""}`);
   }
-  const errno = drive.error.detail["errno"];
-  return unused(`${drive.error.message}${typeof errno === "number" ? `: ${await whyNot(root, errno)}` : ""}`);
+
+  await drive.value.remember();
+  const isOpen = await hasOpenBuckets(root.disk, root.path);
+  const record = identity?.record ?? null;
+  return { drive: drive.value, isReplaced, fault: null, record, device: root.device, hasOpenBuckets: isOpen };
 }
