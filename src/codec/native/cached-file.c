@@ -37,6 +37,7 @@ static bool is_present(const char *path, uint64_t root_bytes) {
     static const char system[] = "/.minio.sys";
     char present[PATH_MAX];
     if (root_bytes + sizeof system > sizeof present) return false;
+
     memcpy(present, path, root_bytes);
     memcpy(present + root_bytes, system, sizeof system);
     return access(present, F_OK) == 0;
@@ -44,16 +45,19 @@ static bool is_present(const char *path, uint64_t root_bytes) {
 
 SHERD_API int64_t sherd_read_cached(const char *path, uint8_t *into, uint64_t room, uint64_t root_bytes) {
     if (atomic_load_explicit(&cached_open_is_unknown, memory_order_relaxed)) return -EAGAIN;
+
     const int fd = open_cached(path);
     if (fd < 0) {
         if (errno == ENOENT || errno == ENOTDIR) {
             const int absent = errno;
             return is_present(path, root_bytes) ? -absent : -EAGAIN;
         }
-        if (errno != EAGAIN)
+        if (errno != EAGAIN) {
             atomic_store_explicit(&cached_open_is_unknown, errno == ENOSYS || errno == EINVAL, memory_order_relaxed);
+        }
         return -EAGAIN;
     }
+
     int64_t size = 0;
     for (;;) { /* until a read at the end of the file returns nothing */
         const struct iovec rest = {into + size, room - (uint64_t)size};
@@ -65,6 +69,7 @@ SHERD_API int64_t sherd_read_cached(const char *path, uint8_t *into, uint64_t ro
         }
         size += got;
     }
+
     close(fd);
     return size;
 }

@@ -80,8 +80,7 @@ SHERD_API int32_t sherd_aead_open(const void *stream, const uint8_t *aad, uint64
 SHERD_API int32_t sherd_dare_seal(const void *stream, const uint8_t *in, uint64_t bytes, uint8_t *out, uint32_t first,
                                   uint32_t is_last);
 /* Decrypts packages, in place if `out` is `in`. Returns 0, or -1 for a package that is wrong, of which no plaintext
-   is written. The first package that a stream sees fixes version, cipher and, in DARE
-   2.0, the nonce of the others. */
+   is written. The first package that a stream sees fixes version, cipher and, in DARE 2.0, the nonce of the others. */
 SHERD_API int32_t sherd_dare_open(void *stream, const uint8_t *in, uint64_t bytes, uint8_t *out, uint32_t first,
                                   uint32_t is_last);
 

@@ -33,10 +33,12 @@ static uint32_t saved_registers(void) {
 static enum sherd_isa best_isa(void) {
     uint32_t eax, ebx, ecx, edx;
     if (!__get_cpuid(1, &eax, &ebx, &ecx, &edx) || !(ecx & OSXSAVE)) return ISA_PORTABLE;
+
     const uint32_t saved = saved_registers();
     if (!__get_cpuid_count(7, 0, &eax, &ebx, &ecx, &edx)) return ISA_PORTABLE;
     if ((saved & XCR0_YMM) != XCR0_YMM || !(ebx & AVX2)) return ISA_PORTABLE;
     if (!(ecx & GFNI)) return ISA_AVX2;
+
     const uint32_t needed = AVX512_F_DQ_BW_VL | BMI2;
     if ((saved & XCR0_ZMM) != XCR0_ZMM || (ebx & needed) != needed) return ISA_AVX2_GFNI;
     return ISA_AVX512_GFNI;

@@ -1,4 +1,4 @@
-/* cpu.h — the instruction ISAs, and the macros that compile code for one of them. Internal to the library. */
+/* cpu.h — the instruction sets (ISAs), and the macros that compile code for one of them. Internal to the library. */
 #pragma once
 #include <stdint.h>
 

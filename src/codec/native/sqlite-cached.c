@@ -33,6 +33,7 @@ struct file_methods;
 struct file {
     const struct file_methods *methods;
 };
+
 struct file_methods {
     int version;
     int (*close)(struct file *);
@@ -41,6 +42,7 @@ struct file_methods {
     int (*fetch)(struct file *, int64_t, int, void **);
     int (*unfetch)(struct file *, int64_t, void *);
 };
+
 struct vfs {
     int version, file_bytes, path_bytes_max;
     struct vfs *next;
@@ -49,6 +51,7 @@ struct vfs {
     int (*open)(struct vfs *, const char *, struct file *, int, int *);
     void (*others[15])(void); /* the functions of version 1 to 3 */
 };
+
 /* SQLite's table of functions for extensions. All its members have the size of a pointer. */
 struct routines {
     void (*before[141])(void);
@@ -83,6 +86,7 @@ static bool is_end(int fd, int64_t offset) {
 static int cached_read(struct file *file, void *into, int bytes, int64_t offset) {
     const struct more *more = more_of(file);
     if (!is_only_cached || more->fd < 0) return known_methods->read(file, into, bytes, offset);
+
     const struct iovec piece = {into, (size_t)bytes};
     const ssize_t got = preadv2(more->fd, &piece, 1, (off_t)offset, RWF_NOWAIT);
     if (got == bytes) return SQLITE_OK;
@@ -91,6 +95,7 @@ static int cached_read(struct file *file, void *into, int bytes, int64_t offset)
         memset((char *)into + got, 0, (size_t)(bytes - got));
         return SQLITE_IOERR_SHORT_READ;
     }
+
     missed.fd = more->fd;
     missed.offset = offset;
     missed.bytes = bytes;
@@ -118,10 +123,11 @@ static int cached_open(struct vfs *self, const char *path, struct file *file, in
     (void)self;
     struct more *more = more_of(file);
     *more = (struct more){-1};
+
     const int result = below->open(below, path, file, flags, opened);
-    if (result != SQLITE_OK || path == NULL || (flags & (SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_WAL)) == 0 ||
-        file->methods->version < 3)
-        return result;
+    if (result != SQLITE_OK || path == NULL) return result;
+    if ((flags & (SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_WAL)) == 0 || file->methods->version < 3) return result;
+
     if (known_methods == NULL) {
         known_methods = file->methods;
         cached_methods = *known_methods;
@@ -129,6 +135,7 @@ static int cached_open(struct vfs *self, const char *path, struct file *file, in
         cached_methods.close = cached_close;
         cached_methods.fetch = no_fetch;
     }
+
     if (file->methods != known_methods) return result;
     more->fd = open(path, O_RDONLY | O_CLOEXEC);
     file->methods = &cached_methods;
@@ -140,8 +147,10 @@ SHERD_API int sherd_sqlite_cached(void *db, char **error, const void *api) {
     (void)error;
     const struct routines *sqlite = api;
     if (below != NULL) return SQLITE_OK_LOAD_PERMANENTLY;
+
     below = sqlite->vfs_find("unix-excl");
     if (below == NULL || below->version < 3 || below->file_bytes % (int)_Alignof(struct more) != 0) return SQLITE_ERROR;
+
     cached = *below;
     /* The library may be loaded twice into one process, so the name has to be unique. */
     snprintf(cached_name, sizeof cached_name, "sherd-%llx", (unsigned long long)(uintptr_t)&cached);
@@ -149,6 +158,7 @@ SHERD_API int sherd_sqlite_cached(void *db, char **error, const void *api) {
     cached.name = cached_name;
     cached.file_bytes = below->file_bytes + (int)sizeof(struct more);
     cached.open = cached_open;
+
     const int result = sqlite->vfs_register(&cached, 0);
     return result == SQLITE_OK ? SQLITE_OK_LOAD_PERMANENTLY : result;
 }

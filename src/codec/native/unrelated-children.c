@@ -19,6 +19,7 @@
 int mark_children_unrelated(const char *path) {
     const int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) return errno;
+
     struct statfs facts;
     int flags = 0; /* the kernel reads and writes an int here, though the header says long */
     int error = 0;
@@ -28,6 +29,7 @@ int mark_children_unrelated(const char *path) {
         flags |= EXT4_TOP_OF_HIERARCHY;
         if (ioctl(fd, FS_IOC_SETFLAGS, &flags) != 0) error = errno;
     }
+
     close(fd);
     return error;
 }

@@ -27,6 +27,7 @@ struct gcm_kernel {
                    const uint8_t *in, uint8_t *out, size_t bytes);
     void (*hash)(const struct ghash_key *key, uint64_t state[2], const uint8_t *data, size_t blocks);
 };
+
 /* The kernel for the ISA in use and for the instructions that the CPU has in addition. */
 const struct gcm_kernel *gcm_kernel_in_use(void);
 
@@ -34,6 +35,7 @@ const struct gcm_kernel *gcm_kernel_in_use(void);
 void aes_expand(const uint8_t key[AEAD_KEY_BYTES], struct aes_key *out);
 void aes_stream_portable(const struct aes_key *key, const uint8_t nonce[AEAD_NONCE_BYTES], uint32_t counter,
                          const uint8_t *in, uint8_t *out, size_t bytes);
+
 /* ghash.c */
 void ghash_expand(const uint8_t h[16], struct ghash_key *out);
 void ghash_portable(const struct ghash_key *key, uint64_t state[2], const uint8_t *data, size_t blocks);
@@ -42,6 +44,7 @@ struct gcm_key {
     struct aes_key aes;
     struct ghash_key hash;
 };
+
 void gcm_expand(const uint8_t key[AEAD_KEY_BYTES], struct gcm_key *out);
 
 /* Additional data: authenticated and not encrypted. */
@@ -49,6 +52,7 @@ struct aad {
     const uint8_t *data;
     size_t bytes;
 };
+
 void gcm_seal(const struct gcm_key *key, const uint8_t *nonce, struct aad aad, const uint8_t *in, size_t bytes,
               uint8_t *out, uint8_t *tag);
 /* Returns 1 if the message is authentic. Only then `out` is written; it may be `in`, or begin before it. */

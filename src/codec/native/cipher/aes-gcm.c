@@ -26,6 +26,7 @@ static void absorb(const struct gcm_kernel *kernel, const struct ghash_key *key,
                    size_t bytes) {
     const size_t whole = bytes / 16;
     kernel->hash(key, state, data, whole);
+
     if (bytes % 16) {
         uint8_t last[16] = {0};
         memcpy(last, data + 16 * whole, bytes % 16);
@@ -36,11 +37,13 @@ static void absorb(const struct gcm_kernel *kernel, const struct ghash_key *key,
 static void tag_of(const struct gcm_key *key, const uint8_t *nonce, struct aad aad, const uint8_t *sealed, size_t bytes,
                    uint8_t *tag) {
     const struct gcm_kernel *kernel = gcm_kernel_in_use();
-    uint64_t state[2] = {0},
-             lengths[2] = {__builtin_bswap64((uint64_t)aad.bytes * 8), __builtin_bswap64((uint64_t)bytes * 8)};
+    const uint64_t lengths[2] = {__builtin_bswap64((uint64_t)aad.bytes * 8), __builtin_bswap64((uint64_t)bytes * 8)};
+    uint64_t state[2] = {0};
+
     absorb(kernel, &key->hash, state, aad.data, aad.bytes);
     absorb(kernel, &key->hash, state, sealed, bytes);
     kernel->hash(&key->hash, state, (const uint8_t *)lengths, 1);
+
     const uint64_t big[2] = {__builtin_bswap64(state[1]), __builtin_bswap64(state[0])};
     kernel->stream(&key->aes, nonce, 1, (const uint8_t *)big, tag, AEAD_TAG_BYTES);
 }
@@ -56,6 +59,7 @@ int gcm_open(const struct gcm_key *key, const uint8_t *nonce, struct aad aad, co
     uint8_t expected[AEAD_TAG_BYTES];
     tag_of(key, nonce, aad, in, bytes, expected);
     if (!same_tag(expected, tag)) return 0;
+
     gcm_kernel_in_use()->stream(&key->aes, nonce, 2, in, out, bytes);
     return 1;
 }

@@ -9,14 +9,17 @@
 #include <string.h>
 
 typedef uint8_t plane __attribute__((vector_size(16)));
+
 struct pair {
     plane low, high;
 };
+
 struct four {
     struct pair low, high;
 };
 
 INLINE struct pair add2(struct pair a, struct pair b) { return (struct pair){a.low ^ b.low, a.high ^ b.high}; }
+
 INLINE struct four add4(struct four a, struct four b) {
     return (struct four){add2(a.low, b.low), add2(a.high, b.high)};
 }
@@ -25,7 +28,9 @@ INLINE struct pair multiply2(struct pair a, struct pair b) {
     const plane low = a.low & b.low;
     return (struct pair){low ^ (a.high & b.high), ((a.low ^ a.high) & (b.low ^ b.high)) ^ low};
 }
+
 INLINE struct pair times_w(struct pair a) { return (struct pair){a.high, a.low ^ a.high}; }
+
 /* In GF(4) the square is the inverse, too. */
 INLINE struct pair square2(struct pair a) { return (struct pair){a.low ^ a.high, a.high}; }
 
@@ -33,10 +38,12 @@ INLINE struct four multiply4(struct four a, struct four b) {
     const struct pair low = multiply2(a.low, b.low), high = multiply2(a.high, b.high);
     return (struct four){add2(low, times_w(high)), add2(multiply2(add2(a.low, a.high), add2(b.low, b.high)), low)};
 }
+
 INLINE struct four square_times_8(struct four a) {
     const plane a0 = a.low.low, a1 = a.low.high, a2 = a.high.low, a3 = a.high.high;
     return (struct four){{a2, a2 ^ a3}, {a1 ^ a2 ^ a3, a0 ^ a3}};
 }
+
 INLINE struct four invert4(struct four a) {
     const struct pair sum = add2(a.low, a.high);
     const struct pair norm = square2(add2(multiply2(sum, a.low), times_w(square2(a.high))));
@@ -48,9 +55,11 @@ INLINE void substitute(plane x[8]) {
     const struct four low = {{x[0] ^ x[2], x[1] ^ x[6] ^ x[7]}, {x[2] ^ x[5], x[1] ^ x[3] ^ x[6] ^ x[7]}};
     const struct four high = {{x[1] ^ x[5] ^ x[7], x[1] ^ x[4] ^ x[5] ^ x[6]},
                               {x[1] ^ x[2] ^ x[3] ^ x[4] ^ x[5] ^ x[6], x[5] ^ x[7]}};
+
     const struct four sum = add4(low, high);
     const struct four norm = invert4(add4(multiply4(sum, low), square_times_8(high)));
     const struct four l = multiply4(sum, norm), h = multiply4(high, norm);
+
     const plane t0 = l.low.low, t1 = l.low.high, t2 = l.high.low, t3 = l.high.high;
     const plane t4 = h.low.low, t5 = h.low.high, t6 = h.high.low, t7 = h.high.high;
     x[0] = ~(t0 ^ t2 ^ t4 ^ t5);
@@ -76,6 +85,7 @@ INLINE void mix_columns(plane x[8]) {
         next[i] = __builtin_shufflevector(x[i], x[i], 1, 2, 3, 0, 5, 6, 7, 4, 9, 10, 11, 8, 13, 14, 15, 12);
         sum[i] = x[i] ^ next[i];
     }
+
     UNROLL for (int i = 0; i < 8; i++) {
         plane doubled = sum[(i + 7) & 7];
         if (i == 1 || i == 3 || i == 4) doubled ^= sum[7];
@@ -110,12 +120,14 @@ static void planes_of_key(const uint8_t round[16], plane out[8]) {
 static void encrypt_8(plane x[8], plane round[AES_ROUNDS + 1][8]) {
     turn_over(x);
     for (int i = 0; i < 8; i++) x[i] ^= round[0][i];
+
     for (int r = 1; r <= AES_ROUNDS; r++) {
         substitute(x);
         shift_rows(x);
         if (r < AES_ROUNDS) mix_columns(x);
         for (int i = 0; i < 8; i++) x[i] ^= round[r][i];
     }
+
     turn_over(x);
 }
 
@@ -123,7 +135,9 @@ static void substitute_word(uint8_t word[4]) {
     plane x[8] = {{0}}, bytes = {0};
     memcpy(&bytes, word, 4);
     for (int i = 0; i < 8; i++) x[i] = (bytes >> i) & 1;
+
     substitute(x);
+
     bytes = (plane){0};
     for (int i = 0; i < 8; i++) bytes |= (x[i] & 1) << i;
     memcpy(word, &bytes, 4);
@@ -131,8 +145,10 @@ static void substitute_word(uint8_t word[4]) {
 }
 
 void aes_expand(const uint8_t key[AEAD_KEY_BYTES], struct aes_key *out) {
-    uint8_t *words = &out->round[0][0], constant = 1;
+    uint8_t *words = &out->round[0][0];
+    uint8_t constant = 1;
     memcpy(words, key, AEAD_KEY_BYTES);
+
     for (int i = 8; i < 4 * (AES_ROUNDS + 1); i++) {
         uint8_t word[4];
         memcpy(word, words + 4 * (i - 1), 4);
@@ -143,7 +159,10 @@ void aes_expand(const uint8_t key[AEAD_KEY_BYTES], struct aes_key *out) {
             substitute_word(word);
             word[0] ^= constant;
             constant = (uint8_t)(constant << 1);
-        } else if (i % 8 == 4) substitute_word(word);
+        } else if (i % 8 == 4) {
+            substitute_word(word);
+        }
+
         for (int j = 0; j < 4; j++) words[4 * i + j] = words[4 * (i - 8) + j] ^ word[j];
     }
 }
@@ -152,6 +171,7 @@ void aes_stream_portable(const struct aes_key *key, const uint8_t nonce[AEAD_NON
                          const uint8_t *in, uint8_t *out, size_t bytes) {
     plane round[AES_ROUNDS + 1][8], x[8];
     for (int r = 0; r <= AES_ROUNDS; r++) planes_of_key(key->round[r], round[r]);
+
     while (bytes) {
         uint8_t blocks[128];
         for (int j = 0; j < 8; j++, counter++) {
@@ -159,16 +179,20 @@ void aes_stream_portable(const struct aes_key *key, const uint8_t nonce[AEAD_NON
             memcpy(blocks + 16 * j, nonce, AEAD_NONCE_BYTES);
             memcpy(blocks + 16 * j + AEAD_NONCE_BYTES, &big, 4);
         }
+
         memcpy(x, blocks, sizeof x);
         encrypt_8(x, round);
         memcpy(blocks, x, sizeof x);
+
         const size_t now = bytes < sizeof blocks ? bytes : sizeof blocks;
         for (size_t i = 0; i < now; i++) blocks[i] ^= in[i];
         memcpy(out, blocks, now);
+
         in += now;
         out += now;
         bytes -= now;
     }
+
     wipe(round, sizeof round);
     wipe(x, sizeof x);
 }

@@ -9,6 +9,7 @@ static void CHACHA_NAME(const uint32_t input[16], const uint8_t *in, uint8_t *ou
         UNROLL for (int i = 0; i < 16; i++) start[i] = (lanes){0} + input[i];
         for (uint32_t j = 0; j < CHACHA_WIDTH; j++) start[12][j] = counter + j;
         UNROLL for (int i = 0; i < 16; i++) x[i] = start[i];
+
 #define STEP(to, from, turned, by) \
     x[to] += x[from];              \
     x[turned] ^= x[to];            \
@@ -26,14 +27,17 @@ static void CHACHA_NAME(const uint32_t input[16], const uint8_t *in, uint8_t *ou
         }
 #undef QUARTER
 #undef STEP
+
         UNROLL for (int i = 0; i < 16; i++) x[i] += start[i];
         uint32_t words[CHACHA_WIDTH][16];
         for (uint32_t j = 0; j < CHACHA_WIDTH; j++) {
             UNROLL for (int i = 0; i < 16; i++) words[j][i] = x[i][j];
         }
+
         const uint8_t *stream = (const uint8_t *)words;
         const size_t now = bytes < sizeof words ? bytes : sizeof words;
         for (size_t i = 0; i < now; i++) out[i] = in[i] ^ stream[i];
+
         in += now;
         out += now;
         bytes -= now;

@@ -31,6 +31,7 @@ SHERD_API int32_t sherd_aead_seal(const void *stream, const uint8_t *aad, uint64
         chacha_seal(s->key, s->nonce, beside, in, bytes, out, out + bytes);
         return 0;
     }
+
     struct gcm_key key;
     gcm_expand(s->key, &key);
     gcm_seal(&key, s->nonce, beside, in, bytes, out, out + bytes);
@@ -45,6 +46,7 @@ SHERD_API int32_t sherd_aead_open(const void *stream, const uint8_t *aad, uint64
     if (bytes < AEAD_TAG_BYTES) return 0;
     bytes -= AEAD_TAG_BYTES;
     if (s->cipher == SHERD_CHACHA20_POLY1305) return chacha_open(s->key, s->nonce, beside, in, bytes, out, in + bytes);
+
     struct gcm_key key;
     gcm_expand(s->key, &key);
     const int good = gcm_open(&key, s->nonce, beside, in, bytes, out, in + bytes);
@@ -66,24 +68,29 @@ SHERD_API int32_t sherd_dare_seal(const void *stream, const uint8_t *in, uint64_
     const struct stream *s = stream;
     struct gcm_key key;
     if (s->cipher == SHERD_AES_256_GCM) gcm_expand(s->key, &key);
+
     for (uint32_t number = first; bytes; number++) {
         const uint32_t now = bytes < PAYLOAD_MAX ? (uint32_t)bytes : PAYLOAD_MAX;
-        uint8_t nonce[AEAD_NONCE_BYTES];
         bytes -= now;
+
         out[0] = VERSION_2;
         out[1] = (uint8_t)s->cipher;
         out[2] = (uint8_t)(now - 1);
         out[3] = (uint8_t)((now - 1) >> 8);
         memcpy(out + 4, s->nonce, AEAD_NONCE_BYTES);
         out[4] = (uint8_t)((out[4] & ~FINAL) | (is_last && !bytes ? FINAL : 0));
+
+        uint8_t nonce[AEAD_NONCE_BYTES];
         number_nonce(out + 4, number, nonce);
         const struct aad header = {out, 4};
         uint8_t *sealed = out + HEADER_BYTES;
         if (s->cipher == SHERD_AES_256_GCM) gcm_seal(&key, nonce, header, in, now, sealed, sealed + now);
         else chacha_seal(s->key, nonce, header, in, now, sealed, sealed + now);
+
         in += now;
         out = sealed + now + AEAD_TAG_BYTES;
     }
+
     wipe(&key, sizeof key);
     return 0;
 }
@@ -95,14 +102,19 @@ static int header_fits(struct stream *s, const uint8_t *header, uint32_t number,
     if (header[0] == VERSION_2) {
         if ((nonce[0] & FINAL) != (final ? FINAL : 0)) return 0;
         nonce[0] = (uint8_t)(nonce[0] & ~FINAL);
-    } else if (header[0] != VERSION_1 || memcmp(nonce, &number, 4) != 0) return 0;
+    } else if (header[0] != VERSION_1 || memcmp(nonce, &number, 4) != 0) {
+        return 0;
+    }
+
     if (header[1] > SHERD_CHACHA20_POLY1305 || (uint32_t)(header[2] | header[3] << 8) + 1 != payload) return 0;
+
     if (!s->known) {
         s->known = 1;
         s->version = header[0];
         s->cipher = header[1];
         memcpy(s->nonce, nonce, AEAD_NONCE_BYTES);
     }
+
     if (s->version != header[0] || s->cipher != header[1]) return 0;
     return header[0] == VERSION_1 || memcmp(s->nonce, nonce, AEAD_NONCE_BYTES) == 0;
 }
@@ -112,31 +124,38 @@ SHERD_API int32_t sherd_dare_open(void *stream, const uint8_t *in, uint64_t byte
     struct stream *s = stream;
     struct gcm_key key;
     int expanded = 0, bad = 0;
+
     /* A truncated package at the end is refused before any other is written: `out` may be too small for them. */
     const uint64_t end = bytes % (PAYLOAD_MAX + OVERHEAD);
     if (end > 0 && end <= OVERHEAD) return -1;
+
     for (uint32_t number = first; bytes && !bad; number++) {
         const uint32_t whole = bytes < PAYLOAD_MAX + OVERHEAD ? (uint32_t)bytes : PAYLOAD_MAX + OVERHEAD;
         const uint32_t payload = whole - OVERHEAD;
         bytes -= whole;
+
         uint8_t header[HEADER_BYTES] = {0}, nonce[AEAD_NONCE_BYTES];
         bad = 1;
         memcpy(header, in, HEADER_BYTES);
         if (!header_fits(s, header, number, payload, is_last && !bytes)) break;
+
         if (header[0] == VERSION_1) memcpy(nonce, header + 4, AEAD_NONCE_BYTES);
         else number_nonce(header + 4, number, nonce);
         const struct aad beside = {header, 4};
         const uint8_t *sealed = in + HEADER_BYTES;
-        if (s->cipher == SHERD_CHACHA20_POLY1305)
+
+        if (s->cipher == SHERD_CHACHA20_POLY1305) {
             bad = !chacha_open(s->key, nonce, beside, sealed, payload, out, sealed + payload);
-        else {
+        } else {
             if (!expanded) gcm_expand(s->key, &key);
             expanded = 1;
             bad = !gcm_open(&key, nonce, beside, sealed, payload, out, sealed + payload);
         }
+
         in += whole;
         out += payload;
     }
+
     if (expanded) wipe(&key, sizeof key);
     return bad ? -1 : 0;
 }

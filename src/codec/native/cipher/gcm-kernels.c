@@ -40,6 +40,7 @@ static void stream_neon(const struct aes_key *key, const uint8_t nonce[AEAD_NONC
     memcpy(first, nonce, AEAD_NONCE_BYTES);
     const uint32x4_t base = vreinterpretq_u32_u8(vld1q_u8(first));
     for (int r = 0; r <= AES_ROUNDS; r++) round[r] = vld1q_u8(key->round[r]);
+
     for (; bytes >= 64; bytes -= 64, in += 64, out += 64) {
         uint8x16_t x[4];
         for (int i = 0; i < 4; i++, counter++) {
@@ -48,6 +49,7 @@ static void stream_neon(const struct aes_key *key, const uint8_t nonce[AEAD_NONC
         }
         for (int i = 0; i < 4; i++) vst1q_u8(out + 16 * i, x[i]);
     }
+
     STREAM_TAIL(stream_neon, 64)
 }
 
@@ -56,10 +58,12 @@ INLINE vec clmul_neon(vec a, int i, vec b, int j) {
     return vreinterpretq_u64_p128(vmull_p64((poly64_t)(i ? vgetq_lane_u64(a, 1) : vgetq_lane_u64(a, 0)),
                                             (poly64_t)(j ? vgetq_lane_u64(b, 1) : vgetq_lane_u64(b, 0))));
 }
+
 INLINE vec block_neon(const uint8_t *data) {
     const uint8x16_t turned = vrev64q_u8(vld1q_u8(data));
     return vreinterpretq_u64_u8(vextq_u8(turned, turned, 8));
 }
+
 #define GHASH_NAME hash_neon
 #define GHASH_VEC vec
 #define GHASH_LOAD(words) vld1q_u64(words)
@@ -93,6 +97,7 @@ static void stream_aesni(const struct aes_key *key, const uint8_t nonce[AEAD_NON
     memcpy(first, nonce, AEAD_NONCE_BYTES);
     const __m128i base = _mm_loadu_si128((const __m128i *)first);
     const __m128i *round = (const __m128i *)key->round;
+
     for (; bytes >= 128; bytes -= 128, in += 128, out += 128) {
         __m128i x[8];
         UNROLL for (int i = 0; i < 8; i++) {
@@ -108,6 +113,7 @@ static void stream_aesni(const struct aes_key *key, const uint8_t nonce[AEAD_NON
         UNROLL for (int i = 0; i < 8; i++) _mm_storeu_si128((__m128i *)out + i, x[i]);
         counter += 8;
     }
+
     STREAM_TAIL(stream_aesni, 128)
 }
 
@@ -115,6 +121,7 @@ INLINE __m128i block_x86(const uint8_t *data) {
     return _mm_shuffle_epi8(_mm_loadu_si128((const __m128i *)data),
                             _mm_set_epi8(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15));
 }
+
 #define GHASH_NAME hash_pclmul
 #define GHASH_VEC __m128i
 #define GHASH_LOAD(words) _mm_loadu_si128((const __m128i *)(words))
@@ -143,6 +150,7 @@ static void stream_vaes256(const struct aes_key *key, const uint8_t nonce[AEAD_N
     const __m256i big =
         _mm256_broadcastsi128_si256(_mm_set_epi8(12, 13, 14, 15, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1));
     __m256i numbers = _mm256_add_epi32(_mm256_set1_epi32((int)counter), _mm256_set_epi32(1, 1, 1, 1, 0, 0, 0, 0));
+
     for (; bytes >= 256; bytes -= 256, in += 256, out += 256, counter += 16) {
         __m256i x[8];
         UNROLL for (int i = 0; i < 8; i++) {
@@ -159,6 +167,7 @@ static void stream_vaes256(const struct aes_key *key, const uint8_t nonce[AEAD_N
         }
         UNROLL for (int i = 0; i < 8; i++) _mm256_storeu_si256((__m256i *)out + i, x[i]);
     }
+
     _mm256_zeroupper(); /* the kernel for the tail has SSE instructions */
     if (bytes) stream_aesni(key, nonce, counter, in, out, bytes);
 }
@@ -169,6 +178,7 @@ static void hash_vpclmul256(const struct ghash_key *key, uint64_t state[2], cons
         hash_pclmul(key, state, data, blocks);
         return;
     }
+
     const __m256i turn =
         _mm256_broadcastsi128_si256(_mm_set_epi8(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15));
     __m256i power[8], folded[8];
@@ -176,6 +186,7 @@ static void hash_vpclmul256(const struct ghash_key *key, uint64_t state[2], cons
         power[i] = _mm256_permute4x64_epi64(_mm256_loadu_si256((const __m256i *)key->power[14 - 2 * i]), 0x4e);
         folded[i] = _mm256_xor_si256(power[i], _mm256_shuffle_epi32(power[i], 0x4e));
     }
+
     __m128i sum = _mm_loadu_si128((const __m128i *)state);
     const __m128i reduction = _mm_set1_epi64x((long long)UINT64_C(0xc200000000000000));
     for (; blocks >= 16; blocks -= 16, data += 256) {
@@ -188,9 +199,11 @@ static void hash_vpclmul256(const struct ghash_key *key, uint64_t state[2], cons
             x = _mm256_xor_si256(x, _mm256_shuffle_epi32(x, 0x4e));
             middle = _mm256_xor_si256(middle, _mm256_clmulepi64_epi128(x, folded[i], 0x00));
         }
+
         middle = _mm256_xor_si256(middle, _mm256_xor_si256(low, high));
         low = _mm256_xor_si256(low, _mm256_bslli_epi128(middle, 8));
         high = _mm256_xor_si256(high, _mm256_bsrli_epi128(middle, 8));
+
         __m128i l = _mm_xor_si128(_mm256_castsi256_si128(low), _mm256_extracti128_si256(low, 1));
         const __m128i h = _mm_xor_si128(_mm256_castsi256_si128(high), _mm256_extracti128_si256(high, 1));
         UNROLL for (int i = 0; i < 2; i++) {
@@ -198,6 +211,7 @@ static void hash_vpclmul256(const struct ghash_key *key, uint64_t state[2], cons
         }
         sum = _mm_xor_si128(l, h);
     }
+
     _mm_storeu_si128((__m128i *)state, sum);
     _mm256_zeroupper();
     hash_pclmul(key, state, data, blocks);
@@ -217,12 +231,14 @@ static void stream_vaes(const struct aes_key *key, const uint8_t nonce[AEAD_NONC
     const __m512i base = _mm512_broadcast_i32x4(_mm_loadu_si128((const __m128i *)first));
     const __m512i big =
         _mm512_broadcast_i32x4(_mm_set_epi8(12, 13, 14, 15, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1));
+
     __m512i round[AES_ROUNDS + 1];
     UNROLL for (int r = 0; r <= AES_ROUNDS; r++) {
         round[r] = _mm512_broadcast_i32x4(_mm_load_si128((const __m128i *)key->round[r]));
     }
     __m512i numbers = _mm512_add_epi32(_mm512_set1_epi32((int)counter),
                                        _mm512_set_epi32(3, 3, 3, 3, 2, 2, 2, 2, 1, 1, 1, 1, 0, 0, 0, 0));
+
     for (; bytes >= 512; bytes -= 512, in += 512, out += 512, counter += 32) {
         __m512i x[8];
         UNROLL for (int i = 0; i < 8; i++) {
@@ -237,6 +253,7 @@ static void stream_vaes(const struct aes_key *key, const uint8_t nonce[AEAD_NONC
         }
         UNROLL for (int i = 0; i < 8; i++) _mm512_storeu_si512(out + 64 * i, x[i]);
     }
+
     if (bytes) stream_aesni(key, nonce, counter, in, out, bytes);
 }
 
@@ -248,6 +265,7 @@ static void hash_vpclmul(const struct ghash_key *key, uint64_t state[2], const u
         const __m512i up = _mm512_loadu_si512(key->power[12 - 4 * i]);
         power[i] = _mm512_shuffle_i64x2(up, up, 0x1b);
     }
+
     __m128i sum = _mm_loadu_si128((const __m128i *)state);
     const __m128i reduction = _mm_set1_epi64x((long long)UINT64_C(0xc200000000000000));
     for (; blocks >= 16; blocks -= 16, data += 256) {
@@ -260,6 +278,7 @@ static void hash_vpclmul(const struct ghash_key *key, uint64_t state[2], const u
             middle = _mm512_ternarylogic_epi64(middle, _mm512_clmulepi64_epi128(x, power[i], 0x01),
                                                _mm512_clmulepi64_epi128(x, power[i], 0x10), 0x96);
         }
+
         low = _mm512_xor_si512(low, _mm512_bslli_epi128(middle, 8));
         high = _mm512_xor_si512(high, _mm512_bsrli_epi128(middle, 8));
         const __m256i low2 = _mm256_xor_si256(_mm512_castsi512_si256(low), _mm512_extracti64x4_epi64(low, 1));
@@ -271,6 +290,7 @@ static void hash_vpclmul(const struct ghash_key *key, uint64_t state[2], const u
         }
         sum = _mm_xor_si128(l, h);
     }
+
     _mm_storeu_si128((__m128i *)state, sum);
     hash_pclmul(key, state, data, blocks);
 }
@@ -288,6 +308,7 @@ static const struct gcm_kernel *choose(enum sherd_isa isa) {
     uint32_t eax, ebx, ecx, edx;
     if (isa < ISA_AVX2 || !__get_cpuid(1, &eax, &ebx, &ecx, &edx)) return &portable;
     if ((ecx & (HAS_AES | HAS_PCLMUL)) != (HAS_AES | HAS_PCLMUL)) return &portable;
+
     if (!__get_cpuid_count(7, 0, &eax, &ebx, &ecx, &edx)) return &aesni;
     if ((ecx & (HAS_VAES | HAS_VPCLMUL)) != (HAS_VAES | HAS_VPCLMUL)) return &aesni;
     return isa < ISA_AVX512_GFNI ? &vaes256 : &vaes;
@@ -309,6 +330,7 @@ const struct gcm_kernel *gcm_kernel_in_use(void) {
     const enum sherd_isa isa = isa_in_use();
     const struct gcm_kernel *kernel = atomic_load_explicit(&chosen[isa], memory_order_relaxed);
     if (kernel) return kernel;
+
     kernel = choose(isa);
     atomic_store_explicit(&chosen[isa], kernel, memory_order_relaxed);
     return kernel;

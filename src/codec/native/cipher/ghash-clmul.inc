@@ -14,10 +14,12 @@ static void GHASH_NAME(const struct ghash_key *key, uint64_t state[2], const uin
             high = GHASH_XOR(high, GHASH_MULTIPLY(x, 1, power, 1));
             middle = GHASH_XOR(middle, GHASH_XOR(GHASH_MULTIPLY(x, 1, power, 0), GHASH_MULTIPLY(x, 0, power, 1)));
         }
+
         low = GHASH_XOR(low, GHASH_UP(middle));
         high = GHASH_XOR(high, GHASH_DOWN(middle));
         for (int i = 0; i < 2; i++) low = GHASH_XOR(GHASH_SWAP(low), GHASH_MULTIPLY(low, 0, GHASH_REDUCTION, 0));
         sum = GHASH_XOR(low, high);
+
         data += 16 * now;
         blocks -= now;
     }

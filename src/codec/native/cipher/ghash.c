@@ -16,6 +16,7 @@ INLINE uint64_t multiply_low(uint64_t a, uint64_t b) {
         x[i] = a & FOURTH << i;
         y[i] = b & FOURTH << i;
     }
+
     UNROLL for (int k = 0; k < 4; k++) {
         uint64_t sum = 0;
         UNROLL for (int i = 0; i < 4; i++) sum ^= x[i] * y[(k - i) & 3];
@@ -41,9 +42,11 @@ INLINE struct product multiply(uint64_t a, uint64_t b) {
 
 /* Computes a <- a b x^-128 by Montgomery reduction. */
 static void dot(uint64_t a[2], const uint64_t b[2]) {
-    const struct product low = multiply(a[0], b[0]), high = multiply(a[1], b[1]),
-                         both = multiply(a[0] ^ a[1], b[0] ^ b[1]);
+    const struct product low = multiply(a[0], b[0]);
+    const struct product high = multiply(a[1], b[1]);
+    const struct product both = multiply(a[0] ^ a[1], b[0] ^ b[1]);
     const struct product middle = {both.low ^ low.low ^ high.low, both.high ^ low.high ^ high.high};
+
     uint64_t x0 = low.low, x1 = low.high ^ middle.low, x2 = high.low ^ middle.high, x3 = high.high;
     for (int i = 0; i < 2; i++) {
         const struct product folded = multiply(x0, REDUCTION);
@@ -51,6 +54,7 @@ static void dot(uint64_t a[2], const uint64_t b[2]) {
         x1 = x0 ^ folded.high;
         x0 = next;
     }
+
     a[0] = x0 ^ x2;
     a[1] = x1 ^ x3;
 }
@@ -61,9 +65,11 @@ void ghash_expand(const uint8_t h[16], struct ghash_key *out) {
     memcpy(&low, h + 8, 8);
     high = __builtin_bswap64(high);
     low = __builtin_bswap64(low);
+
     const uint64_t carry = -(high >> 63);
     out->power[0][1] = (high << 1 | low >> 63) ^ (carry & REDUCTION);
     out->power[0][0] = low << 1 ^ (carry & 1);
+
     for (int i = 1; i < GHASH_POWERS; i++) {
         memcpy(out->power[i], out->power[i - 1], 16);
         dot(out->power[i], out->power[0]);

@@ -14,6 +14,7 @@ struct direction {
     uint64_t records;
     uint32_t cipher;
 };
+
 #define ALIGNMENT _Alignof(struct direction)
 _Static_assert(sizeof(struct direction) + ALIGNMENT <= SHERD_RECORD_STATE_BYTES, "JavaScript reserves so much");
 
@@ -25,7 +26,9 @@ static struct direction *direction_in(void *state) {
 }
 
 static void next_nonce(struct direction *direction, uint8_t nonce[AEAD_NONCE_BYTES]) {
-    const uint64_t number = __builtin_bswap64(direction->records++);
+    const uint64_t number = __builtin_bswap64(direction->records);
+    direction->records++;
+
     memset(nonce, 0, AEAD_NONCE_BYTES - sizeof number);
     memcpy(nonce + AEAD_NONCE_BYTES - sizeof number, &number, sizeof number);
 }
@@ -52,8 +55,9 @@ int record_open(void *state, uint8_t *sealed, size_t bytes, const uint8_t *tag) 
     uint8_t nonce[AEAD_NONCE_BYTES];
     next_nonce(direction, nonce);
 
-    if (direction->cipher == SHERD_AES_256_GCM)
+    if (direction->cipher == SHERD_AES_256_GCM) {
         return gcm_open(&direction->gcm, nonce, NO_AAD, sealed, bytes, sealed, tag);
+    }
     return chacha_open(direction->key, nonce, NO_AAD, sealed, bytes, sealed, tag);
 }
 
@@ -67,6 +71,4 @@ SHERD_API int32_t sherd_record_open(void *state, uint8_t *sealed, uint32_t bytes
     return record_open(state, sealed, bytes, sealed + bytes);
 }
 
-SHERD_API int32_t sherd_has_aes(void) {
-    return gcm_kernel_in_use()->stream != aes_stream_portable;
-}
+SHERD_API int32_t sherd_has_aes(void) { return gcm_kernel_in_use()->stream != aes_stream_portable; }

@@ -13,14 +13,17 @@ static uint8_t double_of(uint8_t a) { return (uint8_t)((a << 1) ^ ((a & 0x80) ? 
 /* The loader runs this function before any call, so that it needs no lock. Row a comes from rows a/2 and a-1: a*b =
    2*(a/2*b), plus b if a is odd. */
 __attribute__((constructor)) static void fill_product_table(void) {
-    for (int a = 1; a < 256; a++)
-        for (int b = 1; b < 256; b++)
+    for (int a = 1; a < 256; a++) {
+        for (int b = 1; b < 256; b++) {
             gf_product[a][b] = (uint8_t)(double_of(gf_product[a >> 1][b]) ^ ((a & 1) ? b : 0));
+        }
+    }
 }
 
 static uint8_t reciprocal_of(uint8_t a) {
-    for (int b = 1; b < 256; b++)
+    for (int b = 1; b < 256; b++) {
         if (gf_product[a][b] == 1) return (uint8_t)b;
+    }
     return 0;
 }
 
@@ -61,19 +64,23 @@ int gf_invert(uint8_t *matrix, uint32_t n) {
         memcpy(work[row], matrix + row * n, n);
         work[row][n + row] = 1;
     }
+
     for (uint32_t column = 0; column < n; column++) {
         uint32_t pivot = column;
         while (pivot < n && work[pivot][column] == 0) pivot++;
         if (pivot == n) return -1;
         if (pivot != column) swap_rows(work[pivot], work[column], 2 * n);
+
         const uint8_t scale = reciprocal_of(work[column][column]);
         for (uint32_t i = 0; i < 2 * n; i++) work[column][i] = gf_multiply(scale, work[column][i]);
+
         for (uint32_t row = 0; row < n; row++) {
             const uint8_t factor = work[row][column];
             if (row == column || factor == 0) continue;
             for (uint32_t i = 0; i < 2 * n; i++) work[row][i] ^= gf_multiply(factor, work[column][i]);
         }
     }
+
     for (uint32_t row = 0; row < n; row++) memcpy(matrix + row * n, work[row] + n, n);
     return 0;
 }

@@ -4,7 +4,7 @@
  *    - nibbles (NEON, AVX2): multiplication is linear, so the products of the low and of the high four bits are
  *      looked up in a table and added;
  *    - affine (GFNI): multiplication by a constant is an 8x8 bit matrix, for which the CPU has an instruction.
- * 
+ *
  * test/codec-native/coding-test.c compares every isa with the portable one. */
 #include "reed-solomon-kernels.h"
 
@@ -19,10 +19,11 @@ static void group_portable(const struct gf_rows *rows, uint32_t first, uint32_t 
         for (uint32_t input = 0; input < rows->inputs; input++) {
             const uint8_t *products = gf_product[rows->factor[input * rows->outputs + first + output]];
             const uint8_t *in = source[input];
-            if (input == 0)
+            if (input == 0) {
                 for (size_t x = from; x < to; x++) out[x] = products[in[x]];
-            else
+            } else {
                 for (size_t x = from; x < to; x++) out[x] ^= products[in[x]];
+            }
         }
     }
 }

@@ -34,6 +34,7 @@ static void vandermonde_row(uint8_t *row, uint32_t k, uint8_t r) {
    rows the identity. */
 int32_t sherd_plan_init(void *memory, uint32_t k, uint32_t m) {
     if (k == 0 || k > SHERD_SHARDS_MAX || m > SHERD_SHARDS_MAX - k) return -1;
+
     struct rs_plan *plan = memory;
     memset(plan, 0, sizeof *plan);
     plan->k = k;
@@ -44,6 +45,7 @@ int32_t sherd_plan_init(void *memory, uint32_t k, uint32_t m) {
     uint8_t top[SHERD_SHARDS_MAX * SHERD_SHARDS_MAX], row[SHERD_SHARDS_MAX];
     for (uint32_t r = 0; r < k; r++) vandermonde_row(top + r * k, k, (uint8_t)r);
     if (gf_invert(top, k) != 0) return -1;
+
     for (uint32_t output = 0; output < m; output++) {
         vandermonde_row(row, k, (uint8_t)(k + output));
         for (uint32_t input = 0; input < k; input++) {
@@ -52,6 +54,7 @@ int32_t sherd_plan_init(void *memory, uint32_t k, uint32_t m) {
             plan->parity.factor[input * m + output] = sum;
         }
     }
+
     gf_rows_prepare(&plan->parity);
     return 0;
 }
@@ -70,12 +73,14 @@ static void apply_tail(const struct rs_kernel *kernel, const struct gf_rows *row
     const uint8_t *in[SHERD_SHARDS_MAX];
     uint8_t *out[GROUP_MAX];
     const size_t bytes = to - from;
+
     for (uint32_t i = 0; i < rows->inputs; i++) {
         memset(padded[i], 0, kernel->vector_bytes);
         memcpy(padded[i], source[i] + from, bytes);
         in[i] = padded[i];
     }
     for (uint32_t i = 0; i < GROUP_MAX; i++) out[i] = sums[i];
+
     for (uint32_t first = 0; first < rows->outputs; first += GROUP_MAX) {
         const uint32_t count = rows->outputs - first < GROUP_MAX ? rows->outputs - first : GROUP_MAX;
         kernel->group[count](rows, first, in, out, 0, kernel->vector_bytes);
@@ -109,11 +114,13 @@ static void run_in_strips(const struct coding_job *job, size_t shard_bytes) {
     const struct rs_kernel *kernel = rs_kernel_in_use();
     struct hash_state states[SHERD_SHARDS_MAX];
     hash_start(states, job->hashed_count);
+
     size_t from = 0;
     for (; shard_bytes - from > STRIP_BYTES; from += STRIP_BYTES) {
         apply_rows(kernel, job->rows, job->source, job->target, from, from + STRIP_BYTES);
         hash_absorb(states, job->hashed, job->hashed_count, from, from + STRIP_BYTES);
     }
+
     apply_rows(kernel, job->rows, job->source, job->target, from, shard_bytes);
     hash_finish(states, job->hashed, job->hashed_count, from, shard_bytes, job->hashes);
 }
@@ -126,6 +133,7 @@ int32_t sherd_encode(const void *memory, uint8_t *base, uint64_t stride, uint64_
         hashes[slot] = base + slot * stride;
         data[slot] = hashes[slot] + SHERD_HASH_BYTES;
     }
+
     const uint8_t *const *read = (const uint8_t *const *)data;
     const struct coding_job job = {&plan->parity, read, data + plan->k, read, hashes, shards};
     run_in_strips(&job, shard_bytes);
@@ -136,15 +144,17 @@ int32_t sherd_encode(const void *memory, uint8_t *base, uint64_t stride, uint64_
 
 /* The shards that a rebuild reads, the first k that exist with data before parity, and those that it makes. */
 struct rebuild_choice {
-    uint32_t inputs[SHERD_SHARDS_MAX], outputs[SHERD_SHARDS_MAX], output_count;
-    uint32_t missing[SHERD_SHARDS_MAX],
-        missing_count; /* data shards that are no inputs; as many as there are parity inputs */
+    uint32_t inputs[SHERD_SHARDS_MAX];
+    uint32_t outputs[SHERD_SHARDS_MAX], output_count;
+    /* Data shards that are no inputs; as many as there are parity inputs. */
+    uint32_t missing[SHERD_SHARDS_MAX], missing_count;
 };
 
 /* Returns 0, or -1 if fewer than k shards exist. A wanted shard that exists stays as it is. */
 static int choose_shards(struct rebuild_choice *choice, const struct rs_plan *plan, uint32_t have, uint32_t want) {
     uint32_t found = 0;
     choice->output_count = choice->missing_count = 0;
+
     for (uint32_t shard = 0; shard < plan->k + plan->m; shard++) {
         const int there = have >> shard & 1;
         if (there && found < plan->k) choice->inputs[found++] = shard;
@@ -162,16 +172,21 @@ static int recovery_rows(uint8_t recovery[][SHERD_SHARDS_MAX], const struct rs_p
     const uint32_t lost = choice->missing_count, data_inputs = plan->k - lost;
     const uint32_t *parity_inputs = choice->inputs + data_inputs;
     uint8_t inverse[SHERD_SHARDS_MAX * SHERD_SHARDS_MAX];
-    for (uint32_t r = 0; r < lost; r++)
-        for (uint32_t c = 0; c < lost; c++)
+
+    for (uint32_t r = 0; r < lost; r++) {
+        for (uint32_t c = 0; c < lost; c++) {
             inverse[r * lost + c] = parity_factor(plan, parity_inputs[r] - plan->k, choice->missing[c]);
+        }
+    }
     if (gf_invert(inverse, lost) != 0) return -1;
+
     for (uint32_t r = 0; r < lost; r++) {
         for (uint32_t i = 0; i < data_inputs; i++) {
             uint8_t sum = 0;
-            for (uint32_t p = 0; p < lost; p++)
-                sum ^= gf_multiply(inverse[r * lost + p],
-                                   parity_factor(plan, parity_inputs[p] - plan->k, choice->inputs[i]));
+            for (uint32_t p = 0; p < lost; p++) {
+                const uint8_t factor = parity_factor(plan, parity_inputs[p] - plan->k, choice->inputs[i]);
+                sum ^= gf_multiply(inverse[r * lost + p], factor);
+            }
             recovery[r][i] = sum;
         }
         for (uint32_t p = 0; p < lost; p++) recovery[r][data_inputs + p] = inverse[r * lost + p];
@@ -183,24 +198,29 @@ static int recovery_rows(uint8_t recovery[][SHERD_SHARDS_MAX], const struct rs_p
 static int rebuild_rows(struct gf_rows *rows, const struct rs_plan *plan, const struct rebuild_choice *choice) {
     uint8_t recovery[SHERD_SHARDS_MAX][SHERD_SHARDS_MAX];
     if (recovery_rows(recovery, plan, choice) != 0) return -1;
+
     const uint32_t data_inputs = plan->k - choice->missing_count;
     rows->inputs = plan->k;
     rows->outputs = choice->output_count;
+
     for (uint32_t output = 0, lost = 0; output < choice->output_count; output++) {
         const uint32_t shard = choice->outputs[output];
         while (shard < plan->k && choice->missing[lost] != shard) lost++;
+
         for (uint32_t i = 0; i < plan->k; i++) {
             uint8_t factor;
             if (shard < plan->k) {
                 factor = recovery[lost][i];
             } else {
                 factor = i < data_inputs ? parity_factor(plan, shard - plan->k, choice->inputs[i]) : 0;
-                for (uint32_t r = 0; r < choice->missing_count; r++)
+                for (uint32_t r = 0; r < choice->missing_count; r++) {
                     factor ^= gf_multiply(parity_factor(plan, shard - plan->k, choice->missing[r]), recovery[r][i]);
+                }
             }
             rows->factor[i * rows->outputs + output] = factor;
         }
     }
+
     gf_rows_prepare(rows);
     return 0;
 }
@@ -213,6 +233,7 @@ static int32_t rebuild(const struct rs_plan *plan, uint8_t *const *shards, uint8
     if (choose_shards(&choice, plan, have, want) != 0) return -1;
     if (choice.output_count == 0) return 0;
     if (rebuild_rows(&rows, plan, &choice) != 0) return -1;
+
     const uint8_t *source[SHERD_SHARDS_MAX];
     uint8_t *target[SHERD_SHARDS_MAX], *hash[SHERD_SHARDS_MAX];
     for (uint32_t i = 0; i < plan->k; i++) source[i] = shards[choice.inputs[i]];
@@ -220,6 +241,7 @@ static int32_t rebuild(const struct rs_plan *plan, uint8_t *const *shards, uint8
         target[i] = shards[choice.outputs[i]];
         if (hashes) hash[i] = hashes[choice.outputs[i]];
     }
+
     const struct coding_job job = {
         &rows, source, target, (const uint8_t *const *)target, hash, hashes ? choice.output_count : 0};
     run_in_strips(&job, shard_bytes);

@@ -23,6 +23,8 @@ static inline bool gate_swap(struct gate *gate, uint32_t next) {
 
 /* Both return false if the download is abandoned. */
 static inline bool gate_await(struct gate *gate, uint32_t shard) {
-    return gate_swap(gate, ++gate->tickets << 8 | (1 + shard));
+    gate->tickets++;
+    return gate_swap(gate, gate->tickets << 8 | (1 + shard));
 }
+
 static inline bool gate_resume(struct gate *gate) { return gate_swap(gate, GATE_OPEN); }

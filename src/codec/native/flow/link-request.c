@@ -34,7 +34,8 @@ bool request_is_valid(const struct link_request *request) {
 /* Returns NULL if there is no such drive. */
 static const char *root_of(struct roots roots, uint32_t drive) {
     for (uint64_t at = 0; at < roots.bytes; at += strlen(roots.text + at) + 1) {
-        if (drive-- == 0) return roots.text + at;
+        if (drive == 0) return roots.text + at;
+        drive--;
     }
     return NULL;
 }

@@ -127,11 +127,13 @@ int link_send(struct link *link, const struct iovec *pieces, uint32_t count, boo
 
     struct cursor cursor = {pieces, pieces + count, 0};
     struct iovec records[BATCH_RECORDS];
-    int error = 0;
-    for (uint32_t batch; !error && (batch = next_batch(&cursor, records)) > 0;) {
-        error = send_sealed(link, records, batch);
+    for (;;) {
+        const uint32_t batch = next_batch(&cursor, records);
+        if (batch == 0) return 0;
+
+        const int error = send_sealed(link, records, batch);
+        if (error) return error;
     }
-    return error;
 }
 
 /* The ciphertext arrives where its plaintext belongs, and is decrypted there. */
@@ -155,11 +157,13 @@ static int receive_sealed(struct link *link, const struct iovec *records, uint32
 int link_receive(struct link *link, const struct iovec *pieces, uint32_t count, bool is_clear) {
     struct cursor cursor = {pieces, pieces + count, 0};
     struct iovec records[BATCH_RECORDS];
-    int error = 0;
-    for (uint32_t batch; !error && (batch = next_batch(&cursor, records)) > 0;) {
-        error = is_clear ? receive_all(link, records, batch) : receive_sealed(link, records, batch);
+    for (;;) {
+        const uint32_t batch = next_batch(&cursor, records);
+        if (batch == 0) return 0;
+
+        const int error = is_clear ? receive_all(link, records, batch) : receive_sealed(link, records, batch);
+        if (error) return error;
     }
-    return error;
 }
 
 /* ---- requests */

@@ -37,8 +37,9 @@ static struct iovec piece_at(const struct scatter *into, uint64_t at) {
 static uint64_t receive_plain(const struct client *client, const struct scatter *into) {
     struct iovec parts[SHERD_SHARDS_MAX];
     uint32_t count = 0;
-    for (uint64_t at = into->at; at < into->to && count < SHERD_SHARDS_MAX; at += parts[count++].iov_len) {
+    for (uint64_t at = into->at; at < into->to && count < SHERD_SHARDS_MAX; count++) {
         parts[count] = piece_at(into, at);
+        at += parts[count].iov_len;
     }
 
     return receive_some(client, parts, count);
@@ -71,7 +72,8 @@ static uint64_t parse_header(const uint8_t *header, uint64_t bytes, bool is_sign
     uint64_t at = 2;
     *size = 0;
     while (at < bytes && at < 2 + SIZE_DIGITS_MAX && hex_value(header[at]) >= 0) {
-        *size = 16 * *size + (uint64_t)hex_value(header[at++]);
+        *size = 16 * *size + (uint64_t)hex_value(header[at]);
+        at++;
     }
     if (bytes < at + after_size) return at + after_size - bytes;
 
@@ -83,7 +85,9 @@ static uint64_t parse_header(const uint8_t *header, uint64_t bytes, bool is_sign
 /* Returns false if the header is unusual or late. What was received of it stays in `chunks`. */
 static bool begin_chunk(const struct client *client, struct chunks *chunks) {
     uint64_t size = 0;
-    for (uint64_t missing; (missing = parse_header(chunks->header, chunks->header_bytes, chunks->digest, &size)) > 0;) {
+    for (;;) {
+        const uint64_t missing = parse_header(chunks->header, chunks->header_bytes, chunks->digest, &size);
+        if (missing == 0) break;
         if (missing == UNUSUAL || missing > chunks->raw_left) return false;
 
         const uint64_t got = receive_some(client, &(struct iovec){chunks->header + chunks->header_bytes, missing}, 1);

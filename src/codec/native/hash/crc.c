@@ -55,12 +55,14 @@ static void tables_of(struct crc *crc) {
         for (uint32_t bit = 0; bit < 8; bit++) reg = times_x(crc, reg);
         crc->tables[0][byte] = reg;
     }
+
     for (uint32_t n = 1; n < 8; n++) {
         for (uint32_t byte = 0; byte < 256; byte++) {
             const uint64_t before = crc->tables[n - 1][byte];
             crc->tables[n][byte] = (before >> 8) ^ crc->tables[0][before & 255];
         }
     }
+
     factors_ahead(crc, 2048, crc->ahead_2048);
     factors_ahead(crc, 512, crc->ahead_512);
     factors_ahead(crc, 128, crc->ahead_128);
@@ -121,6 +123,7 @@ static NOT_INLINE uint64_t crc_pclmul(const struct crc *crc, uint64_t reg, const
     for (; bytes >= 64; bytes -= 64, data += 64) {
         UNROLL for (uint32_t i = 0; i < 4; i++) x[i] = fold_128(x[i], step, load_128(data + 16 * i));
     }
+
     const __m128i next = load_factors(crc->ahead_128);
     for (uint32_t i = 1; i < 4; i++) x[i] = fold_128(x[i - 1], next, x[i]);
     __m128i folded = x[3];
@@ -154,6 +157,7 @@ static NOT_INLINE uint64_t crc_vpclmul(const struct crc *crc, uint64_t reg, cons
     for (; bytes >= 256; bytes -= 256, data += 256) {
         UNROLL for (uint32_t i = 0; i < 4; i++) x[i] = fold_512(x[i], step, _mm512_loadu_si512(data + 64 * i));
     }
+
     const __m512i next = broadcast_factors(crc->ahead_512);
     for (uint32_t i = 1; i < 4; i++) x[i] = fold_512(x[i - 1], next, x[i]);
     for (; bytes >= 64; bytes -= 64, data += 64) x[3] = fold_512(x[3], next, _mm512_loadu_si512(data));

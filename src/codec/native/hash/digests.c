@@ -31,6 +31,7 @@ static uint32_t features_of_cpu(void) {
     uint32_t eax, ebx, ecx, edx, features = 0;
     if (!__get_cpuid(1, &eax, &ebx, &ecx, &edx)) return 0;
     if (ecx & bit_PCLMUL) features |= FEATURE_PCLMUL;
+
     if (!__get_cpuid_count(7, 0, &eax, &ebx, &ecx, &edx)) return features;
     if (ebx & bit_SHA) features |= FEATURE_SHA;
     if (ecx & bit_VPCLMULQDQ) features |= FEATURE_VPCLMUL_ZMM;
@@ -52,6 +53,7 @@ static uint32_t cpu_features;
 __attribute__((constructor)) void sherd_digests_init(void) {
     static atomic_flag done = ATOMIC_FLAG_INIT;
     if (atomic_flag_test_and_set(&done)) return;
+
     cpu_features = features_of_cpu();
     crc_tables_init();
 }
@@ -71,12 +73,15 @@ void sherd_digest_init(void *state, uint32_t flags) {
     struct digest_state *s = state;
     memset(s, 0, sizeof *s);
     s->flags = flags;
+
     s->crc32 = crc_start(&CRC32);
     s->crc32c = crc_start(&CRC32C);
     s->crc64nvme = crc_start(&CRC64NVME);
+
     memcpy(s->md5, MD5_START, sizeof s->md5);
     memcpy(s->sha1, SHA1_START, sizeof s->sha1);
     memcpy(s->sha256, SHA256_START, sizeof s->sha256);
+
     sha512_start(&s->sha512);
     xxh64_start(&s->xxh64);
     xxh3_start(&s->xxh3);
@@ -86,6 +91,7 @@ void sherd_digest_init(void *state, uint32_t flags) {
 static void digest_blocks(struct digest_state *s, uint32_t wanted, const uint8_t *data, size_t blocks) {
     if (!blocks) return;
     if (wanted & DIGEST_SHA1) sha1_blocks(s->sha1, data, blocks);
+
     switch (wanted & (DIGEST_MD5 | DIGEST_SHA256)) {
     case DIGEST_MD5: md5_blocks(s->md5, data, blocks); break;
     case DIGEST_SHA256: sha256_blocks(s->sha256, data, blocks); break;
@@ -104,6 +110,7 @@ struct blocks {
 static struct blocks take(struct digest_state *s, const uint8_t *data, size_t bytes) {
     if (!bytes) return (struct blocks){data, 0};
     s->bytes += bytes;
+
     if (s->flags & DIGEST_CRC32) s->crc32 = crc_update(&CRC32, s->crc32, data, bytes);
     if (s->flags & DIGEST_CRC32C) s->crc32c = crc_update(&CRC32C, s->crc32c, data, bytes);
     if (s->flags & DIGEST_CRC64NVME) s->crc64nvme = crc_update(&CRC64NVME, s->crc64nvme, data, bytes);
@@ -121,6 +128,7 @@ static struct blocks take(struct digest_state *s, const uint8_t *data, size_t by
         if (s->partial_bytes < DIGEST_BLOCK) return (struct blocks){data, 0};
         digest_blocks(s, s->flags, s->partial, 1);
     }
+
     const struct blocks whole = {data, bytes / DIGEST_BLOCK};
     s->partial_bytes = (uint32_t)(bytes % DIGEST_BLOCK);
     memcpy(s->partial, data + whole.count * DIGEST_BLOCK, s->partial_bytes);
@@ -139,9 +147,11 @@ static void finish_blocks(struct digest_state *s) {
     uint8_t last[2 * DIGEST_BLOCK] = {0};
     memcpy(last, s->partial, s->partial_bytes);
     last[s->partial_bytes] = 0x80;
+
     const size_t blocks = s->partial_bytes < DIGEST_BLOCK - 8 ? 1 : 2;
     uint8_t *length = last + blocks * DIGEST_BLOCK - 8;
     const uint64_t bits = s->bytes * 8;
+
     if (s->flags & DIGEST_MD5) {
         memcpy(length, &bits, 8);
         digest_blocks(s, DIGEST_MD5, last, blocks);
@@ -163,6 +173,7 @@ void sherd_digest_final(const void *state, uint8_t *out96) {
     memcpy(&s, state, sizeof s);
     memset(out96, 0, OUT_BYTES);
     finish_blocks(&s);
+
     if (s.flags & DIGEST_SHA256) {
         for (uint32_t i = 0; i < 8; i++) store_be32(out96 + OUT_SHA256 + 4 * i, s.sha256[i]);
     }
@@ -170,6 +181,7 @@ void sherd_digest_final(const void *state, uint8_t *out96) {
     if (s.flags & DIGEST_SHA1) {
         for (uint32_t i = 0; i < 5; i++) store_be32(out96 + OUT_SHA1 + 4 * i, s.sha1[i]);
     }
+
     if (s.flags & DIGEST_CRC32) store_be32(out96 + OUT_CRC32, (uint32_t)crc_value(&CRC32, s.crc32));
     if (s.flags & DIGEST_CRC32C) store_be32(out96 + OUT_CRC32C, (uint32_t)crc_value(&CRC32C, s.crc32c));
     if (s.flags & DIGEST_CRC64NVME) store_be64(out96 + OUT_CRC64NVME, crc_value(&CRC64NVME, s.crc64nvme));
@@ -184,8 +196,10 @@ void sherd_digest_final_more(const void *state, uint8_t *out96) {
     const struct digest_state *s = state;
     uint8_t xxh3_64[8], xxh3_128[16];
     memset(out96, 0, OUT_BYTES);
+
     if (s->flags & DIGEST_SHA512) sha512_final(s->sha512, s->bytes, out96 + OUT_SHA512);
     if (s->flags & DIGEST_XXHASH64) xxh64_final(&s->xxh64, s->bytes, out96 + OUT_XXHASH64);
+
     if (!(s->flags & XXH3_DIGESTS)) return;
     xxh3_final(s->xxh3, s->bytes, xxh3_64, xxh3_128);
     if (s->flags & DIGEST_XXHASH3) memcpy(out96 + OUT_XXHASH3, xxh3_64, sizeof xxh3_64);
@@ -220,10 +234,12 @@ struct lane {
 static void fill_window(struct window *w, const uint64_t *jobs, uint32_t count) {
     uint32_t tails[WINDOW]; /* the last job of each chain, in the order of `heads` */
     w->head_count = w->heads_started = 0;
+
     for (uint32_t i = 0; i < count; i++) {
         w->jobs[i] = (struct job){(struct digest_state *)(uintptr_t)jobs[3 * i],
                                   (const uint8_t *)(uintptr_t)jobs[3 * i + 1], jobs[3 * i + 2]};
         w->next[i] = NONE;
+
         uint32_t chain = 0;
         while (chain < w->head_count && w->jobs[tails[chain]].state != w->jobs[i].state) chain++;
         if (chain == w->head_count) w->heads[w->head_count++] = i;
@@ -252,7 +268,8 @@ static int advance(const struct window *w, struct lane *lane, uint32_t job) {
 
 static uint32_t start_lanes(struct window *w, struct lane *lanes, uint32_t active, uint32_t most) {
     while (active < most && w->heads_started < w->head_count) {
-        if (advance(w, &lanes[active], w->heads[w->heads_started++])) active++;
+        const uint32_t head = w->heads[w->heads_started++];
+        if (advance(w, &lanes[active], head)) active++;
     }
     return active;
 }
@@ -266,6 +283,7 @@ static void digest_lanes(const struct lane *lanes, uint32_t active, size_t block
     uint32_t *md5[MD5_LANES_MAX], *sha256[MD5_LANES_MAX];
     const uint8_t *md5_data[MD5_LANES_MAX], *sha256_data[MD5_LANES_MAX];
     uint32_t md5_count = 0, sha256_count = 0;
+
     for (uint32_t i = 0; i < active; i++) {
         struct digest_state *s = lanes[i].state;
         if (active <= INTERLEAVED_STREAMS_MAX && (s->flags & LANE_DIGESTS) == LANE_DIGESTS) {
@@ -281,6 +299,7 @@ static void digest_lanes(const struct lane *lanes, uint32_t active, size_t block
             sha256_data[sha256_count++] = lanes[i].left.data;
         }
     }
+
     md5_blocks_many(md5, md5_data, md5_count, blocks);
     sha256_blocks_many(sha256, sha256_data, sha256_count, blocks);
 }
@@ -291,6 +310,7 @@ static void run_lanes(struct lane *lanes, uint32_t active) {
     for (uint32_t i = 0; i < active; i++) {
         if (lanes[i].left.count < blocks) blocks = lanes[i].left.count;
     }
+
     digest_lanes(lanes, active, blocks);
     for (uint32_t i = 0; i < active; i++) {
         lanes[i].left.data += blocks * DIGEST_BLOCK;
@@ -302,8 +322,11 @@ static void digest_window(struct window *w) {
     struct lane lanes[MD5_LANES_MAX];
     const uint32_t most = md5_lanes_max();
     uint32_t active = 0;
-    while ((active = start_lanes(w, lanes, active, most)) > 0) {
+    for (;;) {
+        active = start_lanes(w, lanes, active, most);
+        if (active == 0) return;
         run_lanes(lanes, active);
+
         uint32_t kept = 0;
         for (uint32_t i = 0; i < active; i++) {
             struct lane lane = lanes[i];

@@ -80,6 +80,7 @@ struct xxh64 {
 void xxh64_start(struct xxh64 *s);
 void xxh64_update(struct xxh64 *s, const uint8_t *data, size_t bytes);
 void xxh64_final(const struct xxh64 *s, uint64_t bytes, uint8_t *out8);
+
 #define XXH3_BUFFER 256
 struct xxh3 {
     uint64_t sums[8];
@@ -108,15 +109,18 @@ INLINE uint32_t load_u32(const uint8_t *p) {
     memcpy(&x, p, 4);
     return x;
 }
+
 INLINE uint64_t load_u64(const uint8_t *p) {
     uint64_t x;
     memcpy(&x, p, 8);
     return x;
 }
+
 INLINE void store_be32(uint8_t *p, uint32_t x) {
     x = __builtin_bswap32(x);
     memcpy(p, &x, 4);
 }
+
 INLINE void store_be64(uint8_t *p, uint64_t x) {
     x = __builtin_bswap64(x);
     memcpy(p, &x, 8);

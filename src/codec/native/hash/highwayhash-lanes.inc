@@ -52,10 +52,12 @@ INLINE void ISA(absorb)(struct hash_state *states, const uint8_t *const *message
     VECTOR packet[ISA_LANES];
     ISA(load_state)(&r, states, lanes);
     EACH_LANE message[i] = messages[i];
+
     for (; from < to; from += HASH_PACKET_BYTES) {
         EACH_LANE packet[i] = ISA(load)(message[i] + from);
         ISA(update)(&r, packet, lanes);
     }
+
     ISA(store_state)(&r, states, lanes);
 }
 
@@ -63,10 +65,12 @@ INLINE void ISA(permute_rounds)(struct hash_state *states, uint32_t rounds, cons
     struct ISA(registers) r;
     VECTOR permuted[ISA_LANES];
     ISA(load_state)(&r, states, lanes);
+
     for (uint32_t round = 0; round < rounds; round++) {
         EACH_LANE permuted[i] = ISA(permute)(r.v0[i]);
         ISA(update)(&r, permuted, lanes);
     }
+
     ISA(store_state)(&r, states, lanes);
 }
 #undef EACH_LANE

@@ -31,8 +31,8 @@ void hash_start(struct hash_state *states, uint32_t count) {
     for (uint32_t i = 0; i < count; i++) states[i] = fresh;
 }
 
-/* Splits messages into as few groups as the kernel's lanes allow, as evenly as possible: 8 messages in 6 lanes are 4
-   + 4. */
+/* Splits messages into as few groups as the kernel's lanes allow, as evenly as possible: with 6 lanes, 8 messages make
+   two groups of 4. */
 struct lane_groups {
     uint32_t groups, smaller, larger_groups;
 };
@@ -44,6 +44,7 @@ static struct lane_groups groups_of(const struct hash_kernel *kernel, uint32_t c
 
 void hash_absorb(struct hash_state *states, const uint8_t *const *messages, uint32_t count, size_t from, size_t to) {
     if (from == to || count == 0) return;
+
     const struct hash_kernel *kernel = hash_kernel_in_use();
     const struct lane_groups split = groups_of(kernel, count);
     for (uint32_t group = 0, first = 0; group < split.groups; group++) {
@@ -77,6 +78,7 @@ static void pad_packet(uint8_t packet[HASH_PACKET_BYTES], const uint8_t *rest, u
     const uint32_t odd = bytes & 3, whole = bytes - odd;
     memset(packet, 0, HASH_PACKET_BYTES);
     memcpy(packet, rest, whole);
+
     if (bytes & 16) {
         memcpy(packet + 28, rest + bytes - 4, 4);
     } else if (odd) {
@@ -95,18 +97,21 @@ static void reduce(uint64_t out[2], uint64_t a3, uint64_t a2, uint64_t a1, uint6
 
 static void write_hash(const struct hash_state *s, uint8_t *hash) {
     uint64_t words[4];
-    for (int half = 0; half < 4; half += 2)
+    for (int half = 0; half < 4; half += 2) {
         reduce(words + half, s->v1[half + 1] + s->mul1[half + 1], s->v1[half] + s->mul1[half],
                s->v0[half + 1] + s->mul0[half + 1], s->v0[half] + s->mul0[half]);
+    }
     memcpy(hash, words, sizeof words);
 }
 
 void hash_finish(struct hash_state *states, const uint8_t *const *messages, uint32_t count, size_t from, size_t to,
                  uint8_t *const *hashes) {
     if (count == 0) return;
+
     const size_t packets_end = to - (to - from) % HASH_PACKET_BYTES;
     const uint32_t rest = (uint32_t)(to - packets_end);
     hash_absorb(states, messages, count, from, packets_end);
+
     if (rest) {
         uint8_t packets[SHERD_SHARDS_MAX][HASH_PACKET_BYTES];
         const uint8_t *padded[SHERD_SHARDS_MAX];
@@ -117,6 +122,7 @@ void hash_finish(struct hash_state *states, const uint8_t *const *messages, uint
         }
         hash_absorb(states, padded, count, 0, HASH_PACKET_BYTES);
     }
+
     final_rounds(states, count);
     for (uint32_t i = 0; i < count; i++) write_hash(states + i, hashes[i]);
 }
@@ -131,14 +137,17 @@ void sherd_hash(const uint8_t *data, uint64_t bytes, uint8_t *out32) {
 
 uint32_t sherd_verify_many(const uint8_t *const *hashes, const uint8_t *const *data, uint64_t bytes, uint32_t count) {
     if (count == 0 || count > SHERD_SHARDS_MAX) return 0;
+
     struct hash_state states[SHERD_SHARDS_MAX];
     uint8_t computed[SHERD_SHARDS_MAX][SHERD_HASH_BYTES], *out[SHERD_SHARDS_MAX];
     for (uint32_t i = 0; i < count; i++) out[i] = computed[i];
     hash_start(states, count);
     hash_finish(states, data, count, 0, bytes, out);
+
     uint32_t bad = 0;
-    for (uint32_t i = 0; i < count; i++)
+    for (uint32_t i = 0; i < count; i++) {
         if (memcmp(computed[i], hashes[i], SHERD_HASH_BYTES) != 0) bad |= 1u << i;
+    }
     return bad;
 }
 
@@ -155,9 +164,11 @@ uint32_t sherd_verify_slots(const uint8_t *base, uint64_t stride, uint64_t shard
         data[count] = hashes[count] + SHERD_HASH_BYTES;
         slot_of[count++] = slot;
     }
+
     const uint32_t bad = sherd_verify_many(hashes, data, shard_bytes, count);
     uint32_t bad_slots = 0;
-    for (uint32_t i = 0; i < count; i++)
+    for (uint32_t i = 0; i < count; i++) {
         if (bad >> i & 1) bad_slots |= 1u << slot_of[i];
+    }
     return bad_slots;
 }

@@ -43,10 +43,12 @@ static NOT_INLINE void LANES_NAME(uint32_t *const *states, const uint8_t *const 
             LANES_TRANSPOSE(at + s * LANES_WIDTH, words[s]);
         }
         for (uint32_t i = 0; i < LANES_SETS * LANES_WIDTH; i++) at[i] += DIGEST_BLOCK;
+
         /* Words and constants are operands from memory: the registers are for the states. */
         const uint32_t *constants = MD5_CONSTANTS;
         __asm__ volatile("" : "+r"(constants) : "r"(words) : "memory");
         MD5_STEPS(LANES_STEP, MD5_NOTHING_BETWEEN)
+
         EACH_SET {
             a[s] += a0[s];
             b[s] += b0[s];

@@ -20,6 +20,7 @@ void md5_blocks(uint32_t state[4], const uint8_t *data, size_t blocks) {
         c += c0;
         d += d0;
     }
+
     state[0] = a;
     state[1] = b;
     state[2] = c;
@@ -35,9 +36,11 @@ static NOT_INLINE void md5_pair(uint32_t *const *states, const uint8_t *const *s
     const uint8_t *data[2] = {streams[0], streams[1]};
     uint32_t a = states[0][0], b = states[0][1], c = states[0][2], d = states[0][3];
     uint32_t x_a = states[1][0], x_b = states[1][1], x_c = states[1][2], x_d = states[1][3];
+
     for (; blocks; blocks--, data[0] += DIGEST_BLOCK, data[1] += DIGEST_BLOCK) {
         const uint32_t a0 = a, b0 = b, c0 = c, d0 = d, x_a0 = x_a, x_b0 = x_b, x_c0 = x_c, x_d0 = x_d;
         MD5_STEPS(PAIR_STEP, MD5_NOTHING_BETWEEN)
+
         a += a0;
         b += b0;
         c += c0;
@@ -47,6 +50,7 @@ static NOT_INLINE void md5_pair(uint32_t *const *states, const uint8_t *const *s
         x_c += x_c0;
         x_d += x_d0;
     }
+
     states[0][0] = a;
     states[0][1] = b;
     states[0][2] = c;
@@ -66,9 +70,10 @@ static const uint32_t MD5_CONSTANTS[64] = {MD5_STEPS(CONSTANT_OF_STEP, MD5_NOTHI
 typedef uint32_t vector4 __attribute__((vector_size(16)));
 
 INLINE void transpose_portable(const uint8_t *const *data, vector4 *words) {
-    for (uint32_t i = 0; i < 16; i++)
+    for (uint32_t i = 0; i < 16; i++) {
         words[i] = (vector4){load_u32(data[0] + 4 * i), load_u32(data[1] + 4 * i), load_u32(data[2] + 4 * i),
                              load_u32(data[3] + 4 * i)};
+    }
 }
 
 #define ROUND_F(b, c, d) (((c ^ d) & b) ^ d)
@@ -270,12 +275,14 @@ void md5_blocks_many(uint32_t *const *states, const uint8_t *const *data, uint32
     while (count > 1) {
         const struct lanes_kernel *kernel = kernel_for(count);
         const uint32_t now = count < kernel->lanes ? count : kernel->lanes;
+
         uint32_t *lane_states[MD5_LANES_MAX], unused[4] = {0};
         const uint8_t *lane_data[MD5_LANES_MAX];
         for (uint32_t i = 0; i < kernel->lanes; i++) {
             lane_states[i] = i < now ? states[i] : unused;
             lane_data[i] = i < now ? data[i] : data[0]; /* unused lanes hash the first stream again */
         }
+
         kernel->run(lane_states, lane_data, blocks);
         states += now;
         data += now;

@@ -29,6 +29,7 @@ static void sha1_portable(uint32_t state[5], const uint8_t *data, size_t blocks)
         ROUNDS(40, 60, (b & c) | (b & d) | (c & d), 0x8f1bbcdc)
         ROUNDS(60, 80, b ^ c ^ d, 0xca62c1d6)
 #undef ROUNDS
+
         state[0] += a;
         state[1] += b;
         state[2] += c;
@@ -44,8 +45,8 @@ static void sha1_portable(uint32_t state[5], const uint8_t *data, size_t blocks)
 
 TARGET_BEGIN("sha,sse4.1,ssse3")
 
-/* Returns the four message words of a group of four rounds. w holds those of the last four groups, group g in w[g %
-   4]. */
+/* Returns the four message words of a group of four rounds. w holds those of the last four groups, with group g in
+   w[g % 4]. */
 INLINE __m128i schedule(__m128i w[4], const uint8_t *data, const uint32_t group) {
     const __m128i big_endian = _mm_set_epi64x(0x0001020304050607ll, 0x08090a0b0c0d0e0fll);
     __m128i *now = &w[group % 4];
@@ -70,6 +71,7 @@ INLINE __m128i schedule(__m128i w[4], const uint8_t *data, const uint32_t group)
 static NOT_INLINE void sha1_instructions(uint32_t state[5], const uint8_t *data, size_t blocks) {
     __m128i abcd = _mm_shuffle_epi32(_mm_loadu_si128((const __m128i *)state), 0x1b);
     __m128i e0 = _mm_set_epi32((int)state[4], 0, 0, 0);
+
     for (; blocks; blocks--, data += DIGEST_BLOCK) {
         const __m128i before = abcd;
         __m128i w[4], earlier = abcd;
@@ -93,9 +95,11 @@ static NOT_INLINE void sha1_instructions(uint32_t state[5], const uint8_t *data,
         SHA_GROUP(17)
         SHA_GROUP(18)
         SHA_GROUP(19)
+
         e0 = _mm_sha1nexte_epu32(earlier, e0);
         abcd = _mm_add_epi32(abcd, before);
     }
+
     _mm_storeu_si128((__m128i *)state, _mm_shuffle_epi32(abcd, 0x1b));
     state[4] = (uint32_t)_mm_extract_epi32(e0, 3);
 }

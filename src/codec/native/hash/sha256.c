@@ -31,6 +31,7 @@ static void sha256_portable(uint32_t state[8], const uint8_t *data, size_t block
             const uint32_t late = rotate_right(w[i - 2], 17) ^ rotate_right(w[i - 2], 19) ^ (w[i - 2] >> 10);
             w[i] = w[i - 16] + early + w[i - 7] + late;
         }
+
         uint32_t a = state[0], b = state[1], c = state[2], d = state[3];
         uint32_t e = state[4], f = state[5], g = state[6], h = state[7];
         for (uint32_t i = 0; i < 64; i++) {
@@ -38,6 +39,7 @@ static void sha256_portable(uint32_t state[8], const uint8_t *data, size_t block
             const uint32_t sum_a = rotate_right(a, 2) ^ rotate_right(a, 13) ^ rotate_right(a, 22);
             const uint32_t first = h + sum_e + ((e & f) ^ (~e & g)) + CONSTANTS[i] + w[i];
             const uint32_t second = sum_a + ((a & b) ^ (a & c) ^ (b & c));
+
             h = g;
             g = f;
             f = e;
@@ -47,6 +49,7 @@ static void sha256_portable(uint32_t state[8], const uint8_t *data, size_t block
             b = a;
             a = first + second;
         }
+
         state[0] += a;
         state[1] += b;
         state[2] += c;
@@ -83,8 +86,8 @@ INLINE void store_state(uint32_t state[8], struct sha_registers r) {
     _mm_storeu_si128((__m128i *)(state + 4), _mm_alignr_epi8(dchg, feba, 8));
 }
 
-/* Returns the four message words of a group of four rounds. w holds those of the last four groups, group g in w[g %
-   4]. */
+/* Returns the four message words of a group of four rounds. w holds those of the last four groups, with group g in
+   w[g % 4]. */
 INLINE __m128i schedule(__m128i w[4], const uint8_t *data, const uint32_t group) {
     const __m128i big_endian = _mm_set_epi64x(0x0c0d0e0f08090a0bll, 0x0405060700010203ll);
     __m128i *now = &w[group % 4];
@@ -101,6 +104,7 @@ INLINE __m128i schedule(__m128i w[4], const uint8_t *data, const uint32_t group)
 INLINE void two_rounds_first(struct sha_registers *r, __m128i words) {
     r->cdgh = _mm_sha256rnds2_epu32(r->cdgh, r->abef, words);
 }
+
 INLINE void two_rounds_second(struct sha_registers *r, __m128i words) {
     r->abef = _mm_sha256rnds2_epu32(r->abef, r->cdgh, _mm_shuffle_epi32(words, 0x0e));
 }
@@ -118,6 +122,7 @@ INLINE void sha256_streams(uint32_t *const *states, const uint8_t *const *data, 
     struct sha_registers r[2], before[2];
     __m128i w[2][4];
     UNROLL for (uint32_t s = 0; s < streams; s++) r[s] = load_state(states[s]);
+
     for (size_t at = 0; at < blocks * DIGEST_BLOCK; at += DIGEST_BLOCK) {
         UNROLL for (uint32_t s = 0; s < streams; s++) before[s] = r[s];
         SHA_GROUP(0)
@@ -136,11 +141,13 @@ INLINE void sha256_streams(uint32_t *const *states, const uint8_t *const *data, 
         SHA_GROUP(13)
         SHA_GROUP(14)
         SHA_GROUP(15)
+
         UNROLL for (uint32_t s = 0; s < streams; s++) {
             r[s].abef = _mm_add_epi32(r[s].abef, before[s].abef);
             r[s].cdgh = _mm_add_epi32(r[s].cdgh, before[s].cdgh);
         }
     }
+
     UNROLL for (uint32_t s = 0; s < streams; s++) store_state(states[s], r[s]);
 }
 
@@ -167,11 +174,13 @@ static NOT_INLINE void md5_sha256_instructions(uint32_t md5[4], uint32_t sha256[
                                                size_t blocks) {
     struct sha_registers r = load_state(sha256);
     uint32_t a = md5[0], b = md5[1], c = md5[2], d = md5[3];
+
     for (; blocks; blocks--, data += DIGEST_BLOCK) {
         const struct sha_registers before = r;
         const uint32_t a0 = a, b0 = b, c0 = c, d0 = d;
         __m128i w[4], words;
         MD5_STEPS(MD5_STEP, SHA_BETWEEN)
+
         a += a0;
         b += b0;
         c += c0;
@@ -179,6 +188,7 @@ static NOT_INLINE void md5_sha256_instructions(uint32_t md5[4], uint32_t sha256[
         r.abef = _mm_add_epi32(r.abef, before.abef);
         r.cdgh = _mm_add_epi32(r.cdgh, before.cdgh);
     }
+
     md5[0] = a;
     md5[1] = b;
     md5[2] = c;

@@ -34,6 +34,7 @@ static void blocks(uint64_t state[8], const uint8_t *data, size_t count) {
             w[i] = w[i - 16] + w[i - 7] + (rotate_right(a, 1) ^ rotate_right(a, 8) ^ (a >> 7)) +
                    (rotate_right(b, 19) ^ rotate_right(b, 61) ^ (b >> 6));
         }
+
         memcpy(v, state, sizeof v);
         for (uint32_t i = 0; i < 80; i++) {
             const uint64_t a = v[0], e = v[4];
@@ -45,6 +46,7 @@ static void blocks(uint64_t state[8], const uint8_t *data, size_t count) {
             v[4] += first;
             v[0] = first + second;
         }
+
         for (uint32_t i = 0; i < 8; i++) state[i] += v[i];
     }
 }
@@ -61,6 +63,7 @@ void sha512_update(struct sha512 *s, const uint8_t *data, size_t bytes) {
         if (s->partial_bytes < SHA512_BLOCK) return;
         blocks(s->words, s->partial, 1);
     }
+
     blocks(s->words, data, bytes / SHA512_BLOCK);
     s->partial_bytes = (uint32_t)(bytes % SHA512_BLOCK);
     memcpy(s->partial, data + bytes - s->partial_bytes, s->partial_bytes);
@@ -73,6 +76,7 @@ void sha512_final(struct sha512 s, uint64_t bytes, uint8_t *out64) {
     last[s.partial_bytes] = 0x80;
     const size_t count = s.partial_bytes < SHA512_BLOCK - 16 ? 1 : 2;
     store_be64(last + count * SHA512_BLOCK - 8, bytes * 8);
+
     blocks(s.words, last, count);
     for (uint32_t i = 0; i < 8; i++) store_be64(out64 + 8 * i, s.words[i]);
 }

@@ -8,8 +8,9 @@
 
 /* True if an earlier step of the same stream has bytes left. */
 static bool must_wait(const struct step *const *steps, uint32_t i, const uint64_t *done) {
-    for (uint32_t j = 0; j < i; j++)
+    for (uint32_t j = 0; j < i; j++) {
         if (steps[j]->a[0] == steps[i]->a[0] && done[j] < steps[j]->a[2]) return true;
+    }
     return false;
 }
 

@@ -3,6 +3,7 @@
 #define _GNU_SOURCE
 #include "log-steps.h"
 #include "../hash/digests.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -15,20 +16,24 @@
    caller. */
 #define RECORD_HEADER 24
 
+static uint64_t padded(uint32_t length) { return ((uint64_t)length + 7) & ~UINT64_C(7); }
+
 static uint32_t checksum(const uint8_t *record, uint32_t length) {
     return (uint32_t)crc_value(&CRC32C, crc_update(&CRC32C, crc_start(&CRC32C), record + 8, length - 8));
 }
 
 void seal_records(uint8_t *bytes, uint64_t size, uint64_t sequence) {
-    uint32_t position = 0, length;
-    for (uint64_t at = 0; at + RECORD_HEADER <= size;
-         at += ((uint64_t)length + 7) & ~UINT64_C(7), position++, sequence++) {
+    uint64_t at = 0;
+    for (uint32_t position = 0; at + RECORD_HEADER <= size; position++, sequence++) {
+        uint32_t length;
         memcpy(&length, bytes + at, 4);
         if (length < RECORD_HEADER || at + length > size) return;
+
         memcpy(bytes + at + 8, &sequence, 8);
         memcpy(bytes + at + 16, &position, 3);
-        uint32_t crc = checksum(bytes + at, length);
+        const uint32_t crc = checksum(bytes + at, length);
         memcpy(bytes + at + 4, &crc, 4);
+        at += padded(length);
     }
 }
 
@@ -39,7 +44,7 @@ uint64_t sound_records(const uint8_t *bytes, uint64_t size) {
         memcpy(&length, bytes + at, 4);
         memcpy(&crc, bytes + at + 4, 4);
         if (length < RECORD_HEADER || length > size - at || crc != checksum(bytes + at, length)) break;
-        at += ((uint64_t)length + 7) & ~UINT64_C(7);
+        at += padded(length);
     }
     return at;
 }
@@ -56,6 +61,7 @@ static int make_parent(const char *path, uint64_t base) {
     char parent[PATH_MAX];
     const char *slash = strrchr(path, '/');
     if (!slash || (size_t)(slash - path) >= sizeof parent) return ENAMETOOLONG;
+
     memcpy(parent, path, (size_t)(slash - path));
     parent[slash - path] = 0;
     return (uint64_t)(slash - path) <= base ? 0 : make_path(parent, base);
@@ -63,20 +69,26 @@ static int make_parent(const char *path, uint64_t base) {
 
 /* Writes one xl.meta from the log into the tree. Recreates the directory if a concurrent removal deletes it. */
 int place_file(int source, const char *path, const struct place *to) {
-    uint8_t small[16 * 1024], *bytes = to->bytes <= sizeof small ? small : malloc(to->bytes);
+    uint8_t small[16 * 1024];
+    uint8_t *bytes = to->bytes <= sizeof small ? small : malloc(to->bytes);
     if (!bytes) return ENOMEM;
+
     const char *tmp = to->tmp;
     int64_t got = 0;
     int error = read_fully(source, bytes, to->bytes, to->offset, &got);
     if (!error && (uint64_t)got != to->bytes) error = EBADMSG;
     if (!error && tmp) error = write_new(tmp, O_EXCL, bytes, to->bytes);
+
     for (int attempt = 0; !error; attempt++) {
         if (!tmp || attempt > 0) error = make_parent(path, to->base);
         if (error) break;
-        error = tmp ? (rename(tmp, path) == 0 ? 0 : errno) : write_new(path, O_TRUNC, bytes, to->bytes);
+
+        if (tmp) error = rename(tmp, path) == 0 ? 0 : errno;
+        else error = write_new(path, O_TRUNC, bytes, to->bytes);
         if (error != ENOENT || attempt == 3) break;
         error = 0;
     }
+
     if (error && tmp) unlink(tmp);
     if (bytes != small) free(bytes);
     return error;

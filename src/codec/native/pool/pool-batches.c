@@ -1,5 +1,6 @@
 /* pool-batches.c — arbitrates between a worker and the monitor for the tasks of a batch. See pool-batches.h. */
 #include "pool-batches.h"
+
 #include <stddef.h>
 
 void batch_join(struct batch **all, struct batch *batch, struct task *const *tasks, uint32_t count) {
@@ -7,6 +8,7 @@ void batch_join(struct batch **all, struct batch *batch, struct task *const *tas
         atomic_store_explicit(&batch->waiting[i], i < count ? tasks[i] : NULL, memory_order_relaxed);
         atomic_store_explicit(&batch->ended[i], NULL, memory_order_relaxed);
     }
+
     batch->seen = false;
     batch->next = *all;
     *all = batch;

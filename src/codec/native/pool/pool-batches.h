@@ -3,6 +3,7 @@
  * each slot of a batch for NULL; whichever finds the task there owns it. */
 #pragma once
 #include "pool.h"
+
 #include <stdatomic.h>
 #include <stdbool.h>
 

@@ -1,6 +1,7 @@
 /* pool-list.h — a queue of tasks, linked through the tasks themselves. Internal to pool.c, whose lock is held. */
 #pragma once
 #include "pool.h"
+
 #include <stddef.h>
 
 struct list {
@@ -19,6 +20,7 @@ static inline void list_push(struct list *list, struct task *task) {
 static inline struct task *list_pop(struct list *list) {
     struct task *task = list->head;
     if (!task) return NULL;
+
     list->head = (struct task *)(uintptr_t)task->next;
     if (!list->head) list->tail = NULL;
     list->count--;

@@ -7,6 +7,7 @@
 #include "../flow/shard-files.h"
 #include "digest-steps.h"
 #include "log-steps.h"
+
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -59,12 +60,14 @@ int write_fully(int fd, const uint8_t *from, uint64_t bytes, uint64_t offset) {
 
 static int read_frame(int fd, const struct step *s) {
     struct iovec parts[2] = {{memory_of(s->a[0]), SHERD_HASH_BYTES}, {memory_of(s->a[1]), s->a[2]}};
-    uint64_t total = SHERD_HASH_BYTES + s->a[2], n = 0;
+    const uint64_t total = SHERD_HASH_BYTES + s->a[2];
+
     ssize_t r;
     do r = preadv(fd, parts, 2, (off_t)s->a[3]);
     while (r < 0 && errno == EINTR);
     if (r < 0) return errno;
-    n = (uint64_t)r;
+
+    uint64_t n = (uint64_t)r;
     while (n < total) { /* a short read in the middle of the frame */
         int64_t got = 0;
         uint8_t *into = n < SHERD_HASH_BYTES ? (uint8_t *)memory_of(s->a[0]) + n
@@ -75,6 +78,7 @@ static int read_frame(int fd, const struct step *s) {
         if (got == 0) return EBADMSG;
         n += (uint64_t)got;
     }
+
     return sherd_verify(memory_of(s->a[0]), memory_of(s->a[1]), s->a[2]) ? 0 : EBADMSG;
 }
 
@@ -82,8 +86,10 @@ int make_path(const char *path, uint64_t base) {
     char part[PATH_MAX];
     size_t n = strlen(path);
     if (n >= sizeof part) return ENAMETOOLONG;
+
     if (mkdir(path, 0777) == 0 || errno == EEXIST) return 0; /* one level was missing, or none */
     if (errno != ENOENT) return errno;
+
     memcpy(part, path, n + 1);
     for (size_t i = base + 1; i <= n; i++) {
         if (part[i] != '/' && part[i] != 0) continue;
@@ -98,10 +104,12 @@ static int remove_up(const char *path, uint64_t keep) {
     char part[PATH_MAX];
     size_t n = strlen(path);
     if (n >= sizeof part) return ENAMETOOLONG;
+
     memcpy(part, path, n + 1);
     while (n > keep) {
-        if (rmdir(part) != 0)
+        if (rmdir(part) != 0) {
             return errno == ENOENT || errno == ENOTEMPTY || errno == EEXIST || errno == EBUSY ? 0 : errno;
+        }
         while (n > keep && part[n - 1] != '/') n--;
         while (n > keep && part[n - 1] == '/') n--;
         part[n] = 0;
@@ -109,9 +117,13 @@ static int remove_up(const char *path, uint64_t keep) {
     return 0;
 }
 
+/* True for "." and "..". */
+static bool is_dots(const char *name) { return name[0] == '.' && (name[1] == 0 || (name[1] == '.' && name[2] == 0)); }
+
 static int remove_tree_at(int parent, const char *name) {
     if (unlinkat(parent, name, 0) == 0 || errno == ENOENT) return 0;
     if (errno != EISDIR && errno != EPERM) return errno;
+
     int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0) return errno;
     DIR *dir = fdopendir(fd);
@@ -119,17 +131,36 @@ static int remove_tree_at(int parent, const char *name) {
         close(fd);
         return ENOMEM;
     }
+
     int error = 0;
-    for (struct dirent *e; !error && (e = readdir(dir));)
-        if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0) error = remove_tree_at(fd, e->d_name);
+    while (!error) {
+        const struct dirent *e = readdir(dir);
+        if (!e) break;
+        if (!is_dots(e->d_name)) error = remove_tree_at(fd, e->d_name);
+    }
     closedir(dir);
+
     if (error) return error;
     return unlinkat(parent, name, AT_REMOVEDIR) == 0 || errno == ENOENT ? 0 : errno;
+}
+
+enum entry_type { ENTRY_FILE = 1, ENTRY_FOLDER = 2, ENTRY_OTHER = 3 };
+
+static enum entry_type type_of(DIR *dir, const struct dirent *e) {
+    if (e->d_type == DT_REG) return ENTRY_FILE;
+    if (e->d_type == DT_DIR) return ENTRY_FOLDER;
+    if (e->d_type != DT_UNKNOWN) return ENTRY_OTHER;
+
+    struct stat st;
+    if (fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0) return ENTRY_OTHER;
+    if (S_ISREG(st.st_mode)) return ENTRY_FILE;
+    return S_ISDIR(st.st_mode) ? ENTRY_FOLDER : ENTRY_OTHER;
 }
 
 static int read_directory(struct step *s) {
     DIR *dir = opendir(path_of(s->a[0]));
     if (!dir) return errno;
+
     uint8_t *out = memory_of(s->a[1]);
     uint64_t used = 0, room = s->a[2];
     int error = 0;
@@ -140,38 +171,39 @@ static int read_directory(struct step *s) {
             error = errno;
             break;
         }
-        const char *name = e->d_name;
-        if (name[0] == '.' && (name[1] == 0 || (name[1] == '.' && name[2] == 0))) continue;
-        uint8_t type = e->d_type == DT_REG ? 1 : e->d_type == DT_DIR ? 2 : 3;
-        if (e->d_type == DT_UNKNOWN) {
-            struct stat st;
-            if (fstatat(dirfd(dir), name, &st, AT_SYMLINK_NOFOLLOW) == 0)
-                type = S_ISREG(st.st_mode) ? 1 : S_ISDIR(st.st_mode) ? 2 : 3;
-        }
-        size_t n = strlen(name);
+
+        if (is_dots(e->d_name)) continue;
+
+        const enum entry_type type = type_of(dir, e);
+        const size_t n = strlen(e->d_name);
         if (used + 3 + n <= room) {
-            out[used] = type;
+            out[used] = (uint8_t)type;
             out[used + 1] = (uint8_t)n;
             out[used + 2] = (uint8_t)(n >> 8);
-            memcpy(out + used + 3, name, n);
+            memcpy(out + used + 3, e->d_name, n);
         }
         used += 3 + n;
     }
+
     closedir(dir);
     s->result = (int64_t)used;
-    return error ? error : used > room ? E2BIG : 0;
+    if (error) return error;
+    return used > room ? E2BIG : 0;
 }
 
 static int read_file(struct step *s) {
     int fd = open(path_of(s->a[0]), O_RDONLY | O_CLOEXEC);
     if (fd < 0) return errno;
+
     int64_t got = 0;
     int error = read_fully(fd, memory_of(s->a[1]), s->a[2], 0, &got);
     s->result = got;
+
     if (!error && (uint64_t)got == s->a[2]) { /* the buffer is full: the file may be longer */
         struct stat st;
-        if (fstat(fd, &st) != 0) error = errno;
-        else if ((uint64_t)st.st_size > s->a[2]) {
+        if (fstat(fd, &st) != 0) {
+            error = errno;
+        } else if ((uint64_t)st.st_size > s->a[2]) {
             s->result = st.st_size;
             error = E2BIG;
         }
@@ -183,6 +215,7 @@ static int read_file(struct step *s) {
 static int write_file(const struct step *s) {
     int fd = open(path_of(s->a[0]), O_WRONLY | O_CREAT | O_CLOEXEC | (s->a[3] & 1 ? O_EXCL : O_TRUNC), 0666);
     if (fd < 0) return errno;
+
     int error = write_fully(fd, memory_of(s->a[1]), s->a[2], 0);
     if (!error && (s->a[3] & 2) && fdatasync(fd) != 0) error = errno;
     if (close(fd) != 0 && !error) error = errno;
@@ -193,6 +226,7 @@ static int stat_path(struct step *s) {
     struct stat st;
     if (stat(path_of(s->a[0]), &st) != 0) return errno;
     s->result = st.st_size;
+
     uint64_t *out = memory_of(s->a[1]);
     if (out) {
         out[0] = st.st_mode | (uint64_t)st.st_uid << 32;
@@ -207,6 +241,7 @@ static int stat_filesystem(const struct step *s) {
     struct statvfs v;
     struct stat st;
     if (statvfs(path_of(s->a[0]), &v) != 0 || stat(path_of(s->a[0]), &st) != 0) return errno;
+
     uint64_t *out = memory_of(s->a[1]);
     out[0] = (uint64_t)v.f_blocks * v.f_frsize;
     out[1] = (uint64_t)v.f_bfree * v.f_frsize;
@@ -230,6 +265,7 @@ static int lock_file(int fd, struct step *s) {
     struct statfs st;
     if (fstatfs(fd, &st) != 0) return errno;
     s->result = (int64_t)st.f_type;
+
     int locked;
     do locked = flock(fd, LOCK_EX | LOCK_NB);
     while (locked != 0 && errno == EINTR);
@@ -240,12 +276,14 @@ static int lock_file(int fd, struct step *s) {
 static int expect_beginning(const struct step *s) {
     uint8_t found[256];
     if (s->a[2] > sizeof found) return EINVAL;
+
     int fd = open(path_of(s->a[0]), O_RDONLY | O_CLOEXEC);
     if (fd < 0) return errno == ENOENT ? ESTALE : errno;
     int64_t got = 0;
     int error = read_fully(fd, found, s->a[2], 0, &got);
     close(fd);
     if (error) return error;
+
     return (uint64_t)got == s->a[2] && memcmp(found, memory_of(s->a[1]), s->a[2]) == 0 ? 0 : ESTALE;
 }
 
@@ -253,6 +291,16 @@ static int send_now(int fd, struct step *s) {
     const ssize_t sent = send(fd, memory_of(s->a[0]), s->a[1], MSG_DONTWAIT | MSG_NOSIGNAL);
     s->result = sent < 0 ? 0 : sent;
     return sent >= 0 || errno == EAGAIN || errno == EINTR ? 0 : errno;
+}
+
+static int dare_seal(const uint64_t *a) {
+    const uint32_t first = (uint32_t)a[4], is_last = (uint32_t)a[5];
+    return sherd_dare_seal(memory_of(a[0]), memory_of(a[1]), a[2], memory_of(a[3]), first, is_last) == 0 ? 0 : EINVAL;
+}
+
+static int dare_open(const uint64_t *a) {
+    const uint32_t first = (uint32_t)a[4], is_last = (uint32_t)a[5];
+    return sherd_dare_open(memory_of(a[0]), memory_of(a[1]), a[2], memory_of(a[3]), first, is_last) == 0 ? 0 : EBADMSG;
 }
 
 static int run_flow_step(int socket, struct step *s) {
@@ -289,8 +337,9 @@ static int run_step(struct task *t, struct step *s) {
     case STEP_OPEN:
         close_register(t, r);
         t->fd[r] = open(path_of(a[0]), (int)a[1] | O_CLOEXEC, (mode_t)a[2]);
-        if (t->fd[r] < 0 && errno == EINVAL && ((int)a[1] & O_DIRECT)) /* a file system without O_DIRECT */
+        if (t->fd[r] < 0 && errno == EINVAL && ((int)a[1] & O_DIRECT)) { /* a file system without O_DIRECT */
             t->fd[r] = open(path_of(a[0]), ((int)a[1] & ~(O_DIRECT | O_EXCL)) | O_CLOEXEC, (mode_t)a[2]);
+        }
         if (t->fd[r] < 0) return errno;
         t->own_fd |= 1u << r;
         return 0;
@@ -347,16 +396,8 @@ static int run_step(struct task *t, struct step *s) {
     case STEP_PLACE:
         return place_file(t->fd[r], path_of(a[0]),
                           &(struct place){.offset = a[1], .bytes = a[2], .base = a[3], .tmp = path_of(a[4])});
-    case STEP_DARE_SEAL:
-        return sherd_dare_seal(memory_of(a[0]), memory_of(a[1]), a[2], memory_of(a[3]), (uint32_t)a[4],
-                               (uint32_t)a[5]) == 0
-                   ? 0
-                   : EINVAL;
-    case STEP_DARE_OPEN:
-        return sherd_dare_open(memory_of(a[0]), memory_of(a[1]), a[2], memory_of(a[3]), (uint32_t)a[4],
-                               (uint32_t)a[5]) == 0
-                   ? 0
-                   : EBADMSG;
+    case STEP_DARE_SEAL: return dare_seal(a);
+    case STEP_DARE_OPEN: return dare_open(a);
     case STEP_S2_DECODE:
         s->result = sherd_s2_decode(memory_of(a[0]), a[1], memory_of(a[2]), a[3], (uint32_t)a[4]);
         return s->result < 0 ? EBADMSG : 0;
@@ -393,6 +434,7 @@ void run_task(struct task *t) {
 
     t->own_fd = 0;
     for (uint32_t i = 0; i < TASK_REGISTERS; i++) t->fd[i] = -1;
+
     for (uint32_t i = 0; i < t->steps; i++) {
         int error = run_step(t, &t->step[i]);
         if (error && !ignored(t->step[i].flags, error)) {
@@ -402,17 +444,22 @@ void run_task(struct task *t) {
         }
         if (error) t->step[i].result = -error;
     }
+
     for (uint32_t i = 0; i < TASK_REGISTERS; i++) close_register(t, i);
-    if (t->error) /* close the descriptors that STEP_KEEP took out: the caller never receives them */
-        for (uint32_t i = 0; i < t->steps && (int32_t)i < t->failed_step; i++)
-            if (t->step[i].op == STEP_KEEP && t->step[i].a[0]) close((int)t->step[i].result);
+    if (!t->error) return;
+
+    /* The caller never receives the descriptors that STEP_KEEP took out. */
+    for (uint32_t i = 0; i < t->steps && (int32_t)i < t->failed_step; i++) {
+        if (t->step[i].op == STEP_KEEP && t->step[i].a[0]) close((int)t->step[i].result);
+    }
 }
 
 void refuse_task(struct task *t) {
     t->error = EAGAIN;
     t->failed_step = 0;
-    for (uint32_t i = 0; i < t->steps; i++)
+    for (uint32_t i = 0; i < t->steps; i++) {
         if (t->step[i].op == STEP_USE && t->step[i].flags & STEP_OWN) close((int)t->step[i].a[0]);
+    }
 }
 
 bool task_flows(const struct task *t) { return t->steps > 0 && t->step[t->steps - 1].op >= STEP_DOWNLOAD; }

@@ -1,6 +1,7 @@
 /* pool-steps.h — how a worker of pool.c runs a task. Internal. */
 #pragma once
 #include "pool.h"
+
 #include <stdbool.h>
 
 /* Runs the steps in order until one fails, then closes the task's descriptors. */

@@ -1,6 +1,7 @@
 /* pool-waits.c — measures how long threads sleep, by the files in /proc/self/task/N. */
 #define _GNU_SOURCE
 #include "pool-waits.h"
+
 #include <fcntl.h>
 #include <stdbool.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
-/* The thread pool. It keeps coding, hashing and blocking system calls off the JavaScript thread.
- * 
+/* pool.c — the thread pool. It keeps coding, hashing and blocking system calls off the JavaScript thread.
+ *
  * Workers take tasks (pool.h) from three queues:
  *    - ready: as many of these tasks run at once as there are processors. The monitor allows more, up to
  *      threads_max, while tasks wait and the running ones sleep in system calls or none of them ends. So many drives
@@ -7,7 +7,7 @@
  *    - syncs: tasks that wait for a drive to sync. They need no processor: as many run as threads_max allows.
  *    - digests: tasks of a single digest. One worker at a time takes up to 32 of them, so that they run in SIMD lanes.
  * Tasks that wait for a socket are in no queue (flow-threads.h).
- * 
+ *
  * Finished tasks collect in a list. The first one in an empty list wakes JavaScript, which drains all of them. */
 #define _GNU_SOURCE
 #include "pool.h"
@@ -18,6 +18,7 @@
 #include "pool-list.h"
 #include "pool-steps.h"
 #include "pool-waits.h"
+
 #include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -82,6 +83,7 @@ static void leave_lane(const struct task *t) { /* lock held */
     struct task *next = list_pop(&lane->held);
     lane->admitted--;
     if (!next) return;
+
     pool.held--;
     lane->admitted++;
     enqueue(next);
@@ -89,6 +91,7 @@ static void leave_lane(const struct task *t) { /* lock held */
 
 static void finish(struct task **tasks, uint32_t count) { /* takes the lock */
     if (!count) return;
+
     pthread_mutex_lock(&pool.lock);
     bool first = pool.done.head == NULL;
     for (uint32_t i = 0; i < count; i++) {
@@ -98,6 +101,7 @@ static void finish(struct task **tasks, uint32_t count) { /* takes the lock */
     pool.completed += count;
     void (*wake)(void) = first && !pool.stopping ? pool.wake : NULL;
     pthread_mutex_unlock(&pool.lock);
+
     if (wake) wake();
 }
 
@@ -127,6 +131,7 @@ static bool rescue_batches(void) { /* lock held */
     for (struct batch *batch = pool.batches; batch; batch = batch->next) {
         struct taken taken;
         batch_take_over(batch, &taken);
+
         for (uint32_t i = 0; i < taken.waiting_count; i++) {
             list_push(&pool.ready, taken.waiting[i]);
             pthread_cond_signal(&pool.work);
@@ -136,6 +141,7 @@ static bool rescue_batches(void) { /* lock held */
             list_push(&pool.done, taken.ended[i]);
             pthread_cond_signal(&pool.work);
         }
+
         pool.completed += taken.ended_count;
     }
     return was_empty && pool.done.head;
@@ -150,9 +156,76 @@ static void end_running(pid_t thread) { /* lock held */
     pool.progress++;
 }
 
+static bool is_light(const struct task *task) { return task && (task->flags & TASK_LIGHT); }
+
 /* Returns how many tasks of `syncs` run at once. The first threads_base threads are left to the other queues. */
 static uint32_t syncing_max(void) {
     return pool.threads_max > pool.threads_base ? pool.threads_max - pool.threads_base : 1;
+}
+
+/* The next three are called with the lock, release it while the tasks run, and return with it. */
+
+static void work_on_sync(void) {
+    struct task *task = list_pop(&pool.syncs);
+    pool.syncing++;
+    pthread_mutex_unlock(&pool.lock);
+
+    run_task(task);
+    finish(&task, 1);
+
+    pthread_mutex_lock(&pool.lock);
+    pool.syncing--;
+}
+
+static void work_on_digests(pid_t thread) {
+    struct task *tasks[DIGEST_STEPS_MAX];
+    uint32_t count = 0;
+    while (count < DIGEST_STEPS_MAX && pool.digests.head) tasks[count++] = list_pop(&pool.digests);
+    pool.digest_runners++;
+    begin_running(thread);
+    pthread_mutex_unlock(&pool.lock);
+
+    run_digests(tasks, count);
+    finish(tasks, count);
+
+    pthread_mutex_lock(&pool.lock);
+    pool.digest_runners--;
+    end_running(thread);
+}
+
+static void work_on_ready(pid_t thread) {
+    /* Light tasks are taken together, which saves hand-overs. */
+    struct task *tasks[BATCH_MAX] = {list_pop(&pool.ready)};
+    uint32_t count = 1;
+    while (count < BATCH_MAX && is_light(tasks[0]) && is_light(pool.ready.head)) tasks[count++] = list_pop(&pool.ready);
+
+    struct batch batch;
+    const bool is_batch = count > 1;
+    if (is_batch) batch_join(&pool.batches, &batch, tasks, count);
+    begin_running(thread);
+    pthread_mutex_unlock(&pool.lock);
+
+    if (is_batch) count = batch_run(&batch, tasks, run_task);
+    else run_task(tasks[0]);
+    finish(tasks, count);
+
+    pthread_mutex_lock(&pool.lock);
+    if (is_batch) batch_leave(&pool.batches, &batch);
+    end_running(thread);
+}
+
+/* Returns false if the worker is to end: it was idle for long, and is not one of the first threads_base. */
+static bool wait_for_work(void) { /* lock held */
+    struct timespec until;
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec += IDLE_EXIT_S;
+
+    pool.idle++;
+    const bool is_late = pthread_cond_timedwait(&pool.work, &pool.lock, &until) != 0;
+    pool.idle--;
+
+    const bool has_tasks = pool.ready.head || pool.syncs.head || pool.digests.head;
+    return !is_late || has_tasks || pool.threads <= pool.threads_base;
 }
 
 static void *worker(void *unused) {
@@ -160,56 +233,15 @@ static void *worker(void *unused) {
     const pid_t thread = (pid_t)syscall(SYS_gettid);
     pthread_mutex_lock(&pool.lock);
     pool.starting--;
-    struct batch together;
+
     while (!pool.stopping) {
-        struct task *batch[DIGEST_STEPS_MAX];
         const bool may_run = pool.runners < pool.runners_max;
-        if (pool.syncs.head && pool.syncing < syncing_max()) {
-            batch[0] = list_pop(&pool.syncs);
-            pool.syncing++;
-            pthread_mutex_unlock(&pool.lock);
-            run_task(batch[0]);
-            finish(batch, 1);
-            pthread_mutex_lock(&pool.lock);
-            pool.syncing--;
-        } else if (may_run && pool.digests.head && pool.digest_runners < pool.digest_runners_max) {
-            uint32_t n = 0;
-            while (n < DIGEST_STEPS_MAX && pool.digests.head) batch[n++] = list_pop(&pool.digests);
-            pool.digest_runners++;
-            begin_running(thread);
-            pthread_mutex_unlock(&pool.lock);
-            run_digests(batch, n);
-            finish(batch, n);
-            pthread_mutex_lock(&pool.lock);
-            pool.digest_runners--;
-            end_running(thread);
-        } else if (may_run && pool.ready.head) {
-            uint32_t n = 0;
-            do batch[n++] = list_pop(&pool.ready); /* light tasks are taken together: fewer hand-overs */
-            while (n < BATCH_MAX && pool.ready.head && (pool.ready.head->flags & TASK_LIGHT) &&
-                   (batch[n - 1]->flags & TASK_LIGHT));
-            bool shared = n > 1;
-            if (shared) batch_join(&pool.batches, &together, batch, n);
-            begin_running(thread);
-            pthread_mutex_unlock(&pool.lock);
-            if (shared) n = batch_run(&together, batch, run_task);
-            else run_task(batch[0]);
-            finish(batch, n);
-            pthread_mutex_lock(&pool.lock);
-            if (shared) batch_leave(&pool.batches, &together);
-            end_running(thread);
-        } else {
-            struct timespec until;
-            clock_gettime(CLOCK_REALTIME, &until);
-            until.tv_sec += IDLE_EXIT_S;
-            pool.idle++;
-            int timeout = pthread_cond_timedwait(&pool.work, &pool.lock, &until);
-            pool.idle--;
-            if (timeout && pool.threads > pool.threads_base && !pool.ready.head && !pool.syncs.head &&
-                !pool.digests.head)
-                break;
-        }
+        if (pool.syncs.head && pool.syncing < syncing_max()) work_on_sync();
+        else if (may_run && pool.digests.head && pool.digest_runners < pool.digest_runners_max) work_on_digests(thread);
+        else if (may_run && pool.ready.head) work_on_ready(thread);
+        else if (!wait_for_work()) break;
     }
+
     pool.threads--;
     pthread_cond_broadcast(&pool.ended);
     pthread_mutex_unlock(&pool.lock);
@@ -222,8 +254,10 @@ static bool start_worker(void) { /* lock held */
     pthread_attr_init(&attributes);
     pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
     pthread_attr_setstacksize(&attributes, 512 * 1024);
+
     bool good = pthread_create(&thread, &attributes, worker, NULL) == 0;
     pthread_attr_destroy(&attributes);
+
     if (good) {
         pool.threads++;
         pool.starting++;
@@ -243,9 +277,11 @@ static uint32_t takeable(void) { /* lock held */
 /* Starts workers for the tasks that no idle worker will take. */
 static void start_workers(void) { /* lock held */
     if (pool.stopping) return;
-    for (uint32_t wanted = takeable(), n = pool.idle + pool.starting; n < wanted && pool.threads < pool.threads_max;
-         n++)
+
+    const uint32_t wanted = takeable();
+    for (uint32_t n = pool.idle + pool.starting; n < wanted && pool.threads < pool.threads_max; n++) {
         if (!start_worker()) return;
+    }
 }
 
 /* Raises or lowers the limit of runners by one. `w` describes the runners since the last sample. A runner that slept
@@ -259,10 +295,14 @@ static void adapt(bool waiting, bool is_stuck, struct waits w) { /* lock held */
     /* There can be more runners than the limit, which may have fallen just before they began to hang. */
     if (waiting && pool.runners >= pool.runners_max && sleep) {
         const uint32_t wanted = pool.runners_max < least ? least : pool.runners_max + 1;
-        for (; pool.runners_max < wanted && pool.runners_max < pool.threads_max; pool.runners_max++)
+        for (; pool.runners_max < wanted && pool.runners_max < pool.threads_max; pool.runners_max++) {
             pthread_cond_signal(&pool.work);
-    } else if (pool.runners_max == pool.threads_base) return;
-    else if (waiting ? compute : pool.runners + pool.threads_base < pool.runners_max) pool.runners_max--;
+        }
+        return;
+    }
+
+    const bool is_too_high = waiting ? compute : pool.runners + pool.threads_base < pool.runners_max;
+    if (is_too_high && pool.runners_max != pool.threads_base) pool.runners_max--;
 }
 
 /* The monitor thread: frees tasks behind one that hangs, and adapts the number of runners. It waits without a timer
@@ -275,26 +315,33 @@ static void *monitor(void *unused) {
     while (!pool.stopping) {
         const uint64_t submitted = pool.submitted;
         bool wake = rescue_batches();
+
         const bool waiting = pool.ready.head || (pool.digests.head && pool.digest_runners == 0);
         const uint32_t count = waiting ? pool.runners : 0;
         memcpy(threads, pool.runner, count * sizeof *threads);
         pthread_mutex_unlock(&pool.lock);
+
         const struct waits waits = waits_of(threads, count);
         pthread_mutex_lock(&pool.lock);
+
         adapt(waiting, pool.progress == seen, waits);
         start_workers();
         seen = pool.progress;
         bool busy = pool.idle < pool.threads;
         pthread_mutex_unlock(&pool.lock);
         if (wake) pool.wake();
+
         struct timespec nap = {0, (busy ? MONITOR_MS : 5 * MONITOR_MS) * 1000000L};
         nanosleep(&nap, NULL);
+
         pthread_mutex_lock(&pool.lock);
         pool.monitor_waits = pool.completed == submitted && pool.runners_max == pool.threads_base;
-        while (pool.monitor_waits && pool.submitted == submitted && !pool.stopping)
+        while (pool.monitor_waits && pool.submitted == submitted && !pool.stopping) {
             pthread_cond_wait(&pool.submitted_again, &pool.lock);
+        }
         pool.monitor_waits = false;
     }
+
     pool.monitored = false;
     pthread_cond_broadcast(&pool.ended);
     pthread_mutex_unlock(&pool.lock);
@@ -307,6 +354,7 @@ SHERD_API int32_t sherd_pool_start(uint32_t threads, uint32_t threads_max, void 
         pthread_mutex_unlock(&pool.lock);
         return -1;
     }
+
     pool.started = true;
     pool.stopping = false;
     pool.ready = pool.syncs = pool.digests = pool.done = (struct list){0};
@@ -314,21 +362,26 @@ SHERD_API int32_t sherd_pool_start(uint32_t threads, uint32_t threads_max, void 
     memset(pool.sync_lane, 0, sizeof pool.sync_lane);
     pool.held = 0;
     pool.submitted = pool.completed = 0;
+
     pool.threads_base = threads ? threads : 1;
     pool.threads_max = threads_max < pool.threads_base ? pool.threads_base : threads_max;
     if (pool.threads_base > WORKERS_MAX) pool.threads_base = WORKERS_MAX;
     if (pool.threads_max > WORKERS_MAX) pool.threads_max = WORKERS_MAX;
+
     pool.runners = pool.syncing = 0;
     pool.runners_max = pool.threads_base;
     pool.digest_runners_max = 1; /* the digests of a stream must stay in order */
     pool.wake = wake;
     flow_threads_start(finish_flow);
+
     bool good = true;
     for (uint32_t i = 0; i < pool.threads_base; i++) good = start_worker() && good;
+
     pthread_t thread;
     pool.monitored = pthread_create(&thread, NULL, monitor, NULL) == 0;
     if (pool.monitored) pthread_detach(thread);
     good = pool.monitored && good;
+
     pthread_mutex_unlock(&pool.lock);
     return good ? 0 : -2;
 }
@@ -337,6 +390,7 @@ SHERD_API void sherd_pool_submit(const uint64_t *tasks, uint32_t count) {
     uint32_t light = 0, heavy = 0;
     struct list flows = {0};
     pthread_mutex_lock(&pool.lock);
+
     for (uint32_t i = 0; i < count; i++) {
         struct task *t = (struct task *)(uintptr_t)tasks[i];
         if (task_flows(t)) {
@@ -349,20 +403,25 @@ SHERD_API void sherd_pool_submit(const uint64_t *tasks, uint32_t count) {
         if (digest) {
             list_push(&pool.digests, t);
             lane_of(t)->admitted++;
-        } else enter_lane(t);
+        } else {
+            enter_lane(t);
+        }
+
         if (t->flags & TASK_LIGHT) light++;
         else heavy++;
     }
+
     pool.submitted += light + heavy;
     uint32_t wanted = heavy + (light + 3) / 4;
     if (wanted > pool.idle) wanted = pool.idle;
     if (pool.monitor_waits) pthread_cond_signal(&pool.submitted_again);
     start_workers(); /* the existing ones may all wait for syncs */
     pthread_mutex_unlock(&pool.lock);
-    for (uint32_t i = 0; i < wanted; i++)
-        pthread_cond_signal(&pool.work); /* after the unlock, so that a woken worker finds the lock free */
 
-    for (struct task *flow; (flow = list_pop(&flows));) flow_threads_run(flow);
+    /* After the unlock, so that a woken worker finds the lock free. */
+    for (uint32_t i = 0; i < wanted; i++) pthread_cond_signal(&pool.work);
+
+    while (flows.head) flow_threads_run(list_pop(&flows));
 }
 
 SHERD_API uint32_t sherd_pool_drain(uint64_t *ids, uint32_t max) {
@@ -396,6 +455,7 @@ SHERD_API uint32_t sherd_pool_stop(uint32_t wait_ms) {
         until.tv_sec++;
         until.tv_nsec -= 1000000000L;
     }
+
     pthread_mutex_lock(&pool.lock);
     pool.stopping = true;
     pthread_cond_broadcast(&pool.work);
@@ -405,8 +465,10 @@ SHERD_API uint32_t sherd_pool_stop(uint32_t wait_ms) {
 
     pthread_mutex_lock(&pool.lock);
     bool late = false;
-    while ((pool.threads || pool.monitored) && !late)
+    while ((pool.threads || pool.monitored) && !late) {
         late = pthread_cond_timedwait(&pool.ended, &pool.lock, &until) != 0;
+    }
+
     uint32_t left = pool.threads + pool.monitored + flows_left;
     if (!left) pool.started = false;
     pthread_mutex_unlock(&pool.lock);
