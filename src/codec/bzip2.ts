@@ -17,17 +17,20 @@ export class PrefixCode {
     let bitsMin = CODE_BITS_MAX;
     let at = 0;
     let code = 0;
+
     for (let bits = 1; bits <= CODE_BITS_MAX; bits++) {
       this.offset[bits] = at - code;
       for (let symbol = 0; symbol < lengths.length; symbol++) {
         if (lengths[symbol] !== bits) continue;
-        this.symbols[at++] = symbol;
+        this.symbols[at] = symbol;
+        at++;
         code++;
         bitsMin = Math.min(bitsMin, bits);
       }
       this.limit[bits] = code; // codes of this length are smaller
       code <<= 1;
     }
+
     this.bitsMin = bitsMin;
   }
 
@@ -74,6 +77,7 @@ export class BlockLinks {
   link(max: number): number {
     const { links, places, done } = this;
     const end = Math.min(this.length, done + max);
+
     for (let i = done; i < end; i++) {
       const byte = (links[i] as number) & 0xff;
       const place = places[byte] as number;
@@ -109,13 +113,16 @@ export class BlockOutput {
     const { links, table } = this;
     let { place, left, last, equal, repeats, crc } = this;
     let at = 0;
+
     while (at < out.length) {
-      if (repeats > 0) repeats--;
-      else {
+      if (repeats > 0) {
+        repeats--;
+      } else {
         if (left === 0) break;
         const link = links[place] as number;
         place = link >>> 8;
         left--;
+
         const byte = link & 0xff;
         if (equal === 4) {
           equal = 0;
@@ -125,10 +132,18 @@ export class BlockOutput {
         equal = byte === last ? equal + 1 : 1;
         last = byte;
       }
-      out[at++] = last;
+
+      out[at] = last;
+      at++;
       crc = (crc << 8) ^ (table[((crc >>> 24) ^ last) & 0xff] as number);
     }
-    Object.assign(this, { place, left, last, equal, repeats, crc });
+
+    this.place = place;
+    this.left = left;
+    this.last = last;
+    this.equal = equal;
+    this.repeats = repeats;
+    this.crc = crc;
     return at;
   }
 

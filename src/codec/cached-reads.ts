@@ -23,6 +23,7 @@ export class CachedReads {
   start(): void {
     this.codec.symbols.sherd_only_cached(1);
   }
+
   stop(): void {
     this.codec.symbols.sherd_only_cached(0);
   }

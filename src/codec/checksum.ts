@@ -72,6 +72,7 @@ export class Digest {
   constructor(codec: Codec, flags: number) {
     assert((flags & ~DIGEST_ALL) === 0, "all digest flags are known");
     assert(Number(codec.symbols.sherd_digest_bytes()) <= OUT_OFFSET, "the digest state has outgrown its buffer");
+
     this.codec = codec;
     this.flags = flags;
     this.state = new Uint8Array(new ArrayBuffer(STATE_BUFFER_BYTES));
@@ -169,6 +170,7 @@ export const CHECKSUM_ALGORITHMS: readonly ChecksumAlgorithm[] = [
   row("XXHASH3", "xxhash3", 8, 8192, ["COMPOSITE"]),
   row("XXHASH128", "xxhash128", 16, 16384, ["COMPOSITE"]),
 ];
+
 const OWN_TYPES = 1024;
 
 /** True if MinIO can read checksums of this algorithm. Others are stored in a separate entry. */
@@ -210,6 +212,7 @@ export function checksumAlgorithmOfHeader(header: string): ChecksumAlgorithm | u
 }
 
 export type CrcName = "CRC32" | "CRC32C" | "CRC64NVME";
+
 /** True if an object's checksum can be computed from those of its parts. */
 export function isCombinable(name: ChecksumName): name is CrcName {
   return name === "CRC32" || name === "CRC32C" || name === "CRC64NVME";
@@ -224,6 +227,7 @@ export function combineCrc(
 ): Uint8Array {
   const { bytes, flag } = checksumAlgorithmOf(name);
   assert(a.length === bytes && b.value.length === bytes, `${name} values have ${bytes} bytes`);
+
   const combined = codec.symbols.sherd_crc_combine(flag, numberOf(a), numberOf(b.value), BigInt(b.sizeBytes));
   const out = new Uint8Array(8);
   new DataView(out.buffer).setBigUint64(0, BigInt.asUintN(64, BigInt(combined)));
@@ -292,10 +296,12 @@ export function encodeChecksumRecords(records: readonly ChecksumRecord[]): Uint8
     const { bytes, typeBit } = checksumAlgorithmOf(record.algorithm);
     assert(record.value.length === bytes, "a checksum is as long as its algorithm says");
     assert(record.partValues.length === 0 || record.partValues.length === record.parts, "one value each part, or none");
+
     let type = typeBit + (record.trailing ? TRAILING : 0);
     if (record.parts > 0) type += MULTIPART + (record.partValues.length > 0 ? INCLUDES_PARTS : 0);
     // CRC64NVME and single PUTs are FULL_OBJECT without the flag.
     if (record.parts > 0 && record.type === "FULL_OBJECT" && record.algorithm !== "CRC64NVME") type += FULL_OBJECT;
+
     pushUvarint(out, type);
     for (const byte of record.value) out.push(byte);
     if (record.parts === 0) continue;
@@ -323,6 +329,7 @@ export function decodeChecksumRecords(bytes: Uint8Array, isOwn = false): Checksu
     if (algorithm === undefined || found.length !== 1 || isOurs !== isOwn || (type & INVALID) !== 0) {
       throw new ChecksumError("MalformedChecksumRecord", `checksum type ${type} is unknown`);
     }
+
     const value = reader.take(algorithm.bytes);
     const multipart = (type & MULTIPART) !== 0;
     const parts = multipart ? reader.uvarint() : 0;
@@ -330,6 +337,7 @@ export function decodeChecksumRecords(bytes: Uint8Array, isOwn = false): Checksu
     if (multipart && (type & INCLUDES_PARTS) !== 0) {
       for (let part = 0; part < parts; part++) partValues.push(reader.take(algorithm.bytes));
     }
+
     const fullObject = parts === 0 || (type & FULL_OBJECT) !== 0 || algorithm.name === "CRC64NVME";
     records.push({
       algorithm: algorithm.name,
@@ -366,8 +374,9 @@ class RecordReader {
   uvarint(): number {
     let value = 0;
     for (let i = 0; i < UVARINT_BYTES_MAX; i++) {
-      this.demand(1);
-      const byte = this.bytes[this.at++] as number;
+      this.requireBytes(1);
+      const byte = this.bytes[this.at] as number;
+      this.at++;
       value += (byte & 127) * 128 ** i;
       if (byte < 128) return value;
     }
@@ -376,17 +385,14 @@ class RecordReader {
 
   /** Returns a copy, because the record's buffer may be reused. */
   take(count: number): Uint8Array {
-    this.demand(count);
+    this.requireBytes(count);
     this.at += count;
     return this.bytes.slice(this.at - count, this.at);
   }
 
-  private demand(count: number): void {
-    if (this.at + count > this.bytes.length) {
-      throw new ChecksumError(
-        "MalformedChecksumRecord",
-        `the checksum record ends ${this.at + count - this.bytes.length} bytes early`,
-      );
-    }
+  private requireBytes(count: number): void {
+    const missing = this.at + count - this.bytes.length;
+    if (missing <= 0) return;
+    throw new ChecksumError("MalformedChecksumRecord", `the checksum record ends ${missing} bytes early`);
   }
 }

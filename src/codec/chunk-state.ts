@@ -41,6 +41,7 @@ export class ChunkState implements ChunkDecoding {
   get rawBytesLeft(): number {
     return this.struct.get(FIELD.rawLeft);
   }
+
   set rawBytesLeft(bytes: number) {
     this.struct.set(FIELD.rawLeft, bytes);
   }

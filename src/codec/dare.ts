@@ -46,6 +46,7 @@ export class StreamKey implements Disposable {
    */
   static of(key: Uint8Array, how: { readonly cipher: CipherName; readonly nonce: Uint8Array } | null): StreamKey {
     assert(key.length === KEY_BYTES && (how === null || how.nonce.length === NONCE_BYTES), "a key has 32 bytes");
+
     const memory = new Uint8Array(new ArrayBuffer(1024)).subarray(0, MEMORY_BYTES);
     memory.set(key, 8);
     if (how !== null) {
@@ -64,6 +65,7 @@ export class StreamKey implements Disposable {
 export function sealStream(codec: Codec, key: Uint8Array, nonce: Uint8Array, plaintext: Uint8Array): Uint8Array {
   assert(plaintext.length <= SMALL_BYTES_MAX, "more than the calling thread encrypts");
   if (plaintext.length === 0) return new Uint8Array(0);
+
   const bytes = sealedSize(plaintext.length);
   const out = new Uint8Array(new ArrayBuffer(Math.max(1024, bytes)));
   using stream = StreamKey.of(key, { cipher: "AES-256-GCM", nonce });
@@ -76,6 +78,7 @@ export function openStream(codec: Codec, key: Uint8Array, sealed: Uint8Array): U
   const bytes = plainSize(sealed.length);
   if (bytes === null || bytes > SMALL_BYTES_MAX) return null;
   if (bytes === 0) return new Uint8Array(0);
+
   const out = new Uint8Array(new ArrayBuffer(Math.max(1024, bytes)));
   using stream = StreamKey.of(key, null);
   const wrong = codec.symbols.sherd_dare_open(

@@ -70,18 +70,22 @@ export class MetaComparer {
   get header(): Piece {
     return this.piece(HEADER);
   }
+
   get body(): Piece {
     return this.piece(BODY);
   }
+
   /** The version id with which the inline data is stored. */
   get dataKey(): string {
     const { from, to } = this.piece(DATA_KEY);
     return this.lent.text.toString("latin1", from, to);
   }
+
   /** The shard's number in a slot; 0: the files do not differ in it. */
   shardNumber(slot: number): number {
     return this.found[FILES + WORDS_A_FILE * slot + 2] as number;
   }
+
   /** The inline data in a slot: a hash, and the data that it covers. Empty: there is none. */
   data(slot: number): Piece {
     return this.piece(FILES + WORDS_A_FILE * slot);

@@ -181,26 +181,25 @@ export class Codec {
   plan(k: number, m: number): number {
     const isWhole = Number.isInteger(k) && Number.isInteger(m);
     assert(isWhole && k >= 1 && m >= 0 && m <= k && k + m <= SHARDS_MAX, "the shard counts are supported");
+
     const key = k * 32 + m;
     const known = this.plans.get(key);
     if (known !== undefined) return known.pointer;
+
     const memory = new Uint8Array(new ArrayBuffer(Math.max(2048, Number(this.symbols.sherd_plan_bytes()))));
     const pointer = this.ptr(memory);
-    assert(this.symbols.sherd_plan_init(pointer, k, m) === 0, `a plan of ${k}+${m} shards`);
+    const error = this.symbols.sherd_plan_init(pointer, k, m);
+    assert(error === 0, `a plan of ${k}+${m} shards`);
     this.plans.set(key, { memory, pointer });
     return pointer;
   }
 
   /** Checks the sizes of a block's slots. */
   private assertSlots(slots: number, base: Uint8Array, stride: number, shardBytes: number): void {
-    assert(
-      Number.isSafeInteger(stride) && Number.isSafeInteger(shardBytes) && shardBytes >= 0,
-      "sizes are whole numbers",
-    );
-    assert(
-      stride >= shardBytes + HASH_BYTES && base.length >= stride * (slots - 1) + HASH_BYTES + shardBytes,
-      "slots hold the block",
-    );
+    const areWhole = Number.isSafeInteger(stride) && Number.isSafeInteger(shardBytes) && shardBytes >= 0;
+    assert(areWhole, "sizes are whole numbers");
+    const frameBytes = HASH_BYTES + shardBytes;
+    assert(stride >= frameBytes && base.length >= stride * (slots - 1) + frameBytes, "slots hold the block");
   }
 
   /** Sends a state such as "READY=1" to the supervisor at `socket` (systemd's NOTIFY_SOCKET). Returns 0 or -errno. */
@@ -218,6 +217,7 @@ export class Codec {
   setBacklog(descriptor: number, connections: number): void {
     this.symbols.sherd_set_backlog(descriptor, connections);
   }
+
   limitUnsent(descriptor: number, bytes: number): void {
     this.symbols.sherd_limit_unsent(descriptor, bytes);
   }
@@ -237,8 +237,12 @@ export class Codec {
   /** Decodes a bare S2 block of at most 64 MiB. It has no checksum, so the caller must validate the result. */
   decodeS2Block(block: Uint8Array): Uint8Array {
     let length = 0;
-    for (let at = 0; at < 4 && (at === 0 || (block[at - 1] ?? 0) >= 0x80); at++)
-      length += ((block[at] ?? 0) & 0x7f) * 128 ** at;
+    for (let at = 0; at < 4; at++) {
+      const byte = block[at] ?? 0;
+      length += (byte & 0x7f) * 128 ** at;
+      if (byte < 0x80) break;
+    }
+
     const out = new Uint8Array(new ArrayBuffer(Math.min(length, 64 * 1024 * 1024)));
     if (out.length > 0) this.symbols.sherd_s2_decode(this.ptr(block), block.length, this.ptr(out), out.length, 0);
     return out;
@@ -264,10 +268,8 @@ export class Codec {
     shardBytes: number,
   ): void {
     this.assertSlots(shape.k + shape.m, base, stride, shardBytes);
-    assert(
-      this.symbols.sherd_encode(this.plan(shape.k, shape.m), this.ptr(base), stride, shardBytes) === 0,
-      "a block of valid shape is coded",
-    );
+    const error = this.symbols.sherd_encode(this.plan(shape.k, shape.m), this.ptr(base), stride, shardBytes);
+    assert(error === 0, "a block of valid shape is coded");
   }
 
   /** Rebuilds the slots of the bit mask `want` from those of `have`. Returns false if `have` has fewer than k. */
@@ -278,16 +280,10 @@ export class Codec {
   ): boolean {
     const { stride, shardBytes, have, want } = layout;
     this.assertSlots(shape.k + shape.m, base, stride, shardBytes);
-    return (
-      this.symbols.sherd_rebuild_slots(
-        this.plan(shape.k, shape.m),
-        this.ptr(base),
-        stride,
-        shardBytes,
-        (have | (want << 16)) >>> 0,
-        1,
-      ) === 0
-    );
+
+    const plan = this.plan(shape.k, shape.m);
+    const haveWant = (have | (want << 16)) >>> 0;
+    return this.symbols.sherd_rebuild_slots(plan, this.ptr(base), stride, shardBytes, haveWant, 1) === 0;
   }
 }
 
@@ -303,21 +299,25 @@ export function loadCodec(options: CodecOptions = {}): Codec {
   const library = loadable(options.library ?? embeddedLibrary);
   const symbols = dlopen(library, SYMBOLS).symbols as unknown as CodecSymbols;
   symbols.sherd_init(options.isa ?? -1);
+
   const wrong = symbols.sherd_self_test();
-  if (wrong !== 0)
+  if (wrong !== 0) {
     throw new Error(
       `the codec gives a wrong result in self-test ${wrong} (isa ${ISA_NAMES[symbols.sherd_isa()]}); refusing to start`,
     );
+  }
   return new Codec(symbols, library);
 }
 
 /** Copies the library into memory on Linux. Returns the path to load it from. */
 function loadable(library: string): string {
   if (process.platform !== "linux") return library;
+
   const libc = dlopen("libc.so.6", { memfd_create: { args: [FFIType.cstring, FFIType.u32], returns: FFIType.i32 } });
   const name = new TextEncoder().encode("sherd-codec\0");
   const descriptor = libc.symbols.memfd_create(ptr(name), 1);
   if (descriptor < 0) return library;
+
   const bytes = readFileSync(library);
   for (let at = 0; at < bytes.length; ) at += writeSync(descriptor, bytes, at);
   // The descriptor stays open, so that the next load in this process gets another name. The loader knows libraries by

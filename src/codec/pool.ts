@@ -29,11 +29,13 @@ interface PoolStep {
   readonly flags: number;
   readonly a: readonly Argument[];
 }
+
 interface PoolResult {
   readonly error: number;
   readonly failedStep: number;
   readonly results: readonly number[];
 }
+
 interface Slot {
   readonly words: Uint32Array;
   readonly bytes: Uint8Array;
@@ -80,6 +82,7 @@ export class NativePool {
     this.keptFiles = new Semaphore(options.keptFilesMax ?? Number.POSITIVE_INFINITY);
     this.work = options.work ?? null;
     this.pathPointer = codec.ptr(this.pathBytes);
+
     const wake = codec.threadsafeCallback(() => this.drain());
     const started = codec.symbols.sherd_pool_start(options.threads, options.threadsMax, wake);
     assert(started === 0, `the native pool did not start (${started})`);
@@ -93,10 +96,12 @@ export class NativePool {
     slot.steps = steps;
     slot.resolve = resolve;
     if (this.work !== null) slot.operation = this.work.working;
+
     this.pending.set(this.nextId, slot);
     slot.words[2] = this.nextId;
     slot.words[3] = 0;
     this.nextId = this.nextId >= 0xffff_fff0 ? 1 : this.nextId + 1;
+
     this.queued.push(slot);
     if (!this.flushing) {
       this.flushing = true;
@@ -114,6 +119,7 @@ export class NativePool {
     const { written } = this.encoder.encodeInto(path, this.pathBytes);
     if (written >= PATH_BYTES_MAX) return -EAGAIN;
     this.pathBytes[written] = 0;
+
     const rootBytes = Buffer.byteLength(root, "utf8");
     return Number(this.codec.symbols.sherd_read_cached(this.pathPointer, this.codec.ptr(into), into.length, rootBytes));
   }
@@ -154,11 +160,13 @@ export class NativePool {
     this.flushing = false;
     const count = this.queued.length;
     if (count * 2 > this.submitList.length) this.submitList = new Uint32Array(new ArrayBuffer(count * 16));
+
     for (let i = 0; i < count; i++) {
       const { pointer } = this.queued[i] as Slot;
       this.submitList[2 * i] = pointer >>> 0;
       this.submitList[2 * i + 1] = Math.floor(pointer / 4294967296);
     }
+
     this.queued.length = 0;
     this.codec.symbols.sherd_pool_submit(this.codec.ptr(this.submitList), count);
   };
@@ -181,16 +189,19 @@ export class NativePool {
     const slot = this.pending.get(id);
     if (slot === undefined) throw new AssertionError(`task ${id} completed twice`);
     this.pending.delete(id);
+
     const { words, steps, resolve } = slot;
     const lane = words[LANE_WORD] as number;
     this.endedIn[lane] = this.endedOf(lane) + 1;
     slot.steps = NO_STEPS;
     slot.resolve = notRunning;
+
     const results = new Array<number>(steps.length);
     for (let i = 0; i < steps.length; i++) {
       const at = (HEADER_BYTES + i * STEP_BYTES + 8) >> 2;
       results[i] = ((words[at + 1] as number) | 0) * 4294967296 + (words[at] as number);
     }
+
     resolve({ error: (words[6] as number) | 0, failedStep: (words[7] as number) | 0, results });
     if (!slot.large) this.free.push(slot);
     return slot.operation;
@@ -198,11 +209,17 @@ export class NativePool {
 
   private encode(steps: readonly PoolStep[], light: boolean): Slot {
     let need = HEADER_BYTES + steps.length * STEP_BYTES;
-    for (const s of steps) for (const a of s.a) if (typeof a === "string") need += a.length * 3 + 1;
+    for (const s of steps) {
+      for (const a of s.a) {
+        if (typeof a === "string") need += a.length * 3 + 1;
+      }
+    }
+
     const slot = this.slot(need);
     const words = slot.words;
     words[4] = steps.length;
     words[5] = light ? TASK_LIGHT : 0;
+
     let text = HEADER_BYTES + steps.length * STEP_BYTES;
     for (let i = 0; i < steps.length; i++) {
       const s = steps[i] as PoolStep;
@@ -213,15 +230,20 @@ export class NativePool {
       words[at + 2] = 0;
       words[at + 3] = 0;
       at += 4;
+
       for (const a of s.a) {
         let value: number;
-        if (typeof a === "number") value = a;
-        else if (typeof a === "string") {
+        if (typeof a === "number") {
+          value = a;
+        } else if (typeof a === "string") {
           value = slot.pointer + text;
           text = this.writeText(a, slot.bytes, text);
-        } else value = a.byteLength === 0 ? 0 : this.codec.ptr(a);
-        words[at++] = value >>> 0;
-        words[at++] = Math.floor(value / 4294967296);
+        } else {
+          value = a.byteLength === 0 ? 0 : this.codec.ptr(a);
+        }
+        words[at] = value >>> 0;
+        words[at + 1] = Math.floor(value / 4294967296);
+        at += 2;
       }
     }
     return slot;
@@ -239,6 +261,7 @@ export class NativePool {
       if (code >= 128) break;
       bytes[offset + i] = code;
     }
+
     const written = i === length ? length : this.encoder.encodeInto(text, bytes.subarray(offset)).written;
     bytes[offset + written] = 0;
     return offset + written + 1;
@@ -271,21 +294,26 @@ export class PoolLane {
   get keptFiles(): Semaphore {
     return this.pool.keptFiles;
   }
+
   get ended(): number {
     return this.pool.endedOf(this.number);
   }
+
   run(steps: readonly PoolStep[], light = false): Promise<PoolResult> {
     return this.pool.run(steps, light, this.number);
   }
+
   readCached(path: string, into: Uint8Array, root: string): number {
     return this.pool.readCached(path, into, root);
   }
+
   preadCached(descriptor: number, into: Uint8Array, offset: number, bytes: number): number {
     return this.pool.preadCached(descriptor, into, offset, bytes);
   }
 }
 
 const NO_STEPS: readonly PoolStep[] = [];
+
 function notRunning(): void {
   /* deliberately nothing: the slot is free */
 }

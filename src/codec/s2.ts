@@ -39,6 +39,7 @@ export function parseChunk(chunk: Uint8Array): S2Chunk | null {
   }
   if (type >= 0x80) return { kind: "skip" };
   if (type > 1 || chunk.length < 4 + CRC_BYTES) return null;
+
   const crc = new DataView(chunk.buffer, chunk.byteOffset, chunk.length).getUint32(4, true);
   const body = chunk.subarray(4 + CRC_BYTES);
   const plainBytes = type === 1 ? body.length : plainSizeOf(body);
@@ -63,6 +64,7 @@ export function paddingFor(bytes: number): Uint8Array {
   let missing = (PADDED_TO - (bytes % PADDED_TO)) % PADDED_TO;
   if (missing === 0) return new Uint8Array(0);
   if (missing < 4) missing += PADDED_TO;
+
   const chunk = new Uint8Array(missing);
   chunk[0] = PADDING;
   chunk[1] = (missing - 4) & 0xff;
@@ -84,26 +86,39 @@ export function readIndex(index: Uint8Array): readonly S2Start[] | null {
   const varint = (): number => {
     let value = 0;
     for (let i = 0; i < 8; i++) {
-      const byte = index[at++];
+      const byte = index[at];
+      at++;
       if (byte === undefined) return Number.NaN;
       value += (byte & 0x7f) * 2 ** (7 * i);
       if (byte < 0x80) return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
     }
     return Number.NaN;
   };
-  const [plainTotal, storedTotal, blockBytes, count] = [varint(), varint(), varint(), varint()] as const;
+
+  const plainTotal = varint();
+  const storedTotal = varint();
+  const blockBytes = varint();
+  const count = varint();
+  const hasPlain = index[at];
+  at++;
+
   const isWhole = [plainTotal, storedTotal, blockBytes, count].every((n) => Number.isSafeInteger(n) && n >= 0);
-  const hasPlain = index[at++];
   if (!isWhole || count > INDEX_ENTRIES_MAX || (hasPlain !== 0 && hasPlain !== 1)) return null;
+
   const plain: number[] = [];
-  for (let i = 0; i < count; i++)
-    plain.push((hasPlain === 1 ? varint() : 0) + (i === 0 ? 0 : (plain[i - 1] as number) + blockBytes));
+  for (let i = 0; i < count; i++) {
+    const delta = hasPlain === 1 ? varint() : 0;
+    const predicted = i === 0 ? 0 : (plain[i - 1] as number) + blockBytes;
+    plain.push(delta + predicted);
+  }
+
   const entries: S2Start[] = [];
   let predicted = Math.floor(blockBytes / 2);
   for (let i = 0; i < count; i++) {
     const delta = varint();
     const storedOffset = i === 0 ? delta : delta + (entries[i - 1] as S2Start).storedOffset + predicted;
     if (i > 0) predicted += Math.trunc(delta / 2);
+
     const plainOffset = plain[i] as number;
     const before = entries[i - 1];
     const isOrdered = before === undefined || (plainOffset > before.plainOffset && storedOffset > before.storedOffset);

@@ -26,6 +26,7 @@ export function sealSmall(
   aad: Uint8Array,
 ): Uint8Array {
   assert(plaintext.length <= SMALL_BYTES_MAX, "more than the calling thread encrypts");
+
   const out = new Uint8Array(new ArrayBuffer(Math.max(1024, plaintext.length + TAG_BYTES)));
   using stream = StreamKey.of(key, { cipher, nonce });
   codec.symbols.sherd_aead_seal(
@@ -47,6 +48,7 @@ export function openSmall(
   aad: Uint8Array,
 ): Uint8Array | null {
   if (sealed.length < TAG_BYTES || sealed.length > SMALL_BYTES_MAX + TAG_BYTES) return null;
+
   const out = new Uint8Array(new ArrayBuffer(Math.max(1024, sealed.length)));
   using stream = StreamKey.of(key, { cipher, nonce });
   const good = codec.symbols.sherd_aead_open(
@@ -57,6 +59,7 @@ export function openSmall(
     sealed.length,
     codec.ptr(out),
   );
+
   const plaintext = good === 1 ? out.slice(0, sealed.length - TAG_BYTES) : null;
   out.fill(0);
   return plaintext;

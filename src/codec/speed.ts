@@ -15,13 +15,19 @@ export interface Speed {
 /** Returns the throughput of each operation in GB/s. Blocks the calling thread while it measures. */
 export function measureCodec(codec: Codec, nowMs: () => number): Speed[] {
   const rate = (what: string, bytes: number, run: () => void): Speed => {
-    run();
+    run(); // warms up
+
     let rounds = 0;
     const start = nowMs();
     let end = start;
-    for (; end - start < MEASURE_MS; end = nowMs(), rounds++) run();
+    while (end - start < MEASURE_MS) {
+      run();
+      end = nowMs();
+      rounds++;
+    }
     return { what, gigabytesPerSecond: (bytes * rounds) / ((end - start) * 1e6) };
   };
+
   const shapes = [
     { k: 2, m: 2 },
     { k: 8, m: 4 },
@@ -33,6 +39,7 @@ export function measureCodec(codec: Codec, nowMs: () => number): Speed[] {
     const slots = new Uint8Array(new ArrayBuffer(stride * (k + m) + 64), 32);
     return rate(`encode + hash 1 MiB, ${k}+${m}`, BLOCK_BYTES, () => codec.encode({ k, m }, slots, stride, shardBytes));
   });
+
   const bytes = new Uint8Array(BLOCK_BYTES);
   for (const [what, flag] of [
     ["MD5, one stream", DIGEST.md5],
