@@ -19,7 +19,7 @@ import {
   type DriveState,
   type ObjectPath,
   type ShardFile,
-  type Frame as ShardFrame,
+  type ShardFrame,
   type ShardWriter,
   whenBuffersFreed,
 } from "../storage/drive/drive.ts";

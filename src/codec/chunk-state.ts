@@ -4,7 +4,7 @@
  */
 import type { ChunkDecoding } from "../core/streams/byte-stream.ts";
 import type { Digest } from "./checksum.ts";
-import { Struct } from "./struct.ts";
+import { NativeStruct } from "./struct.ts";
 
 const FIELD = { digest: 0, left: 1, rawLeft: 2, headerBytes: 3, endedCount: 4 } as const;
 const SHA256_BYTES = 32;
@@ -30,7 +30,7 @@ export interface EndedChunk {
 }
 
 export class ChunkState implements ChunkDecoding {
-  private readonly struct = new Struct(ENDED_AT + ENDED_MAX * ENDED_BYTES);
+  private readonly struct = new NativeStruct(ENDED_AT + ENDED_MAX * ENDED_BYTES);
   readonly memory: Buffer = this.struct.bytes;
 
   /** `digest`: SHA-256 of the open chunk, which both threads update; null = chunks are not signed. */

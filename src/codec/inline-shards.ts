@@ -4,7 +4,7 @@ import { assert } from "../core/assert.ts";
 import { framedFileBytes, frameOffset, HASH_BYTES, shardBytesOf } from "./bitrot.ts";
 import type { Codec } from "./native.ts";
 
-export interface Coding {
+export interface InlineCoding {
   readonly k: number;
   readonly m: number;
   readonly blockBytes: number;
@@ -17,7 +17,7 @@ export interface Coding {
 export function encodeInline(
   codec: Codec,
   content: Uint8Array,
-  coding: Coding,
+  coding: InlineCoding,
   memory = (bytes: number): Uint8Array => new Uint8Array(new ArrayBuffer(bytes)),
 ): Uint8Array[] {
   const { k, m, blockBytes } = coding;
@@ -69,7 +69,7 @@ export interface DecodedInline {
 export function decodeInline(
   codec: Codec,
   streams: readonly (Uint8Array | undefined)[],
-  object: Coding & { readonly sizeBytes: number },
+  object: InlineCoding & { readonly sizeBytes: number },
 ): DecodedInline {
   const { k, m, blockBytes, sizeBytes } = object;
   const n = k + m;
@@ -129,7 +129,7 @@ export function decodeInline(
 function decodeGoodBlock(
   codec: Codec,
   streams: readonly (Uint8Array | undefined)[],
-  { k, blockBytes, sizeBytes }: Coding & { readonly sizeBytes: number },
+  { k, blockBytes, sizeBytes }: InlineCoding & { readonly sizeBytes: number },
 ): Uint8Array | null {
   if (sizeBytes === 0 || sizeBytes > blockBytes) return null;
 

@@ -7,14 +7,14 @@ import type { Codec } from "./native.ts";
 const BLOCK_BYTES = 1024 * 1024;
 const MEASURE_MS = 150;
 
-export interface Speed {
+export interface CodecSpeed {
   readonly what: string;
   readonly gigabytesPerSecond: number;
 }
 
 /** Returns the throughput of each operation in GB/s. Blocks the calling thread while it measures. */
-export function measureCodec(codec: Codec, nowMs: () => number): Speed[] {
-  const rate = (what: string, bytes: number, run: () => void): Speed => {
+export function measureCodec(codec: Codec, nowMs: () => number): CodecSpeed[] {
+  const rate = (what: string, bytes: number, run: () => void): CodecSpeed => {
     run(); // warms up
 
     let rounds = 0;

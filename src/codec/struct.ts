@@ -1,10 +1,10 @@
-/** Struct: memory that C reads as a struct whose first fields are of type uint64_t. */
+/** NativeStruct: memory that C reads as a struct whose first fields are of type uint64_t. */
 import { assert } from "../core/assert.ts";
 
 /** The runtime never moves a buffer of this size. */
 const PINNED_BYTES = 1024;
 
-export class Struct {
+export class NativeStruct {
   /** Zeros at first. */
   readonly bytes: Buffer;
   private readonly fields: BigUint64Array;

@@ -1,7 +1,7 @@
 /** One drive on the simulated disk, as tests of its commit log use it: versions told apart by a tag, small segments. */
 import { loadCodec } from "../../src/codec/native.ts";
 import type { CommitSink } from "../../src/storage/commit/commit-sink.ts";
-import type { LogOptions } from "../../src/storage/commit/drive-log.ts";
+import type { CommitLogSettings } from "../../src/storage/commit/drive-log.ts";
 import type { Change, CommitTerms, Drive, DriveOutcome, ObjectPath, Stamp } from "../../src/storage/drive/drive.ts";
 import { GroupSync } from "../../src/storage/files/group-sync.ts";
 import { LocalDrive } from "../../src/storage/local/local-drive.ts";
@@ -14,7 +14,7 @@ import { SimulatedDisk } from "./simulated-disk.ts";
 
 export const ROOT = "/drive";
 export const LOG_FOLDER = `${ROOT}/.minio.sys/sherd/log`;
-export const SMALL_LOG: LogOptions = { segmentBytes: 16_384, totalBytes: 65_536 };
+export const SMALL_LOG: CommitLogSettings = { segmentBytes: 16_384, totalBytes: 65_536 };
 const codec = loadCodec();
 let opened = 0;
 
@@ -25,7 +25,7 @@ export function simulatedDisk(seed = 1): SimulatedDisk {
 export interface OpenOptions {
   readonly seed?: number;
   readonly clock?: Clock;
-  readonly log?: LogOptions;
+  readonly log?: CommitLogSettings;
   readonly changes?: CommitSink;
   readonly warn?: (message: string) => void;
 }

@@ -17,7 +17,7 @@ import type { ManagedSet } from "../../src/heal/drives/managed-set.ts";
 import { type AssembledStore, assembleStore } from "../../src/node/store/assemble-store.ts";
 import type { StoreDeps } from "../../src/node/store/store-deps.ts";
 import { createLog } from "../../src/observe/log.ts";
-import type { LogOptions } from "../../src/storage/commit/drive-log.ts";
+import type { CommitLogSettings } from "../../src/storage/commit/drive-log.ts";
 import { type Drive, DriveError, type DriveOutcome, type ObjectPath } from "../../src/storage/drive/drive.ts";
 import type { IndexOptions } from "../../src/storage/index/drive-index.ts";
 import type { LocalDrive } from "../../src/storage/local/local-drive.ts";
@@ -48,7 +48,7 @@ export interface StoreShape {
   readonly hintBytesMax?: number;
   readonly deadlineMs?: number;
   /** The options of each commit log. The default log is small, so that it is applied often. */
-  readonly commitLog?: LogOptions;
+  readonly commitLog?: CommitLogSettings;
   readonly drives?: Partial<Pick<StoreDeps, "allowRootDrive" | "identify">>;
 }
 export interface SimulatedStore extends Pick<AssembledStore, "pools" | "background" | "close"> {

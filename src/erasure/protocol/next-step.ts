@@ -1,11 +1,11 @@
 /** nextStep: what a writer does after an attempt that did not commit (docs/protocol.md §3.1, §3.6). Pure. */
-import type { Refusal } from "../../storage/commit/commit-rules.ts";
+import type { CommitRefusal } from "../../storage/commit/commit-rules.ts";
 
 export interface FailedAttempt {
   /** "gone": the attempt has no effect, and never will have one. */
   readonly writeOutcome: "gone" | "unknown";
   /** Why drives refused it. */
-  readonly reasons: ReadonlySet<Refusal>;
+  readonly reasons: ReadonlySet<CommitRefusal>;
   /** The earlier write that drives had in doubt has since been resolved. */
   readonly isCleared: boolean;
   /** No drive failed, but one was skipped because it responded to the read too late. */

@@ -3,7 +3,7 @@
 import { HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
 import { decodeInline, encodeInline } from "../../codec/inline-shards.ts";
 import type { Block } from "../../core/memory/block-pool.ts";
-import type { Drive, DriveError, Frame } from "../../storage/drive/drive.ts";
+import type { Drive, DriveError, ShardFrame } from "../../storage/drive/drive.ts";
 import { PAGE_BYTES, step } from "../../sys/disk.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { runBlocksOf, runStrideOf } from "./block-slots.ts";
@@ -152,7 +152,7 @@ async function readEnough(
   set: ErasureSet,
   layout: ShardLayout,
   part: number,
-  framesOf: (shard: number) => readonly Frame[],
+  framesOf: (shard: number) => readonly ShardFrame[],
 ): Promise<ReadShards> {
   const { k, places, key } = layout;
   const gone: number[] = [];

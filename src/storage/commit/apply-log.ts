@@ -20,7 +20,7 @@ import type { CheckpointNote, NoteFile } from "../log/checkpoint-note.ts";
 import type { CommitLog } from "../log/commit-log.ts";
 import type { LogHealth } from "../log/log-health.ts";
 import type { LogImages } from "../log/log-images.ts";
-import type { Entry, Image, Overlay } from "../log/overlay.ts";
+import type { Image, Overlay, OverlayEntry } from "../log/overlay.ts";
 import type { SpaceReserve } from "../space/space-reserve.ts";
 import type { CommitSink } from "./commit-sink.ts";
 
@@ -88,7 +88,7 @@ export class ApplyLog {
   private fullNow: DriveError | null = null;
 
   private isMissing = false;
-  private readonly deferred = new Set<Entry>();
+  private readonly deferred = new Set<OverlayEntry>();
   private removed = 0;
 
   private readonly passLock = processLocks();
@@ -227,7 +227,7 @@ export class ApplyLog {
   }
 
   /** Applies these entries at once. Used for removals that a listing of the directory tree must see. */
-  async applyNow(entries: readonly Entry[]): Promise<DriveError | null> {
+  async applyNow(entries: readonly OverlayEntry[]): Promise<DriveError | null> {
     if (entries.length === 0) return null;
     using _ = await this.acquireUrgently();
 
@@ -313,7 +313,7 @@ export class ApplyLog {
     this.fullNow = null;
 
     let tasks = 0;
-    let some: Entry[] = [];
+    let some: OverlayEntry[] = [];
     for (const { name } of this.parts.overlay.all()) {
       const entry = this.parts.overlay.get(name); // the entry may have changed since the list was made
       if (entry === undefined || entry.doubt !== null || entry.placed.sequence > limit) continue;
@@ -365,12 +365,12 @@ export class ApplyLog {
     this.full = full;
   }
 
-  private async applySome(entries: readonly Entry[]): Promise<DriveError | null> {
+  private async applySome(entries: readonly OverlayEntry[]): Promise<DriveError | null> {
     const { disk } = this.parts.files;
 
     // ENOENT for a key is trusted only if the drive itself is present before and after.
     const steps: Step[] = [this.presence(), ...this.parts.guard];
-    const owners: (Entry | null)[] = steps.map(() => null);
+    const owners: (OverlayEntry | null)[] = steps.map(() => null);
     let source = -1;
 
     for (const entry of entries) {
@@ -409,7 +409,7 @@ export class ApplyLog {
   private checkStepResults(
     { results, error }: DiskResult,
     steps: readonly Step[],
-    owners: readonly (Entry | null)[],
+    owners: readonly (OverlayEntry | null)[],
   ): DriveError | null {
     let failed: DriveError | null = null;
     for (const [at, { op }] of steps.entries()) {
@@ -423,7 +423,7 @@ export class ApplyLog {
   }
 
   /** Classifies one key's error. On ENOSPC the key stays in the log and the others proceed. */
-  private evaluate(entry: Entry, errno: number): DriveError | null {
+  private evaluate(entry: OverlayEntry, errno: number): DriveError | null {
     if (errno === 0 || HARMLESS.includes(errno)) return null;
 
     const { overlay } = this.parts;
@@ -437,18 +437,18 @@ export class ApplyLog {
     return null;
   }
 
-  private error({ key }: Entry, errno: number): DriveError {
+  private error({ key }: OverlayEntry, errno: number): DriveError {
     return this.parts.files.error(`apply ${key.bucket}/${key.path} from the commit log`, errno);
   }
 
-  private removal(entry: Entry): Step[] {
+  private removal(entry: OverlayEntry): Step[] {
     if (entry.isNew) return [];
     const { files } = this.parts;
     const directory = files.objectDirectory(entry.key);
     return [step.unlink(`${directory}/xl.meta`, Ignore.any), step.rmdirUp(directory, files.baseDirectory(entry.key))];
   }
 
-  private placing(entry: Entry, from: { readonly offset: number; readonly bytes: number }): Step {
+  private placing(entry: OverlayEntry, from: { readonly offset: number; readonly bytes: number }): Step {
     const { files } = this.parts;
     const base = files.baseDirectory(entry.key);
     const tmp = entry.isNew ? null : files.newTmpPath();
@@ -459,7 +459,7 @@ export class ApplyLog {
     return step.stat(this.parts.files.bucketDirectory(SYSTEM_BUCKET));
   }
 
-  private async applyFile(entry: Entry): Promise<DriveError | null> {
+  private async applyFile(entry: OverlayEntry): Promise<DriveError | null> {
     const { files, images } = this.parts;
     const meta = await images.read(entry.image);
     if (!meta.ok) return this.evaluate(entry, Errno.EIO);
@@ -484,7 +484,7 @@ export class ApplyLog {
     return isOfDrive ? this.error(entry, error) : this.evaluate(entry, error);
   }
 
-  private finished(entry: Entry): void {
+  private finished(entry: OverlayEntry): void {
     const { overlay } = this.parts;
     this.applied++;
     if (entry.image === null) this.removed++;
@@ -556,7 +556,7 @@ export class ApplyLog {
 }
 
 /** Approximate size in the log of an in-doubt operation's record. */
-function bytesInLog({ image, doubt }: Entry): number {
+function bytesInLog({ image, doubt }: OverlayEntry): number {
   const of = (stored: Image | null | undefined): number => (stored?.kind === "segment" ? stored.sizeBytes : 0);
   return RECORD_BYTES + of(image) + of(doubt?.prev.image);
 }

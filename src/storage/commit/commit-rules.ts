@@ -17,19 +17,19 @@ import { hasAccepted, later, type Memory } from "../drive/key-memory.ts";
 import { isPoolLocal } from "../drive/paths.ts";
 import { isReadable, readMeta, versionsIn, XlMeta } from "../xl-meta/xl-meta.ts";
 
-export type Refusal = Extract<CommitResponse, { accepted: false }>["reason"];
+export type CommitRefusal = Extract<CommitResponse, { accepted: false }>["reason"];
 
 /** COMMIT: returns the new xl.meta if the drive accepts the change, else the reason for refusing. */
-export function decideCommit(state: KeyState, change: Change, terms: CommitTerms): Applied | Refusal | "damaged" {
+export function decideCommit(state: KeyState, change: Change, terms: CommitTerms): Applied | CommitRefusal | "damaged" {
   return refusalOf(state, terms) ?? decideChange(state.meta, change, terms.overDamage === true);
 }
 
 /** `decideCommit` for the removal of a key's only version, whose data are inline. It needs no xl.meta. */
-export function decideInlineRemoval(state: Omit<KeyState, "meta">, terms: CommitTerms): Applied | Refusal {
+export function decideInlineRemoval(state: Omit<KeyState, "meta">, terms: CommitTerms): Applied | CommitRefusal {
   return refusalOf(state, terms) ?? REMOVED_INLINE;
 }
 
-function refusalOf(state: Omit<KeyState, "meta">, terms: CommitTerms): Refusal | null {
+function refusalOf(state: Omit<KeyState, "meta">, terms: CommitTerms): CommitRefusal | null {
   const { stamp, prior, promised = null } = terms;
   if (state.prev !== null) return "doubt";
   if (stamp <= later(state.promised, state.stamp)) return "stale";

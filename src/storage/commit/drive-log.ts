@@ -32,7 +32,7 @@ import { KeyWrites } from "./key-writes.ts";
 import { LogRecovery } from "./log-recovery.ts";
 import { hadConcurrentOwners, TWO_OWNERS } from "./mixed-log.ts";
 
-export interface LogOptions extends LogSize {
+export interface CommitLogSettings extends LogSize {
   /** Minimum interval in ms between attempts to write the log on a full or read-only drive. */
   readonly retryMs?: number;
   /** Minimum age in ms at which a record is applied when no space is needed; 0 = as soon as the drive is idle. */
@@ -46,7 +46,7 @@ export interface LogOptions extends LogSize {
 }
 
 /** The defaults for each drive. */
-export const LOG_DEFAULTS: LogOptions = {
+export const LOG_DEFAULTS: CommitLogSettings = {
   segmentBytes: 16 * 1024 * 1024,
   totalBytes: 128 * 1024 * 1024,
   applyAfterMs: 60_000,
@@ -62,7 +62,7 @@ export interface DriveLogOptions {
   readonly clock: Clock;
   readonly groupSync: GroupSync;
   readonly ledger?: SpaceLedger | undefined;
-  readonly size: LogOptions;
+  readonly size: CommitLogSettings;
   /** Steps around each write. They fail with ESTALE if another process owns the drive (`drive-owners.ts`). */
   readonly guard: readonly Step[];
   readonly changes: CommitSink | null;

@@ -21,7 +21,7 @@ import { errnoText } from "../drive/errno-text.ts";
 import { type KeyMemory, later } from "../drive/key-memory.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { LogImages } from "../log/log-images.ts";
-import type { Entry, Overlay } from "../log/overlay.ts";
+import type { Overlay, OverlayEntry } from "../log/overlay.ts";
 import { stampOf } from "../xl-meta/xl-meta.ts";
 
 const RECENT_MAX = 64;
@@ -40,7 +40,7 @@ export interface KeyReadsParts {
  * `promised`: the stamps that the drive remembers.
  */
 export function stateShown(
-  entry: Pick<Entry, "stamp" | "doubt"> | undefined,
+  entry: Pick<OverlayEntry, "stamp" | "doubt"> | undefined,
   meta: Uint8Array | null,
   before: Uint8Array | null,
   known: Stamp,
@@ -124,7 +124,7 @@ export class KeyReads {
     return entry.image.inlineVersion === versionId ? this.shown(name, entry, UNREAD, null) : null;
   }
 
-  private stateNow(key: ObjectPath, name: string, entry: Entry | undefined): KeyState | null {
+  private stateNow(key: ObjectPath, name: string, entry: OverlayEntry | undefined): KeyState | null {
     const { images, files } = this.parts;
     if (entry !== undefined && entry.arriving !== null) return null;
 
@@ -169,13 +169,18 @@ export class KeyReads {
     }
   }
 
-  private shown(name: string, entry: Entry | undefined, meta: Uint8Array | null, before: Uint8Array | null): KeyState {
+  private shown(
+    name: string,
+    entry: OverlayEntry | undefined,
+    meta: Uint8Array | null,
+    before: Uint8Array | null,
+  ): KeyState {
     const { memory } = this.parts;
     return stateShown(entry, meta, before, memory.get(name)?.stamp ?? 0n, memory.promised(name));
   }
 
   /** Waits until an entry's data is in place. Returns the error if it is not, else null. */
-  private async awaitData(entry: Entry): Promise<DriveError | null> {
+  private async awaitData(entry: OverlayEntry): Promise<DriveError | null> {
     const failure = await entry.arriving;
     if (failure === null) return null;
     using lock = this.locks.take(entry.name);
@@ -184,7 +189,7 @@ export class KeyReads {
   }
 
   /** Moves any data that is still in staging; the rest must already be in place. Called under the key's lock. */
-  protected async retryMove(entry: Entry): Promise<DriveError | null> {
+  protected async retryMove(entry: OverlayEntry): Promise<DriveError | null> {
     const { key, doubt } = entry;
     // The commit has been settled or rolled back.
     if (doubt === null || this.parts.overlay.get(entry.name) !== entry) return null;
@@ -229,16 +234,16 @@ export function unfinished(files: DriveFiles, key: ObjectPath, errno: number): D
  */
 class RecentReads {
   /** The oldest first. */
-  private readonly known = new Map<Entry, Uint8Array>();
+  private readonly known = new Map<OverlayEntry, Uint8Array>();
 
-  keep(entry: Entry, meta: Uint8Array | null): void {
+  keep(entry: OverlayEntry, meta: Uint8Array | null): void {
     if (meta === null || meta.length > RECENT_BYTES_MAX || entry.image?.kind !== "segment") return;
     this.known.set(entry, meta);
-    if (this.known.size > RECENT_MAX) this.known.delete(this.known.keys().next().value as Entry);
+    if (this.known.size > RECENT_MAX) this.known.delete(this.known.keys().next().value as OverlayEntry);
   }
 
   /** Returns and forgets the image, because its entry is about to be replaced. */
-  take(entry: Entry): Uint8Array | undefined {
+  take(entry: OverlayEntry): Uint8Array | undefined {
     const meta = this.known.get(entry);
     if (meta !== undefined) this.known.delete(entry);
     return meta;

@@ -31,12 +31,13 @@ import type { GroupSync } from "../files/group-sync.ts";
 import type { Absorb, CommitLog } from "../log/commit-log.ts";
 import type { LogHealth } from "../log/log-health.ts";
 import type { StoredImage } from "../log/log-record.ts";
-import type { Doubt, Entry } from "../log/overlay.ts";
+import type { Doubt, OverlayEntry } from "../log/overlay.ts";
 import type { SpaceReserve } from "../space/space-reserve.ts";
 import { needOf, type SpaceNeed } from "../space/space-rule.ts";
 import { readMeta } from "../xl-meta/xl-meta.ts";
 import { cleanUpAfterRollBack, cleanUpAfterSettle } from "./commit-cleanup.ts";
 import {
+  type CommitRefusal,
   decideCommit,
   decideInlineRemoval,
   decidePrecommit,
@@ -44,7 +45,6 @@ import {
   decideRollForward,
   isRefusedBySeal,
   mayFence,
-  type Refusal,
 } from "./commit-rules.ts";
 import { HeldKeys } from "./held-keys.ts";
 import { KeyReads, unfinished } from "./key-reads.ts";
@@ -267,7 +267,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     key: ObjectPath,
     stamp: Stamp,
     state: KeyState,
-    reason: Refusal,
+    reason: CommitRefusal,
   ): Promise<DriveOutcome<CommitResponse>> {
     const response = good({ accepted: false, reason, stamp: later(state.promised, state.stamp) } as const);
     const failed = await this.promise(key, stamp, state);
@@ -350,7 +350,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     return this.held.hold(nameOf(key));
   }
 
-  private markSettled(entry: Entry, doubt: Doubt): void {
+  private markSettled(entry: OverlayEntry, doubt: Doubt): void {
     this.parts.overlay.settle(entry);
     this.parts.log.settle(doubt.sequence);
     this.parts.onCommit();
@@ -513,7 +513,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     }
 
     return await log.appendUrgent(record, (placed, at) => {
-      const now = overlay.get(name) as Entry;
+      const now = overlay.get(name) as OverlayEntry;
       const moved = {
         image: images.of(record.image, placed, at.image),
         prev: images.of(record.prev, placed, at.prev),
@@ -523,7 +523,7 @@ export class KeyWrites extends KeyReads implements LocalAccess {
     });
   }
 
-  private async storedAgain(image: Entry["image"]): Promise<DriveOutcome<StoredImage | null>> {
+  private async storedAgain(image: OverlayEntry["image"]): Promise<DriveOutcome<StoredImage | null>> {
     const bytes = await this.parts.images.read(image);
     return bytes.ok ? await this.parts.images.store(bytes.value, image) : bytes;
   }

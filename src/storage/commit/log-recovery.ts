@@ -12,7 +12,7 @@ import type { DriveFiles } from "../files/drive-files.ts";
 import type { LogImages } from "../log/log-images.ts";
 import type { CommitRecord, StoredImage, StoredPrev } from "../log/log-record.ts";
 import type { FoundRecord } from "../log/log-replay.ts";
-import type { Doubt, Entry, Image, Overlay } from "../log/overlay.ts";
+import type { Doubt, Image, Overlay, OverlayEntry } from "../log/overlay.ts";
 import { isReadable, readMeta, stampOf } from "../xl-meta/xl-meta.ts";
 import { cleanUpAfterRollBack, cleanUpAfterSettle } from "./commit-cleanup.ts";
 import type { CommitSink } from "./commit-sink.ts";
@@ -110,7 +110,7 @@ export class LogRecovery {
     };
 
     const { sequence, segment, offset } = found;
-    const entry: Entry = {
+    const entry: OverlayEntry = {
       name,
       key: record.key,
       stamp: record.stamp,
@@ -173,7 +173,7 @@ export class LogRecovery {
     }
   }
 
-  private markSettled(entry: Entry, doubt: Doubt): void {
+  private markSettled(entry: OverlayEntry, doubt: Doubt): void {
     this.doubtful.delete(doubt.sequence);
     this.parts.overlay.settle(entry);
     if (doubt.newDirs.some((dir) => dir.keepParts !== null) || doubt.oldDirs.length > 0) {
@@ -270,7 +270,7 @@ export class LogRecovery {
     return last;
   }
 
-  private async compare(entry: Entry): Promise<void> {
+  private async compare(entry: OverlayEntry): Promise<void> {
     const { files, overlay, warn } = this.parts;
     const tree = await files.readMeta(entry.key);
     if (!tree.ok) return;
@@ -296,7 +296,7 @@ export class LogRecovery {
   }
 }
 
-function goneEntry(key: ObjectPath, found: FoundRecord, old: Entry | undefined): Entry {
+function goneEntry(key: ObjectPath, found: FoundRecord, old: OverlayEntry | undefined): OverlayEntry {
   const { sequence, segment, offset } = found;
   return {
     name: nameOf(key),

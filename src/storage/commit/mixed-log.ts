@@ -20,7 +20,7 @@ import {
   readHeader,
 } from "../log/log-record.ts";
 import { type LostRecords, readSegment, type Salvage, type SalvagedRecord } from "../log/log-salvage.ts";
-import type { LogSegments, Segment } from "../log/log-segments.ts";
+import type { LogSegment, LogSegments } from "../log/log-segments.ts";
 import { isReadable, stampOf } from "../xl-meta/xl-meta.ts";
 
 /** The reason reported to the operator for such a log. */
@@ -61,7 +61,7 @@ interface Found extends SalvagedRecord {
 interface Head {
   readonly sequence: number;
   readonly mark: number;
-  readonly segment: Segment | null;
+  readonly segment: LogSegment | null;
 }
 
 export class MixedLog {
@@ -118,7 +118,7 @@ export class MixedLog {
   }
 
   /** Collects every intact record of a segment. Those below `from` are left over from an earlier use of the segment. */
-  private async scan(segment: Segment, marks: ReadonlySet<number>, from: number): Promise<void> {
+  private async scan(segment: LogSegment, marks: ReadonlySet<number>, from: number): Promise<void> {
     const { bytes, unreadable } = await readSegment(this.disk, segment);
     this.unreadableBytes += unreadable;
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -218,6 +218,6 @@ function intactMark(bytes: Uint8Array, at: number, marks: ReadonlySet<number>): 
 }
 
 /** A corrupt range before the record `next`. The number of records in it is unknown, so it counts as one. */
-function holeAt(bytes: Uint8Array, { index }: Segment, offset: number, next: number): LostRecords {
+function holeAt(bytes: Uint8Array, { index }: LogSegment, offset: number, next: number): LostRecords {
   return { first: next - 1, last: next - 1, segment: index, offset, probableKey: guessKey(bytes, offset) };
 }

@@ -14,7 +14,7 @@ import {
 import type { BucketGate } from "../log/bucket-gate.ts";
 import type { Placed, Recorded } from "../log/commit-log.ts";
 import type { CommitRecord, ImageOffsets } from "../log/log-record.ts";
-import type { Entry } from "../log/overlay.ts";
+import type { OverlayEntry } from "../log/overlay.ts";
 import type { Applied } from "./commit-rules.ts";
 import type { CommitSink } from "./commit-sink.ts";
 import type { KeyReadsParts } from "./key-reads.ts";
@@ -58,7 +58,7 @@ export class PendingCommit {
     const known = overlay.get(name);
     const { image: prev, needed } = images.ofPrev(record, placed, offsets.prev, known);
 
-    const entry: Entry = {
+    const entry: OverlayEntry = {
       name,
       key: record.key,
       stamp: record.stamp,

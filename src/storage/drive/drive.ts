@@ -207,7 +207,7 @@ export interface ShardWriter {
   abort(): Promise<void>;
 }
 
-export interface Frame {
+export interface ShardFrame {
   /** Memory for the hash of 32 bytes and the shard after it. The drive fills it. */
   readonly slot: Uint8Array;
   readonly offset: number;
@@ -224,7 +224,7 @@ export interface ShardFile extends ObjectPath {
 export interface ShardReader {
   readonly access: ShardAccess;
   /** Like `readFrames`. False: it has failed or declined, and the caller should ask the owner. */
-  readFrame(file: ShardFile, frame: Frame): Promise<DriveOutcome<boolean>>;
+  readFrame(file: ShardFile, frame: ShardFrame): Promise<DriveOutcome<boolean>>;
 }
 
 export interface DirectoryEntry {
@@ -279,7 +279,7 @@ export interface ShardCalls {
   /**
    * Reads frames of one shard file and verifies their hashes. Fails with "Corrupt" on a hash mismatch or a short file.
    */
-  readFrames(file: ShardFile, frames: readonly Frame[]): Promise<DriveOutcome<void>>;
+  readFrames(file: ShardFile, frames: readonly ShardFrame[]): Promise<DriveOutcome<void>>;
   /** The size of a shard file in bytes; null = it does not exist. */
   shardSize(file: ShardFile): Promise<DriveOutcome<number | null>>;
 }

@@ -48,14 +48,14 @@ export interface BucketUsage {
   readonly versionCounts: ReadonlyMap<string, number>;
 }
 
-export interface CountedVersion {
+export interface UsageVersion {
   readonly isDeleteMarker: boolean;
   readonly versionId: string;
   readonly sizeBytes: number;
 }
 
 /** One key's contribution to the sums, as pairs of number and amount. `versions`: newest first. */
-export function countsOf(versions: readonly CountedVersion[]): number[] {
+export function countsOf(versions: readonly UsageVersion[]): number[] {
   const counts: number[] = [];
   const [latest] = versions;
   if (latest === undefined) return counts;

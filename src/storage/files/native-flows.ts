@@ -1,6 +1,6 @@
 /** NativeFlows: downloads on the threads of the codec. It fills `struct download` of native/flow/download.h. */
 import type { Codec } from "../../codec/native.ts";
-import { Struct } from "../../codec/struct.ts";
+import { NativeStruct } from "../../codec/struct.ts";
 import { assert } from "../../core/assert.ts";
 import type { SentOnLoan, SocketLoan } from "../../core/streams/byte-stream.ts";
 import { type Disk, step } from "../../sys/disk.ts";
@@ -97,7 +97,7 @@ function giveLinks(sources: readonly Source[], areReusable: boolean): void {
 }
 
 class NativeDownload implements Download {
-  private readonly struct: Struct;
+  private readonly struct: NativeStruct;
   private readonly address: number;
   private readonly localFiles: number;
   /** "open": it has files open, and has asked its peers for bytes that were not received yet. */
@@ -111,7 +111,7 @@ class NativeDownload implements Download {
     private readonly deps: FlowDeps,
   ) {
     const namesBytes = sources.reduce((sum, { names }) => sum + Buffer.byteLength(names), 0);
-    this.struct = new Struct(NAMES_AT + namesBytes);
+    this.struct = new NativeStruct(NAMES_AT + namesBytes);
     this.address = deps.codec.ptr(this.struct.bytes);
     this.localFiles = localFilesOf(plan);
 

@@ -1,6 +1,6 @@
 /** NativeLink: one end of a link, on the threads of the codec. It fills `struct link` of native/flow/link.h. */
 import { initRecordState, RECORD_STATE_BYTES } from "../../codec/record-cipher.ts";
-import { Struct } from "../../codec/struct.ts";
+import { NativeStruct } from "../../codec/struct.ts";
 import { assert } from "../../core/assert.ts";
 import { Semaphore } from "../../core/semaphore.ts";
 import { flowStep } from "../../sys/flow-threads.ts";
@@ -54,7 +54,7 @@ export class NativeLinks {
 }
 
 export class NativeLink implements ShardLink {
-  private readonly struct = new Struct(RECEIVING_AT + RECORD_STATE_BYTES);
+  private readonly struct = new NativeStruct(RECEIVING_AT + RECORD_STATE_BYTES);
   readonly memory: Uint8Array = this.struct.bytes;
   private readonly counted = { sentBytes: 0, receivedBytes: 0 };
   private state: "open" | "shut down" | "closed" = "open";

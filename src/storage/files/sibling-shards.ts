@@ -6,7 +6,7 @@
 import { bad, good } from "../../core/fan-out.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, step } from "../../sys/disk.ts";
-import { DriveError, type DriveOutcome, type Frame, type ShardFile, type ShardReader } from "../drive/drive.ts";
+import { DriveError, type DriveOutcome, type ShardFile, type ShardFrame, type ShardReader } from "../drive/drive.ts";
 import type { PathAccess } from "../drive/shard-access.ts";
 import { WAIT_MS } from "../drive/wait-limits.ts";
 import { readFrameStep, shardPathOf } from "./frame-steps.ts";
@@ -24,7 +24,7 @@ export class SiblingShards implements ShardReader {
     this.access = { kind: "path", root };
   }
 
-  readFrame(file: ShardFile, frame: Frame): Promise<DriveOutcome<boolean>> {
+  readFrame(file: ShardFile, frame: ShardFrame): Promise<DriveOutcome<boolean>> {
     if (this.overdue > 0) return Promise.resolve(good(false));
 
     const { promise, resolve, reject } = Promise.withResolvers<DriveOutcome<boolean>>();
@@ -45,7 +45,7 @@ export class SiblingShards implements ShardReader {
     return promise;
   }
 
-  private async read(file: ShardFile, frame: Frame): Promise<number> {
+  private async read(file: ShardFile, frame: ShardFrame): Promise<number> {
     const { error } = await this.disk.run([step.openRead(`${this.root}/${shardPathOf(file)}`), readFrameStep(frame)]);
     return error;
   }

@@ -8,14 +8,14 @@ import type { DriveSpace } from "../drive/drive-space.ts";
 /** What one claim may create: a staging directory, a shard file, the key's directory and its xl.meta. */
 const INODES_PER_CLAIM = 4;
 
-export interface Amount {
+export interface SpaceAmount {
   bytes: number;
   inodes: number;
 }
 
 export interface LedgerDrive {
   /** What applying its log can take at most. */
-  readonly backlog: Amount;
+  readonly backlog: SpaceAmount;
 }
 
 export class SpaceLedger {
@@ -28,9 +28,9 @@ export class SpaceLedger {
   hasPendingWrites = false;
   /** The part of the claims that is leased to links. */
   leasedBytes = 0;
-  private readonly inFlight: Amount = { bytes: 0, inodes: 0 };
+  private readonly inFlight: SpaceAmount = { bytes: 0, inodes: 0 };
   /** For each measurement in progress, what it may miss. */
-  private readonly unseen = new Set<Amount>();
+  private readonly unseen = new Set<SpaceAmount>();
 
   /** Dispose of the claim when its bytes are on the drive, or in the backlog. Only a measurement returns them. */
   claim(bytes: number): Disposable {
@@ -61,7 +61,7 @@ export class SpaceLedger {
   }
 }
 
-function add(sum: Amount, bytes: number, inodes: number): void {
+function add(sum: SpaceAmount, bytes: number, inodes: number): void {
   sum.bytes += bytes;
   sum.inodes += inodes;
 }

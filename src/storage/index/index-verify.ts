@@ -8,7 +8,7 @@ import type { KeyIndex } from "./key-index.ts";
 
 export const VERIFIED_KEYS = 1_000;
 
-export interface Difference {
+export interface RowDifference {
   readonly key: string;
   readonly kind: "missing-in-index" | "missing-in-tree" | "differs";
 }
@@ -21,11 +21,11 @@ export function verifyRange(
   index: KeyIndex,
   range: { readonly bucket: string; readonly after: string; readonly last: string | null },
   found: readonly Pick<TableRow, "key" | "value">[],
-): readonly Difference[] {
+): readonly RowDifference[] {
   const { rows } = readRange(index, { ...range, limit: Number.MAX_SAFE_INTEGER });
   if (rows.length === found.length && hashOf(rows) === hashOf(found)) return [];
 
-  const out: Difference[] = [];
+  const out: RowDifference[] = [];
   let at = 0;
   for (const row of rows) {
     for (; at < found.length && compareKeys(keyAt(found, at), row.key) < 0; at++) {

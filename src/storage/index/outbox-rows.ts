@@ -1,6 +1,6 @@
 /** Derives the replication queue entries of a version. The key index stores them as secondary rows. */
 import type { SecondaryRow, TableChange } from "../../sys/ordered-table.ts";
-import { type QueueState, queueName, queuePosition } from "../xl-meta/outbox-queue.ts";
+import { type OutboxState, queueName, queuePosition } from "../xl-meta/outbox-queue.ts";
 import {
   dueTimeOf,
   failureOf,
@@ -30,7 +30,7 @@ export function outboxRows(
   if (!isTombstone && !body.metaSys.has(STATUS_KEY)) return NO_ROWS;
 
   const rows: SecondaryRow[] = [];
-  const add = (state: QueueState, arn: string, dueNs: bigint): void => {
+  const add = (state: OutboxState, arn: string, dueNs: bigint): void => {
     const position = queuePosition({ dueNs, versionId: body.versionId, key });
     rows.push({ group: queueName({ bucket, state, arn }), key: position, amount });
   };

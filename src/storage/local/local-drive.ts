@@ -9,7 +9,7 @@ import type { Clock } from "../../sys/clock.ts";
 import { type Disk, Errno, Ignore, type Step, step } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
 import type { CommitSink } from "../commit/commit-sink.ts";
-import { DriveLog, LOG_DEFAULTS, type LogOptions } from "../commit/drive-log.ts";
+import { type CommitLogSettings, DriveLog, LOG_DEFAULTS } from "../commit/drive-log.ts";
 import {
   type Change,
   type CommitResponse,
@@ -20,7 +20,6 @@ import {
   type DriveOutcome,
   type DriveState,
   type FenceResponse,
-  type Frame,
   type KeyState,
   type LocalAccess,
   nameOf,
@@ -29,6 +28,7 @@ import {
   type PartNumbers,
   type Removals,
   type ShardFile,
+  type ShardFrame,
   type ShardWriter,
   type Stamp,
 } from "../drive/drive.ts";
@@ -64,7 +64,7 @@ export interface LocalDriveOptions {
   readonly ledger?: SpaceLedger;
   /** Reported with its space. Default: unknown. */
   readonly location?: DriveLocation | undefined;
-  readonly log?: LogOptions;
+  readonly log?: CommitLogSettings;
   /** Steps around each write of the commit log. They fail with ESTALE if another process owns the drive. */
   readonly guard?: readonly Step[];
   /** null = the drive has no key index, and listings walk the directories. */
@@ -464,7 +464,7 @@ export class LocalDrive implements Drive {
 
   // ---- shards
 
-  async readFrames(file: ShardFile, frames: readonly Frame[]): Promise<DriveOutcome<void>> {
+  async readFrames(file: ShardFile, frames: readonly ShardFrame[]): Promise<DriveOutcome<void>> {
     const { error } = await this.disk.run([step.openRead(this.shardPath(file)), ...frames.map(readFrameStep)]);
     return this.files.outcome(`read ${file.bucket}/${file.path} part.${file.part}`, error);
   }

@@ -13,7 +13,7 @@ import { DriveError } from "../drive/drive.ts";
 import { errnoRemedy, errnoText } from "../drive/errno-text.ts";
 import type { LogHealth } from "./log-health.ts";
 import { HEADER_BYTES, type ImageOffsets, type LogRecord, RecordWriter, recordBytesMax } from "./log-record.ts";
-import type { LogSegments, Segment } from "./log-segments.ts";
+import type { LogSegment, LogSegments } from "./log-segments.ts";
 
 const BATCH_BYTES = 1024 * 1024;
 const SPARE_BATCHES_MAX = 2;
@@ -39,7 +39,7 @@ export const BUSY_AFTER_MS = 200;
 /** The location of a record. */
 export interface Placed {
   readonly sequence: number;
-  readonly segment: Segment;
+  readonly segment: LogSegment;
   readonly offset: number;
 }
 
@@ -306,7 +306,7 @@ export class CommitLog {
   }
 
   private async write(batch: Batch): Promise<DriveError | null> {
-    const segment = this.options.segments.active as Segment;
+    const segment = this.options.segments.active as LogSegment;
     const settles = this.takeSettles(batch, segment.sizeBytes - segment.fill);
     if (batch.fill === 0) return null;
 
@@ -431,7 +431,7 @@ export class CommitLog {
    * Handles a failed write. If the batch's first record is not in the file, or can be wiped, the batch does not exist
    * and its clients get a definite error. Otherwise the outcome is unknown.
    */
-  private async refused(errno: number, segment: Segment, bytes: Uint8Array): Promise<DriveError> {
+  private async refused(errno: number, segment: LogSegment, bytes: Uint8Array): Promise<DriveError> {
     const { disk, segments, endpoint } = this.options;
     const from = segment.fill;
     const to = from + bytes.length;

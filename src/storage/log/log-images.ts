@@ -10,7 +10,7 @@ import { DriveError, type DriveOutcome, type SingleVersion } from "../drive/driv
 import type { DriveFiles } from "../files/drive-files.ts";
 import type { Placed } from "./commit-log.ts";
 import type { CommitRecord, StoredImage } from "./log-record.ts";
-import type { Entry, Image, SegmentImage } from "./overlay.ts";
+import type { Image, OverlayEntry, SegmentImage } from "./overlay.ts";
 
 const PREFIX = "image-";
 /** In place of a sequence: keeps a file until the record that names it is written. */
@@ -49,7 +49,7 @@ export class LogImages {
   }
 
   /** The size of the files that durable records name, and that none of these entries needs. */
-  fileBytesWithout(entries: Iterable<Entry>): number {
+  fileBytesWithout(entries: Iterable<OverlayEntry>): number {
     const images = [...entries].flatMap(({ image, doubt }) => [image, doubt?.prev.image]);
     const needed = new Set(images.flatMap((image) => (image?.kind === "file" ? [image.name] : [])));
 
@@ -129,7 +129,7 @@ export class LogImages {
     { key, prev }: CommitRecord,
     placed: Placed,
     at: number,
-    known: Entry | undefined,
+    known: OverlayEntry | undefined,
   ): { readonly image: Image | null; readonly needed: Placed | undefined } {
     if (prev?.kind !== "before") return { image: this.of(prev, placed, at), needed: undefined };
     return { image: known?.image ?? { kind: "tree", key }, needed: known?.placed };

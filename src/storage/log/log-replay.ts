@@ -6,14 +6,14 @@
 import { type Disk, step } from "../../sys/disk.ts";
 import type { CheckpointNote } from "./checkpoint-note.ts";
 import { type DecodedRecord, decodeBody, HEADER_BYTES, paddedLength, readHeader } from "./log-record.ts";
-import type { LogSegments, Segment } from "./log-segments.ts";
+import type { LogSegment, LogSegments } from "./log-segments.ts";
 
 /** No sequence can be further ahead than this. It keeps old bytes from passing for later records. */
 const AHEAD_MAX = 2 ** 24;
 
 export interface FoundRecord extends DecodedRecord {
   readonly sequence: number;
-  readonly segment: Segment;
+  readonly segment: LogSegment;
   readonly offset: number;
 }
 
@@ -21,9 +21,9 @@ export interface LogEnd {
   /** The sequence of the last record, or of the checkpoint if none follows it. */
   readonly sequence: number;
   /** The segment for the next record, with `fill` set; null = a free one. */
-  readonly segment: Segment | null;
+  readonly segment: LogSegment | null;
   /** Segments with the rest of a torn batch after their `fill`. */
-  readonly torn: readonly Segment[];
+  readonly torn: readonly LogSegment[];
   /** A description of the corruption for the operator; null = none. */
   readonly damage: string | null;
 }
@@ -42,7 +42,7 @@ export async function readLog(
 /** The bytes of a segment from `from` on. */
 interface Piece {
   readonly kind: "piece";
-  readonly segment: Segment;
+  readonly segment: LogSegment;
   readonly from: number;
   readonly bytes: Uint8Array;
   /** The checksums of records that begin before this offset were verified. */
@@ -57,7 +57,7 @@ interface Unreadable {
 class LogReader {
   private expected = 0;
   private mark = 0;
-  private readonly visited = new Set<Segment>();
+  private readonly visited = new Set<LogSegment>();
   private damage: string | null = null;
 
   constructor(
@@ -76,7 +76,7 @@ class LogReader {
       return { sequence: note.sequence, segment: null, torn: [], damage };
     }
 
-    let last: Segment | null = null;
+    let last: LogSegment | null = null;
     let piece = noted === undefined ? await this.startingWith(this.expected) : await this.load(noted, note.offset);
     while (piece.kind !== "none" && this.damage === null) {
       if (piece.kind === "unreadable") return piece.errno;
@@ -136,8 +136,8 @@ class LogReader {
   }
 
   /** Scans all bytes after the end, for the rest of a torn batch or for records that prove corruption. */
-  private async scanRest(): Promise<Segment[] | number> {
-    const torn: Segment[] = [];
+  private async scanRest(): Promise<LogSegment[] | number> {
+    const torn: LogSegment[] = [];
     for (const segment of this.segments.all) {
       const piece = await this.load(segment, this.visited.has(segment) ? segment.fill : 0);
       if (piece.kind === "unreadable") return piece.errno;
@@ -169,7 +169,7 @@ class LogReader {
     return rest;
   }
 
-  private async load(segment: Segment, from: number): Promise<Piece | Unreadable> {
+  private async load(segment: LogSegment, from: number): Promise<Piece | Unreadable> {
     const bytes = new Uint8Array(new ArrayBuffer(segment.sizeBytes - from));
     if (bytes.length === 0) return { kind: "piece", segment, from, bytes, verifiedTo: 0 };
 

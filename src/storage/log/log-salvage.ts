@@ -14,7 +14,7 @@ import {
   type RecordHeader,
   readHeader,
 } from "./log-record.ts";
-import type { LogSegments, Segment } from "./log-segments.ts";
+import type { LogSegment, LogSegments } from "./log-segments.ts";
 
 const PIECE_BYTES = 4096;
 /** The shortest record. It bounds how many records a hole can have held. */
@@ -33,7 +33,7 @@ export interface LostRecords {
 
 /** An intact record of the corrupt log. */
 export interface SalvagedRecord {
-  readonly segment: Segment;
+  readonly segment: LogSegment;
   readonly sequence: number;
   readonly offset: number;
   /** The offset of its end, padding included. */
@@ -43,7 +43,7 @@ export interface SalvagedRecord {
 
 /** The intact records of one segment after the checkpoint, in order. */
 interface SalvagedPart {
-  readonly segment: Segment;
+  readonly segment: LogSegment;
   readonly sequences: number[];
   readonly offsets: number[];
   /** The offset of each record's end, padding included. */
@@ -125,7 +125,7 @@ async function currentMark(disk: Disk, segments: LogSegments): Promise<number> {
 /** Reads a segment. Parts that cannot be read are zeros, and counted. */
 export async function readSegment(
   disk: Disk,
-  segment: Segment,
+  segment: LogSegment,
 ): Promise<{ readonly bytes: Uint8Array; readonly unreadable: number }> {
   const bytes = new Uint8Array(new ArrayBuffer(segment.sizeBytes));
   const whole = await disk.run([step.use(segment.descriptor), step.pread(bytes, 0)]);
@@ -146,7 +146,7 @@ export async function readSegment(
  * Finds the intact records of a segment. Stops at a record older than its predecessor, which is left from an earlier
  * use of the segment.
  */
-function intactRecords(segment: Segment, bytes: Uint8Array, after: number, mark: number): SalvagedPart {
+function intactRecords(segment: LogSegment, bytes: Uint8Array, after: number, mark: number): SalvagedPart {
   const part: SalvagedPart = { segment, sequences: [], offsets: [], ends: [], probableKeys: new Map() };
   let last = after;
   let isHole = false;

@@ -19,7 +19,7 @@ export interface LogSize {
   readonly totalBytes: number;
 }
 
-export interface Segment {
+export interface LogSegment {
   readonly index: number;
   readonly descriptor: number;
   sizeBytes: number;
@@ -34,12 +34,12 @@ export class LogSegments {
   isCapped = false;
   /** Held while a file is made. */
   private readonly making = processLocks();
-  private readonly segments: Segment[] = [];
+  private readonly segments: LogSegment[] = [];
   private readonly zeros: Uint8Array;
-  private current: Segment | null = null;
+  private current: LogSegment | null = null;
   private preparing: Promise<void> | null = null;
   /** The active segment for which the next one was prepared already. */
-  private preparedFor: Segment | null = null;
+  private preparedFor: LogSegment | null = null;
 
   private constructor(
     private readonly disk: Disk,
@@ -74,7 +74,7 @@ export class LogSegments {
     return log;
   }
 
-  get all(): readonly Segment[] {
+  get all(): readonly LogSegment[] {
     return this.segments;
   }
 
@@ -82,7 +82,7 @@ export class LogSegments {
     return this.size.segmentBytes;
   }
 
-  get active(): Segment | null {
+  get active(): LogSegment | null {
     return this.current;
   }
 
@@ -133,7 +133,7 @@ export class LogSegments {
   }
 
   /** Makes a segment that recovery found the active one. Writing continues after its last record. */
-  resume(segment: Segment): void {
+  resume(segment: LogSegment): void {
     this.current = segment;
   }
 
@@ -170,7 +170,7 @@ export class LogSegments {
     while (this.missingBytes(count) > 0) {
       const unmade = await this.make();
       if (unmade !== 0) return unmade;
-      const unfilled = await this.enlarge(this.segments.at(-1) as Segment);
+      const unfilled = await this.enlarge(this.segments.at(-1) as LogSegment);
       if (unfilled !== 0) return unfilled;
     }
     return 0;
@@ -187,7 +187,7 @@ export class LogSegments {
       assert(this.isCapped || this.segments.length < this.limit, "a free segment");
       const error = await this.make();
       if (error !== 0) return error;
-      next = this.segments.at(-1) as Segment;
+      next = this.segments.at(-1) as LogSegment;
     }
 
     // The file is new, or a crash interrupted its creation.
@@ -223,7 +223,7 @@ export class LogSegments {
   }
 
   /** Overwrites a range with zeros, durably, so that the rest of a torn write is never read again. */
-  async wipe(segment: Segment, from: number, to: number): Promise<number> {
+  async wipe(segment: LogSegment, from: number, to: number): Promise<number> {
     return await this.fillWithZeros(segment.descriptor, from, to);
   }
 
@@ -241,7 +241,7 @@ export class LogSegments {
   }
 
   /** Fills the file with zeros to its full size, and makes the file and its name durable. */
-  private async enlarge(segment: Segment): Promise<number> {
+  private async enlarge(segment: LogSegment): Promise<number> {
     const filled = await this.fillWithZeros(segment.descriptor, 0, this.size.segmentBytes);
     if (filled === Errno.ENOSPC || filled === Errno.EDQUOT) await this.remove(segment);
     if (filled !== 0) return filled;
@@ -252,7 +252,7 @@ export class LogSegments {
   }
 
   /** Removes a free segment that cannot be filled. It would take the last blocks of the drive, and hold no record. */
-  private async remove(segment: Segment): Promise<void> {
+  private async remove(segment: LogSegment): Promise<void> {
     this.segments.splice(this.segments.indexOf(segment), 1);
     await this.disk.run([step.use(segment.descriptor, true), step.unlink(this.path(segment.index), Ignore.any)]);
   }

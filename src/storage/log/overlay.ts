@@ -8,12 +8,12 @@
 
 import type { DriveError, NewDirectory, ObjectPath, Stamp } from "../drive/drive.ts";
 import type { Placed } from "./commit-log.ts";
-import type { Segment } from "./log-segments.ts";
+import type { LogSegment } from "./log-segments.ts";
 
 /** An xl.meta inside a segment of the log. */
 export interface SegmentImage {
   readonly kind: "segment";
-  readonly segment: Segment;
+  readonly segment: LogSegment;
   readonly offset: number;
   readonly sizeBytes: number;
   /** The id of the only version, if it is known to have its data inline. Else null. */
@@ -39,7 +39,7 @@ export interface Doubt {
   readonly basis: number;
 }
 
-export interface Entry {
+export interface OverlayEntry {
   readonly name: string;
   readonly key: ObjectPath;
   readonly stamp: Stamp;
@@ -64,13 +64,13 @@ interface Node {
   readonly name: string;
   /** Null = no children, to save a map for each key without any. */
   children: Map<string, Node> | null;
-  entry: Entry | null;
+  entry: OverlayEntry | null;
   /** The number of entries below this node that show a key, and of those that hide one. */
   live: number;
   gone: number;
 }
 
-function isLive(entry: Entry): boolean {
+function isLive(entry: OverlayEntry): boolean {
   return entry.image !== null || (entry.doubt !== null && entry.doubt.prev.image !== null);
 }
 
@@ -82,7 +82,7 @@ export class Overlay {
   /** Nodes with an entry, in the order of their sequences. */
   private readonly nodes = new Map<string, Node>();
   /** Entries in doubt. */
-  private readonly doubtful = new Map<string, Entry>();
+  private readonly doubtful = new Map<string, OverlayEntry>();
   private readonly root = newNode(null, "");
   /** The number of entries dropped so far. A read of the directory tree that sees it change must retry. */
   drops = 0;
@@ -99,11 +99,11 @@ export class Overlay {
     return this.nodes.size - this.doubtful.size;
   }
 
-  get(name: string): Entry | undefined {
+  get(name: string): OverlayEntry | undefined {
     return this.nodes.get(name)?.entry ?? undefined;
   }
 
-  oldest(): Entry | undefined {
+  oldest(): OverlayEntry | undefined {
     return this.nodes.values().next().value?.entry ?? undefined;
   }
 
@@ -111,20 +111,20 @@ export class Overlay {
    * All entries, directory by directory. The result is a copy, because deleting from a Map during its iteration is
    * slow.
    */
-  all(): Entry[] {
+  all(): OverlayEntry[] {
     return collect(this.root, []);
   }
 
-  doubts(): IterableIterator<Entry> {
+  doubts(): IterableIterator<OverlayEntry> {
     return this.doubtful.values();
   }
 
-  doubtsIn(bucket: string): Entry[] {
+  doubtsIn(bucket: string): OverlayEntry[] {
     return this.doubtful.size === 0 ? [] : [...this.doubtful.values()].filter((entry) => entry.key.bucket === bucket);
   }
 
   /** Replaces the entry of a key. `isNewest`: its record is later than all others. */
-  set(entry: Entry, isNewest: boolean): void {
+  set(entry: OverlayEntry, isNewest: boolean): void {
     const { name } = entry;
     const known = this.nodes.get(name);
     if (isNewest && known !== undefined) this.nodes.delete(name);
@@ -140,7 +140,7 @@ export class Overlay {
     count(node, before === null ? null : isLive(before), isLive(entry));
   }
 
-  drop(entry: Entry): void {
+  drop(entry: OverlayEntry): void {
     const node = this.nodes.get(entry.name);
     if (node === undefined || node.entry !== entry) return;
 
@@ -155,7 +155,7 @@ export class Overlay {
   }
 
   /** Marks the entry as committed. */
-  settle(entry: Entry): void {
+  settle(entry: OverlayEntry): void {
     const node = this.nodes.get(entry.name);
     if (node === undefined || node.entry !== entry) return;
 
@@ -175,8 +175,8 @@ export class Overlay {
   }
 
   /** Settled entries below a directory that hide keys of the directory tree. */
-  goneBelow(bucket: string, path: string): Entry[] {
-    const gone: Entry[] = [];
+  goneBelow(bucket: string, path: string): OverlayEntry[] {
+    const gone: OverlayEntry[] = [];
     const visit = (node: Node): void => {
       if (node.gone === 0) return;
       for (const child of node.children?.values() ?? []) {
@@ -191,7 +191,7 @@ export class Overlay {
   }
 
   /** All entries of a bucket. */
-  inBucket(bucket: string): Entry[] {
+  inBucket(bucket: string): OverlayEntry[] {
     const node = this.root.children?.get(bucket);
     return node === undefined ? [] : collect(node, []);
   }
@@ -232,7 +232,7 @@ export class Overlay {
   }
 }
 
-function bytesInSegment(entry: Entry | null): number {
+function bytesInSegment(entry: OverlayEntry | null): number {
   return entry?.image?.kind === "segment" ? entry.image.sizeBytes : 0;
 }
 
@@ -251,7 +251,7 @@ function count(node: Node, before: boolean | null, after: boolean | null): void 
   }
 }
 
-function collect(node: Node, into: Entry[]): Entry[] {
+function collect(node: Node, into: OverlayEntry[]): OverlayEntry[] {
   if (node.entry !== null) into.push(node.entry);
   for (const child of node.children?.values() ?? []) collect(child, into);
   return into;

@@ -20,7 +20,7 @@ import { type CheckpointNote, type FoundNote, NoteFile } from "../log/checkpoint
 import { decodeRecord, type LogRecord, paddedLength, RecordWriter, sealRecords, setMark } from "../log/log-record.ts";
 import { readLog } from "../log/log-replay.ts";
 import { type LostRecords, readSegment, type Salvage, type SalvagedRecord, salvage } from "../log/log-salvage.ts";
-import { LogSegments, type LogSize, type Segment } from "../log/log-segments.ts";
+import { type LogSegment, LogSegments, type LogSize } from "../log/log-segments.ts";
 import { markRebuild } from "./rebuild-mark.ts";
 
 export class RepairError extends OperatingError<"CannotRepair"> {}
@@ -146,7 +146,7 @@ class Repair {
     found: Salvage,
     each: (bytes: Uint8Array, record: LogRecord, place: SalvagedRecord) => Promise<void>,
   ): Promise<void> {
-    const segments = new Map<Segment, Uint8Array>();
+    const segments = new Map<LogSegment, Uint8Array>();
     for (const [index, place] of found.records.entries()) {
       const { segment, offset, end, mark } = place;
       // The records of two processes alternate between segments, so all of these stay in memory. Otherwise one segment

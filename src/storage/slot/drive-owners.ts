@@ -66,12 +66,12 @@ interface Owned {
 }
 
 /** Describes the owner of a drive, for example `sherd server, process 7 on host, since …`. */
-export interface Held {
+export interface HeldDrive {
   readonly heldBy: string;
 }
 
 /** "ours": this process owns the drive. "absent": there is nothing to own. */
-export type Claim = "ours" | "absent" | Held;
+export type Claim = "ours" | "absent" | HeldDrive;
 
 export class DriveOwners {
   private readonly owned = new Map<string, Owned>();

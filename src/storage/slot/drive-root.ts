@@ -21,7 +21,7 @@ const NAMES_BYTES_MAX = 64 * 1024;
 /** Names that file systems create in their own top folder. */
 const OF_FILE_SYSTEMS: ReadonlySet<string> = new Set(["lost+found"]);
 
-export interface Place {
+export interface SlotPlace {
   /** The endpoint as the operator wrote it. */
   readonly endpoint: string;
   /** The absolute path. */
@@ -54,7 +54,7 @@ export type MountKind =
   /** The folder does not exist, and may be created. */
   | "to be made";
 
-export interface Root extends Place {
+export interface Root extends SlotPlace {
   /** The device number; -1 = the folder does not exist. */
   readonly device: number;
   readonly inode: number;
@@ -82,13 +82,13 @@ async function statOf(disk: DriveDisk, path: string): Promise<Stat> {
   return { error, device: Number(out[2]), inode: Number(out[3]), owner: Number((out[0] as bigint) >> 32n) };
 }
 
-export function unreadable(place: Place, { isUnresponsive = false, problem = null as string | null }): Root {
+export function unreadable(place: SlotPlace, { isUnresponsive = false, problem = null as string | null }): Root {
   const nowhere = { device: -1, inode: -1, mount: null, above: "" };
   return { ...place, ...nowhere, isUnresponsive, problem, reading: { kind: "offline" } };
 }
 
 /** Reads what is at a drive's path. Failures are reported in `problem` and `reading`, not thrown. */
-export async function inspectRoot(place: Place): Promise<Root> {
+export async function inspectRoot(place: SlotPlace): Promise<Root> {
   const { path, disk, remote = null } = place;
   if (remote !== null) {
     const reading = await remote.readFormat();
@@ -131,7 +131,7 @@ async function readFormat(
 }
 
 /** Temporary format files that an interrupted start wrote but did not rename, by path. */
-export async function preparedFormats({ disk, path }: Place): Promise<ReadonlyMap<string, FormatReading>> {
+export async function preparedFormats({ disk, path }: SlotPlace): Promise<ReadonlyMap<string, FormatReading>> {
   const found = new Map<string, FormatReading>();
   for (const name of (await namesIn(disk, `${path}/${SYSTEM_BUCKET}`)) ?? []) {
     if (!isUuidText(name)) continue;
@@ -153,7 +153,7 @@ function readingOf(bytes: Uint8Array): FormatReading {
   }
 }
 
-async function absent(place: Place): Promise<Root> {
+async function absent(place: SlotPlace): Promise<Root> {
   const { disk, path } = place;
   const parent = parentOf(path);
   let above = parent;
@@ -229,7 +229,7 @@ export async function mountOf(disk: DriveDisk, path: string): Promise<string> {
 }
 
 /** Explains an errno and its remedy. For permission errors, names the file's owner and this process's user. */
-export async function whyNot({ disk, path }: Pick<Place, "disk" | "path">, errno: number): Promise<string> {
+export async function whyNot({ disk, path }: Pick<SlotPlace, "disk" | "path">, errno: number): Promise<string> {
   if (errno !== Errno.EACCES && errno !== Errno.EPERM) return `${errnoText(errno)}: ${errnoRemedy(errno)}`;
 
   const own = (await statOf(disk, "/proc/self")).owner;

@@ -19,7 +19,7 @@ import { inspectRoot } from "./drive-root.ts";
 import { type Fault, faultText } from "./empty-slot.ts";
 import { classifyDrive, type DriveFormat, type DriveVerdict, formatAt } from "./format.ts";
 import type { OpenedPlace } from "./open-pool.ts";
-import { type DriveDeps, faultOf, type Pool, type Used, useDrive } from "./use-drive.ts";
+import { type DriveDeps, faultOf, type PoolOfSlot, type Used, useDrive } from "./use-drive.ts";
 
 /** Exponential backoff after a formatted drive failed to open. An attempt may read the whole commit log. */
 const BACKOFF_MS_MIN = 1_000;
@@ -270,7 +270,7 @@ export class DriveSlot implements OpenedDrive {
     await this.attach(used, used.drive);
   }
 
-  private async poolFor(verdict: DriveVerdict): Promise<Pool> {
+  private async poolFor(verdict: DriveVerdict): Promise<PoolOfSlot> {
     const { deps, endpoints, set } = this.options;
     if (deps.identify !== undefined) this.record ??= await set.recall(this);
 

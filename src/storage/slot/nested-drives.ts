@@ -4,10 +4,10 @@
  */
 import { step } from "../../sys/disk.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
-import { namesIn, type Place, parentOf } from "./drive-root.ts";
+import { namesIn, parentOf, type SlotPlace } from "./drive-root.ts";
 
 /** Why no new drive can be made at a path; null = it can. */
-export async function nestingOf({ disk, path }: Pick<Place, "disk" | "path">): Promise<string | null> {
+export async function nestingOf({ disk, path }: Pick<SlotPlace, "disk" | "path">): Promise<string | null> {
   const isDrive = async (folder: string): Promise<boolean> =>
     (await disk.run([step.stat(`${folder}/${SYSTEM_BUCKET}/format.json`)])).error === 0;
 

@@ -12,7 +12,7 @@ import { whileResponsive } from "../files/while-responsive.ts";
 import type { LocalDrive } from "../local/local-drive.ts";
 import { isMarkedForRebuild } from "../repair/rebuild-mark.ts";
 import type { DriveRecord } from "./drive-identity.ts";
-import { inspectRoot, type Place, type Root, unreadable, whyNot } from "./drive-root.ts";
+import { inspectRoot, type Root, type SlotPlace, unreadable, whyNot } from "./drive-root.ts";
 import { type Fault, faultText } from "./empty-slot.ts";
 import { classifyFormats, type DriveFormat, type DriveVerdict, type PoolVerdict } from "./format.ts";
 import { type Fresh, finishFormats, formatRefusal, prepareFormats } from "./fresh-pool.ts";
@@ -43,7 +43,7 @@ export interface OpenPoolOptions extends DriveDeps {
 }
 
 /** A drive's location and what was found there. */
-export interface OpenedPlace extends Place {
+export interface OpenedPlace extends SlotPlace {
   /** Null = the drive cannot be used now. */
   readonly drive: LocalDrive | null;
   /** The device number of its file system; -1 = unknown. */

@@ -8,7 +8,7 @@ import type { SpanSink } from "../../observe/live/trace.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type DriveDisk, Ignore, type Step, step } from "../../sys/disk.ts";
 import type { Rng } from "../../sys/rng.ts";
-import type { LogOptions } from "../commit/drive-log.ts";
+import type { CommitLogSettings } from "../commit/drive-log.ts";
 import { SYSTEM_BUCKET } from "../drive/paths.ts";
 import type { GroupSyncs } from "../files/group-syncs.ts";
 import type { IndexOptions } from "../index/drive-index.ts";
@@ -31,7 +31,7 @@ export interface DriveDeps extends Permissions {
   readonly owners: DriveOwners | null;
   /** Finds out what a drive is on. Default: that stays unknown, and each drive counts as a disk of its own. */
   readonly identify?: (disk: DriveDisk, path: string) => Promise<DriveIdentity>;
-  readonly commitLog?: LogOptions;
+  readonly commitLog?: CommitLogSettings;
   /** The deadline for one call of a drive, in milliseconds. */
   readonly deadlineMs?: number;
   readonly warn: (message: string) => void;
@@ -71,7 +71,7 @@ export function unused(why: Fault | string | null): Used {
   return { drive: null, isReplaced: false, fault, record: null, device: -1, hasOpenBuckets: false };
 }
 
-export interface Pool extends SlotFacts {
+export interface PoolOfSlot extends SlotFacts {
   readonly endpoints: readonly string[];
 }
 
@@ -81,7 +81,7 @@ export function canRebuild(whole: number, size: number): boolean {
 }
 
 /** Opens, adopts or refuses a drive according to its verdict. A refusal is reported in `Used.fault`, not thrown. */
-export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdict, pool: Pool): Promise<Used> {
+export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdict, pool: PoolOfSlot): Promise<Used> {
   switch (verdict.kind) {
     case "accepted": {
       const fault = await unmountedFault(deps, root, pool);
@@ -97,7 +97,12 @@ export async function useDrive(deps: DriveDeps, root: Root, verdict: DriveVerdic
 }
 
 /** Why what is at a drive's path would not be used; null = it would be tried. Writes nothing. */
-export async function faultOf(deps: DriveDeps, root: Root, verdict: DriveVerdict, pool: Pool): Promise<Fault | null> {
+export async function faultOf(
+  deps: DriveDeps,
+  root: Root,
+  verdict: DriveVerdict,
+  pool: PoolOfSlot,
+): Promise<Fault | null> {
   switch (verdict.kind) {
     case "accepted":
       return await unmountedFault(deps, root, pool);
@@ -111,7 +116,7 @@ export async function faultOf(deps: DriveDeps, root: Root, verdict: DriveVerdict
 }
 
 /** A disk may have been mounted over a directory that was the drive before. That reappears when the disk is gone. */
-async function unmountedFault(deps: DriveDeps, { disk, path }: Root, pool: Pool): Promise<Fault | null> {
+async function unmountedFault(deps: DriveDeps, { disk, path }: Root, pool: PoolOfSlot): Promise<Fault | null> {
   const advice = mountAgain(pool);
   if (advice === null || deps.allowRootDrive || deps.identify === undefined) return null;
 
@@ -128,7 +133,7 @@ export const UNRESPONSIVE: Fault = {
 export function refusalText(
   { reading }: Pick<Root, "reading">,
   { reason, belongsAt }: Extract<DriveVerdict, { readonly kind: "refused" }>,
-  { endpoints }: Pick<Pool, "endpoints">,
+  { endpoints }: Pick<PoolOfSlot, "endpoints">,
 ): string {
   if (reading.kind === "corrupt") return reason; // it includes the remedy
   const owner = belongsAt === null ? "" : `, ${endpoints[belongsAt]}`;
@@ -138,7 +143,7 @@ export function refusalText(
 /**
  * Adopts an empty drive. The rebuild mark is written first, because a formatted drive without it would count as intact.
  */
-async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat, pool: Pool): Promise<Used> {
+async function takeReplacement(deps: DriveDeps, found: Root, format: DriveFormat, pool: PoolOfSlot): Promise<Used> {
   const refusal = await emptyFault(deps, found, pool);
   if (refusal !== null) return unused(refusal);
 

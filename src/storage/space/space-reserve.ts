@@ -9,7 +9,7 @@ import type { Clock } from "../../sys/clock.ts";
 import { DriveError, type DriveOutcome, type ObjectPath } from "../drive/drive.ts";
 import type { DriveSpace } from "../drive/drive-space.ts";
 import type { DriveFiles } from "../files/drive-files.ts";
-import type { Amount, LedgerDrive, SpaceLedger } from "../files/space-ledger.ts";
+import type { LedgerDrive, SpaceAmount, SpaceLedger } from "../files/space-ledger.ts";
 import { BUSY_AFTER_MS } from "../log/commit-log.ts";
 import type { LogImages } from "../log/log-images.ts";
 import type { LogSegments } from "../log/log-segments.ts";
@@ -109,7 +109,7 @@ export class SpaceReserve implements LedgerDrive {
 
   // ---- state
 
-  get backlog(): Amount {
+  get backlog(): SpaceAmount {
     const { overlay, images } = this.deps;
     return { bytes: backlogBytes(overlay, images.fileBytes), inodes: overlay.directories + overlay.size };
   }

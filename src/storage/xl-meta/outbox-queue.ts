@@ -7,11 +7,11 @@
  * "pending" and "failed" hold the versions and purges with that status for one target. "confirmed" holds a bucket's
  * tombstones that no target is waiting for; its ARN is "".
  */
-export type QueueState = "pending" | "failed" | "confirmed";
+export type OutboxState = "pending" | "failed" | "confirmed";
 
 export interface QueueId {
   readonly bucket: string;
-  readonly state: QueueState;
+  readonly state: OutboxState;
   readonly arn: string;
 }
 
@@ -57,7 +57,7 @@ export function queueName({ bucket, state, arn }: QueueId): string {
 /** The inverse of `queueName`. */
 export function parseQueueName(name: string): QueueId {
   const [bucket = "", state, ...arn] = name.split("/");
-  return { bucket, state: state as QueueState, arn: arn.join("/") };
+  return { bucket, state: state as OutboxState, arn: arn.join("/") };
 }
 
 /** Positions sort by time. */

@@ -14,10 +14,10 @@ import {
   type DriveNode,
   type DriveOutcome,
   type DriveState,
-  type Frame,
   type MetaCopies,
   type NodeHold,
   type ObjectPath,
+  type ShardFrame,
   type ShardWriter,
   type Stamp,
 } from "../../../src/storage/drive/drive.ts";
@@ -122,7 +122,7 @@ export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) impleme
 
   override forward(name: CallName, policy: CallPolicy, ...given: Arguments): Answer {
     if (policy === "opens") return this.open(given as unknown as [string, string, number]);
-    if (name === "readFrames") return this.readSlots(given[0], given[1] as readonly Frame[]);
+    if (name === "readFrames") return this.readSlots(given[0], given[1] as readonly ShardFrame[]);
     return this.ask(name, given, (drive) => drive);
   }
 
@@ -162,7 +162,7 @@ export class TravellingDrive extends forwarding<DriveCalls>(DRIVE_CALLS) impleme
   }
 
   /** The frames come back as bytes, and are copied to the caller's memory before the call returns, never later. */
-  private async readSlots(file: unknown, frames: readonly Frame[]): Answer {
+  private async readSlots(file: unknown, frames: readonly ShardFrame[]): Answer {
     const asked = copied(file) as Parameters<Drive["readFrames"]>[0];
     const sizes = frames.map(({ slot, ...at }) => ({ bytes: slot.length, ...at }));
     const answer = await this.way.call<Uint8Array[]>(async (drive) => {

@@ -1,11 +1,11 @@
 /** The truth table of what a writer does after an attempt that did not commit. */
 import { expect, test } from "bun:test";
 import { type NextStep, nextStep } from "../../../src/erasure/protocol/next-step.ts";
-import type { Refusal } from "../../../src/storage/commit/commit-rules.ts";
+import type { CommitRefusal } from "../../../src/storage/commit/commit-rules.ts";
 
 type Row = readonly [
   writeOutcome: "gone" | "unknown",
-  reasons: readonly Refusal[],
+  reasons: readonly CommitRefusal[],
   isCleared: boolean,
   hasUnreadDrive: boolean,
 ];
