@@ -8,7 +8,7 @@ import { dirname, posix, resolve } from "node:path";
 import { checkCitations, libraryOf } from "./tidy/citations.ts";
 import { checkForms } from "./tidy/console-forms.ts";
 import { declaredTypes, listedTypes } from "./tidy/document-types.ts";
-import { importCycles } from "./tidy/import-cycles.ts";
+import { importCycles, includeCycles } from "./tidy/import-cycles.ts";
 import { FOLDER_FILES_MAX, LAYERS } from "./tidy/layers.ts";
 import { checkWidth, LINE_COLUMNS_MAX } from "./tidy/line-width.ts";
 import { checkRealTime } from "./tidy/real-time.ts";
@@ -70,6 +70,22 @@ test("no imports form a cycle, not even imports of types", () => {
     { path: "src/b.ts", text: 'import { a } from "./a.ts";' },
   ];
   expect(importCycles(planted)).toEqual(["src/a.ts → src/b.ts → src/a.ts"]);
+});
+
+test("no includes of the C code form a cycle, between modules or between folders", () => {
+  expect(includeCycles(filesOf("src/codec/native/**/*.{c,h,inc}"), "src/codec/native")).toEqual([]);
+
+  const modules = [
+    { path: "c/x/a.c", text: '#include "a.h"\n#include "b.h"' },
+    { path: "c/x/b.c", text: '#include "a.h"' },
+  ];
+  expect(includeCycles(modules, "c")).toEqual(["x/a → x/b → x/a"]);
+
+  const folders = [
+    { path: "c/x/a.c", text: '#include "../y/b.h"' },
+    { path: "c/y/c.c", text: '#include "../x/d.h"' },
+  ];
+  expect(includeCycles(folders, "c")).toEqual(["x/ → y/ → x/"]);
 });
 
 describe("the console's forms", () => {

@@ -1,5 +1,5 @@
 /**
- * NativePool: runs tasks of steps (native/pool/pool.h) on the library's threads. All tasks of an event-loop tick are
+ * NativePool: runs tasks of steps (native/pool/task.h) on the library's threads. All tasks of an event-loop tick are
  * submitted in one call, and one wake-up delivers many completions.
  *
  * A task occupies a slot of a non-moving arena. Buffers that its steps refer to are kept alive until the task is done.

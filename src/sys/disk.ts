@@ -7,7 +7,7 @@
 import { assert } from "../core/assert.ts";
 import type { Semaphore } from "../core/semaphore.ts";
 
-/** Opcodes, as in `src/codec/native/pool/pool.h`. */
+/** Opcodes, as in `src/codec/native/pool/task.h`. */
 export const Op = {
   open: 1,
   close: 2,

@@ -6,7 +6,7 @@
 import type { ChunkDecoding, Scatter, SocketLoan } from "../core/streams/byte-stream.ts";
 import { type Disk, type DiskResult, inPieces, type Step } from "./disk.ts";
 
-/** Opcodes, as in `src/codec/native/pool/pool.h`. */
+/** Opcodes, as in `src/codec/native/pool/task.h`. */
 const FlowOp = { downloadClose: 34, download: 60, receive: 61, linkWrite: 62, linkServe: 63 } as const;
 
 /** Constructors for the steps of flows. A client's socket is in register 0. */

@@ -5,7 +5,7 @@
 #include "../../src/codec/native/flow/receive.h"
 #include "../../src/codec/native/flow/shard-files.h"
 #include "../../src/codec/native/hash/digests.h"
-#include "../../src/codec/native/pool/pool.h"
+#include "../../src/codec/native/pool/task.h"
 #include "check.h"
 
 #include <dirent.h>

@@ -2,7 +2,7 @@
    errors, workers stuck in system calls, and stop; then every file step in a folder of its own. Every wait is
    bounded. */
 #define _GNU_SOURCE
-#include "../../src/codec/native/pool/pool.h"
+#include "../../src/codec/native/pool/task.h"
 #include "../../src/codec/native/codec.h"
 #include "../../src/codec/native/flow/shard-files.h"
 #include "check.h"

@@ -105,7 +105,7 @@ SHERD_API uint64_t sherd_s2_room(uint64_t bytes);
 /* Writes a chunk with its header, uncompressed if compression gains nothing. Returns its size. */
 SHERD_API int64_t sherd_s2_chunk(const uint8_t *in, uint64_t bytes, uint8_t *out);
 
-/* pool.c — the thread pool. pool.h has the format of its tasks. */
+/* pool.c — the thread pool. task.h has the format of its tasks. */
 SHERD_API int32_t sherd_pool_start(uint32_t threads, uint32_t threads_max, void (*wake)(void));
 SHERD_API void sherd_pool_submit(const uint64_t *tasks, uint32_t count);
 SHERD_API uint32_t sherd_pool_drain(uint64_t *ids, uint32_t max);

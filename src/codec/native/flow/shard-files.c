@@ -2,7 +2,7 @@
 #define _GNU_SOURCE
 #include "shard-files.h"
 #include "../codec.h"
-#include "../pool/log-steps.h"
+#include "../file-io.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,8 @@
 /* highwayhash-kernels.h — the interface of the kernels for highwayhash.c. Internal. */
 #pragma once
-#include "highwayhash.h"
+#include "highwayhash-state.h"
+
+#include <stddef.h>
 
 #define LANES_MAX 6
 

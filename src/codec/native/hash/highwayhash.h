@@ -1,15 +1,9 @@
 /* highwayhash.h — HighwayHash-256 of several messages at once, in pieces: reed-solomon.c hashes while it encodes.
    Internal. */
 #pragma once
+#include "highwayhash-state.h"
+
 #include <stddef.h>
-#include <stdint.h>
-
-#define HASH_PACKET_BYTES 32
-
-/* One message's state: four vectors of four 64-bit words. */
-struct hash_state {
-    uint64_t v0[4], v1[4], mul0[4], mul1[4];
-};
 
 /* Starts `count` states with MinIO's bitrot key. */
 void hash_start(struct hash_state *states, uint32_t count);

@@ -1,6 +1,6 @@
 /* digest-steps.h — runs steps of STEP_DIGEST together, so that MD5 of their streams runs in SIMD lanes. Internal. */
 #pragma once
-#include "pool.h"
+#include "task.h"
 
 #define DIGEST_STEPS_MAX 32
 

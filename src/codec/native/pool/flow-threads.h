@@ -4,7 +4,7 @@
    client or a peer likes, and two nodes could wait for each other's threads. JavaScript bounds the number of these
    tasks (src/sys/flow-threads.ts). */
 #pragma once
-#include "pool.h"
+#include "task.h"
 
 #include <time.h>
 

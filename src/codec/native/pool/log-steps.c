@@ -2,6 +2,7 @@
    place. */
 #define _GNU_SOURCE
 #include "log-steps.h"
+#include "../file-io.h"
 #include "../hash/digests.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
  * hangs, the monitor takes over the others, which may be for healthy drives. Worker and monitor atomically exchange
  * each slot of a batch for NULL; whichever finds the task there owns it. */
 #pragma once
-#include "pool.h"
+#include "task.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>

@@ -1,6 +1,6 @@
 /* pool-list.h — a queue of tasks, linked through the tasks themselves. Internal to pool.c, whose lock is held. */
 #pragma once
-#include "pool.h"
+#include "task.h"
 
 #include <stddef.h>
 

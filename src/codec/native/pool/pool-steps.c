@@ -2,11 +2,13 @@
 #define _GNU_SOURCE
 #include "pool-steps.h"
 #include "../codec.h"
+#include "../file-io.h"
 #include "../flow/download.h"
 #include "../flow/receive.h"
 #include "../flow/shard-files.h"
 #include "digest-steps.h"
 #include "log-steps.h"
+#include "unrelated-children.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -31,33 +33,6 @@ static void *memory_of(uint64_t a) { return (void *)(uintptr_t)a; }
 
 static int plain(int result) { return result == 0 ? 0 : errno; }
 
-int read_fully(int fd, uint8_t *into, uint64_t bytes, uint64_t offset, int64_t *got) {
-    uint64_t n = 0;
-    while (n < bytes) {
-        ssize_t r = pread(fd, into + n, bytes - n, (off_t)(offset + n));
-        if (r < 0) {
-            if (errno == EINTR) continue;
-            return errno;
-        }
-        if (r == 0) break;
-        n += (uint64_t)r;
-    }
-    *got = (int64_t)n;
-    return 0;
-}
-
-int write_fully(int fd, const uint8_t *from, uint64_t bytes, uint64_t offset) {
-    for (uint64_t n = 0; n < bytes;) {
-        ssize_t r = pwrite(fd, from + n, bytes - n, (off_t)(offset + n));
-        if (r < 0) {
-            if (errno == EINTR) continue;
-            return errno;
-        }
-        n += (uint64_t)r;
-    }
-    return 0;
-}
-
 static int read_frame(int fd, const struct step *s) {
     struct iovec parts[2] = {{memory_of(s->a[0]), SHERD_HASH_BYTES}, {memory_of(s->a[1]), s->a[2]}};
     const uint64_t total = SHERD_HASH_BYTES + s->a[2];
@@ -80,24 +55,6 @@ static int read_frame(int fd, const struct step *s) {
     }
 
     return sherd_verify(memory_of(s->a[0]), memory_of(s->a[1]), s->a[2]) ? 0 : EBADMSG;
-}
-
-int make_path(const char *path, uint64_t base) {
-    char part[PATH_MAX];
-    size_t n = strlen(path);
-    if (n >= sizeof part) return ENAMETOOLONG;
-
-    if (mkdir(path, 0777) == 0 || errno == EEXIST) return 0; /* one level was missing, or none */
-    if (errno != ENOENT) return errno;
-
-    memcpy(part, path, n + 1);
-    for (size_t i = base + 1; i <= n; i++) {
-        if (part[i] != '/' && part[i] != 0) continue;
-        part[i] = 0;
-        if (mkdir(part, 0777) != 0 && errno != EEXIST) return errno;
-        if (i < n) part[i] = '/';
-    }
-    return 0;
 }
 
 static int remove_up(const char *path, uint64_t keep) {

@@ -1,6 +1,6 @@
 /* pool-steps.h — how a worker of pool.c runs a task. Internal. */
 #pragma once
-#include "pool.h"
+#include "task.h"
 
 #include <stdbool.h>
 

@@ -1,6 +1,6 @@
 /* pool.c — the thread pool. It keeps coding, hashing and blocking system calls off the JavaScript thread.
  *
- * Workers take tasks (pool.h) from three queues:
+ * Workers take tasks (task.h) from three queues:
  *    - ready: as many of these tasks run at once as there are processors. The monitor allows more, up to
  *      threads_max, while tasks wait and the running ones sleep in system calls or none of them ends. So many drives
  *      get many calls at once, and a drive that hangs does not delay the others.
@@ -10,7 +10,6 @@
  *
  * Finished tasks collect in a list. The first one in an empty list wakes JavaScript, which drains all of them. */
 #define _GNU_SOURCE
-#include "pool.h"
 #include "../codec.h"
 #include "digest-steps.h"
 #include "flow-threads.h"
@@ -18,6 +17,7 @@
 #include "pool-list.h"
 #include "pool-steps.h"
 #include "pool-waits.h"
+#include "task.h"
 
 #include <errno.h>
 #include <pthread.h>

@@ -4,7 +4,7 @@
    system share a few groups with everything else that is written and removed there. Without a journal, a new inode
    costs many times more in a group where many inodes were just removed. */
 #define _GNU_SOURCE
-#include "pool/log-steps.h"
+#include "unrelated-children.h"
 
 #include <errno.h>
 #include <fcntl.h>

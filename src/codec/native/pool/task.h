@@ -1,4 +1,4 @@
-/* pool.h — the format of the thread pool's tasks, shared with src/codec/pool.ts: change both together.
+/* task.h — the format of the thread pool's tasks, shared with src/codec/pool.ts: change both together.
 
    A task is a small program: a header and its steps, which one worker runs in order until one fails. It lives in
    JavaScript's memory, which must not move or be freed until sherd_pool_drain returns the task's id. Descriptors that a
