@@ -9,9 +9,9 @@ import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { basisOf } from "../protocol/basis.ts";
 import { commitChange } from "../protocol/commit-version.ts";
 import { headersIn } from "../protocol/other-pools.ts";
+import { quorumsOf } from "../protocol/quorums.ts";
 import type { PlacedVersion } from "../read/locate.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { deleteQuorum } from "../set/quorum.ts";
 import type { LockedKey } from "../write/change-version.ts";
 
 /**
@@ -31,8 +31,7 @@ export async function dropSource(
   const states = reading.states.map((state) => state && { ...state, promised: fence });
   const plan = {
     key,
-    quorum: deleteQuorum(set.size),
-    removes: true,
+    quorums: quorumsOf({ kind: "removal" }, set),
     isPlainRemoval: true,
     changesAt: () => new Array<Change>(set.size).fill({ kind: "delete-version", versionId }),
     reading: { ...reading, states, highest: fence },

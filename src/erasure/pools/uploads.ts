@@ -27,6 +27,7 @@ import { INLINE_DATA_KEY } from "../../storage/xl-meta/xl-meta-header.ts";
 import { decodeVersion, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { commitChange } from "../protocol/commit-version.ts";
 import { Contention } from "../protocol/contention.ts";
+import { quorumsOf } from "../protocol/quorums.ts";
 import { inPool } from "../read/key-locator.ts";
 import { type PlacedVersion, placeOf, storedVersion } from "../read/locate.ts";
 import { UPLOAD_ENDED } from "../repair/heal-upload.ts";
@@ -36,7 +37,7 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 import { takeUntil } from "../set/overdue-calls.ts";
 import { pollDrives } from "../set/query-drives.ts";
 import { deleteQuorum, writeQuorum } from "../set/quorum.ts";
-import { parityFor } from "../set/redundancy.ts";
+import { countAvailable, parityFor } from "../set/redundancy.ts";
 import { writeToQuorum } from "../set/write-to-drives.ts";
 import type {
   Committed,
@@ -48,7 +49,7 @@ import type {
   UploadRef,
   UploadState,
 } from "../store.ts";
-import { putChanges, quorumsWithoutShards } from "../write/change-version.ts";
+import { putChanges, requireSpareCopy } from "../write/change-version.ts";
 import { isCodingOf, type StagedShards } from "../write/staged-shards.ts";
 import { findListedUpload, findUpload } from "./find-upload.ts";
 import type { PoolsOptions, UploadHost } from "./pool-layout.ts";
@@ -124,18 +125,10 @@ export class Uploads {
       metaSys,
     };
     const changesAt = putChanges(version, () => ({ kind: "inline", bytes: new Uint8Array(0) }));
-    await commitChange(
-      set,
-      {
-        key: systemKey(place.path),
-        ...quorumsWithoutShards(set, writeQuorum(place.k, m)),
-        removes: false,
-        wantsAll: true,
-        changesAt,
-        reading: null,
-      },
-      this.pools.background,
-    );
+    const quorums = quorumsOf({ kind: "shardless", k: place.k, available: countAvailable(set) }, set);
+    const missedBy = requireSpareCopy(set, quorums);
+    const plan = { key: systemKey(place.path), quorums, changesAt, reading: null, wantsAll: true, missedBy };
+    await commitChange(set, plan, this.pools.background);
     const uploadId = encodeUploadId(this.options.deploymentId, uploadDir);
     return {
       ref: { bucket: request.bucket, key: request.key, uploadId, handle: place },
@@ -291,7 +284,7 @@ export class Uploads {
     using _ = await this.pools.locks.acquire(`${SYSTEM_BUCKET}/${place.path}`);
     this.demandOpen(place);
     for (;;) {
-      const wanted = await shards.makeRedundant();
+      const { fastQuorum: wanted } = await shards.makeRedundant();
       const { record, holders } = await sendPart(place, shards, part, wanted);
       noteMissed(place, holders, []);
       if (holders.length >= wanted) return record;

@@ -34,10 +34,10 @@ export interface RoundRules {
   /** The number of drives that must succeed. With the size of the set, every drive is waited for. */
   readonly enough: number;
   /**
-   * The write quorum, if hung drives may be abandoned: once this many drives have succeeded, or have responded with at
-   * least one refusal. Absent: every drive is waited for until `enough` have succeeded.
+   * Hung drives may be abandoned once this many drives have succeeded, or have responded with at least one refusal.
+   * Absent: every drive is waited for until `enough` have succeeded.
    */
-  readonly quorum?: number;
+  readonly floor?: number;
   /** The commit removes a version, so a drive that does not have it counts as a success. */
   readonly removes: boolean;
   /** The remaining drives are waited for until they count as hung, not just for the grace period. */
@@ -140,8 +140,8 @@ export class CommitRound implements GraceWaiter, Watched {
 
   /** Whether a precommit or a rollback could decide the write without the drives that have not responded. */
   private get mayProceed(): boolean {
-    const { quorum = Number.POSITIVE_INFINITY } = this.rules;
-    return this.done >= quorum || (this.isRefused && this.place.size - this.left >= quorum);
+    const { floor = Number.POSITIVE_INFINITY } = this.rules;
+    return this.done >= floor || (this.isRefused && this.place.size - this.left >= floor);
   }
 
   /** Polls the stragglers, and abandons them if all are hung. */

@@ -24,9 +24,9 @@ import type { BackgroundWork } from "../set/background-work.ts";
 import { reasonsOf } from "../set/drive-reasons.ts";
 import type { ErasureSet, Unsettled } from "../set/erasure-set.ts";
 import { readQuorum } from "../set/quorum.ts";
-import { ackFloor } from "../set/redundancy.ts";
 import { callDrives } from "../set/write-to-drives.ts";
 import { basisOf } from "./basis.ts";
+import { type CommitPlan, isRemoval, removedIn } from "./commit-plan.ts";
 import {
   CommitRound,
   type CommitVerdict,
@@ -42,16 +42,7 @@ import { headersIn, keepUnchanged } from "./other-pools.ts";
 import { unmarkPlan } from "./pool-mark.ts";
 import type { PoolReading } from "./read-version.ts";
 import type { KeyReading } from "./reconcile-key.ts";
-import {
-  addHintsForMissed,
-  type CommitPlan,
-  mayHold,
-  removedIn,
-  settle,
-  settleInBackground,
-  settleWithLate,
-  voteOf,
-} from "./settle-write.ts";
+import { addHintsForMissed, mayHold, settle, settleInBackground, settleWithLate, voteOf } from "./settle-write.ts";
 import { type Attempt, outcomeOf, prefersPrecommit, type WriteOutcome } from "./write-outcome.ts";
 
 const NONE: ReadonlySet<number> = new Set();
@@ -143,7 +134,7 @@ async function attempt(
   plan: CommitPlan,
   { stamp, isFirst, background }: { stamp: Stamp; isFirst: boolean; background: BackgroundWork },
 ): Promise<FailedRound | null> {
-  const { quorum, fastQuorum = quorum } = plan;
+  const { quorum, fastQuorum } = plan.quorums;
   const name = nameOf(plan.key);
   const known = set.unsettled.get(name);
   const settles = committedStamps(plan.reading, known?.stamp);
@@ -210,14 +201,14 @@ async function afterFailure(
   }: { writeOutcome: "gone" | "unknown"; contention: Contention; background: BackgroundWork },
 ): Promise<NextStep> {
   const { proposal, outcomes, votes } = failed;
-  const { key, reading, quorum, giveUpOn } = proposal.plan;
+  const { key, reading, quorums, giveUpOn } = proposal.plan;
   const reasons = new Set(refusalsIn(failed).map(({ reason }) => reason));
   if (reasons.has("doubt") || reasons.has("prior")) set.contended?.note(nameOf(key));
   if (writeOutcome === "gone" && reading === null) await contention.queue(); // other writes queue before rereading
   const isCleared = reasons.has("doubt") && (await contention.clear(background));
   const hasUnreadDrive = outcomes.every((o) => o?.ok === true) && hasSlowDrive(set, reading);
   const isConflict = reasons.size > 0;
-  const mayGiveUp = writeOutcome === "gone" && (!isConflict || evaluateCommit(votes, quorum) === "committed");
+  const mayGiveUp = writeOutcome === "gone" && (!isConflict || evaluateCommit(votes, quorums.quorum) === "committed");
   const hasNewPlan = mayGiveUp && giveUpOn?.(missedIn(votes), isConflict || hasUnreadDrive) === true;
   const step = nextStep({ writeOutcome, reasons, isCleared, hasUnreadDrive, hasNewPlan });
   set.trace("write refused", key, proposal.terms.stamp, {
@@ -307,7 +298,7 @@ function failureOf(
   const reasons = reasonsOf(outcomes.flatMap((o) => (o === null || o.ok ? [] : [o.error])));
   const accepted = votes.filter((v) => v === "accepted").length;
   const full = outcomes.some((o) => o?.ok === false && o.error.code === "NoSpace");
-  const needed = plan.fastQuorum ?? plan.quorum;
+  const needed = plan.quorums.fastQuorum;
   const refusals = outcomes.flatMap((o) => (o?.ok === true && o.value?.accepted === false ? [o.value.reason] : []));
   const blocked = refusals.includes("doubt") ? "; an earlier write of the key is in doubt" : "";
   const explanation = `${accepted} of ${needed} needed drives accepted the write${reasons.explanation}${blocked}`;
@@ -317,7 +308,7 @@ function failureOf(
     ...reasons.detail,
     refused: votes.filter((v) => v === "refused").length,
     isDamaged: outcomes.some(isDamaged),
-    lacksVersion: !plan.removes && refusals.includes("missing"),
+    lacksVersion: !isRemoval(plan) && refusals.includes("missing"),
     lacksBucket: outcomes.some((outcome) => hasFailedWith("NotFound", outcome)),
   };
   if (writeOutcome === "unknown")
@@ -327,10 +318,13 @@ function failureOf(
 
 /** Sends COMMIT to every drive, conditional on the drive still having the state that was read. */
 function broadcast(set: ErasureSet, proposal: Attempt, known: Unsettled | undefined): CommitRound {
-  const { key, quorum, fastQuorum = quorum, wanted = 0, removes, wantsAll: waitsForAll = false } = proposal.plan;
-  const enough = Math.max(fastQuorum, wanted);
-  const fewest = Math.max(quorum, Math.min(fastQuorum, ackFloor(set, set.standardParity)));
-  const round = new CommitRound(set, key, { enough, quorum: fewest, removes, waitsForAll });
+  const { plan } = proposal;
+  const round = new CommitRound(set, plan.key, {
+    enough: plan.quorums.awaited,
+    floor: plan.quorums.floor,
+    removes: isRemoval(plan),
+    waitsForAll: plan.wantsAll === true,
+  });
   for (let i = 0; i < set.size; i++) send(round, set, proposal, i, known);
   return round;
 }
@@ -389,7 +383,7 @@ function sendOverDamage(
 ): Promise<readonly (RoundResponse | null)[]> {
   const { plan } = proposal;
   const again = { ...proposal, terms: { ...proposal.terms, overDamage: true } };
-  const round = new CommitRound(set, plan.key, { enough: set.size, removes: plan.removes });
+  const round = new CommitRound(set, plan.key, { enough: set.size, removes: isRemoval(plan) });
   for (const [i, response] of first.entries())
     if (replacedDamaged.has(i)) send(round, set, again, i);
     else round.onResponded(i, response ?? NOT_SENT);
@@ -404,7 +398,7 @@ function sendOverDamage(
 function damagedNeeded(plan: CommitPlan, responses: readonly (RoundResponse | null)[]): ReadonlySet<number> {
   if (!responses.some(isDamaged)) return NONE;
   const damaged = new Set([...responses.keys()].filter((i) => isDamaged(responses[i])));
-  const isNeeded = evaluateCommit(votesOf(plan, responses), plan.quorum) !== "committed";
+  const isNeeded = evaluateCommit(votesOf(plan, responses), plan.quorums.quorum) !== "committed";
   return isNeeded ? damaged : NONE;
 }
 

@@ -6,12 +6,12 @@
 import { QuorumError } from "../../core/quorum-error.ts";
 import { nameOf } from "../../storage/drive/drive.ts";
 import { decodedVersion, type XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
-import { deleteQuorum } from "../set/quorum.ts";
+import type { CommitPlan } from "./commit-plan.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import { patchChanges } from "./patch-changes.ts";
+import { quorumsOf } from "./quorums.ts";
 import type { PoolReading } from "./read-version.ts";
 import type { KeyReading } from "./reconcile-key.ts";
-import type { CommitPlan } from "./settle-write.ts";
 
 export const MARK_KEY = "x-minio-internal-sherd-home";
 const MARK_BYTES = Buffer.from(MARK_KEY);
@@ -61,7 +61,7 @@ export function holdsNothing({ reading: { merged } }: PoolReading): boolean {
 export function markPlan({ set, reading }: PoolReading, version: MergedVersion, entry: Uint8Array | null): CommitPlan {
   const patch = { kind: "patch", versionId: version.header.versionId, metaSys: new Map([[MARK_KEY, entry]]) } as const;
   const changesAt = patchChanges(patch, version, reading);
-  return { key: reading.key, quorum: deleteQuorum(set.size), removes: false, changesAt, reading };
+  return { key: reading.key, quorums: quorumsOf({ kind: "patch" }, set), changesAt, reading };
 }
 
 /**

@@ -4,10 +4,11 @@
  */
 import { assert } from "../../core/assert.ts";
 import { isFulfilled } from "../../core/fan-out.ts";
-import { type Change, type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
+import { type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { Committed } from "../set/damage.ts";
 import { type ErasureSet, groupByNode, type Unsettled } from "../set/erasure-set.ts";
+import { type Changes, type CommitPlan, isRemoval, removedIn } from "./commit-plan.ts";
 import {
   type CommitRound,
   type CommitVote,
@@ -16,68 +17,16 @@ import {
   type RoundResponse,
   voteOfError,
 } from "./commit-round.ts";
-import type { PoolReading } from "./read-version.ts";
-import type { KeyReading } from "./reconcile-key.ts";
 import { decideNewest } from "./resolve-doubt.ts";
 
 /** Approximate memory of a drive's record without inline data. */
 const RECORD_BYTES = 1024;
 
-export type Changes = readonly (Change | null)[];
-
-export interface CommitPlan {
-  readonly key: ObjectPath;
-  /** W: the number of drives that must accept the change. */
-  readonly quorum: number;
-  /**
-   * The number of drives that commit it in one round, with shards to spare. Fewer need a precommit. Default: `quorum`.
-   */
-  readonly fastQuorum?: number;
-  /**
-   * If this many drives have accepted the change and none has refused it, it is precommitted even if it could be rolled
-   * back, because another attempt would do no better. At least `quorum`. Default: never.
-   */
-  readonly precommitFrom?: number;
-  /** The number of drives to wait for unless they hang, although fewer would do. Default: `fastQuorum`. */
-  readonly wanted?: number;
-  /**
-   * Called after a rollback with the drives that did not accept the change. `mayPass`: they have not failed, and may
-   * accept the next attempt. Returns true to plan the change again without them.
-   */
-  readonly giveUpOn?: (positions: readonly number[], mayPass: boolean) => boolean;
-  /**
-   * Called if the change was committed after its first round, with the positions of the drives that missed that.
-   * `hasQuorum`: W drives are known to have it now.
-   */
-  readonly missedBy?: (positions: readonly number[], hasQuorum: boolean) => void;
-  /** The change removes a version, so a drive that does not have it counts as a success. */
-  readonly removes: boolean;
-  /** The client gets the same response whether this removal or another one removed the version. */
-  readonly isPlainRemoval?: boolean;
-  /** The commit waits for every drive that is not hung, because the next step reads the result from every drive. */
-  readonly wantsAll?: boolean;
-  /** The change for each drive, by position. Null: the drive failed during staging and cannot accept it. */
-  changesAt(stamp: Stamp): Changes;
-  /** The state read under the lock. A drive whose state has changed since refuses the change. Null = no condition. */
-  readonly reading: KeyReading | null;
-  /** The highest stamp that other pools have of the key. The commit's stamp must be above it. */
-  readonly above?: Stamp;
-  /** The state read from other pools, if the change depends on that too (other-pools.ts). */
-  readonly elsewhere?: readonly PoolReading[] | undefined;
-  /** The fingerprint of the other pools (basis.ts), for a change that does not fence them. */
-  readonly basis?: number;
-  /**
-   * Called if every drive accepted the first attempt, so that nothing reads the changes' memory any more. After any
-   * other outcome a hung drive, or a connection that has not sent it yet, still may.
-   */
-  readonly takenByAll?: (() => void) | undefined;
-}
-
 export function voteOf(plan: CommitPlan, outcome: RoundResponse): CommitVote {
   if (!outcome.ok) return voteOfError(outcome.error);
   if (outcome.value === null) return "untouched";
   if (outcome.value.accepted) return "accepted";
-  return outcome.value.reason === "missing" && plan.removes ? "missing" : "refused";
+  return outcome.value.reason === "missing" && isRemoval(plan) ? "missing" : "refused";
 }
 
 /** True if the drive has what the write added, or lacks what it removed. */
@@ -119,13 +68,6 @@ function addHint(
   set.hints?.addHint({ key: plan.key, stamp, removed: removedIn(changes) }, missed, isIntact);
 }
 
-/** The ids of the versions that the changes remove, if they do. */
-export function removedIn(changes: Changes): readonly string[] {
-  const change = changes.find((found) => found !== null);
-  if (change?.kind === "delete-versions") return change.versionIds;
-  return change?.kind === "delete-version" ? [change.versionId] : [];
-}
-
 /** Resolves an earlier in-doubt write that blocks this one. True if it no longer blocks. */
 export async function decideDoubt(set: ErasureSet, key: ObjectPath, background: BackgroundWork): Promise<boolean> {
   const { kind, ...decided } = await decideNewest(set, key);
@@ -145,7 +87,7 @@ export function settleInBackground(set: ErasureSet, decided: Committed, backgrou
 /** Sends SETTLE to the drives. What they cannot do at once continues after the response to the client. */
 export function settle(set: ErasureSet, done: Acknowledged, background: BackgroundWork): void {
   const { plan, name, stamp, votes } = done;
-  assert(evaluateCommit(votes, plan.quorum) === "committed", "no write is settled below its quorum");
+  assert(evaluateCommit(votes, plan.quorums.quorum) === "committed", "no write is settled below its quorum");
   if (!votes.every(isDone)) reportMissed(set, plan.key);
   else if (done.isFirstTry) plan.takenByAll?.();
   const settling = sendSettle(set, done);
@@ -181,7 +123,7 @@ export function settleWithLate(
   background: BackgroundWork,
 ): void {
   const { plan, name, votes } = done;
-  assert(evaluateCommit(votes, plan.quorum) === "committed", "no write is settled below its quorum");
+  assert(evaluateCommit(votes, plan.quorums.quorum) === "committed", "no write is settled below its quorum");
   if (votes.some((vote) => vote !== "late" && !isDone(vote))) reportMissed(set, plan.key);
   const late = new LateVotes(set, done, background);
   set.unsettled.set(name, late);

@@ -13,11 +13,12 @@ import { isReadable } from "../../storage/xl-meta/xl-meta.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum, holdersMin, readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
+import { type Changes, type CommitPlan, isRemoval, removedIn } from "./commit-plan.ts";
 import type { CommitVote } from "./commit-round.ts";
 import type { Contention } from "./contention.ts";
 import { hasVersion, keepsVersion, mayRollForward, roundsOf, settledOf, versionIdsOf } from "./doubts.ts";
 import { precommit } from "./resolve-doubt.ts";
-import { type Changes, type CommitPlan, mayHold, removedIn } from "./settle-write.ts";
+import { mayHold } from "./settle-write.ts";
 
 /** Voting rounds, unless competing writers interfere. */
 const ROUNDS = 5;
@@ -78,12 +79,12 @@ export async function outcomeOf(
     const found = removed.size === 0 ? evaluateWrite(proposal, voters) : evaluateRemoval(proposal, removed, voters);
     set.trace("fence", proposal.plan.key, proposal.terms.stamp, { fence: String(round.fence), found });
     if (found === "committed")
-      return removed.size === 0 && count(voters, isHolder) < proposal.plan.quorum ? "below-quorum" : found;
+      return removed.size === 0 && count(voters, isHolder) < proposal.plan.quorums.quorum ? "below-quorum" : found;
     const isKept = prefersPrecommit(proposal.plan, votes, fencedHolders(voters).length);
     if (found === "short" && !isKept && (await isGone(set, proposal, round))) return "gone";
     if ((found === "open" || isKept) && (await finish(set, proposal, round))) return "committed";
     const responded = count(voters, ({ fenced }) => fenced !== null);
-    const mayFinish = responded >= proposal.plan.quorum && isHalf(voters, ({ isInDoubt }) => isInDoubt);
+    const mayFinish = responded >= proposal.plan.quorums.quorum && isHalf(voters, ({ isInDoubt }) => isInDoubt);
     const isSuperseded = voters.some(({ fenced }) => fenced?.promised === false);
     const mayDecide = mayFinish || (isSuperseded && responded >= deleteQuorum(set.size));
     isContended =
@@ -94,11 +95,11 @@ export async function outcomeOf(
 }
 
 /**
- * Whether a write on so many drives is precommitted although it could be rolled back. After a conflict it is not: a
- * retry will reach more drives.
+ * Whether a write on so many drives is precommitted although it could be rolled back. An object is re-encoded for the
+ * remaining drives instead, but another attempt at a marker would do no better (ADR 0125). After a conflict it would.
  */
-export function prefersPrecommit(plan: CommitPlan, votes: readonly CommitVote[], holders: number): boolean {
-  return plan.precommitFrom !== undefined && holders >= plan.precommitFrom && !votes.includes("refused");
+export function prefersPrecommit({ quorums }: CommitPlan, votes: readonly CommitVote[], holders: number): boolean {
+  return quorums.kind === "marker" && holders >= quorums.floor && !votes.includes("refused");
 }
 
 function count(voters: readonly DriveVote[], isCounted: (voter: DriveVote, position: number) => boolean): number {
@@ -122,7 +123,8 @@ function fencedHolders(voters: readonly DriveVote[]): readonly KeyState[] {
   return voters.flatMap(({ fenced, isInDoubt }) => (isInDoubt && fenced?.promised === true ? [fenced.state] : []));
 }
 
-function evaluateWrite({ plan: { quorum, fastQuorum = quorum } }: Attempt, voters: readonly DriveVote[]): Finding {
+function evaluateWrite({ plan }: Attempt, voters: readonly DriveVote[]): Finding {
+  const { quorum, fastQuorum } = plan.quorums;
   if (fastQuorum === quorum && count(voters, isHolder) >= quorum) return "committed";
   if (isHalf(voters, isHolder) && voters.some(hasSettled)) return "committed";
   const without = count(voters, ({ has }) => has === false);
@@ -136,7 +138,8 @@ function evaluateWrite({ plan: { quorum, fastQuorum = quorum } }: Attempt, voter
  * removed the version. For a plain removal it suffices that the version is gone.
  */
 function evaluateRemoval(proposal: Attempt, versionIds: ReadonlySet<string>, voters: readonly DriveVote[]): Finding {
-  const { quorum, isPlainRemoval = false } = proposal.plan;
+  const { quorums, isPlainRemoval = false } = proposal.plan;
+  const { quorum } = quorums;
   if (count(voters, ({ has, vote }) => has === true || vote === "missing") >= quorum) return "committed";
   if (isPlainRemoval && isVersionGone(quorum, versionIds, voters)) return "committed";
   const isAgainst = ({ has, fenced }: DriveVote, position: number): boolean =>
@@ -238,8 +241,8 @@ async function isGone(set: ErasureSet, proposal: Attempt, { fence, voters }: Vot
     vote === "refused" &&
     has === false &&
     fenced?.state.isIncomplete !== true &&
-    (!plan.removes || hadVersion(proposal, position));
-  return count(voters, (one, i) => one.keeps || (isRecent && isRefuser(one, i))) > set.size - plan.quorum;
+    (!isRemoval(plan) || hadVersion(proposal, position));
+  return count(voters, (one, i) => one.keeps || (isRecent && isRefuser(one, i))) > set.size - plan.quorums.quorum;
 }
 
 /** A drive that lacks a version counts for its removal, even if it never accepted the removal. */
@@ -262,12 +265,13 @@ function copiesToFinish({ size }: ErasureSet, { changes }: Attempt): number {
  */
 async function finish(set: ErasureSet, { plan, changes, terms }: Attempt, round: VoteRound): Promise<boolean> {
   const { fence, voters } = round;
-  const { key, quorum, fastQuorum = quorum } = plan;
+  const { key } = plan;
+  const { kind, quorum, fastQuorum } = plan.quorums;
   const holders = fencedHolders(voters);
   if (holders.length < readQuorum(set.size)) return false;
   const wanted = quorum - holders.length;
   // A write that is acknowledged without another attempt gets as many copies as it can.
-  const isShort = wanted > 0 || plan.precommitFrom !== undefined;
+  const isShort = wanted > 0 || kind === "marker";
   const given = voters.map(({ has, fenced }, position) =>
     isShort && has === false && fenced?.promised === true && holders.some((one) => mayRollForward(fenced.state, one))
       ? (changes[position] ?? null)

@@ -5,9 +5,15 @@
  * of any one node. If too few drives are available for that, it is coded with more parity, up to half of the set.
  * `classParity` is the parity of its storage class; `available` is a number of drives.
  */
+import type { Drive } from "../../storage/drive/drive.ts";
 import type { ErasureSet } from "./erasure-set.ts";
 import { isOnline } from "./health.ts";
 import { readQuorum, spareMin, writeQuorum } from "./quorum.ts";
+
+/** The parts of an ErasureSet on which the number of spare shards depends. */
+export type SetNodes = Pick<ErasureSet, "size" | "nodes"> & {
+  readonly drives: readonly (Pick<Drive, "state"> | null)[];
+};
 
 /**
  * Whether a write should count on the drive. A node that is missing heartbeats still counts, because within two seconds
@@ -26,7 +32,7 @@ export function countAvailable(set: ErasureSet, among: ReadonlySet<number> = set
 }
 
 /** How many shards beyond k a version should have now. */
-export function spareOf(set: ErasureSet, classParity: number): number {
+export function spareOf(set: SetNodes, classParity: number): number {
   let largest = 0;
   for (const positions of set.nodes) {
     if (!positions.some((position) => isOnline(set.drives[position] ?? null))) return spareMin(set.size, classParity);
@@ -44,16 +50,16 @@ export function parityFor(set: ErasureSet, classParity: number, available = coun
 }
 
 /** The fewest drives on which a version of k data shards is ever acknowledged. */
-function ackMin(set: ErasureSet, k: number, classParity: number): number {
+function ackMin(set: SetNodes, k: number, classParity: number): number {
   return Math.max(writeQuorum(k, set.size - k), k + spareMin(set.size, classParity));
 }
 
 /** The fewest drives on which any coding is acknowledged. While fewer are left, a drive that hangs is waited for. */
-export function ackFloor(set: ErasureSet, classParity: number): number {
+export function ackFloor(set: SetNodes, classParity: number): number {
   return ackMin(set, readQuorum(set.size), classParity);
 }
 
 /** How many drives must hold a version of k data shards before it is acknowledged. */
-export function ackWanted(set: ErasureSet, k: number, classParity: number, available: number): number {
+export function ackWanted(set: SetNodes, k: number, classParity: number, available: number): number {
   return Math.max(ackMin(set, k, classParity), Math.min(k + spareOf(set, classParity), available));
 }

@@ -1,6 +1,6 @@
 /**
  * Commits one change of a version for the upper layers: a put, a delete marker, a patch or a removal. It chooses the
- * sets that take part, the quorum, and the change for each drive; commit-version.ts runs the protocol. A version is
+ * sets that take part, the kind, and the change for each drive; commit-version.ts runs the protocol. A version is
  * encoded once for all drives; only the shard's number (EcIndex) differs.
  */
 
@@ -11,17 +11,17 @@ import { PutTemplate } from "../../storage/drive/put-template.ts";
 import { stampEntry } from "../../storage/xl-meta/version-stamp.ts";
 import { headerOf, INLINE_DATA_KEY, WRITE_STAMP_KEY, type XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { encodeDeleteMarker, type ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
+import type { CommitPlan } from "../protocol/commit-plan.ts";
 import { commitChange, Superseded } from "../protocol/commit-version.ts";
 import { otherPools } from "../protocol/other-pools.ts";
 import { patchChanges } from "../protocol/patch-changes.ts";
+import { type Quorums, quorumsOf } from "../protocol/quorums.ts";
 import type { PoolReading } from "../protocol/read-version.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
-import type { CommitPlan } from "../protocol/settle-write.ts";
 import { type LocatedKey, type PlacedVersion, placedEntries } from "../read/locate.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { deleteQuorum, readQuorum, writeQuorum } from "../set/quorum.ts";
-import { ackFloor, ackWanted, countAvailable } from "../set/redundancy.ts";
+import { countAvailable } from "../set/redundancy.ts";
 import { writeToDrives } from "../set/write-to-drives.ts";
 import { BLOCK_BYTES } from "../shards/write-shards.ts";
 import type { Committed, StoredPart, VersionChange, VersionPatch } from "../store.ts";
@@ -61,13 +61,11 @@ export async function putVersion({ key, located, above, background }: LockedKey,
   const { set } = staged;
   const reading = readingOf(located, set);
   if (reading?.states.includes(undefined) === true) await waitForUnread(staged, reading);
-  const fastQuorum = staged.drivesWanted() ?? (await staged.makeRedundant());
+  const quorums = staged.quorums() ?? (await staged.makeRedundant());
   let isRedundant = true;
   const plan: CommitPlan = {
     key,
-    quorum: writeQuorum(staged.k, staged.shards.parity),
-    fastQuorum,
-    removes: false,
+    quorums,
     wantsAll: staged.isUpload,
     changesAt: putStaged(staged, change),
     reading,
@@ -76,7 +74,7 @@ export async function putVersion({ key, located, above, background }: LockedKey,
     takenByAll: staged.shards.recycle,
     giveUpOn: (positions, mayPass) => staged.exclude(mayPass ? staged.noteRefusals(positions) : positions),
     missedBy: (positions, hasQuorum) => {
-      isRedundant = isEnoughWithout(staged, plan, positions) && hasQuorum;
+      isRedundant = isEnoughWithout(staged, quorums, positions) && hasQuorum;
     },
   };
   const stamp = await commitChange(set, plan, background);
@@ -88,7 +86,7 @@ export async function putVersion({ key, located, above, background }: LockedKey,
 }
 
 /** True if a version that these drives missed can be acknowledged, because no other coding would do better. */
-function isEnoughWithout(staged: StagedShards, { quorum, fastQuorum }: CommitPlan, missed: readonly number[]): boolean {
+function isEnoughWithout(staged: StagedShards, { quorum, fastQuorum }: Quorums, missed: readonly number[]): boolean {
   if (fastQuorum === quorum) return true;
   staged.exclude(missed);
   return staged.set.size - missed.length >= (staged.drivesWanted() ?? Number.POSITIVE_INFINITY);
@@ -123,21 +121,15 @@ export async function putDeleteMarker(
   set: ErasureSet,
   marker: Marker,
 ): Promise<Committed> {
-  const quorums = quorumsWithoutShards(set, deleteQuorum(set.size));
-  // A marker can spare any minority of the drives, whatever the parity of objects.
-  const parity = Math.max(set.standardParity, set.size - deleteQuorum(set.size));
-  const wanted = ackWanted(set, readQuorum(set.size), set.nodes.length > 0 ? parity : 0, countAvailable(set));
+  const quorums = quorumsOf({ kind: "marker", available: countAvailable(set) }, set);
   const plan: CommitPlan = {
     key,
-    ...quorums,
-    // If this node dies, the others then hold enough copies to roll the marker forward, or few enough to roll it back.
-    fastQuorum: Math.max(quorums.fastQuorum, wanted),
-    precommitFrom: quorums.fastQuorum,
-    removes: false,
+    quorums,
     changesAt: deleteMarkerChanges(marker, set.size),
     reading: readingOf(located, set),
     above: aboveTime(above, marker),
     elsewhere: otherPools(located, set),
+    missedBy: requireSpareCopy(set, quorums),
   };
   const stamp = await commitChange(set, plan, background);
   return { versionId: marker.versionId, modTimeNs: marker.modTimeNs ?? stamp, stamp };
@@ -157,21 +149,14 @@ function timed(
   return { modTime: modTimeNs, metaSys: new Map(metaSys).set(WRITE_STAMP_KEY, stampEntry(stamp)) };
 }
 
-/**
- * For a delete marker, or the xl.meta of an upload. It exists while a read quorum has it, so its spare copies count
- * from there. `quorum`: its W.
- */
-export function quorumsWithoutShards(
-  set: ErasureSet,
-  quorum: number,
-): Required<Pick<CommitPlan, "quorum" | "fastQuorum" | "wanted" | "missedBy">> {
-  const copies = readQuorum(set.size);
-  const fastQuorum = Math.max(quorum, ackFloor(set, set.standardParity));
-  const missedBy = (missed: readonly number[], hasQuorum: boolean): void => {
-    if (!hasQuorum || (fastQuorum > quorum && set.size - missed.length < fastQuorum))
+/** The `missedBy` of a version without shards, which cannot be re-encoded: it is not acknowledged below its floor. */
+export function requireSpareCopy(set: ErasureSet, { quorum, floor }: Quorums): NonNullable<CommitPlan["missedBy"]> {
+  return (missed, hasQuorum) => {
+    const lacksSpare = floor > quorum && set.size - missed.length < floor;
+    if (!hasQuorum || lacksSpare) {
       throw new QuorumError("OutcomeUnknown", "the write has no spare copy; the outcome is unknown");
+    }
   };
-  return { quorum, fastQuorum, wanted: ackWanted(set, copies, set.standardParity, countAvailable(set)), missedBy };
 }
 
 /** Patches or removes the shown copy of a version. Before a removal the caller has dropped all other copies. */
@@ -190,7 +175,7 @@ export async function changeOld(
     return { ...version, stamp: await removeIn(at, shown, [versionId], isPlainRemoval) };
   const changesAt = patchChanges(change, merged, reading);
   const elsewhere = otherPools(located, set);
-  const plan = { key, quorum: deleteQuorum(set.size), removes: false, changesAt, reading, above, elsewhere };
+  const plan = { key, quorums: quorumsOf({ kind: "patch" }, set), changesAt, reading, above, elsewhere };
   return { ...version, stamp: await commitChange(set, plan, background) };
 }
 
@@ -214,7 +199,7 @@ export async function patchVersions(at: LockedKey, patches: readonly VersionPatc
     return set.drives.map((_, i) => ({ kind: "patch-versions", patches: all.flatMap((changes) => changes[i] ?? []) }));
   };
   const elsewhere = otherPools(located, set);
-  const plan = { key, quorum: deleteQuorum(set.size), removes: false, changesAt, reading, above, elsewhere };
+  const plan = { key, quorums: quorumsOf({ kind: "patch" }, set), changesAt, reading, above, elsewhere };
   const stamp = await commitChange(set, plan, background);
   const patched = batch.map(({ patch }) => patch.versionId);
   return { versionId: merged.header.versionId, modTimeNs: merged.header.modTime, stamp, patched };
@@ -251,8 +236,7 @@ export function removeIn(
       : { kind: "delete-versions", versionIds };
   const plan: CommitPlan = {
     key,
-    quorum: deleteQuorum(set.size),
-    removes: true,
+    quorums: quorumsOf({ kind: "removal" }, set),
     isPlainRemoval,
     changesAt: () => new Array<Change>(set.size).fill(removal),
     reading,

@@ -18,12 +18,12 @@ import { INLINE_DATA_KEY, type XlHeader } from "../../storage/xl-meta/xl-meta-he
 import type { AnyVersion } from "../../storage/xl-meta/xl-meta-version.ts";
 import { commitChange } from "../protocol/commit-version.ts";
 import { otherPools } from "../protocol/other-pools.ts";
+import { quorumsOf } from "../protocol/quorums.ts";
 import { storedParts, versionOn } from "../protocol/shard-sources.ts";
 import type { PlacedVersion } from "../read/locate.ts";
 import type { OpenedData } from "../read/open-version.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { deleteQuorum, writeQuorum } from "../set/quorum.ts";
-import { parityFor } from "../set/redundancy.ts";
+import { countAvailable, parityFor } from "../set/redundancy.ts";
 import { type PartSource, type Shards, stageParts, stageShards } from "../shards/write-shards.ts";
 import type { StoredPart } from "../store.ts";
 import {
@@ -33,8 +33,8 @@ import {
   putChanges,
   putDeleteMarker,
   putVersion,
-  quorumsWithoutShards,
   readingOf,
+  requireSpareCopy,
 } from "./change-version.ts";
 import { hasLargeMeta, inlineFits } from "./inline-data.ts";
 import { ensureRedundancy, nextDataDir, StagedShards } from "./staged-shards.ts";
@@ -154,16 +154,19 @@ export async function commitMetadataCopy(
     ...{ versionId, modTimeNs, metaSys, metaUsr, k, m, dist: target.distribution(key), kept: keptOf(body) },
     ...{ dataDir: edited?.dataDir ?? body.dataDir, sizeBytes: body.sizeBytes, parts: storedParts(body) },
   };
-  const quorum = Math.max(writeQuorum(k, m), deleteQuorum(target.size));
+  // An edited version replaces its source at once, so it needs spare copies like a client's write.
+  const isMoved = edited === undefined;
+  const quorums = isMoved
+    ? quorumsOf({ kind: "moved", k }, target)
+    : quorumsOf({ kind: "shardless", k, available: countAvailable(target) }, target);
   const plan = {
     key,
-    // An edited version replaces its source at once, so it needs spare copies like a client's write.
-    ...(edited === undefined ? { quorum, missedBy: demandQuorum } : quorumsWithoutShards(target, quorum)),
-    removes: false,
+    quorums,
     changesAt: putChanges(version, () => ({ kind: "none" })),
     reading: readingOf(located, target),
     above,
     elsewhere: otherPools(located, target),
+    missedBy: isMoved ? requireQuorum : requireSpareCopy(target, quorums),
   };
   await commitChange(target, plan, background);
 }
@@ -192,6 +195,6 @@ function keptOf(body: AnyVersion): NewVersion["kept"] {
 }
 
 /** The mover drops the source of an acknowledged copy. */
-function demandQuorum(_missed: readonly number[], hasQuorum: boolean): void {
+function requireQuorum(_missed: readonly number[], hasQuorum: boolean): void {
   if (!hasQuorum) throw new QuorumError("OutcomeUnknown", "the copy is on too few drives");
 }

@@ -11,8 +11,9 @@ import { pipeContent } from "../../core/streams/pipe-content.ts";
 import type { DataSource, ObjectPath } from "../../storage/drive/drive.ts";
 import { stagedFolder } from "../../storage/drive/paths.ts";
 import type { ObjectVersion } from "../../storage/xl-meta/xl-meta-version.ts";
+import { type Quorums, quorumsOf } from "../protocol/quorums.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { ackFloor, ackWanted, countAvailable, isAvailable, parityFor, spareOf } from "../set/redundancy.ts";
+import { ackFloor, countAvailable, isAvailable, parityFor, spareOf } from "../set/redundancy.ts";
 import { streamShards } from "../shards/read-shards.ts";
 import type { ShardLayout } from "../shards/shard-layout.ts";
 import { BLOCK_BYTES, type PartSource, type Shards, stageParts } from "../shards/write-shards.ts";
@@ -96,15 +97,20 @@ export class StagedShards implements Staged {
     return [...this.usable].filter((position) => isAvailable(this.set, position));
   }
 
-  /** How many drives must hold the version before it is acknowledged. Null: it must be re-encoded first. */
-  drivesWanted(): number | null {
+  /** The quorums of the version on the drives that are available now. Null: it must be re-encoded first. */
+  quorums(): Quorums | null {
     const { set, k } = this;
     const { classParity } = this.content;
     if (this.elsewhere !== null && this.elsewhere.source === undefined) return null;
     const available = countAvailable(set, this.usable);
     const isShort = available < k + spareOf(set, classParity) && available >= this.fewest;
     const mayAddParity = isShort && parityFor(set, classParity, available) > this.current.parity;
-    return mayAddParity ? null : ackWanted(set, k, classParity, available);
+    return mayAddParity ? null : quorumsOf({ kind: "object", k, classParity, available }, set);
+  }
+
+  /** How many drives must hold the version before it is acknowledged. Null: it must be re-encoded first. */
+  drivesWanted(): number | null {
+    return this.quorums()?.fastQuorum ?? null;
   }
 
   private get fewest(): number {
@@ -139,11 +145,11 @@ export class StagedShards implements Staged {
     return { key, k: this.k, m: this.current.parity, blockBytes: BLOCK_BYTES, places, parts: [] };
   }
 
-  /** Codes the data again until they have enough spare shards. Returns `drivesWanted`. Throws QuorumError. */
-  async makeRedundant(): Promise<number> {
+  /** Codes the data again until they have enough spare shards. Returns `quorums`. Throws QuorumError. */
+  async makeRedundant(): Promise<Quorums> {
     for (;;) {
-      const wanted = this.drivesWanted();
-      if (wanted !== null) return wanted;
+      const quorums = this.quorums();
+      if (quorums !== null) return quorums;
       const old = this.current;
       const on = new Set(this.available());
       const parity = parityFor(this.set, this.content.classParity, on.size);

@@ -394,8 +394,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "an upload begins, or ends, while a drive is late with it",
     file: COMMIT,
-    find: "{ enough, quorum: fewest, removes, waitsForAll }",
-    replace: "{ enough, quorum: fewest, removes }",
+    find: "waitsForAll: plan.wantsAll === true",
+    replace: "waitsForAll: false",
     by: "test/sim/faults/late-drives.test.ts",
     test: "an upload waits for all",
     isQuick: true,
