@@ -1,6 +1,6 @@
 /**
  * What the responses of drives prove (docs/protocol.md §3.3). Pure functions. The code has them in
- * src/erasure/protocol/doubts.ts, src/erasure/set/quorum.ts and src/erasure/protocol/reconcile-key.ts.
+ * src/erasure/set/quorum.ts, and in doubts.ts, tally.ts and reconcile-key.ts of src/erasure/protocol.
  */
 import { PRECOMMITTED, type Stamp, type State, type Version, type Versions } from "./drive.ts";
 import type { Responses, World } from "./world.ts";

@@ -6,7 +6,6 @@
  * A drive that responds after the round has ended is late. LateResponses tracks the late drives of one write, and its
  * subclass decides what each response means (ADR 0023).
  */
-import { assert } from "../../core/assert.ts";
 import type { Watched } from "../../core/deadline-watch.ts";
 import { bad, good, isFulfilled } from "../../core/fan-out.ts";
 import {
@@ -23,12 +22,10 @@ import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { BackgroundWork, Unfinished } from "../set/background-work.ts";
 import { type GraceWaiter, type Lateness, STRAGGLER_POLL_MS } from "../set/lateness.ts";
+import { isDone, type RoundResponse, voteOf } from "./tally.ts";
 
 /** How often a `waitsForAll` round checks whether the remaining nodes are missing heartbeats. */
 const HEARTBEAT_POLL_MS = 50;
-
-/** A drive's response to COMMIT; good(null) = the request was not sent. */
-export type RoundResponse = DriveOutcome<CommitResponse | null>;
 
 export interface RoundRules {
   /** The number of drives that must succeed. With the size of the set, every drive is waited for. */
@@ -128,8 +125,9 @@ export class CommitRound implements GraceWaiter, Watched {
     }
     this.responses[position] = response;
     if (this.isOver) return;
-    if (hasDone(response, this.rules.removes)) this.done++;
-    else if (response.ok && response.value !== null) this.isRefused = true;
+    const vote = voteOf(response, this.rules.removes);
+    if (isDone(vote)) this.done++;
+    else if (vote === "refused") this.isRefused = true;
     if (this.left === 0) this.end();
     else if (this.done >= this.rules.enough) this.leave();
     else if (!this.isWatched && this.mayProceed) {
@@ -220,12 +218,6 @@ export class CommitRound implements GraceWaiter, Watched {
   }
 }
 
-/** True if the drive has what the write added, or lacks what it removed. */
-function hasDone(response: RoundResponse, removes: boolean): boolean {
-  if (!response.ok || response.value === null) return false;
-  return response.value.accepted || (removes && response.value.reason === "missing");
-}
-
 class PendingResponse implements CommitWaiter {
   constructor(
     private readonly round: CommitRound,
@@ -297,41 +289,5 @@ export abstract class LateResponses implements Unfinished {
   private async waitForRest(): Promise<void> {
     await Promise.all(this.waiting);
     this.over();
-  }
-}
-
-/** A drive's vote on a commit. "untouched": the drive failed before changing anything. "late": no response yet. */
-export type CommitVote = "accepted" | "missing" | "refused" | "untouched" | "unknown" | "late";
-export type CommitVerdict = "committed" | "refused" | "unknown";
-
-/** "committed": W drives have it. "refused": W can no longer be reached. "unknown": neither is certain. */
-export function evaluateCommit(votes: readonly CommitVote[], quorum: number): CommitVerdict {
-  assert(2 * quorum > votes.length, "any two write quorums share a drive");
-  let done = 0;
-  let never = 0;
-  for (const vote of votes) {
-    if (vote === "accepted" || vote === "missing") done++;
-    else if (vote === "refused" || vote === "untouched") never++;
-  }
-  if (done >= quorum) return "committed";
-  return never > votes.length - quorum ? "refused" : "unknown";
-}
-
-/** Maps a drive's error during a commit to a vote: could the drive have changed anything? */
-export function voteOfError(error: DriveError): CommitVote {
-  if (error.detail["isRolledBack"] === true) return "untouched";
-  switch (error.code) {
-    case "NoSpace":
-    case "ReadOnly":
-    case "NotFound":
-    case "Denied":
-    case "Faulty":
-    case "Exists":
-    case "NotEmpty":
-    case "Corrupt":
-      return "untouched";
-    case "Io":
-    case "Timeout":
-      return "unknown";
   }
 }

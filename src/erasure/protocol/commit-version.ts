@@ -27,14 +27,7 @@ import { readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
 import { basisOf } from "./basis.ts";
 import { type CommitPlan, isRemoval, removedIn } from "./commit-plan.ts";
-import {
-  CommitRound,
-  type CommitVerdict,
-  type CommitVote,
-  evaluateCommit,
-  NOT_SENT,
-  type RoundResponse,
-} from "./commit-round.ts";
+import { CommitRound, NOT_SENT } from "./commit-round.ts";
 import { Contention } from "./contention.ts";
 import type { MergedVersion } from "./merge-versions.ts";
 import { type NextStep, nextStep } from "./next-step.ts";
@@ -42,7 +35,8 @@ import { headersIn, keepUnchanged } from "./other-pools.ts";
 import { unmarkPlan } from "./pool-mark.ts";
 import type { PoolReading } from "./read-version.ts";
 import type { KeyReading } from "./reconcile-key.ts";
-import { addHintsForMissed, mayHold, settle, settleInBackground, settleWithLate, voteOf } from "./settle-write.ts";
+import { addHintsForMissed, settle, settleInBackground, settleWithLate } from "./settle-write.ts";
+import { type CommitVote, evaluateCommit, mayHold, type RoundResponse, type Verdict, voteOf } from "./tally.ts";
 import { type Attempt, outcomeOf, prefersPrecommit, type WriteOutcome } from "./write-outcome.ts";
 
 const NONE: ReadonlySet<number> = new Set();
@@ -123,7 +117,7 @@ interface FailedRound {
   readonly outcomes: readonly (RoundResponse | null)[];
   /** An abandoned drive has the vote "unknown". */
   readonly votes: readonly CommitVote[];
-  readonly verdict: CommitVerdict;
+  readonly verdict: Verdict;
   /** Positions of the drives that replaced a damaged xl.meta. */
   readonly replacedDamaged: ReadonlySet<number>;
 }
@@ -181,7 +175,7 @@ async function finishOrRollBack(
   const { key } = plan;
   const { stamp } = proposal.terms;
   const isKept = prefersPrecommit(plan, votes, set.size - missedIn(votes).length);
-  if (verdict === "refused" && !isKept && (await rollBack(set, key, stamp, votes))) return "gone";
+  if (verdict === "short" && !isKept && (await rollBack(set, key, stamp, votes))) return "gone";
   const writeOutcome = await outcomeOf(set, proposal, votes, contention);
   if (writeOutcome === "gone" || writeOutcome === "unknown") return writeOutcome;
   addHintsForMissed(set, { plan, name: nameOf(key), stamp, votes, changes, isFirstTry: false }, replacedDamaged);
@@ -411,7 +405,7 @@ function isDamaged(outcome: RoundResponse | null | undefined): boolean {
 
 function votesOf(plan: CommitPlan, outcomes: readonly (RoundResponse | null)[]): readonly CommitVote[] {
   const votes: CommitVote[] = [];
-  for (const outcome of outcomes) votes.push(outcome === null ? "late" : voteOf(plan, outcome));
+  for (const outcome of outcomes) votes.push(outcome === null ? "late" : voteOf(outcome, isRemoval(plan)));
   return votes;
 }
 

@@ -5,7 +5,7 @@
  * Stamps prove what a drive accepted, but a drive forgets those of settled operations. Its versions are then the
  * evidence.
  */
-import { type KeyState, PRECOMMITTED, type Stamp } from "../../storage/drive/drive.ts";
+import type { KeyState, Stamp } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
 import { changedAt } from "../../storage/xl-meta/version-stamp.ts";
 import { versionsIn } from "../../storage/xl-meta/xl-meta.ts";
@@ -13,6 +13,7 @@ import type { XlVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { ackQuorum, deleteQuorum, holdersMin, versionQuorum } from "../set/quorum.ts";
 import { versionName } from "./merge-versions.ts";
+import { evaluateTally, tallyOf } from "./tally.ts";
 
 /**
  * The write quorum of the in-doubt operation, derived from the versions that it added: an object needs the quorum of
@@ -32,34 +33,6 @@ export function doubtQuorum(state: KeyState, drives: number, defaultData: number
 export function doubtCopies(state: KeyState, drives: number, defaultData: number): number {
   const copies = addedVersions(state).map((header) => versionQuorum(header, drives, defaultData));
   return Math.max(holdersMin(drives), ...copies);
-}
-
-/** What the holders of an in-doubt operation report about its fast quorum and its precommit (docs/protocol.md §3.1). */
-export interface Rounds {
-  /**
-   * The number of drives that commit it in one round. W if its writer set no higher number, or no holder still knows
-   * it.
-   */
-  readonly fastQuorum: number;
-  readonly precommitted: number;
-  /** W holders prove nothing by themselves: a resolver may still roll the operation back. */
-  readonly needsPrecommit: boolean;
-  /** The holders are enough to commit it without a further round. */
-  readonly isCommitted: boolean;
-}
-
-/** `quorum`: W of the operation. `others`: drives that count for it without holding it, as for a removal. */
-export function roundsOf(holders: readonly KeyState[], quorum: number, others = 0): Rounds {
-  const named = holders.map(({ fastQuorum = 0 }) => fastQuorum);
-  const fastQuorum = Math.max(quorum, ...named.filter((one) => one !== PRECOMMITTED));
-  const precommitted = named.filter((one) => one === PRECOMMITTED).length;
-  const needsPrecommit = fastQuorum > quorum || precommitted > 0;
-  // Drives that got the operation from a resolver record no quorum. They must not complete the fast quorum, because
-  // another resolver may have seen them without the operation and be rolling it back.
-  const isCommitted = needsPrecommit
-    ? fastQuorum > quorum && named.filter((one) => one === fastQuorum).length >= fastQuorum
-    : holders.length + others >= quorum;
-  return { fastQuorum, precommitted, needsPrecommit, isCommitted };
 }
 
 function addedVersions(state: KeyState): readonly XlHeader[] {
@@ -220,18 +193,20 @@ export function evaluateDoubts(
   quorumOf: (state: KeyState) => number,
 ): DoubtVerdict {
   let known = states.filter((s) => s !== undefined);
-  const unresponsive = states.length - known.length;
   const doubtful = new Map(known.filter((s) => s.prev !== null).map((s) => [s.stamp, s]));
   const rollBack = new Set<Stamp>();
   for (const [stamp, doubt] of [...doubtful].sort(([a], [b]) => (a > b ? -1 : 1))) {
     const evidence = known.map((state) => evidenceOf(state, doubt));
-    const holders = known.filter((_, i) => evidence[i] === "taken");
-    const inconclusive = evidence.filter((found) => found === "inconclusive" || found === "absent").length;
-    const quorum = quorumOf(doubt);
-    const { isCommitted, fastQuorum, precommitted } = roundsOf(holders, quorum);
-    if (isCommitted || evidence.includes("settled")) continue;
-    if (holders.length + inconclusive + unresponsive >= fastQuorum) return { kind: "unknown", stamp };
-    if (precommitted + inconclusive + unresponsive >= quorum) return { kind: "unknown", stamp };
+    const tally = tallyOf({
+      drives: states.length,
+      quorum: quorumOf(doubt),
+      holders: known.filter((_, i) => evidence[i] === "taken"),
+      absent: 0,
+      without: evidence.filter((found) => found === "not").length,
+    });
+    const verdict = evidence.includes("settled") ? "committed" : evaluateTally(tally);
+    if (verdict === "committed") continue;
+    if (verdict === "open") return { kind: "unknown", stamp };
     rollBack.add(stamp);
     known = known.map((s) => (s.stamp === stamp && s.prev !== null ? { ...s, ...s.prev, prev: null } : s));
   }

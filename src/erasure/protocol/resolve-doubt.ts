@@ -29,10 +29,10 @@ import {
   hasRival,
   mayRollForward,
   removedBy,
-  roundsOf,
   writeStampsBefore,
 } from "./doubts.ts";
 import { type RollForward, rollForwardDrives } from "./roll-forward.ts";
+import { evaluateTally, needsPrecommit, tallyOf } from "./tally.ts";
 
 export type Resolution = "settled" | "restored" | "clear" | "waiting";
 type Decided = Omit<Committed, "key"> & { readonly kind: Resolution };
@@ -144,14 +144,11 @@ function evaluate(set: ErasureSet, responses: readonly DriveOutcome<FenceRespons
     else if (promised) without.push(position);
     if (evidence === "taken" && promised) acceptors.push(state);
   }
-  const { isCommitted, fastQuorum, precommitted, needsPrecommit } = roundsOf(
-    acceptors,
-    quorum,
-    holders - acceptors.length,
-  );
-  if (isCommitted) return as("settled");
-  const missedPrecommit = !needsPrecommit || without.length + holders - precommitted > set.size - quorum;
-  if (without.length > set.size - fastQuorum && missedPrecommit) return as("restored");
+  const absent = holders - acceptors.length;
+  const tally = tallyOf({ drives: set.size, quorum, holders: acceptors, absent, without: without.length });
+  const verdict = evaluateTally(tally);
+  if (verdict === "committed") return as("settled");
+  if (verdict === "short") return as("restored");
   if (holders >= quorum) return as("waiting"); // for a precommit
   // A replaced drive has lost its data, and a drive with a repaired log may show an older state. Counting that drive,
   // the operation may have been acknowledged, so it stays if enough copies are left to read it.
@@ -178,7 +175,7 @@ async function rollForward(set: ErasureSet, completion: RollForward, votes: Vote
   if (able.length < wanted) return false;
   if (areFew && !(await isBasisIntact(set, key, fence, acceptors))) return false;
   if (wanted > 0 && (await rollForwardDrives(set, completion, able, wanted)) < wanted) return false;
-  if (!roundsOf(acceptors, quorum).needsPrecommit) return true;
+  if (!needsPrecommit(acceptors, quorum)) return true;
   return await precommit(set, key, { fence, stamp: doubt.stamp, quorum });
 }
 

@@ -9,30 +9,12 @@ import type { BackgroundWork } from "../set/background-work.ts";
 import type { Committed } from "../set/damage.ts";
 import { type ErasureSet, groupByNode, type Unsettled } from "../set/erasure-set.ts";
 import { type Changes, type CommitPlan, isRemoval, removedIn } from "./commit-plan.ts";
-import {
-  type CommitRound,
-  type CommitVote,
-  evaluateCommit,
-  LateResponses,
-  type RoundResponse,
-  voteOfError,
-} from "./commit-round.ts";
+import { type CommitRound, LateResponses } from "./commit-round.ts";
 import { decideNewest } from "./resolve-doubt.ts";
+import { type CommitVote, evaluateCommit, isDone, mayHold, type RoundResponse, voteOf } from "./tally.ts";
 
 /** Approximate memory of a drive's record without inline data. */
 const RECORD_BYTES = 1024;
-
-export function voteOf(plan: CommitPlan, outcome: RoundResponse): CommitVote {
-  if (!outcome.ok) return voteOfError(outcome.error);
-  if (outcome.value === null) return "untouched";
-  if (outcome.value.accepted) return "accepted";
-  return outcome.value.reason === "missing" && isRemoval(plan) ? "missing" : "refused";
-}
-
-/** True if the drive has what the write added, or lacks what it removed. */
-function isDone(vote: CommitVote | undefined): boolean {
-  return vote === "accepted" || vote === "missing";
-}
 
 /** A write that is acknowledged, or about to be. */
 export interface Acknowledged {
@@ -155,7 +137,7 @@ class LateVotes extends LateResponses implements Unsettled {
   protected onLateResponse(position: number, response: RoundResponse): void {
     const { set, done } = this;
     const { plan, stamp } = done;
-    const vote = voteOf(plan, response);
+    const vote = voteOf(response, isRemoval(plan));
     if (!isDone(vote)) {
       this.isTakenByAll = false;
       addHint(set, done, [position], true);
@@ -173,11 +155,6 @@ class LateVotes extends LateResponses implements Unsettled {
 
 function withoutLateDrives(stamp: Stamp): Unsettled {
   return { stamp, isLate: () => false };
-}
-
-/** True if the drive may have accepted the write. */
-export function mayHold(vote: CommitVote | undefined): boolean {
-  return vote === "accepted" || vote === "unknown";
 }
 
 /** Sends SETTLE to every drive that may have the stamp, including those whose vote is unknown. */

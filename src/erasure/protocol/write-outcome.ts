@@ -14,11 +14,10 @@ import type { ErasureSet } from "../set/erasure-set.ts";
 import { deleteQuorum, holdersMin, readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
 import { type Changes, type CommitPlan, isRemoval, removedIn } from "./commit-plan.ts";
-import type { CommitVote } from "./commit-round.ts";
 import type { Contention } from "./contention.ts";
-import { hasVersion, keepsVersion, mayRollForward, roundsOf, settledOf, versionIdsOf } from "./doubts.ts";
+import { hasVersion, keepsVersion, mayRollForward, settledOf, versionIdsOf } from "./doubts.ts";
 import { precommit } from "./resolve-doubt.ts";
-import { mayHold } from "./settle-write.ts";
+import { type CommitVote, countNotPrecommitted, evaluateRound, evaluateTally, mayHold, type Verdict } from "./tally.ts";
 
 /** Voting rounds, unless competing writers interfere. */
 const ROUNDS = 5;
@@ -56,9 +55,6 @@ interface VoteRound {
   readonly fence: Stamp;
   readonly voters: readonly DriveVote[];
 }
-
-/** "short": the write never had its quorum, and may be rolled back. */
-type Finding = "committed" | "short" | "open";
 
 /**
  * Returns the outcome of a write that missed its quorum. `votes`: the responses to the write itself. "below-quorum": it
@@ -123,30 +119,35 @@ function fencedHolders(voters: readonly DriveVote[]): readonly KeyState[] {
   return voters.flatMap(({ fenced, isInDoubt }) => (isInDoubt && fenced?.promised === true ? [fenced.state] : []));
 }
 
-function evaluateWrite({ plan }: Attempt, voters: readonly DriveVote[]): Finding {
-  const { quorum, fastQuorum } = plan.quorums;
-  if (fastQuorum === quorum && count(voters, isHolder) >= quorum) return "committed";
+function evaluateWrite({ plan }: Attempt, voters: readonly DriveVote[]): Verdict {
   if (isHalf(voters, isHolder) && voters.some(hasSettled)) return "committed";
-  const without = count(voters, ({ has }) => has === false);
-  const holders = fencedHolders(voters);
-  const notPrecommitted = without + holders.length - roundsOf(holders, quorum).precommitted;
-  return without > voters.length - fastQuorum && notPrecommitted > voters.length - quorum ? "short" : "open";
+
+  const { quorum, fastQuorum } = plan.quorums;
+  return evaluateTally({
+    drives: voters.length,
+    quorum,
+    fastQuorum,
+    // A holder may have got the write from a resolver, and then does not count towards an F above W.
+    accepted: fastQuorum === quorum ? count(voters, isHolder) : 0,
+    without: count(voters, ({ has }) => has === false),
+    notPrecommitted: countNotPrecommitted(fencedHolders(voters)),
+  });
 }
 
 /**
  * Drives that lack the version count for every removal of it, so only a quorum of its own proves that this removal
  * removed the version. For a plain removal it suffices that the version is gone.
  */
-function evaluateRemoval(proposal: Attempt, versionIds: ReadonlySet<string>, voters: readonly DriveVote[]): Finding {
+function evaluateRemoval(proposal: Attempt, versionIds: ReadonlySet<string>, voters: readonly DriveVote[]): Verdict {
   const { quorums, isPlainRemoval = false } = proposal.plan;
-  const { quorum } = quorums;
-  if (count(voters, ({ has, vote }) => has === true || vote === "missing") >= quorum) return "committed";
-  if (isPlainRemoval && isVersionGone(quorum, versionIds, voters)) return "committed";
+  if (isPlainRemoval && isVersionGone(quorums.quorum, versionIds, voters)) return "committed";
+
+  const isFor = ({ has, vote }: DriveVote): boolean => has === true || vote === "missing";
   const isAgainst = ({ has, fenced }: DriveVote, position: number): boolean =>
     has === false &&
     fenced !== null &&
     (hasVersion(settledOf(fenced.state), versionIds) || hadVersion(proposal, position));
-  return count(voters, isAgainst) > voters.length - quorum ? "short" : "open";
+  return evaluateRound(voters.length, quorums.quorum, count(voters, isFor), count(voters, isAgainst));
 }
 
 function isVersionGone(quorum: number, versionIds: ReadonlySet<string>, voters: readonly DriveVote[]): boolean {

@@ -50,8 +50,8 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: a reader counts a drive without the version for its removal",
     file: "src/erasure/protocol/doubts.ts",
-    find: "roundsOf(holders, quorum);",
-    replace: 'roundsOf(holders, quorum, evidence.filter((found) => found === "absent").length);',
+    find: "absent: 0,",
+    replace: 'absent: evidence.filter((found) => found === "absent").length,',
     by: REMOVALS,
     test: "competing write in doubt",
   },
@@ -98,7 +98,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: committed without a precommit",
     file: "src/erasure/protocol/resolve-doubt.ts",
-    find: "if (!roundsOf(acceptors, quorum).needsPrecommit) return true;",
+    find: "if (!needsPrecommit(acceptors, quorum)) return true;",
     replace: "return true;",
     by: "test/sim/cluster/spare-shards.test.ts",
     test: "is not rolled back",
@@ -219,16 +219,16 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: doubt-as-settled",
     file: DOUBTS,
-    find: 'if (isCommitted || evidence.includes("settled")) continue;',
+    find: 'if (verdict === "committed") continue;',
     replace: "continue;",
     by: RACES,
     test: "no later read",
   },
   {
     name: "nodes: one-quorum",
-    file: DOUBTS,
-    find: "fastQuorum > quorum || precommitted > 0;",
-    replace: "false;",
+    file: "src/erasure/protocol/tally.ts",
+    find: "fastQuorum > quorum ? named.filter((one) => one === fastQuorum).length : 0",
+    replace: "holders.length + absent >= quorum ? fastQuorum : 0",
     by: "test/sim/cluster/spare-shards.test.ts",
     test: "is not rolled back",
   },
@@ -275,7 +275,7 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: restore-unsure (a writer)",
     file: COMMIT,
-    find: 'verdict === "refused" && !isKept && (await rollBack',
+    find: 'verdict === "short" && !isKept && (await rollBack',
     replace: "(await rollBack",
     by: RACES,
     test: "got no responses",
@@ -283,8 +283,9 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: restore-unsure (a resolver)",
     file: RESOLVE,
-    find: "without.length > set.size - fastQuorum",
-    replace: "without.length > 0",
+    find: 'verdict === "short"',
+    replace:
+      "without.length > 0 && (!needsPrecommit(acceptors, quorum) || without.length + tally.notPrecommitted > set.size - quorum)",
     by: RACES,
     test: "unresponsive drive may",
   },

@@ -43,7 +43,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "restore-unsure",
     file: COMMIT,
-    find: 'verdict === "refused" && !isKept && (await rollBack',
+    find: 'verdict === "short" && !isKept && (await rollBack',
     replace: "(await rollBack",
     by: "test/sim/quorum-loss.test.ts",
     test: "",
@@ -147,9 +147,9 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "acknowledged below the quorum",
-    file: "src/erasure/protocol/commit-round.ts",
-    find: 'if (done >= quorum) return "committed";',
-    replace: 'if (done >= quorum - 1) return "committed";',
+    file: "src/erasure/protocol/tally.ts",
+    find: "quorum, done, never)",
+    replace: "quorum, done + 1, never)",
     ...CLIENTS,
   },
   {
@@ -315,7 +315,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a refusal counts as a drive that took the write",
     file: "src/erasure/protocol/commit-round.ts",
-    find: "if (hasDone(response, this.rules.removes)) this.done++;",
+    find: "if (isDone(vote)) this.done++;",
     replace: "if (true) this.done++;",
     by: "test/unit/erasure/commit-round.test.ts",
     test: "",
@@ -333,8 +333,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a drive that has not answered counts as one that took the write",
     file: COMMIT,
-    find: 'outcome === null ? "late" : voteOf(plan, outcome)',
-    replace: 'outcome === null ? "accepted" : voteOf(plan, outcome)',
+    find: 'outcome === null ? "late" : voteOf(outcome,',
+    replace: 'outcome === null ? "accepted" : voteOf(outcome,',
     by: "test/sim/faults/late-drives.test.ts",
     test: "",
     isQuick: true,

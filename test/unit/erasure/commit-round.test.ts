@@ -1,12 +1,8 @@
 /** How long a commit waits for the responses of its drives: until enough have accepted it, or all have answered. */
 import { expect, test } from "bun:test";
 import { bad, good } from "../../../src/core/fan-out.ts";
-import {
-  CommitRound,
-  evaluateCommit,
-  type RoundResponse,
-  type RoundRules,
-} from "../../../src/erasure/protocol/commit-round.ts";
+import { CommitRound, type RoundRules } from "../../../src/erasure/protocol/commit-round.ts";
+import { evaluateCommit, type RoundResponse } from "../../../src/erasure/protocol/tally.ts";
 import { Lateness } from "../../../src/erasure/set/lateness.ts";
 import {
   type Change,

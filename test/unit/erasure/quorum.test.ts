@@ -1,10 +1,16 @@
 /** Truth tables of the quorum rules: which votes count, and what is committed, ignored or unknown. */
 import { describe, expect, test } from "bun:test";
-import { type CommitVote, evaluateCommit, voteOfError } from "../../../src/erasure/protocol/commit-round.ts";
 import { mergeVersions } from "../../../src/erasure/protocol/merge-versions.ts";
+import {
+  type CommitVote,
+  evaluateCommit,
+  evaluateTally,
+  tallyOf,
+  voteOfError,
+} from "../../../src/erasure/protocol/tally.ts";
 import { deleteQuorum, versionQuorum, writeQuorum } from "../../../src/erasure/set/quorum.ts";
 import { applyChange } from "../../../src/storage/commit/commit-rules.ts";
-import { DriveError, type DriveErrorCode } from "../../../src/storage/drive/drive.ts";
+import { DriveError, type DriveErrorCode, PRECOMMITTED } from "../../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { put } from "../../contract/changes.ts";
 
@@ -55,23 +61,23 @@ describe("evaluateCommit", () => {
     [ok, ok, ok, no, "committed"],
     [ok, none, none, gone, "committed"],
     [none, none, none, none, "committed"],
-    [ok, ok, gone, gone, "refused"],
-    [ok, ok, no, gone, "refused"],
-    [ok, no, no, ok, "refused"],
-    [no, no, no, no, "refused"],
-    [gone, gone, gone, gone, "refused"],
-    [no, gone, lost, lost, "refused"],
-    [ok, ok, lost, lost, "unknown"],
-    [ok, ok, no, lost, "unknown"],
-    [ok, lost, lost, gone, "unknown"],
-    [lost, lost, lost, lost, "unknown"],
+    [ok, ok, gone, gone, "short"],
+    [ok, ok, no, gone, "short"],
+    [ok, no, no, ok, "short"],
+    [no, no, no, no, "short"],
+    [gone, gone, gone, gone, "short"],
+    [no, gone, lost, lost, "short"],
+    [ok, ok, lost, lost, "open"],
+    [ok, ok, no, lost, "open"],
+    [ok, lost, lost, gone, "open"],
+    [lost, lost, lost, lost, "open"],
   ])("%p %p %p %p is %s", (a, b, c, d, verdict) => {
     expect(evaluateCommit([a, b, c, d], 3)).toBe(verdict as "committed");
   });
 
-  test("no set of votes is both committed and refused, and one more acceptance never makes the verdict worse", () => {
+  test("no set of votes is both committed and short, and one more acceptance never makes the verdict worse", () => {
     const votes = [ok, none, no, gone, lost] as const;
-    const rank = { refused: 0, unknown: 1, committed: 2 };
+    const rank = { short: 0, open: 1, committed: 2 };
     for (let code = 0; code < 5 ** 4; code++) {
       const row = [0, 1, 2, 3].map((i) => votes[Math.floor(code / 5 ** i) % 5] as CommitVote);
       for (const quorum of [3, 4]) {
@@ -92,6 +98,43 @@ describe("evaluateCommit", () => {
     ["Denied", "untouched"],
   ])("a drive that fails with %s has an %s vote", (code, vote) => {
     expect(voteOfError(new DriveError(code, "x"))).toBe(vote);
+  });
+});
+
+describe("the tally of an operation in doubt, on six drives with W = 4", () => {
+  // A digit: a holder, with the F that it names; 0 = none. "p": a holder that has precommitted. "a": a drive that lacks
+  // the version of a removal. "-": a drive without the operation. "?": no response.
+  test.each([
+    ["0000--", "committed"],
+    ["00aa--", "committed"],
+    ["000--?", "open"],
+    ["000---", "short"],
+    ["0aa---", "short"],
+    ["55555-", "committed"],
+    ["55550-", "open"],
+    ["5555-?", "open"],
+    ["5555--", "short"],
+    ["555?--", "short"],
+    ["ppp5--", "short"],
+    ["pp5?--", "short"],
+    ["pp??--", "open"],
+    ["pppp--", "open"],
+    ["ppp---", "short"],
+  ])("%s is %s", (row, verdict) => {
+    const drives = [...row];
+    const holders = drives
+      .filter((one) => /[\dp]/.test(one))
+      .map((one) => ({
+        meta: null,
+        stamp: 2n,
+        prev: null,
+        promised: 2n,
+        fastQuorum: one === "p" ? PRECOMMITTED : +one,
+      }));
+    const count = (sign: string): number => drives.filter((one) => one === sign).length;
+
+    const tally = tallyOf({ drives: 6, quorum: 4, holders, absent: count("a"), without: count("-") });
+    expect<string>(evaluateTally(tally)).toBe(verdict);
   });
 });
 
