@@ -15,39 +15,49 @@ import { ackQuorum, deleteQuorum, holdersMin, versionQuorum } from "../set/quoru
 import { versionName } from "./merge-versions.ts";
 import { evaluateTally, tallyOf } from "./tally.ts";
 
+// ---- what an operation in doubt has changed
+
+interface Changed {
+  /** The versions that the operation added or changed. */
+  readonly put: readonly XlVersion[];
+  /** Those of `put` that are new. The others were patched. */
+  readonly added: readonly XlHeader[];
+  /** The ids of the versions that it removed, if it is a removal. */
+  readonly removed: readonly string[];
+}
+
 /**
- * The write quorum of the in-doubt operation, derived from the versions that it added: an object needs the quorum of
- * its parity; markers, removals and metadata changes need floor(N/2) + 1.
+ * The difference between a holder's two xl.meta. A record of the change's kind could not replace it: evidence and
+ * roll-forward need the versions themselves, and a heal has no kind other than what it changed on its drive.
  */
-export function doubtQuorum(state: KeyState, drives: number, defaultData: number): number {
-  return Math.max(
-    deleteQuorum(drives),
-    ...addedVersions(state).map((header) => ackQuorum(header, drives, defaultData)),
-  );
+export function changeOf(doubt: KeyState): Changed {
+  const before = new Map(versionsOf(doubt.prev?.meta ?? null).map(({ header }) => [versionName(header), header]));
+  const after = versionsOf(doubt.meta);
+
+  const put = after.filter(({ header }) => before.get(versionName(header))?.signature !== header.signature);
+  const added = put.map(({ header }) => header).filter((header) => !before.has(versionName(header)));
+  return { put, added, removed: put.length > 0 ? [] : removedBy(doubt) };
+}
+
+/** W of the operation, as `quorumsOf` gave it to its writer. */
+export function doubtQuorum(doubt: KeyState, drives: number, defaultData: number): number {
+  const quorums = changeOf(doubt).added.map((header) => ackQuorum(header, drives, defaultData));
+  return Math.max(deleteQuorum(drives), ...quorums);
 }
 
 /**
  * Drives that must hold the operation in doubt so that it can be rolled forward on others. A delete marker needs a read
  * quorum: fewer drives may have missed both its SETTLE and its removal, and would bring it back (ADR 0125).
  */
-export function doubtCopies(state: KeyState, drives: number, defaultData: number): number {
-  const copies = addedVersions(state).map((header) => versionQuorum(header, drives, defaultData));
+export function doubtCopies(doubt: KeyState, drives: number, defaultData: number): number {
+  const copies = changeOf(doubt).added.map((header) => versionQuorum(header, drives, defaultData));
   return Math.max(holdersMin(drives), ...copies);
 }
 
-function addedVersions(state: KeyState): readonly XlHeader[] {
-  const before = new Set(versionsOf(state.prev?.meta ?? null).map(({ header }) => versionName(header)));
-  return versionsOf(state.meta)
-    .map(({ header }) => header)
-    .filter((header) => !before.has(versionName(header)));
-}
-
-/** Ids of the versions that the operation in doubt removed. */
-export function removedBy(state: KeyState): readonly string[] {
-  const left = new Set(versionsOf(state.meta).map(({ header }) => header.versionId));
-  return versionsOf(state.prev?.meta ?? null).flatMap(({ header: { versionId } }) =>
-    left.has(versionId) ? [] : [versionId],
-  );
+/** The ids of all versions that the operation dropped, also if it is a heal that put others. */
+export function removedBy({ meta, prev }: KeyState): readonly string[] {
+  const left = new Set(versionIdsOf(meta));
+  return versionIdsOf(prev?.meta ?? null).filter((versionId) => !left.has(versionId));
 }
 
 /** The write stamps of the versions that the drive had before its operation in doubt, by id. */
@@ -144,20 +154,6 @@ export function keepsVersion(state: KeyState, versionIds: ReadonlySet<string>, s
 /** The part of a drive's state that is not in doubt. */
 export function settledOf(state: KeyState): Uint8Array | null {
   return state.prev === null ? state.meta : state.prev.meta;
-}
-
-interface Changed {
-  /** Versions that the operation added or changed. */
-  readonly put: readonly XlVersion[];
-  readonly removed: readonly string[];
-}
-
-/** The changes made by the in-doubt operation. */
-export function changeOf(doubt: KeyState): Changed {
-  const before = new Map(versionsOf(doubt.prev?.meta ?? null).map(({ header }) => [versionName(header), header]));
-  const after = versionsOf(doubt.meta);
-  const put = after.filter(({ header }) => before.get(versionName(header))?.signature !== header.signature);
-  return { put, removed: put.length > 0 ? [] : removedBy(doubt) };
 }
 
 function isSameCopy(one: XlHeader, other: XlHeader): boolean {

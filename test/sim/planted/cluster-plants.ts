@@ -508,8 +508,8 @@ export const CLUSTER_PLANTS: readonly Plant[] = [
   {
     name: "nodes: a delete marker is rolled forward from few drives",
     file: "src/erasure/protocol/doubts.ts",
-    find: "addedVersions(state).map((header) => versionQuorum(",
-    replace: "addedVersions(state).filter(({ type }) => type !== 2).map((header) => versionQuorum(",
+    find: "added.map((header) => versionQuorum(",
+    replace: "added.filter(({ type }) => type !== 2).map((header) => versionQuorum(",
     by: "test/sim/cluster/missed-removals.test.ts",
     test: "a node that has a removed delete marker",
   },
