@@ -34,8 +34,10 @@ export async function isBasisIntact(
 ): Promise<boolean> {
   const others = set.otherPoolsOf(key);
   if (others.length === 0) return true;
+
   const written = acceptors.find(({ basis }) => basis !== UNKNOWN_BASIS);
   if (written === undefined) return false;
+
   const headers: XlHeader[] = [];
   for (const other of others) {
     const responses = await callDrives(other, (drive) => drive.fence(key, fence));
@@ -44,6 +46,7 @@ export async function isBasisIntact(
     if (held === undefined || states.some((state) => lastChange(state) > written.stamp)) return false;
     for (const header of held) headers.push(header);
   }
+
   return basisOf(headers) === (written.basis ?? 0);
 }
 

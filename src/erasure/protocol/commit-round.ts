@@ -34,7 +34,7 @@ export interface RoundRules {
    * Hung drives may be abandoned once this many drives have succeeded, or have responded with at least one refusal.
    * Absent: every drive is waited for until `enough` have succeeded.
    */
-  readonly floor?: number;
+  readonly fewest?: number;
   /** The commit removes a version, so a drive that does not have it counts as a success. */
   readonly removes: boolean;
   /** The remaining drives are waited for until they count as hung, not just for the grace period. */
@@ -70,7 +70,7 @@ export class CommitRound implements GraceWaiter, Watched {
   private isRefused = false;
   private isWatched = false;
   /** For each straggler: its count of completed commits at the last poll, and for how many ms that has not changed. */
-  private stalls: Map<number, { onResponded: number; ms: number }> | null = null;
+  private stalls: Map<number, { responses: number; ms: number }> | null = null;
   private isAbandoned = false;
   private isLeaving = false;
   private isOver = false;
@@ -88,6 +88,7 @@ export class CommitRound implements GraceWaiter, Watched {
     this.over = promise;
     this.resolve = resolve;
     this.reject = reject;
+
     this.left = place.size;
     for (let i = 0; i < place.size; i++) this.responses.push(null);
   }
@@ -95,6 +96,7 @@ export class CommitRound implements GraceWaiter, Watched {
   /** Sends COMMIT to the drive at a position. */
   send(drive: Drive, position: number, change: Change, terms: CommitTerms): void {
     if (drive.local?.commitNow(this.key, change, terms, new PendingResponse(this, position)) === true) return;
+
     drive.commit(this.key, change, terms).then(
       (response) => this.onResponse(position, response),
       (error: unknown) => this.broken(position, error),
@@ -119,15 +121,19 @@ export class CommitRound implements GraceWaiter, Watched {
   onResponded(position: number, response: RoundResponse): void {
     this.left--;
     if (this.isAbandoned) this.countGivenUp(position, -1);
+
     if (this.listener !== null) {
       this.listener.onResponded(position, response);
       return;
     }
+
     this.responses[position] = response;
     if (this.isOver) return;
+
     const vote = voteOf(response, this.rules.removes);
     if (isDone(vote)) this.done++;
     else if (vote === "refused") this.isRefused = true;
+
     if (this.left === 0) this.end();
     else if (this.done >= this.rules.enough) this.leave();
     else if (!this.isWatched && this.mayProceed) {
@@ -138,35 +144,42 @@ export class CommitRound implements GraceWaiter, Watched {
 
   /** Whether a precommit or a rollback could decide the write without the drives that have not responded. */
   private get mayProceed(): boolean {
-    const { floor = Number.POSITIVE_INFINITY } = this.rules;
-    return this.done >= floor || (this.isRefused && this.place.size - this.left >= floor);
+    const { fewest = Number.POSITIVE_INFINITY } = this.rules;
+    return this.done >= fewest || (this.isRefused && this.place.size - this.left >= fewest);
   }
 
   /** Polls the stragglers, and abandons them if all are hung. */
   late(): void {
     if (this.isOver || this.isLeaving) return;
+
     const stragglers = [...this.responses.keys()].filter((position) => this.responses[position] === null);
-    if (stragglers.map((position) => this.hangs(position)).includes(false)) {
+    // Not `every`: each straggler's poll must be recorded.
+    const hung = stragglers.filter((position) => this.pollHung(position));
+    if (hung.length < stragglers.length) {
       this.ticks = 0;
       this.place.lateness.stragglers.watch(this);
       return;
     }
+
     this.isAbandoned = true;
     for (const position of stragglers) this.countGivenUp(position, 1);
     this.end();
   }
 
   /**
-   * A node that is missing heartbeats is waited for: within two seconds it recovers, or is offline and its calls fail.
+   * Records the drive's progress since the last poll, and returns whether it hangs. A node that is missing heartbeats
+   * is waited for: within two seconds it recovers, or is offline and its calls fail.
    */
-  private hangs(position: number): boolean {
+  private pollHung(position: number): boolean {
     const { lateness, drives } = this.place;
-    const onResponded = lateness.responseCounts[position] as number;
-    this.stalls ??= new Map();
-    const before = this.stalls.get(position) ?? { onResponded, ms: 0 };
+    const responses = lateness.responseCounts[position] as number;
     const isUnresponsive = drives?.[position]?.isUnresponsive === true;
-    const ms = before.onResponded === onResponded && !isUnresponsive ? before.ms + STRAGGLER_POLL_MS : 0;
-    this.stalls.set(position, { onResponded, ms });
+
+    this.stalls ??= new Map();
+    const before = this.stalls.get(position) ?? { responses, ms: 0 };
+    const ms = before.responses === responses && !isUnresponsive ? before.ms + STRAGGLER_POLL_MS : 0;
+    this.stalls.set(position, { responses, ms });
+
     if (!isUnresponsive && this.place.isStalled?.(position) === true) return true;
     return ms >= WAIT_MS.spare || (ms >= 2 * STRAGGLER_POLL_MS && lateness.isHanging(position));
   }
@@ -188,6 +201,7 @@ export class CommitRound implements GraceWaiter, Watched {
   private leave(): void {
     if (this.isLeaving) return;
     this.isLeaving = true;
+
     const { lateness } = this.place;
     if (this.responses.every((response, i) => response !== null || lateness.isHanging(i))) this.end();
     else if (this.rules.waitsForAll === true) this.waitWhileResponsive(WAIT_MS.commit);
@@ -197,16 +211,19 @@ export class CommitRound implements GraceWaiter, Watched {
   /** Ends the round after `ms`, or as soon as only drives on nodes with missed heartbeats remain. */
   private waitWhileResponsive(ms: number): void {
     const { drives, clock } = this.place;
-    if (ms <= 0 || this.responses.every((response, i) => response !== null || drives?.[i]?.isUnresponsive === true))
-      this.end();
+    const isAwaited = (response: RoundResponse | null, position: number): boolean =>
+      response === null && drives?.[position]?.isUnresponsive !== true;
+
+    if (ms <= 0 || !this.responses.some(isAwaited)) this.end();
     else this.stopWaiting = clock.after(HEARTBEAT_POLL_MS, () => this.waitWhileResponsive(ms - HEARTBEAT_POLL_MS));
   }
 
   endGracePeriod(): void {
     if (this.isOver) return;
+
     const { lateness, clock } = this.place;
-    if (this.responses.some((response, i) => response === null && lateness.isBehind(i)))
-      this.stopWaiting = clock.after(WAIT_MS.commitBehind, () => this.end());
+    const isAnyBehind = this.responses.some((response, i) => response === null && lateness.isBehind(i));
+    if (isAnyBehind) this.stopWaiting = clock.after(WAIT_MS.commitBehind, () => this.end());
     else this.end();
   }
 
@@ -247,6 +264,7 @@ export abstract class LateResponses implements Unfinished {
 
   /** Called once for each late drive, with its response. */
   protected abstract onLateResponse(position: number, response: RoundResponse): void;
+
   /** Called when all late drives have responded and the work passed to `waitFor` has ended. */
   protected abstract over(): void;
 
@@ -266,6 +284,7 @@ export abstract class LateResponses implements Unfinished {
       this.late |= 1 << i;
       this.lateness.add(i, this.bytes);
     }
+
     this.background.hold(this);
     round.forwardLate(this);
   }
@@ -280,6 +299,7 @@ export abstract class LateResponses implements Unfinished {
     this.late &= ~(1 << position);
     this.onLateResponse(position, response);
     if (this.late !== 0) return;
+
     if (this.waiting.every(isFulfilled)) this.over();
     else this.background.track(this.waitForRest(), this.bucket);
     this.background.release(this);

@@ -1,6 +1,6 @@
 /**
- * Commits one change of a key on one set (docs/protocol.md §3). It sends COMMIT to all drives and returns when the
- * write quorum has accepted. Settling continues in the background, and a hint is recorded for each drive that missed
+ * Commits one change of a key on one set (docs/protocol.md §3.1). It sends COMMIT to all drives and returns when the
+ * fast quorum has accepted. Settling continues in the background, and a hint is recorded for each drive that missed
  * the change.
  *
  * If the quorum is not reached, the change is rolled back, or completed under a fence (write-outcome.ts). It is retried
@@ -39,7 +39,7 @@ import { addHintsForMissed, settle, settleInBackground, settleWithLate } from ".
 import { type CommitVote, evaluateCommit, mayHold, type RoundResponse, type Verdict, voteOf } from "./tally.ts";
 import { type Attempt, outcomeOf, prefersPrecommit, type WriteOutcome } from "./write-outcome.ts";
 
-const NONE: ReadonlySet<number> = new Set();
+const NO_POSITIONS: ReadonlySet<number> = new Set();
 const NO_STAMPS: readonly Stamp[] = [];
 
 /**
@@ -54,6 +54,7 @@ export class Superseded extends QuorumError {
     super(code, message, detail);
   }
 }
+
 /** Retries without backoff after a conflict. Later retries back off. */
 const SUPERSEDED_MAX = 50;
 
@@ -64,13 +65,18 @@ const SUPERSEDED_MAX = 50;
 export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, work: () => Promise<T>): Promise<T> {
   let lock: Disposable | null = null;
   let contention: Contention | null = null;
+
   try {
     for (let tries = 1; ; tries++) {
-      for (const { contended } of sets) if (contended?.wantsLock(name) === true) lock ??= await contended.lock(name);
+      for (const { contended } of sets) {
+        if (contended?.wantsLock(name) === true) lock ??= await contended.lock(name);
+      }
+
       try {
         return await work();
       } catch (error) {
         if (!(error instanceof Superseded)) throw error;
+
         // Writers to different pools invalidate each other's fences, and queue only if they request the same lock.
         if (sets.length > 1 && tries > 1) sets[0]?.contended?.note(name);
         if (tries < SUPERSEDED_MAX) continue;
@@ -90,18 +96,21 @@ export async function writeOnRead<T>(sets: readonly ErasureSet[], name: string, 
  */
 export async function commitChange(set: ErasureSet, plan: CommitPlan, background: BackgroundWork): Promise<Stamp> {
   const { key, reading } = plan;
-  let contention: Contention | null = null;
   let floor = later(reading?.highest ?? 0n, plan.above ?? 0n);
-  if (reading !== null && reading.merged.differing.length > 0) await demandLevel(set, reading, floor);
+  if (reading !== null && reading.merged.differing.length > 0) await requireLevel(set, reading, floor);
+
+  let contention: Contention | null = null;
   try {
     for (;;) {
       const stamp = set.resources.stamps.above(floor);
-      if (plan.elsewhere !== undefined) await demandUnchanged(plan.elsewhere, stamp, background);
+      if (plan.elsewhere !== undefined) await requireUnchanged(plan.elsewhere, stamp, background);
       const failed = await attempt(set, plan, { stamp, isFirst: contention === null, background });
       if (failed === null) return stamp;
+
       contention ??= new Contention(set, key);
       const writeOutcome = await finishOrRollBack(set, failed, contention, background);
       if (writeOutcome === "committed") return stamp;
+
       const step = await afterFailure(set, failed, { writeOutcome, contention, background });
       if (step !== "retry" || !(await contention.mayTryAgain())) throw errorFor(set, step, failed, writeOutcome);
       for (const refused of refusalsIn(failed)) floor = later(floor, refused.stamp);
@@ -110,6 +119,70 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
     contention?.leave();
   }
 }
+
+// ---- before an attempt: the key must still be as it was read
+
+/**
+ * A removal leaves only a promise on a drive that lacks the version. Such a drive could count for the removal and then
+ * for a write that depends on the version. So half of the drives must have the version and an equally high promise:
+ * they have either reported that removal or will refuse it. Otherwise the drives are fenced and the key must be reread.
+ */
+async function requireLevel(set: ErasureSet, { key, states, merged }: KeyReading, floor: Stamp): Promise<void> {
+  const fence = set.resources.stamps.above(floor);
+  const half = readQuorum(set.size);
+  const promises = states.map((state) => (state === undefined ? 0n : later(state.promised, state.stamp)));
+
+  const isBalanced = ({ copies }: MergedVersion): boolean => {
+    // A drive whose promise no stamp can exceed accepts no write.
+    const most = promises.filter((promised, i) => !copies.includes(i) && promised < fence).reduce(later, 0n);
+    return copies.filter((i) => (promises[i] as Stamp) >= most).length >= Math.min(half, copies.length);
+  };
+  if (merged.versions.every(isBalanced)) return;
+
+  const fenced = await callDrives<unknown>(set, (drive, i) =>
+    states[i] === undefined ? good(null) : drive.fence(key, fence),
+  );
+  set.trace("fence", key, fence, { found: "drives differ" });
+
+  const failures = fenced.flatMap((response, i) => (response.ok || states[i] === undefined ? [] : [response.error]));
+  const { explanation, detail } = reasonsOf(failures);
+  const error = new QuorumError("WriteQuorum", `the drives differ in ${nameOf(key)}${explanation}`, detail);
+
+  const hasPromised = (i: number): boolean => fenced[i]?.ok === true;
+  const mayLevel = merged.versions.every((one) => isBalanced(one) || one.copies.filter(hasPromised).length >= half);
+  throw mayLevel ? new Superseded(key, error) : error;
+}
+
+/** Fences the other pools at the stamp of the change. Throws Superseded if one of them is no longer as it was read. */
+async function requireUnchanged(
+  pools: readonly PoolReading[],
+  stamp: Stamp,
+  background: BackgroundWork,
+): Promise<void> {
+  for (const pool of pools) await requireUnmarked(pool, background);
+
+  const unchanged = await Promise.all(pools.map((pool) => keepUnchanged(pool, stamp, background)));
+  const changed = pools[unchanged.indexOf(false)];
+  if (changed === undefined) return;
+  throw new Superseded(changed.reading.key, new QuorumError("WriteQuorum", "the key was changed in another pool"));
+}
+
+/** While a pool has the key's mark, readers and writers ignore all others. Throws Superseded after removing it. */
+async function requireUnmarked(pool: PoolReading, background: BackgroundWork): Promise<void> {
+  const plan = unmarkPlan(pool);
+  if (plan === null) return;
+
+  try {
+    await commitChange(pool.set, plan, background);
+  } catch (error) {
+    // The caller's own change has not been sent, so its outcome is not in doubt.
+    if (!(error instanceof QuorumError) || error.code !== "OutcomeUnknown") throw error;
+  }
+
+  throw new Superseded(plan.key, new QuorumError("WriteQuorum", "the key keeps being marked in another pool"));
+}
+
+// ---- one attempt
 
 /** A round of COMMIT that missed its fast quorum. */
 interface FailedRound {
@@ -128,186 +201,57 @@ async function attempt(
   plan: CommitPlan,
   { stamp, isFirst, background }: { stamp: Stamp; isFirst: boolean; background: BackgroundWork },
 ): Promise<FailedRound | null> {
-  const { quorum, fastQuorum } = plan.quorums;
   const name = nameOf(plan.key);
   const known = set.unsettled.get(name);
-  const settles = committedStamps(plan.reading, known?.stamp);
-  const named = fastQuorum > quorum ? fastQuorum : 0;
-  const basis = plan.elsewhere === undefined ? (plan.basis ?? 0) : basisOf(headersIn(plan.elsewhere));
-  const terms: CommitTerms = { stamp, prior: null, settles, overDamage: false, fastQuorum: named, basis };
+  const terms = termsOf(plan, stamp, known);
   const proposal = { plan, changes: plan.changesAt(stamp), terms, sentMs: set.clock.elapsedMs() };
+
   const round = broadcast(set, proposal, known);
   const first = await round.over;
   const replacedDamaged = damagedNeeded(plan, first);
   const outcomes = replacedDamaged.size === 0 ? first : await sendOverDamage(set, proposal, replacedDamaged, first);
+
   const votes = votesOf(plan, outcomes);
-  const verdict = evaluateCommit(votes, fastQuorum);
-  if (verdict !== "committed")
-    return {
-      proposal,
-      outcomes: [...outcomes],
-      votes: votes.map((v) => (v === "late" ? "unknown" : v)),
-      verdict,
-      replacedDamaged,
-    };
-  const done = {
-    plan,
-    name,
-    stamp,
-    votes,
-    changes: proposal.changes,
-    isFirstTry: isFirst && replacedDamaged.size === 0,
-  };
+  const verdict = evaluateCommit(votes, plan.quorums.fastQuorum);
+  if (verdict !== "committed") {
+    const finalVotes = votes.map((vote) => (vote === "late" ? "unknown" : vote));
+    return { proposal, outcomes: [...outcomes], votes: finalVotes, verdict, replacedDamaged };
+  }
+
+  const isFirstTry = isFirst && replacedDamaged.size === 0;
+  const done = { plan, name, stamp, votes, changes: proposal.changes, isFirstTry };
   addHintsForMissed(set, done, replacedDamaged);
   if (votes.includes("late")) settleWithLate(set, done, { round, responses: outcomes }, background);
   else settle(set, done, background);
   return null;
 }
 
-/** Decides a write that missed its fast quorum, as far as the drives allow. A committed one is being settled. */
-async function finishOrRollBack(
-  set: ErasureSet,
-  { proposal, votes, verdict, replacedDamaged }: FailedRound,
-  contention: Contention,
-  background: BackgroundWork,
-): Promise<WriteOutcome> {
-  const { plan, changes } = proposal;
-  const { key } = plan;
-  const { stamp } = proposal.terms;
-  const isKept = prefersPrecommit(plan, votes, set.size - missedIn(votes).length);
-  if (verdict === "short" && !isKept && (await rollBack(set, key, stamp, votes))) return "gone";
-  const writeOutcome = await outcomeOf(set, proposal, votes, contention);
-  if (writeOutcome === "gone" || writeOutcome === "unknown") return writeOutcome;
-  addHintsForMissed(set, { plan, name: nameOf(key), stamp, votes, changes, isFirstTry: false }, replacedDamaged);
-  settleInBackground(set, { key, stamp, removed: removedIn(changes) }, background);
-  plan.missedBy?.(missedIn(votes), writeOutcome === "committed");
-  return "committed";
-}
-
-/** Clears what blocked an attempt, as far as a writer can, and returns the next step. */
-async function afterFailure(
-  set: ErasureSet,
-  failed: FailedRound,
-  {
-    writeOutcome,
-    contention,
-    background,
-  }: { writeOutcome: "gone" | "unknown"; contention: Contention; background: BackgroundWork },
-): Promise<NextStep> {
-  const { proposal, outcomes, votes } = failed;
-  const { key, reading, quorums, giveUpOn } = proposal.plan;
-  const reasons = new Set(refusalsIn(failed).map(({ reason }) => reason));
-  if (reasons.has("doubt") || reasons.has("prior")) set.contended?.note(nameOf(key));
-  if (writeOutcome === "gone" && reading === null) await contention.queue(); // other writes queue before rereading
-  const isCleared = reasons.has("doubt") && (await contention.clear(background));
-  const hasUnreadDrive = outcomes.every((o) => o?.ok === true) && hasSlowDrive(set, reading);
-  const isConflict = reasons.size > 0;
-  const mayGiveUp = writeOutcome === "gone" && (!isConflict || evaluateCommit(votes, quorums.quorum) === "committed");
-  const hasNewPlan = mayGiveUp && giveUpOn?.(missedIn(votes), isConflict || hasUnreadDrive) === true;
-  const step = nextStep({ writeOutcome, reasons, isCleared, hasUnreadDrive, hasNewPlan });
-  set.trace("write refused", key, proposal.terms.stamp, {
-    votes: votes.join(),
-    reasons: [...reasons].join(),
-    writeOutcome,
-    step,
-  });
-  return step;
-}
-
-function refusalsIn({ outcomes }: FailedRound): readonly Extract<CommitResponse, { accepted: false }>[] {
-  return outcomes.flatMap((o) => (o?.ok === true && o.value?.accepted === false ? [o.value] : []));
-}
-
-function missedIn(votes: readonly CommitVote[]): readonly number[] {
-  return [...votes.keys()].filter((position) => votes[position] !== "accepted");
-}
-
-function errorFor(
-  set: ErasureSet,
-  step: NextStep,
-  { proposal, outcomes, votes }: FailedRound,
-  writeOutcome: WriteOutcome,
-): QuorumError {
-  const { key } = proposal.plan;
-  const error = failureOf(proposal.plan, outcomes, votes, writeOutcome);
-  if (step === "reread") return new Superseded(key, error);
-  if (step === "unknown") set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
-  return error;
+/** The terms that all drives get. `termsFor` adds the condition of each. */
+function termsOf(plan: CommitPlan, stamp: Stamp, known: Unsettled | undefined): CommitTerms {
+  const { quorum, fastQuorum } = plan.quorums;
+  return {
+    stamp,
+    prior: null,
+    settles: committedStamps(plan.reading, known?.stamp),
+    overDamage: false,
+    fastQuorum: fastQuorum > quorum ? fastQuorum : 0,
+    basis: plan.elsewhere === undefined ? (plan.basis ?? 0) : basisOf(headersIn(plan.elsewhere)),
+  };
 }
 
 /**
- * A removal leaves only a promise on a drive that lacks the version. Such a drive could count for the removal and then
- * for a write that depends on the version. So half of the drives must have the version and an equally high promise:
- * they have either reported that removal or will refuse it. Otherwise the drives are fenced and the key must be reread.
+ * Stamps that are known to be committed: `known`, and those that the read showed to be. A drive may still hold them in
+ * doubt.
  */
-async function demandLevel(set: ErasureSet, { key, states, merged }: KeyReading, floor: Stamp): Promise<void> {
-  const fence = set.resources.stamps.above(floor);
-  const half = readQuorum(set.size);
-  const promises = states.map((state) => (state === undefined ? 0n : later(state.promised, state.stamp)));
-  const isBalanced = ({ copies }: MergedVersion): boolean => {
-    // A drive whose promise no stamp can exceed accepts no write.
-    const most = promises.filter((promised, i) => !copies.includes(i) && promised < fence).reduce(later, 0n);
-    return copies.filter((i) => (promises[i] as Stamp) >= most).length >= Math.min(half, copies.length);
-  };
-  if (merged.versions.every(isBalanced)) return;
-  const fenced = await callDrives<unknown>(set, (drive, i) =>
-    states[i] === undefined ? good(null) : drive.fence(key, fence),
-  );
-  set.trace("fence", key, fence, { found: "drives differ" });
-  const failures = fenced.flatMap((response, i) => (response.ok || states[i] === undefined ? [] : [response.error]));
-  const { explanation, detail } = reasonsOf(failures);
-  const error = new QuorumError("WriteQuorum", `the drives differ in ${nameOf(key)}${explanation}`, detail);
-  const hasPromised = (i: number): boolean => fenced[i]?.ok === true;
-  const mayLevel = merged.versions.every((one) => isBalanced(one) || one.copies.filter(hasPromised).length >= half);
-  throw mayLevel ? new Superseded(key, error) : error;
-}
+function committedStamps(reading: KeyReading | null, known: Stamp | undefined): readonly Stamp[] {
+  if (reading === null && known === undefined) return NO_STAMPS;
+  const stamps = known === undefined ? [] : [known];
+  if (reading === null) return stamps;
 
-/** While a pool has the key's mark, readers and writers ignore all others. Throws Superseded after removing it. */
-async function demandUnmarked(pool: PoolReading, background: BackgroundWork): Promise<void> {
-  const plan = unmarkPlan(pool);
-  if (plan === null) return;
-  try {
-    await commitChange(pool.set, plan, background);
-  } catch (error) {
-    // The caller's own change has not been sent, so its outcome is not in doubt.
-    if (!(error instanceof QuorumError) || error.code !== "OutcomeUnknown") throw error;
+  for (const state of reading.states) {
+    if (state !== undefined && state.prev !== null && !reading.rolledBack.has(state.stamp)) stamps.push(state.stamp);
   }
-  throw new Superseded(plan.key, new QuorumError("WriteQuorum", "the key keeps being marked in another pool"));
-}
-
-async function demandUnchanged(pools: readonly PoolReading[], stamp: Stamp, background: BackgroundWork): Promise<void> {
-  for (const pool of pools) await demandUnmarked(pool, background);
-  const unchanged = await Promise.all(pools.map((pool) => keepUnchanged(pool, stamp, background)));
-  const changed = pools[unchanged.indexOf(false)];
-  if (changed === undefined) return;
-  throw new Superseded(changed.reading.key, new QuorumError("WriteQuorum", "the key was changed in another pool"));
-}
-
-function failureOf(
-  plan: CommitPlan,
-  outcomes: readonly (RoundResponse | null)[],
-  votes: readonly CommitVote[],
-  writeOutcome: WriteOutcome,
-): QuorumError {
-  const reasons = reasonsOf(outcomes.flatMap((o) => (o === null || o.ok ? [] : [o.error])));
-  const accepted = votes.filter((v) => v === "accepted").length;
-  const full = outcomes.some((o) => o?.ok === false && o.error.code === "NoSpace");
-  const needed = plan.quorums.fastQuorum;
-  const refusals = outcomes.flatMap((o) => (o?.ok === true && o.value?.accepted === false ? [o.value.reason] : []));
-  const blocked = refusals.includes("doubt") ? "; an earlier write of the key is in doubt" : "";
-  const explanation = `${accepted} of ${needed} needed drives accepted the write${reasons.explanation}${blocked}`;
-  const detail = {
-    accepted,
-    needed,
-    ...reasons.detail,
-    refused: votes.filter((v) => v === "refused").length,
-    isDamaged: outcomes.some(isDamaged),
-    lacksVersion: !isRemoval(plan) && refusals.includes("missing"),
-    lacksBucket: outcomes.some((outcome) => hasFailedWith("NotFound", outcome)),
-  };
-  if (writeOutcome === "unknown")
-    return new QuorumError("OutcomeUnknown", `${explanation}; the outcome is unknown`, detail);
-  return new QuorumError(full ? "StorageFull" : "WriteQuorum", explanation, detail);
+  return stamps;
 }
 
 /** Sends COMMIT to every drive, conditional on the drive still having the state that was read. */
@@ -315,10 +259,11 @@ function broadcast(set: ErasureSet, proposal: Attempt, known: Unsettled | undefi
   const { plan } = proposal;
   const round = new CommitRound(set, plan.key, {
     enough: plan.quorums.awaited,
-    floor: plan.quorums.floor,
+    fewest: plan.quorums.fewest,
     removes: isRemoval(plan),
     waitsForAll: plan.wantsAll === true,
   });
+
   for (let i = 0; i < set.size; i++) send(round, set, proposal, i, known);
   return round;
 }
@@ -327,6 +272,7 @@ function send(round: CommitRound, set: ErasureSet, proposal: Attempt, position: 
   const drive = set.drives[position] ?? null;
   const change = proposal.changes[position] ?? null;
   const terms = termsFor(set, proposal, position, known);
+
   if (drive === null) round.onResponded(position, bad(set.noDrive(position)));
   else if (change === null || terms === null) round.onResponded(position, NOT_SENT);
   else if (set.lateness.isFull(position)) round.onResponded(position, bad(tooLate(drive)));
@@ -340,29 +286,40 @@ function send(round: CommitRound, set: ErasureSet, proposal: Attempt, position: 
 function termsFor(set: ErasureSet, { plan, terms }: Attempt, position: number, known?: Unsettled): CommitTerms | null {
   const { reading } = plan;
   if (reading === null) return terms;
+
   const state = reading.states[position];
   // Only this differs on a single node: nobody else has written since, so a slow drive need not miss the change and be
   // healed (ADR 0076).
   if (!set.isShared && known?.isLate(position) === true) return { ...terms, prior: known.stamp };
   if (state === undefined) return set.isShared ? null : terms;
+
   // An operation that can never commit is replaced together with the state before it.
   const prior = state.prev !== null && reading.rolledBack.has(state.stamp) ? state.prev.stamp : state.stamp;
   return { ...terms, prior, promised: reading.isGuess === true ? null : state.promised };
 }
 
-/** True if a drive was left out only because it responded to the read too late. */
-function hasSlowDrive(set: ErasureSet, reading: KeyReading | null): boolean {
-  const isSlow = (drive: Drive | null, i: number): boolean =>
-    drive?.state === "ok" &&
-    drive.isUnresponsive !== true &&
-    !set.rebuilding.has(i) &&
-    reading?.states[i] === undefined;
-  return reading !== null && set.drives.some(isSlow);
-}
-
 /** The error for a drive whose late writes have reached its memory limit. */
 function tooLate({ endpoint }: Drive): DriveError {
   return new DriveError("Faulty", `${endpoint} has too large a backlog of unfinished writes`, { endpoint });
+}
+
+function votesOf(plan: CommitPlan, outcomes: readonly (RoundResponse | null)[]): readonly CommitVote[] {
+  const votes: CommitVote[] = [];
+  for (const outcome of outcomes) votes.push(outcome === null ? "late" : voteOf(outcome, isRemoval(plan)));
+  return votes;
+}
+
+/**
+ * The drives that must overwrite their xl.meta for the write to succeed. A drive that cannot read its xl.meta of the
+ * key refuses a put, because the read error may be transient and the put would make the loss permanent. It is overruled
+ * only if the write would otherwise fail (ADR 0018).
+ */
+function damagedNeeded(plan: CommitPlan, responses: readonly (RoundResponse | null)[]): ReadonlySet<number> {
+  if (!responses.some(isDamaged)) return NO_POSITIONS;
+
+  const damaged = new Set([...responses.keys()].filter((i) => isDamaged(responses[i])));
+  const isNeeded = evaluateCommit(votesOf(plan, responses), plan.quorums.quorum) !== "committed";
+  return isNeeded ? damaged : NO_POSITIONS;
 }
 
 /**
@@ -378,48 +335,45 @@ function sendOverDamage(
   const { plan } = proposal;
   const again = { ...proposal, terms: { ...proposal.terms, overDamage: true } };
   const round = new CommitRound(set, plan.key, { enough: set.size, removes: isRemoval(plan) });
-  for (const [i, response] of first.entries())
-    if (replacedDamaged.has(i)) send(round, set, again, i);
-    else round.onResponded(i, response ?? NOT_SENT);
-  return round.over;
-}
 
-/**
- * The drives that must overwrite their xl.meta for the write to succeed. A drive that cannot read its xl.meta of the
- * key refuses a put, because the read error may be transient and the put would make the loss permanent. It is overruled
- * only if the write would otherwise fail (ADR 0018).
- */
-function damagedNeeded(plan: CommitPlan, responses: readonly (RoundResponse | null)[]): ReadonlySet<number> {
-  if (!responses.some(isDamaged)) return NONE;
-  const damaged = new Set([...responses.keys()].filter((i) => isDamaged(responses[i])));
-  const isNeeded = evaluateCommit(votesOf(plan, responses), plan.quorums.quorum) !== "committed";
-  return isNeeded ? damaged : NONE;
+  for (const [position, response] of first.entries()) {
+    if (replacedDamaged.has(position)) send(round, set, again, position);
+    else round.onResponded(position, response ?? NOT_SENT);
+  }
+  return round.over;
 }
 
 function hasFailedWith(code: DriveErrorCode, outcome: RoundResponse | null | undefined): boolean {
   return outcome?.ok === false && outcome.error.code === code;
 }
+
 function isDamaged(outcome: RoundResponse | null | undefined): boolean {
   return hasFailedWith("Corrupt", outcome);
 }
 
-function votesOf(plan: CommitPlan, outcomes: readonly (RoundResponse | null)[]): readonly CommitVote[] {
-  const votes: CommitVote[] = [];
-  for (const outcome of outcomes) votes.push(outcome === null ? "late" : voteOf(outcome, isRemoval(plan)));
-  return votes;
-}
+// ---- after an attempt that missed its fast quorum
 
-/**
- * Stamps that are known to be committed: `known`, and those that the read showed to be. A drive may still hold them in
- * doubt.
- */
-function committedStamps(reading: KeyReading | null, known: Stamp | undefined): readonly Stamp[] {
-  if (reading === null && known === undefined) return NO_STAMPS;
-  const stamps = known === undefined ? [] : [known];
-  if (reading === null) return stamps;
-  for (const state of reading.states)
-    if (state !== undefined && state.prev !== null && !reading.rolledBack.has(state.stamp)) stamps.push(state.stamp);
-  return stamps;
+/** Decides a write that missed its fast quorum, as far as the drives allow. A committed one is being settled. */
+async function finishOrRollBack(
+  set: ErasureSet,
+  { proposal, votes, verdict, replacedDamaged }: FailedRound,
+  contention: Contention,
+  background: BackgroundWork,
+): Promise<WriteOutcome> {
+  const { plan, changes } = proposal;
+  const { key } = plan;
+  const { stamp } = proposal.terms;
+
+  const isKept = prefersPrecommit(plan, votes, set.size - missedIn(votes).length);
+  if (verdict === "short" && !isKept && (await rollBack(set, key, stamp, votes))) return "gone";
+
+  const writeOutcome = await outcomeOf(set, proposal, votes, contention);
+  if (writeOutcome === "gone" || writeOutcome === "unknown") return writeOutcome;
+
+  addHintsForMissed(set, { plan, name: nameOf(key), stamp, votes, changes, isFirstTry: false }, replacedDamaged);
+  settleInBackground(set, { key, stamp, removed: removedIn(changes) }, background);
+  plan.missedBy?.(missedIn(votes), writeOutcome === "committed");
+  return "committed";
 }
 
 /**
@@ -436,5 +390,95 @@ async function rollBack(
   const gone = await callDrives(set, (drive, i) =>
     mayHold(votes[i]) ? drive.rollBack(key, stamp, stamp) : good(true),
   );
-  return gone.every((o, i) => votes[i] === "untouched" || (o.ok && o.value));
+  return gone.every((outcome, i) => votes[i] === "untouched" || (outcome.ok && outcome.value));
+}
+
+interface Aftermath {
+  readonly writeOutcome: "gone" | "unknown";
+  readonly contention: Contention;
+  readonly background: BackgroundWork;
+}
+
+/** Clears what blocked an attempt, as far as a writer can, and returns the next step. */
+async function afterFailure(
+  set: ErasureSet,
+  failed: FailedRound,
+  { writeOutcome, contention, background }: Aftermath,
+): Promise<NextStep> {
+  const { proposal, outcomes, votes } = failed;
+  const { key, reading, quorums, giveUpOn } = proposal.plan;
+
+  const reasons = new Set(refusalsIn(failed).map(({ reason }) => reason));
+  if (reasons.has("doubt") || reasons.has("prior")) set.contended?.note(nameOf(key));
+  if (writeOutcome === "gone" && reading === null) await contention.queue(); // other writes queue before rereading
+  const isCleared = reasons.has("doubt") && (await contention.clear(background));
+
+  const hasUnreadDrive = outcomes.every((outcome) => outcome?.ok === true) && hasSlowDrive(set, reading);
+  const isConflict = reasons.size > 0;
+  const mayGiveUp = writeOutcome === "gone" && (!isConflict || evaluateCommit(votes, quorums.quorum) === "committed");
+  const hasNewPlan = mayGiveUp && giveUpOn?.(missedIn(votes), isConflict || hasUnreadDrive) === true;
+  const step = nextStep({ writeOutcome, reasons, isCleared, hasUnreadDrive, hasNewPlan });
+
+  set.trace("write refused", key, proposal.terms.stamp, {
+    votes: votes.join(),
+    reasons: [...reasons].join(),
+    writeOutcome,
+    step,
+  });
+  return step;
+}
+
+/** True if a drive was left out only because it responded to the read too late. */
+function hasSlowDrive(set: ErasureSet, reading: KeyReading | null): boolean {
+  const isSlow = (drive: Drive | null, i: number): boolean =>
+    drive?.state === "ok" &&
+    drive.isUnresponsive !== true &&
+    !set.rebuilding.has(i) &&
+    reading?.states[i] === undefined;
+  return reading !== null && set.drives.some(isSlow);
+}
+
+function refusalsIn({ outcomes }: FailedRound): readonly Extract<CommitResponse, { accepted: false }>[] {
+  return outcomes.flatMap((outcome) => (outcome?.ok && outcome.value?.accepted === false ? [outcome.value] : []));
+}
+
+function missedIn(votes: readonly CommitVote[]): readonly number[] {
+  return [...votes.keys()].filter((position) => votes[position] !== "accepted");
+}
+
+function errorFor(set: ErasureSet, step: NextStep, failed: FailedRound, writeOutcome: WriteOutcome): QuorumError {
+  const { key } = failed.proposal.plan;
+  const error = failureOf(failed, writeOutcome);
+
+  if (step === "reread") return new Superseded(key, error);
+  if (step === "unknown") set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
+  return error;
+}
+
+function failureOf(failed: FailedRound, writeOutcome: WriteOutcome): QuorumError {
+  const { proposal, outcomes, votes } = failed;
+  const { plan } = proposal;
+  const reasons = reasonsOf(outcomes.flatMap((outcome) => (outcome === null || outcome.ok ? [] : [outcome.error])));
+  const refusals = refusalsIn(failed).map(({ reason }) => reason);
+
+  const accepted = votes.filter((vote) => vote === "accepted").length;
+  const needed = plan.quorums.fastQuorum;
+  const blocked = refusals.includes("doubt") ? "; an earlier write of the key is in doubt" : "";
+  const explanation = `${accepted} of ${needed} needed drives accepted the write${reasons.explanation}${blocked}`;
+
+  const detail = {
+    accepted,
+    needed,
+    ...reasons.detail,
+    refused: votes.filter((vote) => vote === "refused").length,
+    isDamaged: outcomes.some(isDamaged),
+    lacksVersion: !isRemoval(plan) && refusals.includes("missing"),
+    lacksBucket: outcomes.some((outcome) => hasFailedWith("NotFound", outcome)),
+  };
+
+  if (writeOutcome === "unknown") {
+    return new QuorumError("OutcomeUnknown", `${explanation}; the outcome is unknown`, detail);
+  }
+  const isFull = outcomes.some((outcome) => hasFailedWith("NoSpace", outcome));
+  return new QuorumError(isFull ? "StorageFull" : "WriteQuorum", explanation, detail);
 }

@@ -41,6 +41,7 @@ export class Contention {
     const name = nameOf(this.key);
     if (contended?.wantsLock(name) === true) this.lock = await contended.lock(name);
   }
+
   leave(): void {
     this.lock?.[Symbol.dispose]();
   }
@@ -49,6 +50,7 @@ export class Contention {
   async mayTryAgain(): Promise<boolean> {
     this.tries++;
     if (this.isOver) return false;
+
     await this.pause(BACK_OFF_MS_MAX);
     return true;
   }
@@ -71,26 +73,33 @@ export class Contention {
     let seen: Stamp = 0n;
     let seenMs = 0;
     let failures = 0;
+
     for (;;) {
       const states = await callDrives(this.set, (drive) => drive.read(this.key));
       const newest = newestDoubt(states);
       if (newest === null) return true;
+
       if (newest !== seen) {
         seen = newest;
         seenMs = clock.elapsedMs();
       }
+
       if (stamps.isForeign(newest) && clock.elapsedMs() - seenMs <= TIMEOUT_MS * (1 + this.tries)) {
         if (this.isOver) return false;
         await this.pause();
         continue;
       }
+
       if (await decideDoubt(this.set, this.key, background)) return true;
+
       // If no drive has failed, only another node's fence or a slow drive can block resolution. With a majority online
       // that is still the likely cause, so a few retries are made.
       const online = states.filter((state) => state.ok || isSkipped(state)).length;
-      const shouldGiveUp =
-        online < this.set.size && (online < deleteQuorum(this.set.size) || ++failures > DEGRADED_TRIES);
-      if (shouldGiveUp || !(await this.mayTryAgain())) return false;
+      if (online < this.set.size) {
+        failures++;
+        if (online < deleteQuorum(this.set.size) || failures > DEGRADED_TRIES) return false;
+      }
+      if (!(await this.mayTryAgain())) return false;
     }
   }
 }
@@ -98,7 +107,8 @@ export class Contention {
 /** The stamp of the newest operation in doubt on any drive; null = there is none. */
 function newestDoubt(states: readonly DriveOutcome<KeyState>[]): Stamp | null {
   let newest: Stamp | null = null;
-  for (const state of states)
+  for (const state of states) {
     if (state.ok && state.value.prev !== null && state.value.stamp > (newest ?? 0n)) newest = state.value.stamp;
+  }
   return newest;
 }

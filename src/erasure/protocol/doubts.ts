@@ -74,6 +74,8 @@ function versionsOf(meta: Uint8Array | null): readonly XlVersion[] {
   return versionsIn(meta)?.versions ?? [];
 }
 
+// ---- what the state of one drive proves
+
 /**
  * What a drive's state proves about an operation. "settled": the drive accepted it and knows that it is committed.
  * "taken": the drive accepted it. "absent": the operation is a removal, and the drive lacks the version and has
@@ -86,15 +88,19 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
   const { stamp } = doubt;
   if (state.stamp === stamp) return state.prev === null ? "settled" : "taken";
   if (state.prev?.stamp === stamp) return "settled"; // a drive accepts nothing on top of an in-doubt operation
+
   const { put, removed } = changeOf(doubt);
   // Another in-doubt operation may be rolled back, so its changes are no evidence for this one.
   const own = versionsOf(settledOf(state));
-  if (put.length > 0 && put.every((version) => own.some((held) => isOrFollows(held, version, stamp)))) return "settled";
+  const isOutlived = (version: XlVersion): boolean => own.some((held) => isOrFollows(held, version, stamp));
+  if (put.length > 0 && put.every(isOutlived)) return "settled";
+
   // Of a patch of several versions, some may have been removed since. One that still has the patch's stamp proves the
   // whole patch. One that was changed later does not: that change may be the reason why the patch was refused.
   const isPatched = (version: XlVersion): boolean =>
     changedAt(version) === stamp && own.some((held) => isSameCopy(held.header, version.header));
   if (put.length > 1 && put.some(isPatched)) return "settled";
+
   const ids = new Set(removed);
   if (hasVersion(settledOf(state), ids) || hasVersion(state.meta, ids)) return "not";
   if (state.isIncomplete === true) return "inconclusive";
@@ -109,6 +115,7 @@ export function evidenceOf(state: KeyState, doubt: KeyState): Evidence {
 export function hasRival(state: KeyState, doubt: KeyState): boolean {
   const { removed } = changeOf(doubt);
   if (state.prev === null || removed.length === 0 || hasVersion(settledOf(state), new Set(removed))) return false;
+
   return changeOf(state).put.length > 0;
 }
 
@@ -123,12 +130,17 @@ export function hasVersion(meta: Uint8Array | null, versionIds: ReadonlySet<stri
  */
 export function mayRollForward(state: KeyState, { prev }: KeyState): boolean {
   if (prev === null) return false;
-  const [own, before] = [state.meta, prev.meta].map((meta) =>
-    versionsOf(meta)
-      .map(({ header }) => `${versionName(header)} ${header.signature}`)
-      .join(),
-  );
-  return (own !== "" && own === before) || lastChange(state) <= lastChange(prev);
+
+  const own = describe(state.meta);
+  const isAlike = own !== "" && own === describe(prev.meta);
+  return isAlike || lastChange(state) <= lastChange(prev);
+}
+
+/** Equal for files with the same versions and the same metadata; "" = there are no versions. */
+function describe(meta: Uint8Array | null): string {
+  return versionsOf(meta)
+    .map(({ header }) => `${versionName(header)} ${header.signature}`)
+    .join();
 }
 
 /**
@@ -165,11 +177,14 @@ function isSameCopy(one: XlHeader, other: XlHeader): boolean {
  * after the operation `stamp`. A version may be given a time that is older than the one that it replaces.
  */
 function isOrFollows(held: XlVersion, version: XlVersion, stamp: Stamp): boolean {
-  const [own, sought] = [held.header, version.header];
+  const own = held.header;
+  const sought = version.header;
   if (own.versionId !== sought.versionId) return false;
   if (own.writeStamp !== sought.writeStamp) return own.writeStamp > stamp;
   return own.signature === sought.signature || changedAt(held) > changedAt(version);
 }
+
+// ---- the reader's verdict
 
 export type DoubtVerdict =
   | { readonly kind: "clear"; readonly rollBack: ReadonlySet<Stamp> }
@@ -188,10 +203,12 @@ export function evaluateDoubts(
   states: readonly (KeyState | undefined)[],
   quorumOf: (state: KeyState) => number,
 ): DoubtVerdict {
-  let known = states.filter((s) => s !== undefined);
-  const doubtful = new Map(known.filter((s) => s.prev !== null).map((s) => [s.stamp, s]));
+  let known = states.filter((state) => state !== undefined);
+  const doubts = new Map(known.filter(({ prev }) => prev !== null).map((state) => [state.stamp, state]));
+  const newestFirst = [...doubts].sort(([a], [b]) => (a > b ? -1 : 1));
+
   const rollBack = new Set<Stamp>();
-  for (const [stamp, doubt] of [...doubtful].sort(([a], [b]) => (a > b ? -1 : 1))) {
+  for (const [stamp, doubt] of newestFirst) {
     const evidence = known.map((state) => evidenceOf(state, doubt));
     const tally = tallyOf({
       drives: states.length,
@@ -200,11 +217,19 @@ export function evaluateDoubts(
       absent: 0,
       without: evidence.filter((found) => found === "not").length,
     });
+
     const verdict = evidence.includes("settled") ? "committed" : evaluateTally(tally);
     if (verdict === "committed") continue;
     if (verdict === "open") return { kind: "unknown", stamp };
+
     rollBack.add(stamp);
-    known = known.map((s) => (s.stamp === stamp && s.prev !== null ? { ...s, ...s.prev, prev: null } : s));
+    known = known.map((state) => rolledBack(state, stamp));
   }
+
   return { kind: "clear", rollBack };
+}
+
+/** The state that the drive would have after a rollback of the operation. */
+function rolledBack(state: KeyState, stamp: Stamp): KeyState {
+  return state.stamp === stamp && state.prev !== null ? { ...state, ...state.prev, prev: null } : state;
 }

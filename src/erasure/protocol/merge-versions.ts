@@ -17,6 +17,7 @@ export interface View {
   readonly isIntact?: boolean;
   readonly meta: XlMeta | null;
 }
+
 interface Vote {
   readonly version: XlVersion;
   readonly drive: number;
@@ -44,6 +45,7 @@ export interface MergedVersion {
   /** Drives that hold the data of this version, including those that missed a change of its metadata. */
   readonly copies: readonly number[];
 }
+
 export interface Merged {
   /** Newest first, free versions included. */
   readonly versions: readonly MergedVersion[];
@@ -78,6 +80,7 @@ export function mergeVersions(
     ({ header }) => versionName(header),
   );
   const unresponsive = drives - views.length;
+
   const accepted = new Map<string, MergedVersion>();
   const undecided: XlHeader[] = [];
   const dropped: XlHeader[] = [];
@@ -86,19 +89,23 @@ export function mergeVersions(
     const { header, holders } = lastChanged(votes);
     const needed = versionQuorum(header, drives, defaultData);
     const isShort = had < Math.min(needed, readQuorum(drives));
-    if (
+    const isUnproven =
       votes.every((vote) => vote.isBehind) ||
-      (isShort && !isLeftByLoss(votes, views, { needed, replaced, drives, had }))
-    ) {
+      (isShort && !isLeftByLoss(votes, views, { needed, replaced, drives, had }));
+
+    if (isUnproven) {
       dropped.push(header);
       const inconclusive = unresponsive + views.filter((view) => mayHaveLost(view) && !holds(votes, view.drive)).length;
       if (had + inconclusive >= ackQuorum(header, drives, defaultData)) undecided.push(header);
       continue;
     }
+
     const other = accepted.get(header.versionId);
-    if (other === undefined || other.header.writeStamp < header.writeStamp)
+    if (other === undefined || other.header.writeStamp < header.writeStamp) {
       accepted.set(header.versionId, { header, holders, copies: votes.map((vote) => vote.drive) });
+    }
   }
+
   const versions = [...accepted.values()].sort((a, b) => compareHeaders(a.header, b.header));
   const differing = views.filter((view) => !holdsExactly(view, versions)).map((view) => view.drive);
   const hasRemnants =
@@ -113,7 +120,8 @@ function votesByName(views: readonly View[]): ReadonlyMap<string, readonly Vote[
   const groups = new Map<string, Vote[]>();
   // Most versions are equal on all drives, and making their names is most of the cost of a key with many versions.
   const byTime = new Map<bigint, { readonly header: XlHeader; readonly group: Vote[] }>();
-  for (const { meta, drive, isBehind = false } of views)
+
+  for (const { meta, drive, isBehind = false } of views) {
     for (const version of meta?.versions ?? []) {
       const { header } = version;
       let known = byTime.get(header.modTime);
@@ -125,6 +133,8 @@ function votesByName(views: readonly View[]): ReadonlyMap<string, readonly Vote[
       }
       known.group.push({ version, drive, isBehind });
     }
+  }
+
   return groups;
 }
 
@@ -141,6 +151,7 @@ function isLeftByLoss(
 ): boolean {
   const [{ version }] = votes as readonly [Vote];
   if (views.length + replaced < drives || had + replaced <= needed || !hasShards(version)) return false;
+
   return views.every(
     ({ drive, stamp, isBehind }) => holds(votes, drive) || isBehind === true || stamp < version.header.writeStamp,
   );
@@ -173,19 +184,22 @@ interface MetaVariant {
  */
 function lastChanged(votes: readonly Vote[]): Pick<MetaVariant, "header" | "holders"> {
   const [first] = votes as readonly [Vote];
-  if (votes.every(({ version }) => version.header.signature === first.version.header.signature))
+  if (votes.every(({ version }) => version.header.signature === first.version.header.signature)) {
     return { header: first.version.header, holders: votes.map(({ drive }) => drive) };
+  }
+
   const bySignature = new Map<number, MetaVariant>();
   for (const { version, drive, isBehind } of votes) {
     const { header } = version;
     const entry = bySignature.get(header.signature);
-    if (entry === undefined)
+    if (entry === undefined) {
       bySignature.set(header.signature, { header, holders: [drive], changedNs: changedAt(version), isBehind });
-    else {
+    } else {
       entry.holders.push(drive);
       entry.isBehind &&= isBehind;
     }
   }
+
   return [...bySignature.values()].reduce((best, one) => (outranks(one, best) ? one : best));
 }
 

@@ -47,11 +47,13 @@ export async function keepUnchanged(pool: PoolReading, stamp: Stamp, background:
   const { key } = reading;
   const { unchanged, errors, hasChanged } = await fence(pool, stamp);
   if (isGuarded(pool, unchanged)) return true;
+
   if (!hasChanged && (errors.size > 0 || !hasUnread(pool))) {
     const { explanation, detail } = reasonsOf([...errors]);
     const where = `too few drives of pool ${set.poolIndex + 1} can confirm the state of ${nameOf(key)}`;
     throw new QuorumError("WriteQuorum", `${where}${explanation}`, detail);
   }
+
   await new Contention(set, key).clear(background); // if that fails, the next read reports why
   await set.clock.sleep(set.resources.rng.next() * PAUSE_MS);
   return false;
@@ -75,15 +77,18 @@ function fence(pool: PoolReading, stamp: Stamp): Promise<Fenced> {
   const { set, reading } = pool;
   const fenced: Fenced = { unchanged: new Set(), errors: new Set(), hasChanged: false };
   const pending = new Set(set.present().filter((position) => reading.states[position] !== undefined));
+
   return new Promise((resolve, reject) => {
     const take = (position: number, response: DriveOutcome<FenceResponse>): void => {
       pending.delete(position);
       if (!response.ok) fenced.errors.add(response.error);
       else if (isUnchanged(reading, position, response.value, stamp)) fenced.unchanged.add(position);
       else fenced.hasChanged = true;
+
       const isLost = fenced.hasChanged && !isGuarded(pool, fenced.unchanged.union(pending));
       if (pending.size === 0 || isLost || isGuarded(pool, fenced.unchanged)) resolve(fenced);
     };
+
     if (pending.size === 0) resolve(fenced);
     for (const position of pending) {
       const response = (set.drives[position] as Drive).fence(reading.key, stamp);
@@ -102,6 +107,7 @@ function isUnchanged(
   const before = states[position];
   if (before === undefined || !promised || state.promised !== stamp) return false;
   if (state.stamp !== before.stamp || rolledBack.has(state.stamp)) return false;
+
   // Drives forget the stamps of patches and removals, so an equal stamp does not prove an equal file.
   return state.meta === null || before.meta === null
     ? state.meta === before.meta

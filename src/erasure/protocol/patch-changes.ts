@@ -22,6 +22,7 @@ export function patchChanges(
     const own = copies.includes(position) && !holders.includes(position) ? metas[position]?.find(versionId) : undefined;
     return own === undefined || counted === undefined ? null : patchBetween(own, counted);
   });
+
   return (stamp) => {
     const patch: PatchChange = {
       kind: "patch",
@@ -44,11 +45,14 @@ function joined(first: PatchChange, second: PatchChange): PatchChange {
 
 /** The patch that turns one copy's metadata into another's. Null: the version has the legacy format. */
 export function patchBetween(own: XlVersion, other: XlVersion): PatchChange | null {
-  const [from, to] = [decodeVersion(own.body), decodeVersion(other.body)];
+  const from = decodeVersion(own.body);
+  const to = decodeVersion(other.body);
   if (from.type === 3 || to.type === 3) return null;
+
   const usr = (one: AnyVersion): ReadonlyMap<string, string> => (one.type === 1 ? one.metaUsr : new Map());
   const metaSys = differences(from.metaSys, to.metaSys);
   metaSys.delete(INLINE_DATA_KEY); // it holds this drive's shard number
+
   const { versionId, writeStamp } = other.header;
   return { kind: "patch", versionId, writeStamp, metaUsr: differences(usr(from), usr(to)), metaSys };
 }

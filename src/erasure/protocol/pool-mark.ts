@@ -25,10 +25,9 @@ export function markEntry(era: number): Uint8Array {
 export function eraIn(metaSys: ReadonlyMap<string, Uint8Array>): number {
   const entry = metaSys.get(MARK_KEY);
   if (entry === undefined) return NO_MARK;
-  return Math.max(
-    0,
-    Number.parseInt(Buffer.from(entry.buffer, entry.byteOffset, entry.length).toString("latin1"), 10) || 0,
-  );
+
+  const text = Buffer.from(entry.buffer, entry.byteOffset, entry.length).toString("latin1");
+  return Math.max(0, Number.parseInt(text, 10) || 0);
 }
 
 /** False if these bytes of an xl.meta or of a version certainly have no mark. It decodes nothing. */
@@ -73,6 +72,7 @@ export function unmarkPlan(pool: PoolReading): CommitPlan | null {
   const { key, merged, metas } = pool.reading;
   const marked = markedVersion(pool.reading, 0);
   if (marked !== undefined) return markPlan(pool, marked, null);
+
   if (!merged.undecided.some(({ versionId }) => metas.some((meta) => eraOf(meta?.find(versionId)) >= 0))) return null;
   throw new QuorumError(
     "WriteQuorum",

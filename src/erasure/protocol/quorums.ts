@@ -25,7 +25,7 @@ export interface Quorums {
   /** W: any two sets of so many drives overlap. A change is committed if they precommit it, or if F = W. */
   readonly quorum: number;
   /** Until so many have accepted the change, the writer waits even for a drive that hangs. */
-  readonly floor: number;
+  readonly fewest: number;
   /** F: so many commit the change in one round, with copies to spare. */
   readonly fastQuorum: number;
   /** So many are waited for unless they hang, although F would do. */
@@ -38,10 +38,10 @@ export function quorumsOf(change: ChangeShape, set: QuorumSet): Quorums {
   const { size, standardParity } = set;
   const quorum = writeQuorumOf(change, size);
   const fastQuorum = Math.max(quorum, redundantFrom(change, set));
-  const floor = Math.max(quorum, Math.min(fastQuorum, ackFloor(set, standardParity)));
+  const fewest = Math.max(quorum, Math.min(fastQuorum, ackFloor(set, standardParity)));
 
   const wanted = change.kind === "shardless" ? ackWanted(set, readQuorum(size), standardParity, change.available) : 0;
-  return { kind: change.kind, quorum, floor, fastQuorum, awaited: Math.max(fastQuorum, wanted) };
+  return { kind: change.kind, quorum, fewest, fastQuorum, awaited: Math.max(fastQuorum, wanted) };
 }
 
 function writeQuorumOf(change: ChangeShape, drives: number): number {

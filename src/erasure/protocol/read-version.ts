@@ -16,6 +16,12 @@ import { addVanished } from "./vanished-copies.ts";
 const REREADS_MAX = 16;
 const NO_POSITIONS: ReadonlySet<number> = new Set();
 
+/** The reading of a key in its set of one pool. */
+export interface PoolReading {
+  readonly set: ErasureSet;
+  readonly reading: KeyReading;
+}
+
 /** How a drive's state of a key is fetched: by `read`, or by a call that also returns more about the key. */
 export type ReadCall = (drive: Drive, key: ObjectPath) => KeyState | Promise<DriveOutcome<KeyState>>;
 const plainRead: ReadCall = (drive, key) => drive.local?.readNow(key) ?? drive.read(key);
@@ -50,11 +56,14 @@ export function readKeyUnreported(set: ErasureSet, key: ObjectPath): Promise<Key
 async function readEach(set: ErasureSet, key: ObjectPath, by: typeof reconcile): Promise<KeyReading> {
   const states = noStates(set);
   const order = readOrder(set, key);
-  await awaitSlow(set, await query(set, key, order, { into: states, how: plainRead }), states);
+  const slow = await query(set, key, order, { into: states, how: plainRead });
+  await awaitSlow(set, slow, states);
+
   const same = agreed(set, key, order, states);
   if (same !== null) return same;
+
   await addVanished(set, key, states);
-  return await settled(set, by(set, key, states), plainRead, by);
+  return await stable(set, by(set, key, states), plainRead, by);
 }
 
 /** The number of drives that are queried first: enough for a quorum. */
@@ -82,10 +91,12 @@ async function readMinimalQuorum(set: ErasureSet, key: ObjectPath, how: ReadCall
   const quorumSize = minimalQuorum(set);
   const states = noStates(set);
   const slow = await query(set, key, order.slice(0, quorumSize), { into: states, how });
-  const quick =
-    slow.length === 0 && allCanVote(set, key, order, quorumSize) ? agreeing(set, key, states, quorumSize) : null;
+
+  const mayAgree = slow.length === 0 && allCanVote(set, key, order, quorumSize);
+  const quick = mayAgree ? agreeing(set, key, states, quorumSize) : null;
   // Absence needs confirmation from every drive: a drive may have lost a key without knowing.
   if (quick !== null && (quick.merged.versions.length > 0 || how !== plainRead)) return quick;
+
   const slower = await query(set, key, order.slice(quorumSize), { into: states, how });
   return await verdict(set, { key, states, how, slow: slow.length === 0 ? slower : [...slow, ...slower], needed: 0 });
 }
@@ -94,6 +105,7 @@ async function readAll(set: ErasureSet, key: ObjectPath, how: ReadCall, needed: 
   const states = noStates(set);
   const order = readOrder(set, key);
   const slow = await query(set, key, order, { into: states, how });
+
   const same = slow.length === 0 ? agreed(set, key, order, states) : null;
   return same ?? (await verdict(set, { key, states, how, slow, needed }));
 }
@@ -108,7 +120,7 @@ function agreed(
   return allCanVote(set, key, order, set.size) ? agreeing(set, key, states, set.size) : null;
 }
 
-interface ReadState {
+interface PendingRead {
   readonly key: ObjectPath;
   readonly states: (KeyState | undefined)[];
   readonly how: ReadCall;
@@ -118,21 +130,21 @@ interface ReadState {
 }
 
 /** Evaluates the responses that arrived in time. Waits for the others only if these do not suffice. */
-async function verdict(set: ErasureSet, pending: ReadState): Promise<KeyReading> {
+async function verdict(set: ErasureSet, pending: PendingRead): Promise<KeyReading> {
   const { key, states, how, slow } = pending;
   const early = slow.length > 0 ? await earlyVerdict(set, pending) : null;
   if (early !== null) return early;
 
   const querying = addVanished(set, key, states);
   if (querying !== null) await querying;
-  return await settled(set, reconcile(set, key, states), how);
+  return await stable(set, reconcile(set, key, states), how);
 }
 
 /**
  * Tries for a verdict now, and again whenever a slow drive has responded. Null: all have responded, and `states` has
  * their responses.
  */
-async function earlyVerdict(set: ErasureSet, read: ReadState): Promise<KeyReading | null> {
+async function earlyVerdict(set: ErasureSet, read: PendingRead): Promise<KeyReading | null> {
   const { states, slow, needed } = read;
   const takeLate = takeInto(set, states);
   for (let pending = slow; pending.length > 0; ) {
@@ -149,18 +161,23 @@ async function earlyVerdict(set: ErasureSet, read: ReadState): Promise<KeyReadin
  * The verdict without the slow drives, rereading the others while the key is changing. Null: a slow drive is needed.
  * Throws InDoubt for a write that stays in doubt, because a resolver can decide it without the slow drives.
  */
-async function withoutSlow(set: ErasureSet, { key, states: first, how }: ReadState): Promise<KeyReading | null> {
+async function withoutSlow(set: ErasureSet, { key, states: first, how }: PendingRead): Promise<KeyReading | null> {
   const responding = [...first.keys()].filter((position) => first[position] !== undefined);
-  let [before, states]: [readonly (KeyState | undefined)[] | null, (KeyState | undefined)[]] = [null, first];
+  let before: readonly (KeyState | undefined)[] | null = null;
+  let states = first;
+
   for (let reread = 0; reread <= REREADS_MAX; reread++) {
     await addVanished(set, key, states);
     const found = tryReconcile(set, key, states);
     const isStable = before?.every((state, i) => isUnchanged(state, states[i])) === true;
+
     if (found instanceof InDoubt && responding.length >= deleteQuorum(set.size)) throw found;
     if (found instanceof QuorumError) return null;
     if (found.merged.undecided.length === 0 && (isStable || !mayBeChanging(set, found))) return found;
     if (isStable) return null;
-    [before, states] = [states, noStates(set)];
+
+    before = states;
+    states = noStates(set);
     await query(set, key, responding, { into: states, how });
   }
   return null;
@@ -179,12 +196,8 @@ function tryReconcile(
   }
 }
 
-function settled(
-  set: ErasureSet,
-  reading: KeyReading,
-  how: ReadCall,
-  by = reconcile,
-): Promise<KeyReading> | KeyReading {
+/** The reading itself, or a later one if it may straddle a change. */
+function stable(set: ErasureSet, reading: KeyReading, how: ReadCall, by = reconcile): Promise<KeyReading> | KeyReading {
   return mayBeChanging(set, reading) ? rereadUntilStable(set, reading, how, by) : reading;
 }
 
@@ -196,6 +209,7 @@ function settled(
  */
 function mayBeChanging(set: ErasureSet, { merged, states }: KeyReading): boolean {
   if (merged.hasRemnants) return true;
+
   let newest = 0n;
   let shown = 0;
   for (const state of states) {
@@ -203,6 +217,7 @@ function mayBeChanging(set: ErasureSet, { merged, states }: KeyReading): boolean
     shown = state.stamp === newest ? shown + 1 : 1;
     newest = state.stamp;
   }
+
   if (2 * shown < set.size) return true;
   return merged.versions.some(({ holders }) => holders.length < deleteQuorum(set.size));
 }
@@ -244,16 +259,19 @@ async function rereadUntilStable(
     const states = noStates(set);
     const { key } = before;
     const slow = await query(set, key, [...states.keys()], { into: states, how });
+
     const early =
       slow.length > 0 && by === reconcile ? await earlyVerdict(set, { key, states, how, slow, needed: 0 }) : null;
     if (early !== null) return early;
     if (by !== reconcile) await awaitSlow(set, slow, states);
+
     await addVanished(set, key, states);
     const now = by(set, key, states);
     const isSame = states.every((state, i) => isUnchanged(state, before.states[i]));
     if (isSame || !mayBeChanging(set, now)) return now;
     before = now;
   }
+
   throw new UnstableKey(first.key);
 }
 
@@ -269,6 +287,7 @@ function readOrder(set: ErasureSet, key: ObjectPath): number[] {
     order[(dist[i] as number) - 1] = i;
     if (set.readPenalty(i, behind) > 0) isUsual = false;
   }
+
   return isUsual ? order : byReadPenalty(set, behind, order);
 }
 
@@ -284,6 +303,7 @@ function byReadPenalty(set: ErasureSet, behind: ReadonlySet<number> | null, orde
 function behindOf(set: ErasureSet, key: ObjectPath): ReadonlySet<number> | null {
   const behind = set.hints?.behind(key) ?? null;
   if (behind === null) return null;
+
   for (let i = 0; i < set.drives.length; i++) if (!behind.has(i) && !set.rebuilding.has(i)) return behind;
   return null;
 }
@@ -319,6 +339,7 @@ async function query(
   // A drive whose rebuild ends during the request may have responded before that.
   const rebuilding = set.rebuilding.size === 0 ? NO_POSITIONS : new Set(set.rebuilding);
   const where = { into, rebuilding };
+
   const pending: Slow[] = [];
   for (const position of positions) {
     const drive = set.drives[position];
@@ -327,6 +348,7 @@ async function query(
     if (response instanceof Promise) pending.push({ position, response });
     else take(set, where, position, response);
   }
+
   if (pending.length === 0) return pending;
   return await set.readTimeout.collect(pending, (position, outcome) => {
     if (outcome.ok) take(set, where, position, outcome.value);
@@ -367,9 +389,4 @@ function reconcile(set: ErasureSet, key: ObjectPath, states: readonly (KeyState 
   if ((reading.merged.differing.length > 0 || isDamaged) && !set.unsettled.has(nameOf(key)))
     set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" });
   return reading;
-}
-
-export interface PoolReading {
-  readonly set: ErasureSet;
-  readonly reading: KeyReading;
 }

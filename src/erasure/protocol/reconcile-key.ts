@@ -47,6 +47,7 @@ export interface SetShape {
   readonly rebuilding: ReadonlySet<number>;
   readonly hints?: Pick<HintSink, "hasOnlyMissed"> | null;
 }
+
 /** An operation is in doubt, and the responding drives cannot determine whether it committed. */
 export class InDoubt extends QuorumError {
   constructor(
@@ -57,6 +58,7 @@ export class InDoubt extends QuorumError {
     super("ReadQuorum", explanation, { key, stamp: stamp.toString() });
   }
 }
+
 /** A version may be committed, and only drives that did not respond could tell. */
 export class UndecidedVersion extends QuorumError {
   constructor(readonly key: ObjectPath) {
@@ -64,6 +66,7 @@ export class UndecidedVersion extends QuorumError {
     super("ReadQuorum", explanation, { key });
   }
 }
+
 /** The key changed during every attempt to read it. */
 export class UnstableKey extends QuorumError {
   constructor(readonly key: ObjectPath) {
@@ -100,26 +103,31 @@ export function agreeing(
   const holders: number[] = [];
   let first: XlMeta | null | undefined;
   let highest = 0n;
+
   for (let i = 0; i < states.length; i++) {
     const state = states[i];
     if (state === undefined) continue;
     if (state.prev !== null) return null;
+
     const found = readMeta(state.meta);
     if (found === "unreadable") return null;
     const meta = found === "absent" ? null : found;
     if (first === undefined) first = meta;
     else if (!sameVersions(first, meta)) return null;
+
     metas[i] = meta;
     holders.push(i);
     if (state.stamp > highest) highest = state.stamp;
     if (state.promised > highest) highest = state.promised;
   }
+
   if (holders.length < quorumSize || first === undefined) return null;
   const versions: MergedVersion[] = [];
   for (const { header } of first?.versions ?? []) {
     if (header.ecM > quorumSize) return null; // a version with more data shards needs more copies
     versions.push({ header, holders, copies: holders });
   }
+
   return {
     key,
     states,
@@ -134,8 +142,9 @@ export function agreeing(
 function sameVersions(a: XlMeta | null, b: XlMeta | null): boolean {
   if (a === null || b === null) return a === b;
   if (a.versions.length !== b.versions.length) return false;
-  for (let i = 0; i < a.versions.length; i++)
+  for (let i = 0; i < a.versions.length; i++) {
     if (!isSameHeader((a.versions[i] as XlVersion).header, (b.versions[i] as XlVersion).header)) return false;
+  }
   return true;
 }
 
@@ -151,6 +160,7 @@ export function reconcileKey(
 ): Reconciled {
   const verdict = evaluateDoubts(states, (state) => doubtQuorum(state, set.size, set.dataShards));
   if (verdict.kind === "unknown") throw new InDoubt(key, verdict.stamp);
+
   const metas: (XlMeta | null | undefined)[] = [];
   const views: View[] = [];
   let highest = 0n;
@@ -160,26 +170,32 @@ export function reconcileKey(
     const found = readMeta(isRolledBack ? state.prev.meta : state.meta);
     const meta = typeof found === "string" ? null : found;
     metas[i] = meta;
+
     const isBehind = behind?.has(i) === true;
     const isIntact = isBehind && set.hints?.hasOnlyMissed(i, key) === true;
-    if (found !== "unreadable")
+    if (found !== "unreadable") {
       views.push({ drive: i, stamp: state.stamp, inDoubt: state.prev !== null, isBehind, isIntact, meta });
+    }
+
     if (state.stamp > highest) highest = state.stamp;
     if (state.promised > highest) highest = state.promised;
   }
-  const responses = views.length; // a drive whose xl.meta cannot be decoded does not count
-  const unresponsive = set.size - responses;
-  const smallest = copiesMin(set, key);
+
   const replaced = [...set.rebuilding].filter((position) => states[position] === undefined);
   const losses = { replaced: replaced.length, files: vanishedFiles(states, views) };
   const merged = withoutStale(set, mergeVersions(views, set.size, set.dataShards, losses), views);
-  const isDamaged = views.length < states.filter((s) => s !== undefined).length;
+
+  const responses = views.length; // a drive whose xl.meta cannot be decoded does not count
+  const corrupt = states.filter((state) => state !== undefined).length - responses;
+  const isDamaged = corrupt > 0;
+  const unresponsive = set.size - responses;
+  const smallest = copiesMin(set, key);
   if (merged.versions.length === 0 && unresponsive >= smallest) {
-    const corrupt = states.filter((state) => state !== undefined).length - responses;
     const counts = `${responses} valid, ${corrupt} corrupt, ${unresponsive - corrupt} offline or being rebuilt`;
     const explanation = `no read quorum for ${key.bucket}/${key.path}: ${counts}; ${set.size - smallest + 1} valid are needed`;
     throw new QuorumError("ReadQuorum", explanation, { key, responses, isDamaged });
   }
+
   const reading = { key, states, metas, merged, highest, rolledBack: verdict.rollBack, replaced, partial: false };
   return { reading, isDamaged };
 }
@@ -188,6 +204,7 @@ export function reconcileKey(
 function vanishedFiles(states: readonly (ReadState | undefined)[], views: readonly View[]): readonly XlMeta[] {
   const lost = states.flatMap((state) => state?.vanished ?? []);
   if (lost.length === 0) return [];
+
   const files = new Map(views.flatMap(({ meta }) => (meta === null ? [] : [[fingerprint(meta), meta] as const])));
   return lost.flatMap((print) => files.get(print) ?? []);
 }
@@ -208,6 +225,7 @@ export function copiesMin(set: SetShape, key: ObjectPath): number {
  */
 function withoutStale(set: SetShape, merged: Merged, views: readonly View[]): Merged {
   if (set.rebuilding.size === 0) return merged;
+
   const isIntact = (position: number): boolean => !set.rebuilding.has(position);
   if (views.filter(({ drive }) => isIntact(drive)).length < readQuorum(set.size)) return merged;
   return { ...merged, versions: merged.versions.filter(({ copies }) => copies.some(isIntact)) };
@@ -236,11 +254,12 @@ export function pickVersion<V extends { readonly merged: { readonly header: XlHe
   versionId: string | undefined,
 ): V | undefined | "undecided" {
   const found = versionId === undefined ? versions[0] : withId(versions, versionId);
-  for (const { reading } of pools)
+  for (const { reading } of pools) {
     for (const header of reading.merged.undecided) {
       const isRequested = versionId === undefined || header.versionId === versionId;
       if (isRequested && (found === undefined || supersedes(header, found.merged.header))) return "undecided";
     }
+  }
   return found;
 }
 

@@ -63,39 +63,43 @@ export async function resolveDoubt(set: ErasureSet, key: ObjectPath): Promise<Re
 export async function decideNewest(set: ErasureSet, key: ObjectPath): Promise<Decided> {
   const seen = await callDrives(set, (drive) => drive.read(key));
   for (const [position, response] of seen.entries()) if (response.ok) set.learn(position, response.value);
-  const states = seen.flatMap((o) => (o.ok ? [o.value] : []));
+
+  const states = seen.flatMap((response) => (response.ok ? [response.value] : []));
   const doubts = states.filter(({ prev }) => prev !== null).sort((a, b) => Number(b.stamp - a.stamp));
   const [newest] = doubts;
   if (newest === undefined) return { kind: "clear", stamp: 0n, removed: [] };
+
   const highest = states.reduce((most, { promised, stamp }) => later(most, later(promised, stamp)), 0n);
   // Puts that conflict with a removal come first: they may depend on the version that it removes.
   const first = doubts.find((state) => hasRival(state, newest)) ?? newest;
   const decided = await decide(set, key, first, highest);
+
   // An older in-doubt operation may occupy the drive that the newer one needs for its quorum.
   const older = decided.kind === "waiting" ? doubts.find(({ stamp }) => stamp < first.stamp) : undefined;
   return older === undefined ? decided : await decide(set, key, older, highest);
 }
 
-/**
- * `doubt`: the state of a drive that has the operation in doubt. `highest`: the highest stamp that any drive showed.
- */
+/** `doubt`: the state of a drive that has the operation in doubt. `highest`: the highest stamp that a drive showed. */
 async function decide(set: ErasureSet, key: ObjectPath, doubt: KeyState, highest: Stamp): Promise<Decided> {
   const { stamp } = doubt;
   // The operation may be a heal that dropped a leftover. A hint with its stamp would also condemn a later write of the
   // same id, which that drive has missed.
   const removal = { removed: removedBy(doubt), removedUpTo: writeStampsBefore(doubt) };
   if (set.unsettled.get(nameOf(key))?.stamp === stamp) return { kind: "settled", stamp, ...removal };
+
   const fence = set.resources.stamps.above(highest);
   const responses = await callDrives(set, (drive) => drive.fence(key, fence));
   const fenced = { key, fence, doubt, responses };
   const votes = evaluate(set, responses, doubt);
   set.trace("fence", key, stamp, { fence: String(fence), holders: votes.holders, without: votes.without.length });
+
   let { kind } = votes;
   if (kind === "waiting" && (await rollForward(set, fenced, votes))) kind = "settled";
   else if (kind === "restored" && !(await rollBack(set, fenced))) kind = "waiting";
+
   set.trace(TRACED[kind], key, stamp);
-  if (kind === "settled" && votes.kind === "waiting" && responses.some(({ ok }) => !ok))
-    set.rolledForward.emit({ key, stamp });
+  const wasRolledForward = kind === "settled" && votes.kind === "waiting";
+  if (wasRolledForward && responses.some(({ ok }) => !ok)) set.rolledForward.emit({ key, stamp });
   return { kind, stamp, ...removal };
 }
 
@@ -131,29 +135,35 @@ function evaluate(set: ErasureSet, responses: readonly DriveOutcome<FenceRespons
   const without: number[] = [];
   let holders = 0;
   let lost = 0;
-  const as = (kind: Votes["kind"]): Votes => ({ kind, holders, quorum, acceptors, without });
+  const ending = (kind: Votes["kind"]): Votes => ({ kind, holders, quorum, acceptors, without });
+
   for (const [position, response] of responses.entries()) {
     if (!response.ok) continue;
     const { promised, state } = response.value;
     set.learn(position, state);
+
     const evidence = evidenceOf(state, doubt);
-    if (evidence === "settled") return as(evidence);
+    if (evidence === "settled") return ending("settled");
     if (hasRival(state, doubt)) continue;
+
     if (evidence === "inconclusive") lost++;
-    else if (evidence === "taken" || evidence === "absent") holders += promised ? 1 : 0;
-    else if (promised) without.push(position);
-    if (evidence === "taken" && promised) acceptors.push(state);
+    if (!promised) continue;
+    if (evidence === "taken") acceptors.push(state);
+    if (evidence === "taken" || evidence === "absent") holders++;
+    if (evidence === "not") without.push(position);
   }
+
   const absent = holders - acceptors.length;
   const tally = tallyOf({ drives: set.size, quorum, holders: acceptors, absent, without: without.length });
   const verdict = evaluateTally(tally);
-  if (verdict === "committed") return as("settled");
-  if (verdict === "short") return as("restored");
-  if (holders >= quorum) return as("waiting"); // for a precommit
+  if (verdict === "committed") return ending("settled");
+  if (verdict === "short") return ending("restored");
+  if (holders >= quorum) return ending("waiting"); // for a precommit
+
   // A replaced drive has lost its data, and a drive with a repaired log may show an older state. Counting that drive,
   // the operation may have been acknowledged, so it stays if enough copies are left to read it.
-  if (holders + lost >= quorum && holders >= doubtCopies(doubt, set.size, set.dataShards)) return as("settled");
-  return as(holders + without.length + lost === set.size ? "restored" : "waiting");
+  if (holders + lost >= quorum && holders >= doubtCopies(doubt, set.size, set.dataShards)) return ending("settled");
+  return ending(holders + without.length + lost === set.size ? "restored" : "waiting");
 }
 
 /**
@@ -164,6 +174,7 @@ async function rollForward(set: ErasureSet, completion: RollForward, votes: Vote
   const { key, fence, responses, doubt } = completion;
   const { holders, quorum, acceptors, without } = votes;
   if (holders < doubtCopies(doubt, set.size, set.dataShards)) return false;
+
   // Only acceptors are sources: drives that lack a version count for its removal even after a rollback.
   const isAble = (response: DriveOutcome<FenceResponse> | undefined): boolean =>
     response?.ok === true && acceptors.some((holder) => mayRollForward(response.value.state, holder));
@@ -173,8 +184,13 @@ async function rollForward(set: ErasureSet, completion: RollForward, votes: Vote
   const able = without.filter((position) => isAble(responses[position]) && missedNoRemoval(responses[position]));
   const wanted = quorum - holders;
   if (able.length < wanted) return false;
+
   if (areFew && !(await isBasisIntact(set, key, fence, acceptors))) return false;
-  if (wanted > 0 && (await rollForwardDrives(set, completion, able, wanted)) < wanted) return false;
+  if (wanted > 0) {
+    const accepted = await rollForwardDrives(set, completion, able, wanted);
+    if (accepted < wanted) return false;
+  }
+
   if (!needsPrecommit(acceptors, quorum)) return true;
   return await precommit(set, key, { fence, stamp: doubt.stamp, quorum });
 }
@@ -199,10 +215,11 @@ async function settleEverywhere(set: ErasureSet, decided: Committed): Promise<bo
   const { key, stamp } = decided;
   const done = await callDrives(set, (drive) => drive.settle(key, stamp));
   set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
+
   const unresponsive = [...done.keys()].filter((i) => done[i]?.ok === false);
   // A drive that does not respond may lack it.
   if (unresponsive.length > 0) set.hints?.addHint(decided, unresponsive, true);
-  return done.every((o, i) => set.drives[i] === null || o.ok);
+  return done.every((outcome, i) => set.drives[i] === null || outcome.ok);
 }
 
 /**
@@ -213,10 +230,14 @@ export async function resolveAll(
   set: ErasureSet,
 ): Promise<{ readonly decided: number; readonly waiting: readonly ObjectPath[] }> {
   const keys = new Map<string, ObjectPath>();
-  for (const found of await set.each((drive) => drive.doubts(null)))
+  for (const found of await set.each((drive) => drive.doubts(null))) {
     for (const key of found.ok ? found.value : []) keys.set(nameOf(key), key);
+  }
+
   const waiting: ObjectPath[] = [];
-  for (const key of keys.values()) if ((await resolveDoubt(set, key)) === "waiting") waiting.push(key);
+  for (const key of keys.values()) {
+    if ((await resolveDoubt(set, key)) === "waiting") waiting.push(key);
+  }
   return { decided: keys.size - waiting.length, waiting };
 }
 

@@ -49,6 +49,7 @@ export async function rollForwardDrives(
   for (const position of positions) {
     const drive = set.drives[position];
     if (accepted === wanted || drive == null) continue;
+
     const op = set.resources.rng.uuid();
     try {
       const change = await changeFor(set, completion, position, op);
@@ -62,6 +63,7 @@ export async function rollForwardDrives(
       await drive.unstage(op);
     }
   }
+
   return accepted;
 }
 
@@ -76,26 +78,33 @@ async function changeFor(
   const { put, removed } = changeOf(doubt);
   const [version] = put;
   if (removed.length > 1) return { kind: "delete-versions", versionIds: removed };
+
   if (put.length > 1) {
     // A heal changes several versions too, but leaves its stamp in none of them.
-    const patches = put.flatMap((one) => (changedAt(one) === doubt.stamp && patchFor(completion, position, one)) || []);
+    const stamped = put.filter((one) => changedAt(one) === doubt.stamp);
+    const patches = stamped.flatMap((one) => patchFor(completion, position, one) ?? []);
     return patches.length === put.length ? { kind: "patch-versions", patches } : null;
   }
+
   if (put.length + removed.length !== 1) return null;
   if (version === undefined) return { kind: "delete-version", versionId: removed[0] as string };
+
   const { versionId, writeStamp } = version.header;
   const body = decodeVersion(version.body);
-  if (versionIn(doubt.prev?.meta ?? null, versionId)?.header.writeStamp === writeStamp)
-    return patchFor(completion, position, version);
-  const data = { kind: "none" } as const;
-  if (body.type !== 1) return { kind: "put", body: version.body, versionId, dataDir: "", data };
+  const isPatch = versionIn(doubt.prev?.meta ?? null, versionId)?.header.writeStamp === writeStamp;
+  if (isPatch) return patchFor(completion, position, version);
+  if (body.type !== 1) return { kind: "put", body: version.body, versionId, dataDir: "", data: { kind: "none" } };
+
   const shard = (body.distribution[position] ?? 1) - 1;
   const { dataDir } = body;
   const own = { kind: "put", body: encodeVersion({ ...body, erasureIndex: shard + 1 }), versionId, dataDir } as const;
   if (body.sizeBytes === 0) return { ...own, data: { kind: "inline", bytes: new Uint8Array(0) } };
+
   const sources = shardSources(...holdersOf(set, key, responses, version));
-  if (sources.inline.filter((bytes) => bytes !== undefined).length >= body.dataShards)
+  if (sources.inline.filter((bytes) => bytes !== undefined).length >= body.dataShards) {
     return { ...own, data: { kind: "inline", bytes: rebuildInline(set, sources)[shard] as Uint8Array } };
+  }
+
   if (sources.layout.places.filter((place) => place !== null).length < body.dataShards) return null;
   const drive = set.drives[position];
   if (drive == null) return null;
@@ -108,6 +117,7 @@ function patchFor({ doubt, responses }: RollForward, position: number, version: 
   const { versionId, writeStamp } = version.header;
   const before = versionIn(doubt.prev?.meta ?? null, versionId);
   if (before?.header.writeStamp !== writeStamp) return null;
+
   const response = responses[position];
   const held = versionIn(response?.ok === true ? response.value.state.meta : null, versionId);
   return patchBetween(held?.header.writeStamp === writeStamp ? held : before, version);
@@ -130,8 +140,10 @@ function holdersOf(
     const found = readMeta(state?.meta ?? null);
     return typeof found === "string" ? null : found;
   });
+
   const { versionId, writeStamp } = version.header;
   const holders = [...set.positions].filter((i) => metas[i]?.find(versionId)?.header.writeStamp === writeStamp);
+
   const merged = { versions: [], undecided: [], differing: [], hasRemnants: false };
   const reading = { key, states, metas, merged, highest: 0n, rolledBack: new Set<Stamp>(), partial: false };
   return [reading, { header: version.header, holders, copies: holders }];

@@ -34,9 +34,11 @@ export interface Acknowledged {
 export function addHintsForMissed(set: ErasureSet, done: Acknowledged, replacedDamaged: ReadonlySet<number>): void {
   const { plan, votes } = done;
   if (replacedDamaged.size === 0 && votes.every(isDone)) return;
+
   const missed = [...votes.keys()].filter((i) => (votes[i] !== "late" && !isDone(votes[i])) || replacedDamaged.has(i));
-  if (replacedDamaged.size > 0)
+  if (replacedDamaged.size > 0) {
     set.resources.damage.report({ bucket: plan.key.bucket, path: plan.key.path, why: "missed-write" });
+  }
   if (missed.length > 0) addHint(set, done, missed, replacedDamaged.size === 0);
 }
 
@@ -54,6 +56,7 @@ function addHint(
 export async function decideDoubt(set: ErasureSet, key: ObjectPath, background: BackgroundWork): Promise<boolean> {
   const { kind, ...decided } = await decideNewest(set, key);
   if (kind !== "settled") return kind !== "waiting";
+
   settleInBackground(set, { key, ...decided }, background);
   return true;
 }
@@ -70,13 +73,16 @@ export function settleInBackground(set: ErasureSet, decided: Committed, backgrou
 export function settle(set: ErasureSet, done: Acknowledged, background: BackgroundWork): void {
   const { plan, name, stamp, votes } = done;
   assert(evaluateCommit(votes, plan.quorums.quorum) === "committed", "no write is settled below its quorum");
+
   if (!votes.every(isDone)) reportMissed(set, plan.key);
   else if (done.isFirstTry) plan.takenByAll?.();
+
   const settling = sendSettle(set, done);
   if (settling.every(isFulfilled)) {
     set.unsettled.delete(name); // every drive has settled it
     return;
   }
+
   set.unsettled.set(name, withoutLateDrives(stamp));
   background.track(settleSlowly(set, done, settling), plan.key.bucket);
 }
@@ -107,6 +113,7 @@ export function settleWithLate(
   const { plan, name, votes } = done;
   assert(evaluateCommit(votes, plan.quorums.quorum) === "committed", "no write is settled below its quorum");
   if (votes.some((vote) => vote !== "late" && !isDone(vote))) reportMissed(set, plan.key);
+
   const late = new LateVotes(set, done, background);
   set.unsettled.set(name, late);
   late.begin(of.round, of.responses);
@@ -126,6 +133,7 @@ class LateVotes extends LateResponses implements Unsettled {
     const shard = change?.kind === "put" && change.data.kind === "inline" ? change.data.bytes.length : 0;
     // The changes hold the shards of all drives.
     super(plan.key.bucket, RECORD_BYTES + shard * set.size, set.lateness, background);
+
     this.isTakenByAll = done.isFirstTry && votes.every((vote) => vote === "late" || isDone(vote));
     for (const settling of sendSettle(set, done)) this.waitFor(settling);
   }
@@ -143,6 +151,7 @@ class LateVotes extends LateResponses implements Unsettled {
       addHint(set, done, [position], true);
       reportMissed(set, plan.key);
     }
+
     const drive = set.drives[position] ?? null;
     if (drive !== null && mayHold(vote)) this.waitFor(drive.settle(plan.key, stamp));
   }
@@ -168,9 +177,9 @@ function sendSettle(set: ErasureSet, { plan, stamp, votes }: Acknowledged): read
     else if (remote === null) remote = [i];
     else remote.push(i);
   }
-  if (remote !== null)
-    for (const { node, drives } of groupByNode(set.drives, remote))
-      responses.push(node.settle(drives, plan.key, stamp));
+
+  if (remote === null) return responses;
+  for (const { node, drives } of groupByNode(set.drives, remote)) responses.push(node.settle(drives, plan.key, stamp));
   return responses;
 }
 
@@ -179,6 +188,7 @@ async function settleDecided(set: ErasureSet, decided: Committed): Promise<void>
   const { key, stamp } = decided;
   set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
   const settled = await set.each((drive) => drive.settle(key, stamp));
+
   const unresponsive = [...settled.keys()].filter((i) => settled[i]?.ok === false);
   if (unresponsive.length > 0) set.hints?.addHint(decided, unresponsive, true);
   forgetUnsettled(set, nameOf(key), stamp);

@@ -24,8 +24,10 @@ export function shardSources(reading: KeyReading, merged: MergedVersion): ShardS
     copies.push(copy);
     if (copy !== null && copy.version.distribution[position] === copy.erasureIndex) asDistributed++;
   }
+
   const first = decodedVersion(sample);
   if (first.type === 2) throw new QuorumError("ReadQuorum", "a delete marker has no data");
+
   const total = first.dataShards + first.parityShards;
   const places = new Array<ShardPlace | null>(total).fill(null);
   const inline = new Array<Uint8Array | undefined>(total).fill(undefined);
@@ -34,14 +36,17 @@ export function shardSources(reading: KeyReading, merged: MergedVersion): ShardS
     const copy = copies[i] ?? null;
     // A drive may hold another write that was given the same time.
     if (copy === null || copy.version.dataDir !== first.dataDir) continue;
+
     const { version, erasureIndex } = copy;
     const position = merged.copies[i] as number;
     const index = (consistent ? erasureIndex : (version.distribution[position] ?? erasureIndex)) - 1;
     if (index < 0 || index >= total || places[index] !== null) continue;
+
     places[index] = { position, dataDir: version.dataDir };
     const data = (reading.metas[position] as XlMeta).inlineData(merged.header.versionId);
     if (data !== undefined && (data.length > 0 || first.sizeBytes === 0)) inline[index] = data;
   }
+
   return {
     layout: {
       key: reading.key,
@@ -83,6 +88,7 @@ function copyLike(found: XlVersion, other: XlVersion): Copy | null {
     const index = indexOfCopy(found.body, other.body, known.erasureIndex);
     if (index > 0) return { version: known, erasureIndex: index };
   }
+
   const version = decodedVersion(found);
   return version.type === 2 ? null : { version, erasureIndex: version.erasureIndex };
 }
@@ -94,6 +100,7 @@ function copyLike(found: XlVersion, other: XlVersion): Copy | null {
 function indexOfCopy(body: Uint8Array, other: Uint8Array, otherIndex: number): number {
   let at = 0;
   while (at < body.length && body[at] === other[at]) at++;
+
   const index = body[at] ?? 0;
   if (index < 1 || index > SHARDS_MAX || other[at] !== otherIndex || at < INDEX_KEY.length) return 0;
   for (let i = 0; i < INDEX_KEY.length; i++) if (body[at - INDEX_KEY.length + i] !== INDEX_KEY[i]) return 0;
@@ -103,7 +110,7 @@ function indexOfCopy(body: Uint8Array, other: Uint8Array, otherIndex: number): n
 
 export function storedParts(body: AnyVersion): StoredPart[] {
   const parts: StoredPart[] = [];
-  if (body.type === 1)
+  if (body.type === 1) {
     for (let i = 0; i < body.partNumbers.length; i++) {
       const sizeBytes = body.partSizes[i] ?? 0;
       const actualBytes = body.partActualSizes[i] ?? sizeBytes;
@@ -114,8 +121,9 @@ export function storedParts(body: AnyVersion): StoredPart[] {
         index: body.partIndices?.[i] ?? null,
       });
     }
-  else if (body.type === 3)
+  } else if (body.type === 3) {
     for (const { number, sizeBytes, actualBytes } of body.parts) parts.push({ number, sizeBytes, actualBytes });
+  }
   return parts;
 }
 

@@ -16,9 +16,11 @@ import type { ReadState } from "./reconcile-key.ts";
  */
 export function addVanished(set: ErasureSet, key: ObjectPath, states: (ReadState | undefined)[]): Promise<void> | null {
   if (key.bucket === SYSTEM_BUCKET) return null; // it has no index
+
   const holders = states.filter((state) => state?.prev === null && hasFile(state)).length;
   const needed = readQuorum(set.size) - holders;
   if (holders === 0 || needed <= 0) return null;
+
   const without = [...states.keys()].filter((i) => states[i]?.prev === null && !hasFile(states[i]));
   return without.length === 0 ? null : queryIndexes(set, key, states, { without, needed });
 }
@@ -35,13 +37,14 @@ async function queryIndexes(
 ): Promise<void> {
   let found = 0;
   const take = (position: number, response: DriveOutcome<string | null>): void => {
-    if (!response.ok)
+    if (!response.ok) {
       states[position] = undefined; // its lack of the file proves nothing
-    else if (response.value !== null) {
+    } else if (response.value !== null) {
       states[position] = { ...(states[position] as KeyState), vanished: response.value };
       found++;
     }
   };
+
   const queried = without.flatMap((position) => {
     const response = set.drives[position]?.maintenance.vanishedFile(key);
     return response === undefined ? [] : [{ position, response }];

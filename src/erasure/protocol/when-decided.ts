@@ -29,15 +29,18 @@ export async function whenDecided<T>(by: Deciding, locked: string | null, read: 
   const untilMs = clock.elapsedMs() + DECIDING_MS;
   let unstable: ObjectPath | null = null;
   let replayed: Set<string> | null = null;
-  for (;;)
+
+  for (;;) {
     try {
       return await (unstable === null ? read() : readLocked(by, unstable, locked, read));
     } catch (error) {
       const mayPass = error instanceof InDoubt || error instanceof UnstableKey || error instanceof UndecidedVersion;
       if (!mayPass || clock.elapsedMs() > untilMs) throw error;
+
       const { key } = error;
       unstable = error instanceof UnstableKey ? key : null;
       if (unstable !== null) continue;
+
       const name = nameOf(key);
       if (error instanceof UndecidedVersion) {
         replayed ??= new Set();
@@ -46,19 +49,26 @@ export async function whenDecided<T>(by: Deciding, locked: string | null, read: 
         await by.replayRemovals?.(key);
         continue;
       }
+
       // A write of this node holds the lock until it is decided.
       using _ = name === locked ? null : await by.locks.acquire(name);
       if (!(await clearDoubts(by, key))) throw error;
     }
+  }
 }
 
 /** A doubt in one pool may have to be resolved before that of another, so pools that fail get a second attempt. */
 async function clearDoubts(by: Deciding, key: ObjectPath): Promise<boolean> {
   const sets = by.setsOf(key);
   const blocked: ErasureSet[] = [];
-  for (const set of sets) if (!(await new Contention(set, key).clear(by.background))) blocked.push(set);
+  for (const set of sets) {
+    if (!(await new Contention(set, key).clear(by.background))) blocked.push(set);
+  }
   if (blocked.length === sets.length) return false;
-  for (const set of blocked) if (!(await new Contention(set, key).clear(by.background))) return false;
+
+  for (const set of blocked) {
+    if (!(await new Contention(set, key).clear(by.background))) return false;
+  }
   return true;
 }
 
@@ -71,6 +81,7 @@ export async function readLocked<T>(
 ): Promise<T> {
   const name = nameOf(key);
   using _ = name === locked ? null : await by.locks.acquire(name);
+
   const { contended } = by.setsOf(key)[0] as ErasureSet;
   contended?.note(name);
   using _clusterLock = contended?.wantsLock(name) === true ? await contended.lock(name) : null;

@@ -66,28 +66,39 @@ export async function outcomeOf(
   votes: readonly CommitVote[],
   contention: Contention,
 ): Promise<WriteOutcome | "below-quorum"> {
-  const removed = new Set(removedIn(proposal.changes));
-  let isContended = false;
-  for (let roundIndex = 0; roundIndex < ROUNDS || (isContended && (await contention.mayTryAgain())); roundIndex++) {
-    if (roundIndex > 0 || votes.includes("refused")) await contention.pause();
+  const { plan, changes, terms } = proposal;
+  const { quorum } = plan.quorums;
+  const removed = new Set(removedIn(changes));
+
+  for (let rounds = 1; ; rounds++) {
+    if (rounds > 1 || votes.includes("refused")) await contention.pause();
     const round = await collectVotes(set, proposal, votes);
     const { voters } = round;
+
     const found = removed.size === 0 ? evaluateWrite(proposal, voters) : evaluateRemoval(proposal, removed, voters);
-    set.trace("fence", proposal.plan.key, proposal.terms.stamp, { fence: String(round.fence), found });
-    if (found === "committed")
-      return removed.size === 0 && count(voters, isHolder) < proposal.plan.quorums.quorum ? "below-quorum" : found;
-    const isKept = prefersPrecommit(proposal.plan, votes, fencedHolders(voters).length);
+    set.trace("fence", plan.key, terms.stamp, { fence: String(round.fence), found });
+    if (found === "committed") return removed.size === 0 && count(voters, isHolder) < quorum ? "below-quorum" : found;
+
+    const isKept = prefersPrecommit(plan, votes, fencedHolders(voters).length);
     if (found === "short" && !isKept && (await isGone(set, proposal, round))) return "gone";
     if ((found === "open" || isKept) && (await finish(set, proposal, round))) return "committed";
-    const responded = count(voters, ({ fenced }) => fenced !== null);
-    const mayFinish = responded >= proposal.plan.quorums.quorum && isHalf(voters, ({ isInDoubt }) => isInDoubt);
-    const isSuperseded = voters.some(({ fenced }) => fenced?.promised === false);
-    const mayDecide = mayFinish || (isSuperseded && responded >= deleteQuorum(set.size));
-    isContended =
-      (responded === set.size || (mayDecide && roundIndex < FINISHING_ROUNDS)) &&
-      (isSuperseded || voters.some(({ isInDoubt }) => isInDoubt));
+
+    if (rounds < ROUNDS) continue;
+    if (!isContended(voters, quorum, rounds) || !(await contention.mayTryAgain())) return "unknown";
   }
-  return "unknown";
+}
+
+/** True if the round has failed because of other coordinators, not of the drives, so that another may succeed. */
+function isContended(voters: readonly DriveVote[], quorum: number, rounds: number): boolean {
+  const isOvertaken = voters.some(({ fenced }) => fenced?.promised === false);
+  if (!isOvertaken && !voters.some(({ isInDoubt }) => isInDoubt)) return false;
+
+  const responded = count(voters, ({ fenced }) => fenced !== null);
+  if (responded === voters.length) return true;
+
+  const mayFinish = responded >= quorum && isHalf(voters, ({ isInDoubt }) => isInDoubt);
+  const mayDecide = isOvertaken && responded >= deleteQuorum(voters.length);
+  return (mayFinish || mayDecide) && rounds <= FINISHING_ROUNDS;
 }
 
 /**
@@ -95,7 +106,7 @@ export async function outcomeOf(
  * remaining drives instead, but another attempt at a marker would do no better (ADR 0125). After a conflict it would.
  */
 export function prefersPrecommit({ quorums }: CommitPlan, votes: readonly CommitVote[], holders: number): boolean {
-  return quorums.kind === "marker" && holders >= quorums.floor && !votes.includes("refused");
+  return quorums.kind === "marker" && holders >= quorums.fewest && !votes.includes("refused");
 }
 
 function count(voters: readonly DriveVote[], isCounted: (voter: DriveVote, position: number) => boolean): number {
@@ -110,6 +121,7 @@ function isHalf(voters: readonly DriveVote[], isCounted: (voter: DriveVote) => b
 function isHolder({ has }: DriveVote): boolean {
   return has === true;
 }
+
 function hasSettled({ has, isInDoubt }: DriveVote): boolean {
   return has === true && !isInDoubt;
 }
@@ -153,8 +165,10 @@ function evaluateRemoval(proposal: Attempt, versionIds: ReadonlySet<string>, vot
 function isVersionGone(quorum: number, versionIds: ReadonlySet<string>, voters: readonly DriveVote[]): boolean {
   const left = count(voters, ({ fenced, keeps }) => fenced !== null && !keeps);
   if (voters.some(hasSettled) && left >= quorum) return true;
+
   const hasRemoved = ({ has, fenced }: DriveVote): boolean => {
-    if (has === true || fenced?.promised !== true) return has === true;
+    if (has === true) return true;
+    if (fenced?.promised !== true) return false;
     const { meta, prev, isIncomplete } = fenced.state;
     return prev === null && isIncomplete !== true && isReadable(meta) && !hasVersion(meta, versionIds);
   };
@@ -167,6 +181,7 @@ function isVersionGone(quorum: number, versionIds: ReadonlySet<string>, voters: 
  */
 function hadVersion({ plan: { reading }, changes }: Attempt, position: number): boolean {
   if (reading === null || reading.isGuess === true) return false;
+
   const ids = new Set(removedIn(changes));
   const had = reading.merged.versions.filter((one) => ids.has(one.header.versionId) && one.copies.includes(position));
   return ids.size > 0 && had.length === ids.size;
@@ -176,15 +191,18 @@ function hadVersion({ plan: { reading }, changes }: Attempt, position: number): 
 async function collectVotes(set: ErasureSet, proposal: Attempt, votes: readonly CommitVote[]): Promise<VoteRound> {
   const { plan, changes, terms } = proposal;
   let highest = terms.stamp;
-  for (const state of await callDrives(set, (drive) => drive.read(plan.key)))
+  for (const state of await callDrives(set, (drive) => drive.read(plan.key))) {
     if (state.ok) highest = later(highest, later(state.value.promised, state.value.stamp));
+  }
   const fence = set.resources.stamps.above(highest);
   const fences = await callDrives(set, (drive) => drive.fence(plan.key, fence));
+
   const responses = await callDrives<boolean | null>(set, (drive, position) => {
     const fenced = fences[position];
     if (fenced?.ok !== true || !isClosedTo(fenced.value, terms.stamp)) return good(null);
     return fenced.value.state.stamp === terms.stamp ? good(true) : hasWrite(drive, position, proposal).then(good);
   });
+
   const removed = new Set(removedIn(changes));
   const voters = responses.map((response, i): DriveVote => {
     const fenced = fences[i]?.ok === true ? fences[i].value : null;
@@ -196,6 +214,7 @@ async function collectVotes(set: ErasureSet, proposal: Attempt, votes: readonly 
     const keeps = fenced !== null && !isShown && keepsVersion(fenced.state, removed, terms.stamp);
     return { vote: votes[i], fenced, has, isInDoubt: isShown && fenced.state.prev !== null, keeps };
   });
+
   return { fence, voters };
 }
 
@@ -205,6 +224,7 @@ async function hasWrite(drive: Drive, position: number, proposal: Attempt): Prom
   const change = changes[position] ?? null;
   const again = change === null ? null : await drive.commit(plan.key, change, terms);
   if (again?.ok === true && again.value.accepted) return true;
+
   // A drive that has forgotten the write refuses it too; a rollback distinguishes the two cases. It does not use the
   // fence's stamp: if it arrived late, it would undo a roll-forward made under that fence.
   const isWithout = await drive.rollBack(plan.key, terms.stamp, terms.stamp);
@@ -229,13 +249,16 @@ async function isGone(set: ErasureSet, proposal: Attempt, { fence, voters }: Vot
     mayKeep(voters[i] as DriveVote) ? drive.rollBack(plan.key, fence, terms.stamp) : good(false),
   );
   set.trace("roll back", plan.key, terms.stamp);
+
   const isRolledBack = (position: number): boolean => responses[position]?.ok === true && responses[position].value;
   const retainers = voters.filter((voter, i) => mayKeep(voter) && !isRolledBack(i));
   if (retainers.length === 0) return true;
+
   const isClean = (voter: DriveVote, i: number): boolean =>
     (voter.has === false || isRolledBack(i)) && keepsAll(voter, removedIn(proposal.changes));
   const areUnresponsive = retainers.every(({ fenced }) => fenced === null);
   if (areUnresponsive && set.size - count(voters, isClean) < copiesToFinish(set, proposal)) return true;
+
   if (retainers.some(({ fenced, isInDoubt }) => fenced === null || isInDoubt)) return false;
   const isRecent = set.clock.elapsedMs() - sentMs < REFUSAL_MS;
   const isRefuser = ({ vote, has, fenced }: DriveVote, position: number): boolean =>
@@ -270,20 +293,21 @@ async function finish(set: ErasureSet, { plan, changes, terms }: Attempt, round:
   const { kind, quorum, fastQuorum } = plan.quorums;
   const holders = fencedHolders(voters);
   if (holders.length < readQuorum(set.size)) return false;
+
   const wanted = quorum - holders.length;
-  // A write that is acknowledged without another attempt gets as many copies as it can.
-  const isShort = wanted > 0 || kind === "marker";
-  const given = voters.map(({ has, fenced }, position) =>
-    isShort && has === false && fenced?.promised === true && holders.some((one) => mayRollForward(fenced.state, one))
-      ? (changes[position] ?? null)
-      : null,
-  );
+  // A marker is acknowledged without another attempt, so it gets as many copies as it can.
+  const needsCopies = wanted > 0 || kind === "marker";
+  const isAble = ({ has, fenced }: DriveVote): boolean =>
+    has === false && fenced?.promised === true && holders.some((holder) => mayRollForward(fenced.state, holder));
+  const given = voters.map((voter, position) => (needsCopies && isAble(voter) ? (changes[position] ?? null) : null));
   if (given.filter((change) => change !== null).length < wanted) return false;
+
   const responses = await callDrives(set, (drive, position) => {
     const change = given[position] ?? null;
     return change === null ? good(false) : drive.rollForward(key, fence, terms.stamp, change);
   });
   if (responses.filter((response) => response.ok && response.value).length < wanted) return false;
+
   if (fastQuorum > quorum && !(await precommit(set, key, { fence, stamp: terms.stamp, quorum }))) return false;
   set.trace("roll forward", key, terms.stamp);
   return true;

@@ -62,6 +62,7 @@ export async function putVersion({ key, located, above, background }: LockedKey,
   const reading = readingOf(located, set);
   if (reading?.states.includes(undefined) === true) await waitForUnread(staged, reading);
   const quorums = staged.quorums() ?? (await staged.makeRedundant());
+
   let isRedundant = true;
   const plan: CommitPlan = {
     key,
@@ -77,9 +78,11 @@ export async function putVersion({ key, located, above, background }: LockedKey,
       isRedundant = isEnoughWithout(staged, quorums, positions) && hasQuorum;
     },
   };
+
   const stamp = await commitChange(set, plan, background);
   const committed = { versionId: change.versionId, modTimeNs: change.modTimeNs ?? stamp, stamp };
   if (isRedundant) return committed;
+
   const layout = staged.layoutIn(key);
   staged.movedTo({ layoutOf: (part) => ({ ...layout, parts: [part] }) });
   throw new Underreplicated(change, committed);
@@ -101,6 +104,7 @@ async function waitForUnread(staged: StagedShards, { key, states }: KeyReading):
   const available = staged.available();
   const unread = available.filter((position) => states[position] === undefined);
   if (available.length - unread.length >= (staged.drivesWanted() ?? set.size)) return;
+
   const positions = unread.filter((position) => !set.rebuilding.has(position));
   if (!staged.hasWaitedForReads && positions.length > 0) {
     staged.hasWaitedForReads = true;
@@ -131,6 +135,7 @@ export async function putDeleteMarker(
     elsewhere: otherPools(located, set),
     missedBy: requireSpareCopy(set, quorums),
   };
+
   const stamp = await commitChange(set, plan, background);
   return { versionId: marker.versionId, modTimeNs: marker.modTimeNs ?? stamp, stamp };
 }
@@ -149,10 +154,10 @@ function timed(
   return { modTime: modTimeNs, metaSys: new Map(metaSys).set(WRITE_STAMP_KEY, stampEntry(stamp)) };
 }
 
-/** The `missedBy` of a version without shards, which cannot be re-encoded: it is not acknowledged below its floor. */
-export function requireSpareCopy(set: ErasureSet, { quorum, floor }: Quorums): NonNullable<CommitPlan["missedBy"]> {
+/** The `missedBy` of a version without shards, which cannot be re-encoded. Throws if it has no spare copy. */
+export function requireSpareCopy(set: ErasureSet, { quorum, fewest }: Quorums): NonNullable<CommitPlan["missedBy"]> {
   return (missed, hasQuorum) => {
-    const lacksSpare = floor > quorum && set.size - missed.length < floor;
+    const lacksSpare = fewest > quorum && set.size - missed.length < fewest;
     if (!hasQuorum || lacksSpare) {
       throw new QuorumError("OutcomeUnknown", "the write has no spare copy; the outcome is unknown");
     }
@@ -169,10 +174,13 @@ export async function changeOld(
   const { versionId } = change;
   const shown = located && placedEntries(located).find(({ merged }) => merged.header.versionId === versionId);
   if (shown == null) return { versionId, modTimeNs: 0n, stamp: 0n };
+
   const { set, reading, merged } = shown;
   const version = { versionId, modTimeNs: merged.header.modTime };
-  if (change.kind === "delete-version")
+  if (change.kind === "delete-version") {
     return { ...version, stamp: await removeIn(at, shown, [versionId], isPlainRemoval) };
+  }
+
   const changesAt = patchChanges(change, merged, reading);
   const elsewhere = otherPools(located, set);
   const plan = { key, quorums: quorumsOf({ kind: "patch" }, set), changesAt, reading, above, elsewhere };
@@ -189,15 +197,18 @@ export async function patchVersions(at: LockedKey, patches: readonly VersionPatc
   const named = patches.map((patch) => ({ patch, ...present(shown.get(patch.versionId), "a version to patch") }));
   const first = present(named[0], "a patch");
   const { set, reading, merged } = first;
+
   // A legacy version has no MetaSys for the stamp, by which resolvers recognize the commit.
   const isLegacy = (one: PlacedVersion): boolean => one.merged.header.type === 3;
   const end = named.findIndex((one) => isLegacy(one) || !hasSameDrives(one, first));
   const batch = end < 0 ? named : named.slice(0, Math.max(1, end));
+
   const each = batch.map((one) => patchChanges(one.patch, one.merged, reading));
   const changesAt: ChangesAt = (stamp) => {
     const all = each.map((changes) => changes(stamp));
     return set.drives.map((_, i) => ({ kind: "patch-versions", patches: all.flatMap((changes) => changes[i] ?? []) }));
   };
+
   const elsewhere = otherPools(located, set);
   const plan = { key, quorums: quorumsOf({ kind: "patch" }, set), changesAt, reading, above, elsewhere };
   const stamp = await commitChange(set, plan, background);
@@ -217,6 +228,7 @@ export async function removeVersions(at: LockedKey, versionIds: readonly string[
   const named = new Set(versionIds);
   const all = at.located === null ? [] : placedEntries(at.located);
   const shown = all.filter(({ merged }) => named.has(merged.header.versionId));
+
   const first = present(shown[0], "a version to remove");
   const removed = shown.filter((one) => hasSameDrives(one, first)).map(({ merged }) => merged.header.versionId);
   const stamp = await removeIn(at, first, removed, false);
@@ -234,6 +246,7 @@ export function removeIn(
     versionIds.length === 1
       ? { kind: "delete-version", versionId: versionIds[0] as string }
       : { kind: "delete-versions", versionIds };
+
   const plan: CommitPlan = {
     key,
     quorums: quorumsOf({ kind: "removal" }, set),
@@ -248,7 +261,8 @@ export function removeIn(
 
 /** The reading of the key in the pool of this set; null = nothing was read. */
 export function readingOf(located: LocatedKey | null, set: ErasureSet): KeyReading | null {
-  if (located !== null) for (const pool of located.pools) if (pool.set === set) return pool.reading;
+  if (located === null) return null;
+  for (const pool of located.pools) if (pool.set === set) return pool.reading;
   return null;
 }
 
@@ -352,6 +366,7 @@ function deleteMarkerChanges(change: Marker, drives: number): ChangesAt {
       dataDir: "",
       data: { kind: "none" },
     } as const;
+
     return new Array<Change>(drives).fill(put);
   };
 }

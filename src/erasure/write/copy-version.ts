@@ -75,20 +75,28 @@ export async function stageCopy(
   const classParity = classParityOf(target, key, body);
   const parity = parityFor(target, classParity);
   const coding = { parity, classParity, dist: target.distribution(key), dataDir: dataDirOfCopy(body, target) };
-  const isVersioned = body.versionId !== NULL_VERSION_ID;
+
   const content = parts.length <= 1 && (parts[0]?.number ?? 1) === 1 ? data.inline : null;
-  const isInline =
-    content !== null &&
-    (content.length === 0 ||
-      (!(isVersioned && hasLargeMeta(target, key)) &&
-        inlineFits(target, isVersioned ? "versioned" : "unversioned", content.length, parity)));
+  const isInline = content !== null && staysInline(target, key, body, { sizeBytes: content.length, parity });
   const whole = { sizeIsMax: false, digests: 0, inlineAllowed: true, isPart: false, signal: NEVER_ABORTED };
   const shards: Shards = isInline
     ? await stageShards(target, { ...coding, ...whole, body: sourceOf(content), sizeBytes: content.length })
     : await stageParts(target, coding, partSources(parts, data, pace), target.positions);
+
   const digests = new Digest(target.resources.codec, 0).final();
   const staged = new StagedShards(target, { ...coding, parts, digests, kept: keptOf(body) }, shards);
   return isInline ? staged : await ensureRedundancy(staged);
+}
+
+function staysInline(
+  target: ErasureSet,
+  key: ObjectPath,
+  { versionId }: AnyVersion,
+  { sizeBytes, parity }: { readonly sizeBytes: number; readonly parity: number },
+): boolean {
+  if (sizeBytes === 0) return true;
+  if (versionId === NULL_VERSION_ID) return inlineFits(target, "unversioned", sizeBytes, parity);
+  return !hasLargeMeta(target, key) && inlineFits(target, "versioned", sizeBytes, parity);
 }
 
 /** A repeated CompleteMultipartUpload finds its version by the beginning of this name. */
@@ -109,6 +117,7 @@ function partSources(
     };
     return data.stream({ write }, offset, length);
   };
+
   let end = 0;
   return parts.map(({ number, sizeBytes }) => {
     const offset = end;
@@ -144,16 +153,28 @@ export async function commitMetadataCopy(
   const body = bodyOf(source);
   const { versionId, modTime: modTimeNs } = source.merged.header;
   const { metaSys, metaUsr } = metadataOf(body, edited);
+
   if (body.type === 2) {
     await putDeleteMarker(at, target, { kind: "delete-marker", versionId, modTimeNs, metaSys });
     return;
   }
+
   const m = parityFor(target, classParityOf(target, key, body));
   const k = target.size - m;
   const version: NewVersion = {
-    ...{ versionId, modTimeNs, metaSys, metaUsr, k, m, dist: target.distribution(key), kept: keptOf(body) },
-    ...{ dataDir: edited?.dataDir ?? body.dataDir, sizeBytes: body.sizeBytes, parts: storedParts(body) },
+    versionId,
+    modTimeNs,
+    metaSys,
+    metaUsr,
+    k,
+    m,
+    dist: target.distribution(key),
+    kept: keptOf(body),
+    dataDir: edited?.dataDir ?? body.dataDir,
+    sizeBytes: body.sizeBytes,
+    parts: storedParts(body),
   };
+
   // An edited version replaces its source at once, so it needs spare copies like a client's write.
   const isMoved = edited === undefined;
   const quorums = isMoved
@@ -178,6 +199,7 @@ function metadataOf(body: AnyVersion, edited?: Metadata): Metadata {
     metaSys.delete(INLINE_DATA_KEY);
     return { metaSys, metaUsr: body.type === 1 ? (edited ?? body).metaUsr : new Map() };
   }
+
   const entries = [...(edited?.metaUsr ?? body.meta)];
   const internal = entries
     .filter(([name]) => INTERNAL.test(name))

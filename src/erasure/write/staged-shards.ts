@@ -73,12 +73,15 @@ export class StagedShards implements Staged {
   get shards(): Shards {
     return this.current;
   }
+
   get digests(): DigestResult {
     return this.content.digests;
   }
+
   get k(): number {
     return this.set.size - this.current.parity;
   }
+
   /** The commit takes the data directory of an upload. */
   get isUpload(): boolean {
     return this.elsewhere?.source !== undefined;
@@ -87,8 +90,9 @@ export class StagedShards implements Staged {
   /** The change that the drive at a position commits; null = the drive has no shard. */
   dataFor(position: number): DataSource | null {
     const { inline, holders, op } = this.current;
-    if (inline !== null)
+    if (inline !== null) {
       return { kind: "inline", bytes: inline[(this.content.dist[position] as number) - 1] as Uint8Array };
+    }
     return holders.has(position) ? (this.elsewhere?.source ?? { kind: "staged", op }) : null;
   }
 
@@ -102,6 +106,7 @@ export class StagedShards implements Staged {
     const { set, k } = this;
     const { classParity } = this.content;
     if (this.elsewhere !== null && this.elsewhere.source === undefined) return null;
+
     const available = countAvailable(set, this.usable);
     const isShort = available < k + spareOf(set, classParity) && available >= this.fewest;
     const mayAddParity = isShort && parityFor(set, classParity, available) > this.current.parity;
@@ -127,9 +132,11 @@ export class StagedShards implements Staged {
 
   /** Counts a refusal by these drives. Returns those that have refused too often for contention to be the cause. */
   noteRefusals(positions: readonly number[]): readonly number[] {
-    const refusals = (this.refusals ??= new Array<number>(this.set.size).fill(0));
-    for (const position of this.set.positions)
+    this.refusals ??= new Array<number>(this.set.size).fill(0);
+    const { refusals } = this;
+    for (const position of this.set.positions) {
       refusals[position] = positions.includes(position) ? (refusals[position] as number) + 1 : 0;
+    }
     return positions.filter((position) => (refusals[position] as number) >= REFUSALS_MAX);
   }
 
@@ -150,6 +157,7 @@ export class StagedShards implements Staged {
     for (;;) {
       const quorums = this.quorums();
       if (quorums !== null) return quorums;
+
       const old = this.current;
       const on = new Set(this.available());
       const parity = parityFor(this.set, this.content.classParity, on.size);
@@ -157,10 +165,14 @@ export class StagedShards implements Staged {
         this.content.keepsDataDir === true ? old.dataDir : nextDataDir(old.dataDir, this.set.resources.rng.uuid());
       const next =
         old.inline === null ? await this.recodeFiles(parity, dataDir, on) : this.recodeInline(parity, dataDir);
-      const verified = this.elsewhere?.verify;
-      [this.current, this.elsewhere, this.usable] = [next, null, next.holders.intersection(this.usable)];
+
+      const verify = this.elsewhere?.verify;
+      this.current = next;
+      this.elsewhere = null;
+      this.usable = next.holders.intersection(this.usable);
+
       await old.files?.discard();
-      await verified?.();
+      await verify?.();
     }
   }
 
@@ -169,6 +181,7 @@ export class StagedShards implements Staged {
     const { sizeBytes, current } = this;
     const old = present(current.inline, "inline shards");
     if (sizeBytes === 0) return { ...current, parity, dataDir };
+
     const { data } = decodeInline(codec, old, { sizeBytes, k: this.k, m: current.parity, blockBytes: BLOCK_BYTES });
     const coding = { k: this.set.size - parity, m: parity, blockBytes: BLOCK_BYTES };
     const inline = encodeInline(codec, present(data, "the data of shards in memory"), coding);
@@ -179,12 +192,14 @@ export class StagedShards implements Staged {
     const { set, content, current } = this;
     const folder = stagedFolder(current.op, current.dataDir);
     const staged = this.layoutIn(folder, folder.dataDir, current.holders);
+
     const parts = content.parts.map((part): PartSource => {
       const layout = this.elsewhere?.layoutOf(part) ?? { ...staged, parts: [part] };
       const stream = (sink: ByteSink, offset: number, length: number): Promise<void> =>
         streamShards({ set, layout, waitsForAll: true, broken: new Set() }, offset, length, sink);
       return { ...part, open: () => pipeContent({ stream }, 0, part.sizeBytes) };
     });
+
     const coding = { parity, classParity: content.classParity, dist: content.dist, dataDir };
     return stageParts(set, coding, parts, on).catch((error: unknown) => {
       // No version is lost: a client has uploaded a part again, or another request has taken the files.

@@ -214,7 +214,8 @@ export const PLANTS: readonly Plant[] = [
     name: "a drive with a gap votes against what it lost",
     file: "src/erasure/protocol/resolve-doubt.ts",
     find: 'if (evidence === "inconclusive") lost++;',
-    replace: 'if (evidence === "inconclusive" && state.meta === null) lost++;',
+    replace:
+      'if (evidence === "inconclusive" && state.meta === null) lost++;\nelse if (evidence === "inconclusive" && promised) without.push(position);',
     by: "test/sim/storage/log-repair.test.ts",
     test: "a gap in its log does not vote",
   },

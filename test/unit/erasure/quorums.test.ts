@@ -26,7 +26,7 @@ function quorumsIn({ drives, parity, nodes, offline, k }: Situation, kind: Kind)
 }
 
 const TRUTH = `
-  drives parity nodes offline   k  kind        W  floor   F  awaited
+  drives parity nodes offline   k  kind        W fewest   F  awaited
        1      0     1       0   1  object      1      1   1        1
        2      1     1       0   1  object      2      2   2        2
        3      1     1       0   2  object      2      2   2        2
@@ -71,6 +71,6 @@ test.each(TRUTH.trim().split(/\n+/).slice(1))("%s", (row) => {
   const cells = row.trim().split(/ +/);
   const [drives = 0, parity = 0, nodes = 0, offline = 0, k = 0, , ...expected] = cells.map(Number);
 
-  const { quorum, floor, fastQuorum, awaited } = quorumsIn({ drives, parity, nodes, offline, k }, cells[5] as Kind);
-  expect([quorum, floor, fastQuorum, awaited]).toEqual(expected);
+  const { quorum, fewest, fastQuorum, awaited } = quorumsIn({ drives, parity, nodes, offline, k }, cells[5] as Kind);
+  expect([quorum, fewest, fastQuorum, awaited]).toEqual(expected);
 });
