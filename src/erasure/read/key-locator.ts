@@ -39,14 +39,17 @@ export class KeyLocator {
       const reading = quickRead([guess], key, versionId, withContent);
       return reading instanceof Promise ? reading.then((quick) => this.ifMarked(quick)) : this.ifMarked(reading);
     };
+
     // On a single node a quick read that finds nothing costs no more than a probe.
-    if (sets[0]?.isShared === false && this.cached(sets, key) === null)
+    if (sets[0]?.isShared === false && this.cached(sets, key) === null) {
       for (const set of sets) {
         const quick = readIn(set);
         if (quick === null) continue;
         this.remember(key, set);
         return quick;
       }
+    }
+
     const guess = this.guess(sets, key);
     return guess instanceof Promise ? guess.then(readIn) : readIn(guess);
   }
@@ -66,18 +69,21 @@ export class KeyLocator {
   async read(sets: readonly ErasureSet[], key: ObjectPath, all: boolean): Promise<LocatedKey> {
     const era = this.markEra();
     if (era === null) return await readPools(sets, key, all);
+
     const guessing = this.guess(sets, key);
     const guess = guessing instanceof Promise ? await guessing : guessing;
     if (typeof guess !== "string") {
       const reading = await readKey(guess, key, all).catch(nullIfUnavailable);
       if (reading !== null && markedVersion(reading, era) !== undefined) return combine([guess], [reading]);
     }
+
     const outcomes = await Promise.allSettled(sets.map((set) => readKey(set, key, all)));
     for (const [i, outcome] of outcomes.entries()) {
       if (outcome.status === "rejected" || markedVersion(outcome.value, era) === undefined) continue;
       this.remember(key, sets[i] as ErasureSet);
       return combine([sets[i] as ErasureSet], [outcome.value]);
     }
+
     this.remember(key, null);
     const readings = outcomes.map((outcome, i) => {
       if (outcome.status === "rejected") throw inPool(outcome.reason, sets[i] as ErasureSet);
@@ -91,11 +97,14 @@ export class KeyLocator {
    */
   async homeOf(sets: readonly ErasureSet[], key: ObjectPath): Promise<ErasureSet | undefined> {
     const cached = this.cached(sets, key);
-    const near = this.probeMemory(typeof cached === "object" && cached !== null ? [cached] : sets, key);
+    const known = cached === "unknown" ? null : cached;
+    const near = this.probeMemory(known === null ? sets : [known], key);
     if (near !== null) return near;
-    const guess = typeof cached === "object" && cached !== null ? cached : await this.probe(sets, key, 0, true);
+
+    const guess = known ?? (await this.probe(sets, key, 0, true));
     if (guess === "absent") return undefined;
-    if (guess !== "unknown" && guess !== cached) return guess;
+    if (guess !== "unknown" && guess !== known) return guess;
+
     // The key may have moved since it was cached, and a write to its old pool would move it back.
     if (guess !== "unknown" && (await this.probe([guess], key, 0, true)) === guess) return guess;
     return (await this.read(sets, key, false)).versions[0]?.set;
@@ -120,9 +129,11 @@ export class KeyLocator {
     for (const set of sets) {
       const position = set.byNode[0] as number;
       if (set.readPenalty(position, set.hints?.behind(key) ?? null) > 0) continue;
+
       const scratch = set.resources.codec.metaComparer.slots[0] as Uint8Array;
       const bytes = set.drives[position]?.local?.copyNow(key, scratch) ?? 0;
       if (bytes <= 0 || !mayHaveMark(scratch.subarray(0, bytes))) continue;
+
       this.remember(key, set);
       return set;
     }
@@ -151,15 +162,18 @@ export class KeyLocator {
       this.remember(key, null);
       return isComplete ? "absent" : "unknown";
     }
+
     const next = (state: KeyState | null): Guess | Promise<Guess> => {
       if (state?.meta == null) return this.probe(sets, key, from + 1, isComplete && state !== null);
       const isMarked = mayHaveMark(state.meta);
       this.remember(key, isMarked ? set : null);
       return isMarked ? set : "unknown";
     };
+
     const behind = set.hints?.behind(key) ?? null;
     const position = set.byNode.find((at) => set.readPenalty(at, behind) === 0);
     if (position === undefined) return next(null);
+
     const drive = set.drives[position] as Drive;
     const state = drive.local?.readNow(key) ?? null;
     if (state !== null) return next(state);

@@ -28,6 +28,7 @@ const REREADS_MAX = 4;
 export interface PlacedVersion extends PoolReading {
   readonly merged: MergedVersion;
 }
+
 export interface LocatedKey {
   readonly pools: readonly PoolReading[];
   /** The versions that clients may see, newest first, one for each id. */
@@ -101,6 +102,7 @@ function located(set: ErasureSet, reading: KeyReading): LocatedKey {
   const [merged] = reading.merged.versions;
   if (merged === undefined) return { pools: [{ set, reading }], versions: NO_VERSIONS, purged: NO_VERSIONS };
   if (hiddenIds(reading).size > 0) return combineAll([set], [reading]);
+
   const placed = { set, reading, merged };
   return { pools: [placed], versions: [placed], purged: NO_VERSIONS };
 }
@@ -118,6 +120,7 @@ function combineAll(sets: readonly ErasureSet[], readings: readonly KeyReading[]
       if (other === undefined || outranks({ ...pool, merged }, other)) best.set(versionId, { ...pool, merged });
     }
   }
+
   const purged: PlacedVersion[] = [];
   // A tombstone also wins a tie: an unfinished decommission leaves a version in two pools, and MinIO marks its purge in
   // only one of them.
@@ -127,6 +130,7 @@ function combineAll(sets: readonly ErasureSet[], readings: readonly KeyReading[]
     byId.delete(versionId);
     if (!isFreeVersion) purged.push(hidden);
   }
+
   const versions = [...byId.values()];
   if (pools.length > 1) versions.sort((a, b) => compareHeaders(a.merged.header, b.merged.header));
   return { pools, versions, purged };
@@ -150,7 +154,8 @@ function hiddenIds({ merged, metas }: KeyReading): ReadonlySet<string> {
 
 /** Of two copies of one version id, the later write is shown, then the later change of metadata. */
 function outranks(one: PlacedVersion, other: PlacedVersion): boolean {
-  const [time, otherTime] = [one.merged.header.writeStamp, other.merged.header.writeStamp];
+  const time = one.merged.header.writeStamp;
+  const otherTime = other.merged.header.writeStamp;
   const changed = ({ reading, merged }: PlacedVersion): Stamp =>
     changedAt(versionOn(reading, merged, merged.holders[0] as number));
   return time === otherTime ? changed(one) > changed(other) : time > otherTime;
@@ -172,12 +177,11 @@ export interface Found extends PlacedVersion {
 export function findVersion(located: LocatedKey, versionId: string | undefined): Found | undefined {
   const found = pickVersion(located, versionId);
   if (found === undefined) return undefined;
-  if (found !== "undecided") {
-    const { set, reading, merged } = found;
-    return { set, reading, merged, isLatest: found === located.versions[0] };
-  }
-  const { key } = (located.pools[0] as PoolReading).reading;
-  throw new UndecidedVersion(key);
+
+  if (found === "undecided") throw new UndecidedVersion((located.pools[0] as PoolReading).reading.key);
+
+  const { set, reading, merged } = found;
+  return { set, reading, merged, isLatest: found === located.versions[0] };
 }
 
 /** True if some version is undecided because a drive did not respond. */
@@ -233,9 +237,12 @@ export function entryIn(located: LocatedKey | null, versionId: string): StoredVe
 /** All versions and tombstones, newest first. Throws QuorumError if too few drives respond to decide one of them. */
 export function entriesIn(located: LocatedKey): readonly StoredVersion[] {
   const all = placedEntries(located).toSorted((a, b) => compareHeaders(a.merged.header, b.merged.header));
-  for (const pool of located.pools)
-    for (const header of pool.reading.merged.undecided)
+  for (const pool of located.pools) {
+    for (const header of pool.reading.merged.undecided) {
       if (mayBeReadable(pool, header)) entryIn(located, header.versionId);
+    }
+  }
+
   return all.map((placed) => storedIn(located, { ...placed, isLatest: placed === located.versions[0] }));
 }
 
@@ -266,13 +273,18 @@ export function asStored(header: XlHeader, body: AnyVersion, place: VersionPlace
     isDeleteMarker: !hasData,
     sizeBytes: hasData ? body.sizeBytes : 0,
     parts: storedParts(body),
-    metaUsr: body.type === 1 ? body.metaUsr : body.type === 3 ? body.meta : NO_TEXTS,
+    metaUsr: metaUsrOf(body),
     metaSys: body.type === 3 ? NO_BYTES : body.metaSys,
     dataDir: hasData ? body.dataDir : "",
     dataShards: hasData ? body.dataShards : 0,
     parityShards: hasData ? body.parityShards : 0,
     isInline: body.type === 1 && header.isInline,
   };
+}
+
+function metaUsrOf(body: AnyVersion): ReadonlyMap<string, string> {
+  if (body.type === 1) return body.metaUsr;
+  return body.type === 3 ? body.meta : NO_TEXTS;
 }
 
 /** False if all drives responded and too few of them have the version. */
@@ -284,9 +296,12 @@ function mayBeReadable({ set, reading }: PoolReading, header: XlHeader): boolean
 /** Summaries of the versions of a key for a listing, newest first. */
 export function listedVersions(located: LocatedKey, allVersions: boolean): readonly VersionSummary[] {
   // Throws if an undecided version may yet be readable: a client treats whatever a listing omits as deleted.
-  for (const pool of located.pools)
-    for (const header of pool.reading.merged.undecided)
+  for (const pool of located.pools) {
+    for (const header of pool.reading.merged.undecided) {
       if (mayBeReadable(pool, header)) findVersion(located, allVersions ? header.versionId : undefined);
+    }
+  }
+
   return located.versions.map(({ reading, merged }) =>
     summarize(decodedOn(reading, merged, merged.holders[0] as number)),
   );

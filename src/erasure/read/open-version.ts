@@ -6,6 +6,7 @@
  * query all drives, and finally wait for hung ones.
  */
 
+import { HASH_BYTES } from "../../codec/bitrot.ts";
 import { decodeInline } from "../../codec/inline-shards.ts";
 import type { Client } from "../../core/client-queue.ts";
 import { bad, good } from "../../core/fan-out.ts";
@@ -44,6 +45,7 @@ export function openData(
 ): OpenedData | Promise<OpenedData | null> {
   const sources = shardSources(reading, merged);
   if (sources.sizeBytes === 0) return new DataInMemory(new Uint8Array(0));
+
   const content = inlineContent(set, sources);
   if (content !== null) return new DataInMemory(content);
   if (isInline(sources)) return openMixed(set, reading, merged);
@@ -115,6 +117,7 @@ async function openMixed(set: ErasureSet, reading: KeyReading, merged: MergedVer
   const all = reading.partial ? await readKeyWaitingForAll(set, reading.key) : reading;
   const again = findVersion(combine([set], [all]), merged.header.versionId)?.merged;
   if (again?.header.writeStamp !== merged.header.writeStamp) return null;
+
   const fuller = shardSources(all, again);
   const whole = inlineContent(set, fuller) ?? (await mixedContent(set, fuller));
   return new DataInMemory(whole);
@@ -129,14 +132,17 @@ function inlineContent(set: ErasureSet, sources: ShardSources): Uint8Array | nul
   let have = 0;
   for (const data of sources.inline) if (data !== undefined) have++;
   if (have < k) return null;
+
   const { data, bad: corrupt } = decodeInline(set.resources.codec, sources.inline, {
     sizeBytes: sources.sizeBytes,
     k,
     m,
     blockBytes,
   });
-  if (corrupt.length > 0)
-    set.resources.damage.report({ bucket: sources.layout.key.bucket, path: sources.layout.key.path, why: "shard" });
+  if (corrupt.length > 0) {
+    const { bucket, path } = sources.layout.key;
+    set.resources.damage.report({ bucket, path, why: "shard" });
+  }
   return data;
 }
 
@@ -157,6 +163,7 @@ async function mixedContent(set: ErasureSet, sources: ShardSources): Promise<Uin
       return read.ok ? read.value : undefined;
     }),
   );
+
   const { k, m, blockBytes } = layout;
   const { data, bad: corrupt } = decodeInline(set.resources.codec, streams, {
     sizeBytes: sources.sizeBytes,
@@ -165,6 +172,7 @@ async function mixedContent(set: ErasureSet, sources: ShardSources): Promise<Uin
     blockBytes,
   });
   if (data !== null) return data;
+
   gone.push(...corrupt.flatMap((shard) => layout.places[shard]?.position ?? []));
   if (gone.length > 0) set.resources.damage.report({ bucket: layout.key.bucket, path: layout.key.path, why: "shard" });
   throw tooFewShards(set, layout, {
@@ -181,21 +189,21 @@ async function readShardFile(
 ): Promise<DriveOutcome<Uint8Array>> {
   const { k, blockBytes, key } = sources.layout;
   const full = Math.ceil(blockBytes / k);
-  const frames: { slot: Uint8Array; offset: number }[] = [];
   const blocks = Math.ceil(sources.sizeBytes / blockBytes);
   const lastShard = Math.ceil((sources.sizeBytes - (blocks - 1) * blockBytes) / k);
-  const stream = new Uint8Array(new ArrayBuffer((blocks - 1) * (32 + full) + 32 + lastShard + 1024));
-  for (let b = 0; b < blocks; b++)
-    frames.push({
-      slot: stream.subarray(b * (32 + full), b * (32 + full) + 32 + (b === blocks - 1 ? lastShard : full)),
-      offset: b * (32 + full),
-    });
-  const outcome = await set.drives[file.position]?.readFrames(
-    { ...key, dataDir: file.dataDir, part: file.part },
-    frames,
-  );
-  if (outcome === undefined) return bad(set.noDrive(file.position));
-  return outcome.ok ? good(stream.subarray(0, (blocks - 1) * (32 + full) + 32 + lastShard)) : outcome;
+  const fileBytes = (blocks - 1) * (HASH_BYTES + full) + HASH_BYTES + lastShard;
+
+  const stream = new Uint8Array(new ArrayBuffer(fileBytes + 1024));
+  const frames: { slot: Uint8Array; offset: number }[] = [];
+  for (let block = 0; block < blocks; block++) {
+    const offset = block * (HASH_BYTES + full);
+    frames.push({ slot: stream.subarray(offset, Math.min(offset + HASH_BYTES + full, fileBytes)), offset });
+  }
+
+  const { position, dataDir, part } = file;
+  const outcome = await set.drives[position]?.readFrames({ ...key, dataDir, part }, frames);
+  if (outcome === undefined) return bad(set.noDrive(position));
+  return outcome.ok ? good(stream.subarray(0, fileBytes)) : outcome;
 }
 
 /** Knows where a stream goes on after an error, and whether the error came from the sink. */
@@ -241,24 +249,30 @@ async function streamFiles(
   const broken = new Set<number>();
   let known = first;
   let isReplaced = false;
+
   for (const reread of [readKeyInTime, readKeyWaitingForAll, null]) {
     const canQueryMore = reread !== null && known.hasMore;
     const { layout } = known;
     const state = { set, layout: isReplaced ? onAllDrives(set, layout) : layout, waitsForAll: !canQueryMore, broken };
+
     try {
       await streamShards(state, range.offset + counting.sentBytes, range.length - counting.sentBytes, counting);
       return;
     } catch (error) {
       // The drives queried first hold the data shards. The other shards are located only when more drives respond.
       if (!canQueryMore || counting.hasFailed || counting.sentBytes === range.length) throw error;
+
       const more = await reread(set, layout.key).catch((failure: unknown) => {
         if (failure instanceof InDoubt || failure instanceof UnstableKey) return null; // a newer write is in flight
         throw failure;
       });
+
       const again = more?.merged.versions.find(({ header }) => header.versionId === versionId);
-      if (more !== null && again !== undefined && again.header.writeStamp === writeStamp)
+      if (more !== null && again?.header.writeStamp === writeStamp) {
         known = { layout: shardSources(more, again).layout, hasMore: isIncomplete(more) };
-      else isReplaced = true;
+      } else {
+        isReplaced = true;
+      }
     }
   }
 }
@@ -271,6 +285,7 @@ function onAllDrives(set: ErasureSet, layout: ShardLayout): ShardLayout {
   const order = set.distribution(layout.key);
   // Other servers may have spread the shards in another order.
   if (layout.places.some((place, shard) => place !== null && order[place.position] !== shard + 1)) return layout;
+
   const dataDir = layout.places.find((place) => place !== null)?.dataDir ?? "";
   const places = layout.places.map((place, shard) => place ?? { position: order.indexOf(shard + 1), dataDir });
   return { ...layout, places, lacking: NO_POSITIONS };

@@ -23,6 +23,7 @@ export function peekVersion(
 ): { readonly version: ObjectVersion; readonly inline: Uint8Array | null } | null {
   const bytes = files.read(`${folder}/xl.meta`);
   if (bytes === null || bytes.length === 0) return null;
+
   const meta = XlMeta.decode(bytes);
   const latest = meta.latest();
   const version = latest === undefined ? undefined : decodedVersion(latest);
@@ -48,7 +49,7 @@ export function peekObject(
   { bucket, path }: { readonly bucket: string; readonly path: string },
 ): PeekedObject | null {
   let failure: FormatError | null = null;
-  for (const drive of drives)
+  for (const drive of drives) {
     try {
       const version = peekVersion(files, `${drive}/${bucket}/${path}`)?.version;
       if (version === undefined) return null;
@@ -59,6 +60,8 @@ export function peekObject(
       if (!(error instanceof FormatError)) throw error;
       failure = error; // perhaps it is damaged on this drive only
     }
+  }
+
   if (failure !== null) throw failure;
   return null;
 }
@@ -75,6 +78,7 @@ export function peekDocument(codec: Codec, files: DriveFiles, folders: readonly 
   found.sort((a, b) => (a.version.modTime > b.version.modTime ? -1 : 1));
   const first = found[0]?.version;
   if (first === undefined || first.sizeBytes > first.blockSizeBytes) return null;
+
   const { dataShards: k, parityShards: m, sizeBytes } = first;
   const shardBytes = Math.ceil(sizeBytes / k);
   const stride = HASH_BYTES + shardBytes;
@@ -88,10 +92,13 @@ export function peekDocument(codec: Codec, files: DriveFiles, folders: readonly 
     slots.set(frame, shard * stride);
     have |= 1 << shard;
   }
+
   const want = ((1 << k) - 1) & ~have;
   if (want !== 0 && !codec.rebuildSlots({ k, m }, slots, { stride, shardBytes, have, want })) return null;
+
   const out = new Uint8Array(k * shardBytes);
-  for (let shard = 0; shard < k; shard++)
+  for (let shard = 0; shard < k; shard++) {
     out.set(slots.subarray(shard * stride + HASH_BYTES, (shard + 1) * stride), shard * shardBytes);
+  }
   return out.subarray(0, sizeBytes);
 }

@@ -25,14 +25,15 @@ export function peekFormats(files: DriveFiles, drives: readonly string[], setSiz
       return { kind: "corrupt", reason: error.message };
     }
   });
+
   const verdict = classifyFormats(readings, setSize);
   if (verdict.kind === "fresh") return { isNew: true, deploymentId: null, obstacle: null, notes: [] };
   if (verdict.kind !== "ready") return { isNew: false, deploymentId: null, obstacle: verdict.reason, notes: [] };
+
   const notes = verdict.drives.flatMap((drive, i) => {
     if (drive.kind === "refused") return [`${drives[i]} is not used: ${drive.reason}`];
-    return drive.kind === "heal"
-      ? [`${drives[i]} has no format: it is rebuilt from the others if it is mounted and empty`]
-      : [];
+    if (drive.kind !== "heal") return [];
+    return [`${drives[i]} has no format: it is rebuilt from the others if it is mounted and empty`];
   });
   return { isNew: false, deploymentId: verdict.reference.deploymentId, obstacle: null, notes };
 }

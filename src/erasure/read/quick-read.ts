@@ -68,10 +68,12 @@ export function quickRead(
   const quorumSize = minimalQuorum(set);
   if (quorumSize > set.resources.codec.metaComparer.slots.length) return null;
   if (set.isShared && !isWhole(set, key)) return null;
+
   // Any `quorumSize` drives prove the metadata, so as few nodes as possible are queried. The content needs those with
   // data shards.
   const order = (set.isShared && !withContent ? set.byNode : votersOf(set, key, quorumSize))?.slice(0, quorumSize);
   if (order === undefined) return null;
+
   const query = { set, key, versionId, withContent, order };
   if (set.isShared) return readInCluster(query);
   const found = takeFiles(query) ? compared(query, true) : null;
@@ -86,6 +88,7 @@ function readInCluster(query: Query): Promise<QuickVersion | null> | null {
   const bytes = takeFile(set.drives[set.byNode[0] as number], key, metaComparer, 0);
   if (bytes === NOT_IN_MEMORY) return readWithPeers(query, 0, null);
   if (bytes <= 0 || !metaComparer.compare(1)) return null;
+
   const { from, to } = metaComparer.data(0);
   return !withContent || to > from ? readWithPeers(query, bytes, null) : readPinned(query, bytes);
 }
@@ -115,12 +118,14 @@ async function readWithPeers(query: Query, fileBytes: number, pin: ReadPin | nul
       requests.push(response);
     }
   }
+
   const { codec, copier, spare } = set.resources;
   const local = order.filter((position) => !remote.includes(position));
   const ownDrives = local.map((position) => set.drives[position] as Drive);
   const copying = local.length === 0 ? null : copier.copy(ownDrives, key, fileBytes);
   const responses = remote.length === 0 ? [] : await set.readTimeout.wait(remote, requests);
   const own = copying instanceof Promise ? await copying : copying;
+
   // All reads share the slots, so nothing is awaited from here on.
   let isComplete = local.length === 0 || fillSlots(codec.metaComparer, order, local, own);
   if (own !== null) spare.give(own);
@@ -129,6 +134,7 @@ async function readWithPeers(query: Query, fileBytes: number, pin: ReadPin | nul
     using copies = response?.ok === true ? response.value : null;
     isComplete &&= fillSlots(codec.metaComparer, order, positions, copies?.files ?? null);
   }
+
   const isPinned = pin !== null && groups.every(({ node }) => pin.isHeldBy(node));
   return isComplete && isWhole(set, key) ? compared(query, isPinned) : null;
 }
@@ -156,13 +162,16 @@ function compared(query: Query, allowsFiles: boolean): QuickVersion | null {
   const { metaComparer } = set.resources.codec;
   const quorumSize = query.order.length;
   if (!metaComparer.compare(quorumSize)) return null;
+
   const found = decoded(metaComparer);
   if (found === null || !isUsual(found, quorumSize, metaComparer)) return null;
   const { header, body } = found;
   if (versionId !== undefined && header.versionId !== versionId) return null;
+
   if (!withContent || body.type !== 1) return { version: asStored(header, body, SOLE), data: NO_DATA };
   const content = contentOf(header, body, metaComparer);
-  const data = content === null ? (allowsFiles ? filesOf(query, header, body) : null) : new DataInMemory(content);
+  if (content === null && !allowsFiles) return null;
+  const data = content === null ? filesOf(query, header, body) : new DataInMemory(content);
   return data === null ? null : { version: asStored(header, body, SOLE), data };
 }
 
@@ -172,6 +181,7 @@ function filesOf({ set, key, order }: Query, header: XlHeader, body: ObjectVersi
   const { dataShards: k, parityShards: m, dataDir, blockSizeBytes: blockBytes } = body;
   const isInFiles = header.usesDataDir && (header.flags & VERSION_FLAG.inlineData) === 0;
   if (!isInFiles || body.sizeBytes <= 0 || body.erasureIndex !== 1 || k + m !== set.size) return null;
+
   const places = new Array<ShardPlace | null>(k + m).fill(null);
   for (let shard = 0; shard < order.length; shard++) {
     const position = order[shard] as number;
@@ -180,6 +190,7 @@ function filesOf({ set, key, order }: Query, header: XlHeader, body: ObjectVersi
     if (to > from || !isInOrder || body.distribution[position] !== shard + 1) return null;
     places[shard] = { position, dataDir };
   }
+
   const layout = { key, k, m, blockBytes, places, parts: storedParts(body) };
   return new DataInFiles(set, header, { layout, hasMore: order.length < set.size });
 }
@@ -187,8 +198,9 @@ function filesOf({ set, key, order }: Query, header: XlHeader, body: ObjectVersi
 /** Copies the drives' xl.meta into the slots. False: one of them does not have it in memory. */
 function takeFiles({ set, key, order }: Query): boolean {
   const { metaComparer } = set.resources.codec;
-  for (let n = 0; n < order.length; n++)
+  for (let n = 0; n < order.length; n++) {
     if (takeFile(set.drives[order[n] as number], key, metaComparer, n) <= 0) return false;
+  }
   return true;
 }
 
@@ -221,8 +233,8 @@ function decoded({ header, body, lent }: MetaComparer): Decoded | null {
 function isUsual({ header, body }: Decoded, quorumSize: number, metaComparer: MetaComparer): boolean {
   if (header.isFreeVersion || header.type !== body.type || isPurged(body)) return false;
   if (body.type === 2) return true;
-  if (body.type !== 1 || !isReadable(body) || body.dataShards !== header.ecM || body.dataShards > quorumSize)
-    return false;
+  if (body.type !== 1 || !isReadable(body)) return false;
+  if (body.dataShards !== header.ecM || body.dataShards > quorumSize) return false;
   return quorumSize === 1 || metaComparer.shardNumber(0) === body.erasureIndex;
 }
 
@@ -232,12 +244,14 @@ function contentOf({ flags }: XlHeader, body: ObjectVersion, metaComparer: MetaC
   if (sizeBytes === 0) return NOTHING;
   const isInline = (flags & VERSION_FLAG.inlineData) !== 0 && metaComparer.dataKey === versionId;
   if (!isInline || sizeBytes < 0 || sizeBytes > blockSizeBytes || body.erasureIndex !== 1) return null;
+
   const shardBytes = shardBytesOf(sizeBytes, k);
   const content = new Uint8Array(Buffer.allocUnsafeSlow(sizeBytes).buffer); // the loop fills all of it
   for (let shard = 0; shard * shardBytes < sizeBytes; shard++) {
     const frame = metaComparer.data(shard);
     if (shard > 0 && metaComparer.shardNumber(shard) !== shard + 1) return null;
     if (frame.to - frame.from !== HASH_BYTES + shardBytes || !metaComparer.isGood(frame)) return null;
+
     const at = shard * shardBytes;
     const from = frame.from + HASH_BYTES;
     metaComparer.lent.text.copy(content, at, from, from + Math.min(shardBytes, sizeBytes - at));

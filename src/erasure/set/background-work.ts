@@ -34,6 +34,7 @@ export class BackgroundWork {
   hold(work: Unfinished): void {
     this.held.add(work);
   }
+
   release(work: Unfinished): void {
     this.held.delete(work);
   }
@@ -52,6 +53,7 @@ export class BackgroundWork {
     const own = [...this.running].flatMap(([work, of]) => (of === bucket ? [work] : []));
     for (const work of this.held) if (work.bucket === bucket) own.push(work.finished());
     if (own.length === 0) return;
+
     const { promise: late, resolve } = Promise.withResolvers<void>();
     const cancel = clock.after(atMostMs, resolve);
     await Promise.race([Promise.all(own), late]);

@@ -11,6 +11,7 @@ export interface DamageReport {
   readonly path: string;
   readonly why: "missed-write" | "differs" | "shard";
 }
+
 export interface DamageSink {
   report(damage: DamageReport): void;
 }
@@ -24,6 +25,7 @@ export interface Committed {
   /** For each of `removed`, the newest write of that id that is gone. Default: every write up to `stamp`. */
   readonly removedUpTo?: ReadonlyMap<string, Stamp>;
 }
+
 export interface HintSink {
   /**
    * Records that the drives at these positions missed the write. `isIntact`: the caller knows that they have lost

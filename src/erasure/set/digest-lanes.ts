@@ -101,6 +101,7 @@ class LaneGroup {
   add(lane: DigestLane, block: Scatter): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.waiting.push({ lane, block, done: resolve });
+
     lane.isAwaited = true;
     lane.isReady = true;
     this.startIfReady();
@@ -122,12 +123,14 @@ class LaneGroup {
     this.cancelTimer?.();
     this.cancelTimer = null;
     if (this.running || this.waiting.length === 0) return;
+
     const batch = this.waiting;
     this.waiting = [];
     for (const lane of this.members) {
       lane.isAwaited = lane.isReady;
       lane.isReady = false;
     }
+
     this.running = true;
     const steps = batch.map(({ lane, block }) => step.digest(lane.digest.state, block.memory, block));
     this.jobs.run(steps).then(() => {

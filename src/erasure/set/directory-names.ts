@@ -17,11 +17,12 @@ type Listed = DriveOutcome<readonly DirectoryEntry[]>;
  */
 export async function namesOnAll(set: ErasureSet, bucket: string, path: string): Promise<readonly string[]> {
   const outcomes = await set.each((drive) => drive.readDirectory(bucket, path));
+  if (outcomes.every((outcome) => entriesIn(outcome) === null)) {
+    const explanation = `no drive of set ${set.setIndex + 1} lists ${bucket}/${path}`;
+    throw new QuorumError("ReadQuorum", explanation, { responses: 0 });
+  }
+
   const responses = outcomes.flatMap((outcome) => entriesIn(outcome) ?? []);
-  if (outcomes.every((outcome) => entriesIn(outcome) === null))
-    throw new QuorumError("ReadQuorum", `no drive of set ${set.setIndex + 1} lists ${bucket}/${path}`, {
-      responses: 0,
-    });
   return [...directories(responses)].sort(compareKeys);
 }
 
@@ -34,12 +35,13 @@ export async function namesOnQuorum(set: ErasureSet, bucket: string, path: strin
     call: (drive) => drive.readDirectory(bucket, path),
     extract: entriesIn,
   });
+
   const responses = listed.length;
-  if (responses < needed)
-    throw new QuorumError("ReadQuorum", `${responses} of ${needed} needed drives list ${bucket}/${path}`, {
-      responses,
-      needed,
-    });
+  if (responses < needed) {
+    const explanation = `${responses} of ${needed} needed drives list ${bucket}/${path}`;
+    throw new QuorumError("ReadQuorum", explanation, { responses, needed });
+  }
+
   return directories(listed.flat());
 }
 

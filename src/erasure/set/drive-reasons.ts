@@ -25,8 +25,10 @@ export interface DriveReasons {
 
 export function reasonsOf(errors: readonly DriveError[]): DriveReasons {
   if (errors.length === 0) return { explanation: "", detail: {} };
+
   const counts = new Map<string, number>();
   for (const { code } of errors) counts.set(DESCRIPTIONS[code], (counts.get(DESCRIPTIONS[code]) ?? 0) + 1);
+
   const explanation = [...counts].map(([what, count]) => `${count} ${what}`).join(", ");
   return { explanation: `: ${explanation}`, detail: { drives: errors.map(({ message }) => message).join("; ") } };
 }

@@ -57,6 +57,7 @@ export class DriveTimeouts {
   /** If more nodes are missing heartbeats than the parity can replace, the cause is this machine's load or network. */
   private isCutOff(position: number): boolean {
     if (this.isUnresponsive?.(position) !== true) return false;
+
     let silent = 0;
     for (let i = 0; i < this.slow.length; i++) if (this.isUnresponsive(i)) silent++;
     return silent <= this.parity;
@@ -68,8 +69,10 @@ export class DriveTimeouts {
     const calls = new WatchedCalls<T>(this, positions, resolve);
     this.watch.watch(calls);
     if (this.isUnresponsive !== null) this.pollHeartbeats(calls);
-    for (let i = 0; i < responses.length; i++)
+
+    for (let i = 0; i < responses.length; i++) {
       (responses[i] as Promise<T>).then((value) => calls.onResponse(i, value), reject);
+    }
     return promise;
   }
 
@@ -90,13 +93,10 @@ export class DriveTimeouts {
     take: (position: number, response: T) => void,
   ): Promise<readonly PendingCall<T>[]> {
     const waited = calls.filter(({ position, response }) => isFulfilled(response) || !this.isHanging(position));
+    const positions = waited.map(({ position }) => position);
     const responses = waited.map(({ response }) => response);
-    const found = responses.every(isFulfilled)
-      ? await Promise.all(responses)
-      : await this.wait(
-          waited.map(({ position }) => position),
-          responses,
-        );
+    const found = responses.every(isFulfilled) ? await Promise.all(responses) : await this.wait(positions, responses);
+
     const pending = new Set(calls);
     for (const [i, response] of found.entries()) {
       if (response === null) continue;
@@ -112,23 +112,28 @@ export class DriveTimeouts {
     this.watch.end(calls);
     if (calls.heartbeatPoll !== null) this.heartbeatWatch.end(calls.heartbeatPoll);
   }
+
   /** Called by WatchedCalls to wait for half of the limit once more. */
   again(calls: Watched): void {
     calls.ticks = 0;
     this.watch.watch(calls);
   }
+
   countSlow(position: number, more: 1 | -1): void {
     if (this.isLoad) this.loadMs = this.clock.elapsedMs();
     this.slow[position] = (this.slow[position] as number) + more;
   }
+
   countGivenUp(position: number, more: 1 | -1): void {
     this.givenUp[position] = (this.givenUp[position] as number) + more;
   }
+
   get isLoad(): boolean {
     let drives = 0;
     for (const count of this.slow) if (count > 0) drives++;
     return drives > this.parity;
   }
+
   /** For a flow, which awaits one drive at a time and so cannot see that the others are just as slow. */
   get wasLoad(): boolean {
     return this.isLoad || this.clock.elapsedMs() - this.loadMs < LOAD_MEMORY_MS;
@@ -160,6 +165,7 @@ class WatchedCalls<T extends object> implements Watched {
       timeouts.countGivenUp(position, -1);
       return;
     }
+
     this.found[index] = value;
     this.left--;
     if (this.left > 0) return;
@@ -173,21 +179,27 @@ class WatchedCalls<T extends object> implements Watched {
       this.state = "slow";
       this.eachLeft((position) => timeouts.countSlow(position, 1));
       timeouts.again(this);
-    } else if (timeouts.isLoad) timeouts.again(this);
-    else this.giveUp();
+    } else if (timeouts.isLoad) {
+      timeouts.again(this);
+    } else {
+      this.giveUp();
+    }
   }
 
   get isOver(): boolean {
     return this.left === 0 || this.state === "given up";
   }
+
   /** True if only drives at such positions are still pending. */
   isLeftTo(isSuch: (position: number) => boolean): boolean {
     return this.found.every((response, i) => response !== null || isSuch(this.positions[i] as number));
   }
+
   giveUp(): void {
     const { timeouts } = this;
     if (this.state === "new") this.eachLeft((position) => timeouts.countSlow(position, 1));
     timeouts.over(this);
+
     this.state = "given up";
     this.eachLeft((position) => timeouts.countGivenUp(position, 1));
     this.resolve(this.found);

@@ -88,10 +88,8 @@ export interface Unsettled {
 
 /** Each node starts with the nodes after its own position, so that all are queried equally often. */
 function positionsByNode(drives: readonly (Drive | null)[]): number[] {
-  const own = Math.max(
-    0,
-    drives.findIndex((drive) => drive?.node === undefined),
-  );
+  const firstLocal = drives.findIndex((drive) => drive?.node === undefined);
+  const own = Math.max(0, firstLocal);
   const positions = drives.map((_, i) => (own + i) % drives.length);
   const byProcess = [...Map.groupBy(positions, (position) => drives[position]?.node).values()].flat();
   return [...Map.groupBy(byProcess, (position) => failureDomainOf(drives[position])).values()].flat();
@@ -160,6 +158,7 @@ export class ErasureSet {
     this.positions = new Set(drives.keys());
     this.byNode = positionsByNode(drives);
     this.lateness = new Lateness(drives.length, resources.clock);
+
     const isUnresponsive = drives.some((drive) => drive?.isUnresponsive !== undefined)
       ? (position: number): boolean => drives[position]?.isUnresponsive === true
       : null;
@@ -170,9 +169,11 @@ export class ErasureSet {
       new DriveTimeouts(drives.length, standardParity, resources.clock, limitMs, takesNoWrites);
     this.writeTimeout = writeTimeouts(WAIT_MS.transfer);
     this.stepTimeout = writeTimeouts(WAIT_MS.commit);
+
     const nodes = [...Map.groupBy(this.byNode, (position) => failureDomainOf(drives[position])).values()];
     this.nodes = nodes.length > 1 ? nodes : [];
     this.distributions = drives.map((_, start) => distributionFrom(start, drives.length));
+
     assert(standardParity * 2 <= drives.length, "parity is at most half of the set");
     this.contended = links.contendedOf(this);
     this.hints = links.hintsOf(this);
@@ -181,17 +182,21 @@ export class ErasureSet {
   get size(): number {
     return this.drives.length;
   }
+
   get clock(): Clock {
     return this.resources.clock;
   }
+
   /** Anything that removes data by age must use this instead of `clock`. */
   get cautiousTime(): Pick<Clock, "nowMs"> {
     return this.resources.time ?? this.resources.clock;
   }
+
   /** Whether other nodes write to this set. */
   get isShared(): boolean {
     return this.resources.stamps.isShared;
   }
+
   /** Data shards of the standard class. */
   get dataShards(): number {
     return this.size - this.standardParity;
@@ -201,6 +206,7 @@ export class ErasureSet {
   classParity(bucket: string, storageClass: string): number {
     if (bucket === ".minio.sys") return Math.floor(this.size / 2);
     if (storageClass !== "REDUCED_REDUNDANCY") return this.standardParity;
+
     const largest = this.resources.reducedCoversNode === true ? Math.max(0, ...this.nodes.map((own) => own.length)) : 0;
     return largest <= this.standardParity ? Math.max(this.reducedParity, largest) : this.reducedParity;
   }
@@ -287,11 +293,13 @@ export function groupByNode(drives: readonly (Drive | null)[], positions: readon
     const drive = drives[position];
     const node = drive?.node;
     if (drive == null || node === undefined) continue;
+
     let group = groups.find((known) => known.node === node);
     if (group === undefined) {
       group = { node, drives: [], positions: [] };
       groups.push(group);
     }
+
     group.drives.push(drive);
     group.positions.push(position);
   }

@@ -59,10 +59,12 @@ export function isOnline(drive: Pick<Drive, "state"> | null): boolean {
 export function setHealth(set: SetShape, query: HealthQuery = {}): SetHealth {
   const drives = set.drives.length;
   const k = drives - set.standardParity;
+
   const present = set.drives.filter((drive) => drive !== null && isOnline(drive) && query.without?.(drive.id) !== true);
   const healing = present.filter((drive) => drive !== null && query.isHealing?.(drive.id) === true).length;
   const write = Math.max(writeQuorum(k, set.standardParity), readQuorum(drives) + spareMin(drives, set.standardParity));
   const online = present.length;
+
   return {
     poolIndex: set.poolIndex,
     setIndex: set.setIndex,

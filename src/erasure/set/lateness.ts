@@ -49,7 +49,9 @@ export class Lateness {
 
   /** Calls `endGracePeriod` after `WAIT_MS.commitGrace`. One timer serves all waiters. */
   startGracePeriod(graceWaiter: GraceWaiter): void {
-    if (this.leaving.push(graceWaiter) > 1) return;
+    this.leaving.push(graceWaiter);
+    if (this.leaving.length > 1) return;
+
     this.clock.after(WAIT_MS.commitGrace, () => {
       const now = this.leaving;
       this.leaving = [];
@@ -61,21 +63,26 @@ export class Lateness {
     if (this.of(position) === 0) this.movedMs[position] = this.clock.elapsedMs();
     this.bytes[position] = this.of(position) + bytes;
   }
+
   take(position: number, bytes: number): void {
     this.bytes[position] = this.of(position) - bytes;
     this.movedMs[position] = this.clock.elapsedMs();
   }
+
   of(position: number): number {
     return this.bytes[position] as number;
   }
+
   /** The drive has a large backlog but still responds. */
   isBehind(position: number): boolean {
     return this.of(position) > BEHIND_BYTES && !this.isHanging(position);
   }
+
   isHanging(position: number): boolean {
     if ((this.givenUp[position] as number) > 0) return true;
     return this.of(position) > 0 && this.clock.elapsedMs() - (this.movedMs[position] as number) >= WAIT_MS.commit;
   }
+
   isFull(position: number): boolean {
     return this.of(position) > FULL_BYTES;
   }

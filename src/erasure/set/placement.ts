@@ -30,6 +30,7 @@ export class SetChooser {
   choose(path: string | Uint8Array): number {
     if (this.setCount === 1) return 0;
     if (this.algorithm === "CRCMOD") return crc32(path) % this.setCount;
+
     const bytes = typeof path === "string" ? new TextEncoder().encode(path) : path;
     const [high, low] = sipHash24(this.#key, bytes);
     return ((high % this.setCount) * (TWO_32 % this.setCount) + (low % this.setCount)) % this.setCount;
@@ -62,7 +63,11 @@ function crc32(bytes: string | Uint8Array): number {
 /** [high, low] words of the hash of `bytes` under a key of 16 bytes. */
 export function sipHash24(key: Uint8Array, bytes: Uint8Array): readonly [number, number] {
   assert(key.length === 16, "a SipHash key has 16 bytes");
-  const [k0l, k0h, k1l, k1h] = [word(key, 0, 4), word(key, 4, 8), word(key, 8, 12), word(key, 12, 16)];
+  const k0l = word(key, 0, 4);
+  const k0h = word(key, 4, 8);
+  const k1l = word(key, 8, 12);
+  const k1h = word(key, 12, 16);
+
   // Words v0..v3, low before high.
   const v = Int32Array.of(
     k0l ^ 0x70736575,
@@ -74,11 +79,13 @@ export function sipHash24(key: Uint8Array, bytes: Uint8Array): readonly [number,
     k1l ^ 0x79746573,
     k1h ^ 0x74656462,
   );
+
   const whole = bytes.length & ~7;
   for (let at = 0; at < whole; at += 8) absorb(v, word(bytes, at, at + 4), word(bytes, at + 4, at + 8));
   const low = word(bytes, whole, Math.min(whole + 4, bytes.length));
   const high = word(bytes, whole + 4, bytes.length) | (bytes.length << 24);
   absorb(v, low, high);
+
   v[4] = (v[4] as number) ^ 0xff;
   for (let round = 0; round < 4; round++) sipRound(v);
   const at = (index: number): number => v[index] as number;
@@ -171,6 +178,7 @@ export function poolWeights(pools: readonly PoolSpace[], sizeBytes: number, isSy
 /** Index of a pool drawn by weight; -1 if none can take it. `chance` is a random number in [0, 1). */
 export function drawPool(weights: readonly number[], chance: number): number {
   assert(chance >= 0 && chance < 1, "the random number is in [0, 1)");
+
   let left = weights.reduce((sum, weight) => sum + weight, 0) * chance;
   let last = -1;
   for (const [index, weight] of weights.entries()) {
@@ -201,12 +209,14 @@ export function hasRoomFor(pool: PoolSpace, sizeBytes: number): boolean {
   const neededBytes = 2 * (sizeBytes < 0 ? UNKNOWN_SIZE_BYTES : sizeBytes);
   const drives = knownDrives(pool);
   if (!isMeasured(pool)) return false;
+
   const perDrive = neededBytes / drives.length;
   for (const drive of drives) {
     if (drive.freeBytes <= perDrive) return false;
     // File systems without a fixed number of inodes report 0 of 0.
     if (drive.totalInodes > 0 && drive.freeInodes < FREE_INODES_MIN) return false;
   }
+
   const total = drives.reduce((sum, drive) => sum + drive.totalBytes, 0);
   const left = drives.reduce((sum, drive) => sum + drive.totalBytes - drive.usedBytes, 0) - neededBytes;
   return left > total * LEFT_FRACTION_MIN;

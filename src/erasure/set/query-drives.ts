@@ -64,13 +64,15 @@ export async function queryDrives<T, R>(set: ErasureSet, query: DriveQuery<T, R>
     .present()
     .filter((position) => !set.rebuilding.has(position))
     .sort((a, b) => set.readPenalty(a) - set.readPenalty(b));
+
   const found: R[] = [];
   const slow: PendingCall<DriveOutcome<T>>[] = [];
   const take: Take<T> = (position, outcome) => {
     // The drive may have been replaced since the call was made.
-    const extract = set.rebuilding.has(position) ? null : query.extract(outcome);
-    if (extract !== null) found.push(extract);
+    const value = set.rebuilding.has(position) ? null : query.extract(outcome);
+    if (value !== null) found.push(value);
   };
+
   for (let at = 0; at < order.length && found.length < needed; ) {
     const positions = order.slice(at, ofAll ? order.length : at + needed - found.length);
     at += positions.length;

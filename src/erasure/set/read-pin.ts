@@ -26,8 +26,9 @@ export class ReadPin implements Disposable {
     private readonly sets: readonly ErasureSet[],
     private readonly key: ObjectPath,
   ) {
-    for (const set of sets)
+    for (const set of sets) {
       for (const drive of set.drives) if (drive?.local != null) this.holds.push(drive.local.holdNow(key));
+    }
   }
 
   /** Pins the key on the set's remote drives, with one RPC for each node. Call it before the key is read there. */
@@ -54,6 +55,7 @@ export class ReadPin implements Disposable {
     const isOfUse = (position: number): boolean => hasMore || places.some((place) => place?.position === position);
     const remote = set.present().filter((position) => set.drives[position]?.local === null && isOfUse(position));
     if (remote.length === 0 || dataDir === undefined) return true;
+
     const local = places.filter((place) => place !== null && set.drives[place.position]?.local != null).length;
     return this.holdRemote(set, remote, dataDir, k - local);
   }
@@ -69,9 +71,11 @@ export class ReadPin implements Disposable {
     const take = (position: number, response: DriveOutcome<boolean>): void => {
       if (response.ok && response.value) this.remote.push(driveAt(position));
     };
+
     const calls = positions.map((position) => ({ position, response: driveAt(position).hold(this.key, dataDir) }));
     const slow = await set.readTimeout.collect(calls, take);
     const pending = await takeUntil(slow, take, () => this.remote.length >= needed);
+
     for (const { position, response } of pending) this.releaseLate(set, driveAt(position), response);
     return this.remote.length >= needed;
   }
@@ -89,10 +93,9 @@ export class ReadPin implements Disposable {
     const released: Promise<unknown>[] = [];
     for (const hold of this.holds.splice(0)) released.push(hold.release());
     for (const drive of this.remote.splice(0)) released.push(drive.release(this.key));
-    if (!released.every(isFulfilled))
-      background.track(
-        Promise.all(released).then(() => undefined),
-        this.key.bucket,
-      );
+
+    if (released.every(isFulfilled)) return;
+    const releasing = Promise.all(released).then(() => undefined);
+    background.track(releasing, this.key.bucket);
   }
 }

@@ -62,9 +62,11 @@ export class Stamps {
   renumber(number: number, limit: number, processes = 1): void {
     const { random } = this;
     this.node = number;
+
     const nodeBits = Math.ceil(Math.log2(limit));
     this.step = 2n ** BigInt(1 + nodeBits + Math.ceil(Math.log2(processes)));
     this.mask = -this.step;
+
     const own = 2n * BigInt(nodeOfPeer(number) + (processOfPeer(number) << nodeBits));
     this.own = own;
     this.offset = (((random[0] as bigint) % MS) & this.mask) + own;
@@ -88,6 +90,7 @@ export class Stamps {
       this.last = next;
       return next;
     }
+
     this.counter = (this.counter + this.step) & COUNTER_MASK;
     return (((floor >> COUNTER_BITS) + 1n) << COUNTER_BITS) | this.counter | 1n;
   }

@@ -90,6 +90,7 @@ export async function callDrives<T>(
     if (response instanceof Promise) calls.push({ position, response });
     else outcomes[position] = response;
   }
+
   const hanging = knownToHang(set, calls);
   const overdue = await set.stepTimeout.collect(
     calls.filter((one) => !hanging.includes(one)),
@@ -115,8 +116,9 @@ async function awaitOrSkip<T>(
     if (pending.length > 0) await gracePeriod(set, pending);
   }
 
-  for (const { position, response } of takeArrived(pending, take))
+  for (const { position, response } of takeArrived(pending, take)) {
     take(position, leftOut(set.drives[position] as Drive, response));
+  }
 }
 
 /** Resolves when the calls have ended, or after `WAIT_MS.overdueGrace`. */
@@ -150,6 +152,7 @@ export async function writeToQuorum<T>(set: ErasureSet, what: string, step: Writ
   const succeeded = step.positions.filter((_, i) => hasSucceeded(outcomes[i] as DriveOutcome<T>, fine));
   const done = succeeded.length;
   if (done >= needed) return succeeded;
+
   const reasons = reasonsOf(outcomes.flatMap((outcome) => (outcome.ok ? [] : [outcome.error])));
   const explanation = `${what}: ${done} of ${needed} needed drives${reasons.explanation}`;
   throw new QuorumError("WriteQuorum", explanation, { done, needed, ...reasons.detail });

@@ -96,11 +96,13 @@ export class BlockInSlots {
     const shardBytes = Math.ceil(piece.bytes / piece.k);
     const usual = runBlocksOf(shardBytes);
     if (restBytes === 0) return null;
+
     const left = 1 + Math.ceil(restBytes / piece.bytes);
     const tryWith = (room: number, lentMax: number): BlockInSlots | null => {
       const stride = runStrideOf(shardBytes, room); // the same for shorter runs, so that the memory is reused
       if (blocks.lentBytes + stride * set.size > blocks.capacityBytes * lentMax) return null;
       const block = blocks.tryAcquire(stride * set.size, client);
+
       const runBlocks = Math.min(room, left);
       const place = {
         at: 0,
@@ -110,6 +112,7 @@ export class BlockInSlots {
       };
       return block === null ? null : new BlockInSlots(set, block, { ...piece, shardBytes, stride }, place);
     };
+
     const longest = Math.min(LONG.blocksMax, Math.floor(LONG.appendBytes / shardBytes));
     const long = left > usual && longest > usual ? tryWith(longest, LENT_MAX.long) : null;
     return long ?? (usual > 1 ? tryWith(usual, LENT_MAX.usual) : null);
@@ -162,8 +165,9 @@ export class BlockInSlots {
    */
   async fill(body: ByteSource, first: Uint8Array | null, mayEnd: boolean): Promise<Uint8Array | null> {
     const filled = await fill(this.data, first, body);
-    if (filled.bytes === this.bytes) this.pad();
-    else {
+    if (filled.bytes === this.bytes) {
+      this.pad();
+    } else {
       assert(mayEnd, "a body is no shorter than declared");
       await this.shrinkTo(filled.bytes);
     }
@@ -192,6 +196,7 @@ export class BlockInSlots {
       const start = (at / shardBytes) * stride + HASH_BYTES;
       content.set(this.frames.subarray(start, start + Math.min(shardBytes, bytes - at)), at);
     }
+
     const smaller = Math.ceil(bytes / k);
     this.shape = { ...this.shape, bytes, shardBytes: smaller, stride: appendStrideOf(smaller) };
     if (bytes > 0) await this.fill(sourceOf(content), null, false);
@@ -217,6 +222,7 @@ export class BlockInSlots {
       const start = ((dist[position] as number) - 1) * stride;
       return this.block.bytes.subarray(start, start + lead + this.place.at + this.frameBytes);
     };
+
     try {
       if ((isFirst && isLast) || this.place.isWhole) await files.writeOnly(regionOf);
       else await files.append((position) => ({ region: regionOf(position), lead, isLast }));

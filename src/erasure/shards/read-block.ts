@@ -111,9 +111,11 @@ class BlockRead implements Disposable {
   private isWanted(shard: number): boolean {
     return (this.wanted & (1 << shard)) !== 0;
   }
+
   private get hasWanted(): boolean {
     return (this.have & this.wanted) === this.wanted;
   }
+
   private get isEnough(): boolean {
     return this.hasWanted || this.count >= this.state.layout.k;
   }
@@ -156,9 +158,14 @@ class BlockRead implements Disposable {
     const candidates = [...places.keys()].filter(
       (shard) => places[shard] !== null && shard < this.slots && (isLastResort || !hangs(shard)),
     );
-    const penalty = (shard: number): number =>
-      broken.has(shard) ? 3 : hangs(shard) ? 2 : Number(!this.isWanted(shard));
+
+    const penalty = (shard: number): number => {
+      if (broken.has(shard)) return 3;
+      if (hangs(shard)) return 2;
+      return this.isWanted(shard) ? 0 : 1;
+    };
     candidates.sort((a, b) => penalty(a) - penalty(b) || a - b);
+
     const direct = candidates.filter((shard) => penalty(shard) === 0);
     const isDirect = direct.reduce((mask, shard) => mask | (1 << shard), 0) === this.wanted;
     return { candidates, firstCount: isDirect ? direct.length : k };
@@ -170,6 +177,7 @@ class BlockRead implements Disposable {
     const readings = shards.map((shard) => this.readShard(shard));
     const positions = shards.map((shard) => (layout.places[shard] as ShardPlace).position);
     const outcomes = layout.m === 0 ? await Promise.all(readings) : await set.readTimeout.wait(positions, readings);
+
     for (const [i, outcome] of outcomes.entries()) {
       const shard = shards[i] as number;
       if (outcome === null) this.leave(positions[i] as number, readings[i] as Promise<DriveOutcome<void>>);

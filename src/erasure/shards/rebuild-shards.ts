@@ -32,6 +32,7 @@ export function rebuildInline(set: ErasureSet, sources: ShardSources): readonly 
     blockBytes,
   });
   if (data !== null) return encodeInline(set.resources.codec, data, { k, m, blockBytes });
+
   const isGood = (shard: number): boolean => sources.inline[shard] !== undefined && !bad.includes(shard);
   const gone = places.flatMap((place, shard) => (place === null || isGood(shard) ? [] : [place.position]));
   throw tooFewShards(set, sources.layout, { part: 1, read: [...places.keys()].filter(isGood).length, gone });
@@ -41,6 +42,7 @@ interface Receiver {
   readonly drive: Drive;
   readonly shard: number;
 }
+
 interface OpenShard {
   readonly writer: FrameAppender;
   readonly shard: number;
@@ -66,6 +68,7 @@ export async function rebuildFiles(
       bytes += await rebuildPart(set, sources.layout, part, whole);
       continue;
     }
+
     const open: OpenShard[] = [];
     try {
       for (const { drive, shard } of to.receivers) {
@@ -78,8 +81,10 @@ export async function rebuildFiles(
       await Promise.all(open.map(({ writer }) => writer.abort()));
       throw error;
     }
-    for (const closed of await Promise.all(open.map(({ writer }) => writer.close())))
+
+    for (const closed of await Promise.all(open.map(({ writer }) => writer.close()))) {
       if (!closed.ok) throw closed.error;
+    }
   }
   return bytes;
 }
@@ -94,11 +99,13 @@ export async function rebuildPart(
   const { k, m, blockBytes } = layout;
   const full = shardBytesOf(blockBytes, k);
   const fullBlocks = Math.floor(part.sizeBytes / blockBytes);
+
   const { blocks, jobs, codec } = set.resources;
   const hasRoom = blocks.capacityBytes >= RUN_SHARE * runStrideOf(full, runBlocksOf(full)) * (k + m);
   let runBlocks = hasRoom && fullBlocks > 1 ? runBlocksOf(full) : 1;
   const stride = runStrideOf(full, runBlocks);
   const want = to.reduce((mask, { shard }) => mask | (1 << shard), 0);
+
   using block = await blocks.acquire(stride * (k + m));
   let written = 0;
   for (let b = 0; b * blockBytes < part.sizeBytes; ) {
@@ -109,6 +116,7 @@ export async function rebuildPart(
     const starts = Array.from({ length: Math.max(1, Math.min(runBlocks, fullBlocks - b)) }, (_, n) => n * frameBytes);
     const regionOf = (shard: number): Uint8Array =>
       block.bytes.subarray(shard * stride, shard * stride + lead + starts.length * frameBytes);
+
     const { have, read, gone, hung } = await readEnough(set, layout, part.number, (shard) =>
       starts.map((at) => ({ slot: regionOf(shard).subarray(lead + at, lead + at + frameBytes), offset: offset + at })),
     );
@@ -118,13 +126,16 @@ export async function rebuildPart(
       runBlocks = 1; // shards that are damaged in different blocks can fail a run although each block can be read
       continue;
     }
+
     const shape = { stride, shardBytes, have, want };
     await jobs.run(starts.map((at) => step.rebuildSlots(codec.plan(k, m), block.bytes.subarray(lead + at), shape)));
+
     const isLast = (b + starts.length) * blockBytes >= part.sizeBytes;
     const appending = to.map(({ writer, shard }) => writer.append({ region: regionOf(shard), lead, isLast }));
     const appended = await Promise.all(appending);
     const failures = appended.flatMap((outcome) => (outcome.ok ? [] : [outcome.error]));
     throwIfAny(failures, block);
+
     written += starts.length * shardBytes;
     b += starts.length;
   }
@@ -158,12 +169,14 @@ async function readEnough(
   const gone: number[] = [];
   const hung: DriveError[] = [];
   let next = 0;
+
   const readOne = async (): Promise<number> => {
     while (next < places.length) {
       const shard = next++;
       const place = places[shard];
       const drive = place == null ? null : set.drives[place.position];
       if (place == null || drive == null) continue;
+
       const read = await drive.readFrames({ ...key, dataDir: place.dataDir, part }, framesOf(shard));
       if (read.ok) return 1 << shard;
       if (isShardGone(read.error)) gone.push(place.position);
@@ -171,6 +184,7 @@ async function readEnough(
     }
     return 0;
   };
+
   const found = (await Promise.all(Array.from({ length: k }, readOne))).filter((bit) => bit !== 0);
   return { have: found.reduce((mask, bit) => mask | bit, 0), read: found.length, gone, hung };
 }

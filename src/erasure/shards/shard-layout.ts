@@ -50,6 +50,7 @@ export function tooFewShards(
   const isLost = set.size - new Set([...lacking, ...found.gone]).size < k;
   const explanation = `${found.read} of ${k} needed shards of ${key.bucket}/${key.path} part ${found.part} can be read`;
   const detail = { have: found.read, needed: k };
+
   if (!isLost) return new QuorumError("ReadQuorum", explanation, detail);
   return new QuorumError("ShardsLost", `${explanation}, and the others are missing or corrupt`, detail);
 }

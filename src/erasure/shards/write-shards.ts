@@ -85,10 +85,12 @@ export async function stageShards(set: ErasureSet, options: StageOptions): Promi
   const { dataDir, parity } = options;
   const op = set.resources.rng.uuid();
   const digest = new Digest(set.resources.codec, options.digests);
+
   if (options.inlineAllowed || (options.sizeBytes === 0 && !options.isPart)) {
     const { sizeBytes, inline, recycle } = await readWhole(set, options, digest);
     return { op, dataDir, parity, holders: set.positions, inline, recycle, sizeBytes, digest };
   }
+
   const files = new ShardFiles(set, op, options);
   let sizeBytes = 0;
   try {
@@ -97,8 +99,10 @@ export async function stageShards(set: ErasureSet, options: StageOptions): Promi
     await files.discard();
     throw error;
   }
-  if (sizeBytes === 0 && !options.isPart)
+
+  if (sizeBytes === 0 && !options.isPart) {
     return { op, dataDir, parity, holders: set.positions, inline: emptyOnEach(set), sizeBytes, digest };
+  }
   return { op, dataDir, parity, holders: files.holders(), inline: null, files, sizeBytes, digest };
 }
 
@@ -130,6 +134,7 @@ export async function stageParts(
   const op = set.resources.rng.uuid();
   const files = new ShardFiles(set, op, coding, on);
   const plain = { ...coding, sizeIsMax: false, digests: 0, inlineAllowed: false, isPart: true, signal: NEVER_ABORTED };
+
   try {
     for (const { number, sizeBytes, open } of parts) {
       await using body = open();
@@ -161,10 +166,12 @@ async function readWhole(set: ErasureSet, options: StageOptions, digest: Digest)
   const coding = { k: set.size - parity, m: parity, blockBytes: BLOCK_BYTES };
   const encode = (content: Uint8Array): readonly Uint8Array[] =>
     content.length === 0 ? emptyOnEach(set) : encodeInline(codec, content, coding);
+
   if (sizeBytes === null) {
     const content = await readToEnd(body);
     return { sizeBytes: content.length, inline: encode(content) };
   }
+
   const first = await body.next();
   if (first?.length === sizeBytes && sizeBytes <= DIGEST_INLINE_BYTES) {
     digest.update(first);
@@ -172,24 +179,24 @@ async function readWhole(set: ErasureSet, options: StageOptions, digest: Digest)
     assert((await body.next()) === null, "a body is no longer than declared");
     return { sizeBytes, inline };
   }
+
   if (sizeBytes <= DIGEST_INLINE_BYTES) {
-    const content = await joined(
-      body,
-      first,
-      new Uint8Array(new ArrayBuffer(Math.max(sizeBytes, 1024)), 0, sizeBytes),
-      signal,
-    );
+    const memory = new Uint8Array(new ArrayBuffer(Math.max(sizeBytes, 1024)), 0, sizeBytes);
+    const content = await joined(body, first, memory, signal);
     if (sizeBytes > 0) digest.update(content);
     return { sizeBytes, inline: encode(content) };
   }
+
   const content = await joined(body, first, spare.take(sizeBytes), signal);
   await jobs.run([step.digest(digest.state, content)]);
+
   const lent: Uint8Array[] = [];
   const inline = encodeInline(codec, content, coding, (bytes) => {
     lent.push(spare.take(bytes));
     return lent[0] as Uint8Array;
   });
   spare.give(content);
+
   const recycle = (): void => {
     for (const slots of lent.splice(0)) spare.give(slots);
   };
@@ -218,6 +225,7 @@ async function joined(
 async function readToEnd(body: ByteSource): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   for (let chunk = await body.next(); chunk !== null; chunk = await body.next()) chunks.push(new Uint8Array(chunk));
+
   const bytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
   const content = new Uint8Array(new ArrayBuffer(Math.max(bytes, 1024))).subarray(0, bytes);
   let at = 0;
@@ -236,6 +244,7 @@ class ShardFiles {
   private readonly failed: boolean[];
   /** For each failed drive: resolves when it no longer uses the buffers that it was given. */
   private readonly bufferReleases: (Promise<void> | null)[];
+  private readonly stragglers: Promise<void>[] = [];
   private alive: number;
   private opened = false;
   private part = 1;
@@ -254,12 +263,12 @@ class ShardFiles {
     this.bufferReleases = new Array<Promise<void> | null>(set.size).fill(null);
     this.quorum = Math.max(writeQuorum(set.size - options.parity, options.parity), ackFloor(set, options.classParity));
     this.wanted = set.size - options.parity + spareOf(set, options.classParity);
+
     this.failed = set.drives.map((drive, position) => drive === null || !on.has(position));
     this.alive = this.positions().length;
     this.excludeHung();
     this.check();
   }
-  private readonly stragglers: Promise<void>[] = [];
 
   /**
    * Drops the hung drives if the others are a write quorum. Such a drive would pin every block that it is given, until
@@ -290,6 +299,7 @@ class ShardFiles {
   holders(): Set<number> {
     return new Set(this.positions());
   }
+
   private positions(): number[] {
     return [...this.failed.keys()].filter((i) => this.failed[i] === false);
   }
@@ -355,6 +365,7 @@ class ShardFiles {
 
   private check(): void {
     if (this.alive >= this.quorum) return;
+
     const full = this.failures.filter((f) => f.code === "NoSpace").length;
     const reasons = reasonsOf(this.failures);
     throw new QuorumError(
@@ -382,8 +393,10 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
   let following: BlockInSlots | null = null; // the memory of the next block, within a run
   let stored = 0;
   let hasEnded = false; // the body was shorter than its maximum
+
   using firstBytes = new FirstBytes(options.body, options.signal);
   using lane = options.digests === 0 ? null : set.resources.digests.join(coding.digest);
+
   try {
     for (let fileBytes = 0; !hasEnded && stored < (options.sizeBytes ?? Number.POSITIVE_INFINITY); ) {
       let bytes = Math.min((options.sizeBytes ?? Number.POSITIVE_INFINITY) - stored, BLOCK_BYTES);
@@ -397,35 +410,43 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
       } else if (stored === 0) {
         chunk = await firstBytes.collect(chunk, Math.min(bytes, FIRST_BYTES.usual));
       }
+
       const piece = { k: coding.k, bytes, lead: fileBytes % PAGE_BYTES };
       const inRun: BlockInSlots | null = following ?? BlockInSlots.tryRun(set, piece, runAt(options, stored));
       following = inRun?.following() ?? null;
       const { block, rest } = await filledBlock(set, options, inRun ?? piece, chunk);
       chunk = rest;
       if (rest === null) firstBytes.free();
+
       if (block.bytes === 0) {
         block.release();
         hasEnded = true;
         break;
       }
+
       if (lane !== null) hashed = after(hashed, () => block.digest(lane));
       const encoded = block.encode(coding.m);
       const place = { isFirst: stored === 0, isLast: !options.sizeIsMax && stored + block.bytes === options.sizeBytes };
       written = after(written, () => encoded.then(() => block.write(files, options.dist, place)));
       inFlight.push(Promise.allSettled([hashed, encoded, written]).then(() => block.release()));
+
       stored += block.bytes;
       hasEnded = block.bytes < bytes;
       fileBytes += block.frameBytes;
+
       while (inFlight.length >= BLOCKS_IN_FLIGHT + block.runBlocks - 1) await inFlight.shift();
       options.signal.throwIfAborted();
     }
-    if (options.sizeBytes !== null)
+
+    if (options.sizeBytes !== null) {
       assert(chunk === null && (await options.body.next()) === null, "a body is no longer than declared");
+    }
   } finally {
     following?.release();
     lane?.[Symbol.dispose](); // other bodies wait no longer for this one
     await Promise.all(inFlight); // until then drives may use the buffers
   }
+
   await hashed;
   await written;
   return stored;
@@ -464,8 +485,11 @@ async function filledBlock(
       throw error;
     }
   };
-  if (piece instanceof BlockInSlots || !blocks.isUnderPressure || (first !== null && first.length >= piece.bytes))
+
+  const hasArrived = first !== null && first.length >= piece.bytes;
+  if (piece instanceof BlockInSlots || !blocks.isUnderPressure || hasArrived) {
     return await fill(first, senders.watched(body, signal.client));
+  }
   return await senders.gather(body, { first, wanted: piece.bytes, by: signal }, async ({ bytes, rest }) => {
     const { block } = await fill(bytes, sourceOf(EMPTY));
     return { block, rest };
@@ -478,6 +502,7 @@ function after(before: Promise<void>, work: () => Promise<void>): Promise<void> 
   next.then(noop, noop); // marks a failure as handled: the caller awaits the promise later
   return next;
 }
+
 function noop(): void {
   /* deliberately nothing */
 }
