@@ -39,9 +39,11 @@ export async function bucketUsage(
   const parts = await Promise.all(sets.map((set) => usageOnSet(set, (drive) => drive.usage(bucket))));
   const known = parts.filter((part) => part !== null);
   if (known.length < parts.length) return null;
+
   const reported = addUsage(known.map(({ usage }) => usage));
   const isExact = known.every(({ isAgreed }) => isAgreed);
   if (isExact || page === null || reported.versions + reported.deleteMarkers > COUNTED_MAX) return reported;
+
   try {
     const { entries, isTruncated } = await page();
     return isTruncated ? reported : countKeys(entries);
@@ -56,7 +58,8 @@ function countKeys(entries: readonly ListedKey[]): BucketUsage {
   for (const { versions } of entries) {
     const counts = countsOf(versions);
     for (let i = 0; i + 1 < counts.length; i += 2) {
-      const [sum, amount] = [counts[i] as number, counts[i + 1] as number];
+      const sum = counts[i] as number;
+      const amount = counts[i + 1] as number;
       sums.set(sum, (sums.get(sum) ?? 0) + amount);
     }
   }
@@ -75,9 +78,11 @@ async function usageOnSet(
     call,
     extract: (outcome) => (outcome.ok ? outcome.value : null),
   });
+
   const [first] = responses;
   if (first === undefined || responses.length < needed) return null;
   if (responses.every((usage) => isSame(usage, first))) return { usage: first, isAgreed: true };
+
   const agreed = (of: (usage: BucketUsage) => number): number => plurality(responses.map(of));
   const each = (of: (usage: BucketUsage) => ReadonlyMap<string, number>): ReadonlyMap<string, number> =>
     new Map([...of(first).keys()].map((name) => [name, agreed((usage) => of(usage).get(name) ?? 0)]));
@@ -131,15 +136,19 @@ export async function usageOfEach(
   names: readonly string[],
 ): Promise<TotalUsage & { readonly buckets: BucketUsageFacts[] }> {
   const buckets: BucketUsageFacts[] = [];
-  for await (const some of batchesOf(pools, names, QUERIED_AT_ONCE))
-    for (const [i, usage] of (await Promise.all(some.map((name) => pools.usage(name)))).entries())
+  for await (const some of batchesOf(pools, names, QUERIED_AT_ONCE)) {
+    const usages = await Promise.all(some.map((name) => pools.usage(name)));
+    for (const [i, usage] of usages.entries()) {
       if (usage !== null) buckets.push({ bucket: some[i] as string, ...usage });
+    }
+  }
   return { buckets, total: addUsage(buckets), isComplete: buckets.length === names.length };
 }
 
 /** The usage of these buckets together. The drives add it up, so that it costs few calls. */
 export async function totalUsage(pools: Usages, names: readonly string[]): Promise<TotalUsage> {
   if (names.length <= SINGLY_MAX) return await usageOfEach(pools, names);
+
   const parts: (BucketUsage | undefined)[] = [];
   for await (const some of batchesOf(pools, names, SUMMED_AT_ONCE)) {
     const ofSets = await Promise.all(pools.allSets.map((set) => usageOnSet(set, (drive) => drive.usageSum(some))));

@@ -34,12 +34,15 @@ async function correctedPage(options: WalkOptions, request: ListRequest, make: M
     const page = await make(options, request);
     const removed = await Promise.all(watches.map((watch) => watch()));
     if (!removed.every((paths) => paths !== null)) continue;
+
     const keys = [...new Set(removed.flat())].map(decodeKey).filter((key) => isInRange(key, request, page));
     if (keys.length === 0) return page;
+
     const corrected = await withKeysReadAgain(options, request, page, keys);
     if (!corrected.isTruncated || corrected.entries.length + corrected.commonPrefixes.length > 0) return corrected;
     return await correctedPage(options, { ...request, after: corrected.next, inclusive: false }, make);
   }
+
   throw new QuorumError("ReadQuorum", `too few drives know what was deleted from ${request.bucket} during the listing`);
 }
 
@@ -60,6 +63,7 @@ async function watchRemovals(set: ErasureSet, bucket: string): Promise<() => Pro
     extract: (outcome) => (outcome.ok ? outcome.value : null),
   });
   hasBegun = true;
+
   return async () => {
     const responses = await queryDrives(set, {
       ...query,
@@ -72,8 +76,10 @@ async function watchRemovals(set: ErasureSet, bucket: string): Promise<() => Pro
 
 function isInRange(key: string, request: ListRequest, page: ListPage): boolean {
   if (!key.startsWith(request.prefix)) return false;
+
   const group = groupOf(key, request);
   if (group !== null && (group === request.after || page.commonPrefixes.includes(group))) return false;
+
   const order = compareKeys(key, request.after);
   if (order < 0 || (order === 0 && !request.inclusive)) return false;
   return !page.isTruncated || compareKeys(group ?? key, page.next) <= 0;
@@ -88,16 +94,23 @@ async function withKeysReadAgain(
   // By key or common prefix; null = a common prefix.
   const items = new Map<string, ListedKey | null>(page.entries.map((entry) => [entry.key, entry]));
   for (const group of page.commonPrefixes) items.set(group, null);
+
   await mapLimit(keys, READS_AT_ONCE, async (key) => {
     const versions = await versionsOf(options, request, key);
     if (versions === null) return;
+
     const [latest] = versions;
     const isShown = latest !== undefined && (request.allVersions || !latest.isDeleteMarker);
     const group = groupOf(key, request);
-    if (isShown)
-      items.set(group ?? key, group === null ? { key, versions: request.allVersions ? versions : [latest] } : null);
-    else if (group === null) items.delete(key);
+    if (!isShown) {
+      if (group === null) items.delete(key);
+    } else if (group === null) {
+      items.set(key, { key, versions: request.allVersions ? versions : [latest] });
+    } else {
+      items.set(group, null);
+    }
   });
+
   const names = [...items.keys()].sort(compareKeys).slice(0, request.limit);
   const isCut = names.length < items.size;
   return {

@@ -47,6 +47,7 @@ class SlowIndex extends Error {}
 /** Returns up to `request.limit` keys and common prefixes in byte order. Throws QuorumError, and on abort. */
 export async function listPage(options: WalkOptions, request: ListRequest): Promise<ListPage> {
   if (request.limit <= 0) return { entries: [], commonPrefixes: [], isTruncated: false, next: request.after };
+
   for (let attempt = 1; ; attempt++) {
     try {
       return await new IndexedPage(options, request).make();
@@ -83,12 +84,14 @@ class IndexedPage {
     const { limit, signal } = this.request;
     const start = this.start();
     if (start === null) return this.page(false);
+
     const keys = await this.open(start);
     for (;;) {
       signal.throwIfAborted();
       const capacity = limit - this.entries.length - this.commonPrefixes.length;
       const candidates = await this.gather(keys, capacity + 1);
       if (candidates.length === 0) return this.page(false);
+
       const resolved = await this.resolve(candidates);
       for (const candidate of resolved) {
         if (candidate === null) continue;
@@ -107,6 +110,7 @@ class IndexedPage {
     const isGroup =
       delimiter !== "" && after !== prefix && after.startsWith(prefix) && groupOf(after, this.request) === after;
     if (!isGroup) return { after, inclusive };
+
     const end = endOfPrefix(after);
     return end === null ? null : { after: end, inclusive: true };
   }
@@ -139,6 +143,7 @@ class IndexedPage {
         this.request.signal.throwIfAborted(); // a page may skip most of the bucket
         items = await keys.next();
       }
+
       const [first] = items;
       if (first === undefined) break;
       const candidate = this.candidate(first, items);
@@ -151,14 +156,16 @@ class IndexedPage {
   private candidate(first: SetItem, items: readonly SetItem[]): Candidate | null {
     if (first.isGroup) {
       // Within a pool a key is in exactly one set. With several pools, another pool may hide what this one shows.
-      if (!this.hasSeveralPools && items.some((item) => item.agreed !== null))
-        return { kind: "group", group: first.sort };
+      const isProven = !this.hasSeveralPools && items.some((item) => item.agreed !== null);
+      if (isProven) return { kind: "group", group: first.sort };
       return { kind: "doubtful", item: first };
     }
+
     if (items.length > 1 || first.agreed === null) return { kind: "doubtful", item: first };
     const { agreed } = first;
     const { latest } = agreed;
     if (latest === null || (latest.isDeleteMarker && !this.request.allVersions)) return null;
+
     const versions = this.shown(agreed, latest, first.extra);
     return versions === null ? { kind: "doubtful", item: first } : { kind: "key", entry: { key: first.key, versions } };
   }
@@ -172,8 +179,11 @@ class IndexedPage {
   /** Reads the doubtful candidates, and keeps the order; null = the key is not there. */
   private async resolve(candidates: readonly Candidate[]): Promise<readonly (Candidate | null)[]> {
     const doubtful: { readonly item: SetItem; readonly i: number }[] = [];
-    for (const [i, c] of candidates.entries()) if (c.kind === "doubtful") doubtful.push({ item: c.item, i });
+    for (const [i, candidate] of candidates.entries()) {
+      if (candidate.kind === "doubtful") doubtful.push({ item: candidate.item, i });
+    }
     if (doubtful.length === 0) return candidates;
+
     const out: (Candidate | null)[] = [...candidates];
     for (let at = 0; at < doubtful.length; at += READS_AT_ONCE) {
       await Promise.all(
@@ -226,6 +236,7 @@ class IndexedKeys {
     for (const set of this.sets) if (set.needsFill) await set.fill();
     return this.take();
   }
+
   /** Like `next`, without waiting. Null: a page must be read, so call `next`. */
   nextNow(): readonly SetItem[] | null {
     for (const set of this.sets) if (set.needsFill) return null;
@@ -237,12 +248,14 @@ class IndexedKeys {
       const item = (this.sets[0] as SetListing).take();
       return item === null ? [] : [item];
     }
+
     let least: SetItem | null = null;
     for (const set of this.sets) {
       const head = set.head();
       if (head !== null && (least === null || compareKeys(head.sort, least.sort) < 0)) least = head;
     }
     if (least === null) return [];
+
     const items: SetItem[] = [];
     for (const set of this.sets) if (set.head()?.sort === least.sort) items.push(set.take() as SetItem);
     return items;
@@ -251,6 +264,11 @@ class IndexedKeys {
 
 /** Merges the entries of one set's queried drives, and checks whether they agree. */
 class SetListing {
+  /** The next item; undefined = it has not been determined yet. */
+  private held: SetItem | null | undefined;
+  /** True if the held item is the head of every drive. */
+  private isSame = false;
+
   private constructor(
     private readonly set: ErasureSet,
     private readonly drives: readonly DriveEntries[],
@@ -277,11 +295,13 @@ class SetListing {
       positions,
       exhausted.map((entries) => entries.fill()),
     );
+
     for (const response of responses) {
       if (response === null) throw new SlowIndex("a drive timed out while listing");
       if (!response.ok || response.value === null) throw new NoIndex("a drive lost its key index");
     }
   }
+
   get needsFill(): boolean {
     for (const drive of this.drives) if (drive.needsFill) return true;
     return false;
@@ -291,6 +311,7 @@ class SetListing {
   take(): SetItem | null {
     const item = this.head();
     if (item === null) return null;
+
     for (const drive of this.drives) {
       const { head } = drive;
       if (this.isSame || (head !== undefined && sortOf(head) === item.sort)) drive.step();
@@ -298,9 +319,6 @@ class SetListing {
     this.held = undefined;
     return item;
   }
-  private held: SetItem | null | undefined;
-  /** True if the held item is the head of every drive. */
-  private isSame = false;
 
   head(): SetItem | null {
     if (this.held === undefined) this.held = this.evaluate();
@@ -317,6 +335,7 @@ class SetListing {
       isSame = false;
       if (head !== undefined && (least === undefined || compareKeys(sortOf(head), sortOf(least)) < 0)) least = head;
     }
+
     this.isSame = isSame;
     if (least === undefined) return null;
     const agreed = isSame ? parseIndexed(least.value) : null;
@@ -349,10 +368,12 @@ class DriveEntries {
   get head(): IndexEntry | undefined {
     return this.entries[this.at];
   }
+
   /** True if the next page must be read before `head` is known. */
   get needsFill(): boolean {
     return this.at >= this.entries.length && this.next !== null;
   }
+
   step(): void {
     this.at++;
   }
@@ -365,7 +386,9 @@ class DriveEntries {
     while (this.needsFill && this.next !== null) {
       const { bucket, prefix, delimiter, allVersions } = this.request;
       // Further pages mean that entries are hidden, such as deleted keys. Small pages would cross them slowly.
-      const limit = Math.max(this.request.limit, Math.min(this.request.limit * 4 ** this.pages++, GROWN_PAGE_MAX));
+      const limit = Math.max(this.request.limit, Math.min(this.request.limit * 4 ** this.pages, GROWN_PAGE_MAX));
+      this.pages++;
+
       const response = await this.drive.list({ bucket, prefix, delimiter, limit, allVersions, ...this.next });
       if (!response.ok) return response;
       if (response.value === null) return good(null);

@@ -49,9 +49,11 @@ export async function listQueues(sets: readonly ErasureSet[], prefix: string): P
 export async function readQueue(sets: readonly ErasureSet[], name: string, after: string): Promise<QueuePage> {
   const responses = await querySets(sets, (drive) => drive.maintenance.queueEntries({ name, after, limit: PAGE_ROWS }));
   const pages = responses.flatMap((response) => response.pages);
+
   // Beyond the end of the shortest full page, that drive's entries are unknown.
   const ends = pages.flatMap((page) => page[PAGE_ROWS - 1]?.position ?? []);
   const next = ends.sort(compareKeys)[0] ?? null;
+
   const union = new Map(pages.flat().map((entry) => [entry.position, entry]));
   const entries = [...union.values()].filter(({ position }) => next === null || compareKeys(position, next) <= 0);
   return {

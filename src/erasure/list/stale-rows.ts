@@ -71,12 +71,17 @@ export async function recheckPrefix(
 ): Promise<void> {
   if (bucket === SYSTEM_BUCKET) return;
   if (prefix !== "") await recheckUnlessLost(set, bucket, prefix);
+
   const verify = async (drive: Drive | null): Promise<void> => {
-    for (let after: string | null = prefix; drive !== null && isOnline(drive) && after?.startsWith(prefix) === true; ) {
+    if (drive === null) return;
+
+    for (let after: string | null = prefix; isOnline(drive) && after?.startsWith(prefix) === true; ) {
       signal.throwIfAborted();
       const verified = await drive.maintenance.verifyIndex(bucket, after, ROWS_AT_ONCE);
-      for (const key of (verified.ok && verified.value?.vanished) || []) await recheckUnlessLost(set, bucket, key);
-      after = verified.ok ? (verified.value?.last ?? null) : null;
+      if (!verified.ok) return;
+
+      for (const key of verified.value?.vanished ?? []) await recheckUnlessLost(set, bucket, key);
+      after = verified.value?.last ?? null;
     }
   };
   await Promise.all(set.drives.map(verify));
@@ -114,8 +119,8 @@ export async function clearAfterDelete(set: ErasureSet, path: ObjectPath, key: s
 export async function removeLeftoversBelow(set: ErasureSet, bucket: string, directory = ""): Promise<boolean> {
   for (const name of await namesInTime(set, bucket, directory)) {
     const path = directory === "" ? name : `${directory}/${name}`;
-    if (!(await removeLeftovers(set, { bucket, path })) || !(await removeLeftoversBelow(set, bucket, path)))
-      return false;
+    if (!(await removeLeftovers(set, { bucket, path }))) return false;
+    if (!(await removeLeftoversBelow(set, bucket, path))) return false;
   }
   return true;
 }
@@ -125,7 +130,9 @@ export async function removeLeftoversBelow(set: ErasureSet, bucket: string, dire
  * only its own xl.meta still holds shards that a heal needs. Returns whether the key is absent.
  */
 async function removeLeftovers(set: ErasureSet, key: ObjectPath): Promise<boolean> {
-  let [voters, folders, isThere] = [0, 0, false];
+  let voters = 0;
+  let folders = 0;
+  let isThere = false;
   await pollDrives(
     set,
     (drive) => drive.maintenance.leftovers(key, false),
@@ -136,6 +143,7 @@ async function removeLeftovers(set: ErasureSet, key: ObjectPath): Promise<boolea
       else folders += outcome.value;
     },
   );
+
   if (isThere || voters < deleteQuorum(set.size)) return false;
   const call = (drive: Drive) => drive.maintenance.leftovers(key, true);
   if (folders > 0) await writeToDrives(set, { positions: set.present(), needed: deleteQuorum(set.size), call });

@@ -41,12 +41,14 @@ interface WalkedKey {
   /** One reading per pool; empty = the key is unreadable. */
   readonly readings: readonly KeyReading[];
 }
+
 interface WalkCursor {
   /** Keys up to this one are skipped. The reader of the walk may move it forward at any time. */
   after: string;
   /** True: the key `after` itself is yielded too. */
   inclusive: boolean;
 }
+
 export interface WalkOptions {
   /** The set of a key in each pool. */
   setsOf(key: ObjectPath): readonly ErasureSet[];
@@ -64,17 +66,20 @@ export async function walkPage(options: WalkOptions, request: ListRequest): Prom
   const commonPrefixes: string[] = [];
   const cursor: WalkCursor = { after: request.after, inclusive: request.inclusive };
   if (request.delimiter !== "" && request.after !== "") skipGroup(cursor, request);
+
   let next = request.after;
   let count = 0;
   for await (const found of walkKeys(options, cursor)) {
     const versions = shownOf(found, request.allVersions);
     const [latest] = versions;
     if (latest === undefined || (!request.allVersions && latest.isDeleteMarker)) continue;
+
     const group = groupOf(found.key, request);
     // The walk proceeds by directory. If the delimiter is not a slash, it may reach keys of a group that is listed
     // already.
     if (group !== null && (commonPrefixes.at(-1) === group || group === request.after)) continue;
     if (count >= request.limit) return { entries, commonPrefixes, isTruncated: true, next };
+
     if (group !== null) {
       commonPrefixes.push(group);
       next = group;
@@ -108,8 +113,10 @@ async function* walkKeys(options: WalkOptions, cursor: WalkCursor): AsyncGenerat
     const heads = await Promise.all(walks.map((walk) => walk.next()));
     for (;;) {
       let first = -1;
-      for (const [i, head] of heads.entries())
+      for (const [i, head] of heads.entries()) {
         if (head.done !== true && (first < 0 || comesBefore(head.value, heads[first]?.value as WalkedKey))) first = i;
+      }
+
       const head = heads[first];
       if (head === undefined || head.done === true) return;
       if (wanted(cursor, head.value.key)) yield head.value; // the reader may have moved the cursor since
@@ -146,12 +153,14 @@ async function* walkTree(options: WalkOptions, cursor: WalkCursor): AsyncGenerat
   const slash = options.prefix.lastIndexOf("/");
   const directory = slash < 0 ? "" : options.prefix.slice(0, slash);
   const names = await namesIn(options, directory);
+
   // The key "a/" is the directory "a__XLDIR__" in the parent. With the prefix "a/" it belongs to the listing too.
   const own = options.prefix === `${directory}/` ? encodeKey(options.prefix) : ESCAPED;
   if (!isEscaped(own)) {
     const read = await readDirectory(options, own);
     if (wanted(cursor, options.prefix) && holdsVersions(read)) yield walked(options.prefix, read);
   }
+
   yield* walkNames(options, cursor, directory === "" ? "" : `${directory}/`, names);
 }
 
@@ -189,20 +198,25 @@ async function* walkNames(
     if (name === ESCAPED) continue;
     items.push({ sort: decodeKey(base + name), name, below: false }, { sort: `${base}${name}/`, name, below: true });
   }
+
   const visible = items.filter((item) =>
     item.below ? overlaps(item.sort, options.prefix) : item.sort.startsWith(options.prefix),
   );
   visible.sort((a, b) => compareKeys(a.sort, b.sort) || Number(a.below) - Number(b.below));
+
   const reads = new ReadAhead(options, base, visible, cursor);
   for (const [i, item] of visible.entries()) {
     options.signal.throwIfAborted();
     if (cursor.after === base + AFTER_ALL) return;
     if (skips(cursor, item)) continue;
+
     const read = await reads.get(i);
-    if (!item.below) {
-      if (holdsVersions(read) && wanted(cursor, item.sort)) yield walked(item.sort, read);
-    } else if (read.directories.size > 0) yield* walkNames(options, cursor, item.sort, read.directories);
-    if (item.below) reads.drop(item.name);
+    if (item.below) {
+      if (read.directories.size > 0) yield* walkNames(options, cursor, item.sort, read.directories);
+      reads.drop(item.name);
+    } else if (holdsVersions(read) && wanted(cursor, item.sort)) {
+      yield walked(item.sort, read);
+    }
   }
 }
 
@@ -232,7 +246,8 @@ class ReadAhead {
   async get(index: number): Promise<DirectoryRead> {
     this.reach = Math.max(this.reach, index);
     while (this.reach < this.items.length && this.reads.size < READ_AHEAD) {
-      const item = this.items[this.reach++] as Item;
+      const item = this.items[this.reach] as Item;
+      this.reach++;
       if (!skips(this.cursor, item)) this.reads.set(item.name, this.start(item.name));
     }
     return await this.start((this.items[index] as Item).name);
@@ -254,6 +269,7 @@ class ReadAhead {
     return read;
   }
 }
+
 function nothing(): void {
   /* deliberately nothing */
 }
@@ -278,13 +294,18 @@ async function readDirectory(options: WalkOptions, path: string): Promise<Direct
       throw error;
     },
   );
+
   // Keys below this one may be in other sets, and only those show their directories.
   for (const set of options.allSets) {
     if (own.includes(set)) continue;
     for (const name of await namesOnQuorum(set, options.bucket, path)) directories.add(name);
   }
-  for (const reading of readings)
-    for (const meta of reading.metas) for (const dir of meta?.dataDirs() ?? []) directories.delete(dir);
+
+  for (const { metas } of readings) {
+    for (const meta of metas) {
+      for (const dir of meta?.dataDirs() ?? []) directories.delete(dir);
+    }
+  }
   return { sets: own, readings, directories };
 }
 
@@ -335,11 +356,14 @@ async function* walkEscaped(options: WalkOptions, cursor: WalkCursor, folder: Fo
       if (!isBehind(cursor, item.start)) yield* walkEscaped(options, cursor, item);
       continue;
     }
+
     const keys: string[] = [];
-    for (; at < items.length && keys.length < READS_AT_ONCE && items[at]?.isKey === true; at++)
+    for (; at < items.length && keys.length < READS_AT_ONCE && items[at]?.isKey === true; at++) {
       if (wanted(cursor, items[at]?.start as string)) keys.push(items[at]?.path as string);
-    for (const found of await Promise.all(keys.map((path) => readAt(options, path))))
+    }
+    for (const found of await Promise.all(keys.map((path) => readAt(options, path)))) {
       if (found.readings.some(mayHaveVersions) && wanted(cursor, found.key)) yield found;
+    }
   }
 }
 

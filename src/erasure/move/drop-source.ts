@@ -28,6 +28,7 @@ export async function dropSource(
   const kept = others.flatMap((pool) =>
     headersIn([pool]).filter((header) => pool.set !== copy.set || header.versionId !== versionId),
   );
+
   const states = reading.states.map((state) => state && { ...state, promised: fence });
   const plan = {
     key,

@@ -36,38 +36,45 @@ function isDraining({ state }: PoolEntry): boolean {
 }
 
 function refuseDuringRebalance({ pools }: Layout): void {
-  if (pools.some(({ state }) => state === "giving"))
+  if (pools.some(({ state }) => state === "giving")) {
     throw new LayoutChangeError("RebalanceRunning", "A rebalance is running: wait for it to finish, or stop it.");
+  }
 }
 
 /** Starts to drain the pools with these ids. Repeating the command changes nothing. Throws LayoutChangeError. */
 export function startDrain(layout: Layout, poolIds: readonly string[], { id, nowMs, sizes }: LayoutChange): Layout {
   refuseDuringRebalance(layout);
+
   const pools = layout.pools.map((entry): PoolEntry => {
     if (!poolIds.includes(entry.id) || isDraining(entry) || entry.state === "drained") return entry;
-    if (entry.state !== "open" && entry.state !== "closed")
-      throw new LayoutChangeError(
-        "DrainRefused",
-        `The pool ${entry.argument} is ${entry.state}, so it cannot be drained.`,
-      );
+    if (entry.state !== "open" && entry.state !== "closed") {
+      const explanation = `The pool ${entry.argument} is ${entry.state}, so it cannot be drained.`;
+      throw new LayoutChangeError("DrainRefused", explanation);
+    }
+
     const { freeBytes: startFreeBytes, totalBytes } = sizes.get(entry.id) ?? NO_SIZE;
     const moved = { versions: 0, bytes: 0 };
     const drain = { id, startedMs: nowMs, endedMs: null, startFreeBytes, totalBytes, moved, isCompleteInMinio: false };
     return { ...entry, state: "draining", changedMs: nowMs, drain };
   });
-  if (poolIds.some((poolId) => entryOf(layout, { id: poolId }) === undefined))
+
+  if (poolIds.some((poolId) => entryOf(layout, { id: poolId }) === undefined)) {
     throw new LayoutChangeError("DrainRefused", "A pool that has not joined yet cannot be drained.");
+  }
   if (pools.every((entry, i) => entry === layout.pools[i])) return layout;
+
   const open = pools.filter(({ state }) => state === "open");
   if (open.length === 0) throw new LayoutChangeError("DrainRefused", "No open pool would be left to take the objects.");
+
   const needed = HEADROOM * sum(pools.filter(isDraining), sizes, "storedBytes");
   const free = sum(open, sizes, "roomBytes");
-  if (needed > free)
+  if (needed > free) {
     throw new LayoutChangeError(
       "DrainRefused",
       `The drain needs ${bytesText(needed)} including a margin of 10 %, and the other pools have ${bytesText(free)} ` +
         "free. Add a pool or delete objects first.",
     );
+  }
   return { ...layout, pools };
 }
 
@@ -83,12 +90,14 @@ export function leaveQuarantine(layout: Layout, poolId: string): Layout {
  */
 export function cancelDrain(layout: Layout, poolId: string, moved: Drain["moved"], nowMs: number): Layout {
   const entry = entryOf(layout, { id: poolId });
-  if (entry?.state === "sealed" || entry?.state === "drained")
+  if (entry?.state === "sealed" || entry?.state === "drained") {
     throw new LayoutChangeError(
       "DrainRefused",
       `The pool ${entry.argument} is ${entry.state}, and its drives no longer accept objects. To use them again, ` +
         "remove the pool, empty its drives, and add it as a new pool.",
     );
+  }
+
   if (entry?.drain == null || (entry.state !== "draining" && entry.state !== "closed")) return layout;
   const drain = { ...entry.drain, endedMs: nowMs, moved, isCompleteInMinio: false };
   return withEntry(layout, poolId, { state: "open", changedMs: nowMs, drain });
@@ -112,19 +121,24 @@ export function finishDrain(layout: Layout, poolId: string, moved: Drain["moved"
 /** Marks the pools that are fuller than the rest as rebalance sources. There may be none. Throws LayoutChangeError. */
 export function startRebalance(layout: Layout, { id, nowMs, sizes }: LayoutChange): Layout {
   refuseDuringRebalance(layout);
-  if (layout.pools.some(isDraining))
+  if (layout.pools.some(isDraining)) {
     throw new LayoutChangeError("RebalanceRefused", "A pool is being drained: wait for it to finish, or cancel it.");
+  }
+
   const open = layout.pools.filter(({ state }) => state === "open");
   if (open.length < 2) throw new LayoutChangeError("RebalanceRefused", "A rebalance needs two open pools.");
   const unknown = open.find((entry) => (sizes.get(entry.id)?.totalBytes ?? 0) === 0);
-  if (unknown !== undefined)
+  if (unknown !== undefined) {
     throw new LayoutChangeError("RebalanceRefused", `The pool ${unknown.argument} is offline.`);
+  }
+
   const level = 1 - sum(open, sizes, "freeBytes") / sum(open, sizes, "totalBytes");
   const givers = open.flatMap((entry): Rebalance["givers"] => {
     const { totalBytes, freeBytes } = sizes.get(entry.id) ?? NO_SIZE;
     const excess = 1 - freeBytes / totalBytes - level;
     return excess > IMBALANCE ? [{ id: entry.id, bytesToGive: Math.round(excess * totalBytes), endedMs: null }] : [];
   });
+
   const giving = givers.reduce(
     (next, source) => withEntry(next, source.id, { state: "giving", changedMs: nowMs }),
     layout,

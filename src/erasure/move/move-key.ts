@@ -84,9 +84,10 @@ class KeyMove implements AsyncDisposable {
 
   async run(): Promise<number> {
     for (;;) {
-      // before the read, so that the files it references are not deleted
+      // Pinned before the read, so that the files which it names are not deleted.
       using pin = new ReadPin([this.source], this.key);
       const next = await this.lockedStep();
+
       await this.control.pace(this.unpacedBytes);
       this.unpacedBytes = 0;
       if (next === "done") return this.commits;
@@ -98,6 +99,7 @@ class KeyMove implements AsyncDisposable {
     const { pools, key } = this;
     const name = nameOf(key);
     using _ = await pools.locks.acquire(name);
+
     const sets = pools.setsOf(key);
     const read = (): Promise<LocatedKey> => whenDecided(pools, name, () => readPools(sets, key, true));
     return await writeOnRead(sets, name, async () => await this.step(await read()));
@@ -109,16 +111,21 @@ class KeyMove implements AsyncDisposable {
     if (own === undefined) return "done";
     const { versions, undecided } = own.reading.merged;
     if (versions.length + undecided.length === 0) return "done";
+
     // An in-doubt copy may be an acknowledged write, which a copy with a new stamp would shadow.
-    if (located.pools.some(({ reading }) => reading.merged.undecided.length > 0))
+    if (located.pools.some(({ reading }) => reading.merged.undecided.length > 0)) {
       throw new QuorumError("ReadQuorum", `too few drives are online with a version of ${nameOf(key)}`);
+    }
+
     const held = versions.map((merged): PlacedVersion => ({ set: source, reading: own.reading, merged }));
     const shown = shownCopies(located, source);
     // A time that another server's clock has put in the future must not outrank the copy.
     const above = held.reduce((most, { merged }) => later(most, merged.header.writeStamp), highestOf(located));
     const at: LockedKey = { key, located, above, background: pools.background };
+
     const shadowed = held.filter(({ merged }) => shown.get(merged.header.versionId)?.set !== source);
     if (shadowed.length > 0) return await this.drop(at, own, shadowed, shown);
+
     const { copy } = this;
     const current = held.find(({ merged }) => isSameWrite(merged.header, copy?.of.merged.header));
     if (copy === null || current === undefined) return await this.copyNow(at, located, held[0] as PlacedVersion);
@@ -136,17 +143,15 @@ class KeyMove implements AsyncDisposable {
     const sameCopies = shadowed
       .filter(({ merged }) => merged.copies.join() === holders)
       .map(({ merged }) => merged.header);
+
     for (const { versionId, modTime } of sameCopies) {
       const copy = shown.get(versionId) as PlacedVersion;
       const isChecked = this.acknowledged?.set === copy.set && this.acknowledged.versionId === versionId;
       if (copy.merged.header.modTime === modTime && !isChecked) requireSpareShards(copy);
     }
-    await removeIn(
-      at,
-      own,
-      sameCopies.map(({ versionId }) => versionId),
-      true,
-    );
+
+    const versionIds = sameCopies.map(({ versionId }) => versionId);
+    await removeIn(at, own, versionIds, true);
     this.commits++;
     return sameCopies.length === own.reading.merged.versions.length ? "done" : "step";
   }
@@ -157,12 +162,14 @@ class KeyMove implements AsyncDisposable {
     const attempts = this.attempts.get(versionId) ?? 0;
     if (attempts === ATTEMPTS_MAX) throw new QuorumError("WriteQuorum", `${nameOf(at.key)} changes while it is copied`);
     this.attempts.set(versionId, attempts + 1);
+
     await this.discardCopy();
     const sizeBytes = bytesToCopy(version);
     if (sizeBytes === null) {
       await commitMetadataCopy(at, version, await this.targetFor(located, 0));
       return this.copied(0);
     }
+
     const data = await openData(version.set, version.reading, version.merged);
     if (data === null || data.inline === null) return { located, version };
     const staged = await stageCopy(version, data, await this.targetFor(located, sizeBytes), () => Promise.resolve());
@@ -177,6 +184,7 @@ class KeyMove implements AsyncDisposable {
     using _ = (await this.control.admit?.(sizeBytes)) ?? null;
     const data = await openData(set, reading, merged);
     if (data === null || (data.files !== null && !(await pin.reach(set, data.files)))) return;
+
     const target = await this.targetFor(located, sizeBytes);
     const staging = stageCopy(version, data, target, (bytes) => this.control.pace(bytes));
     this.copy = { staged: await this.pools.chooser.watch(target, staging), of: version };
@@ -189,10 +197,12 @@ class KeyMove implements AsyncDisposable {
       await this.discardCopy();
       return "step";
     }
+
     const header = await this.pools.chooser.watch(set, commitCopy(at, version, staged));
     this.acknowledged = { set, versionId: header.versionId };
     await this.discardCopy();
     this.copied(sizeBytes);
+
     const { versions, differing } = version.reading.merged;
     // Drives that differ must be leveled by a fence of their own first.
     if (differing.length > 0) return "step";
@@ -238,13 +248,15 @@ function isSameWrite(one: XlHeader, other: XlHeader | undefined): boolean {
  */
 function shownCopies(located: LocatedKey, source: ErasureSet): ReadonlyMap<string, PlacedVersion> {
   const shown = new Map<string, PlacedVersion>();
-  for (const { set, reading } of located.pools)
+  for (const { set, reading } of located.pools) {
     for (const merged of reading.merged.versions) {
       const { versionId, writeStamp } = merged.header;
       const other = shown.get(versionId)?.merged.header.writeStamp ?? -1n;
-      if (writeStamp > other || (writeStamp === other && set !== source))
-        shown.set(versionId, { set, reading, merged });
+      const isShown = writeStamp > other || (writeStamp === other && set !== source);
+      if (isShown) shown.set(versionId, { set, reading, merged });
     }
+  }
+
   for (const entry of placedEntries(located)) shown.set(entry.merged.header.versionId, entry);
   return shown;
 }
@@ -259,6 +271,7 @@ function requireSpareShards(copy: PlacedVersion): void {
   const k = body.type === 2 ? readQuorum(set.size) : body.dataShards;
   const wanted = ackWanted(set, k, Math.min(classParityOf(set, reading.key, body), set.size - k), countAvailable(set));
   if (merged.copies.length >= wanted) return;
+
   const { bucket, path } = reading.key;
   set.resources.damage.report({ bucket, path, why: "shard" });
   const has = `is on ${merged.copies.length} of ${wanted} needed drives`;

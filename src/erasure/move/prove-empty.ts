@@ -22,13 +22,13 @@ export async function sealAndProve(set: ErasureSet): Promise<string | null> {
   const complete = set.present().filter((position) => !set.rebuilding.has(position));
   const drives = complete.map((position) => set.drives[position] as Drive);
   const seals = await Promise.all(drives.map((drive) => drive.maintenance.seal()));
-  const proof = new Proof(
-    set,
-    drives.filter((_, i) => seals[i]?.ok === true),
-  );
+  const sealed = drives.filter((_, i) => seals[i]?.ok === true);
+  const proof = new Proof(set, sealed);
+
   // Uploads come first: a Complete that ran between the two searches would otherwise escape both.
-  for (const path of [SYSTEM_PATHS.multipart, SYSTEM_PATHS.config, SYSTEM_PATHS.buckets])
+  for (const path of [SYSTEM_PATHS.multipart, SYSTEM_PATHS.config, SYSTEM_PATHS.buckets]) {
     await proof.search({ bucket: SYSTEM_BUCKET, path });
+  }
   await forEachLimit(await proof.buckets(), BUCKETS_AT_ONCE, (bucket) => proof.search({ bucket, path: "" }));
   return proof.found;
 }
@@ -53,9 +53,11 @@ class Proof {
   async search(directory: ObjectPath): Promise<void> {
     const { bucket, path } = directory;
     if (this.found !== null || isPoolLocal(directory)) return;
+
     const listed = path === "" ? await this.namesInBucket(bucket) : await this.namesBelowKey(directory);
-    for (const name of this.unrefuted(listed))
+    for (const name of this.unrefuted(listed)) {
       await this.search({ bucket, path: path === "" ? name : `${path}/${name}` });
+    }
   }
 
   private async namesInBucket(bucket: string): Promise<(readonly string[])[]> {
@@ -85,6 +87,7 @@ class Proof {
     const outcomes = await Promise.all(this.sealed.map(call));
     const responses = outcomes.flatMap((outcome) => (outcome.ok ? [outcome.value] : []));
     if (responses.length >= this.majority) return responses;
+
     const { poolIndex, setIndex } = this.set;
     const count = `${responses.length} of ${this.majority} needed drives`;
     throw new QuorumError("ReadQuorum", `${count} of pool ${poolIndex + 1}, set ${setIndex + 1} are sealed and online`);

@@ -32,6 +32,7 @@ export async function rewriteVersion(pools: Pools, { bucket, key, versionId, dat
   const path = await placeOf(pools, bucket, key);
   const seen = data === null ? undefined : findVersion(await pools.locate(path), versionId);
   if (data !== null && seen === undefined) return false;
+
   await using staged =
     data === null || seen === undefined
       ? null
@@ -41,19 +42,23 @@ export async function rewriteVersion(pools: Pools, { bucket, key, versionId, dat
           await targetOf(pools, path, seen.set),
           () => Promise.resolve(),
         );
+
   return await underLock(pools, path, async (at, located) => {
     const found = findVersion(located, versionId);
-    if (found === undefined || (seen !== undefined && seen.merged.header.writeStamp !== found.merged.header.writeStamp))
-      return false;
+    if (found === undefined) return false;
+    if (seen !== undefined && seen.merged.header.writeStamp !== found.merged.header.writeStamp) return false;
+
     const current = storedIn(located, found);
     const metadata = { metaUsr: new Map(current.metaUsr), metaSys: new Map(current.metaSys) };
     if (!edit(current, metadata.metaUsr, metadata.metaSys)) return false;
+
     const above = { ...at, above: later(at.above, current.writeStamp) };
     if (staged !== null) {
       if (!located.pools.some(({ set }) => set === staged.set)) return false; // its pool was drained meanwhile
       await commitCopy(above, found, staged, metadata);
       return true;
     }
+
     // A put frees the data directory that it replaces only if it names another one.
     const dataDir = dataDirectoryName(found.set.resources.rng.uuid());
     await commitMetadataCopy(above, found, await targetOf(pools, path, found.set), { ...metadata, dataDir });
@@ -65,8 +70,10 @@ export async function rewriteVersion(pools: Pools, { bucket, key, versionId, dat
 export function removeFreeVersion(pools: Pools, set: ErasureSet, path: ObjectPath, versionId: string): Promise<void> {
   return underLock(pools, path, async (at, located) => {
     const own = located.pools.find((pool) => pool.set === set);
-    if (own?.reading.merged.versions.some(({ header }) => header.isFreeVersion && header.versionId === versionId))
-      await removeIn(at, own, [versionId], false);
+    const isThere = own?.reading.merged.versions.some(
+      ({ header }) => header.isFreeVersion && header.versionId === versionId,
+    );
+    if (own !== undefined && isThere === true) await removeIn(at, own, [versionId], false);
   });
 }
 
@@ -82,6 +89,7 @@ async function underLock<T>(
 ): Promise<T> {
   const name = nameOf(key);
   using _ = await pools.locks.acquire(name);
+
   const sets = pools.setsOf(key);
   return await writeOnRead(sets, name, async () => {
     const located = await whenDecided(pools, name, () => readPools(sets, key, true));

@@ -32,6 +32,7 @@ interface Remnant {
   readonly drive: Drive;
   readonly state: KeyState;
 }
+
 interface Damage {
   /** The number of drives whose xl.meta cannot be decoded. */
   readonly drives: number;
@@ -56,8 +57,11 @@ export async function clearDamage(
     if (drives > 0 && remnants.length === 0) {
       await healKey(set, key, how.locks, { deep: false });
       isChanged ||= (await damageOf(set, key)).drives < drives; // also true if it was healed concurrently
-    } else if (drives === 0) isChanged = true;
-    else if (how.onDamage !== "keep") isChanged = (await removeRemnants(set, key, how)) || isChanged;
+    } else if (drives === 0) {
+      isChanged = true;
+    } else if (how.onDamage !== "keep") {
+      isChanged = (await removeRemnants(set, key, how)) || isChanged;
+    }
   }
   return isChanged;
 }
@@ -93,14 +97,17 @@ async function damageOf(set: ErasureSet, key: ObjectPath): Promise<Damage> {
   /** The number of drives that may still have a version: all but those that show none or a damaged file. */
   let mayHold = set.size;
   let damaged = 0;
+
   const take = (position: number, response: DriveOutcome<KeyState>): void => {
     const canVote = !set.rebuilding.has(position) && behind?.has(position) !== true;
     if (!response.ok || !canVote || response.value.prev !== null) return;
+
     const { meta } = response.value;
     if (meta !== null) remnants.push({ drive: present(set.drives[position], "a drive"), state: response.value });
     if (meta !== null && !isReadable(meta)) damaged++;
     if (meta === null || !isReadable(meta)) mayHold--;
   };
+
   await pollDrives(set, (drive) => drive.read(key), take);
   return { drives: damaged, remnants: damaged > 0 && mayHold < copiesMin(set, key) ? remnants : [] };
 }
@@ -116,7 +123,8 @@ async function removeFrom(
   const dataDirs = (entries.ok ? entries.value : [])
     .filter(({ name, isDirectory }) => isDirectory && isUuidText(name))
     .map(({ name }) => name);
-  if (quarantines)
+
+  if (quarantines) {
     for (const dataDir of dataDirs.length === 0 ? [""] : dataDirs) {
       const modTimeNs = state.stamp;
       const quarantined = await drive.maintenance.quarantine({
@@ -130,10 +138,13 @@ async function removeFrom(
       });
       if (!quarantined.ok) throw quarantined.error;
     }
+  }
+
   await replaceOn(set, drive, key, { prior: state.stamp, meta: XlMeta.empty(), op: "", dataDirs: [] });
   const left = await drive.read(key);
   if (!left.ok) throw left.error;
   if (left.value.meta !== null) return; // the key has been written since
+
   for (const name of dataDirs) {
     const gone = await drive.maintenance.discardData(key, name);
     if (!gone.ok) throw gone.error;

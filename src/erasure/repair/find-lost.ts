@@ -12,6 +12,7 @@ export async function lostWithoutVerdict(set: ErasureSet, key: ObjectPath): Prom
   const states = (await set.each((drive) => drive.read(key))).flatMap((read) => (read.ok ? [read.value] : []));
   if (states.length < set.size || states.some(({ prev }) => prev !== null)) return null;
   if (states.every(({ meta }) => meta === null)) return [];
+
   const hasVerdictNow = await readKeyUnreported(set, key).then(
     () => true,
     () => false,

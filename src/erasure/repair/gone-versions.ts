@@ -22,6 +22,7 @@ export interface Missed {
   /** Positions of the drives that are being rebuilt. */
   readonly rebuilding: ReadonlySet<number>;
 }
+
 type Proof = (header: XlHeader) => boolean;
 const NO_PROOF: Proof = () => false;
 
@@ -35,11 +36,13 @@ export function goneVersions(
   const own = reading.states[position];
   const held = reading.metas[position]?.versions ?? [];
   if (held.length === 0 || own === undefined || own.prev !== null) return [];
+
   const kept = new Set(versions.map(({ header }) => header.versionId));
   const undecidedIds = new Set(undecided.map(({ versionId }) => versionId));
   const hasHint: Proof = ({ versionId, writeStamp }) => writeStamp <= (removed?.get(versionId) ?? -1n);
   const isDeletedSince = keyIsGone(reading, position, own.stamp);
   const isBehindGap = rebuilding.has(position) ? othersShowNone(reading, rebuilding) : NO_PROOF;
+
   return held.flatMap(({ header }) => {
     if (kept.has(header.versionId)) return [];
     // Only a hint is independent of what the offline drives hold (ADR 0123).
@@ -69,12 +72,14 @@ function keyIsGone(reading: KeyReading, position: number, ownStamp: Stamp): Proo
  */
 function othersShowNone({ states, metas }: KeyReading, rebuilding: ReadonlySet<number>): Proof {
   if (states.some((state) => state !== undefined && state.prev !== null)) return NO_PROOF;
+
   const voters = metas.filter((meta, i) => {
     const state = states[i];
     const isReadable = state !== undefined && (state.meta === null || (meta !== null && meta !== undefined));
     return isReadable && !rebuilding.has(i);
   });
   if (voters.length < readQuorum(states.length)) return NO_PROOF;
+
   const shown = new Set(voters.flatMap((meta) => meta?.versions ?? []).map(({ header }) => versionName(header)));
   return (header) => !shown.has(versionName(header));
 }

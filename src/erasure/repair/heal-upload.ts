@@ -23,12 +23,14 @@ export async function healUpload(
 ): Promise<HealOutcome> {
   const leftOver = [...set.positions].filter((position) => set.hints?.removed(position, key)?.has(UPLOAD_ENDED));
   if (leftOver.length > 0) return await removeFrom(set, key, leftOver);
+
   const before = await readKeyUnreported(set, key);
   const meta = await healMeta();
   const after = await readKeyUnreported(set, key);
   // Uploads are removed outside the commit protocol. A heal that races with a removal by another node could leave
   // enough copies of xl.meta to resurrect the upload, so it removes its own copies again.
   if (meta.healed.length > 0 && isBeingRemoved(set, before, after)) return await removeFrom(set, key, meta.healed);
+
   const place = placeIn(set, after);
   return place === null ? meta : await healParts(place, meta);
 }
@@ -51,6 +53,7 @@ function placeIn(set: ErasureSet, { key, merged, metas }: KeyReading): UploadPla
   const held = metas[version.holders[0] ?? -1]?.find(version.header.versionId);
   const body = decodeVersion(present(held, "the upload's version").body);
   if (body.type !== 1) return null;
+
   const { dataDir, dataShards: k, parityShards: parity, distribution: dist } = body;
   return { set, path: key.path, dataDir, k, parity, dist };
 }
@@ -64,15 +67,18 @@ async function healParts(place: UploadPlace, meta: HealOutcome): Promise<HealOut
   const wanted = new Map(parts.map((part) => [part.number, part]));
   const held = read.map((outcome) => heldOf(outcome, wanted));
   const silent = [...set.positions].filter((i) => held[i] === null || meta.silent.includes(i));
-  const [healed, lacking] = [new Set(meta.healed), new Set(meta.lacking)];
+
+  const healed = new Set(meta.healed);
+  const lacking = new Set(meta.lacking);
   let { bytes } = meta;
   let failure: QuorumError | null = null;
+
   for (const part of parts) {
     const toHeal = [...set.positions].filter(
       (i) => !silent.includes(i) && !lacking.has(i) && !held[i]?.has(part.number),
     );
     const groups = toHeal.length === 0 ? [] : [toHeal];
-    for (const targets of groups)
+    for (const targets of groups) {
       try {
         bytes += targets.length * (await restorePart(place, part, { held, targets }));
         for (const position of targets) healed.add(position);
@@ -83,7 +89,9 @@ async function healParts(place: UploadPlace, meta: HealOutcome): Promise<HealOut
         else if (targets.length > 1) groups.push(...targets.map((position) => [position]));
         else for (const position of targets) lacking.add(position);
       }
+    }
   }
+
   if (failure !== null) throw failure;
   if (!isCertain) throw new QuorumError("ReadQuorum", `too few drives can confirm the parts of ${path}`);
   return { ...meta, healed: [...healed].sort((a, b) => a - b), lacking: [...lacking], silent, bytes };

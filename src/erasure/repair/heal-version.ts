@@ -55,12 +55,12 @@ export function healKey(set: ErasureSet, key: ObjectPath, locks: Locks, how: Hea
 async function healVersions(set: ErasureSet, key: ObjectPath, locks: Locks, how: HealOptions): Promise<HealOutcome> {
   if (await isInDoubt(set, key)) {
     using _ = await locks.acquire(nameOf(key));
-    if ((await resolveDoubt(set, key)) === "waiting")
-      throw new QuorumError(
-        "ReadQuorum",
-        `a write of ${key.bucket}/${key.path} is in doubt and cannot be resolved yet`,
-      );
+    if ((await resolveDoubt(set, key)) === "waiting") {
+      const explanation = `a write of ${key.bucket}/${key.path} is in doubt and cannot be resolved yet`;
+      throw new QuorumError("ReadQuorum", explanation);
+    }
   }
+
   using _pin = new ReadPin([set], key);
   // Reporting now would make the heal queue do the same work concurrently.
   const reading = await readKeyUnreported(set, key);
@@ -77,8 +77,10 @@ function reportUnhealed({ set, reading, healed }: Heal): void {
   const { key, states, metas, merged } = reading;
   const isWrong = (state: KeyState | undefined, i: number): boolean =>
     merged.differing.includes(i) || (state !== undefined && metas[i] === null && !isReadable(state.meta));
-  if (states.some((state, i) => !healed.includes(i) && isWrong(state, i)) && !set.unsettled.has(nameOf(key)))
+  const isUnhealed = states.some((state, i) => !healed.includes(i) && isWrong(state, i));
+  if (isUnhealed && !set.unsettled.has(nameOf(key))) {
     set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" });
+  }
 }
 
 async function healRead(heal: Heal, how: HealOptions): Promise<HealOutcome> {
@@ -87,9 +89,10 @@ async function healRead(heal: Heal, how: HealOptions): Promise<HealOutcome> {
   const toHeal = await targetsOf(set, reading, how);
   // If healed without an undecided version, a drive whose xl.meta is unreadable would vote against that version.
   const targets = toHeal.filter(({ position }) => !isUndecided || isReadable(reading.states[position]?.meta ?? null));
+
   const failures: DriveError[] = [];
   const groups = groupsOf(targets);
-  for (const group of groups)
+  for (const group of groups) {
     try {
       if ((await healDrives(heal, group)) === "changed") break;
     } catch (error) {
@@ -98,7 +101,9 @@ async function healRead(heal: Heal, how: HealOptions): Promise<HealOutcome> {
       if (group.length === 1) failures.push(error);
       else for (const target of group) if (!healed.includes(target.position)) groups.push([target]);
     }
+  }
   if (failures[0] !== undefined) throw failures[0];
+
   const unhealed = toHeal
     .filter((target) => !healed.includes(target.position) && canImprove(heal, target))
     .map(({ position }) => position);
@@ -164,12 +169,16 @@ async function targetAt(
   const drive = set.drives[position] ?? null;
   const stamp = reading.states[position]?.stamp ?? (await stampOfReplaced(set, reading.key, position));
   if (drive === null || stamp === null) return null;
+
   const lacking = await lackingVersions(set, reading, position, how);
   const removed = set.hints?.removed(position, reading.key) ?? null;
   const gone = goneVersions(reading, position, { removed, rebuilding: set.rebuilding });
+
   const withData = new Set<MergedVersion>();
-  for (const version of lacking)
+  for (const version of lacking) {
     if (await lacksOnlyMetadata(set, reading, version, { position, how })) withData.add(version);
+  }
+
   return lacking.length + gone.length === 0 ? null : { drive, position, stamp, lacking, withData, gone };
 }
 
@@ -185,9 +194,12 @@ async function lacksOnlyMetadata(
 ): Promise<boolean> {
   const { header, holders, copies } = version;
   if (holders.includes(position) || !copies.includes(position)) return false;
+
   const copy = versionOn(reading, version, position);
-  const [own, body] = [decodedVersion(copy), bodyOn(reading, version, holders[0] as number)];
+  const own = decodedVersion(copy);
+  const body = bodyOn(reading, version, holders[0] as number);
   if (own.type !== 1 || body.type !== 1 || own.dataDir !== body.dataDir) return false;
+
   const hasSameData =
     copy.header.flags === header.flags && hasLocalData(copy.header, own) && hasLocalData(header, body);
   if (!hasSameData || own.erasureIndex !== body.distribution[position]) return false;
@@ -235,13 +247,12 @@ export async function lackingVersions(
   const lacking: MergedVersion[] = [];
   const isSuspect = how.suspects?.includes(position) ?? true;
   for (const version of reading.merged.versions) {
-    if (!version.holders.includes(position)) lacking.push(version);
-    else if (
-      isSuspect &&
-      !version.header.isDeleteMarker &&
-      (await dataState(set, reading, version, { position, how })) !== "ok"
-    )
+    if (!version.holders.includes(position)) {
       lacking.push(version);
+    } else if (isSuspect && !version.header.isDeleteMarker) {
+      const state = await dataState(set, reading, version, { position, how });
+      if (state !== "ok") lacking.push(version);
+    }
   }
   return lacking;
 }
@@ -255,14 +266,15 @@ export async function dataState(
 ): Promise<"ok" | "missing" | "corrupt"> {
   const body = layoutOn(reading, version, at.position);
   if (body.type === 2 || body.sizeBytes === 0 || !hasShards(version.header, body)) return "ok";
+
   const inline = reading.metas[at.position]?.inlineData(version.header.versionId);
   const file = { ...reading.key, dataDir: body.dataDir };
   const { blockSizeBytes, dataShards } = body;
-  if (inline !== undefined && inline.length > 0)
-    return inline.length === framedFileBytes(body.sizeBytes, blockSizeBytes, dataShards) &&
-      framesAreGood(set, inline, body)
-      ? "ok"
-      : "corrupt";
+  if (inline !== undefined && inline.length > 0) {
+    const isComplete = inline.length === framedFileBytes(body.sizeBytes, blockSizeBytes, dataShards);
+    return isComplete && framesAreGood(set, inline, body) ? "ok" : "corrupt";
+  }
+
   const drive = present(set.drives[at.position], "a drive");
   for (const { number: part, sizeBytes: partBytes } of storedParts(body)) {
     const size = await drive.shardSize({ ...file, part });
@@ -291,8 +303,8 @@ function bodyFor({ position, meta }: Staging, body: StoredBody): Uint8Array {
 
 function framesAreGood(set: ErasureSet, stream: Uint8Array, body: StoredBody): boolean {
   const full = shardBytesOf(body.blockSizeBytes, body.dataShards);
-  for (let at = 0; at < stream.length; at += 32 + full) {
-    const frame = stream.subarray(at, at + 32 + full);
+  for (let at = 0; at < stream.length; at += HASH_BYTES + full) {
+    const frame = stream.subarray(at, at + HASH_BYTES + full);
     if (!set.resources.codec.verify(frame.subarray(0, HASH_BYTES), frame.subarray(HASH_BYTES))) return false;
   }
   return true;
@@ -305,13 +317,14 @@ async function verifyPart(
   part: { partBytes: number; blockBytes: number; k: number; pace: HealOptions["pace"] },
 ): Promise<boolean> {
   const full = shardBytesOf(part.blockBytes, part.k);
-  using block = await set.resources.blocks.acquire(32 + full);
+  using block = await set.resources.blocks.acquire(HASH_BYTES + full);
+
   for (let b = 0; b * part.blockBytes < part.partBytes; b++) {
     const length = shardBytesOf(Math.min(part.blockBytes, part.partBytes - b * part.blockBytes), part.k);
     await part.pace?.(length);
-    const outcome = await drive.readFrames(file, [
-      { slot: block.bytes.subarray(0, 32 + length), offset: b * (32 + full) },
-    ]);
+
+    const frame = { slot: block.bytes.subarray(0, HASH_BYTES + length), offset: b * (HASH_BYTES + full) };
+    const outcome = await drive.readFrames(file, [frame]);
     if (!outcome.ok) {
       if (outcome.error.buffersFreed !== null) block.holdUntil(outcome.error.buffersFreed);
       return false;
@@ -361,6 +374,7 @@ async function healDrives(heal: Heal, targets: readonly Target[]): Promise<"done
     const meta = own == null ? XlMeta.empty() : XlMeta.decode(own.encode()); // a copy, because others use `own`
     return { ...target, op, meta, dataDirs: [], bytes: 0 };
   });
+
   try {
     for (const [version, those] of byVersion(stagings)) {
       const withoutData = those.filter(({ withData }) => !withData.has(version));
@@ -368,15 +382,18 @@ async function healDrives(heal: Heal, targets: readonly Target[]): Promise<"done
       if (withoutData.length > 0) await stageOrMarkLost(heal, version, withoutData);
     }
     for (const { meta, gone } of stagings) for (const id of gone) meta.removeVersion(id);
+
     const improvable = stagings.filter((staging) => canImprove(heal, staging));
     if (improvable.length === 0) return "done";
+
     using _ = withTimeLimit(set, await heal.locks.acquire(nameOf(key)));
     const states = await unchanged(set, reading, improvable);
-    // The commit's conditions protect it, with or without the lock.
     if (states === null) {
       set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "differs" }); // to be healed again later
       return "changed";
     }
+
+    // The commit's conditions protect it, with or without the lock.
     const commits = improvable.map(async (staging, i) => {
       if (!(await commitHealed(set, key, staging, states[i] as KeyState))) return;
       heal.healed.push(staging.position);
@@ -411,8 +428,9 @@ function withTimeLimit(set: ErasureSet, lease: Lease): Disposable {
 /** For each version, the drives that lack it. */
 function byVersion(stagings: readonly Staging[]): ReadonlyMap<MergedVersion, readonly Staging[]> {
   const found = new Map<MergedVersion, readonly Staging[]>();
-  for (const staging of stagings)
+  for (const staging of stagings) {
     for (const version of staging.lacking) found.set(version, [...(found.get(version) ?? []), staging]);
+  }
   return found;
 }
 
@@ -434,6 +452,7 @@ async function stageOrMarkLost(heal: Heal, version: MergedVersion, to: readonly 
     if (!(error instanceof QuorumError) || error.code !== "ShardsLost") throw error;
     heal.lost.set(version, error.message);
   }
+
   const body = bodyOn(heal.reading, version, version.holders[0] as number);
   if (body.type === 2) return;
   for (const staging of to) {
@@ -450,21 +469,24 @@ async function stageVersion({ set, reading }: Heal, version: MergedVersion, to: 
     for (const { meta } of to) meta.putBody(encodeVersion(body), undefined, version.header);
     return;
   }
+
   const { dataDir } = body;
   const shardOf = (staging: Staging): number => (body.distribution[staging.position] ?? 1) - 1;
   if (!hasShards(version.header, body)) {
     for (const staging of to) staging.meta.putBody(bodyFor(staging, body), undefined, version.header);
     return;
   }
+
   const sources = withoutShards(shardSources(reading, version), to.map(shardOf));
   const isEmpty = sources.sizeBytes === 0;
   const inline = !isEmpty && sources.inline.some((s) => s !== undefined) ? rebuildInline(set, sources) : null;
   const receivers = to.map((staging) => ({ drive: staging.drive, shard: shardOf(staging) }));
   const hasFiles = !isEmpty && inline === null;
   const fileBytes = hasFiles ? await rebuildFiles(set, sources, { op, dataDir, receivers }) : 0;
+
   for (const staging of to) {
-    const shard = shardOf(staging);
-    const data = hasFiles ? undefined : inline === null ? new Uint8Array(0) : present(inline[shard], "a shard");
+    const withoutInline = hasFiles ? undefined : new Uint8Array(0);
+    const data = inline === null ? withoutInline : present(inline[shardOf(staging)], "a shard");
     staging.meta.putBody(bodyFor(staging, body), data, version.header);
     staging.bytes += data?.length ?? fileBytes;
     if (hasFiles) staging.dataDirs.push(dataDir);
@@ -478,12 +500,14 @@ async function commitHealed(set: ErasureSet, key: ObjectPath, staging: Staging, 
   const stamp = stamps.above(later(now.promised, now.stamp));
   const terms = { stamp, prior: now.stamp, promised: now.promised, settles: [] };
   const change = { kind: "replace", op, dataDirs, meta: staging.meta.encode() } as const;
+
   let response = await drive.commit(key, change, terms);
   if (!response.ok && response.error.code === "NotFound") {
     // The drive was replaced, or missed the creation of the bucket.
     const made = await drive.makeBucket(key.bucket);
     if (made.ok || made.error.code === "Exists") response = await drive.commit(key, change, terms);
   }
+
   if (!response.ok) throw response.error;
   if (!response.value.accepted) return false;
   const settled = await drive.settle(key, stamp);
@@ -500,14 +524,17 @@ async function unchanged(set: ErasureSet, before: KeyReading, targets: readonly 
       if (!response.ok) throw response.error;
       now.push(response.value);
     }
+
     // Nothing may be written while an operation is in doubt: the newer stamp would imply that it is resolved.
     if (await isInDoubt(set, key)) return null;
     const after = await readKeyUnreported(set, key);
     if (idsOf(after) !== idsOf(before) || now.some(({ stamp }, i) => stamp !== targets[i]?.stamp)) return null;
+
     // Another node's removal leaves only a promise where it finds nothing. Other drives may be about to accept it.
     const promised = now.reduce((most, state) => later(most, state.promised), 0n);
     const isBalanced = after.states.every((state) => state === undefined || state.promised >= promised);
     if (isBalanced) return now;
+
     const fence = set.resources.stamps.above(later(after.highest, promised));
     await callDrives(set, (one) => one.fence(key, fence));
   }

@@ -21,6 +21,7 @@ export interface Missed {
   /** The drive has lost nothing that it had of the key. Not stored: a hint that was read from a note never says so. */
   readonly isIntact?: boolean;
 }
+
 export interface Hint {
   readonly key: ObjectPath;
   /** The stamp of the newest operation that the drive missed. */
@@ -29,10 +30,12 @@ export interface Hint {
   readonly removed: ReadonlyMap<string, Stamp>;
   readonly sinceMs: number;
 }
+
 interface Line extends Missed {
   readonly text: string;
   readonly segment: Segment;
 }
+
 interface Entry {
   readonly key: ObjectPath;
   readonly sinceMs: number;
@@ -41,6 +44,7 @@ interface Entry {
   /** True if every hint for the key said so. */
   isIntact: boolean;
 }
+
 export interface Segment {
   readonly number: number;
   /** All lines of the segment, also those that a later line replaced. */
@@ -71,23 +75,29 @@ export class HintQueue {
   get keys(): number {
     return this.entries.size;
   }
+
   get oldestMs(): number | null {
     const first = this.entries.values().next();
     return first.done === true ? null : first.value.sinceMs;
   }
+
   has(name: string): boolean {
     return this.entries.has(name);
   }
+
   isIntact(name: string): boolean {
     return this.entries.get(name)?.isIntact === true;
   }
+
   get(name: string): Hint | null {
     const entry = this.entries.get(name);
     return entry === undefined ? null : hintOf(entry);
   }
+
   names(): IterableIterator<string> {
     return this.entries.keys();
   }
+
   /** Oldest first. */
   all(): readonly Hint[] {
     return [...this.entries.values()].map(hintOf);
@@ -102,12 +112,14 @@ export class HintQueue {
     if (known !== undefined) known.isIntact &&= missed.isIntact === true;
     if (this.isIncomplete && !this.isCompared) return false;
     if (!this.isUnseen(missed)) return true;
+
     const text = textOf(missed);
     const bytes = Buffer.byteLength(text) + 1;
     if (this.bytes + bytes > this.bytesMax) {
       this.giveUp();
       return false;
     }
+
     const segment = this.segmentFor(bytes);
     segment.isDirty = true;
     this.take({ ...missed, text, segment }, bytes);
@@ -121,6 +133,7 @@ export class HintQueue {
   settled(name: string, stamp: Stamp, removed?: Hint["removed"]): void {
     const entry = this.entries.get(name);
     if (entry === undefined) return;
+
     for (const line of entry.lines.values()) {
       const upTo = line.removed === "" || removed === undefined ? stamp : (removed.get(line.removed) ?? -1n);
       if (line.stamp <= upTo) this.drop(entry, line);
@@ -134,6 +147,7 @@ export class HintQueue {
       .filter(({ isDirty }) => isDirty)
       .map((segment) => ({ segment, text: segment.live === 0 ? null : noteText(segment.texts) }));
   }
+
   /** True if lines wait to be written. */
   get isUnwritten(): boolean {
     return [...this.segments.values()].some(({ isDirty, live }) => isDirty && live > 0);
@@ -152,9 +166,11 @@ export class HintQueue {
     this.nextNumber = Math.max(this.nextNumber, number + 1);
     const lines = linesOf(text);
     if (lines === null) return false;
+
     const segment = this.segments.get(number) ?? this.newSegment(number);
     segment.holders.add(holder);
     this.segments.set(number, segment);
+
     for (const line of lines) {
       const missed = segment.texts.has(line) ? null : missedOf(line);
       if (missed === null) continue;
@@ -185,6 +201,7 @@ export class HintQueue {
   comparisonBegins(): void {
     this.isCompared = true;
   }
+
   /** Called when the comparison has found all that the drive missed before it began. */
   comparisonEnds(): void {
     if (this.isCompared) this.isIncomplete = false;
@@ -192,13 +209,16 @@ export class HintQueue {
   }
 
   clear(): void {
-    for (const entry of this.entries.values()) for (const line of entry.lines.values()) this.drop(entry, line);
+    for (const entry of this.entries.values()) {
+      for (const line of entry.lines.values()) this.drop(entry, line);
+    }
     this.entries.clear();
   }
 
   private isUnseen({ key, stamp, removed }: Missed): boolean {
     const entry = this.entries.get(nameOf(key));
     if (entry === undefined) return true;
+
     const same = entry.lines.get(removed);
     if (same !== undefined) return same.stamp < stamp;
     return removed !== "" || [...entry.lines.values()].every((line) => line.stamp < stamp);
@@ -210,6 +230,7 @@ export class HintQueue {
     segment.bytes += bytes;
     segment.live++;
     this.bytes += bytes;
+
     const name = nameOf(line.key);
     const entry = this.entries.get(name) ?? {
       key: line.key,
@@ -219,6 +240,7 @@ export class HintQueue {
     };
     entry.isIntact &&= line.isIntact === true;
     this.entries.set(name, entry);
+
     const before = entry.lines.get(line.removed);
     if (before !== undefined) this.drop(entry, before);
     // A line without a removed version says only that something was missed, and any later line says that too.
@@ -236,7 +258,9 @@ export class HintQueue {
   private segmentFor(bytes: number): Segment {
     const { current } = this;
     if (current !== null && current.bytes + bytes <= SEGMENT_BYTES && current.live > 0) return current;
-    const fresh = this.newSegment(this.nextNumber++);
+
+    const fresh = this.newSegment(this.nextNumber);
+    this.nextNumber++;
     this.segments.set(fresh.number, fresh);
     this.current = fresh;
     return fresh;
@@ -281,6 +305,7 @@ function hashOf(body: string): string {
 function missedOf(line: string): Missed | null {
   const fields: unknown = JSON.parse(line); // the hash has proved that this process wrote the line
   if (!Array.isArray(fields)) return null;
+
   const [bucket, path, stamp, sinceMs, removed] = fields as unknown[];
   if (typeof bucket !== "string" || typeof path !== "string" || typeof stamp !== "string") return null;
   if (typeof removed !== "string" || !/^\d{1,20}$/.test(stamp)) return null;

@@ -78,6 +78,7 @@ export class HintStore implements HintSink {
   private get folder(): string {
     return folderOf(this.set.resources.stamps.node);
   }
+
   private get runMark(): string {
     return `${this.folder}/run`;
   }
@@ -86,9 +87,11 @@ export class HintStore implements HintSink {
     const sinceMs = this.set.resources.clock.nowMs();
     for (const position of positions) {
       if (this.set.drives[position]?.state === "faulty") this.offlineMs[position] = sinceMs;
-      for (const id of removed.length === 0 || removedUpTo !== undefined ? [...removed, ""] : removed)
+      for (const id of removed.length === 0 || removedUpTo !== undefined ? [...removed, ""] : removed) {
         this.queues[position]?.add({ key, stamp: removedUpTo?.get(id) ?? stamp, removed: id, sinceMs, isIntact });
+      }
     }
+
     this.hasNewHints = true;
     this.flushLater();
   }
@@ -126,34 +129,42 @@ export class HintStore implements HintSink {
   // ---- hints
 
   facts(): readonly HintFacts[] {
-    return this.queues.map(({ bytes, keys, oldestMs, isIncomplete }, position) => ({
-      position,
-      bytes: keys === 0 ? 0 : bytes,
-      keys,
-      oldestMs,
-      offlineMs:
-        oldestMs !== null && oldestMs <= (this.offlineMs[position] ?? 0) ? (this.offlineMs[position] ?? 0) : null,
-      isIncomplete: isIncomplete || this.comparesAll || this.isUnsure(position),
-    }));
+    return this.queues.map(({ bytes, keys, oldestMs, isIncomplete }, position) => {
+      const offlineMs = this.offlineMs[position] ?? 0;
+      return {
+        position,
+        bytes: keys === 0 ? 0 : bytes,
+        keys,
+        oldestMs,
+        offlineMs: oldestMs !== null && oldestMs <= offlineMs ? offlineMs : null,
+        isIncomplete: isIncomplete || this.comparesAll || this.isUnsure(position),
+      };
+    });
   }
+
   /** Names of the keys with hints, once per drive. */
   *hintedNames(): Iterable<string> {
     for (const queue of this.queues) yield* queue.names();
   }
+
   hasHint(key: ObjectPath): boolean {
     return this.queues.some((queue) => queue.has(nameOf(key)));
   }
+
   /** Oldest first. */
   hintsFor(position: number): readonly Hint[] {
     return this.queues[position]?.all() ?? [];
   }
+
   /** Each drive's hint for one key, by position; null = none. */
   hintsOf(key: ObjectPath): readonly (Hint | null)[] {
     return this.queues.map((queue) => queue.get(nameOf(key)));
   }
+
   hasHintsFor(position: number): boolean {
     return (this.queues[position]?.keys ?? 0) > 0;
   }
+
   settled(position: number, hint: Hint): void {
     this.queues[position]?.settled(nameOf(hint.key), hint.stamp, hint.removed);
     this.flushLater();
@@ -162,10 +173,12 @@ export class HintStore implements HintSink {
   needsComparison(position: number): boolean {
     return this.comparesAll || this.queues[position]?.isIncomplete === true || this.unsure.has(position);
   }
+
   comparisonBegins(): void {
     for (const queue of this.queues) queue.comparisonBegins();
     this.compares = new Set(this.unsure);
   }
+
   /** Called after a comparison of the drives at these positions. A drive that was absent is compared when it joins. */
   compared(positions: readonly number[]): void {
     for (const [position, queue] of this.queues.entries()) {
@@ -173,6 +186,7 @@ export class HintStore implements HintSink {
       if (positions.includes(position)) queue.comparisonEnds();
       else if (this.comparesAll) queue.giveUp();
     }
+
     this.comparesAll = false;
     this.flushLater();
   }
@@ -181,6 +195,7 @@ export class HintStore implements HintSink {
   get hasForeignWrites(): boolean {
     return [...this.foreign].some((position) => this.needsComparison(position));
   }
+
   /** Removes the foreign-write mark from the drives that have been compared. Their hints must be flushed first. */
   async unmarkForeign(): Promise<void> {
     for (const position of [...this.foreign]) {
@@ -199,26 +214,36 @@ export class HintStore implements HintSink {
     const runs = read.map(runOf);
     const last = Math.max(0, ...runs);
     this.comparesAll = last > 0 && !read.some((text) => text === `${last} clean\n`);
-    for (const [position, note] of (await this.set.each((drive) => drive.maintenance.readNote(FOREIGN_NOTE))).entries())
+
+    const foreignNotes = await this.set.each((drive) => drive.maintenance.readNote(FOREIGN_NOTE));
+    for (const [position, note] of foreignNotes.entries()) {
       if (note.ok && note.value !== null) this.foreign.add(position);
+    }
     this.comparesAll ||= this.foreign.size > 0;
+
     this.run = last + 1;
     for (const [position, queue] of this.queues.entries()) await this.load(position, queue);
-    for (const note of await this.set.each((drive) => drive.maintenance.readNote(`${this.folder}/seen`)))
-      for (const [i, run] of textOfNote(note).split(" ").map(Number).entries())
+
+    for (const note of await this.set.each((drive) => drive.maintenance.readNote(`${this.folder}/seen`))) {
+      for (const [i, run] of textOfNote(note).split(" ").map(Number).entries()) {
         if (i < this.seen.length && run > (this.seen[i] as number)) this.seen[i] = run;
+      }
+    }
     for (const [position, run] of runs.entries()) {
       const isReadable = marks[position]?.ok === true && !this.set.rebuilding.has(position);
       if (isReadable && run < (this.seen[position] as number)) this.unsure.add(position);
     }
+
     await this.begin();
   }
 
   /** Writes this run's number to all online drives, and records which drives those are. */
   private async begin(): Promise<void> {
-    for (const [i, marked] of (await this.mark("open")).entries()) if (marked.ok) this.seen[i] = this.run;
+    const marks = await this.mark("open");
+    for (const [i, marked] of marks.entries()) if (marked.ok) this.seen[i] = this.run;
     await this.noteSeen();
   }
+
   private async noteSeen(): Promise<void> {
     const text = new TextEncoder().encode(this.seen.join(" "));
     await this.set.each((drive) => drive.maintenance.writeNote(`${this.folder}/seen`, text, true));
@@ -235,17 +260,20 @@ export class HintStore implements HintSink {
     const own = textOfNote(await drive.maintenance.readNote(this.runMark));
     const run = runOf(own);
     if (!isReplaced && run < (this.seen[position] as number)) this.unsure.add(position);
+
     const mark = await drive.maintenance.readNote(FOREIGN_NOTE);
-    if (mark.ok && mark.value !== null) for (const positions of [this.foreign, this.unsure]) positions.add(position);
+    if (mark.ok && mark.value !== null) {
+      this.foreign.add(position);
+      this.unsure.add(position);
+    }
+
     if (run > this.run) this.comparesAll = true; // the drive took part in a run in which no present drive did
     if (run !== this.run) await this.adopt(drive);
+
     this.run = Math.max(this.run, run) + 1;
     await this.flush();
-    const marked = await drive.maintenance.writeNote(
-      this.runMark,
-      new TextEncoder().encode(`${this.run} open\n`),
-      true,
-    );
+    const open = new TextEncoder().encode(`${this.run} open\n`);
+    const marked = await drive.maintenance.writeNote(this.runMark, open, true);
     if (marked.ok) this.seen[position] = this.run;
     await this.begin();
   }
@@ -259,8 +287,9 @@ export class HintStore implements HintSink {
 
   /** Adopts the hints stored on a drive that was offline. It may have the only copy of some hints for other drives. */
   private async adopt(drive: Drive): Promise<void> {
-    for (const position of this.queues.keys())
+    for (const position of this.queues.keys()) {
       if (!(await this.adoptNotes(drive, this.folder, position))) this.unsure.add(position);
+    }
   }
 
   /**
@@ -271,9 +300,13 @@ export class HintStore implements HintSink {
     const folder = folderOf(node);
     const marks = (await this.set.each((drive) => drive.maintenance.readNote(`${folder}/run`))).map(textOfNote);
     let isAll = marks.includes(`${Math.max(...marks.map(runOf))} clean\n`);
-    for (const position of positions)
-      for (const drive of this.set.drives)
+
+    for (const position of positions) {
+      for (const drive of this.set.drives) {
         if (drive !== null && !(await this.adoptNotes(drive, folder, position))) isAll = false;
+      }
+    }
+
     this.flushLater();
     return isAll;
   }
@@ -289,13 +322,15 @@ export class HintStore implements HintSink {
     const folder = folderOf(peer);
     if (!(await this.inherit(peer, [...this.set.positions]))) this.comparesAll = true;
     await this.flush();
+
     // The run of this process is marked open, so a crash before the hints are durable leads to a comparison.
     const removals = this.set.drives.map(async (drive) => {
       if (drive === null) return;
       for (const position of this.set.positions) {
         const names = await drive.maintenance.noteNames(`${folder}/${position}`);
-        for (const name of names.ok ? names.value : [])
+        for (const name of names.ok ? names.value : []) {
           await drive.maintenance.writeNote(`${folder}/${position}/${name}`, null, false);
+        }
       }
       for (const name of ["seen", "run"]) await drive.maintenance.writeNote(`${folder}/${name}`, null, false);
     });
@@ -326,10 +361,10 @@ export class HintStore implements HintSink {
           this.unsure.add(position);
           this.noted.add(`${position}/${name}`);
         }
+
         if (!/^\d{1,12}$/.test(name)) continue;
         const note = await drive.maintenance.readNote(`${this.folder}/${position}/${name}`);
-        const text = note.ok && note.value !== null ? Buffer.from(note.value).toString("utf8") : "";
-        if (!queue.load(Number(name), text, holder)) queue.isIncomplete = true;
+        if (!queue.load(Number(name), textOfNote(note), holder)) queue.isIncomplete = true;
       }
     }
     if (queue.isIncomplete) queue.clear();
@@ -377,6 +412,7 @@ export class HintStore implements HintSink {
     for (const [position, queue] of this.queues.entries()) {
       await this.writeState(position, INCOMPLETE, queue.isIncomplete);
       await this.writeState(position, UNSURE, this.isUnsure(position));
+
       for (const { segment, text } of queue.dirty()) {
         segment.isDirty = false; // a line added during the write sets it again
         const name = `${this.folder}/${position}/${String(segment.number).padStart(12, "0")}`;
@@ -389,11 +425,13 @@ export class HintStore implements HintSink {
   private async writeState(position: number, name: typeof INCOMPLETE | typeof UNSURE, isSo: boolean): Promise<void> {
     const note = `${position}/${name}`;
     if (isSo === this.noted.has(note)) return;
+
     const bytes = isSo ? new TextEncoder().encode("compare\n") : null;
     const done = await this.others(position, (drive) =>
       drive.maintenance.writeNote(`${this.folder}/${note}`, bytes, name === UNSURE),
     );
-    if (!done.some((o) => o?.ok === true)) return;
+
+    if (!done.some((outcome) => outcome?.ok === true)) return;
     if (isSo) this.noted.add(note);
     else this.noted.delete(note);
   }

@@ -18,6 +18,7 @@ export interface Dangling {
   /** ns since 1970. */
   readonly modTimeNs: bigint;
 }
+
 export interface KeyCondition {
   /** Positions of the drives that respond and lack something. */
   readonly lacking: readonly number[];
@@ -29,6 +30,7 @@ export interface KeyCondition {
 export async function inspectKey(set: ErasureSet, key: ObjectPath, how: HealOptions): Promise<KeyCondition> {
   using _pin = new ReadPin([set], key); // an overwrite must not remove what is being inspected
   const reading = await readKeyWaitingForAll(set, key);
+
   const lacking: number[] = [];
   for (const [position, drive] of set.drives.entries()) {
     if (drive === null || reading.states[position] === undefined) continue;
@@ -48,6 +50,7 @@ export function danglingVersions(set: ErasureSet, reading: KeyReading): readonly
     return drive !== null && drive.state === "ok" && state?.prev === null && !isUnreadable(reading, i);
   });
   if (!isWhole) return [];
+
   const { versions, undecided } = reading.merged;
   const known = new Set([...versions.map((v) => v.header), ...undecided].map((header) => header.versionId));
   return reading.metas.flatMap((meta, position) =>

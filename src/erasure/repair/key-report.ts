@@ -54,12 +54,14 @@ async function reportSet(set: ErasureSet, key: ObjectPath, versionId: string, ho
       throw error;
     }),
   ]);
+
   const metas = outcomes.map((outcome) => (outcome.ok ? readMeta(outcome.value.meta) : "offline"));
   const found: Found = { set, key, outcomes, metas, verdict, how };
   const all = metas.flatMap((meta) => (typeof meta === "string" ? [] : meta.versions));
   const versions = [...new Map(all.map((version) => [versionName(version.header), version])).values()]
     .filter(({ header }) => versionId === "" || header.versionId === versionId)
     .sort((a, b) => Number(b.header.modTime - a.header.modTime));
+
   return {
     pool: set.poolIndex,
     set: set.setIndex,
@@ -80,17 +82,21 @@ async function reportVersion(found: Found, version: XlVersion): Promise<VersionR
   const name = versionName(header);
   const agreed = found.verdict?.merged.versions.find((one) => versionName(one.header) === name);
   const isUndecided = found.verdict?.merged.undecided.some((one) => versionName(one) === name) ?? true;
+
   const body = decodeVersion(version.body);
   const object = body.type === 1 ? body : null;
   const isInline = found.metas.some(
     (meta) => typeof meta !== "string" && meta.inlineData(header.versionId) !== undefined,
   );
-  const place = object === null || !hasLocalData(header, body) ? "none" : isInline ? "inline" : "files";
+  const stored = isInline ? "inline" : "files";
+  const place = object === null || !hasLocalData(header, body) ? "none" : stored;
+  const unagreed = isUndecided ? "undecided" : "uncommitted";
+
   return {
     versionId: header.versionId,
     modTime: formatRfc3339(header.modTime),
     kind: header.type === 2 ? "delete-marker" : "object",
-    verdict: agreed !== undefined ? "committed" : isUndecided ? "undecided" : "uncommitted",
+    verdict: agreed === undefined ? unagreed : "committed",
     sizeBytes: object?.sizeBytes ?? 0,
     dataShards: object?.dataShards ?? 0,
     parityShards: object?.parityShards ?? 0,
@@ -109,10 +115,11 @@ async function copyOn(found: Found, position: number, name: string, header: XlVe
   if (meta === "offline") return { state: "offline", shard: null };
   const own = typeof meta === "string" ? undefined : meta.find(header.versionId);
   if (own === undefined || versionName(own.header) !== name) return { state: "no-metadata", shard: null };
+
   const body = decodeVersion(own.body);
   const metas = found.metas.map((one) => (typeof one === "string" ? null : one));
   const data = await dataState(set, { key, metas }, own, { position, how });
-  const state =
-    data !== "ok" ? (`${data}-shard` as const) : own.header.signature === header.signature ? "ok" : "outdated";
-  return { state, shard: body.type === 1 ? body.erasureIndex : null };
+  const shard = body.type === 1 ? body.erasureIndex : null;
+  if (data !== "ok") return { state: `${data}-shard`, shard };
+  return { state: own.header.signature === header.signature ? "ok" : "outdated", shard };
 }

@@ -22,6 +22,7 @@ export function unnamedDirectories(set: ErasureSet, views: Views): readonly { po
   const responded = views.filter((view) => view !== null);
   const isClear = responded.every((view) => view.named !== null && !view.inDoubt);
   if (responded.length < deleteQuorum(set.size) || !isClear) return [];
+
   const named = new Set(responded.flatMap((view) => [...(view.named ?? [])]));
   return views.flatMap((view, position) =>
     (view?.directories ?? [])
@@ -40,13 +41,17 @@ export async function removeOrphans(
   if (isUploadKey(key)) return 0; // an upload's xl.meta need not name the directory of its parts
   const suspects = unnamedDirectories(set, views);
   if (suspects.length === 0) return 0;
+
   const old: (typeof suspects)[number][] = [];
-  for (const suspect of suspects)
+  for (const suspect of suspects) {
     if (await isOldData(set.drives[suspect.position], key, suspect.name, how)) old.push(suspect);
+  }
   if (old.length === 0) return 0;
+
   using _ = await how.locks.acquire(nameOf(key));
   if (set.unsettled.has(nameOf(key))) return 0;
   const still = unnamedDirectories(set, await readViews(set, key));
+
   let removed = 0;
   for (const { position, name } of old) {
     const drive = set.drives[position];
@@ -99,15 +104,19 @@ async function isStale(set: ErasureSet, path: string, beforeNs: bigint): Promise
 async function lastActivity(drive: Drive, path: string): Promise<bigint | null> {
   const state = await drive.read({ bucket: SYSTEM_BUCKET, path });
   if (!state.ok || state.value.prev !== null) return null;
+
   let newest = 0n;
   const see = (ns: bigint): void => {
     if (ns > newest) newest = ns;
   };
+
   const names = await drive.readDirectory(SYSTEM_BUCKET, path);
   if (!names.ok) return names.error.code === "NotFound" ? 0n : null;
+
   try {
-    if (state.value.meta !== null)
+    if (state.value.meta !== null) {
       for (const { header } of XlMeta.decode(state.value.meta).versions) see(header.modTime);
+    }
     for (const { name, isDirectory } of names.value) {
       if (!isDirectory) continue;
       const folder = await drive.maintenance.dataDirectory({ bucket: SYSTEM_BUCKET, path }, name);
@@ -115,8 +124,9 @@ async function lastActivity(drive: Drive, path: string): Promise<bigint | null> 
       see(folder.value?.changedNs ?? 0n);
       const parts = await drive.readParts(path, name);
       if (!parts.ok) return null;
-      for (const { inPlace, aside } of parts.value.values())
+      for (const { inPlace, aside } of parts.value.values()) {
         for (const record of inPlace === null ? aside : [inPlace, ...aside]) see(decodePartMeta(record).modTime);
+      }
     }
   } catch (error) {
     if (error instanceof FormatError) return newest; // a damaged record shows no activity

@@ -36,8 +36,10 @@ export async function quarantineVersions(
       (w) => w.position === found.position && w.versionId === found.versionId && w.modTimeNs === found.modTimeNs,
     ),
   );
-  for (const [position, versions] of Map.groupBy(still, (found) => found.position))
+
+  for (const [position, versions] of Map.groupBy(still, (found) => found.position)) {
     await moveFrom(set, reading, position, versions);
+  }
   return still.length;
 }
 
@@ -51,6 +53,7 @@ async function moveFrom(
   const drive = present(set.drives[position], "a drive with the dangling version");
   const state = present(reading.states[position], "its state");
   const meta = XlMeta.decode(present(state.meta, "its xl.meta")); // a copy, because others use the bytes that were read
+
   for (const version of versions) {
     const single = XlMeta.empty();
     single.setEncoded(present(meta.find(version.versionId), "its version"), meta.inlineData(version.versionId));
@@ -65,13 +68,9 @@ async function moveFrom(
     });
     if (!quarantined.ok) throw quarantined.error;
   }
+
   for (const { versionId } of versions) meta.removeVersion(versionId);
-  await replaceOn(set, drive, key, {
-    prior: state.stamp,
-    meta,
-    op: "",
-    dataDirs: [],
-  });
+  await replaceOn(set, drive, key, { prior: state.stamp, meta, op: "", dataDirs: [] });
 }
 
 /** Replaces the xl.meta of a key on one drive only. Nothing happens if the key has changed since `prior`. */
@@ -83,6 +82,7 @@ export async function replaceOn(
 ): Promise<void> {
   const state = await drive.read(key);
   if (!state.ok) throw state.error;
+
   const { promised, stamp: held } = state.value;
   const stamp = set.resources.stamps.above(later(promised, held));
   const { prior, op, dataDirs } = change;
@@ -90,6 +90,7 @@ export async function replaceOn(
   const response = await drive.commit(key, { kind: "replace", meta, op, dataDirs }, { stamp, prior, settles: [] });
   if (!response.ok) throw response.error;
   if (!response.value.accepted) return; // the key has changed
+
   const settled = await drive.settle(key, stamp);
   if (!settled.ok) throw settled.error;
 }
@@ -103,8 +104,9 @@ export async function restoreQuarantined(set: ErasureSet, id: string, locks: Loc
   for (const drive of set.drives) {
     const quarantined = await drive?.maintenance.quarantined();
     if (drive === null || quarantined?.ok !== true) continue;
-    for (const version of quarantined.value)
+    for (const version of quarantined.value) {
       if (version.id === id && (await restoreOn(set, drive, version, locks))) restored++;
+    }
   }
   return restored;
 }
@@ -132,26 +134,32 @@ async function restoreOn(set: ErasureSet, drive: Drive, version: QuarantinedVers
   const key = { bucket: version.bucket, path: version.path };
   using _ = await locks.acquire(nameOf(key));
   // Nothing may be written while an operation is in doubt: the newer stamp would imply that it is resolved.
-  if (await isInDoubt(set, key))
+  if (await isInDoubt(set, key)) {
     throw new QuorumError("ReadQuorum", `a write of ${key.bucket}/${key.path} is in doubt and must be resolved first`);
+  }
+
   const state = await drive.read(key);
   if (!state.ok) throw state.error;
   const meta = state.value.meta === null ? XlMeta.empty() : XlMeta.decode(state.value.meta);
   if (meta.find(version.versionId) !== undefined) return false;
   if (!isReadable(version.meta)) return false; // it was corrupt when it was quarantined
+
   const single = XlMeta.decode(version.meta);
   const own = present(single.find(version.versionId), "the version in quarantine");
   meta.setEncoded(own, single.inlineData(version.versionId));
+
   const op = set.resources.rng.uuid();
   const staged = await drive.maintenance.stageQuarantined(version, op);
   if (!staged.ok) throw staged.error;
   const made = await drive.makeBucket(key.bucket);
   if (!made.ok && made.error.code !== "Exists") throw made.error;
+
   const dataDirs = version.dataDir === "" ? [] : [version.dataDir];
   await replaceOn(set, drive, key, { prior: state.value.stamp, meta, op, dataDirs });
   const now = await drive.read(key);
   if (!now.ok) throw now.error;
   if (now.value.meta === null || XlMeta.decode(now.value.meta).find(version.versionId) === undefined) return false;
+
   const dropped = await drive.maintenance.dropQuarantined(version.id);
   if (!dropped.ok) throw dropped.error;
   return true;

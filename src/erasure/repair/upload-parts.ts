@@ -27,6 +27,7 @@ export interface UploadPlace {
   /** dist[i] = 1-based shard number of the drive at position i. */
   readonly dist: readonly number[];
 }
+
 /** The wanted attempts that a drive has, by part number. */
 export type Held = ReadonlyMap<number, { readonly meta: Uint8Array; readonly isInPlace: boolean }>;
 
@@ -71,7 +72,7 @@ export function agreedParts(place: UploadPlace, responses: readonly DriveParts[]
 
 function tallyParts(responses: readonly DriveParts[]): Iterable<Tally> {
   const tallies = new Map<number, Tally>();
-  for (const [response, parts] of responses.entries())
+  for (const [response, parts] of responses.entries()) {
     for (const [number, { inPlace, aside }] of parts) {
       const tally = tallies.get(number) ?? { votes: new Map<string, Vote>(), damaged: new Set<number>() };
       tallies.set(number, tally);
@@ -82,6 +83,7 @@ function tallyParts(responses: readonly DriveParts[]): Iterable<Tally> {
         else tally.damaged.add(response);
       }
     }
+  }
   return tallies.values();
 }
 
@@ -113,6 +115,7 @@ function newestAttempt(place: UploadPlace, { votes, damaged }: Tally, unresponsi
 function readRecord(bytes: Uint8Array): UploadPart | null {
   const record = readPartRecord(bytes);
   if (record === null) return null;
+
   const { etag, number, sizeBytes, actualBytes, modTime: modTimeNs, checksums, parity } = record;
   return { number, etag, sizeBytes, actualBytes, modTimeNs, checksums, ...(parity === undefined ? {} : { parity }) };
 }
@@ -149,6 +152,7 @@ export function heldOf(
   wanted: ReadonlyMap<number, UploadPart>,
 ): Held | null {
   if (!outcome.ok) return null;
+
   const held = new Map<number, { meta: Uint8Array; isInPlace: boolean }>();
   for (const [number, { inPlace, aside }] of outcome.value) {
     const part = wanted.get(number);
@@ -186,8 +190,10 @@ export async function restorePart(
   const sources = sourcesOf(part, held);
   const layout = layoutOf(place, part, sources);
   const meta = held[sources[0] ?? -1]?.get(part.number)?.meta;
-  if (meta === undefined || sources.length < layout.k)
+  if (meta === undefined || sources.length < layout.k) {
     throw new QuorumError("ReadQuorum", `${sources.length} of ${layout.k} needed drives have part ${part.number}`);
+  }
+
   const op = set.resources.rng.uuid();
   const drives = targets.map((position) => driveAt(set, position));
   const watched = async <T>(i: number, response: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> => {
@@ -195,18 +201,21 @@ export async function restorePart(
     if (onHang !== undefined && (await set.writeTimeout.collect([call], () => undefined)).length > 0) onHang();
     return await response;
   };
+
   const open: FrameAppender[] = [];
   try {
     for (const [i, drive] of drives.entries()) {
       const file = must(await watched(i, drive.stage(op, dataDir, 1)));
       open.push(new FrameAppender(file));
     }
+
     const receivers = open.map((writer, i) => ({
       writer: { append: (frames: Frames) => watched(i, writer.append(frames)) },
       shard: present(dist[targets[i] as number], "a shard") - 1,
     }));
     const bytes = await rebuildPart(set, layout, part, receivers);
     for (const closed of await Promise.all(open.splice(0).map((writer, i) => watched(i, writer.close())))) must(closed);
+
     await verifyUnchanged(place, [part], () => sources);
     const request = { op, uploadPath: path, dataDir, part: part.number, meta };
     for (const put of await Promise.all(drives.map((drive, i) => watched(i, drive.putPart(request))))) must(put);
@@ -232,13 +241,17 @@ export async function verifyUnchanged(
     parts.flatMap((part) => sourcesFor(part).map((position) => ({ position, part }))),
     ({ position }) => position,
   );
+
   const isUnchanged = async ([position, those]: [number, readonly { part: UploadPart }[]]): Promise<boolean> => {
     const read = await place.set.drives[position]?.readParts(place.path, place.dataDir, only);
     const held = read === undefined ? null : heldOf(read, wanted);
     return those.every(({ part }) => held?.get(part.number)?.isInPlace === true);
   };
-  if ((await Promise.all([...partsOn].map(isUnchanged))).includes(false))
+
+  const unchanged = await Promise.all([...partsOn].map(isUnchanged));
+  if (unchanged.includes(false)) {
     throw new QuorumError("ReadQuorum", "a part was uploaded again, or a drive failed, while the part was being read");
+  }
 }
 
 function driveAt(set: ErasureSet, position: number): Drive {

@@ -27,18 +27,19 @@ export interface VersionCopies {
 export async function versionCopies(set: ErasureSet, key: ObjectPath, how: HealOptions): Promise<VersionCopies[]> {
   using _pin = new ReadPin([set], key);
   const reading = await readKeyUnreported(set, key);
+
   const found: VersionCopies[] = [];
   for (const version of [...reading.merged.versions, ...strayVersions(reading)]) {
     const { header, holders } = version;
     const held = reading.metas[holders[0] ?? 0]?.find(header.versionId);
     if (held === undefined || isFree(version)) continue;
+
     const states: CopyState[] = [];
-    for (const position of set.positions)
-      states.push(
-        holders.includes(position)
-          ? await dataState(set, reading, version, { position, how })
-          : lackOf(set, reading, position),
-      );
+    for (const position of set.positions) {
+      if (holders.includes(position)) states.push(await dataState(set, reading, version, { position, how }));
+      else states.push(lackOf(set, reading, position));
+    }
+
     const body = decodeVersion(held.body);
     const dataShards = versionQuorum(header, set.size, set.dataShards);
     found.push({ versionId: header.versionId, dataShards, sizeBytes: body.type === 1 ? body.sizeBytes : 0, states });
@@ -48,8 +49,10 @@ export async function versionCopies(set: ErasureSet, key: ObjectPath, how: HealO
 
 function lackOf(set: ErasureSet, { states, metas }: KeyReading, position: number): CopyState {
   const state = states[position];
-  if (state !== undefined)
+  if (state !== undefined) {
     return state.meta !== null && state.prev === null && metas[position] === null ? "corrupt" : "missing";
+  }
+
   // A reading leaves out a drive under rebuild that has nothing of the key.
   return set.rebuilding.has(position) && isOnline(set.drives[position] ?? null) ? "missing" : "offline";
 }

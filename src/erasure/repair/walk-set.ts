@@ -18,6 +18,7 @@ export interface DriveView {
   readonly hasMeta: boolean;
   readonly inDoubt: boolean;
 }
+
 export interface Visit {
   readonly key: ObjectPath;
   /** Some drive has an xl.meta here. */
@@ -25,6 +26,7 @@ export interface Visit {
   /** By position; null = the drive did not respond. */
   readonly views: readonly (DriveView | null)[];
 }
+
 export interface WalkOptions {
   readonly bucket: string;
   /** The directory to walk; "" = the whole bucket. */
@@ -56,6 +58,7 @@ async function* below(
   const base = at.directory === "" ? "" : `${at.directory}/`;
   const { bucket, readsAtOnce = 1 } = options;
   const [first, ...rest] = at.done;
+
   const listed = await namesOnAll(set, bucket, at.directory).catch((error: unknown) => {
     if (options.onUnlisted === undefined) throw error;
     options.onUnlisted();
@@ -63,6 +66,7 @@ async function* below(
   });
   const names = listed.filter((name) => options.enters?.(base + name) ?? true);
   const left = first === undefined ? names : names.filter((name) => compareKeys(name, first) >= 0);
+
   for (let next = 0; next < left.length; next += readsAtOnce) {
     const keys = left.slice(next, next + readsAtOnce).map((name) => ({ bucket, path: base + name }));
     const results = await Promise.all(
@@ -71,6 +75,7 @@ async function* below(
         return await readViews(set, key);
       }),
     );
+
     for (const [i, views] of results.entries()) {
       const key = keys[i] as ObjectPath;
       const visit = { key, isObject: views.some((view) => view?.hasMeta === true), views };
