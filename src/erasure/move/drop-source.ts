@@ -3,7 +3,7 @@
  * 2). The copy has fenced the source at its stamp, and any later change in another pool must fence it higher. So a
  * source that still has exactly that promise proves that the copy still shadows it.
  */
-import { present } from "../../core/assert.ts";
+import { assert, present } from "../../core/assert.ts";
 import type { Change } from "../../storage/drive/drive.ts";
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 import { basisOf } from "../protocol/basis.ts";
@@ -23,6 +23,8 @@ export async function dropSource(
   { set, reading }: PlacedVersion,
   copy: { readonly set: ErasureSet; readonly header: XlHeader },
 ): Promise<void> {
+  assert(copy.set !== set, "a source is dropped only for a copy in another pool");
+
   const { versionId, writeStamp: fence } = copy.header;
   const others = present(located, "the reading of a copy").pools.filter((pool) => pool.set !== set);
   const kept = others.flatMap((pool) =>

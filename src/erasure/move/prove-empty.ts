@@ -4,6 +4,7 @@
  * such a majority shows nothing, committed or in doubt. What is left on the other drives can never reach a quorum
  * again.
  */
+import { assert } from "../../core/assert.ts";
 import { forEachLimit } from "../../core/map-limit.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { type Drive, type DriveOutcome, nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
@@ -30,6 +31,8 @@ export async function sealAndProve(set: ErasureSet): Promise<string | null> {
     await proof.search({ bucket: SYSTEM_BUCKET, path });
   }
   await forEachLimit(await proof.buckets(), BUCKETS_AT_ONCE, (bucket) => proof.search({ bucket, path: "" }));
+
+  assert(sealed.length >= deleteQuorum(set.size), "a proof rests on a majority of sealed drives");
   return proof.found;
 }
 

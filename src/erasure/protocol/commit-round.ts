@@ -6,6 +6,7 @@
  * A drive that responds after the round has ended is late. LateResponses tracks the late drives of one write, and its
  * subclass decides what each response means (ADR 0023).
  */
+import { assert } from "../../core/assert.ts";
 import type { Watched } from "../../core/deadline-watch.ts";
 import { bad, good, isFulfilled } from "../../core/fan-out.ts";
 import {
@@ -119,6 +120,7 @@ export class CommitRound implements GraceWaiter, Watched {
 
   /** Records the result for the drive at a position. */
   onResponded(position: number, response: RoundResponse): void {
+    assert(this.left > 0, "each drive responds to a commit once");
     this.left--;
     if (this.isAbandoned) this.countGivenUp(position, -1);
 
@@ -295,6 +297,7 @@ export abstract class LateResponses implements Unfinished {
   }
 
   onResponded(position: number, response: RoundResponse): void {
+    assert(this.isLate(position), "a late drive gets its SETTLE or its hint once");
     this.lateness.take(position, this.bytes);
     this.late &= ~(1 << position);
     this.onLateResponse(position, response);

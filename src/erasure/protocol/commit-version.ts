@@ -7,6 +7,7 @@
  * only if the first attempt can never take effect. Most callers hold the key's lock to avoid conflicts, but the drives'
  * rules guarantee correctness without it.
  */
+import { assert } from "../../core/assert.ts";
 import { bad, good } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import {
@@ -113,6 +114,8 @@ export async function commitChange(set: ErasureSet, plan: CommitPlan, background
 
       const step = await afterFailure(set, failed, { writeOutcome, contention, background });
       if (step !== "retry" || !(await contention.mayTryAgain())) throw errorFor(set, step, failed, writeOutcome);
+
+      assert(writeOutcome === "gone", "a write is sent again only if its last attempt can never take effect");
       for (const refused of refusalsIn(failed)) floor = later(floor, refused.stamp);
     }
   } finally {

@@ -2,8 +2,9 @@
  * quorumsOf: how many drives each kind of change needs. No writer chooses these numbers itself. Pure.
  * docs/protocol.md prints the table.
  */
+import { assert } from "../../core/assert.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { deleteQuorum, readQuorum, writeQuorum } from "../set/quorum.ts";
+import { deleteQuorum, readQuorum, spareMin, writeQuorum } from "../set/quorum.ts";
 import { ackFloor, ackWanted, type SetNodes } from "../set/redundancy.ts";
 
 /** A change, as far as its quorums depend on it. `available`: the number of drives that it can count on now. */
@@ -39,6 +40,9 @@ export function quorumsOf(change: ChangeShape, set: QuorumSet): Quorums {
   const quorum = writeQuorumOf(change, size);
   const fastQuorum = Math.max(quorum, redundantFrom(change, set));
   const fewest = Math.max(quorum, Math.min(fastQuorum, ackFloor(set, standardParity)));
+  if (change.kind === "object") {
+    assert(fastQuorum >= change.k + spareMin(size, change.classParity), "an acknowledged object has a spare shard");
+  }
 
   const wanted = change.kind === "shardless" ? ackWanted(set, readQuorum(size), standardParity, change.available) : 0;
   return { kind: change.kind, quorum, fewest, fastQuorum, awaited: Math.max(fastQuorum, wanted) };

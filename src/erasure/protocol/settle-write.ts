@@ -72,7 +72,7 @@ export function settleInBackground(set: ErasureSet, decided: Committed, backgrou
 /** Sends SETTLE to the drives. What they cannot do at once continues after the response to the client. */
 export function settle(set: ErasureSet, done: Acknowledged, background: BackgroundWork): void {
   const { plan, name, stamp, votes } = done;
-  assert(evaluateCommit(votes, plan.quorums.quorum) === "committed", "no write is settled below its quorum");
+  assertFastQuorum(done);
 
   if (!votes.every(isDone)) reportMissed(set, plan.key);
   else if (done.isFirstTry) plan.takenByAll?.();
@@ -85,6 +85,11 @@ export function settle(set: ErasureSet, done: Acknowledged, background: Backgrou
 
   set.unsettled.set(name, withoutLateDrives(stamp));
   background.track(settleSlowly(set, done, settling), plan.key.bucket);
+}
+
+function assertFastQuorum({ plan, votes }: Acknowledged): void {
+  const verdict = evaluateCommit(votes, plan.quorums.fastQuorum);
+  assert(verdict === "committed", "no write is settled in one round below its fast quorum");
 }
 
 /**
@@ -111,7 +116,7 @@ export function settleWithLate(
   background: BackgroundWork,
 ): void {
   const { plan, name, votes } = done;
-  assert(evaluateCommit(votes, plan.quorums.quorum) === "committed", "no write is settled below its quorum");
+  assertFastQuorum(done);
   if (votes.some((vote) => vote !== "late" && !isDone(vote))) reportMissed(set, plan.key);
 
   const late = new LateVotes(set, done, background);

@@ -4,7 +4,7 @@
  * holds stays where it is, unless gone-versions.ts proves that it is deleted. Source: docs/protocol.md §4.
  */
 import { framedFileBytes, HASH_BYTES, shardBytesOf } from "../../codec/bitrot.ts";
-import { present } from "../../core/assert.ts";
+import { assert, present } from "../../core/assert.ts";
 import type { Lease, Locks } from "../../core/locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import {
@@ -381,7 +381,7 @@ async function healDrives(heal: Heal, targets: readonly Target[]): Promise<"done
       for (const staging of those) if (staging.withData.has(version)) stageMetadata(heal, version, staging);
       if (withoutData.length > 0) await stageOrMarkLost(heal, version, withoutData);
     }
-    for (const { meta, gone } of stagings) for (const id of gone) meta.removeVersion(id);
+    for (const staging of stagings) removeGone(reading, staging);
 
     const improvable = stagings.filter((staging) => canImprove(heal, staging));
     if (improvable.length === 0) return "done";
@@ -432,6 +432,12 @@ function byVersion(stagings: readonly Staging[]): ReadonlyMap<MergedVersion, rea
     for (const version of staging.lacking) found.set(version, [...(found.get(version) ?? []), staging]);
   }
   return found;
+}
+
+function removeGone({ merged }: KeyReading, { meta, gone }: Staging): void {
+  const ids = new Set(gone);
+  assert(!merged.versions.some(({ header }) => ids.has(header.versionId)), "a heal removes no committed version");
+  for (const id of gone) meta.removeVersion(id);
 }
 
 /** Gives a drive the current metadata of a version whose data it has. */

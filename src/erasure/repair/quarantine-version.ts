@@ -3,7 +3,7 @@
  * first copies the version into its quarantine durably. A commit then removes it from the key, under the key's lock and
  * after rereading all drives.
  */
-import { present } from "../../core/assert.ts";
+import { assert, present } from "../../core/assert.ts";
 import type { Locks } from "../../core/locks.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { QuarantinedVersion } from "../../storage/drive/drive.ts";
@@ -55,6 +55,9 @@ async function moveFrom(
   const meta = XlMeta.decode(present(state.meta, "its xl.meta")); // a copy, because others use the bytes that were read
 
   for (const version of versions) {
+    const isCommitted = reading.merged.versions.some(({ header }) => header.versionId === version.versionId);
+    assert(!isCommitted, "no committed version is quarantined");
+
     const single = XlMeta.empty();
     single.setEncoded(present(meta.find(version.versionId), "its version"), meta.inlineData(version.versionId));
     const quarantined = await drive.maintenance.quarantine({

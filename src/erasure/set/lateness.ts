@@ -2,6 +2,7 @@
  * Lateness: how well each drive of a set keeps up with commits. A write waits a little for a lagging drive, and the
  * backlog of a hung drive is bounded in memory (ADR 0023).
  */
+import { assert } from "../../core/assert.ts";
 import { DeadlineWatch } from "../../core/deadline-watch.ts";
 import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -65,6 +66,7 @@ export class Lateness {
   }
 
   take(position: number, bytes: number): void {
+    assert(bytes <= this.of(position), "a backlog shrinks only by what was added to it");
     this.bytes[position] = this.of(position) - bytes;
     this.movedMs[position] = this.clock.elapsedMs();
   }

@@ -4,6 +4,7 @@
  * matters because a drive treats a commit with a known stamp as a duplicate, and responds "accepted" without doing
  * anything. The clock alone cannot guarantee it: clocks stall, step back, and differ between servers.
  */
+import { assert } from "../../core/assert.ts";
 import { nodeOfPeer, processOfPeer } from "../../core/peers.ts";
 import type { Stamp } from "../../storage/drive/drive.ts";
 import { isInRange } from "../../storage/drive/stamp-range.ts";
@@ -87,11 +88,14 @@ export class Stamps {
     const now = (this.clock.nowNs() & this.mask) + this.offset;
     const next = now > this.last ? now : this.last + this.step;
     if (next > floor || !isInRange(floor, this.clock)) {
+      assert(next > this.last, "no stamp from the clock is issued twice");
       this.last = next;
       return next;
     }
 
     this.counter = (this.counter + this.step) & COUNTER_MASK;
-    return (((floor >> COUNTER_BITS) + 1n) << COUNTER_BITS) | this.counter | 1n;
+    const stamp = (((floor >> COUNTER_BITS) + 1n) << COUNTER_BITS) | this.counter | 1n;
+    assert(stamp > floor, "a stamp exceeds all that were seen for its key");
+    return stamp;
   }
 }
