@@ -1,5 +1,7 @@
 /** The short run of the model. `make model` runs many more seeds. */
 import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { canBe } from "../sim/cluster/key-history.ts";
 import { CAUGHT_BY, CAUGHT_BY_SCHEDULE, type Plant } from "./plants.ts";
 import { FIRST_SEED, runModel } from "./run.ts";
@@ -36,6 +38,14 @@ test.each([...CAUGHT_BY_SCHEDULE])("the planted bug %s is caught by its schedule
   const history = runSchedule(plant, null);
   expect(canBe(history)).toBe(true);
   expect(history.at(-1)).toMatchObject({ outcome: "ok", seen: { tag: 3 } });
+});
+
+test("the protocol's page cites each planted bug with the seed that catches it", () => {
+  const page = readFileSync(join(import.meta.dir, "../..", "docs/protocol.md"), "utf8");
+  const cited = [...page.matchAll(/`([\w-]+)`\s+\(seed ([\d,]+)\)/g)];
+
+  expect(cited.length).toBeGreaterThan(20);
+  for (const [, plant = "", seed = ""] of cited) expect(CAUGHT_BY).toHaveProperty(plant, +seed.replaceAll(",", ""));
 });
 
 test("the same seed gives the same run", () => {

@@ -1,5 +1,7 @@
-/** The truth table of `quorumsOf`. */
+/** The truth table of `quorumsOf`, and the table that the protocol's page prints of it. */
 import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { type ChangeShape, type QuorumSet, type Quorums, quorumsOf } from "../../../src/erasure/protocol/quorums.ts";
 
 type Kind = ChangeShape["kind"];
@@ -73,4 +75,28 @@ test.each(TRUTH.trim().split(/\n+/).slice(1))("%s", (row) => {
 
   const { quorum, fewest, fastQuorum, awaited } = quorumsIn({ drives, parity, nodes, offline, k }, cells[5] as Kind);
   expect([quorum, fewest, fastQuorum, awaited]).toEqual(expected);
+});
+
+test("the table in the protocol's page is the code's", () => {
+  const page = readFileSync(join(import.meta.dir, "../../..", "docs/protocol.md"), "utf8");
+  const table = page.slice(page.indexOf("| kind | change |")).split("\n\n")[0] ?? "";
+  const [head = [], , ...rows] = table.split("\n").map((line) => line.slice(2, -2).split(" | "));
+
+  const situations = head.slice(2).map((title): Situation => {
+    const [k = 0, parity = 0, nodes = 1] = (title.match(/\d+/g) ?? []).map(Number);
+    return { drives: k + parity, parity, nodes, offline: 0, k };
+  });
+  const cellsOf = (kind: Kind): string[] =>
+    situations.map((one) => quorumsIn(one, kind)).map(({ quorum, fastQuorum }) => `${quorum} / ${fastQuorum}`);
+  const expected: Record<Kind, string[]> = {
+    object: cellsOf("object"),
+    marker: cellsOf("marker"),
+    shardless: cellsOf("shardless"),
+    moved: cellsOf("moved"),
+    patch: cellsOf("patch"),
+    removal: cellsOf("removal"),
+  };
+
+  const printed = Object.fromEntries(rows.map(([kind = "", , ...cells]) => [kind.replaceAll("`", ""), cells]));
+  expect(printed).toEqual(expected);
 });
