@@ -28,8 +28,10 @@ export class Glob {
     const { runs, first, last, lengthMin } = this;
     if (text.length < lengthMin || !first.isAt(text, 0)) return false;
     if (runs.length === 1) return text.length === lengthMin;
+
     const end = text.length - last.length;
     if (!last.isAt(text, end)) return false;
+
     let at = first.length;
     for (let i = 1; i < runs.length - 1; i++) {
       const run = runs[i] as Run;
@@ -66,6 +68,7 @@ class Run {
   isAt(text: string, at: number): boolean {
     const { holes } = this;
     if (holes === null) return this.length === 0 || text.startsWith(this.text, at);
+
     for (let i = 0, hole = 0; i < this.length; i++) {
       if (holes[hole] === i) hole++;
       else if (this.text.charCodeAt(i) !== text.charCodeAt(at + i)) return false;
@@ -78,6 +81,7 @@ class Run {
     const { holes } = this;
     if (holes === null) return text.indexOf(this.text, at);
     if (holes.length === this.length) return at + this.length <= text.length ? at : -1;
+
     this.search ??= new WildcardSearch(this.text, holes);
     return this.search.findIn(text, at);
   }
@@ -99,6 +103,7 @@ class WildcardSearch {
     this.words = wordsFor(text.length);
     this.others = new Uint32Array(this.words);
     for (const hole of holes) setBit(this.others, hole);
+
     for (let i = 0, hole = 0; i < text.length; i++) {
       if (holes[hole] === i) hole++;
       else setBit(this.maskOf(text.charCodeAt(i)), i);
@@ -110,6 +115,7 @@ class WildcardSearch {
     const { length } = this.text;
     const state = new Uint32Array(words);
     const last = 1 << ((length - 1) & 31);
+
     for (let at = from; at < text.length; at++) {
       const mask = masks.get(text.charCodeAt(at)) ?? others;
       let carry = 1;
@@ -118,6 +124,7 @@ class WildcardSearch {
         state[word] = ((before << 1) | carry) & (mask[word] as number);
         carry = before >>> 31;
       }
+
       if (((state[words - 1] as number) & last) !== 0) return at - length + 1;
     }
     return -1;
@@ -136,6 +143,7 @@ class WildcardSearch {
 function wordsFor(length: number): number {
   return Math.max(1, Math.ceil(length / 32));
 }
+
 function setBit(words: Uint32Array, bit: number): void {
   const word = bit >>> 5;
   words[word] = (words[word] as number) | (1 << (bit & 31));
@@ -149,6 +157,7 @@ export class GlobBuilder {
   /** Appends text in which `*` and `?` are wildcards. */
   pattern(text: string): this {
     if (!text.includes("*") && !text.includes("?")) return this.literal(text);
+
     for (const piece of text.split(/([*?])/)) {
       if (piece === "*") this.any();
       else if (piece === "?") this.one();
@@ -156,22 +165,27 @@ export class GlobBuilder {
     }
     return this;
   }
+
   /** Appends literal text. */
   literal(text: string): this {
     this.text += text;
     return this;
   }
+
   /** Appends `?`. */
   one(): this {
-    (this.holes ??= []).push(this.text.length);
+    this.holes ??= [];
+    this.holes.push(this.text.length);
     this.text += "?";
     return this;
   }
+
   /** Appends `*`. */
   any(): this {
     if (this.text !== "" || this.runs.length === 0) this.endRun();
     return this;
   }
+
   build(): Glob {
     this.endRun();
     return new Glob(this.runs);

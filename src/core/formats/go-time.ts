@@ -14,13 +14,20 @@ const SECONDS_PER_DAY = 86_400;
 export function parseRfc3339(text: string): bigint | null {
   const match = RFC3339.exec(text);
   if (match === null) return null;
+
   const field = (index: number): number => Number(match[index] ?? "0");
   const month = field(2);
   const day = field(3);
-  if (month < 1 || month > 12 || day < 1 || day > 31 || field(4) > 23 || field(5) > 59 || field(6) > 60) return null;
+  if (month < 1 || month > 12 || day < 1 || day > 31) return null;
+
+  const hour = field(4);
+  const minute = field(5);
+  const second = field(6);
+  if (hour > 23 || minute > 59 || second > 60) return null;
+
   const zone = (match[8] === "-" ? -1 : 1) * (field(9) * 3600 + field(10) * 60);
   const days = daysFromCivil(field(1), month, day);
-  const seconds = days * SECONDS_PER_DAY + field(4) * 3600 + field(5) * 60 + field(6) - zone;
+  const seconds = days * SECONDS_PER_DAY + hour * 3600 + minute * 60 + second - zone;
   return BigInt(seconds) * 1_000_000_000n + BigInt((match[7] ?? "").padEnd(9, "0"));
 }
 
@@ -31,6 +38,7 @@ export function formatRfc3339(nanoseconds: bigint): string {
   const days = Math.floor(seconds / SECONDS_PER_DAY);
   const inDay = seconds - days * SECONDS_PER_DAY;
   const { year, month, day } = civilFromDays(days);
+
   const two = (value: number): string => String(value).padStart(2, "0");
   const clock = `${two(Math.floor(inDay / 3600))}:${two(Math.floor(inDay / 60) % 60)}:${two(inDay % 60)}`;
   const fraction = inSecond === 0n ? "" : `.${trimEndOf(inSecond.toString().padStart(9, "0"), "0")}`;
@@ -54,9 +62,11 @@ function civilFromDays(days: number): { year: number; month: number; day: number
   const shifted = days + 719_468;
   const era = Math.floor(shifted / 146_097);
   const dayOfEra = shifted - era * 146_097;
+
   const leapDays = Math.floor(dayOfEra / 1460) - Math.floor(dayOfEra / 36_524) + Math.floor(dayOfEra / 146_096);
   const yearOfEra = Math.floor((dayOfEra - leapDays) / 365);
   const dayOfYear = dayOfEra - (365 * yearOfEra + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100));
+
   const shiftedMonth = Math.floor((5 * dayOfYear + 2) / 153);
   const month = shiftedMonth + (shiftedMonth < 10 ? 3 : -9);
   const year = yearOfEra + era * 400 + (month <= 2 ? 1 : 0);
@@ -71,6 +81,7 @@ export function parseHttpDate(text: string): bigint | null {
   const match = HTTP_DATE.exec(text);
   const month = MONTHS.indexOf(match?.[2] ?? "");
   if (match === null || month < 0) return null;
+
   const month2 = String(month + 1).padStart(2, "0");
   return parseRfc3339(`${match[3]}-${month2}-${match[1]}T${match[4]}:${match[5]}:${match[6]}Z`);
 }
@@ -80,6 +91,7 @@ const UNIT_MS: Readonly<Record<string, number>> = { ns: 1e-6, us: 1e-3, µs: 1e-
 /** Parses a duration as Go writes it, such as `1m30s` or `250µs`, into milliseconds. Null if malformed or negative. */
 export function parseGoDuration(text: string): number | null {
   if (text === "0") return 0;
+
   const parts = [...text.matchAll(/(\d{1,18}(?:\.\d{1,18})?)(ns|us|µs|ms|s|m|h)/gy)];
   if (parts.length === 0 || parts.map(([whole]) => whole).join("") !== text) return null;
   return parts.reduce((ms, [, count, unit]) => ms + Number(count) * (UNIT_MS[unit ?? ""] ?? 0), 0);

@@ -5,6 +5,7 @@ interface Address {
   readonly bits: 32 | 128;
   readonly value: bigint;
 }
+
 export interface IpRange {
   contains(address: string): boolean;
   readonly prefixBits: number;
@@ -18,11 +19,13 @@ export function parseIpRange(text: string): IpRange | null {
   const slash = text.indexOf("/");
   const address = parseIp(slash < 0 ? text : text.slice(0, slash));
   if (address === null) return null;
+
   const suffix = slash < 0 ? String(address.bits) : text.slice(slash + 1);
   const givenBits = /^\d{1,3}$/.test(suffix) ? Number(suffix) : -1;
   const isMapped = address.bits === 32 && text.includes(":");
   const prefixBits = isMapped && givenBits >= 96 ? givenBits - 96 : givenBits;
   if (prefixBits < 0 || prefixBits > address.bits) return null;
+
   const { bits } = address;
   const shift = BigInt(bits - prefixBits);
   const network = address.value >> shift;
@@ -46,6 +49,7 @@ function parseIp(text: string): Address | null {
     const value = parseV4(text);
     return value === null ? null : { bits: 32, value };
   }
+
   const value = parseV6(text);
   if (value === null) return null;
   return value >> 32n === MAPPED >> 32n ? { bits: 32, value: value & 0xffffffffn } : { bits: 128, value };
@@ -54,6 +58,7 @@ function parseIp(text: string): Address | null {
 function parseV4(text: string): bigint | null {
   const parts = text.split(".");
   if (parts.length !== 4) return null;
+
   let value = 0n;
   for (const part of parts) {
     if (!/^\d{1,3}$/.test(part) || Number(part) > 255) return null;
@@ -66,11 +71,14 @@ function parseV6(text: string): bigint | null {
   if (text.length > 45) return null;
   const halves = text.split("::");
   if (halves.length > 2) return null;
+
   const head = groupsOf(halves[0] as string);
   const tail = halves.length === 2 ? groupsOf(halves[1] as string) : [];
   if (head === null || tail === null) return null;
+
   const missing = 8 - head.length - tail.length;
   if (halves.length === 1 ? missing !== 0 : missing < 1) return null;
+
   let value = 0n;
   for (const group of [...head, ...new Array<number>(missing).fill(0), ...tail]) value = (value << 16n) | BigInt(group);
   return value;
@@ -78,6 +86,7 @@ function parseV6(text: string): bigint | null {
 
 function groupsOf(text: string): number[] | null {
   if (text === "") return [];
+
   const groups: number[] = [];
   const parts = text.split(":");
   for (const [i, part] of parts.entries()) {
@@ -85,8 +94,11 @@ function groupsOf(text: string): number[] | null {
       const v4 = parseV4(part);
       if (v4 === null) return null;
       groups.push(Number(v4 >> 16n), Number(v4 & 0xffffn));
-    } else if (/^[0-9a-f]{1,4}$/i.test(part)) groups.push(Number.parseInt(part, 16));
-    else return null;
+    } else if (/^[0-9a-f]{1,4}$/i.test(part)) {
+      groups.push(Number.parseInt(part, 16));
+    } else {
+      return null;
+    }
   }
   return groups;
 }

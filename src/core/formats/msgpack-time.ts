@@ -15,6 +15,7 @@ export function writeTime(view: DataView, at: number, nanoseconds: bigint): void
     seconds -= 1n;
     rest += NANOS_PER_SECOND;
   }
+
   view.setUint8(at, 0xc7);
   view.setUint8(at + 1, 12);
   view.setUint8(at + 2, TIME_EXTENSION);
@@ -24,12 +25,15 @@ export function writeTime(view: DataView, at: number, nanoseconds: bigint): void
 
 /** Reads the `length` bytes after the type of an extension. Throws FormatError if they are no time. */
 export function readTime(view: DataView, at: number, length: number, extension: number): bigint {
-  if (length === 12 && extension === TIME_EXTENSION)
+  if (length === 12 && extension === TIME_EXTENSION) {
     return view.getBigInt64(at) * NANOS_PER_SECOND + BigInt(view.getInt32(at + 8));
+  }
   if (extension !== STANDARD_TIME_EXTENSION) throw new FormatError(`msgpack: extension ${extension} is not a time`);
+
   if (length === 4) return BigInt(view.getUint32(at)) * NANOS_PER_SECOND;
   if (length === 12) return view.getBigInt64(at + 4) * NANOS_PER_SECOND + BigInt(view.getUint32(at));
   if (length !== 8) throw new FormatError(`msgpack: time of ${length} bytes`);
+
   const packed = view.getBigUint64(at);
   return (packed & 0x3_ffff_ffffn) * NANOS_PER_SECOND + (packed >> 34n);
 }

@@ -65,6 +65,7 @@ export class MsgpackWriter {
       this.#bytes = grown;
       this.#view = null;
     }
+
     this.#length = end;
     return at;
   }
@@ -114,7 +115,10 @@ export class MsgpackWriter {
       else if (value <= 0x7fff) this.#tagged(0xd1, value, 2);
       else if (value <= 0x7fff_ffff) this.#tagged(0xd2, value, 4);
       else this.#tagged64(0xd3, BigInt(value));
-    } else if (value >= -0x20) this.#byte(value & 0xff);
+      return;
+    }
+
+    if (value >= -0x20) this.#byte(value & 0xff);
     else if (value >= -0x80) this.#tagged(0xd0, value & 0xff, 1);
     else if (value >= -0x8000) this.#tagged(0xd1, value & 0xffff, 2);
     else if (value >= -0x8000_0000) this.#tagged(0xd2, value >>> 0, 4);
@@ -170,15 +174,18 @@ export class MsgpackWriter {
       this.#strHeader(length);
       const at = this.#reserve(length);
       const bytes = this.#bytes;
+
       let index = 0;
       for (; index < length; index++) {
         const code = value.charCodeAt(index);
         if (code > 0x7f) break;
         bytes[at + index] = code;
       }
+
       if (index === length) return;
       this.#length = before;
     }
+
     const encoded = new TextEncoder().encode(value);
     this.#strHeader(encoded.length);
     this.raw(encoded);
@@ -317,6 +324,7 @@ export class MsgpackReader {
     const tag = this.#u8();
     if (tag <= 0x7f) return tag;
     if (tag >= 0xe0) return tag - 0x100;
+
     switch (tag) {
       case 0xcc:
         return this.#u8();
@@ -352,6 +360,7 @@ export class MsgpackReader {
   int64(): bigint {
     const tag = this.peek();
     if (tag !== 0xd3 && tag !== 0xcf) return BigInt(this.int());
+
     this.offset++;
     const at = this.#take(8);
     const value = this.#dataView().getBigInt64(at);
@@ -362,6 +371,7 @@ export class MsgpackReader {
   float64(): number {
     const tag = this.peek();
     if (tag !== 0xca && tag !== 0xcb) return this.int();
+
     this.offset++;
     const at = this.#take(tag === 0xca ? 4 : 8);
     return tag === 0xca ? this.#dataView().getFloat32(at) : this.#dataView().getFloat64(at);
@@ -445,8 +455,10 @@ export class MsgpackReader {
     const at = this.offset;
     const length = encoded.length;
     if (at + length > this.end) return false;
+
     const bytes = this.bytes;
     for (let index = 0; index < length; index++) if (bytes[at + index] !== encoded[index]) return false;
+
     this.offset = at + length;
     return true;
   }
@@ -458,6 +470,7 @@ export class MsgpackReader {
     else if (tag === 0xdc) count = this.#u16();
     else if (tag === 0xdd) count = this.#u32();
     else throw this.#wrong("array", tag);
+
     if (count > this.remaining) throw new FormatError(`msgpack: array of ${count} in ${this.remaining} bytes`);
     return count;
   }
@@ -469,6 +482,7 @@ export class MsgpackReader {
     else if (tag === 0xde) count = this.#u16();
     else if (tag === 0xdf) count = this.#u32();
     else throw this.#wrong("map", tag);
+
     if (count * 2 > this.remaining) throw new FormatError(`msgpack: map of ${count} in ${this.remaining} bytes`);
     return count;
   }
@@ -476,8 +490,12 @@ export class MsgpackReader {
   /** Reads a time as nanoseconds since 1970, from MinIO's extension 5 or the standard extension -1. */
   time(): bigint {
     const tag = this.#u8();
-    const length = tag === 0xc7 ? this.#u8() : tag === 0xd6 ? 4 : tag === 0xd7 ? 8 : -1;
-    if (length < 0) throw this.#wrong("time", tag);
+    let length: number;
+    if (tag === 0xc7) length = this.#u8();
+    else if (tag === 0xd6) length = 4;
+    else if (tag === 0xd7) length = 8;
+    else throw this.#wrong("time", tag);
+
     const extension = this.#u8();
     const at = this.#take(length);
     return readTime(this.#dataView(), at, length, extension);
@@ -501,7 +519,8 @@ export class MsgpackReader {
   skipPlain(): void {
     for (let left = 1; left > 0; left--) {
       const tag = this.bytes[this.offset] ?? 0;
-      if ((tag >= 0xc7 && tag <= 0xc9) || (tag >= 0xd4 && tag <= 0xd8)) throw new FormatError("msgpack: extension");
+      const isExtension = (tag >= 0xc7 && tag <= 0xc9) || (tag >= 0xd4 && tag <= 0xd8);
+      if (isExtension) throw new FormatError("msgpack: extension");
       left += this.#skipOne();
     }
   }
@@ -513,6 +532,7 @@ export class MsgpackReader {
     if (tag <= 0x8f) return (tag & 0x0f) * 2;
     if (tag <= 0x9f) return tag & 0x0f;
     if (tag <= 0xbf) return this.#skipBytes(tag & 0x1f);
+
     switch (tag) {
       case 0xc4:
       case 0xd9:
@@ -573,6 +593,7 @@ export interface KnownKey {
   readonly name: string;
   readonly encoded: Uint8Array;
 }
+
 /** Pre-encodes map keys, so that a reader can match them without building strings. */
 export function knownKeys(...names: readonly string[]): KnownKey[] {
   return names.map((name) => ({ name, encoded: encodedKey(name) }));

@@ -19,6 +19,7 @@ export function headerText(value: string): string {
 function decodeRfc2047(text: string): string {
   return text.replace(/=\?utf-8\?([qb])\?([^?]*)\?=(?:\s+(?==\?))?/gi, (_, coding: string, data: string) => {
     if (coding.toLowerCase() === "b") return Buffer.from(data, "base64").toString("utf8");
+
     const raw = data
       .replaceAll("_", " ")
       .replace(/=([0-9A-F]{2})/gi, (__, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));

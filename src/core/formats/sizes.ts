@@ -16,7 +16,9 @@ const SIZE_UNITS: Readonly<Record<string, number>> = {
 /** Parses a size such as "128KiB", "2G" or "131072" into bytes. Returns null if it is malformed. */
 export function sizeOf(text: string): number | null {
   const match = /^(\d{1,15}(?:\.\d{1,6})?)\s*([A-Za-z]*)$/.exec(text);
-  const name = (match?.[2] ?? "").toUpperCase();
+  if (match === null) return null;
+
+  const name = (match[2] ?? "").toUpperCase();
   const unit = SIZE_UNITS[name] ?? SIZE_UNITS[`${name}B`]; // Kubernetes and MinIO write 512Mi and 2G
-  return match === null || unit === undefined ? null : Math.floor(Number(match[1]) * unit);
+  return unit === undefined ? null : Math.floor(Number(match[1]) * unit);
 }

@@ -12,7 +12,8 @@ export function trimEndOf(text: string, character: string): string {
 
 /** Removes spaces and tabs at both ends. Other whitespace is part of a header's value. */
 export function trimBlanks(text: string): string {
-  let [start, end] = [0, text.length];
+  let start = 0;
+  let end = text.length;
   while (start < end && isBlank(text.charCodeAt(start))) start++;
   while (end > start && isBlank(text.charCodeAt(end - 1))) end--;
   return text.slice(start, end);

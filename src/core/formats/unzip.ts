@@ -42,7 +42,8 @@ export function unzip(
 
     // Members can share their data, so the archive's size does not limit their stored sizes.
     bytes += Math.max(member.sizeBytes, member.storedBytes);
-    if (bytes > bytesMax || ++count > filesMax) throw new ZipTooLarge("it unpacks to too much");
+    count++;
+    if (bytes > bytesMax || count > filesMax) throw new ZipTooLarge("it unpacks to too much");
 
     files.set(name, contentOf(archive, member));
   });
@@ -50,9 +51,8 @@ export function unzip(
 }
 
 function visitMembers(archive: Uint8Array, visit: (member: ZipMember) => void): void {
-  const { place, moreAt } = findDirectory(archive.subarray(-TAIL_BYTES_MAX), archive.length);
-  const directory = place ?? (moreAt === null ? null : findDirectory64(archive.subarray(moreAt), moreAt));
-  if (directory === null) return;
+  const end = findDirectory(archive.subarray(-TAIL_BYTES_MAX), archive.length);
+  const directory = end.kind === "place" ? end.place : findDirectory64(archive.subarray(end.at), end.at);
 
   const parser = new DirectoryParser(directory, visit);
   parser.push(archive.subarray(directory.offset, directory.offset + directory.sizeBytes));

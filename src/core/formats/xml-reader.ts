@@ -24,9 +24,19 @@ const BLANKS_MAX = 1024;
 /** Characters parsed between two yields to the event loop. */
 const PIECE = 32 * 1024;
 const NO_CHILDREN: readonly XmlElement[] = [];
-const [BLANK, BANG, QUOTE, AMPERSAND, APOSTROPHE, SLASH, EQUALS, GREATER, QUESTION] = [
-  0x20, 0x21, 0x22, 0x26, 0x27, 0x2f, 0x3d, 0x3e, 0x3f,
-];
+
+const BLANK = 0x20;
+const BANG = 0x21;
+const QUOTE = 0x22;
+const HASH = 0x23;
+const AMPERSAND = 0x26;
+const APOSTROPHE = 0x27;
+const SLASH = 0x2f;
+const SEMICOLON = 0x3b;
+const LESS = 0x3c;
+const EQUALS = 0x3d;
+const GREATER = 0x3e;
+const QUESTION = 0x3f;
 
 /** An element whose end tag has not come yet. */
 class Open {
@@ -82,6 +92,7 @@ class XmlReader {
         const found = text.indexOf("<", this.at);
         this.next = found < 0 ? text.length : found;
       }
+
       if (this.next > this.at) this.characters(this.next - this.at > PIECE ? this.cut(this.at + PIECE) : this.next);
       else if (this.at === text.length) return true;
       else this.tag();
@@ -106,6 +117,7 @@ class XmlReader {
       this.endTag();
       return;
     }
+
     this.count();
     if (code === BANG) this.declaration();
     else if (code === QUESTION) this.instruction();
@@ -113,13 +125,15 @@ class XmlReader {
   }
 
   private count(): void {
-    if (++this.markup > MARKUP_MAX) throw new FormatError("The document has too many elements.");
+    this.markup++;
+    if (this.markup > MARKUP_MAX) throw new FormatError("The document has too many elements.");
   }
 
   /** Adds the text up to `end` to the current element. Outside of the root only whitespace is allowed. */
   private characters(end: number): void {
     const text = this.text.slice(this.at, end);
     this.at = end;
+
     const element = this.open.at(-1);
     if (element !== undefined) element.text += decodeReferences(text);
     else if (text.trim() !== "") throw malformed();
@@ -132,6 +146,7 @@ class XmlReader {
       this.at = this.after("-->", at + 3);
       return;
     }
+
     const element = this.open.at(-1);
     if (element === undefined || !text.startsWith("![CDATA[", at)) throw malformed();
     this.at = this.after("]]>", at + 8);
@@ -154,6 +169,7 @@ class XmlReader {
   private endTag(): void {
     const element = this.open.pop();
     if (element === undefined || !this.text.startsWith(element.tag, this.at + 1)) throw malformed();
+
     this.at += 1 + element.tag.length;
     this.blanks();
     this.expect(GREATER);
@@ -164,6 +180,7 @@ class XmlReader {
     if (this.found !== null) throw malformed();
     const element = new Open(this.name());
     if (element.tag === "__proto__") throw malformed(); // callers may use names as keys of an object
+
     this.attributes();
     if (this.text.charCodeAt(this.at) === SLASH) {
       this.at++;
@@ -171,6 +188,7 @@ class XmlReader {
       this.close(element);
       return;
     }
+
     this.expect(GREATER);
     this.open.push(element);
     if (this.open.length > DEPTH_MAX) throw new FormatError("The document is nested too deeply.");
@@ -178,8 +196,13 @@ class XmlReader {
 
   private close(element: Open): void {
     const parent = this.open.at(-1);
-    if (parent === undefined) this.found = element.closed();
-    else (parent.children ??= []).push(element.closed());
+    if (parent === undefined) {
+      this.found = element.closed();
+      return;
+    }
+
+    parent.children ??= [];
+    parent.children.push(element.closed());
   }
 
   private attributes(): void {
@@ -187,14 +210,17 @@ class XmlReader {
     while (this.blanks()) {
       const code = this.text.charCodeAt(this.at);
       if (code === GREATER || code === SLASH) return;
+
       this.count();
       const name = this.name();
       names ??= new Set();
       if (names.has(name)) throw malformed();
       names.add(name);
+
       this.blanks();
       this.expect(EQUALS);
       this.blanks();
+
       const quote = this.text.charCodeAt(this.at);
       if (quote !== QUOTE && quote !== APOSTROPHE) throw malformed();
       this.at = this.after(quote === QUOTE ? '"' : "'", this.at + 1);
@@ -204,15 +230,23 @@ class XmlReader {
   private name(): string {
     const { text, at } = this;
     let end = at;
-    while (isNamed(text.charCodeAt(end), end === at)) if (++end - at > NAME_MAX) throw malformed();
+    while (isNamed(text.charCodeAt(end), end === at)) {
+      end++;
+      if (end - at > NAME_MAX) throw malformed();
+    }
     if (end === at) throw malformed();
+
     this.at = end;
     return text.slice(at, end);
   }
 
+  /** Skips whitespace. Returns whether there was any. */
   private blanks(): boolean {
     const from = this.at;
-    while (isBlank(this.text.charCodeAt(this.at))) if (++this.at - from > BLANKS_MAX) throw malformed();
+    while (isBlank(this.text.charCodeAt(this.at))) {
+      this.at++;
+      if (this.at - from > BLANKS_MAX) throw malformed();
+    }
     return this.at > from;
   }
 
@@ -240,7 +274,7 @@ function malformed(): FormatError {
 /** The predefined entities: the text after "&", and the character. */
 const NAMED: readonly (readonly [string, number])[] = [
   ["amp;", AMPERSAND],
-  ["lt;", 0x3c],
+  ["lt;", LESS],
   ["gt;", GREATER],
   ["quot;", QUOTE],
   ["apos;", APOSTROPHE],
@@ -250,6 +284,7 @@ const REFERENCE_MAX = 20;
 /** Replaces the predefined entities and character references. Other entities stay as they are. */
 function decodeReferences(text: string): string {
   if (!text.includes("&")) return text;
+
   const units = new Uint16Array(text.length);
   let length = 0;
   for (let at = 0; at < text.length; at++) {
@@ -258,12 +293,14 @@ function decodeReferences(text: string): string {
       units[length++] = code;
       continue;
     }
+
     const end = endOfReference(text, at + 1);
     const point = characterOf(text, at + 1, end);
     if (point === null) {
       units[length++] = code;
       continue;
     }
+
     if (point > 0xffff) units[length++] = 0xd800 + ((point - 0x10000) >> 10);
     units[length++] = point > 0xffff ? 0xdc00 + ((point - 0x10000) & 0x3ff) : point;
     at = end;
@@ -275,24 +312,27 @@ function decodeReferences(text: string): string {
 function endOfReference(text: string, from: number): number {
   for (let at = from; at < text.length && at <= from + REFERENCE_MAX; at++) {
     const code = text.charCodeAt(at);
-    if (code === 0x3b && at > from) return at;
-    if (code !== 0x23 && !isNamed(code, false)) break;
+    if (code === SEMICOLON && at > from) return at;
+    if (code !== HASH && !isNamed(code, false)) break;
   }
   throw malformed(); // an "&" that begins no reference
 }
 
 /** Returns the character of a reference, or null if the entity is not predefined. */
 function characterOf(text: string, from: number, end: number): number | null {
-  if (text.charCodeAt(from) !== 0x23) {
+  if (text.charCodeAt(from) !== HASH) {
     for (const [name, code] of NAMED) if (text.startsWith(name, from)) return code;
     return null;
   }
+
   const isHex = text.charCodeAt(from + 1) === 0x78;
   const digits = text.slice(from + (isHex ? 2 : 1), end);
-  const code = (isHex ? /^[0-9a-fA-F]{1,8}$/ : /^\d{1,10}$/).test(digits)
-    ? Number.parseInt(digits, isHex ? 16 : 10)
-    : -1;
-  if (code < 0 || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff))
+  const isNumber = (isHex ? /^[0-9a-fA-F]{1,8}$/ : /^\d{1,10}$/).test(digits);
+  const code = isNumber ? Number.parseInt(digits, isHex ? 16 : 10) : -1;
+
+  const isSurrogate = code >= 0xd800 && code <= 0xdfff;
+  if (code < 0 || code > 0x10ffff || isSurrogate) {
     throw new FormatError(`The reference &${text.slice(from, end)}; stands for no character.`);
+  }
   return code;
 }

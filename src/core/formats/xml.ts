@@ -35,10 +35,12 @@ function utf8(bytes: Uint8Array): string {
 export function firstChild(parent: XmlElement, name: string): XmlElement | undefined {
   return parent.children.find((c) => c.name === name);
 }
+
 /** Returns the trimmed text of the first child with this name, or undefined if there is no such child. */
 export function textOf(parent: XmlElement, name: string): string | undefined {
   return firstChild(parent, name)?.text.trim();
 }
+
 /** Returns all child elements with this local name, in document order. */
 export function allChildren(parent: XmlElement, name: string): XmlElement[] {
   return parent.children.filter((c) => c.name === name);
@@ -50,6 +52,7 @@ export type XmlContent = readonly [name: string, content: string | number | bool
 /** Serializes an element, escaping its text. Null serializes to "". */
 export function writeElement(node: XmlContent | null): string {
   if (node === null) return "";
+
   const [name, content] = node;
   if (typeof content === "object") return `<${name}>${content.map(writeElement).join("")}</${name}>`;
   return `<${name}>${escapeXml(String(content))}</${name}>`;
@@ -66,6 +69,7 @@ export function contentOf(element: XmlElement): XmlContent {
 export function escapeXml(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what is escaped
   if (!/[&<>"'\u0000-\u001f\u007f\ud800-\udfff\ufffe\uffff]/.test(text)) return text;
+
   // biome-ignore lint/suspicious/noControlCharactersInRegex: as above
   return text.toWellFormed().replace(/[&<>"'\u0000-\u001f\u007f\ufffe\uffff]/g, (c) => {
     switch (c) {

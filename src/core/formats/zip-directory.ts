@@ -9,13 +9,20 @@ export class ZipError extends Error {}
 
 export const END_BYTES = 22;
 const LOCATOR_BYTES = 20;
-const END64_BYTES = 56;
+export const ZIP64_END_BYTES = 56;
 /** Length of the end record, the longest comment, and the zip64 locator before them. */
 export const TAIL_BYTES_MAX = END_BYTES + 65_535 + LOCATOR_BYTES;
 /** The same limit as in MinIO. */
 export const DIRECTORY_BYTES_MAX = 100 * 1024 * 1024;
 export const LOCAL_HEADER_BYTES = 30;
 const RECORD_BYTES = 46;
+
+const END_SIGNATURE = 0x06054b50;
+const LOCATOR_SIGNATURE = 0x07064b50;
+const ZIP64_END_SIGNATURE = 0x06064b50;
+const RECORD_SIGNATURE = 0x02014b50;
+const LOCAL_HEADER_SIGNATURE = 0x04034b50;
+
 const FULL_16 = 0xffff;
 const FULL_32 = 0xffff_ffff;
 const UNIX = 3;
@@ -50,46 +57,48 @@ export interface ZipMember {
   readonly offset: number;
 }
 
-/**
- * The content of the end record. If `moreAt` is not null, the zip64 end record there must be read, too. It has
- * ZIP64_END_BYTES.
- */
-export interface DirectoryEnd {
-  readonly place: DirectoryPlace | null;
-  readonly moreAt: number | null;
-}
+/** What the end record says: where the directory is, or that the zip64 end record `at` an offset must be read. */
+export type DirectoryEnd =
+  | { readonly kind: "place"; readonly place: DirectoryPlace }
+  | { readonly kind: "zip64"; readonly at: number };
 
 /** Finds the directory by the last bytes of the archive: TAIL_BYTES_MAX, or the whole archive if it is shorter. */
 export function findDirectory(tail: Uint8Array, archiveBytes: number): DirectoryEnd {
   const view = viewOf(tail);
   for (let at = tail.length - END_BYTES; at >= 0; at--) {
-    if (view.getUint32(at, true) !== 0x06054b50 || at + END_BYTES + view.getUint16(at + 20, true) > tail.length)
-      continue;
+    if (view.getUint32(at, true) !== END_SIGNATURE) continue;
+    const commentBytes = view.getUint16(at + 20, true);
+    if (at + END_BYTES + commentBytes > tail.length) continue;
+
     const end = archiveBytes - tail.length + at;
     const records = view.getUint16(at + 10, true);
     const sizeBytes = view.getUint32(at + 12, true);
     const offset = view.getUint32(at + 16, true);
+
     const locator = at - LOCATOR_BYTES;
     const isZip64 = records === FULL_16 || sizeBytes === FULL_32 || offset === FULL_32;
-    if (!isZip64 || locator < 0 || view.getUint32(locator, true) !== 0x07064b50)
-      return { place: placeOf({ end, records, sizeBytes, offset, isZip64: false }), moreAt: null };
-    const moreAt = uint64(view, locator + 8);
-    if (moreAt + END64_BYTES > end) throw new ZipError("the zip64 end record lies outside of the archive");
-    return { place: null, moreAt };
+    if (!isZip64 || locator < 0 || view.getUint32(locator, true) !== LOCATOR_SIGNATURE) {
+      return { kind: "place", place: placeOf({ end, records, sizeBytes, offset, isZip64: false }) };
+    }
+
+    const zip64At = uint64(view, locator + 8);
+    if (zip64At + ZIP64_END_BYTES > end) throw new ZipError("the zip64 end record lies outside of the archive");
+    return { kind: "zip64", at: zip64At };
   }
   throw new ZipError("there is no end of a central directory");
 }
 
-/** Finds the directory by the zip64 end record. */
-export function findDirectory64(record: Uint8Array, moreAt: number): DirectoryPlace {
+/** Finds the directory by the zip64 end record, which is `at` this offset of the archive. */
+export function findDirectory64(record: Uint8Array, at: number): DirectoryPlace {
   const view = viewOf(record);
-  if (record.length < END64_BYTES || view.getUint32(0, true) !== 0x06064b50)
+  if (record.length < ZIP64_END_BYTES || view.getUint32(0, true) !== ZIP64_END_SIGNATURE) {
     throw new ZipError("the zip64 end record is invalid");
+  }
+
   const records = uint64(view, 32);
   const sizeBytes = uint64(view, 40);
-  return placeOf({ end: moreAt, records, sizeBytes, offset: uint64(view, 48), isZip64: true });
+  return placeOf({ end: at, records, sizeBytes, offset: uint64(view, 48), isZip64: true });
 }
-export const ZIP64_END_BYTES = END64_BYTES;
 
 function placeOf(recorded: {
   readonly end: number;
@@ -101,9 +110,11 @@ function placeOf(recorded: {
   const { end, records, sizeBytes, isZip64 } = recorded;
   const offset = end - sizeBytes;
   const base = offset - recorded.offset;
+
   if (offset < 0 || base < 0) throw new ZipError("the central directory lies outside of the archive");
   if (sizeBytes > DIRECTORY_BYTES_MAX) throw new ZipError("the central directory is too large");
   if (records * RECORD_BYTES > sizeBytes) throw new ZipError("the central directory is too small for its records");
+
   return { offset, sizeBytes, records, isZip64, base };
 }
 
@@ -124,17 +135,23 @@ export class DirectoryParser {
       rest.set(this.held);
       rest.set(bytes, this.held.length);
     }
+
     let at = 0;
     const view = viewOf(rest);
     while (rest.length - at >= RECORD_BYTES) {
-      if (view.getUint32(at, true) !== 0x02014b50) throw new ZipError("a record of the central directory is invalid");
+      if (view.getUint32(at, true) !== RECORD_SIGNATURE) {
+        throw new ZipError("a record of the central directory is invalid");
+      }
+
       const length =
         RECORD_BYTES + view.getUint16(at + 28, true) + view.getUint16(at + 30, true) + view.getUint16(at + 32, true);
       if (rest.length - at < length) break;
+
       this.visit(this.memberOf(rest.subarray(at, at + length)));
       this.seen++;
       at += length;
     }
+
     this.held = rest.slice(at);
   }
 
@@ -142,8 +159,9 @@ export class DirectoryParser {
   end(): void {
     const { records, isZip64 } = this.place;
     if (this.held.length > 0) throw new ZipError("the central directory ends within a record");
-    if (this.seen !== records && (isZip64 || this.seen % 65_536 !== records))
+    if (this.seen !== records && (isZip64 || this.seen % 65_536 !== records)) {
       throw new ZipError("the central directory has another number of records than its end says");
+    }
   }
 
   private memberOf(record: Uint8Array): ZipMember {
@@ -156,10 +174,13 @@ export class DirectoryParser {
       offset: view.getUint32(42, true),
     };
     const { sizeBytes, storedBytes, offset } = withZip64(recorded, extra);
+
     const name = record.subarray(RECORD_BYTES, nameEnd);
     const start = this.place.base + offset;
-    if (start + LOCAL_HEADER_BYTES + name.length + storedBytes > this.place.offset)
+    if (start + LOCAL_HEADER_BYTES + name.length + storedBytes > this.place.offset) {
       throw new ZipError("a member lies outside of the archive");
+    }
+
     return {
       name,
       method: view.getUint16(10, true),
@@ -189,6 +210,7 @@ interface Numbers {
 function withZip64(recorded: Numbers, extra: Uint8Array): Numbers {
   const large = (["sizeBytes", "storedBytes", "offset"] as const).filter((name) => recorded[name] === FULL_32);
   if (large.length === 0) return recorded;
+
   const view = viewOf(extra);
   for (let at = 0; at + 4 <= extra.length; at += 4 + view.getUint16(at + 2, true)) {
     if (view.getUint16(at, true) !== 1) continue;
@@ -202,8 +224,9 @@ function withZip64(recorded: Numbers, extra: Uint8Array): Numbers {
 /** Returns the length of a local header. It can differ from the directory's record, so it must be read. */
 export function localHeaderBytes(header: Uint8Array): number {
   const view = viewOf(header);
-  if (header.length < LOCAL_HEADER_BYTES || view.getUint32(0, true) !== 0x04034b50)
+  if (header.length < LOCAL_HEADER_BYTES || view.getUint32(0, true) !== LOCAL_HEADER_SIGNATURE) {
     throw new ZipError("the header of a member is invalid");
+  }
   return LOCAL_HEADER_BYTES + view.getUint16(26, true) + view.getUint16(28, true);
 }
 

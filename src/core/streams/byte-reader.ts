@@ -16,6 +16,7 @@ export class ByteReader {
         if (done === 0) return false;
         throw new FormatError("unexpected end of data");
       }
+
       const take = Math.min(into.length - done, this.piece.length - this.at);
       into.set(this.piece.subarray(this.at, this.at + take), done);
       this.at += take;
@@ -25,7 +26,7 @@ export class ByteReader {
   }
 
   /** Fills `into`. Throws FormatError if the source ends before that. */
-  async demand(into: Uint8Array): Promise<Uint8Array> {
+  async require(into: Uint8Array): Promise<Uint8Array> {
     if (into.length > 0 && !(await this.fill(into))) throw new FormatError("unexpected end of data");
     return into;
   }
@@ -42,6 +43,7 @@ export class ByteReader {
   /** Returns the bytes that are available, or null at the end. The result is valid until the next call. */
   async some(): Promise<Uint8Array | null> {
     if (this.at === this.piece.length && !(await this.more())) return null;
+
     const rest = this.piece.subarray(this.at);
     this.at = this.piece.length;
     return rest;
@@ -52,6 +54,7 @@ export class ByteReader {
       const piece = await this.source.next();
       if (piece === null) return false;
       if (piece.length === 0) continue;
+
       this.piece = piece;
       this.at = 0;
       return true;

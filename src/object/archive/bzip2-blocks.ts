@@ -43,6 +43,7 @@ class Pace {
   addWork(units: number): Promise<void> | null {
     this.units += units;
     if (this.units < BZIP2_STEP_UNITS) return null;
+
     const { units: done } = this;
     this.units = 0;
     return this.yieldNow(done);
@@ -54,9 +55,12 @@ export async function decodeBzip2(reader: ByteReader, sink: ByteSink, deps: Bzip
   const bits = new BitReader(reader);
   const table = bzip2CrcTable();
   const pace = new Pace(deps.yieldNow);
+
   while (await bits.hasMore()) {
-    const level = (await bits.take(16)) === 0x425a && (await bits.take(8)) === 0x68 ? (await bits.take(8)) - 0x30 : 0;
+    const isStream = (await bits.take(16)) === 0x425a && (await bits.take(8)) === 0x68; // "BZh"
+    const level = isStream ? (await bits.take(8)) - 0x30 : 0;
     if (level < 1 || level > 9) throw new FormatError("no bzip2 stream");
+
     let combined = 0;
     for (;;) {
       const magic = [await bits.take(24), await bits.take(24)];
@@ -66,11 +70,13 @@ export async function decodeBzip2(reader: ByteReader, sink: ByteSink, deps: Bzip
         break;
       }
       if (magic[0] !== BLOCK_MAGIC[0] || magic[1] !== BLOCK_MAGIC[1]) throw new FormatError("no bzip2 block");
+
       const links = new Uint32Array(deps.memory.buffer, deps.memory.byteOffset, 9 * LEVEL_BYTES);
       const block = new BlockDecoder(bits, links, pace);
       const length = await block.decode(level * LEVEL_BYTES);
       const output = new BlockOutput(links, length, block.origin, table);
       await writeOut(output, deps.memory.subarray(4 * 9 * LEVEL_BYTES, BZIP2_MEMORY_BYTES), { sink, pace });
+
       if (output.checksum !== crc) throw new FormatError("a bzip2 block is damaged");
       combined = ((combined << 1) | (combined >>> 31)) ^ crc;
     }
@@ -110,8 +116,9 @@ class BitReader {
 
   /** Reads up to 24 bits. */
   async take(bits: number): Promise<number> {
-    while (this.heldBits < bits && this.at === this.buffer.length)
+    while (this.heldBits < bits && this.at === this.buffer.length) {
       if (!(await this.more())) throw new FormatError("unexpected end of data");
+    }
     if (this.heldBits + 8 * (this.buffer.length - this.at) < bits) await this.ready(4);
     return this.now(bits);
   }
@@ -124,11 +131,13 @@ class BitReader {
   /** Reads up to 24 bits of the loaded bytes. */
   now(bits: number): number {
     while (this.heldBits < bits) {
-      const byte = this.buffer[this.at++];
+      const byte = this.buffer[this.at];
       if (byte === undefined) throw new FormatError("unexpected end of data");
+      this.at++;
       this.held = (this.held << 8) | byte;
       this.heldBits += 8;
     }
+
     this.heldBits -= bits;
     return (this.held >>> this.heldBits) & (2 ** bits - 1);
   }
@@ -142,6 +151,7 @@ class BitReader {
     const rest = this.buffer.slice(this.at);
     const piece = await this.reader.some();
     if (piece === null) return false;
+
     this.buffer = rest.length === 0 ? piece.slice() : joined(rest, piece);
     this.at = 0;
     return true;
@@ -175,15 +185,19 @@ class BlockDecoder {
     const groups = await bits.take(3);
     const selectorCount = await bits.take(15);
     if (groups < 2 || groups > 6 || selectorCount < 1) throw new FormatError("a bzip2 block has no codes");
+
     const selectors = await this.selectors(groups, selectorCount);
     const codes: PrefixCode[] = [];
     for (let group = 0; group < groups; group++) codes.push(await this.code(alphabet.length + 2));
+
     const symbols = { alphabet, selectors, codes };
     const length = await this.symbols(symbols, bytesMax);
     if (this.origin >= length) throw new FormatError("a bzip2 block is damaged");
+
     const linked = new BlockLinks(this.links, length, this.counts);
-    for (let done = linked.link(this.pace.capacity); done > 0; done = linked.link(this.pace.capacity))
+    for (let done = linked.link(this.pace.capacity); done > 0; done = linked.link(this.pace.capacity)) {
       await this.pace.addWork(done);
+    }
     return length;
   }
 
@@ -205,8 +219,12 @@ class BlockDecoder {
     for (let i = 0; i < count; i++) {
       let place = 0;
       await this.bits.ready(1);
-      while (this.bits.now(1) === 1) if (++place >= groups) throw new FormatError("a bzip2 block is damaged");
+      while (this.bits.now(1) === 1) {
+        place++;
+        if (place >= groups) throw new FormatError("a bzip2 block is damaged");
+      }
       await this.pace.addWork(1 + place);
+
       const [group] = order.splice(place, 1) as [number];
       order.unshift(group);
       if (i < SELECTORS_MAX) selectors[i] = group; // surplus selectors are ignored
@@ -226,6 +244,7 @@ class BlockDecoder {
       }
       lengths[symbol] = length;
     }
+
     await this.pace.addWork(symbols);
     return new PrefixCode(lengths);
   }
@@ -279,9 +298,11 @@ class SymbolDecoder {
         if (this.run > this.into.bytesMax) throw new FormatError("a bzip2 block is too large");
         continue;
       }
+
       if (this.run > 0) this.repeat();
       if (symbol === end) return true;
       if (symbol > end) throw new FormatError("a bzip2 block is damaged");
+
       const { recent } = this;
       const byte = recent[symbol - 1] as number;
       recent.copyWithin(1, 0, symbol - 1);
@@ -297,7 +318,9 @@ class SymbolDecoder {
     for (;;) {
       const symbol = code.symbolOf(value, bits);
       if (symbol >= 0) return symbol;
-      if (++bits > CODE_BITS_MAX) throw new FormatError("a bzip2 code is invalid");
+
+      bits++;
+      if (bits > CODE_BITS_MAX) throw new FormatError("a bzip2 code is invalid");
       value = value * 2 + this.bits.now(1);
     }
   }
@@ -312,6 +335,7 @@ class SymbolDecoder {
   private add(byte: number, times: number): void {
     const { links, counts, bytesMax } = this.into;
     if (this.length + times > bytesMax) throw new FormatError("a bzip2 block is too large");
+
     counts[byte] = (counts[byte] as number) + times;
     if (times === 1) links[this.length] = byte;
     else if (times <= SHORT_RUN) links.fill(byte, this.length, this.length + times);
@@ -323,6 +347,7 @@ class SymbolDecoder {
   fill(max: number): number {
     const run = this.runs.at(-1);
     if (run === undefined) return 0;
+
     const end = Math.min(run.end, run.from + max);
     const done = end - run.from;
     this.into.links.fill(run.byte, run.from, end);

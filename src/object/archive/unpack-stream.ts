@@ -20,6 +20,7 @@ export interface UnpackDeps extends Pick<ObjectContext, "transforms" | "clock"> 
   /** Whose share of the memory pool the stream takes. */
   readonly client: Client | undefined;
 }
+
 export interface UnpackedStream extends ByteSource, AsyncDisposable {}
 
 export type Packing = "gzip" | "zstd" | "lz4" | "s2" | "bzip2";
@@ -50,6 +51,7 @@ export async function unpackStream(
     if (chunk === null) break;
     first = Buffer.concat([first, chunk]);
   }
+
   let isGiven = first.length === 0;
   const whole: ByteSource = {
     next() {
@@ -58,18 +60,21 @@ export async function unpackStream(
       return Promise.resolve(first);
     },
   };
+
   const packing = packingOf(first);
   if (expected !== null && packing !== expected) throw broken(new FormatError(`the data are not ${expected}`));
   if (packing === null) return { next: () => whole.next(), [Symbol.asyncDispose]: () => Promise.resolve() };
   if (packing === "gzip") return throughTransform(whole, createGunzip(), broken);
   if (packing === "zstd") return throughTransform(whole, createZstdDecompress(), broken);
+
   const decode = { lz4, s2, bzip2 }[packing];
   return pipeContent({ stream: (sink) => decode(deps, whole, sink).catch(rethrown(broken)) }, 0, 1);
 }
 
 function packingOf(first: Uint8Array): Packing | null {
-  for (const [packing, magic] of Object.entries(MAGIC) as [Packing, readonly number[]][])
+  for (const [packing, magic] of Object.entries(MAGIC) as [Packing, readonly number[]][]) {
     if (magic.every((byte, i) => first[i] === byte)) return packing;
+  }
   return null;
 }
 
@@ -95,6 +100,7 @@ async function s2({ transforms, client }: UnpackDeps, source: ByteSource, sink: 
   using memory = await transforms.unpackBlocks.acquire(DECOMPRESS_BYTES, client);
   const everything = { skip: 0, left: Number.POSITIVE_INFINITY };
   const decompress = new DecompressSink(transforms.jobs, sink, memory.bytes, everything);
+
   for (let chunk = await source.next(); chunk !== null; chunk = await source.next()) await decompress.write(chunk);
   if (!decompress.isBetweenChunks) throw new FormatError("unexpected end of data");
 }

@@ -4,6 +4,7 @@
  * one block of content. Locations of members are cached (zip-members.ts). Permissions, versions, encryption and
  * conditions are those of the archive. Throws ObjectError. Source: docs/s3.md §4.21.
  */
+import type { Transform } from "node:stream";
 import { createInflateRaw, createZstdDecompress } from "node:zlib";
 import { DIGEST, Digest } from "../../codec/checksum.ts";
 import {
@@ -46,6 +47,7 @@ export function splitArchiveKey(key: string): { readonly archive: string; readon
 }
 
 export type Archive = Pick<OpenedObject, "info" | "stream">;
+
 /** Called between the steps of reading a directory. It yields to other requests, and throws to cancel the work. */
 export type Pause = () => Promise<void>;
 
@@ -59,6 +61,7 @@ export async function findMember(
   const wanted = Buffer.from(name, "utf8");
   const members = known?.get(archive.info) ?? null;
   if (members !== null) return members.get(memberName(wanted)) ?? null;
+
   using collector = known?.collect(archive.info) ?? null;
   let found: MemberPlace | null = null;
   await readDirectory(
@@ -98,12 +101,14 @@ export async function listMembers(
   const { prefix, delimiter, after, limit } = request;
   const page: ListedMember[] = [];
   const afterPrefix = delimiter !== "" && after.endsWith(delimiter) ? after : null;
+
   await readDirectory(
     archive,
     (member) => {
       if (!isShown(member)) return;
       const whole = Buffer.from(member.name).toString("utf8");
       if (!whole.startsWith(prefix)) return;
+
       const cut = delimiter === "" ? -1 : whole.indexOf(delimiter, prefix.length);
       const name = cut < 0 ? whole : whole.slice(0, cut + delimiter.length);
       if (compareKeys(name, after) <= 0 || (afterPrefix !== null && name.startsWith(afterPrefix))) return;
@@ -123,6 +128,7 @@ function insert(page: ListedMember[], member: ListedMember, max: number): void {
     if (compareKeys((page[middle] as ListedMember).name, member.name) < 0) low = middle + 1;
     else high = middle;
   }
+
   if (low >= max || page[low]?.name === member.name) return;
   page.splice(low, 0, member);
   if (page.length > max) page.pop();
@@ -146,30 +152,28 @@ function readDirectory(archive: Archive, visit: (member: ZipMember) => void, pau
 }
 
 async function parseDirectory(archive: Archive, visit: (member: ZipMember) => void, pause: Pause): Promise<void> {
-  const parser = await directoryOf(archive, visit);
-  if (parser === null) return;
-  const { place, into } = parser;
+  const place = await directoryOf(archive);
+  if (place.sizeBytes === 0) return;
+
+  const parser = new DirectoryParser(place, visit);
   await using bytes = pipeContent(archive, place.offset, place.sizeBytes);
-  for (let chunk = await bytes.next(); chunk !== null; chunk = await bytes.next())
+  for (let chunk = await bytes.next(); chunk !== null; chunk = await bytes.next()) {
     for (let at = 0; at < chunk.length; at += DIRECTORY_STEP_BYTES) {
-      into.push(chunk.subarray(at, at + DIRECTORY_STEP_BYTES));
+      parser.push(chunk.subarray(at, at + DIRECTORY_STEP_BYTES));
       await pause();
     }
-  into.end();
+  }
+  parser.end();
 }
 
-async function directoryOf(
-  archive: Archive,
-  visit: (member: ZipMember) => void,
-): Promise<{ readonly place: DirectoryPlace; readonly into: DirectoryParser } | null> {
+async function directoryOf(archive: Archive): Promise<DirectoryPlace> {
   const { sizeBytes } = archive.info;
   const tailBytes = Math.min(sizeBytes, TAIL_BYTES_MAX);
   const tail = await bytesOf(archive, sizeBytes - tailBytes, tailBytes);
-  const { place, moreAt } = findDirectory(tail, sizeBytes);
-  const found =
-    place ?? (moreAt === null ? null : findDirectory64(await bytesOf(archive, moreAt, ZIP64_END_BYTES), moreAt));
-  if (found === null || found.sizeBytes === 0) return null;
-  return { place: found, into: new DirectoryParser(found, visit) };
+
+  const end = findDirectory(tail, sizeBytes);
+  if (end.kind === "place") return end.place;
+  return findDirectory64(await bytesOf(archive, end.at, ZIP64_END_BYTES), end.at);
 }
 
 async function bytesOf(archive: Archive, offset: number, length: number): Promise<Uint8Array> {
@@ -196,11 +200,12 @@ export async function openMember(
   const header = bytesOf(archive, member.offset, LOCAL_HEADER_BYTES);
   const start = member.offset + (await header.then(localHeaderBytes).catch(throwAsObjectError));
   if (start + member.storedBytes > archive.info.sizeBytes) throw brokenArchive("a member ends after the archive");
+
   const stored = pipeContent(archive, start, member.storedBytes);
   const broken = (cause: unknown): Error => brokenArchive("a member is damaged", cause);
-  const inflate =
-    member.method === DEFLATED ? createInflateRaw() : member.method === ZSTD ? createZstdDecompress() : null;
+  const inflate = decompressorOf(member.method);
   const content = inflate === null ? stored : throughTransform(stored, inflate, broken);
+
   const checked = new CheckedContent(new Digest(ctx.codec, DIGEST.crc32), content, member);
   return {
     next: () => checked.next(),
@@ -211,11 +216,18 @@ export async function openMember(
   };
 }
 
+/** Null for a member that is stored as it is. */
+function decompressorOf(method: number): Transform | null {
+  if (method === DEFLATED) return createInflateRaw();
+  return method === ZSTD ? createZstdDecompress() : null;
+}
+
 function demandReadable({ isEncrypted, method, storedBytes, sizeBytes }: MemberPlace): void {
   if (isEncrypted) throw new ObjectError("InvalidRequest", "The member of the zip archive is encrypted.");
   if (method === STORED && storedBytes !== sizeBytes) throw brokenArchive("a member's two sizes differ");
-  if (method === DEFLATED && sizeBytes > storedBytes * DEFLATE_GROWTH_MAX)
+  if (method === DEFLATED && sizeBytes > storedBytes * DEFLATE_GROWTH_MAX) {
     throw brokenArchive("a member's size is larger than its compressed data allow");
+  }
 }
 
 class CheckedContent implements ByteSource {
@@ -243,6 +255,7 @@ class CheckedContent implements ByteSource {
         if (given !== null && chunk.length > 0) return given;
         continue;
       }
+
       this.ready = null;
       if (given !== null || this.left > 0) this.verify();
       return given;
@@ -252,7 +265,8 @@ class CheckedContent implements ByteSource {
   private verify(): void {
     if (this.left > 0) throw brokenArchive("a member is shorter than it says");
     const { crc32 } = this.digest.final();
-    if (new DataView(crc32.buffer, crc32.byteOffset, 4).getUint32(0) !== this.member.crc32)
+    if (new DataView(crc32.buffer, crc32.byteOffset, 4).getUint32(0) !== this.member.crc32) {
       throw brokenArchive("a member's checksum does not match");
+    }
   }
 }
