@@ -33,9 +33,11 @@ export class CautiousTime {
 
   /** Milliseconds since 1970. Never ahead of the clock. Before the first `observe` it is the clock. */
   nowMs(): number {
-    const [wallMs, elapsedMs] = [this.clock.nowMs(), this.clock.elapsedMs()];
+    const wallMs = this.clock.nowMs();
+    const elapsedMs = this.clock.elapsedMs();
     const passedMs = elapsedMs - this.lastElapsedMs;
     this.lastElapsedMs = elapsedMs;
+
     if (this.reachedMs === null) return wallMs;
     const isPlausible = this.reachedMs < EARLIEST_MS || wallMs <= this.reachedMs + passedMs + JUMP_MS_MAX;
     this.reachedMs = isPlausible ? Math.max(this.reachedMs, wallMs) : this.reachedMs + 2 * passedMs;
@@ -48,6 +50,7 @@ export class CautiousTime {
    */
   stampNs(wallNs: bigint): bigint {
     if (wallNs <= this.stampLimitNs) return wallNs;
+
     const nowMs = this.nowMs();
     this.stampLimitNs = BigInt(Math.floor(nowMs) + STAMP_GAP_MS_MAX) * NS_PER_MS;
     return wallNs <= this.stampLimitNs ? wallNs : BigInt(nowMs) * NS_PER_MS;

@@ -30,6 +30,7 @@ export class ClientQueue<T> {
       this.users.set(user, new Map([[address, [item]]]));
       return;
     }
+
     const items = addresses.get(address);
     if (items === undefined) addresses.set(address, [item]);
     else items.push(item);
@@ -37,11 +38,12 @@ export class ClientQueue<T> {
 
   /** Whether `test` holds for the next item of any user. */
   isSome(test: (item: T) => boolean): boolean {
-    for (const addresses of this.users.values())
+    for (const addresses of this.users.values()) {
       for (const items of addresses.values()) {
         if (test(items[0] as T)) return true;
         break;
       }
+    }
     return false;
   }
 
@@ -50,20 +52,23 @@ export class ClientQueue<T> {
    * the search. The user and the address of the item go to the end of the line.
    */
   take(evaluate: (item: T) => "now" | "later" | "stop"): T | undefined {
-    for (const [user, addresses] of this.users)
+    for (const [user, addresses] of this.users) {
       for (const [address, items] of addresses) {
         const item = items[0] as T;
         const verdict = evaluate(item);
         if (verdict === "stop") return undefined;
         if (verdict === "later") break;
+
         items.shift();
+        this.count--;
+
         addresses.delete(address);
         if (items.length > 0) addresses.set(address, items);
         this.users.delete(user);
         if (addresses.size > 0) this.users.set(user, addresses);
-        this.count--;
         return item;
       }
+    }
     return undefined;
   }
 }

@@ -39,9 +39,10 @@ export class ConnectionShares {
   }
 
   add(connection: SharedConnection): void {
-    const siblings = this.file(connection);
+    const siblings = this.count(connection);
     if (this.open <= this.connectionsMax || this.closeIdle(connection, siblings)) return;
     if (connection.isOfProxy !== true && this.closeBusy(siblings)) return;
+
     if (this.open > this.connectionsMax + REFUSED_MAX) connection.close();
     else this.refused.add(connection);
   }
@@ -51,17 +52,20 @@ export class ConnectionShares {
    */
   lend(connection: SharedConnection, client: string): void {
     if (!this.remove(connection)) return;
+
     this.lentTo.set(connection, client);
-    const siblings = this.file(connection);
-    if (this.refused.has(connection) && (this.open <= this.connectionsMax || this.closeBusy(siblings)))
-      this.refused.delete(connection);
+    const siblings = this.count(connection);
+    if (!this.refused.has(connection)) return;
+
+    if (this.open <= this.connectionsMax || this.closeBusy(siblings)) this.refused.delete(connection);
   }
 
   /** The request has ended, and the connection counts for its proxy again. */
   reclaim(connection: SharedConnection): void {
     if (!this.remove(connection)) return;
+
     this.lentTo.delete(connection);
-    this.file(connection);
+    this.count(connection);
   }
 
   /**
@@ -72,6 +76,7 @@ export class ConnectionShares {
     const address = this.addressOf(connection);
     const siblings = this.byAddress.get(address);
     if (siblings?.delete(connection) !== true) return false;
+
     this.open--;
     if (siblings.size === 0) this.byAddress.delete(address);
     return true;
@@ -82,7 +87,7 @@ export class ConnectionShares {
   }
 
   /** Adds the connection, and returns all connections of its address. */
-  private file(connection: SharedConnection): ReadonlySet<SharedConnection> {
+  private count(connection: SharedConnection): ReadonlySet<SharedConnection> {
     const address = this.addressOf(connection);
     const siblings = this.byAddress.get(address) ?? new Set();
     this.byAddress.set(address, siblings.add(connection));
@@ -90,18 +95,19 @@ export class ConnectionShares {
     return siblings;
   }
 
-  private most(siblings: ReadonlySet<SharedConnection>): ReadonlySet<SharedConnection> {
-    let most = siblings;
-    for (const others of this.byAddress.values()) if (others.size > most.size) most = others;
-    return most;
+  /** The connections of the address that has the most. `siblings` win a tie. */
+  private largestShare(siblings: ReadonlySet<SharedConnection>): ReadonlySet<SharedConnection> {
+    let largest = siblings;
+    for (const others of this.byAddress.values()) if (others.size > largest.size) largest = others;
+    return largest;
   }
 
   /** Closes an idle connection in favour of `newcomer`. Returns false if none may be closed. */
   private closeIdle(newcomer: SharedConnection, siblings: ReadonlySet<SharedConnection>): boolean {
     const mayGo = (one: SharedConnection): boolean => one !== newcomer && !one.isBusy && !this.awaitsClient(one);
-    const idle =
-      this.most(siblings).values().find(mayGo) ??
-      (newcomer.isOfProxy === true ? siblings.values().find(mayGo) : undefined);
+    let idle = this.largestShare(siblings).values().find(mayGo);
+    if (newcomer.isOfProxy === true) idle ??= siblings.values().find(mayGo);
+
     idle?.close();
     return idle !== undefined;
   }
@@ -118,9 +124,10 @@ export class ConnectionShares {
 
   /** Closes a connection in favour of the address that has `siblings`. Returns false if none may be closed. */
   private closeBusy(siblings: ReadonlySet<SharedConnection>): boolean {
-    const most = this.most(siblings);
+    const most = this.largestShare(siblings);
     const [oldest] = most;
     if (oldest === undefined || most.size <= 2 * siblings.size) return false;
+
     this.cutOff?.(this.addressOf(oldest), `it has ${most.size} busy connections, far more than other clients`);
     oldest.close();
     return true;

@@ -42,7 +42,9 @@ export class ContendedKeys {
   wantsLock(name: string): boolean {
     const known = this.keys.peek(name);
     const isClaimed = this.locks.claimants(name).length > 0;
-    if ((known === undefined && !isClaimed) || this.claimed.has(name) || this.claimed.size >= CLAIMS_MAX) return false;
+    if (known === undefined && !isClaimed) return false;
+    if (this.claimed.has(name) || this.claimed.size >= CLAIMS_MAX) return false;
+
     const nowMs = this.clock.elapsedMs();
     return known === undefined || (known.fromMs <= nowMs && (isClaimed || nowMs < known.untilMs));
   }
@@ -52,10 +54,12 @@ export class ContendedKeys {
     const claim = this.locks.claim({ name, purpose: "contended key", voters: this.voters(), isAnnounced: true });
     this.claimed.add(name);
     claim.lost.addEventListener("abort", () => this.claimed.delete(name));
+
     const stop = this.clock.after(WAIT_MS, () => claim[Symbol.dispose]());
     const isGranted = await claim.granted;
     stop();
     if (isGranted) return claim;
+
     // The holder may be dead. Skip the lock for one lease period, so that the queued writes do not each wait for it.
     const nowMs = this.clock.elapsedMs();
     this.keys.set(name, { fromMs: nowMs + LEASE_MS, untilMs: nowMs + CONTENDED_MS });

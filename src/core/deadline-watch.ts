@@ -25,10 +25,12 @@ export class DeadlineWatch {
     this.watch(call);
     return call;
   }
+
   watch(call: Watched): void {
     this.calls.add(call);
     if (!this.isArmed) this.arm();
   }
+
   end(call: Watched): void {
     this.calls.delete(call);
   }
@@ -38,10 +40,13 @@ export class DeadlineWatch {
     this.after(this.deadlineMs / TICKS, () => {
       this.isArmed = false;
       for (const call of this.calls) {
-        if (call.ticks++ < TICKS) continue;
+        call.ticks++;
+        if (call.ticks <= TICKS) continue;
+
         this.calls.delete(call);
         call.late();
       }
+
       if (this.calls.size > 0 && !this.isArmed) this.arm();
     });
   }

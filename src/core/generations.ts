@@ -24,6 +24,7 @@ export class Generations<V> {
   get(key: string): V | undefined {
     const found = this.young.get(key);
     if (found !== undefined) return found;
+
     const older = this.old.get(key);
     if (older !== undefined) this.set(key, older);
     return older;
@@ -33,6 +34,7 @@ export class Generations<V> {
     this.old.delete(key);
     this.young.set(key, value);
     if (this.young.size < this.max / 2) return;
+
     const gone = this.old;
     this.old = this.young;
     this.young = new Map();

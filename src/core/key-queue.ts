@@ -128,7 +128,9 @@ export class KeyQueue {
   /** Ends the backoff of all keys that have failed. */
   retryNow(): void {
     const nowMs = this.nowMs;
-    for (const { retries } of this.groups.values()) for (const entry of retries.takeAll()) retries.add(entry, 0, nowMs);
+    for (const { retries } of this.groups.values()) {
+      for (const entry of retries.takeAll()) retries.add(entry, 0, nowMs);
+    }
     this.dispatch();
   }
 
@@ -142,8 +144,9 @@ export class KeyQueue {
   async stop(): Promise<void> {
     this.stopping.abort(new Error("the queue stops"));
     this.timer?.cancel();
-    for (const { waiting, retries } of this.groups.values())
+    for (const { waiting, retries } of this.groups.values()) {
       for (const entry of [...waiting.takeAll(), ...retries.takeAll()]) this.remove(entry);
+    }
 
     this.announceMove();
     await Promise.all(this.runs.keys());
@@ -214,8 +217,9 @@ export class KeyQueue {
   /** A group with its share of the memory can only replace its own retries. One with less takes from the largest. */
   private takeReplaceable(bytes: number, groupName: string): Entry | null {
     const own = this.groups.get(groupName);
-    if (own !== undefined && own.bytes + bytes > this.options.bytesMax / this.groups.size)
+    if (own !== undefined && own.bytes + bytes > this.options.bytesMax / this.groups.size) {
       return own.retries.takeMostDelayed();
+    }
     if (this.groups.size === 0) return null;
 
     const largest = this.groups.values().reduce((a, b) => (b.bytes > a.bytes ? b : a));
@@ -338,11 +342,13 @@ export class KeyQueue {
     const { again, group } = entry;
     entry.again = null;
 
-    if (this.stopping.signal.aborted) this.remove(entry);
-    else if (hasFailed && retry !== undefined && entry.failures < retry.attemptsMax)
+    if (this.stopping.signal.aborted) {
+      this.remove(entry);
+    } else if (hasFailed && retry !== undefined && entry.failures < retry.attemptsMax) {
       group.retries.add(entry, delayAfter(retry, entry.failures), this.nowMs);
-    else if (again === null) this.remove(entry);
-    else {
+    } else if (again === null) {
+      this.remove(entry);
+    } else {
       entry.sinceMs = again.sinceMs;
       entry.failures = 0;
       group.waiting.add(entry, again.delayMs, this.nowMs);

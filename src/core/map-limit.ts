@@ -11,6 +11,7 @@ export async function forEachLimit<T>(
 ): Promise<void> {
   const source = Symbol.asyncIterator in items ? items[Symbol.asyncIterator]() : items[Symbol.iterator]();
   const errors: unknown[] = [];
+
   const lane = async (): Promise<void> => {
     try {
       while (errors.length === 0) {
@@ -23,8 +24,10 @@ export async function forEachLimit<T>(
       errors.push(error);
     }
   };
+
   await Promise.all(Array.from({ length: limit }, lane));
   if (errors.length === 0) return;
+
   await source.return?.();
   throw errors[0];
 }

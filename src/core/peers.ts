@@ -74,10 +74,12 @@ const PROCESS_STRIDE = 10_000;
 export function peerNumber(node: number, process: number): number {
   return node + process * PROCESS_STRIDE;
 }
+
 /** The number of the node to which the peer with this number belongs. */
 export function nodeOfPeer(number: number): number {
   return number % PROCESS_STRIDE;
 }
+
 /** The index of the peer with this number among the processes of its node. */
 export function processOfPeer(number: number): number {
   return Math.floor(number / PROCESS_STRIDE);
@@ -127,6 +129,7 @@ export function onOtherNodes({ place, others }: Peers): readonly Peer[] {
 export function retiredPeers(peers: Peers): number[] {
   const { number } = peers.place;
   if (processOfPeer(number) !== 0) return [];
+
   const processes = 1 + peers.others.length - onOtherNodes(peers).length;
   return Array.from({ length: PROCESSES_MAX - processes }, (_, i) => peerNumber(number, processes + i));
 }

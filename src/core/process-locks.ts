@@ -64,7 +64,11 @@ class KeyLock implements ProcessLocks {
   }
 
   async released(): Promise<void> {
-    await Promise.all([...this.held.keys()].map(async (name) => (await this.wait(name))[Symbol.dispose]()));
+    const turns = [...this.held.keys()].map(async (name) => {
+      const lease = await this.wait(name);
+      lease[Symbol.dispose]();
+    });
+    await Promise.all(turns);
   }
 
   get size(): number {

@@ -24,6 +24,7 @@ export class Semaphore {
   /** Waits for `units`. `client` is undefined for the server's own work. */
   async acquire(units: number, client?: Client): Promise<void> {
     if (this.tryAcquire(units, client)) return;
+
     const { promise, resolve } = Promise.withResolvers<void>();
     this.waiting.add({ units: Math.min(units, this.capacity), client, resolve }, client);
     this.serve(); // the clients ahead may all be waiting for their own share
@@ -34,6 +35,7 @@ export class Semaphore {
   tryAcquire(units: number, client?: Client): boolean {
     const want = Math.min(units, this.capacity);
     if (this.waiting.length > 0 || this.used + want > this.capacity || !this.isInShare(want, client)) return false;
+
     this.take(want, client);
     return true;
   }
@@ -43,11 +45,13 @@ export class Semaphore {
     const given = Math.min(units, this.capacity);
     this.used -= given;
     assert(this.used >= 0, "more units released than acquired");
+
     if (client !== undefined) {
       const left = (this.usedBy.get(client.user) ?? 0) - given;
       if (left > 0) this.usedBy.set(client.user, left);
       else this.usedBy.delete(client.user);
     }
+
     this.serve();
   }
 

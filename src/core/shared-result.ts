@@ -8,6 +8,7 @@ export class SharedResult<T> {
   /** Returns a result that is younger than `ageMsMax`, or that of the run in progress, or starts a run. */
   get(ageMsMax: number, compute: () => Promise<T>): Promise<T> {
     if (this.last !== null && this.elapsedMs() - this.last.atMs < ageMsMax) return Promise.resolve(this.last.value);
+
     this.running ??= compute()
       .then((value) => {
         this.last = { value, atMs: this.elapsedMs() };

@@ -32,17 +32,20 @@ export function positionsBy<Drive>(
   }
 
   const responded = drives.filter((drive) => drive !== null).length;
-  for (const [place, { length }] of positions)
+  for (const [place, { length }] of positions) {
     if (length === responded && length > 1) return new Map([[place, [...drives.keys()]]]);
+  }
   return positions;
 }
 
 /** Counts the drives of these sets on each file system. */
 export function countSharers(sets: Iterable<readonly (SharedSpace | null)[]>): Sharers {
   const sharers = new Map<string, number>();
-  for (const drives of sets)
-    for (const [fileSystem, { length }] of positionsBy(drives, (drive) => drive.fileSystem))
+  for (const drives of sets) {
+    for (const [fileSystem, { length }] of positionsBy(drives, (drive) => drive.fileSystem)) {
       sharers.set(fileSystem, (sharers.get(fileSystem) ?? 0) + length);
+    }
+  }
   return sharers;
 }
 

@@ -38,8 +38,9 @@ export function scopeText(scope: Scope): string {
 /** Derives the key that signs the requests of one day. It costs four HMACs, so callers cache it. */
 export function signingKey(scope: Scope, secretKey: string): Buffer {
   let key: Buffer = Buffer.from(`AWS4${secretKey}`, "utf8");
-  for (const part of [scope.day, scope.region, scope.service, "aws4_request"])
+  for (const part of [scope.day, scope.region, scope.service, "aws4_request"]) {
     key = createHmac("sha256", key).update(part).digest();
+  }
   return key;
 }
 
@@ -51,7 +52,8 @@ export function signCanonical(canonical: string, scope: Scope, date: string, key
 /** Returns the string to sign for a canonical request, which has one character per byte (Latin-1). */
 export function stringToSign(canonical: string, scope: Scope, date: string): string {
   const isAscii = Buffer.byteLength(canonical) === canonical.length;
-  return `AWS4-HMAC-SHA256\n${date}\n${scopeText(scope)}\n${sha256Hex(isAscii ? canonical : Buffer.from(canonical, "latin1"))}`;
+  const digest = sha256Hex(isAscii ? canonical : Buffer.from(canonical, "latin1"));
+  return `AWS4-HMAC-SHA256\n${date}\n${scopeText(scope)}\n${digest}`;
 }
 
 /** Returns the canonical request, with one character for each byte (Latin-1). `path` is encoded by `encodeS3`. */
@@ -70,10 +72,11 @@ const NO_BLANKS = /^[\x21-\x7e]*$/;
 
 function canonicalValue(name: string, header: string | undefined, hoisted?: ReadonlyMap<string, string>): string {
   if (header !== undefined && NO_BLANKS.test(header)) return header;
+
   const fromQuery = header === undefined;
   const value = header ?? hoisted?.get(name);
-  if (value !== undefined) return /^[\x20-\x7e]*$/.test(value) ? collapse(value) : collapseBytes(value, fromQuery);
-  return name === "expect" ? "100-continue" : "";
+  if (value === undefined) return name === "expect" ? "100-continue" : "";
+  return /^[\x20-\x7e]*$/.test(value) ? collapse(value) : collapseBytes(value, fromQuery);
 }
 
 /** Returns the headers that are in the query, as in presigned URLs. Among repeated ones, the first wins. */
@@ -84,12 +87,14 @@ function hoistedValues({ query }: Pick<SignedParts, "query">): ReadonlyMap<strin
 function collapse(value: string): string {
   return value.trim().replace(/\s+/gu, " ");
 }
+
 /**
  * Collapses whitespace of a value that is not ASCII. Whitespace is recognized in the decoded text. The result has one
  * character for each byte (Latin-1), because the signature covers bytes.
  */
 function collapseBytes(value: string, isText: boolean): string {
   if (isText) return Buffer.from(collapse(value), "utf8").toString("latin1");
+
   const text = Buffer.from(value, "latin1").toString("utf8");
   if (text.includes("\ufffd")) return trimBlanks(value).replace(/[ \t]+/g, " ");
   return Buffer.from(collapse(text), "utf8").toString("latin1");
@@ -98,9 +103,15 @@ function collapseBytes(value: string, isText: boolean): string {
 /** Returns the canonical query string for decoded name-value pairs: encoded, then sorted. */
 export function canonicalQuery(query: readonly (readonly [string, string])[]): string {
   if (query.length === 0) return "";
+
   const encoded = query.map(([k, v]) => [encodeS3(k, false), encodeS3(v, false)] as const);
-  encoded.sort((a, b) => (a[0] < b[0] ? -1 : a[0] > b[0] ? 1 : a[1] < b[1] ? -1 : a[1] > b[1] ? 1 : 0));
+  encoded.sort((a, b) => compareAscii(a[0], b[0]) || compareAscii(a[1], b[1]));
   return encoded.map(([k, v]) => `${k}=${v}`).join("&");
+}
+
+function compareAscii(a: string, b: string): number {
+  if (a === b) return 0;
+  return a < b ? -1 : 1;
 }
 
 /** The characters that S3 encodes and `encodeURIComponent` does not. */
@@ -109,6 +120,7 @@ const UNENCODED = Object.entries({ "!": "%21", "'": "%27", "(": "%28", ")": "%29
 /** Percent-encodes the UTF-8 bytes of a text, except for unreserved characters and, in paths, "/". */
 export function encodeS3(text: string, keepSlash: boolean): string {
   if (/^[A-Za-z0-9\-_.~]*$/.test(text)) return text;
+
   let out = encodeURIComponent(text.toWellFormed());
   for (const [sign, code] of UNENCODED) out = out.replaceAll(sign, code);
   return keepSlash ? out.replaceAll("%2F", "/") : out;
@@ -118,6 +130,7 @@ export function encodeS3(text: string, keepSlash: boolean): string {
 export function sha256Hex(data: string | Uint8Array): string {
   return Bun.SHA256.hash(data, "hex");
 }
+
 /** Returns the HMAC-SHA256 of the text in lower-case hex. */
 export function hmacHex(key: Buffer, text: string): string {
   try {

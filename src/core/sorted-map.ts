@@ -20,6 +20,7 @@ export class SortedMap<V> {
   get size(): number {
     return this.values.size;
   }
+
   get(key: string): V | undefined {
     return this.values.get(key);
   }
@@ -29,6 +30,7 @@ export class SortedMap<V> {
     const before = values.size;
     values.set(key, value);
     if (values.size === before) return;
+
     this.late.push(key);
     const isMuchGone = this.order.length + this.late.length > 2 * values.size + GONE_MAX;
     if (isMuchGone || this.late.length >= LATE_MAX) this.arrange();
@@ -65,15 +67,18 @@ export class SortedMap<V> {
    */
   private arrange(): readonly string[] {
     if (this.late.length === 0) return this.order;
+
     const late = this.late.sort(compareKeys);
-    const merged = late.length + this.order.length === this.values.size ? merge(this.order, late) : this.present(late);
+    const isNoneDeleted = late.length + this.order.length === this.values.size;
+    const merged = isNoneDeleted ? merge(this.order, late) : this.mergePresent(late);
+
     this.order = merged;
     this.late = [];
     return merged;
   }
 
   /** Merges the two lists when keys were deleted: skips deleted keys and duplicates. */
-  private present(late: readonly string[]): readonly string[] {
+  private mergePresent(late: readonly string[]): readonly string[] {
     const isThere = (key: string): boolean => this.values.has(key);
     const added = late.filter((key, i) => isThere(key) && key !== late[i - 1]);
     const isAdded = new Set(added);
@@ -87,14 +92,15 @@ export class SortedMap<V> {
 /** Merges two sorted lists that have no key in common. `added` may be much shorter than `keys`. */
 function merge(keys: readonly string[], added: readonly string[]): readonly string[] {
   if (keys.length === 0) return added;
+
   const out: string[] = [];
   let at = 0;
   for (const key of added) {
     const end = lowerBound(keys, key, at);
-    while (at < end) out.push(keys[at++] as string);
+    for (; at < end; at++) out.push(keys[at] as string);
     out.push(key);
   }
-  while (at < keys.length) out.push(keys[at++] as string);
+  for (; at < keys.length; at++) out.push(keys[at] as string);
   return out;
 }
 

@@ -9,7 +9,7 @@
 export const LONG_MS = 50;
 /** Tick interval. A turn may be overestimated by this much. */
 const TICK_MS = 10;
-/** The timer stops after this many beats without work, so that an idle server sleeps. */
+/** The timer stops after this many ticks without work, so that an idle server sleeps. */
 const IDLE_TICKS = 2;
 /** The cause that is reported when the thread did not get the processor. */
 export const MACHINE = "machine";
@@ -27,7 +27,7 @@ export class TurnWatch {
   working = "";
   /** Time of the last event, or NaN while the timer is stopped. */
   private lastMs = Number.NaN;
-  /** CPU time at the last beat. */
+  /** CPU time at the last tick. */
   private lastCpuMs = 0;
   private idleTicks = 0;
   private stopTimer: (() => void) | null = null;
@@ -57,6 +57,7 @@ export class TurnWatch {
     const ms = now - this.lastMs;
     this.lastMs = now;
     if (!(ms > LONG_MS)) return;
+
     const ranMs = this.deps.cpuMs() - this.lastCpuMs;
     this.report(ranMs < Math.min(ms / 2, LONG_MS) ? MACHINE : this.working, ms, Math.min(ms, ranMs));
   }

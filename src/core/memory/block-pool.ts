@@ -53,7 +53,8 @@ export class Block implements Disposable {
 
   [Symbol.dispose](): void {
     assert(this.holders > 0, "a block was released twice");
-    if (--this.holders === 0) this.lender.reclaim(this);
+    this.holders--;
+    if (this.holders === 0) this.lender.reclaim(this);
     else if (this.holders === this.strays) this.lender.writeOff(this);
   }
 }
@@ -92,9 +93,10 @@ export class BlockPool implements Lender {
   /** Lends a block of at least `bytes`, with undefined contents. While the pool is exhausted, waits in a fair queue. */
   async acquire(bytes: number, client?: Client): Promise<Block> {
     const size = Math.ceil(bytes / GRAIN) * GRAIN;
-    const there = this.budget.acquire(size, client);
+    const granted = this.budget.acquire(size, client);
     if (this.budget.isAwaited) this.awaited();
-    await there;
+    await granted;
+
     if (this.nextTurn !== null && (this.free.get(size)?.length ?? 0) === 0) {
       this.lastFresh = this.lastFresh.then(this.nextTurn);
       await this.lastFresh;
@@ -169,11 +171,15 @@ export class BlockPool implements Lender {
         freeAtOnce(bytes);
         return;
       }
-    } else this.budget.release(size, block.client);
+    } else {
+      this.budget.release(size, block.client);
+    }
+
     const list = this.free.get(size);
     if (list === undefined) this.free.set(size, [bytes]);
     else list.push(bytes);
     this.keptBytes += size;
+
     if (this.lentBytes === 0) this.freeKept(() => this.keptBytes > IDLE_BYTES);
   }
 
@@ -204,11 +210,12 @@ export class BlockPool implements Lender {
   }
 
   private freeKept(isTooMuch: (kind: number) => boolean): void {
-    for (const [kind, list] of this.free)
+    for (const [kind, list] of this.free) {
       while (list.length > 0 && isTooMuch(kind)) {
         freeAtOnce(list.pop() as Uint8Array);
         this.keptBytes -= kind;
       }
+    }
   }
 
   /** Bytes that count against the capacity. */

@@ -69,18 +69,21 @@ export class SlowSenders {
   next(body: ByteSource, client: Client | undefined): Promise<Uint8Array | null> {
     const { promise, resolve, reject } = Promise.withResolvers<Uint8Array | null>();
     const { silent, pressure, deps } = this;
-    let { lendings } = pressure;
+
+    let lendings = pressure.lendings;
     const waiting = silent.begin(() => {
       if (!pressure.isStuck(client, lendings)) {
-        ({ lendings } = pressure);
+        lendings = pressure.lendings;
         waiting.ticks = 0;
         silent.watch(waiting);
         return;
       }
+
       const why = `the request body stalled for ${SILENT_MS} ms while other requests waited for its memory`;
       deps.onAbort(client, why);
       reject(new SilentClientError("SilentClient", why));
     });
+
     body.next().then(
       (chunk) => {
         silent.end(waiting);

@@ -28,6 +28,7 @@ export class SpareBuffers {
     const buffer = region.buffer as ArrayBuffer;
     const size = buffer.byteLength;
     if (size !== sizeFor(size) || size > KEPT_MAX || this.keptBytes + size > this.keptBytesMax) return;
+
     const list = this.free.get(size);
     if (list === undefined) this.free.set(size, [buffer]);
     else list.push(buffer);

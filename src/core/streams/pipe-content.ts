@@ -26,11 +26,13 @@ export function pipeContent(reader: Streamed, offset: number, length: number, cl
   let isClosed = false;
   let failure: unknown = null;
   let running: Promise<void> | null = null;
+
   const wake = (): void => {
     const resume = waiting;
     waiting = null;
     resume?.();
   };
+
   const write = async (bytes: Uint8Array): Promise<void> => {
     if (isClosed) throw new Ended("the reader was closed");
     const handed = Promise.withResolvers<void>();
@@ -39,21 +41,26 @@ export function pipeContent(reader: Streamed, offset: number, length: number, cl
     wake();
     await handed.promise;
   };
+
   const end = (error: unknown): void => {
     failure = error;
     isFinished = true;
     wake();
   };
+
   const start = (): Promise<void> =>
     reader.stream({ write, client }, offset, length).then(
       () => end(null),
       (error: unknown) => end(error),
     );
+
   return {
     async next() {
       if (length === 0) return null;
+
       if (running === null) running = start();
       else if (ready === null) taken?.resolve(); // releases the previous chunk
+
       for (;;) {
         if (ready !== null) {
           const bytes: Uint8Array = ready;
@@ -67,6 +74,7 @@ export function pipeContent(reader: Streamed, offset: number, length: number, cl
         });
       }
     },
+
     async [Symbol.asyncDispose]() {
       isClosed = true;
       taken?.reject(new Ended("the reader was closed")); // has no effect if the chunk was released

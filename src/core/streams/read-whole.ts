@@ -8,14 +8,17 @@ export async function readWhole(source: ByteSource, bytesMax: number): Promise<B
   // One buffer grows by doubling. A list of pieces would take a hundred bytes for each piece of one byte.
   let scratch = Buffer.alloc(0);
   let length = 0;
+
   for (let piece = await source.next(); piece !== null; piece = await source.next()) {
     const needed = length + piece.length;
     if (needed > bytesMax) return null;
+
     if (needed > scratch.length) {
       const larger = Buffer.alloc(Math.min(bytesMax, Math.max(needed, 2 * scratch.length)));
       larger.set(scratch);
       scratch = larger;
     }
+
     scratch.set(piece, length);
     length = needed;
   }
