@@ -112,15 +112,18 @@ export class RequestBody implements ByteSource {
     this.awaitsContinue = false;
     this.isLent = false;
     this.freeLastPiece();
+
     for (;;) {
       this.rules.work?.enter(this.operation); // the work that follows belongs to the operation
       if (this.isUnwanted) throw new HttpError("ClientGone", "the body was refused");
       if (this.isComplete) return null;
       if (this.error !== null) throw this.error;
+
       const waiting = this.pay("body") ?? this.more();
       if (waiting !== null) await waiting;
       else this.lent = this.take();
       if (this.lent === null) continue;
+
       if (!this.isSmall) this.connection.inbox.lend(this.lent.length);
       return this.lent;
     }
@@ -198,24 +201,32 @@ export class RequestBody implements ByteSource {
     this.isUnwanted = true;
     this.awaitsContinue = false;
     this.notify();
+
     const { unwantedIdle } = this.rules;
-    let [seen, pauses] = [this.receivedBytes, 0];
+    let seenBytes = this.receivedBytes;
+    let pauses = 0;
     const watched = unwantedIdle.begin(() => {
-      if (this.receivedBytes === seen || ++pauses === UNWANTED.pausesMax) this.timeOut(unwantedIdle);
-      seen = this.receivedBytes;
+      const isSilent = this.receivedBytes === seenBytes;
+      if (!isSilent) pauses++;
+      if (isSilent || pauses === UNWANTED.pausesMax) this.timeOut(unwantedIdle);
+
+      seenBytes = this.receivedBytes;
       watched.ticks = 0;
       unwantedIdle.watch(watched);
     });
+
     for (let cost = 0; !this.isComplete && this.error === null && cost < UNWANTED.costMax; ) {
       const waiting = this.pay("unwanted body") ?? this.more();
       if (waiting !== null) {
         await waiting;
         continue;
       }
+
       const piece = this.take();
       if (piece !== null) freeReceived(this.withHead ?? piece);
       cost += this.unpaidCost;
     }
+
     unwantedIdle.end(watched);
   }
 
@@ -224,6 +235,7 @@ export class RequestBody implements ByteSource {
     const { wake } = this;
     this.wake = null;
     if (wake === null) return false;
+
     if (this.isSmall) return this.rules.arrivals.goOn(wake);
     wake();
     return true;
@@ -255,6 +267,7 @@ export class RequestBody implements ByteSource {
   /** Charges the last piece to the budget. Returns null if the next one may be read in this turn. */
   private pay(kind: "body" | "unwanted body"): Promise<void> | null {
     if (this.unpaidCost === 0) return null;
+
     const { inbox } = this.connection;
     const turn = inbox.spend(kind === "body" ? this.unpaidCost : this.unpaidCost * COST.unwanted, kind);
     this.unpaidCost = 0;
@@ -266,6 +279,7 @@ export class RequestBody implements ByteSource {
   private more(): Promise<void> | null {
     const { inbox } = this.connection;
     if (inbox.first !== undefined) return null;
+
     const { promise, resolve } = Promise.withResolvers<void>();
     const { bodyIdle } = this.rules;
     const waiting = bodyIdle.begin(() => this.timeOut(bodyIdle));
@@ -273,6 +287,7 @@ export class RequestBody implements ByteSource {
       bodyIdle.end(waiting);
       resolve();
     };
+
     inbox.resume();
     return promise;
   }
@@ -286,10 +301,12 @@ export class RequestBody implements ByteSource {
       this.fail(new HttpError("MalformedBody", "the chunks of the request body are malformed"));
       return null;
     }
+
     const received = inbox.skipBody(framing.usedBytes);
     this.withHead = this.isSmall ? null : received;
     this.receivedBytes += data.length;
     inbox.regulate(this.restBytes);
+
     const frameBytes = framing.usedBytes - data.length;
     this.unpaidCost = Math.max(COST.piece, data.length) + frameBytes * COST.parsedByte;
     return data.length === 0 ? null : data;

@@ -22,6 +22,7 @@ export const NO_BULK_SENDER: BulkSender = () => null;
 export function threadSender(calls: SocketCalls, threads: Disk): BulkSender {
   return ({ descriptor, unsentBytes }, bytes) => {
     if (descriptor === null || unsentBytes > 0 || bytes.length < BULK_BYTES_MIN) return null;
+
     // Give the task its own descriptor, because Bun may close the socket's at any time and the number may be reused.
     const own = calls.duplicate(descriptor);
     if (own < 0) return null;

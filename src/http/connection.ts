@@ -89,6 +89,7 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
       if (this.lingeredBytes > LINGER_BYTES_MAX) this.close();
       return;
     }
+
     this.inbox.add(bytes);
     if (this.state === "reading") this.readHead();
     else if (this.body?.notify() === true) return;
@@ -104,10 +105,12 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
   closed(): void {
     if (this.isClosed) return;
     this.isClosed = true;
+
     if (this.state === "serving") this.owner.onResponded(this);
     this.inbox.freeBehindHead();
     this.endHttp().forEach(freeReceived);
     this.body?.clientLeft();
+
     this.drained();
     this.owner.closed(this);
   }
@@ -131,6 +134,7 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
   finish(): void {
     const { body } = this;
     if (this.isClosed) return;
+
     if (body === null || body.isComplete) this.flush();
     else body.drain().then(() => this.flush(), this.rules.failed);
   }
@@ -143,15 +147,18 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
       this.onDrain = () => this.flush();
       return;
     }
+
     this.owner.onResponded(this);
     const keepsAlive = !this.isLast && this.body?.isComplete !== false;
     this.inbox.keep(0);
     this.inbox.signedBy("");
     this.body = null;
+
     if (!keepsAlive) {
       this.linger();
       return;
     }
+
     this.state = "reading";
     this.kind = this.inbox.first === undefined ? "next request" : "pipelined request";
     this.setDeadline(this.rules.idle);
@@ -171,13 +178,15 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
         inbox.resume();
         return;
       }
+
       this.needsStatusLine = true;
       // Any step may be the last one, after which a handler goes through the whole head.
       const headBytes = this.parser?.headBytes ?? 0;
       const cost = COST.request + Math.max(0, headBytes - USUAL_HEAD_BYTES) * COST.parsedByte;
       const turn = inbox.spend(cost, headBytes > 0 ? "long head" : this.kind);
-      if (turn === null) this.parse();
-      else {
+      if (turn === null) {
+        this.parse();
+      } else {
         this.state = "queued";
         turn.then(() => this.takeTurn(), this.rules.failed);
       }
@@ -186,6 +195,7 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
 
   private takeTurn(): void {
     if (this.state !== "queued") return;
+
     this.state = "reading";
     this.parse();
     this.readHead();
@@ -195,22 +205,27 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
   private parse(): void {
     const { inbox, rules } = this;
     const bytes = inbox.first as Uint8Array;
-    if (this.parser === null && this.kind === "first request" && rules.upgrade !== undefined)
-      if (bytes[0] === rules.upgrade.firstByte) {
-        this.upgrade(rules.upgrade);
-        return;
-      }
-    this.parser ??= new HeadParser(rules.headerBytesMax);
-    const head = this.parser.push(bytes.length > HEAD_STEP_BYTES ? bytes.subarray(0, HEAD_STEP_BYTES) : bytes);
-    if (typeof head === "number") {
-      this.refuse(head);
+    const isFirstByte = this.parser === null && this.kind === "first request";
+    if (isFirstByte && rules.upgrade !== undefined && bytes[0] === rules.upgrade.firstByte) {
+      this.upgrade(rules.upgrade);
       return;
     }
+
+    this.parser ??= new HeadParser(rules.headerBytesMax);
+    const head = this.parser.push(bytes.length > HEAD_STEP_BYTES ? bytes.subarray(0, HEAD_STEP_BYTES) : bytes);
+    if (head.kind === "refusal") {
+      this.refuse(head.status);
+      return;
+    }
+
     inbox.skipHead(this.parser.usedBytes, this.parser.headBytes);
-    if (head === null) {
+    if (head.kind === "incomplete") {
       if (this.deadline !== rules.headTime) this.setDeadline(rules.headTime);
-    } else if (head.target.length > USUAL_TARGET_BYTES) this.serveInTurn(head);
-    else this.serve(head);
+    } else if (head.target.length > USUAL_TARGET_BYTES) {
+      this.serveInTurn(head);
+    } else {
+      this.serve(head);
+    }
   }
 
   /** Serves a request with a long target in a turn that has the budget for it. */
@@ -222,6 +237,7 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
       this.serve(head);
       return;
     }
+
     this.state = "queued";
     this.inbox.keep(target.length);
     turn.then(() => {
@@ -236,10 +252,15 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
     this.state = "serving";
     this.setDeadline(null);
     if (!head.keepsAlive) this.isLast = true;
-    if (head.bodyBytes !== 0) this.body = new RequestBody(head, this, this.rules);
-    // No body is to be sent, but botocore needs the interim response. Without it, botocore takes the final response for
-    // that of its next request, too, and hangs.
-    else if (head.expectsContinue && head.headers.has("content-length")) this.sendContinue();
+
+    if (head.bodyBytes !== 0) {
+      this.body = new RequestBody(head, this, this.rules);
+    } else if (head.expectsContinue && head.headers.has("content-length")) {
+      // No body is to be sent, but botocore needs the interim response. Without it, botocore takes the final response
+      // for that of its next request, too, and hangs.
+      this.sendContinue();
+    }
+
     if (this.inbox.first === undefined) this.inbox.resume(); // a paused socket does not notice a disconnect
     this.owner.requested(this, head, this.body);
   }
@@ -263,6 +284,7 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
     this.state = "lingering";
     this.setDeadline(this.rules.idle);
     this.inbox.resume();
+
     if (this.socket.unsentBytes === 0) this.socket.shutdown();
     else this.onDrain = () => this.socket.shutdown();
   }
@@ -286,8 +308,9 @@ export class HttpConnection implements SocketEvents, BodyConnection, ResponseCon
   }
 
   private late(): void {
-    // no request was started
-    if (this.deadline === this.rules.idle && this.state === "reading") this.needsStatusLine = false;
+    const hasNoRequest = this.deadline === this.rules.idle && this.state === "reading";
+    if (hasNoRequest) this.needsStatusLine = false;
+
     if (this.deadline === this.rules.headTime) this.refuse(408);
     else this.close();
   }

@@ -33,24 +33,31 @@ export abstract class ForwardingResponder implements HttpResponder {
   stream(send: Parameters<HttpResponder["stream"]>[0]): Promise<void> {
     return this.inner.stream(send);
   }
+
   end(): Promise<void> {
     return this.inner.end();
   }
+
   destroy(): void {
     this.inner.destroy();
   }
+
   get headers(): HeaderList {
     return this.inner.headers;
   }
+
   get headSent(): boolean {
     return this.inner.headSent;
   }
+
   get bytesSent(): number {
     return this.inner.bytesSent;
   }
+
   get firstByteMs(): number {
     return this.inner.firstByteMs;
   }
+
   get clientLeft(): boolean {
     return this.inner.clientLeft;
   }

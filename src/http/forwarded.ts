@@ -30,6 +30,7 @@ export const GATEWAY_PLAINTEXT = "x-sherd-gateway-plaintext";
 export function gatewayClient(headers: Headers, token: string | undefined): string | null {
   const given = token === undefined ? undefined : headers.get("x-sherd-gateway-token");
   if (token === undefined || given?.length !== token.length) return null;
+
   const isGateway = timingSafeEqual(Buffer.from(given, "latin1"), Buffer.from(token, "latin1"));
   return isGateway ? (headers.get("x-sherd-gateway-client") ?? null) : null;
 }
@@ -60,11 +61,13 @@ export function clientAddress(peer: string, headers: Headers, proxies: Proxies):
 /** Whether the client used TLS towards the proxy. Null if `peer` is not a trusted proxy or does not say. */
 export function clientSpokeTls(peer: string, headers: Headers, proxies: Proxies): boolean | null {
   if (!isTrustedProxy(peer, proxies)) return null;
+
   const isStandard = proxies.proxyHeader === "forwarded";
   const value = headers.get(isStandard ? "forwarded" : "x-forwarded-proto") ?? "";
   const last = value.slice(value.lastIndexOf(",") + 1);
   const scheme = (isStandard ? parameterOf(last, "proto") : last).trim().toLowerCase();
-  return scheme === "https" || scheme === "http" ? scheme === "https" : null;
+  if (scheme !== "https" && scheme !== "http") return null;
+  return scheme === "https";
 }
 
 /** Returns a parameter of one entry of the `Forwarded` header, or "". */
@@ -85,6 +88,7 @@ function addressIn(text: string): string {
   const zone = host.indexOf("%");
   return zone < 0 ? host : host.slice(0, zone);
 }
+
 function withoutPort(text: string): string {
   const colon = text.indexOf(":");
   return colon > 0 && colon === text.lastIndexOf(":") ? text.slice(0, colon) : text;

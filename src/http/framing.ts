@@ -35,7 +35,12 @@ export class LengthFraming implements Framing {
   }
 }
 
-const [CR, LF, TAB, BLANK, DELETE] = [13, 10, 9, 32, 127];
+const TAB = 9;
+const LF = 10;
+const CR = 13;
+const BLANK = 32;
+const DELETE = 127;
+
 /** Framing bytes that one `decode` call examines. */
 const FRAME_BYTES_AT_ONCE = 1024;
 /** Limit for the line before a chunk, and for all trailers together. */
@@ -60,13 +65,18 @@ export class ChunkedFraming implements Framing {
   }
 
   decode(bytes: Uint8Array): Uint8Array | null {
-    let [at, start, length] = [0, 0, 0];
+    let at = 0;
+    let start = 0;
+    let length = 0;
+
     while (at < bytes.length && at - length < FRAME_BYTES_AT_ONCE && !this.isComplete) {
       const count = Math.min(this.leftBytes, bytes.length - at);
       if (count === 0) {
-        if (!this.takeByte(bytes[at++] as number)) return null;
+        if (!this.takeByte(bytes[at] as number)) return null;
+        at++;
         continue;
       }
+
       if (length === 0) start = at;
       else if (count <= MOVED_BYTES_MAX) bytes.copyWithin(start + length, at, at + count);
       else break;
@@ -74,6 +84,7 @@ export class ChunkedFraming implements Framing {
       length += count;
       this.leftBytes -= count;
     }
+
     this.usedBytes = at;
     return bytes.subarray(start, start + length);
   }
@@ -84,24 +95,30 @@ export class ChunkedFraming implements Framing {
       this.isBehindCr = false;
       return byte === LF && this.takeLine();
     }
+
     if (byte === CR) this.isBehindCr = true;
     else if ((byte < BLANK && byte !== TAB) || byte === DELETE || this.expected === "end of chunk") return false;
     else this.line += String.fromCharCode(byte);
-    return ++this.linesBytes <= LINES_BYTES_MAX;
+
+    this.linesBytes++;
+    return this.linesBytes <= LINES_BYTES_MAX;
   }
 
   private takeLine(): boolean {
     const { line } = this;
     this.line = "";
+
     if (this.expected === "trailer") {
       if (line === "") this.expected = "nothing";
       return line === "" || TRAILER_LINE.test(line);
     }
+
     this.linesBytes = 0;
     if (this.expected === "end of chunk") {
       this.expected = "size";
       return true;
     }
+
     this.leftBytes = Number.parseInt(line, 16);
     this.expected = this.leftBytes === 0 ? "trailer" : "end of chunk";
     return SIZE_LINE.test(line) && Number.isSafeInteger(this.leftBytes);

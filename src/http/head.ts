@@ -11,6 +11,7 @@ const HEADERS_MAX = 500;
 const STOP = 2;
 
 export interface RequestHead {
+  readonly kind: "head";
   readonly method: string;
   /** Path and query as they were sent. */
   readonly target: string;
@@ -25,8 +26,15 @@ export interface RequestHead {
   readonly expectsContinue: boolean;
 }
 
-/** The status with which a request is refused before any handler sees it. */
-export type HeadRefusal = 400 | 405 | 417 | 431;
+/** The request is refused before any handler sees it. */
+interface HeadRefusal {
+  readonly kind: "refusal";
+  readonly status: 400 | 405 | 417 | 431;
+}
+
+type HeadOutcome = RequestHead | HeadRefusal | { readonly kind: "incomplete" };
+
+const INCOMPLETE: HeadOutcome = { kind: "incomplete" };
 
 type Completion = [
   major: number,
@@ -49,7 +57,7 @@ export class HeadParser {
   private headerCount = 0;
   private headers = new Map<string, string>();
   private target = "";
-  private outcome: RequestHead | HeadRefusal | null = null;
+  private outcome: HeadOutcome = INCOMPLETE;
 
   /** `headBytesMax` bounds the request line and all headers together. */
   constructor(private readonly headBytesMax: number) {
@@ -60,22 +68,25 @@ export class HeadParser {
     };
   }
 
-  /** Reads the next bytes. Returns null while the head is incomplete. Nothing may be pushed after a refusal. */
-  push(bytes: Uint8Array): RequestHead | HeadRefusal | null {
+  /** Reads the next bytes. Nothing may be pushed after a refusal. */
+  push(bytes: Uint8Array): HeadOutcome {
     const { parser, headBytesMax } = this;
     if (this.headBytes === 0) parser.initialize(HTTPParser.REQUEST, this, headBytesMax, HTTPParser.kLenientNone);
     const used = parser.execute(bytes);
-    if (typeof used !== "number") return used.code === "HPE_HEADER_OVERFLOW" ? 431 : 400;
+    if (typeof used !== "number") return refusal(used.code === "HPE_HEADER_OVERFLOW" ? 431 : 400);
+
     this.usedBytes = used;
     this.headBytes += used;
-    if (this.headBytes > headBytesMax || this.headerCount > HEADERS_MAX) return 431;
+    if (this.headBytes > headBytesMax || this.headerCount > HEADERS_MAX) return refusal(431);
+
     const { outcome } = this;
-    if (outcome === null) return null;
+    if (outcome.kind === "incomplete") return outcome;
+
     this.headBytes = 0;
     this.headerCount = 0;
     this.headers = new Map();
     this.target = "";
-    this.outcome = null;
+    this.outcome = INCOMPLETE;
     return outcome;
   }
 
@@ -98,17 +109,26 @@ export class HeadParser {
 
   private evaluate([major, minor, raw, number, url, , , , keepsAlive]: Completion): RequestHead | HeadRefusal {
     this.add(raw ?? [], url ?? "");
+
     const { headers } = this;
     const method = methods[number];
     const isHttp10 = minor === 0;
-    if (method === undefined || major !== 1 || (!isHttp10 && !headers.has("host"))) return 400;
-    if (method === "CONNECT") return 405;
+    if (method === undefined || major !== 1 || (!isHttp10 && !headers.has("host"))) return refusal(400);
+    if (method === "CONNECT") return refusal(405);
+
     const target = this.target.startsWith("/") ? this.target : pathOf(this.target, headers);
-    const bodyBytes = bodyBytesOf(headers, isHttp10);
-    if (target === null || bodyBytes === "ambiguous") return 400;
+    if (target === null) return refusal(400);
+
+    const coding = headers.get("transfer-encoding");
+    const length = headers.get("content-length");
+    if (isLengthAmbiguous(coding, length, isHttp10)) return refusal(400);
+    const bodyBytes = coding === undefined ? Number(length ?? 0) : null;
+
     const expectation = isHttp10 ? undefined : headers.get("expect");
-    if (expectation !== undefined && expectation.toLowerCase() !== "100-continue") return 417;
+    if (expectation !== undefined && expectation.toLowerCase() !== "100-continue") return refusal(417);
+
     return {
+      kind: "head",
       method,
       target,
       headers,
@@ -120,19 +140,21 @@ export class HeadParser {
   }
 }
 
-function bodyBytesOf(headers: ReadonlyMap<string, string>, isHttp10: boolean): number | null | "ambiguous" {
-  const coding = headers.get("transfer-encoding");
-  const length = headers.get("content-length");
-  if (coding !== undefined)
-    return coding.toLowerCase() === "chunked" && length === undefined && !isHttp10 ? null : "ambiguous";
-  const bytes = Number(length ?? 0);
-  return Number.isSafeInteger(bytes) ? bytes : "ambiguous";
+function refusal(status: HeadRefusal["status"]): HeadRefusal {
+  return { kind: "refusal", status };
+}
+
+/** Takes the values of Transfer-Encoding and Content-Length. */
+function isLengthAmbiguous(coding: string | undefined, length: string | undefined, isHttp10: boolean): boolean {
+  if (coding === undefined) return !Number.isSafeInteger(Number(length ?? 0));
+  return coding.toLowerCase() !== "chunked" || length !== undefined || isHttp10;
 }
 
 /** Returns path and query of an absolute URL, whose host replaces the Host header. Null for any other target. */
 function pathOf(target: string, headers: Map<string, string>): string | null {
   const absolute = absoluteTarget(target);
   if (absolute === null) return null;
+
   const host = hostOf(absolute.authority, headers.get("host"));
   if (host !== undefined) headers.set("host", host);
   return absolute.path;

@@ -171,6 +171,7 @@ export class Inbox {
 
   private account(bytes: number): void {
     if (bytes === this.countedBytes) return;
+
     this.countedBytes = bytes;
     if (this.user === "") this.intake.unsigned.set(this.forwarded || this.network, this.holder, bytes);
     else this.intake.signed.set(this.user, this.holder, bytes);
@@ -185,10 +186,12 @@ export class Inbox {
     if (this.bytes >= bytesMax || this.pieces.length >= INBOX.piecesMax) this.pause();
     else this.resume();
   }
+
   pause(): void {
     if (!this.isPaused) this.socket.pause();
     this.isPaused = true;
   }
+
   resume(): void {
     if (this.isPaused) this.socket.resume();
     this.isPaused = false;

@@ -49,6 +49,7 @@ export class Listener {
     const { tls, requestsCertificates = false, connectionsMax, upgrade } = options;
     const events = { ready, accepted: () => this.accepted() };
     const rules = { requestsCertificates, connectionsMax, plainFirstByte: upgrade?.firstByte };
+
     this.acceptor = tls === null ? tcpAcceptor(events) : new TlsAcceptor(tls, rules, events);
     this.accept();
   }
@@ -67,6 +68,7 @@ export class Listener {
   /** Stops accepting connections. Those that were ready stay open. */
   close(): void {
     if (this.isClosed) return;
+
     this.isClosed = true;
     if (this.stopAccepting === null) closeSync(this.descriptor);
     else this.stopAccepting();
@@ -79,10 +81,13 @@ export class Listener {
   }
 
   private accepted(): void {
-    if (this.acceptedInTurn++ === 0) setImmediate(this.turnOver);
+    if (this.acceptedInTurn === 0) setImmediate(this.turnOver);
+    this.acceptedInTurn++;
     if (this.acceptedInTurn < this.acceptor.acceptedMax || this.stopAccepting === null || this.isClosed) return;
+
     const duplicate = this.options.calls.duplicate(this.descriptor);
     if (duplicate < 0) return; // without a free descriptor Bun cannot accept either
+
     this.stopAccepting();
     this.stopAccepting = null;
     this.descriptor = duplicate;

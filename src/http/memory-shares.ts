@@ -27,12 +27,14 @@ export class MemoryShares {
   set(client: string, holder: Holder, bytes: number): void {
     this.remove(client, holder);
     if (bytes === 0) return;
+
     while (this.bytes > 0 && this.bytes + bytes > this.bytesMax) {
       const [largest, { holders }] = this.byClient.entries().reduce((a, b) => (b[1].bytes > a[1].bytes ? b : a));
       const oldest = holders.keys().next().value as Holder;
       this.remove(largest, oldest);
       oldest.drop();
     }
+
     const share = this.byClient.get(client) ?? { bytes: 0, holders: new Map() };
     this.byClient.set(client, share);
     share.holders.set(holder, bytes);
@@ -49,6 +51,7 @@ export class MemoryShares {
     const share = this.byClient.get(client);
     const bytes = share?.holders.get(holder);
     if (share === undefined || bytes === undefined) return;
+
     share.holders.delete(holder);
     share.bytes -= bytes;
     this.bytes -= bytes;

@@ -16,6 +16,7 @@ const DEFAULT_PORT = /:(?:80|443)?$/;
 export function absoluteTarget(url: string): AbsoluteTarget | null {
   const found = ABSOLUTE.exec(url);
   if (found === null) return null;
+
   const rest = url.slice(found[0].length);
   return { authority: found[1] as string, path: rest.startsWith("/") ? rest : `/${rest}` };
 }

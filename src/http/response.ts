@@ -160,6 +160,7 @@ export class Responder implements HttpResponder, ByteSink {
   send(status: number, headers: HeaderList, body: Uint8Array | string): Promise<void> {
     const bytes = typeof body === "string" ? Buffer.from(body) : body;
     this.start(status, headers, bytes.length);
+
     if (this.bodyBytes === 0 || this.connection.isClosed) this.endWith(null);
     else if (bytes.length <= JOINED_BYTES_MAX) this.endWith(bytes);
     else return this.sendLarge(bytes);
@@ -175,6 +176,7 @@ export class Responder implements HttpResponder, ByteSink {
         this.connection.close();
       };
       const unread = { drop };
+
       rules.unread.set(client.user, unread, bytes.buffer.byteLength);
       await this.taken(false).then(ignored, ignored); // a failure shows in `clientLeft`
       rules.unread.remove(client.user, unread);
@@ -185,16 +187,20 @@ export class Responder implements HttpResponder, ByteSink {
   start(status: number, headers: HeaderList, length: number | null): ByteSink {
     const { connection, request } = this;
     if (this.headSent) throw new Error("a response was started twice");
+
     this.headers = headers;
     let text = statusLine(status);
-    for (const [name, value] of headers)
-      if (HEADER_NAME.test(name))
-        text += `${name}: ${NOT_IN_HEADER_VALUE.test(value) ? headerValue(value) : value}\r\n`;
+    for (const [name, value] of headers) {
+      if (!HEADER_NAME.test(name)) continue;
+      text += `${name}: ${NOT_IN_HEADER_VALUE.test(value) ? headerValue(value) : value}\r\n`;
+    }
+
     const hasContent = status !== 204 && status !== 304;
     this.bodyBytes = hasContent && request.head.method !== "HEAD" ? length : 0;
     this.isChunked = this.bodyBytes === null && !request.head.isHttp10;
     if (hasContent && length !== null) text += `Content-Length: ${length}\r\n`;
     if (this.isChunked) text += "Transfer-Encoding: chunked\r\n";
+
     if (request.endsConnection) connection.isLast = true;
     this.unsentHead = text + this.rules.standardHeaders.text(connection.isLast);
     if ((this.bodyBytes ?? 0) >= PROBATION.fromBodyBytes) this.limitUnsent(PROBATION.unsentBytes);
@@ -235,14 +241,17 @@ export class Responder implements HttpResponder, ByteSink {
   /** Completes the response. A single-piece response is flushed together with the others of its turn (ADR 0025). */
   private endWith(body: Uint8Array | null): void {
     if (this.isOver) return;
+
     const { connection } = this;
     this.headSent = true;
     this.leftBefore = this.clientLeft;
     if (connection.isClosed) return;
+
     if (this.isOnProbation) this.limitUnsent(0);
     const isWhole = this.bytesSent === 0;
     if (isWhole) this.firstByteMs = this.rules.elapsedMs();
     this.bytesSent += body?.length ?? 0;
+
     const rest = joined(this.unsentHead, body, this.isChunked ? "0\r\n\r\n" : "");
     const send = (): void => {
       connection.needsStatusLine = false;
@@ -269,6 +278,7 @@ export class Responder implements HttpResponder, ByteSink {
       this.connection.close();
       return;
     }
+
     // Load balancers treat a connection that closes without a status line as a dead node.
     this.start(500, [], 0);
     this.endWith(null);
@@ -276,12 +286,16 @@ export class Responder implements HttpResponder, ByteSink {
 
   /** Writes a part of the body after `start`. */
   async write(bytes: Uint8Array): Promise<void> {
-    if (this.bytesSent + bytes.length > (this.bodyBytes ?? Number.POSITIVE_INFINITY))
+    if (this.bytesSent + bytes.length > (this.bodyBytes ?? Number.POSITIVE_INFINITY)) {
       throw new Error("the body exceeds its Content-Length");
+    }
     this.reviewProbation();
+
     for (let rest = bytes; rest.length > 0; ) {
-      if (this.turnStart !== null && this.rules.slowClients.isUnderPressure)
+      if (this.turnStart !== null && this.rules.slowClients.isUnderPressure) {
         return await this.writeCopies(rest, this.turnStart);
+      }
+
       const isPlain = this.unsentHead === "" && !this.isChunked && !this.isOver;
       const bulk = isPlain ? this.rules.sendBulk(this.connection.socket, rest) : null;
       if (bulk !== null) {
@@ -290,6 +304,7 @@ export class Responder implements HttpResponder, ByteSink {
         if (sent === rest.length) return;
         rest = rest.subarray(sent);
       }
+
       const piece = bulk === null ? rest : rest.subarray(0, PROBE_BYTES);
       const turn = this.rules.sending.spend(piece.length, this);
       if (turn !== null) await turn;
@@ -341,6 +356,7 @@ export class Responder implements HttpResponder, ByteSink {
   private async writeCopies(bytes: Uint8Array, turnStart: number): Promise<void> {
     const { slowClients } = this.rules;
     if (slowClients.isWantedFrom(this.client) && this.bytesSent - turnStart >= SLOW.turnBytes) throw new Preempted();
+
     for (let at = 0; at < bytes.length; at += SLOW.pieceBytes) {
       const turn = this.rules.sending.spend(SLOW.pieceBytes, this);
       if (turn !== null) await turn;
@@ -364,15 +380,20 @@ export class Responder implements HttpResponder, ByteSink {
     const { connection, unsentHead } = this;
     const { socket } = connection;
     if (connection.isClosed || this.isOver) throw new HttpError("ClientGone", "the client disconnected");
+
     if (this.bytesSent === 0) this.firstByteMs = this.rules.elapsedMs();
     this.bytesSent += bytes.length;
     this.unsentHead = "";
     this.headSent = true;
     connection.needsStatusLine = false;
-    if (this.isChunked) socket.write(joined(`${unsentHead}${bytes.length.toString(16)}\r\n`, bytes, "\r\n"));
-    else if (unsentHead === "") socket.write(bytes);
-    else if (bytes.length <= JOINED_BYTES_MAX) socket.write(joined(unsentHead, bytes, ""));
-    else {
+
+    if (this.isChunked) {
+      socket.write(joined(`${unsentHead}${bytes.length.toString(16)}\r\n`, bytes, "\r\n"));
+    } else if (unsentHead === "") {
+      socket.write(bytes);
+    } else if (bytes.length <= JOINED_BYTES_MAX) {
+      socket.write(joined(unsentHead, bytes, ""));
+    } else {
       socket.write(joined(unsentHead, null, ""));
       socket.write(bytes);
     }
@@ -387,8 +408,10 @@ export class Responder implements HttpResponder, ByteSink {
     const { slowClients, bodyIdleMs } = this.rules;
     const { connection } = this;
     const stallMs = bodyIdleMs * STALLED;
+
     return new Promise<void>((resolve, reject) => {
       let waiting = { resolve, reject };
+
       const settle = (error: Error | null): void => {
         clearTimeout(timer);
         slowClients.end(preempt);
@@ -396,6 +419,7 @@ export class Responder implements HttpResponder, ByteSink {
         if (error === null) waiting.resolve();
         else waiting.reject(error);
       };
+
       const preempt = (): void => {
         const later = Promise.withResolvers<void>();
         later.promise.then(ignored, ignored); // `stream` awaits it after the memory is released
@@ -403,14 +427,17 @@ export class Responder implements HttpResponder, ByteSink {
         waiting = later;
         reject(new Preempted());
       };
+
       const cut = (why: string): void => {
         settle(new HttpError("ClientGone", why));
         connection.close();
       };
       const stalled = (): void => cut(`the client read nothing for ${stallMs} ms`);
+
       const poll = (waitedMs: number, lendings: number): void => {
-        if (waitedMs >= stallMs) stalled();
-        else if (waitedMs > 0 && slowClients.isStuck(this.client, lendings)) {
+        if (waitedMs >= stallMs) {
+          stalled();
+        } else if (waitedMs > 0 && slowClients.isStuck(this.client, lendings)) {
           const why = `it read nothing for ${waitedMs} ms while other requests waited for its response's memory`;
           this.rules.cutOff(this.client, why);
           cut(why);
@@ -419,13 +446,17 @@ export class Responder implements HttpResponder, ByteSink {
           timer = setTimeout(poll, afterMs, waitedMs + afterMs, slowClients.lendings);
         }
       };
+
       let timer: ReturnType<typeof setTimeout>;
-      if (isPreemptible)
+      if (isPreemptible) {
         timer = setTimeout(() => {
           timer = setTimeout(stalled, stallMs);
           slowClients.begin(preempt, this.client);
         }, SLOW.timeoutMs);
-      else poll(0, 0);
+      } else {
+        poll(0, 0);
+      }
+
       connection.onDrain = () =>
         settle(connection.isClosed ? new HttpError("ClientGone", "the client disconnected") : null);
     });

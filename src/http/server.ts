@@ -148,6 +148,7 @@ export interface HttpServerOptions extends ListenerOptions {
   readonly handlerAt: (port: number) => HttpHandler;
   readonly failed: (error: unknown) => void;
 }
+
 export type HttpHandler = (exchange: HttpExchange) => Promise<void>;
 
 interface ServingOptions extends HttpServerOptions, ConnectionRules, ResponseRules {
@@ -159,6 +160,7 @@ interface ServingOptions extends HttpServerOptions, ConnectionRules, ResponseRul
   readonly calls: SocketCalls;
   readonly cutOff: (client: Client, why: string) => void;
 }
+
 export interface RunningServer {
   readonly port: number;
   /** The handler that serves its requests. */
@@ -177,6 +179,7 @@ export function startHttpServer(options: HttpServerOptions): RunningServer {
   const server = new HttpServer(servingOptions(options));
   const listener = Listener.open(options, (socket) => server.accept(socket));
   server.handle = options.handlerAt(listener.port);
+
   return {
     port: listener.port,
     handle: server.handle,
@@ -192,6 +195,7 @@ function servingOptions(options: HttpServerOptions): ServingOptions {
   const held = (kind: keyof typeof HELD_BYTES_MAX): number =>
     Math.min(HELD_BYTES_MAX[kind], options.heldBytesMax?.[kind] ?? Number.POSITIVE_INFINITY);
   const watch = (ms: number): DeadlineWatch => new DeadlineWatch((after, run) => setTimeout(run, after).unref(), ms);
+
   return {
     ...options,
     trustedProxies: options.trustedProxies ?? [],
@@ -248,8 +252,10 @@ class HttpServer implements ConnectionOwner {
       this.shares.lend(connection, client);
       connection.inbox.forwardedFor(client);
     }
+
     const isRefused = this.whenIdle !== null || this.shares.isRefused(connection);
     if (isRefused) connection.isLast = true;
+
     this.unanswered++;
     this.runningHandlers++;
     this.options.arrivals.add(() => {
@@ -291,8 +297,10 @@ class HttpServer implements ConnectionOwner {
     const timer = setTimeout(resolve, timeoutMs, false);
     this.whenIdle = () => resolve(true);
     this.notifyIfIdle();
+
     const isFinished = await promise;
     clearTimeout(timer);
+
     for (const connection of this.connections) connection.close();
     return isFinished;
   }
@@ -331,6 +339,7 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   ) {
     const { target } = head;
     const question = target.indexOf("?");
+
     this.method = head.method;
     this.rawPath = question < 0 ? target : target.slice(0, question);
     this.rawQuery = question < 0 ? "" : target.slice(question + 1);
@@ -355,6 +364,7 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
   async turnToParse(bytes: number): Promise<void> {
     const turn = bytes === 0 ? null : this.connection.inbox.spend(COST.request + bytes * COST.textByte, "text");
     if (turn === null) return;
+
     await turn;
     this.throwIfAborted();
     this.options.work?.enter(this.content?.operation ?? "request");

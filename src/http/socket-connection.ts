@@ -18,11 +18,13 @@ export class SocketConnection implements Connection {
     socket.pause();
     socket.events = {
       received: (bytes) => {
-        if (this.end === null) early.push(bytes);
-        else {
-          this.end.received(bytes);
-          freeReceived(bytes);
+        if (this.end === null) {
+          early.push(bytes);
+          return;
         }
+
+        this.end.received(bytes);
+        freeReceived(bytes);
       },
       drained: () => this.end?.drained(),
       closed: () => {
@@ -54,26 +56,33 @@ export class SocketConnection implements Connection {
         end.closed();
         return;
       }
+
       this.end = end;
       this.socket.resume();
       for (const bytes of this.early.splice(0)) if (bytes.length > 0) end.received(bytes);
     });
   }
+
   get unsentBytes(): number {
     return this.socket.unsentBytes;
   }
+
   get isFull(): boolean {
     return this.socket.unsentBytes > 0;
   }
+
   write(bytes: Uint8Array): void {
     this.socket.write(bytes);
   }
+
   pause(): void {
     this.socket.pause();
   }
+
   resume(): void {
     this.socket.resume();
   }
+
   close(): void {
     this.socket.close();
   }

@@ -19,6 +19,7 @@ export class StreamSocket implements Socket {
     this.tls = stream instanceof TLSSocket ? sessionOf(stream) : null;
     stream.setNoDelay(true);
     stream.setTimeout(0);
+
     stream.on("error", () => stream.destroy());
     stream.on("end", () => stream.destroy());
     stream.on("close", () => this.events.closed());
@@ -26,6 +27,7 @@ export class StreamSocket implements Socket {
     stream.on("data", (chunk: Buffer) =>
       this.events.received(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length)),
     );
+
     // A paused stream reads on until its own buffer is full. So the stream always flows, and Bun's socket is paused.
     stream._read = () => this.regulate();
     stream.resume();
@@ -56,15 +58,18 @@ export class StreamSocket implements Socket {
     this.isPaused = true;
     this.regulate();
   }
+
   resume(): void {
     this.isPaused = false;
     this.regulate();
   }
+
   /** While throttled, the socket does not read, even if its owner resumes it. */
   setThrottled(isOn: boolean): void {
     this.isThrottled = isOn;
     this.regulate();
   }
+
   private regulate(): void {
     const { _handle: socket } = this.stream as unknown as { readonly _handle: Bun.Socket | null };
     if (this.isPaused || this.isThrottled) socket?.pause();
@@ -74,6 +79,7 @@ export class StreamSocket implements Socket {
   shutdown(): void {
     this.stream.end();
   }
+
   close(): void {
     this.stream.destroy();
   }
@@ -89,6 +95,7 @@ function sessionOf(stream: TLSSocket): TlsSession {
 function clientCertificateOf(stream: TLSSocket): ClientCertificate | null {
   const certificate = stream.getPeerX509Certificate();
   if (certificate == null || certificate.ca) return null;
+
   const subject = stream.getPeerCertificate(false).subject as { CN?: unknown } | undefined;
   return {
     commonName: typeof subject?.CN === "string" ? subject.CN : "",

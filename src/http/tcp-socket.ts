@@ -27,6 +27,7 @@ class TcpSocket implements Socket {
     if (this.isClosed) return;
     const rest = this.unsentBytes === 0 ? this.offer(bytes) : bytes;
     if (rest === null) return;
+
     this.unsent.push(rest);
     this.unsentBytes += rest.length;
   }
@@ -40,6 +41,7 @@ class TcpSocket implements Socket {
 
   writable(): void {
     if (this.unsentBytes === 0) return;
+
     const { unsent } = this;
     this.unsent = [];
     this.unsentBytes = 0;
@@ -50,15 +52,18 @@ class TcpSocket implements Socket {
   pause(): void {
     this.socket.pause();
   }
+
   resume(): void {
     this.socket.resume();
   }
+
   shutdown(): void {
     if (!this.isClosed) this.socket.shutdown();
   }
 
   close(): void {
     if (this.isClosed) return;
+
     this.isClosed = true;
     this.unsent = [];
     this.unsentBytes = 0;
@@ -76,6 +81,7 @@ const HANDLER: SocketHandler<TcpSocket, "uint8array"> = {
   error({ data }, error) {
     data.close();
     if ("syscall" in error) return;
+
     // Bun also passes on what a handler threw. That is a bug, and a bug ends the process.
     queueMicrotask(() => {
       throw error;
@@ -90,7 +96,8 @@ export async function dialTcp(hostname: string, port: number): Promise<Socket> {
   };
   // Bun's types know no other `binaryType` here than the default.
   const socket = { ...HANDLER, open } as SocketHandler<TcpSocket>;
-  return (await Bun.connect({ hostname, port, socket })).data;
+  const connected = await Bun.connect({ hostname, port, socket });
+  return connected.data;
 }
 
 export function tcpAcceptor(events: AcceptorEvents): Acceptor {
@@ -101,6 +108,7 @@ export function tcpAcceptor(events: AcceptorEvents): Acceptor {
     else events.ready(socket.data);
     events.accepted();
   };
+
   return {
     acceptedMax: 256,
     acceptFrom(fd) {

@@ -45,6 +45,7 @@ export class TlsAcceptor implements Acceptor {
   ) {
     const { requestsCertificates, connectionsMax } = rules;
     this.shares = new ConnectionShares(Math.min(Math.ceil(connectionsMax / 4) + this.acceptedMax, HANDSHAKES_MAX));
+
     this.server = createServer({
       ...this.optionsOf(this.certificates.main),
       ALPNProtocols: ["http/1.1"],
@@ -53,6 +54,7 @@ export class TlsAcceptor implements Acceptor {
       ...(requestsCertificates ? { requestCert: true, rejectUnauthorized: false } : {}),
       SNICallback: (name, found) => found(null, this.contextOf(certificates.pairFor(name))),
     });
+
     this.server.on("secureConnection", (stream) => this.secured(stream));
     this.server.on("tlsClientError", (_, stream) => stream.destroy()); // a failed handshake concerns the client only
   }
@@ -94,6 +96,7 @@ export class TlsAcceptor implements Acceptor {
       stream.destroy(); // the client has already disconnected
       return;
     }
+
     const ends = endsOf(stream);
     const close = (): void => {
       if (this.handshakes.get(ends) === handshake) this.forget(ends);
@@ -101,17 +104,21 @@ export class TlsAcceptor implements Acceptor {
     };
     const handshake = { network: networkOf(stream.remoteAddress), isBusy: false, close, wire: stream };
     stream.on("error", close).on("close", close);
+
     this.forget(ends);
     this.handshakes.set(ends, handshake);
     this.shares.add(handshake);
     if (stream.destroyed) return;
+
     const timer = setTimeout(close, HANDSHAKE_MS).unref();
     stream.on("close", () => clearTimeout(timer));
+
     stream.once("data", (first: Buffer) => {
       if (isPlainHttp(first)) {
         refusePlainHttp(stream);
         return;
       }
+
       clearTimeout(timer);
       stream.pause().unshift(first);
       if (first[0] === this.rules.plainFirstByte) this.passOnPlain(stream, ends);
@@ -132,18 +139,22 @@ export class TlsAcceptor implements Acceptor {
       stream.destroy(); // the client has already disconnected
       return;
     }
+
     this.forget(ends);
     const { wire, network } = handshake;
     const socket = new StreamSocket(stream);
-    let chargedBytes = 0;
+
     this.limiter.add(socket, network);
     stream.on("close", () => this.limiter.remove(socket, network));
+
+    let chargedBytes = 0;
     stream.on("data", () => {
       const overheadBytes = wire.bytesRead - stream.bytesRead - chargedBytes;
       if (overheadBytes <= 0) return;
       chargedBytes += overheadBytes;
       this.limiter.charge(network, overheadBytes);
     });
+
     this.events.ready(socket);
   }
 

@@ -54,6 +54,7 @@ export class TlsLimiter {
   private readonly turnOver = (): void => {
     this.isArmed = false;
     this.overheadBytes = 0;
+
     for (const [socket, network] of this.stopped.entries().take(RELEASED_MAX)) {
       this.stopped.delete(socket);
       this.add(socket, network);

@@ -49,6 +49,11 @@ const KEY_FILE = "private.key";
 const OTHER_KEY = /^(?!client).*(?:\.key|key\.pem|\.pfx|\.p12)$/i;
 
 export class CertificateFolder {
+  /**
+   * The CA certificates in `CAs` as PEM, for verifying clients. Null if there are none, in which case the public CAs
+   * apply.
+   */
+  authorities: readonly string[] | null = null;
   private readonly known = new Map<string, Known>();
   private authoritiesError = "";
   private refreshing: Promise<CertificateUpdate> | null = null;
@@ -57,12 +62,6 @@ export class CertificateFolder {
     private readonly directory: string,
     private readonly password: string | null,
   ) {}
-
-  /**
-   * The CA certificates in `CAs` as PEM, for verifying clients. Null if there are none, in which case the public CAs
-   * apply.
-   */
-  authorities: readonly string[] | null = null;
 
   /**
    * Reads the directory. `password` decrypts the private keys. Returns null if there is nothing that looks like a
@@ -76,6 +75,7 @@ export class CertificateFolder {
     const { refused } = await folder.scanPairs();
     folder.authorities = await authoritiesOf(join(directory, "CAs"));
     if (folder.known.get(directory)?.pair instanceof Object) return { folder, refused };
+
     const why = refused[0] ?? (await whyIncomplete(directory, folder.known.size > 0));
     if (why === null) return null;
     throw new CertificateError(
@@ -109,37 +109,53 @@ export class CertificateFolder {
 
   private async rescan(): Promise<CertificateUpdate> {
     const { renewed, refused } = await this.scanPairs();
+
     const before = this.authorities;
-    const found = await authoritiesOf(join(this.directory, "CAs")).catch(messageOf);
-    // Keep the old CAs if none is left. Otherwise, removing the last one would admit any client with a certificate from
-    // a public CA.
-    const emptied = before === null ? "" : `${this.directory}/CAs is empty`;
-    const problem = typeof found === "string" ? found : found === null ? emptied : "";
+    const problem = await this.scanAuthorities();
     if (problem !== "" && problem !== this.authoritiesError) refused.push(problem);
     this.authoritiesError = problem;
-    if (typeof found !== "string" && found !== null) this.authorities = found;
+
     return { renewed, refused, hasNewAuthorities: this.authorities?.join() !== before?.join() };
+  }
+
+  /** Reads the CAs again. Returns why the old ones stay in use, or "". */
+  private async scanAuthorities(): Promise<string> {
+    try {
+      const found = await authoritiesOf(join(this.directory, "CAs"));
+      // Keep the old CAs if none is left. Otherwise, removing the last one would admit any client with a certificate
+      // from a public CA.
+      if (found === null) return this.authorities === null ? "" : `${this.directory}/CAs is empty`;
+
+      this.authorities = found;
+      return "";
+    } catch (error) {
+      return messageOf(error);
+    }
   }
 
   private async scanPairs(): Promise<{ readonly renewed: CertificatePair[]; readonly refused: string[] }> {
     const renewed: CertificatePair[] = [];
     const refused: string[] = [];
     const folders = await this.folders();
+
     for (const folder of folders) {
       const before = this.known.get(folder);
       const stamp = await stampOf(folder);
       if (stamp === before?.stamp || (stamp === null && before === undefined)) continue;
+
       if (stamp === null) {
         // The files are being replaced, or were removed by mistake. The old pair stays in use.
         this.known.set(folder, { stamp: "", pair: before?.pair ?? null });
         if (before?.stamp !== "") refused.push(`${folder}: ${CERT_FILE} or ${KEY_FILE} was removed`);
         continue;
       }
+
       const read = await readPair(folder, this.password);
       if (typeof read === "string") refused.push(read);
       else renewed.push(read);
       this.known.set(folder, { stamp, pair: typeof read === "string" ? (before?.pair ?? null) : read });
     }
+
     for (const folder of [...this.known.keys()]) if (!folders.includes(folder)) this.known.delete(folder);
     return { renewed, refused };
   }
@@ -149,8 +165,10 @@ export class CertificateFolder {
     for (const name of (await readdir(this.directory).catch(() => [])).sort()) {
       // Kubernetes keeps the files of a mounted secret in directories whose names begin with "..".
       if (name === "CAs" || name.startsWith("..")) continue;
+
       const path = join(this.directory, name);
-      if (this.known.has(path) ? await isFolder(path) : (await stampOf(path)) !== null) found.push(path);
+      const isWanted = this.known.has(path) ? await isFolder(path) : (await stampOf(path)) !== null;
+      if (isWanted) found.push(path);
     }
     return found;
   }
@@ -173,16 +191,19 @@ async function whyIncomplete(directory: string, hasOthers: boolean): Promise<str
       `--certs-dir ${directory} cannot be read (${code}); ${describeOwnerOf(directory)}`,
     );
   }
+
   const one = [CERT_FILE, KEY_FILE].filter((name) => names.includes(name));
   if (one.length === 2) return `${CERT_FILE} and ${KEY_FILE} cannot both be read as files`;
   if (one.length === 1) return `there is ${one[0]}, and no ${one[0] === KEY_FILE ? CERT_FILE : KEY_FILE}`;
-  if (names.includes("tls.crt") && names.includes("tls.key"))
+  if (names.includes("tls.crt") && names.includes("tls.key")) {
     return `tls.crt and tls.key must be named ${CERT_FILE} and ${KEY_FILE}`;
+  }
+
   const key = names.find((name) => OTHER_KEY.test(name));
   if (key !== undefined) return `${key} and its certificate must be named ${KEY_FILE} and ${CERT_FILE}`;
-  return hasOthers
-    ? `its subdirectories have certificates; ${CERT_FILE} and ${KEY_FILE} are also needed in the directory itself`
-    : null;
+
+  if (!hasOthers) return null;
+  return `its subdirectories have certificates; ${CERT_FILE} and ${KEY_FILE} are also needed in the directory itself`;
 }
 
 /**
@@ -196,11 +217,16 @@ async function authoritiesOf(folder: string): Promise<readonly string[] | null> 
     const text = await textOf(join(folder, name));
     if (typeof text !== "string") {
       if (text.isFile) throw new CertificateError("NotReadable", text.why);
-    } else if (text.includes("-----BEGIN CERTIFICATE-----")) found.push(text);
+      continue;
+    }
+
+    if (text.includes("-----BEGIN CERTIFICATE-----")) found.push(text);
     else empty.push(name);
   }
-  if (found.length === 0 && empty.length > 0)
+
+  if (found.length === 0 && empty.length > 0) {
     throw new CertificateError("BadCertificate", `${folder}: ${empty.join(", ")}: no certificate in PEM form`);
+  }
   return found.length === 0 ? null : found;
 }
 
@@ -225,7 +251,9 @@ async function stampOf(folder: string): Promise<string | null> {
       (facts) => (facts.isFile() ? `${facts.dev}:${facts.ino}:${facts.size}:${facts.mtimeNs}:${facts.ctimeNs}` : null),
       () => null,
     );
-  const [cert, key] = [await one(CERT_FILE), await one(KEY_FILE)];
+
+  const cert = await one(CERT_FILE);
+  const key = await one(KEY_FILE);
   return cert === null || key === null ? null : `${cert} ${key}`;
 }
 
@@ -238,9 +266,11 @@ async function readPair(folder: string, password: string | null): Promise<Certif
     if (typeof text !== "string") return no(text.why);
     files.push(text);
   }
+
   const [cert = "", sealed = ""] = files;
   const leaf = orNull(() => new X509Certificate(cert));
   if (leaf === null) return no(`${CERT_FILE} does not contain a complete certificate in PEM form`);
+
   try {
     const key = openedPrivateKey(sealed, password, "MINIO_CERT_PASSWD");
     // createSecureContext accepts an empty key, but then every handshake fails.

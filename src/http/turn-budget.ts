@@ -56,6 +56,7 @@ export class TurnBudget {
       this.spent += bytes;
       return null;
     }
+
     const { promise, resolve } = Promise.withResolvers<void>();
     this.waiting.add({ bytes, by, go: resolve }, by.client);
     return promise;
@@ -64,6 +65,7 @@ export class TurnBudget {
   private arm(): void {
     this.isArmed = true;
     setImmediate(this.turnOver);
+
     const { adaptation } = this;
     if (adaptation === null) return;
     this.beganCpuMs = adaptation.cpuMs();
@@ -79,9 +81,11 @@ export class TurnBudget {
 
   private readonly turnOver = (): void => {
     if (this.adaptation !== null && this.spent >= this.allowed) this.adapt(this.adaptation);
+
     this.spent = 0;
     this.isArmed = false;
     if (this.waiting.length > 0) this.arm();
+
     while (this.spent < this.allowed) {
       const next = this.waiting.take(inTurn);
       if (next === undefined) break;

@@ -50,9 +50,11 @@ export class TurnQueue {
       setImmediate(this.turnOver);
       return;
     }
+
     this.turnsLeft = 0;
     if (this.count > 0) this.lastCount = this.count;
     this.count = 0;
+
     const now = this.waiting;
     this.waiting = now.splice(atOnceMax);
     if (this.waiting.length > 0) this.wait(1);

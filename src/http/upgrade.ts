@@ -35,15 +35,18 @@ export function dialUpgrade(
   const { host, port, trust } = target;
   const { promise, resolve } = Promise.withResolvers<Outcome<SocketConnection, HttpError>>();
   const ending = new AbortController();
+
   const fail = (why: string, code: HttpError["code"] = "Unreachable"): void => {
     resolve(bad(new HttpError(code, why, { host, port })));
     ending.abort();
   };
   const stop = after(() => fail("it is not responding"));
+
   const connected = (socket: Socket): void => {
     if (ending.signal.aborted) socket.close();
     else resolve(good(new SocketConnection(socket, [])));
   };
+
   const dialled = trust === null ? dialTcp(host, port) : dialTls(target, trust, ending.signal);
   dialled.then(connected, (error: unknown) => {
     const { kind, text } = connectionFailureOf(error);
@@ -56,9 +59,11 @@ export function dialUpgrade(
 async function dialTls({ host, port }: UpgradeTarget, trust: TrustStore, ending: AbortSignal): Promise<Socket> {
   const { context: secureContext } = await trust.current();
   ending.throwIfAborted();
+
   const name = isIP(host) === 0 ? { servername: host } : {};
   const stream = connectTls({ host, port, secureContext, ...name });
   ending.addEventListener("abort", () => stream.destroy());
+
   return await new Promise((resolve, reject) => {
     stream.on("error", reject);
     stream.on("close", () => reject(new Error("it closed the connection")));

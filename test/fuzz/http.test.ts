@@ -10,7 +10,8 @@ function headOf(input: Uint8Array, pieceBytes: number): unknown {
   try {
     for (let at = 0; at < input.length; at += parser.usedBytes) {
       const head = parser.push(input.subarray(at, at + pieceBytes));
-      if (head !== null) return typeof head === "number" ? "refused" : [head, at + parser.usedBytes];
+      if (head.kind === "refusal") return "refused";
+      if (head.kind === "head") return [head, at + parser.usedBytes];
     }
     return null;
   } finally {
