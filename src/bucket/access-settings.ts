@@ -6,6 +6,8 @@
 import { type Acl, decodeAcl } from "./acl.ts";
 import type { BucketMetadataFile } from "./metadata-format.ts";
 
+const EMPTY = new Uint8Array(0);
+
 export const OWNERSHIPS = ["BucketOwnerEnforced", "BucketOwnerPreferred", "ObjectWriter"] as const;
 /**
  * With BucketOwnerEnforced, ACLs are off and the bucket's owner owns all objects. With the others, the writer of an
@@ -43,6 +45,7 @@ export function accessSettings({ own }: BucketMetadataFile, defaultOwner: string
   const owner = text("owner") === "" ? defaultOwner : text("owner");
   const ownership = OWNERSHIPS.find((o) => o === text("ownershipControls")) ?? null;
   const blocked = text("publicAccessBlock");
+
   return {
     owner,
     ownership,
@@ -51,7 +54,6 @@ export function accessSettings({ own }: BucketMetadataFile, defaultOwner: string
     acl: decodeAcl(own.get("acl"), owner),
   };
 }
-const EMPTY = new Uint8Array(0);
 
 /** Parses the stored text: the names of the active settings, separated by commas, or "-" if none is active. */
 function storedBlock(text: string): PublicAccessBlock {

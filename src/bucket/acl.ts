@@ -21,6 +21,7 @@ export interface Grant {
   readonly grantee: string;
   readonly permission: Permission;
 }
+
 export interface Acl {
   /** Canonical id of the owner. */
   readonly owner: string;
@@ -82,6 +83,7 @@ export function cannedAcl(name: CannedAcl, owner: string, bucketOwner: string): 
         return [];
     }
   };
+
   return { owner, grants: [...privateAcl(owner).grants, ...more()] };
 }
 
@@ -101,6 +103,7 @@ export function byAccount({ owner, grants }: Acl, accountOf: (id: string) => str
  */
 export function allows(acl: Acl, permission: Permission, account: string, ignorePublic: boolean): boolean {
   if (account === acl.owner && (permission === "READ_ACP" || permission === "WRITE_ACP")) return true;
+
   return acl.grants.some(({ grantee, permission: granted }) => {
     if (granted !== permission && granted !== "FULL_CONTROL") return false;
     if (grantee === ALL_USERS) return !ignorePublic;
@@ -118,9 +121,11 @@ export function encodeAcl({ owner, grants }: Acl): Uint8Array {
 /** Reads a stored list. If it is missing or damaged, only the owner has access. */
 export function decodeAcl(bytes: Uint8Array | undefined, owner: string): Acl {
   if (bytes === undefined || bytes.length === 0) return privateAcl(owner);
+
   try {
     const found = JSON.parse(new TextDecoder().decode(bytes)) as { owner?: unknown; grants?: unknown } | null;
     if (typeof found?.owner !== "string" || !Array.isArray(found.grants)) return privateAcl(owner);
+
     const grants = found.grants.flatMap((item: unknown): Grant[] => {
       const [grantee, permission] = Array.isArray(item) ? (item as unknown[]) : [];
       const known = PERMISSIONS.find((p) => p === permission);

@@ -46,10 +46,12 @@ export class BucketCache<B> {
   filled(name: string, entry: CacheEntry<B>, documentBytes: number): void {
     this.delete(name);
     entry.weightBytes = OVERHEAD_BYTES + PARSED_FACTOR * documentBytes;
+
     for (const oldest of this.entries.keys()) {
       if (this.usedBytes + entry.weightBytes <= this.bytesMax) break;
       this.delete(oldest);
     }
+
     this.entries.set(name, entry);
     this.usedBytes += entry.weightBytes;
   }

@@ -167,8 +167,10 @@ export class BucketCatalog {
       this.cache.clear();
       this.changes.emit(null);
       this.readAhead(null);
+      return;
     }
-    for (const path of paths ?? []) {
+
+    for (const path of paths) {
       const [folder, name = ""] = path.split("/");
       if (folder !== "buckets") continue;
       this.cache.delete(name);
@@ -186,6 +188,7 @@ export class BucketCatalog {
 
   private readAhead(name: string | null): void {
     if (this.options.readsAhead !== true) return;
+
     this.unread.add(name);
     this.readingAhead ??= this.readUnread();
   }
@@ -194,8 +197,11 @@ export class BucketCatalog {
     for (const name of this.unread) {
       this.unread.delete(name);
       try {
-        if (name !== null) await this.get(name);
-        else for await (const _ of this.list()) if (this.isStopped) break;
+        if (name !== null) {
+          await this.get(name);
+        } else {
+          for await (const _ of this.list()) if (this.isStopped) break;
+        }
       } catch (error) {
         this.warn(name ?? "", error);
       }
@@ -215,6 +221,7 @@ export class BucketCatalog {
   async get(name: string): Promise<Bucket | null> {
     const known = this.known(name);
     if (known !== null) return known;
+
     const entry = this.cache.entryOf(name);
     entry.loading ??= this.refresh(name, entry);
     return await entry.loading;
@@ -229,14 +236,18 @@ export class BucketCatalog {
     const beganMs = this.clock.elapsedMs();
     // A change announced during the read removes the entry. The result of the read must then not be cached.
     const isCurrent = (): boolean => this.cache.get(name) === entry;
+
     try {
       const bucket = await this.load(name, entry.bucket);
-      Object.assign(entry, { bucket, readMs: beganMs, triedMs: beganMs });
+      entry.bucket = bucket;
+      entry.readMs = beganMs;
+      entry.triedMs = beganMs;
       if (bucket !== null && isCurrent()) this.cache.filled(name, entry, documentBytes(bucket));
       return bucket;
     } catch (error) {
       if (!(error instanceof UnreadableBucket)) throw error;
       this.warn(name, error);
+
       if (entry.bucket === null || !isCurrent() || !this.register.isGood) throw error;
       entry.triedMs = this.clock.elapsedMs();
       return entry.bucket;
@@ -248,6 +259,7 @@ export class BucketCatalog {
 
   private warn(bucket: string, error: unknown): void {
     if (this.clock.elapsedMs() < this.nextWarningMs) return;
+
     this.nextWarningMs = this.clock.elapsedMs() + WARN_EVERY_MS;
     this.options.log?.warn("bucket settings cannot be read", { bucket, message: messageOf(error) });
   }
@@ -257,7 +269,9 @@ export class BucketCatalog {
    * continues, and only those that are not cached. Throws QuorumError if no set can list the buckets.
    */
   async *list(isWanted: (name: string) => boolean = () => true): AsyncGenerator<ListedBucket> {
-    const names = (await this.store.listBuckets()).map(({ name }) => name).filter(isWanted);
+    const buckets = await this.store.listBuckets();
+    const names = buckets.map(({ name }) => name).filter(isWanted);
+
     const pace = new Pace(this.clock);
     for (let at = 0; at < names.length; at += READS_AT_ONCE) {
       await pace.pause();
@@ -269,6 +283,7 @@ export class BucketCatalog {
   private async listed(name: string): Promise<ListedBucket | null> {
     const entry = this.cache.get(name);
     const isRecent = entry !== undefined && this.register.isGood && this.clock.elapsedMs() - entry.readMs < LISTED_MS;
+
     try {
       const settings = (isRecent ? entry.bucket : null) ?? (await this.get(name));
       return settings === null ? null : { name, createdNs: settings.createdNs, settings };
@@ -290,6 +305,7 @@ export class BucketCatalog {
   ): Promise<boolean> {
     const now = this.clock.nowNs();
     const bytes = encodeBucketMetadata(firstMetadata(name, now, { ...inGroup, documents, own }));
+
     const made = await this.store.changeDocument(documentPath(name), async (current) =>
       current === null && (await this.store.statBucket(name)) === null ? bytes : current,
     );
@@ -297,6 +313,7 @@ export class BucketCatalog {
       if ((await this.store.statBucket(name)) === null) await this.keep(name); // its creation was interrupted
       return false;
     }
+
     if (own.size > 0) await this.store.writeDocument(ownDocumentsPath(name), encodeOwnDocuments(own, now));
     await this.store.makeBucket(name, made.modTimeNs);
     await this.announce(name);
@@ -320,18 +337,22 @@ export class BucketCatalog {
   async remove(name: string): Promise<"gone" | "missing" | "not-empty"> {
     using _ = await this.removing.acquire(name);
     if (await this.isDamaged(name)) return await this.removeDamaged(name);
+
     for (let attempt = 1; attempt <= REMOVE_ATTEMPTS; attempt++) {
       if (attempt > 1) await this.clock.sleep(REMOVE_PAUSE_MS * 2 ** (attempt - 2));
       const renewed = await this.renew(name);
       if (renewed === null) return "missing";
+
       const emptied = await this.store.removeBucket(name, renewed.modTimeNs);
       if (emptied === "not-empty") return emptied;
       if (emptied === "in-use") continue;
+
       // A concurrent write to the bucket, or a concurrent delete, has rewritten the file, and must win.
       const removed = await this.store.changeDocument(documentPath(name), (current, modTimeNs) =>
         modTimeNs === renewed.modTimeNs ? null : current,
       );
       if (removed === null) continue;
+
       await this.store.changeDocument(ownDocumentsPath(name), (current) =>
         current === null || decodeOwnDocuments(current, renewed.created).size === 0 ? current : null,
       );
@@ -348,9 +369,11 @@ export class BucketCatalog {
   private async removeDamaged(name: string): Promise<"gone" | "not-empty"> {
     const discardOwn = await this.store.prepareDiscard(ownDocumentsPath(name));
     const discardMetadata = await this.store.prepareDiscard(documentPath(name));
+
     // Another node may have removed the bucket and made it again, whose files must stay.
     if (!(await this.isDamaged(name))) return "not-empty";
     if ((await this.store.removeBucket(name, this.clock.nowNs())) !== "gone") return "not-empty";
+
     await discardOwn();
     await discardMetadata();
     await this.announce(name);
@@ -374,6 +397,7 @@ export class BucketCatalog {
   async keep(name: string): Promise<boolean> {
     const renewed = await this.renew(name);
     if (renewed === null) return false;
+
     await this.store.makeBucket(name, renewed.modTimeNs);
     return true;
   }
@@ -387,6 +411,7 @@ export class BucketCatalog {
     const renewed = await this.store.changeDocument(documentPath(name), async (current) => {
       const bucket = await this.bucketIn(name, current);
       if (bucket === null) return null;
+
       created = bucket.metadata.created;
       return encodeBucketMetadata(bucket.metadata);
     });
@@ -405,14 +430,16 @@ export class BucketCatalog {
     document: Uint8Array,
     own: OwnDocuments = new Map(),
   ): Promise<void> {
-    const comes = [...own.values()].some((ownDocument) => ownDocument.length > 0);
-    // Only the first write is authorized again, because it may revoke the very permission that the second would need.
     const { name, revocationId = "" } = target;
-    if (comes) await this.changeOwn(target, own);
-    await this.changeMetadata(comes ? { name } : target, ({ metadata }) =>
+    const setsOwn = setsAny(own);
+
+    // Only the first write is authorized again, because it may revoke the very permission that the second would need.
+    if (setsOwn) await this.changeOwn(target, own);
+    await this.changeMetadata(setsOwn ? { name } : target, ({ metadata }) =>
       withDocument(withPolicyRevocation(metadata, revocationId), which, document, this.clock.nowNs()),
     );
-    if (!comes) await this.changeOwn({ name }, own);
+    if (!setsOwn) await this.changeOwn({ name }, own);
+
     await this.announce(name, which === "policy");
   }
 
@@ -426,8 +453,9 @@ export class BucketCatalog {
   ): Promise<void> {
     await this.changeMetadata(target, async (current) => {
       let { metadata } = current;
-      for (const [which, document] of Object.entries(await change(current)))
+      for (const [which, document] of Object.entries(await change(current))) {
         metadata = withDocument(metadata, which as BucketDocument, document, this.clock.nowNs());
+      }
       return metadata;
     });
     await this.announce(target.name);
@@ -436,28 +464,31 @@ export class BucketCatalog {
   /** Sets own documents. Empty ones are removed. */
   async setOwnDocuments(target: SettingsTarget, documents: OwnDocuments): Promise<void> {
     await this.changeOwn(target, documents);
-    await this.announce(
-      target.name,
-      ACCESS_DOCUMENTS.some((which) => documents.has(which)),
-    );
+    const revokes = ACCESS_DOCUMENTS.some((which) => documents.has(which));
+    await this.announce(target.name, revokes);
   }
 
   private async changeOwn(target: SettingsTarget, documents: OwnDocuments): Promise<void> {
     const { name, confirm } = target;
     if (documents.size === 0) return;
-    const comes = [...documents.values()].some((document) => document.length > 0);
+
+    const setsOwn = setsAny(documents);
     let created = GO_ZERO_TIME;
     const noteCreated = ({ metadata, storedCreated }: Bucket): BucketMetadataFile => {
       created = storedCreated;
-      return comes && !namesOwnDocuments(metadata) ? namingOwnDocuments(metadata) : metadata;
+      return setsOwn && !namesOwnDocuments(metadata) ? namingOwnDocuments(metadata) : metadata;
     };
     await this.changeMetadata(target, noteCreated);
+
     await this.store.changeDocument(ownDocumentsPath(name), async (current) => {
       const bucket = confirm === undefined ? null : await this.load(name);
       if (bucket !== null) await confirm?.(bucket);
+
       const known: OwnDocuments = current === null ? new Map() : decodeOwnDocuments(current, created);
-      if (!comes && ![...documents.keys()].some((which) => known.has(which))) return current;
-      const changed = new Map([...new Map([...known, ...documents])].filter(([, document]) => document.length > 0));
+      if (!setsOwn && ![...documents.keys()].some((which) => known.has(which))) return current;
+
+      const merged = new Map([...known, ...documents]);
+      const changed = new Map([...merged].filter(([, document]) => document.length > 0));
       return changed.size === 0 ? null : encodeOwnDocuments(changed, created);
     });
   }
@@ -470,6 +501,7 @@ export class BucketCatalog {
     await this.store.changeDocument(documentPath(name), async (bytes) => {
       const current = await this.bucketIn(name, bytes);
       if (current === null) throw new DocumentError("NoSuchBucket", "The specified bucket does not exist");
+
       await confirm?.(current);
       const changed = await change(current);
       return changed === current.metadata ? bytes : encodeBucketMetadata(changed);
@@ -499,16 +531,21 @@ export class BucketCatalog {
     const hasTime = stored !== null && stored.created !== GO_ZERO_TIME;
     const directoryNs = hasTime ? null : await this.store.statBucket(name);
     if (stored === null && directoryNs === null) return null;
+
     // A deletion removes the directories before the file, and a creation writes the file first. So if the directories
     // exist, a stray copy of the file is not left over from a deletion, and using the defaults would drop the bucket's
     // policy and object lock.
-    if (stored === null && (await this.store.hasStrayCopy(documentPath(name))))
+    if (stored === null && (await this.store.hasStrayCopy(documentPath(name)))) {
       throw new QuorumError("ReadQuorum", `${documentPath(name)} is missing on most drives`, { isDamaged: true });
+    }
+
     const createdNs = hasTime ? stored.created : (directoryNs ?? 0n);
     const metadata = stored === null ? newBucketMetadata(name, createdNs) : withLegacyLock(stored);
     const storedCreated = stored?.created ?? GO_ZERO_TIME;
+
     const ownBytes = await this.readOwnDocuments(name, metadata);
     const own: OwnDocuments = ownBytes === null ? new Map() : decodeOwnDocuments(ownBytes, storedCreated);
+
     const versioning = parseStoredVersioning(metadata.documents.versioning);
     const { documents } = metadata;
     const unchanged = (which: BucketDocument): Bucket | null =>
@@ -519,8 +556,18 @@ export class BucketCatalog {
       unchanged("replication")?.replication ?? (await readStoredReplication(documents.replication, pause));
     const notification =
       unchanged("notification")?.notification ?? (await readStoredNotification(documents.notification, pause));
-    const rules = { cors: parseStoredCors(own.get("cors")), lifecycle, notification, replication, versioning };
-    return { name, createdNs, metadata: { ...metadata, own }, storedCreated, ...rules };
+
+    return {
+      name,
+      createdNs,
+      metadata: { ...metadata, own },
+      storedCreated,
+      cors: parseStoredCors(own.get("cors")),
+      lifecycle,
+      notification,
+      replication,
+      versioning,
+    };
   }
 
   /**
@@ -541,8 +588,9 @@ function firstMetadata(name: string, nowNs: bigint, bucket: NewBucket): BucketMe
   const { documents, own, generation, revocationId = "" } = bucket;
 
   let metadata = withPolicyRevocation(withGeneration(newBucketMetadata(name, nowNs), generation), revocationId);
-  for (const [which, document] of Object.entries(documents))
+  for (const [which, document] of Object.entries(documents)) {
     metadata = withDocument(metadata, which as BucketDocument, document, nowNs);
+  }
   return own.size > 0 ? namingOwnDocuments(metadata) : metadata;
 }
 
@@ -551,6 +599,11 @@ function firstMetadata(name: string, nowNs: bigint, bucket: NewBucket): BucketMe
  */
 export function isReplaced(earlier: Bucket, later: Bucket): boolean {
   return earlier.storedCreated !== later.storedCreated && earlier.storedCreated !== GO_ZERO_TIME;
+}
+
+/** Whether any document is set. Empty ones are removed. */
+function setsAny(documents: OwnDocuments): boolean {
+  return [...documents.values()].some((document) => document.length > 0);
 }
 
 function documentBytes({ metadata }: Bucket): number {

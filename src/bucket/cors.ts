@@ -35,27 +35,36 @@ export function parseStoredCors(document: Uint8Array | undefined): readonly Cors
 
 function ruleOf(element: XmlElement): CorsRule {
   const texts = (name: string): string[] => allChildren(element, name).map((e) => e.text.trim());
-  const [origins, methods] = [texts("AllowedOrigin"), texts("AllowedMethod")];
-  const [headers, exposed] = [texts("AllowedHeader"), texts("ExposeHeader")];
+  const origins = texts("AllowedOrigin");
+  const methods = texts("AllowedMethod");
+  const headers = texts("AllowedHeader");
+  const exposed = texts("ExposeHeader");
   if (origins.length === 0 || methods.length === 0) throw malformed("A rule needs an origin and a method.");
+
   const id = textOf(element, "ID") ?? "";
   if (id.length > ID_MAX) throw malformed(`An ID has at most ${ID_MAX} characters.`);
-  for (const method of methods)
-    if (!(CORS_METHODS as readonly string[]).includes(method))
+
+  for (const method of methods) {
+    if (!(CORS_METHODS as readonly string[]).includes(method)) {
       throw invalid(`Found unsupported HTTP method in CORS config. Unsupported method is ${method}`);
-  for (const header of headers)
-    if (!/^[A-Za-z0-9!#$%&'*+\-.^_`|~]+$/.test(header))
+    }
+  }
+  for (const header of headers) {
+    if (!/^[A-Za-z0-9!#$%&'*+\-.^_`|~]+$/.test(header)) {
       throw invalid(`AllowedHeader "${header}" contains invalid character.`);
+    }
+  }
   for (const pattern of [...origins, ...headers]) {
     if (pattern !== "" && !isHeaderText(pattern)) throw invalid("An origin or header is invalid.");
     if (pattern.split("*").length > 2) throw invalid(`"${pattern}" can not have more than one wildcard.`);
   }
-  for (const header of exposed)
+  for (const header of exposed) {
     if (!/^[A-Za-z0-9\-_.]+$/.test(header)) throw invalid(`ExposeHeader "${header}" contains invalid character.`);
+  }
+
   const age = textOf(element, "MaxAgeSeconds");
-  if (age !== undefined && !/^-?\d{1,9}$/.test(age))
-    // AWS accepts negative numbers, too; browsers take them for 0
-    throw malformed("MaxAgeSeconds is not a number.");
+  // AWS accepts negative numbers, too; browsers take them for 0.
+  if (age !== undefined && !/^-?\d{1,9}$/.test(age)) throw malformed("MaxAgeSeconds is not a number.");
   return { id, origins, methods, headers, exposed, maxAge: age === undefined ? null : Number(age) };
 }
 
@@ -102,8 +111,9 @@ export function matchCors(
   for (const rule of rules) {
     const pattern = rule.origins.find((p) => matches(p, origin));
     if (pattern === undefined || !rule.methods.includes(method)) continue;
-    if (headers.every((h) => rule.headers.some((p) => matches(p.toLowerCase(), h))))
-      return { rule, allowOrigin: pattern === "*" ? "*" : origin };
+
+    const allowsHeaders = headers.every((header) => rule.headers.some((one) => matches(one.toLowerCase(), header)));
+    if (allowsHeaders) return { rule, allowOrigin: pattern === "*" ? "*" : origin };
   }
   return null;
 }
@@ -111,6 +121,8 @@ export function matchCors(
 function matches(pattern: string, text: string): boolean {
   const star = pattern.indexOf("*");
   if (star < 0) return pattern === text;
-  const [before, after] = [pattern.slice(0, star), pattern.slice(star + 1)];
+
+  const before = pattern.slice(0, star);
+  const after = pattern.slice(star + 1);
   return text.length >= before.length + after.length && text.startsWith(before) && text.endsWith(after);
 }

@@ -11,17 +11,22 @@ export function storedEncryption(root: XmlElement): { readonly document: Uint8Ar
   const rules = allChildren(root, "Rule");
   const [rule] = rules;
   const byDefault = rule === undefined ? undefined : firstChild(rule, "ApplyServerSideEncryptionByDefault");
-  if (rules.length !== 1 || byDefault === undefined)
+  if (rules.length !== 1 || byDefault === undefined) {
     throw malformed("An encryption configuration has one rule with a default.");
+  }
+
   const algorithm = textOf(byDefault, "SSEAlgorithm");
   const keyId = textOf(byDefault, "KMSMasterKeyID");
-  if (algorithm !== "AES256" && algorithm !== "aws:kms")
+  if (algorithm !== "AES256" && algorithm !== "aws:kms") {
     throw malformed("The encryption algorithm must be AES256 or aws:kms.");
-  if (algorithm === "AES256" && keyId !== undefined)
+  }
+  if (algorithm === "AES256" && keyId !== undefined) {
     throw invalidElement(
       "a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms or aws:kms:dsse",
       "ApplyServerSideEncryptionByDefault",
     );
+  }
+
   const nodes = [
     ["SSEAlgorithm", algorithm] as const,
     keyId === undefined ? null : (["KMSMasterKeyID", keyId] as const),
@@ -45,12 +50,14 @@ export function defaultEncryption(document: Uint8Array): BucketEncryption {
   const text = new TextDecoder().decode(document);
   const algorithm = /<SSEAlgorithm>([^<]*)<\/SSEAlgorithm>/.exec(text)?.[1]?.trim();
   const keyId = /<KMSMasterKeyID>([^<]*)<\/KMSMasterKeyID>/.exec(text)?.[1]?.trim() ?? "";
+
   if (algorithm === "AES256") return { algorithm };
   if (algorithm === "aws:kms") return { algorithm, keyId: keyId === "" ? null : withoutArn(keyId) };
   throw new Error("the bucket's stored default encryption names no known algorithm");
 }
 
 const ARN = "arn:aws:kms:";
+
 /** Removes the ARN prefix, with which clients may write a key id. */
 export function withoutArn(keyId: string): string {
   return keyId.startsWith(ARN) ? keyId.slice(ARN.length) : keyId;

@@ -25,6 +25,7 @@ const DAYS_MAX = 2_147_483_647;
 const NEWER_MAX = 100_000;
 const CONDITIONS = ["Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"];
 const DAY_MS = 86_400_000;
+const ISO_DATE = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}:\d{2}(\.\d{1,9})?(Z|[+-]\d{2}:\d{2}))?$/;
 
 /** Checks a client's document and returns it as it is stored. `newId` makes ids for rules without one. */
 export function storedLifecycle(
@@ -35,6 +36,7 @@ export function storedLifecycle(
 ): Uint8Array {
   const rules = allChildren(root, "Rule");
   if (rules.length === 0 || rules.length > RULES_MAX) throw malformed(`Between 1 and ${RULES_MAX} rules are needed.`);
+
   const ids = new Set<string>();
   let transitions = 0;
   const nodes = rules.map((element): XmlContent => {
@@ -42,11 +44,14 @@ export function storedLifecycle(
     if (id.length > ID_MAX) throw invalidElement(`ID length should not exceed allowed limit of ${ID_MAX}`, "ID", id);
     if (ids.has(id)) throw invalidElement("Rule ID must be unique. Found same ID for more than one rule", "ID", id);
     ids.add(id);
+
     const rule = checked(element, id, tiers);
     transitions += rule.transitions.length;
     if (transitions > TRANSITIONS_MAX) throw malformed(`There are more than ${TRANSITIONS_MAX} transitions.`);
-    if (hasObjectLock && (rule.expiration?.allVersions === true || rule.markerDays !== null))
+    if (hasObjectLock && (rule.expiration?.allVersions === true || rule.markerDays !== null)) {
       throw new DocumentError("LifecycleWithObjectLock", "Object lock forbids rules that remove all versions.");
+    }
+
     return ["Rule", [["ID", id], ...element.children.filter((c) => c.name !== "ID").map(contentOf)]];
   });
   return storedDocument("LifecycleConfiguration", nodes);
@@ -61,6 +66,7 @@ export async function readStoredLifecycle(
   pause: () => Promise<void>,
 ): Promise<readonly LifecycleRule[]> {
   if (document.length === 0) return [];
+
   try {
     return storedRules(await parseLongXmlDocument(document, "LifecycleConfiguration", pause));
   } catch (error) {
@@ -87,20 +93,30 @@ export function storedRules(root: XmlElement, onSkipped?: (id: string, why: stri
 function checked(element: XmlElement, id: string, tiers: ReadonlySet<string>): LifecycleRule {
   const status = textOf(element, "Status");
   if (status !== "Enabled" && status !== "Disabled") throw malformed("The status must be Enabled or Disabled.");
-  if (firstChild(element, "Prefix") !== undefined && (firstChild(element, "Filter")?.children.length ?? 0) > 0)
+  if (firstChild(element, "Prefix") !== undefined && (firstChild(element, "Filter")?.children.length ?? 0) > 0) {
     throw malformed("A rule has a Filter, or the Prefix of older clients, and not both.");
+  }
+
   const transitions = transitionsOf(element);
-  if (transitions.some(({ tier }) => !tiers.has(tier)))
+  if (transitions.some(({ tier }) => !tiers.has(tier))) {
     throw new DocumentError("InvalidStorageClass", "The storage class does not exist.");
+  }
+
   const rule = ruleOf(element, id);
   const { markerDays, noncurrent, abortDays, filter } = rule;
   const hasExpiration = firstChild(element, "Expiration") !== undefined;
-  if (!hasExpiration && markerDays === null && noncurrent === null && abortDays === null && transitions.length === 0)
-    throw new DocumentError("InvalidRequest", "At least one action needs to be specified in a rule.");
-  if (markerDays !== null && filter.tags.length > 0)
+  const hasAction =
+    hasExpiration || markerDays !== null || noncurrent !== null || abortDays !== null || transitions.length > 0;
+  if (!hasAction) throw new DocumentError("InvalidRequest", "At least one action needs to be specified in a rule.");
+
+  const hasTags = filter.tags.length > 0;
+  const hasSizes = filter.largerThan !== null || filter.smallerThan !== null;
+  if (markerDays !== null && hasTags) {
     throw new DocumentError("InvalidRequest", "Rules for delete markers cannot have tags.");
-  if (abortDays !== null && (filter.tags.length > 0 || filter.largerThan !== null || filter.smallerThan !== null))
+  }
+  if (abortDays !== null && (hasTags || hasSizes)) {
     throw new DocumentError("InvalidRequest", "AbortIncompleteMultipartUpload cannot be specified with tags or sizes.");
+  }
   return rule;
 }
 
@@ -124,6 +140,7 @@ function ruleOf(element: XmlElement, id: string): LifecycleRule {
   const noncurrent = firstChild(element, "NoncurrentVersionExpiration");
   const abortDays = abort === undefined ? null : numberIn(abort, "DaysAfterInitiation", 1, DAYS_MAX);
   if (abort !== undefined && abortDays === null) throw malformed("DaysAfterInitiation is missing.");
+
   const kept = noncurrent === undefined ? null : noncurrentOf(noncurrent);
   return {
     id,
@@ -143,6 +160,7 @@ function noncurrentOf(element: XmlElement): { days: number | null; newerKept: nu
     numberIn(element, "NewerNoncurrentVersions", 0, NEWER_MAX) ||
     numberIn(element, "MaxNoncurrentVersions", 0, NEWER_MAX) ||
     null;
+
   const days = numberIn(element, "NoncurrentDays", newerKept === null ? 1 : 0, DAYS_MAX) || null;
   if (days === null && newerKept === null) throw malformed("NoncurrentDays is missing.");
   return { days, newerKept };
@@ -150,11 +168,13 @@ function noncurrentOf(element: XmlElement): { days: number | null; newerKept: nu
 
 function expirationOf(element: XmlElement | undefined): Expiration | null {
   if (element === undefined) return null;
+
   const loneMarker = flag(element, "ExpiredObjectDeleteMarker");
   const allVersions = flag(element, "ExpiredObjectAllVersions");
   const { days, dateMs } = dateOrDays(element, "Expiration", 1);
-  if (loneMarker && (days !== null || dateMs !== null))
+  if (loneMarker && (days !== null || dateMs !== null)) {
     throw malformed("ExpiredObjectDeleteMarker cannot be specified with Days or Date.");
+  }
   if (!loneMarker && days === null && dateMs === null) {
     if (firstChild(element, "ExpiredObjectDeleteMarker") !== undefined) return null; // it is switched off
     throw malformed("An expiration needs Days, Date or more.");
@@ -177,9 +197,8 @@ function dateOrDays(
   const date = textOf(element, "Date");
   if (date === undefined) return { days, dateMs: null };
   if (days !== null) throw malformed(`${action} must have Days or Date, not both.`);
-  const dateMs = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}:\d{2}(\.\d{1,9})?(Z|[+-]\d{2}:\d{2}))?$/.test(date)
-    ? Date.parse(date)
-    : Number.NaN;
+
+  const dateMs = ISO_DATE.test(date) ? Date.parse(date) : Number.NaN;
   if (Number.isNaN(dateMs)) throw malformed(`The date of ${action} is not an ISO 8601 date.`);
   if (dateMs % DAY_MS !== 0) throw invalidElement("'Date' must be at midnight GMT", "Date", date);
   return { days: null, dateMs };
@@ -188,6 +207,7 @@ function dateOrDays(
 function numberIn(element: XmlElement, name: string, min: number, max: number): number | null {
   const text = textOf(element, name);
   if (text === undefined) return null;
+
   if (!/^[+-]?\d{1,15}$/.test(text)) throw malformed(`${name} is not a number.`);
   const number = Number(text);
   if (number < min || number > max) throw invalidElement(`'${name}' must be at least ${min}`, name, text);
@@ -201,25 +221,33 @@ function filterOf(rule: XmlElement): LifecycleFilter {
   );
   const children = given.length > 1 ? given.filter((c) => !c.name.startsWith("ObjectSize") || c.text !== "0") : given;
   const filter = { ...rule, children };
+
   const all = firstChild(filter, "And");
-  if (all === undefined && filter.children.length > 1)
+  if (all === undefined && filter.children.length > 1) {
     throw malformed("A filter with several conditions needs an And.");
+  }
   if (all !== undefined && filter.children.length > 1) throw malformed("Conditions must be inside of And.");
+
   const from = all ?? filter;
   // Ignoring a condition would make the rule expire more than its author meant.
   const unknown = from.children.find(({ name }) => !CONDITIONS.includes(name));
   if (unknown !== undefined) throw malformed(`A filter has no condition ${unknown.name.slice(0, 64)}.`);
+
   const tags = allChildren(from, "Tag").map((tag) => {
     const key = firstChild(tag, "Key")?.text ?? "";
     if (key === "" || key.length > 128) throw malformed("The key of a filter's tag is missing or too long.");
     return [key, firstChild(tag, "Value")?.text ?? ""] as const;
   });
-  if (new Set(tags.map(([key]) => key)).size < tags.length)
+  if (new Set(tags.map(([key]) => key)).size < tags.length) {
     throw new DocumentError("InvalidRequest", "Duplicate Tag Keys are not allowed.");
+  }
+
   const largerThan = numberIn(from, "ObjectSizeGreaterThan", 0, Number.MAX_SAFE_INTEGER);
   const smallerThan = numberIn(from, "ObjectSizeLessThan", 0, Number.MAX_SAFE_INTEGER) || null;
-  if (largerThan !== null && smallerThan !== null && largerThan >= smallerThan)
+  if (largerThan !== null && smallerThan !== null && largerThan >= smallerThan) {
     throw new DocumentError("InvalidRequest", "'ObjectSizeLessThan' has to be larger than 'ObjectSizeGreaterThan'.");
+  }
+
   // Until September 2024 MinIO stored the Prefix of older clients beside an empty Filter. That Prefix wins there.
   const prefix = firstChild(rule, "Prefix")?.text || (firstChild(from, "Prefix")?.text ?? "");
   return { prefix, tags, largerThan, smallerThan };

@@ -56,6 +56,7 @@ export function planKey(
   const [latest] = versions;
   const rules = allRules.filter(({ isEnabled, filter }) => isEnabled && key.startsWith(filter.prefix));
   if (latest === undefined || rules.length === 0) return NOTHING;
+
   const planner = new Planner(rules, TagIndex.of(allRules), nowMs);
   const wipe = planner.find(latest, (rule) => planner.endsKey(rule, latest));
   if (wipe !== undefined) {
@@ -63,17 +64,25 @@ export function planKey(
     if (!versions.some(({ isHeld }) => isHeld)) return { steps: all, held: [] };
     planner.held.push(...all.filter(({ version }) => version.isHeld));
   }
+
   for (let at = versions.length - 1; at > 0; at--) {
     const successorMs = (versions[at - 1] as PlannedVersion).modTimeMs;
     planner.add("remove-noncurrent", versions[at] as PlannedVersion, (rule) =>
       planner.endsNoncurrent(rule, at - 1, successorMs),
     );
   }
-  if (!latest.isDeleteMarker) planner.add("expire", latest, (rule) => planner.endsCurrent(rule, latest));
-  else if (planner.steps.length === versions.length - 1)
+
+  if (!latest.isDeleteMarker) {
+    planner.add("expire", latest, (rule) => planner.endsCurrent(rule, latest));
+  } else if (planner.steps.length === versions.length - 1) {
     planner.add("remove-marker", latest, (rule) => planner.expiresSoleMarker(rule, latest));
+  }
+
   const { steps, held } = planner;
-  return { steps, held: held.length < 2 ? held : [...new Map(held.map((step) => [step.version, step])).values()] };
+  if (held.length < 2) return { steps, held };
+
+  const oncePerVersion = new Map(held.map((step) => [step.version, step]));
+  return { steps, held: [...oncePerVersion.values()] };
 }
 
 export interface Move {
@@ -95,11 +104,14 @@ export function planMoves(
     (rule) => rule.isEnabled && rule.transitions.length > 0 && key.startsWith(rule.filter.prefix),
   );
   if (rules.length === 0) return [];
+
   const planner = new Planner(rules, TagIndex.of(allRules), nowMs);
   const removed = new Set(planKey(allRules, key, versions, nowMs).steps.map(({ version }) => version));
+
   return versions.flatMap((version, at) => {
     const isLocal = /^(?:STANDARD|REDUCED_REDUNDANCY)$/.test(version.storageClass ?? "STANDARD");
     if (!isLocal || version.isDeleteMarker || version.isUnsent || removed.has(version)) return [];
+
     const sinceMs = (versions[at - 1] ?? version).modTimeMs;
     const dueMsOf = ({ days, dateMs }: Transition): number => dateMs ?? (days === 0 ? 0 : dueAfter(sinceMs, days));
     const isDue = (transition: Transition): boolean =>
@@ -116,6 +128,7 @@ export function planMoves(
 export function actsAtOnce({ isEnabled, expiration, noncurrent, transitions }: LifecycleRule, nowMs: number): boolean {
   if (!isEnabled) return false;
   if (transitions.some(({ days, dateMs }) => (dateMs === null ? days === 0 : dateMs <= nowMs))) return true;
+
   const isPastDate = expiration?.dateMs != null && expiration.dateMs <= nowMs;
   // A new version also pushes an old one beyond NewerNoncurrentVersions.
   return isPastDate || expiration?.loneMarker === true || noncurrent?.newerKept != null;
@@ -125,8 +138,9 @@ export function actsAtOnce({ isEnabled, expiration, noncurrent, transitions }: L
 export function mergedPrefixes(prefixes: readonly string[]): string[] {
   const sorted = prefixes.toSorted(compareKeys);
   const merged: string[] = [];
-  for (const prefix of sorted)
+  for (const prefix of sorted) {
     if (merged.length === 0 || !prefix.startsWith(merged.at(-1) as string)) merged.push(prefix);
+  }
   return merged;
 }
 
@@ -149,7 +163,10 @@ class Planner {
 
   add(action: StepAction, version: PlannedVersion, isDue: (rule: LifecycleRule) => boolean): void {
     const rule = this.find(version, isDue);
-    if (rule !== undefined) (version.isHeld ? this.held : this.steps).push({ action, version, ruleId: rule.id });
+    if (rule === undefined) return;
+
+    const list = version.isHeld ? this.held : this.steps;
+    list.push({ action, version, ruleId: rule.id });
   }
 
   endsKey({ markerDays, expiration }: LifecycleRule, { isDeleteMarker, modTimeMs }: PlannedVersion): boolean {

@@ -12,6 +12,7 @@ const DIGESTS = new WeakMap<Uint8Array, string>();
 export function rulesDigest(document: Uint8Array): string {
   const known = DIGESTS.get(document);
   if (known !== undefined) return known;
+
   const digest = sha256Hex(document).slice(0, 32);
   DIGESTS.set(document, digest);
   return digest;

@@ -52,6 +52,7 @@ export interface LifecycleSubject {
   readonly tags: ReadonlyMap<string, string> | null;
   readonly modTimeMs: number;
 }
+
 export interface Due {
   readonly atMs: number;
   readonly ruleId: string;
@@ -69,6 +70,7 @@ export function expiryOf(rules: readonly LifecycleRule[], subject: LifecycleSubj
   let first: Due | null = null;
   for (const { id, isEnabled, filter, expiration } of rules) {
     if (!isEnabled || expiration === null || !applies(filter, subject)) continue;
+
     const { days, dateMs } = expiration;
     const atMs = days === null ? dateMs : dueAfter(subject.modTimeMs, days);
     if (atMs !== null && (first === null || atMs < first.atMs)) first = { atMs, ruleId: id };
@@ -81,6 +83,7 @@ export function abortOf(rules: readonly LifecycleRule[], key: string, initiatedM
   let first: Due | null = null;
   for (const { id, isEnabled, filter, abortDays } of rules) {
     if (!isEnabled || abortDays === null || !key.startsWith(filter.prefix)) continue;
+
     const atMs = dueAfter(initiatedMs, abortDays);
     if (first === null || atMs < first.atMs) first = { atMs, ruleId: id };
   }

@@ -123,6 +123,7 @@ const TRUE: Uint8Array = Uint8Array.of(0xc3);
 export function namesOwnDocuments(file: BucketMetadataFile): boolean {
   return file.unknownKeys.has(HAS_OWN_KEY);
 }
+
 export function namingOwnDocuments(file: BucketMetadataFile): BucketMetadataFile {
   return { ...file, unknownKeys: new Map([...file.unknownKeys, [HAS_OWN_KEY, TRUE]]) };
 }
@@ -184,14 +185,17 @@ export function decodeBucketMetadata(bytes: Uint8Array): BucketMetadataFile {
   if (bytes.length <= HEADER_BYTES || format0 !== 1 || format1 !== 0 || version0 !== 1 || version1 !== 0) {
     throw new FormatError("bucket metadata: unknown format or version");
   }
+
   const reader = new MsgpackReader(bytes, HEADER_BYTES);
   const count = reader.mapHeader();
+
   let name = "";
   let created = GO_ZERO_TIME;
   let lockEnabled = false;
   const documents = forEachDocument(EMPTY);
   const updatedAt = forEachDocument(GO_ZERO_TIME);
   const unknownKeys = new Map<string, Uint8Array>();
+
   for (let index = 0; index < count; index++) {
     const key = reader.str();
     const document = DOCUMENT_BY_KEY.get(key);
@@ -203,6 +207,7 @@ export function decodeBucketMetadata(bytes: Uint8Array): BucketMetadataFile {
     else if (key === "LockEnabled") lockEnabled = reader.bool();
     else unknownKeys.set(key, reader.skip());
   }
+
   return { name, created, lockEnabled, documents, updatedAt, own: new Map(), unknownKeys };
 }
 
@@ -210,12 +215,14 @@ export function encodeBucketMetadata(file: BucketMetadataFile): Uint8Array {
   const writer = new MsgpackWriter(2048);
   writer.raw(Uint8Array.of(1, 0, 1, 0));
   writer.mapHeader(KEY_COUNT + file.unknownKeys.size);
+
   writer.str("Name");
   writer.str(file.name);
   writer.str("Created");
   writer.time(file.created);
   writer.str("LockEnabled");
   writer.bool(file.lockEnabled);
+
   for (const document of BUCKET_DOCUMENTS) {
     writer.str(DOCUMENT_KEYS[document]);
     writer.bin(file.documents[document]);
@@ -228,5 +235,6 @@ export function encodeBucketMetadata(file: BucketMetadataFile): Uint8Array {
     writer.str(key);
     writer.raw(value);
   }
+
   return writer.finish();
 }

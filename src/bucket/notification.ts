@@ -71,8 +71,9 @@ export function targetsOf(rules: readonly NotificationRule[], name: string, key:
   );
 
   const targets: string[] = [];
-  for (const { target, prefix, suffix } of covering)
+  for (const { target, prefix, suffix } of covering) {
     if (!targets.includes(target) && key.startsWith(prefix) && key.endsWith(suffix)) targets.push(target);
+  }
   return targets;
 }
 
@@ -82,6 +83,7 @@ export async function readStoredNotification(
   pause: () => Promise<void>,
 ): Promise<NotificationRule[]> {
   if (document.length === 0) return [];
+
   try {
     const root = await parseLongXmlDocument(document, "NotificationConfiguration", pause);
     return allChildren(root, "QueueConfiguration").map((element) => ({
@@ -101,7 +103,8 @@ export function checkedFilter(
   prefixes: readonly string[],
   suffixes: readonly string[],
 ): EventFilter {
-  demandKnown(events);
+  requireKnown(events);
+
   const single = (name: string, [value = "", ...more]: readonly string[]): string => {
     if (more.length > 0) throw invalidElement(`Cannot specify more than one ${name} rule in a filter.`, name);
     if (Buffer.byteLength(value) > VALUE_BYTES_MAX) throw invalidElement(`The ${name} has more than 1024 bytes.`, name);
@@ -119,24 +122,29 @@ export function storedNotification(
   isKnown: (arn: string) => boolean,
   current: readonly NotificationRule[] = [],
 ): Uint8Array {
-  for (const name of ["TopicConfiguration", "CloudFunctionConfiguration", "LambdaFunctionConfiguration"])
-    if (firstChild(root, name) !== undefined)
+  for (const name of ["TopicConfiguration", "CloudFunctionConfiguration", "LambdaFunctionConfiguration"]) {
+    if (firstChild(root, name) !== undefined) {
       throw new DocumentError(
         "UnsupportedNotification",
         "MinIO server does not support Topic or Cloud Function based notifications.",
       );
+    }
+  }
+
   const queues = allChildren(root, "QueueConfiguration").map(queueOf);
   if (queues.length > QUEUES_MAX) throw malformed(`There are more than ${QUEUES_MAX} queues.`);
   if (queues.length === 0) return new Uint8Array(0);
 
   const kept = new Set(current.map((rule) => identityOf(rule.target, rule)));
-  for (const { arn, ...filter } of queues)
-    if (!isKnown(arn) && !kept.has(identityOf(targetOf(arn), filter)))
+  for (const { arn, ...filter } of queues) {
+    if (!isKnown(arn) && !kept.has(identityOf(targetOf(arn), filter))) {
       throw invalidElement(
         "A specified destination ARN does not exist or is not well-formed. Verify the destination ARN.",
         "Queue",
         arn,
       );
+    }
+  }
   return storedDocument("NotificationConfiguration", queues.map(nodeOf));
 }
 
@@ -152,7 +160,8 @@ function queueOf(element: XmlElement): Queue {
   const arn = textOf(element, "Queue") ?? "";
   const events = eventsIn(element);
   if (events.length === 0) throw malformed("A queue has no events.");
-  demandKnown(events);
+  requireKnown(events);
+
   if (new Set(events).size < events.length) throw invalidElement("An event is named twice.", "Event");
   return { id: textOf(element, "Id") ?? "", arn, events, ...filterOf(element) };
 }
@@ -161,18 +170,24 @@ function filterOf(element: XmlElement): { prefix: string; suffix: string } {
   const found = { prefix: "", suffix: "" };
   const seen = new Set<string>();
   const key = firstChild(firstChild(element, "Filter") ?? element, "S3Key");
+
   for (const rule of key === undefined ? [] : allChildren(key, "FilterRule")) {
     const name = (textOf(rule, "Name") ?? "").toLowerCase();
     const value = firstChild(rule, "Value")?.text ?? "";
-    if (name !== "prefix" && name !== "suffix")
+
+    if (name !== "prefix" && name !== "suffix") {
       throw invalidElement("filter rule name must be either prefix or suffix", "FilterRule.Name", textOf(rule, "Name"));
-    if (seen.has(name))
+    }
+    if (seen.has(name)) {
       throw invalidElement(`Cannot specify more than one ${name} rule in a filter.`, "FilterRule.Name", name);
-    if (Buffer.byteLength(value) > VALUE_BYTES_MAX)
+    }
+    if (Buffer.byteLength(value) > VALUE_BYTES_MAX) {
       throw invalidElement(
         "Size of filter rule value cannot exceed 1024 bytes in UTF-8 representation",
         "FilterRule.Value",
       );
+    }
+
     seen.add(name);
     found[name] = value;
   }
@@ -183,10 +198,12 @@ function eventsIn(element: XmlElement): string[] {
   return allChildren(element, "Event").map(({ text }) => text.trim());
 }
 
-function demandKnown(events: readonly string[]): void {
-  for (const event of events)
-    if (!EVENTS.has(event))
+function requireKnown(events: readonly string[]): void {
+  for (const event of events) {
+    if (!EVENTS.has(event)) {
       throw invalidElement("A specified event is not supported for notifications.", "Event", event);
+    }
+  }
 }
 
 function covers(pattern: string, event: string): boolean {
@@ -205,6 +222,7 @@ function nodeOf(queue: Queue): XmlContent {
         ],
       ],
     );
+
   return [
     "QueueConfiguration",
     [

@@ -3,7 +3,7 @@
  * Unix epoch. Source: docs/s3.md §4.11, docs/format.md §5.10.
  */
 
-import { firstChild, textOf, type XmlElement } from "../core/formats/xml.ts";
+import { firstChild, textOf, type XmlContent, type XmlElement } from "../core/formats/xml.ts";
 import { invalidElement, malformed } from "./document-error.ts";
 import type { BucketMetadataFile } from "./metadata-format.ts";
 import { storedDocument } from "./stored-document.ts";
@@ -12,7 +12,12 @@ import { NEVER_VERSIONED, storedVersioning } from "./versioning.ts";
 export const LOCK_MODE_KEY = "x-amz-object-lock-mode";
 export const LOCK_UNTIL_KEY = "x-amz-object-lock-retain-until-date";
 export const LOCK_HOLD_KEY = "x-amz-object-lock-legal-hold";
+
 const DAY_MS = 86_400_000;
+/** The last second that a date with a year of four digits can express. */
+const LAST_MS = Date.UTC(9999, 11, 31, 23, 59, 59);
+const DAYS_MAX = 36_500;
+const YEARS_MAX = 100;
 
 export interface Retention {
   readonly mode: "GOVERNANCE" | "COMPLIANCE";
@@ -24,9 +29,8 @@ export interface Retention {
 export function retentionOf(metadata: ReadonlyMap<string, string>): Retention | null {
   const mode = metadata.get(LOCK_MODE_KEY)?.toUpperCase();
   const until = metadata.get(LOCK_UNTIL_KEY);
-  return (mode === "GOVERNANCE" || mode === "COMPLIANCE") && until !== undefined
-    ? { mode, until: isoTime(until) }
-    : null;
+  if (until === undefined || (mode !== "GOVERNANCE" && mode !== "COMPLIANCE")) return null;
+  return { mode, until: isoTime(until) };
 }
 
 /** Returns the time with milliseconds, which older releases did not store. */
@@ -47,17 +51,14 @@ export function legalHoldOf(metadata: ReadonlyMap<string, string>): "ON" | "OFF"
  */
 export function isProtected(metadata: ReadonlyMap<string, string>, nowMs: number, bypass: boolean): boolean {
   if (legalHoldOf(metadata) === "ON") return true;
+
   const retention = retentionOf(metadata);
   if (retention === null) return false;
+
   const untilMs = Date.parse(retention.until);
   const isOver = !Number.isNaN(untilMs) && untilMs <= nowMs; // an invalid date protects the version
   return !isOver && !(retention.mode === "GOVERNANCE" && bypass);
 }
-
-/** The last second that a date with a year of four digits can express. */
-const LAST_MS = Date.UTC(9999, 11, 31, 23, 59, 59);
-const DAYS_MAX = 36_500;
-const YEARS_MAX = 100;
 
 // ---- the bucket's configuration
 
@@ -66,6 +67,7 @@ export interface DefaultRetention {
   readonly days: number;
   readonly years: number;
 }
+
 /** `retention` is null if the bucket has object lock without a default. */
 export interface LockConfiguration {
   readonly retention: DefaultRetention | null;
@@ -74,67 +76,56 @@ export interface LockConfiguration {
 /** Parses an ObjectLockConfiguration element. Throws DocumentError if it is invalid. */
 export function parseLockConfiguration(root: XmlElement): LockConfiguration {
   if (textOf(root, "ObjectLockEnabled") !== "Enabled") throw malformed("ObjectLockEnabled must be Enabled.");
+
   const rule = firstChild(root, "Rule");
   if (rule === undefined) return { retention: null };
+
   const wanted = firstChild(rule, "DefaultRetention");
   if (wanted === undefined) throw malformed("A rule needs a DefaultRetention.");
   const mode = textOf(wanted, "Mode");
   if (mode !== "GOVERNANCE" && mode !== "COMPLIANCE") throw malformed("The mode must be GOVERNANCE or COMPLIANCE.");
-  const [days, years] = [textOf(wanted, "Days"), textOf(wanted, "Years")];
+
+  const days = textOf(wanted, "Days");
+  const years = textOf(wanted, "Years");
   if ((days === undefined) === (years === undefined)) throw malformed("One of Days and Years must be given.");
-  const period = (text: string | undefined, max: number): number => {
-    if (text === undefined) return 0;
-    if (!/^-?\d{1,15}$/.test(text)) throw malformed("A retention period must be a number.");
-    if (Number(text) < 1)
-      throw invalidElement(
-        "Default retention period must be a positive integer value",
-        days === undefined ? "Years" : "Days",
-        text,
-      );
-    if (Number(text) > max)
-      throw invalidElement(
-        `Default retention period too large: at most ${max}`,
-        days === undefined ? "Years" : "Days",
-        text,
-      );
-    return Number(text);
-  };
-  return { retention: { mode, days: period(days, DAYS_MAX), years: period(years, YEARS_MAX) } };
+  return { retention: { mode, days: periodOf("Days", days, DAYS_MAX), years: periodOf("Years", years, YEARS_MAX) } };
+}
+
+/** The number in the element `name`, or 0 if there is no such element. */
+function periodOf(name: string, text: string | undefined, max: number): number {
+  if (text === undefined) return 0;
+  if (!/^-?\d{1,15}$/.test(text)) throw malformed("A retention period must be a number.");
+
+  const period = Number(text);
+  if (period < 1) throw invalidElement("Default retention period must be a positive integer value", name, text);
+  if (period > max) throw invalidElement(`Default retention period too large: at most ${max}`, name, text);
+  return period;
 }
 
 /** Encodes an object lock configuration as the stored XML document. */
 export function storedLockConfiguration({ retention }: LockConfiguration): Uint8Array {
-  return storedDocument("ObjectLockConfiguration", [
-    ["ObjectLockEnabled", "Enabled"],
-    retention === null
-      ? null
-      : [
-          "Rule",
-          [
-            [
-              "DefaultRetention",
-              [
-                ["Mode", retention.mode],
-                retention.days > 0 ? ["Days", retention.days] : null,
-                retention.years > 0 ? ["Years", retention.years] : null,
-              ],
-            ],
-          ],
-        ],
-  ]);
+  const rule: XmlContent | null = retention === null ? null : ["Rule", [nodeOf(retention)]];
+  return storedDocument("ObjectLockConfiguration", [["ObjectLockEnabled", "Enabled"], rule]);
+}
+
+function nodeOf({ mode, days, years }: DefaultRetention): XmlContent {
+  return ["DefaultRetention", [["Mode", mode], days > 0 ? ["Days", days] : null, years > 0 ? ["Years", years] : null]];
 }
 
 /** Returns the metadata that the default retention gives to a new version. Empty if there is no default. */
 export function defaultRetention(configuration: Uint8Array, nowMs: number): ReadonlyMap<string, string> {
   if (configuration.length === 0) return new Map();
+
   const whole = new TextDecoder().decode(configuration);
   const from = whole.indexOf("<DefaultRetention>");
   if (from < 0) return new Map();
+
   const text = whole.slice(from);
   const mode = /<Mode>\s*(GOVERNANCE|COMPLIANCE)\s*<\/Mode>/.exec(text)?.[1];
   const days = /<Days>\s*(\d+)\s*<\/Days>/.exec(text)?.[1];
   const years = /<Years>\s*(\d+)\s*<\/Years>/.exec(text)?.[1];
   if (mode === undefined || (days === undefined && years === undefined)) return new Map();
+
   const until = new Date(nowMs + Number(days ?? 0) * DAY_MS);
   if (years !== undefined) until.setUTCFullYear(until.getUTCFullYear() + Number(years));
   const untilMs = Math.min(until.getTime(), LAST_MS); // NaN if the date is out of range
@@ -150,6 +141,7 @@ export interface RequestedLock {
   readonly retention: Retention | null;
   readonly legalHold: "ON" | "OFF" | null;
 }
+
 export const NO_LOCK: RequestedLock = { retention: null, legalHold: null };
 
 /** Converts an ISO 8601 time with a time zone to its stored form. Returns null if the text is not such a time. */
@@ -185,8 +177,10 @@ export function mayChangeRetention(
   bypass: boolean,
 ): boolean {
   if (current === null) return true;
+
   const untilMs = Date.parse(current.until);
   if (untilMs <= nowMs) return true;
+
   const grows = next !== null && next.mode === current.mode && Date.parse(next.until) >= untilMs;
   return grows || (current.mode === "GOVERNANCE" && bypass);
 }
@@ -194,6 +188,7 @@ export function mayChangeRetention(
 /** Translates the field `LockEnabled` of 2020, which stood for object lock and versioning, into their documents. */
 export function withLegacyLock(metadata: BucketMetadataFile): BucketMetadataFile {
   if (!metadata.lockEnabled) return metadata;
+
   const { documents } = metadata;
   const objectLock =
     documents.objectLock.length > 0 ? documents.objectLock : storedLockConfiguration({ retention: null });

@@ -14,6 +14,7 @@ export interface Quota {
 /** Returns null if there is no quota. */
 export function quotaOf(document: Uint8Array): Quota | null {
   if (document.length === 0) return null;
+
   try {
     const { quota, size, rate, requests, quotatype } = JSON.parse(Buffer.from(document).toString("utf8")) as Quota;
     const bytes = (value: unknown): number => (typeof value === "number" && value > 0 ? value : 0);

@@ -33,6 +33,7 @@ export async function readStoredReplication(
   pause: () => Promise<void>,
 ): Promise<readonly ReplicationRule[]> {
   if (document.length === 0) return [];
+
   try {
     return replicationRules(await parseLongXmlDocument(document, "ReplicationConfiguration", pause));
   } catch (error) {
@@ -54,12 +55,14 @@ function parseRule(rule: XmlElement, role: string): ReplicationRule {
     const element = parent && firstChild(parent, name);
     return element && textOf(element, "Status");
   };
+
   // mc sends empty And and Tag elements next to the prefix. The first version of the schema has Prefix in the rule.
   const filter = firstChild(rule, "Filter");
   const scopes = [filter && firstChild(filter, "And"), filter, rule].filter((scope) => scope !== undefined);
   const rawText = (parent: XmlElement, name: string): string => firstChild(parent, name)?.text ?? "";
   const tags = scopes.flatMap((scope) => allChildren(scope, "Tag"));
   const isLegacy = filter === undefined && firstChild(rule, "DeleteMarkerReplication") === undefined;
+
   return {
     id: textOf(rule, "ID") ?? "",
     isEnabled: textOf(rule, "Status") === "Enabled",
@@ -82,12 +85,14 @@ export function matchRules(rules: readonly ReplicationRule[], key: string, taggi
   const matches: ReplicationRule[] = [];
   let arns: Set<string> | undefined;
   let tags: ReadonlyMap<string, string> | undefined;
+
   for (const rule of rules) {
     if (!rule.isEnabled || !key.startsWith(rule.prefix) || arns?.has(rule.arn) === true) continue;
     if (tagging !== null && rule.tags.length > 0) {
       tags ??= new Map(new URLSearchParams(tagging));
       if (!rule.tags.every(([name, value]) => tags?.get(name) === value)) continue;
     }
+
     matches.push(rule);
     arns = (arns ?? new Set<string>()).add(rule.arn);
   }

@@ -23,23 +23,29 @@ const StoredTargets = z.object({ targets: Entries, Targets: Entries }).nullable(
 export function storedReplication(root: XmlElement, known: ReadonlySet<string>): Uint8Array {
   const rules = allChildren(root, "Rule");
   if (rules.length === 0 || rules.length > RULES_MAX) throw malformed(`Between 1 and ${RULES_MAX} rules are needed.`);
+
   const role = textOf(root, "Role") ?? "";
-  const [ids, priorities] = [new Set<string>(), new Set<string>()];
+  const ids = new Set<string>();
+  const priorities = new Set<string>();
   for (const rule of rules) {
     const id = textOf(rule, "ID") ?? "";
     if (id.length > ID_MAX) throw malformed(`An ID has at most ${ID_MAX} characters.`);
     if (id !== "" && ids.has(id)) throw malformed("Rule ID must be unique.");
     ids.add(id);
-    demandStatus(rule, "the rule");
+
+    requireStatus(rule, "the rule");
     for (const name of ["DeleteMarkerReplication", "DeleteReplication", "ExistingObjectReplication"]) {
       const part = firstChild(rule, name);
-      if (part !== undefined) demandStatus(part, name);
+      if (part !== undefined) requireStatus(part, name);
     }
+
     const priority = textOf(rule, "Priority") ?? "";
     if (priority !== "" && !/^\d{1,9}$/.test(priority)) throw malformed("A priority is a number.");
-    if (rules.length > 1 && (priority === "" || priorities.has(priority)))
+    if (rules.length > 1 && (priority === "" || priorities.has(priority))) {
       throw malformed("Each rule needs a different priority.");
+    }
     priorities.add(priority);
+
     const bucket = textOf(firstChild(rule, "Destination") ?? rule, "Bucket") ?? "";
     if (bucket === "") throw malformed("A rule has no destination.");
     const arn = role === "" ? bucket : role;
@@ -48,15 +54,17 @@ export function storedReplication(root: XmlElement, known: ReadonlySet<string>):
 
   const parsed = replicationRules(root);
   if (parsed.some(({ tags }) => tags.length > TAGS_MAX)) throw malformed(`A filter has at most ${TAGS_MAX} tags.`);
-  if (parsed.some((rule) => rule.tags.length > 0 && rule.deleteMarkers))
+  if (parsed.some((rule) => rule.tags.length > 0 && rule.deleteMarkers)) {
     throw new DocumentError("InvalidRequest", "Delete marker replication is not supported with a tag filter.");
+  }
   return storedDocument("ReplicationConfiguration", root.children.map(contentOf));
 }
 
-function demandStatus(element: XmlElement, what: string): void {
+function requireStatus(element: XmlElement, what: string): void {
   const status = textOf(element, "Status");
-  if (status !== "Enabled" && status !== "Disabled")
+  if (status !== "Enabled" && status !== "Disabled") {
     throw malformed(`The status of ${what} must be Enabled or Disabled.`);
+  }
 }
 
 /** Returns the ARNs of the bucket's remote targets from the decrypted document. */
@@ -67,6 +75,7 @@ export function targetArns(document: Uint8Array): ReadonlySet<string> {
 /** The entries of the decrypted targets document. Throws FormatError, without quoting the document. */
 export function targetEntries(document: Uint8Array): readonly Readonly<Record<string, unknown>>[] {
   if (document.length === 0) return [];
+
   try {
     const stored = StoredTargets.parse(JSON.parse(new TextDecoder().decode(document)));
     return stored?.targets ?? stored?.Targets ?? [];

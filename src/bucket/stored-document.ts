@@ -9,6 +9,7 @@ const UNWRITABLE = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uffff]/;
 /** Writes a document. Throws DocumentError if a text has characters that XML cannot express. */
 export function storedDocument(root: string, children: readonly (XmlContent | null)[]): Uint8Array {
   if (!children.every(isWritable)) throw malformed("The document has a character that XML cannot write.");
+
   const inner = children.map(writeElement).join("");
   return new TextEncoder().encode(`<${root} xmlns="http://s3.amazonaws.com/doc/2006-03-01/">${inner}</${root}>`);
 }

@@ -19,11 +19,12 @@ export class TagIndex {
   private constructor(rules: readonly LifecycleRule[]) {
     this.filters = rules.map(({ filter }) => filter).filter(({ tags }) => tags.length > 0);
 
-    for (const [position, { tags }] of this.filters.entries())
+    for (const [position, { tags }] of this.filters.entries()) {
       for (const [key, value] of tags) {
         const byValue = this.positions.getOrInsertComputed(key, () => new Map());
         byValue.getOrInsertComputed(value, () => []).push(position);
       }
+    }
   }
 
   /** The filters with tags that are all in `tagging`, which is URL-encoded. */
@@ -31,12 +32,13 @@ export class TagIndex {
     const met = new Set<LifecycleFilter>();
     const hits = new Array<number>(this.filters.length).fill(0);
 
-    for (const [key, value] of new Map(new URLSearchParams(tagging)))
+    for (const [key, value] of new Map(new URLSearchParams(tagging))) {
       for (const position of this.positions.get(key)?.get(value) ?? []) {
         const filter = this.filters[position] as LifecycleFilter;
         hits[position] = (hits[position] as number) + 1;
         if (hits[position] === filter.tags.length) met.add(filter);
       }
+    }
     return met;
   }
 }

@@ -25,12 +25,16 @@ export function storedTagging(root: XmlElement): Uint8Array {
   const tags = (set === undefined ? [] : allChildren(set, "Tag")).map(
     (tag) => [textOf(tag, "Key") ?? "", textOf(tag, "Value") ?? ""] as const,
   );
+
   if (set === undefined || tags.length > TAGS_MAX) throw malformed(`A bucket can have at most ${TAGS_MAX} tags.`);
-  if (tags.some(([key, value]) => key === "" || key.length > TAG_KEY_MAX || value.length > TAG_VALUE_MAX))
+  if (tags.some(([key, value]) => key === "" || key.length > TAG_KEY_MAX || value.length > TAG_VALUE_MAX)) {
     throw malformed(`A tag has a key of at most ${TAG_KEY_MAX} and a value of at most ${TAG_VALUE_MAX} characters.`);
-  if (tags.some(([key, value]) => !isTagText(key) || !isTagText(value)))
+  }
+  if (tags.some(([key, value]) => !isTagText(key) || !isTagText(value))) {
     throw malformed("A tag contains invalid characters.");
+  }
   if (new Set(tags.map(([key]) => key)).size < tags.length) throw malformed("A tag key is used twice.");
+
   const nodes = tags.map(([key, value]) => ["Tag", [["Key", key] as const, ["Value", value] as const]] as const);
   return storedDocument("Tagging", [["TagSet", nodes]]);
 }

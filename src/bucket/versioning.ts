@@ -16,6 +16,7 @@ import { DocumentError, malformed } from "./document-error.ts";
 import { storedDocument } from "./stored-document.ts";
 
 const EXCLUDED_MAX = 10;
+
 export type VersioningStatus = "" | "Enabled" | "Suspended";
 
 export interface Versioning {
@@ -31,9 +32,11 @@ export function parseVersioning(root: XmlElement): Versioning {
   const status = textOf(root, "Status");
   if (status === undefined) throw invalid("The Versioning element must be specified");
   if (status !== "Enabled" && status !== "Suspended") throw malformed("The status must be Enabled or Suspended.");
+
   const excludedPrefixes = allChildren(root, "ExcludedPrefixes").map((e) => firstChild(e, "Prefix")?.text ?? "");
-  if (excludedPrefixes.length > EXCLUDED_MAX || excludedPrefixes.includes(""))
+  if (excludedPrefixes.length > EXCLUDED_MAX || excludedPrefixes.includes("")) {
     throw invalid(`At most ${EXCLUDED_MAX} excluded prefixes, none of them empty.`);
+  }
   return { status, excludedPrefixes, excludeFolders: textOf(root, "ExcludeFolders") === "true" };
 }
 
@@ -46,6 +49,7 @@ export function parseStoredVersioning(document: Uint8Array): Versioning {
   if (document.length === 0) return NEVER_VERSIONED;
   const text = new TextDecoder().decode(document);
   if (!text.includes("<Status>")) return NEVER_VERSIONED;
+
   try {
     return parseVersioning(parseXmlDocument(document, "VersioningConfiguration"));
   } catch (error) {
@@ -81,6 +85,7 @@ export function isExcluded(versioning: Versioning, key: string): boolean {
 function matches(pattern: string, key: string): boolean {
   const pieces = pattern.split("*");
   if (!key.startsWith(pieces[0] as string)) return false;
+
   let at = (pieces[0] as string).length;
   for (const piece of pieces.slice(1)) {
     const found = key.indexOf(piece, at);

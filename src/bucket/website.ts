@@ -15,6 +15,7 @@ export interface WebsiteRedirect {
   readonly replaceKeyWith: string | null;
   readonly replacePrefixWith: string | null;
 }
+
 export interface RoutingRule {
   readonly prefix: string;
   /**
@@ -23,6 +24,7 @@ export interface RoutingRule {
   readonly errorStatus: number | null;
   readonly redirect: WebsiteRedirect;
 }
+
 export interface Website {
   readonly redirectAll: WebsiteRedirect | null;
   readonly index: string;
@@ -33,36 +35,45 @@ export interface Website {
 export function parseWebsite(root: XmlElement): Website {
   const all = firstChild(root, "RedirectAllRequestsTo");
   if (all !== undefined) {
-    if (root.children.length > 1)
+    if (root.children.length > 1) {
       throw invalidElement(
         "RedirectAllRequestsTo cannot be provided in conjunction with other Routing Rules.",
         "RedirectAllRequestsTo",
         "not null",
       );
+    }
+
     const redirect = redirectOf(all);
     if (redirect.host === "") throw malformed("RedirectAllRequestsTo needs a HostName.");
     return { redirectAll: redirect, index: "", error: "", rules: [] };
   }
+
   const index = textOf(firstChild(root, "IndexDocument") ?? root, "Suffix") ?? "";
-  if (firstChild(root, "IndexDocument") === undefined)
+  if (firstChild(root, "IndexDocument") === undefined) {
     throw invalidElement(
       "A value for IndexDocument Suffix must be provided if RedirectAllRequestsTo is empty",
       "IndexDocument",
       "null",
     );
-  if (index === "" || index.includes("/"))
+  }
+  if (index === "" || index.includes("/")) {
     throw invalidElement("The IndexDocument Suffix is not well formed", "IndexDocument", index);
+  }
+
   const errors = firstChild(root, "ErrorDocument");
   const error = errors === undefined ? "" : (textOf(errors, "Key") ?? "");
-  if (errors !== undefined && error === "")
+  if (errors !== undefined && error === "") {
     throw invalidElement("The ErrorDocument Key is not well formed", "ErrorDocument", error);
+  }
+
   const routing = firstChild(root, "RoutingRules");
   const rules = routing === undefined ? [] : allChildren(routing, "RoutingRule").map(ruleOf);
-  if (rules.length > RULES_MAX)
+  if (rules.length > RULES_MAX) {
     throw invalid(
       `${rules.length} routing rules provided, the number of routing rules in a website configuration is ` +
         `limited to ${RULES_MAX}.`,
     );
+  }
   return { redirectAll: null, index, error, rules };
 }
 
@@ -82,37 +93,47 @@ function ruleOf(element: XmlElement): RoutingRule {
   const condition = firstChild(element, "Condition");
   const wanted = firstChild(element, "Redirect");
   if (wanted === undefined) throw malformed("A routing rule needs a Redirect.");
+
   const prefix = condition === undefined ? "" : (textOf(condition, "KeyPrefixEquals") ?? "");
   const status = condition === undefined ? undefined : textOf(condition, "HttpErrorCodeReturnedEquals");
-  if (condition !== undefined && prefix === "" && status === undefined)
+  if (condition !== undefined && prefix === "" && status === undefined) {
     throw invalid(
       "Condition cannot be empty. To redirect all requests without a condition, the condition element shouldn't be present.",
     );
-  if (status !== undefined && !/^\d{1,9}$/.test(status))
+  }
+  if (status !== undefined && !/^\d{1,9}$/.test(status)) {
     throw malformed("HttpErrorCodeReturnedEquals is not a number.");
-  if (status !== undefined && !/^(?:4(?:0\d|1[0-7])|50[0-5])$/.test(status))
+  }
+  if (status !== undefined && !/^(?:4(?:0\d|1[0-7])|50[0-5])$/.test(status)) {
     throw invalid(`The provided HTTP error code (${status}) is not valid. Valid codes are 4XX or 5XX.`);
+  }
+
   if (wanted.children.length === 0) throw malformed("A Redirect is empty.");
   return { prefix, errorStatus: status === undefined ? null : Number(status), redirect: redirectOf(wanted) };
 }
 
 function redirectOf(element: XmlElement): WebsiteRedirect {
   const protocol = textOf(element, "Protocol") ?? "";
-  if (!["", "http", "https"].includes(protocol))
+  if (!["", "http", "https"].includes(protocol)) {
     throw invalid(
       "Invalid protocol, protocol can be http or https. If not defined the protocol will be selected automatically.",
     );
+  }
+
   const host = textOf(element, "HostName") ?? "";
   if (!/^[A-Za-z0-9.\-:]{0,255}$/.test(host)) throw malformed("A HostName is invalid.");
+
   const code = textOf(element, "HttpRedirectCode") ?? "301";
   if (!/^\d{1,9}$/.test(code)) throw malformed("An HttpRedirectCode is not a number.");
-  if (!/^30[123578]$/.test(code))
+  if (!/^30[123578]$/.test(code)) {
     throw invalid(`The provided HTTP redirect code (${code}) is not valid. Valid codes are 3XX except 300.`);
-  const [replaceKeyWith, replacePrefixWith] = ["ReplaceKeyWith", "ReplaceKeyPrefixWith"].map(
-    (name) => textOf(element, name) ?? null,
-  ) as [string | null, string | null];
-  if (replaceKeyWith !== null && replacePrefixWith !== null)
+  }
+
+  const replaceKeyWith = textOf(element, "ReplaceKeyWith") ?? null;
+  const replacePrefixWith = textOf(element, "ReplaceKeyPrefixWith") ?? null;
+  if (replaceKeyWith !== null && replacePrefixWith !== null) {
     throw invalid("You can only define ReplaceKeyPrefix or ReplaceKey but not both.");
+  }
   return { protocol, host, code: Number(code), replaceKeyWith, replacePrefixWith };
 }
 
@@ -134,7 +155,8 @@ export function locationOf(
   const target =
     redirect.replaceKeyWith ??
     (redirect.replacePrefixWith === null ? key : `${redirect.replacePrefixWith}${key.slice(prefix.length)}`);
-  const protocol = redirect.protocol === "" ? (request.isTls ? "https" : "http") : redirect.protocol;
+
+  const ownProtocol = request.isTls ? "https" : "http";
   const path = target.split("/").map(encodeURIComponent).join("/");
-  return `${protocol}://${redirect.host === "" ? request.host : redirect.host}/${path}`;
+  return `${redirect.protocol || ownProtocol}://${redirect.host || request.host}/${path}`;
 }
