@@ -9,9 +9,11 @@ const CORES_MAX = 1024;
 
 const secrets = z.string().transform((text, context): readonly [string, string?] | null => {
   if (text === "") return null;
+
   const [first = "", second, ...more] = text.split(",").map((secret) => secret.trim());
-  if (more.length === 0 && [first, second ?? first].every((secret) => secret.length >= SECRET_MIN))
-    return second === undefined ? [first] : [first, second];
+  const areLongEnough = [first, second ?? first].every((secret) => secret.length >= SECRET_MIN);
+  if (more.length === 0 && areLongEnough) return second === undefined ? [first] : [first, second];
+
   context.addIssue({ code: "custom", message: `expected one or two secrets of at least ${SECRET_MIN} characters` });
   return z.NEVER;
 });

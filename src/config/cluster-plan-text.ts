@@ -1,7 +1,7 @@
 /** Formats the output of `sherd plan` for a cluster: sets, parity, and how many nodes may be offline. */
 import type { PoolLayout } from "./endpoints.ts";
 import type { NodeEndpoints } from "./node-endpoints.ts";
-import { type PlanClasses, protectionLines, spareForWrites } from "./plan-text.ts";
+import { counted, type PlanClasses, protectionLines, spareForWrites } from "./plan-text.ts";
 
 /** Returns the plan as text. `stateOf` returns the state of a local drive, or null if it is not known to be local. */
 export function clusterPlanText(
@@ -24,13 +24,16 @@ function poolLines(
   const { endpoints, setSize, setCount } = layout;
   const sets = Array.from({ length: setCount }, (_, s) => endpoints.slice(s * setSize, (s + 1) * setSize));
   const nodes = new Set(endpoints.map((endpoint) => hostOf(endpoint).name)).size;
+
   const parity = classes.standardParity;
   const spare = spareForWrites(setSize, parity);
   /** The most nodes that may be offline, in the worst case, without any set losing more than `drives` drives. */
   const offlineMax = (drives: number): number => Math.min(...sets.map((set) => nodesWithin(drives, set, hostOf)));
+
   const largest = Math.max(...sets.flatMap((set) => drivesByNode(set, hostOf)));
   const isRaised = classes.reducedCoversNode === true && largest <= parity;
   const reducedParity = isRaised ? Math.max(classes.reducedParity, largest) : classes.reducedParity;
+
   const named = (endpoint: string): string => {
     const state = stateOf(endpoint);
     return state === null ? endpoint : `${endpoint} (${state})`;
@@ -58,8 +61,4 @@ function nodesWithin(drives: number, set: readonly string[], hostOf: NodeEndpoin
     count++;
   }
   return count;
-}
-
-function counted(count: number, what: string): string {
-  return `${count} ${what}${count === 1 ? "" : "s"}`;
 }

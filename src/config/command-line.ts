@@ -20,7 +20,7 @@ import {
   tierOperandsOf,
 } from "./operands/lifecycle-command.ts";
 import { type PoolCommand, poolCommandOf } from "./operands/pool-command.ts";
-import { type RemoteOperand, remoteOperandOf } from "./operands/remote-operand.ts";
+import { type RemoteOperand, remoteOperandOf, rootKeys } from "./operands/remote-operand.ts";
 import { type GivenFlags, OPTION_ROWS, type OptionName, readOptions, type ServerOptions } from "./options.ts";
 import { SFTP_SEPARATOR } from "./sftp-options.ts";
 import { UsageError } from "./usage-error.ts";
@@ -72,8 +72,10 @@ function unknownFlag(typed: string): UsageError {
 }
 
 function unknownCommand(name: string, positional: readonly string[]): UsageError {
-  if (/[/{]/.test(name))
+  if (/[/{]/.test(name)) {
     return new UsageError(`name a command before the drives: sherd server ${positional.join(" ")}`);
+  }
+
   const known = [...Object.keys(COMMANDS), "help", "version"].map((command) => `"${command}"`);
   return new UsageError(`unknown command "${name}"; ${nearestOrHelp(`"${name}"`, known, "sherd --help")}`);
 }
@@ -85,36 +87,47 @@ function readArguments(argv: readonly string[]): Arguments {
   const ignored: string[] = [];
   let help = false;
   let version = false;
+
   for (let i = 0; i < argv.length; i++) {
     const argument = argv[i] ?? "";
     if (argument === "--") {
       positional.push(...argv.slice(i + 1));
       break;
     }
+
     const match = /^--?([A-Za-z][^=]*)(?:=([\s\S]*))?$/.exec(argument);
     if (match === null) {
       positional.push(argument);
       continue;
     }
+
     const typed = match[1] ?? "";
     const name = { S: "certs-dir", C: "config-dir" }[typed] ?? typed;
     help ||= name === "help" || name === "h";
     version ||= name === "version" || name === "v";
     if (["help", "h", "version", "v"].includes(name)) continue;
+
     const [key, option] = OPTION_ROWS.find(([, { flag }]) => flag === name) ?? [null, null];
     const unused = key === null ? flagWithoutEffect(name) : null;
     if (key === null && unused === null) throw unknownFlag(typed);
+
     let text = match[2];
-    if (text === undefined && (unused?.takesValue ?? option?.value !== null)) {
+    const takesValue = unused?.takesValue ?? option?.value !== null;
+    if (text === undefined && takesValue) {
       i++;
       text = argv[i];
       if (text === undefined) throw new UsageError(`--${typed} needs a value: ${option?.value ?? "see MinIO"}`);
     }
-    if (key === null || isSizeOfLogFile(name, text ?? "")) ignored.push(`--${name}`);
-    else if (key === "sftp" && flags.has(key))
+
+    if (key === null || isSizeOfLogFile(name, text ?? "")) {
+      ignored.push(`--${name}`);
+    } else if (key === "sftp" && flags.has(key)) {
       flags.set(key, { flag: name, text: `${flags.get(key)?.text}${SFTP_SEPARATOR}${text}` });
-    else flags.set(key, { flag: name, text: text ?? "on" });
+    } else {
+      flags.set(key, { flag: name, text: text ?? "on" });
+    }
   }
+
   return { positional, flags, ignored, help, version };
 }
 
@@ -148,14 +161,16 @@ function refuseForeignFlags({ positional, flags }: Arguments): void {
 
   const own: readonly string[] = COMMANDS[name].flags;
   for (const [key, { flag, isForCommand }] of OPTION_ROWS) {
-    if (isForCommand === true && flags.has(key) && !own.includes(flag ?? ""))
+    if (isForCommand === true && flags.has(key) && !own.includes(flag ?? "")) {
       throw new UsageError(`sherd ${name} has no flag --${flag}; see sherd ${name} --help`);
+    }
   }
 }
 
 function readCommand(argv: readonly string[], ofProcess: Environment, read: ReadSettingFile): Command {
   const given = readArguments(argv);
   const [name, ...rest] = given.positional;
+
   if (given.version) return { name: "version" };
   if (given.help || name === undefined || name === "help") return { name: "text", text: helpFor(given.positional) };
   refuseForeignFlags(given);
@@ -173,12 +188,14 @@ function readCommand(argv: readonly string[], ofProcess: Environment, read: Read
       return { name, options: readOptions(given, env), endpoints: endpointsOf(name, rest, env) };
     case "drive": {
       const [what, ...drives] = rest;
-      if (what !== "flush" && what !== "repair")
+      if (what !== "flush" && what !== "repair") {
         throw new UsageError("sherd drive has two commands: drive flush ENDPOINT… and drive repair DRIVE…");
+      }
       const command = `drive ${what}` as const;
       // Not from SHERD_VOLUMES: only drives that are named explicitly are repaired.
-      if (what === "repair" && drives.length === 0)
+      if (what === "repair" && drives.length === 0) {
         throw new UsageError("sherd drive repair needs the damaged drives: for example sherd drive repair ./data3");
+      }
       return { name: command, options: readOptions(given, env), endpoints: endpointsOf(command, drives, env) };
     }
     case "status":
@@ -238,21 +255,26 @@ function replicateCommand(
   options: ServerOptions,
   settings: Parameters<typeof twoOperandsOf>[3],
 ): Command {
-  if (verb === "verify")
+  if (verb === "verify") {
     return { name: "replicate verify", options, ...twoOperandsOf("replicate verify", operands, options, settings) };
-  if (verb !== "status" && verb !== "failed" && verb !== "retry")
+  }
+  if (verb !== "status" && verb !== "failed" && verb !== "retry") {
     throw new UsageError(
       "usage: sherd replicate verify A B, sherd replicate status SERVER[/BUCKET], or sherd replicate failed|retry BUCKET",
     );
-  const from = "SHERD_ROOT_USER and SHERD_ROOT_PASSWORD";
-  const keys = { accessKey: options.rootUser, secretKey: options.rootPassword, from };
+  }
+
+  const keys = rootKeys(options);
   const bucket =
     operands.length === 1 ? remoteOperandOf(operands[0] as string, keys, settings.env, settings.read) : null;
+
   if (verb === "status") {
     if (bucket?.prefix === "") return { name: "replicate status", options, server: bucket };
     throw new UsageError("sherd replicate status needs a server or a bucket: for example sherd replicate status one");
   }
-  if (bucket === null || bucket.bucket === "")
+
+  if (bucket === null || bucket.bucket === "") {
     throw new UsageError(`sherd replicate ${verb} needs one bucket: for example sherd replicate ${verb} one/photos`);
+  }
   return { name: `replicate ${verb}`, options, bucket };
 }

@@ -19,32 +19,39 @@ export function completionFor(shell: Shell, rows: readonly OptionRow[]): string 
   const flags = rows.flatMap(({ flag, help, value, isForCommand }) =>
     flag === null ? [] : [{ flag, help, hasValue: value !== null, isOfServer: isForCommand !== true }],
   );
+
   const commands = Object.entries<CommandRow>(COMMANDS).map(([name, command]): Completed => {
     const own = flags.filter(({ flag, isOfServer }) => (name === "server" ? isOfServer : command.flags.includes(flag)));
     const words = /^\[?[A-Z]/.test(command.operands) ? null : command.operands.split("|").filter((word) => word !== "");
     return { name, purpose: command.purpose, flags: own, words };
   });
+
   return { bash, zsh, fish }[shell](commands);
 }
 
 const firstWords = (commands: readonly Completed[]): string[] => [
   ...new Set(commands.map(({ name }) => name.split(" ")[0] as string)),
 ];
+
 const secondWords = (commands: readonly Completed[], first: string): string[] =>
   commands.flatMap(({ name }) => (name.startsWith(`${first} `) ? name.split(" ").slice(1) : []));
+
 /** Returns the commands that need a subcommand, each with its subcommands. */
 const groupsOf = (commands: readonly Completed[]): [first: string, seconds: string][] =>
   firstWords(commands)
     .map((first): [string, string] => [first, secondWords(commands, first).join(" ")])
     .filter(([, seconds]) => seconds !== "");
+
 const purposeOf = (commands: readonly Completed[], first: string): string =>
   commands.find(({ name }) => name === first)?.purpose ?? secondWords(commands, first).join(", ");
 
 function bash(commands: readonly Completed[]): string {
   const cases = commands.map(({ name, flags, words }) => {
     const names = flags.map(({ flag }) => `--${flag}`);
-    return `    "${name}") flags="${[...names, "--help"].join(" ")}" ${words === null ? "folders=yes" : `words="${words.join(" ")}"`} ;;`;
+    const operands = words === null ? "folders=yes" : `words="${words.join(" ")}"`;
+    return `    "${name}") flags="${[...names, "--help"].join(" ")}" ${operands} ;;`;
   });
+
   const groups = groupsOf(commands);
   return `# sherd completion bash
 _sherd() {
@@ -82,6 +89,7 @@ function zsh(commands: readonly Completed[]): string {
     ([first, seconds]) =>
       `    ${first}) if (( CURRENT == 3 )); then compadd ${seconds}; return; fi; command="${first} $words[3]" ;;`,
   );
+
   const cases = commands.map(({ name, flags, words }) => {
     const lines = flags.map(({ flag, help }) => `      ${described(`--${flag}`, help)}`);
     return [
@@ -93,6 +101,7 @@ function zsh(commands: readonly Completed[]): string {
       "      ;;",
     ].join("\n");
   });
+
   return `#compdef sherd
 # sherd completion zsh
 _sherd() {
@@ -122,17 +131,21 @@ function fish(commands: readonly Completed[]): string {
   const lines = firstWords(commands).map((word) => {
     return `complete -c sherd -n __fish_use_subcommand -a ${word} -d ${quoted(purposeOf(commands, word))}`;
   });
+
   for (const [first, seconds] of groupsOf(commands)) {
     const isNext = `__fish_seen_subcommand_from ${first}; and not __fish_seen_subcommand_from ${seconds}`;
     lines.push(`complete -c sherd -n '${isNext}' -a '${seconds}'`);
   }
+
   for (const { name, flags, words } of commands) {
     const seen = name.split(" ").map((word) => `__fish_seen_subcommand_from ${word}`);
     const when = `complete -c sherd -n '${seen.join("; and ")}'`;
-    for (const { flag, help, hasValue } of flags)
+    for (const { flag, help, hasValue } of flags) {
       lines.push(`${when} -l ${flag}${hasValue ? " -x" : ""} -d ${quoted(help)}`);
+    }
     if (words === null) lines.push(`${when} -a '(__fish_complete_directories)'`);
     else if (words.length > 0) lines.push(`${when} -a '${words.join(" ")}'`);
   }
+
   return `# sherd completion fish\ncomplete -c sherd -f\n${lines.join("\n")}\n`;
 }

@@ -15,21 +15,27 @@ const QUOTES = /^["'“”‘’`]|["'“”‘’`]$/;
  */
 export function endpointsOf(command: string, positional: readonly string[], env: Environment): readonly string[] {
   const [name, endpoints] = positional.length > 0 ? ["", positional] : ofVariable(["SHERD_VOLUMES", ...OF_MINIO], env);
-  if (endpoints.length === 0)
+  if (endpoints.length === 0) {
     throw new UsageError(`sherd ${command} needs the drives: for example sherd ${command} ./data{1...4}`);
+  }
+
   const source = name === "" ? "" : `${name}: `;
   for (const endpoint of endpoints) {
-    if (QUOTES.test(endpoint))
+    if (QUOTES.test(endpoint)) {
       throw new UsageError(
         `${source}the quotes in ${endpoint} would be part of the directory name: remove them; ` +
           "values in files for docker's --env-file are written without quotes",
       );
+    }
+
     const reason = notExpanded(endpoint);
     if (reason !== null) throw new UsageError(`${source}${JSON.stringify(endpoint)} ${reason}`);
-    if (name !== "" && endpoint.startsWith("-"))
+
+    if (name !== "" && endpoint.startsWith("-")) {
       throw new UsageError(
         `${source}${endpoint} is a flag, but the variable names drives only: give flags on the command line`,
       );
+    }
   }
   return endpoints;
 }
@@ -54,10 +60,11 @@ function notExpanded(endpoint: string): string | null {
 export function refuseQuotedVariables(env: Environment): void {
   for (const name of ["SHERD_VOLUMES", ...OF_MINIO, "MINIO_OPTS"]) {
     const value = (env[name] ?? "").trim();
-    if (value.length > 1 && /^["']/.test(value) && value.endsWith(value[0] as string))
+    if (value.length > 1 && /^["']/.test(value) && value.endsWith(value[0] as string)) {
       throw new UsageError(
         `${name}: the quotes around ${value} are part of the value: write it without them in files for --env-file`,
       );
+    }
   }
 }
 

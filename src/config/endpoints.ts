@@ -32,6 +32,7 @@ function fail(message: string): never {
 /** Arranges the arguments in pools. `setDriveCount` is the set size that the operator wants, or 0 for the default. */
 export function layoutPools(args: readonly string[], setDriveCount = 0): PoolLayout[] {
   if (args.length === 0) fail("no drives given");
+
   const withEllipses = args.filter(hasEllipses).length;
   if (withEllipses === 0) return checked([plainPool(args, setDriveCount)]);
   if (withEllipses < args.length) fail("either every argument is a pool with {a...b}, or none has an ellipsis");
@@ -46,6 +47,7 @@ export function hasEllipses(argument: string): boolean {
 function plainPool(args: readonly string[], setDriveCount: number): PoolLayout {
   const argument = args.join(" ");
   if (args.length === 1) return { argument, endpoints: args, setSize: 1, setCount: 1 };
+
   const setSize = setSizeOf(args.length, null, setDriveCount, argument);
   return { argument, endpoints: args, setSize, setCount: args.length / setSize };
 }
@@ -88,11 +90,14 @@ export function expandArgument(argument: string): Expansion {
     from = match.index + match[0].length;
   }
   literals.push(argument.slice(from));
+
   if (ranges.length === 0 || literals.some((text) => /[{}]|\.\.\./.test(text))) {
     fail(`${argument}: an ellipsis must have the form {1...4}`);
   }
+
   const total = ranges.reduce((product, range) => product * range.length, 1);
   if (total > ENDPOINT_COUNT_MAX) fail(`${argument}: ${total} endpoints are more than ${ENDPOINT_COUNT_MAX}`);
+
   const endpoints: string[] = [];
   for (let number = 0; number < total; number++) endpoints.push(endpointAt(literals, ranges, number));
   return { endpoints, leftmostCount: ranges[0]?.length ?? 0 };
@@ -114,9 +119,11 @@ function expandRange(start: string, end: string, argument: string): string[] {
   if (first === null || last === null) {
     fail(`${argument}: {${start}...${end}} is neither a decimal nor a hexadecimal range`);
   }
+
   const radix = isDecimal(start) && isDecimal(end) ? 10 : 16;
   if (first > last) fail(`${argument}: {${start}...${end}} runs backwards`);
   if (last - first >= ENDPOINT_COUNT_MAX) fail(`${argument}: {${start}...${end}} is too long`);
+
   const isPadded = (start.length > 1 && start.startsWith("0")) || end.startsWith("0");
   const width = isPadded ? end.length : 0;
   const values: string[] = [];
@@ -154,6 +161,7 @@ export function setSizeOf(
   if (candidates.length === 0) {
     fail(`${argument}: ${total} drives cannot be divided into sets of ${SET_SIZE_MIN} to ${SET_SIZE_MAX}`);
   }
+
   if (setDriveCount > 0) {
     if (!candidates.includes(setDriveCount)) {
       fail(
@@ -162,6 +170,7 @@ export function setSizeOf(
     }
     return setDriveCount;
   }
+
   const fitting = leftmostCount === null ? candidates : candidates.filter((size) => isSymmetric(size, leftmostCount));
   const largest = fitting.at(-1);
   if (largest === undefined) {

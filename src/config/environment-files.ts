@@ -64,30 +64,38 @@ export function withSettingFiles(env: Environment, read: ReadSettingFile): Envir
     .reverse()
     .find((name) => (env[name] ?? "") !== "");
   if (file === undefined) return ofProcess;
+
   const text = textOf(file, env[file] ?? "", read);
   if (text === null) return ofProcess;
+
   const inFile = parseEnvironmentFile(text, `${file} ${env[file]}`);
-  if (!Object.keys(inFile).some((name) => PREFIXES.some((prefix) => name.startsWith(prefix))))
+  const setsAny = Object.keys(inFile).some((name) => PREFIXES.some((prefix) => name.startsWith(prefix)));
+  if (!setsAny) {
     throw new UsageError(
       `${file}: the file ${env[file]} sets nothing: it has no names that begin with ${PREFIXES.join(" or ")}`,
     );
+  }
   return { ...ofProcess, ...withSecrets(inFile, read) };
 }
 
 function withSecrets(env: Environment, read: ReadSettingFile): Environment {
   const found: Record<string, string | undefined> = { ...env };
-  for (const prefix of PREFIXES)
+  for (const prefix of PREFIXES) {
     for (const [suffix, target] of Object.entries(SECRET_FILES)) {
       const path = env[prefix + suffix] ?? "";
       if (path === "") continue;
+
       const text = textOf(prefix + suffix, path, read);
       if (text === null) continue;
+
       const secret = text.trim();
       if (secret === "") throw new UsageError(`${prefix}${suffix}: the file ${path} is empty`);
-      if (target === "KMS_SECRET_KEY" && ![undefined, "", secret].includes(env[prefix + target]))
+      if (target === "KMS_SECRET_KEY" && ![undefined, "", secret].includes(env[prefix + target])) {
         throw new UsageError(`${prefix}${target} and ${prefix}${suffix} give different keys: leave one of them out`);
+      }
       found[prefix + target] = secret;
     }
+  }
   return found;
 }
 
@@ -101,10 +109,10 @@ function textOf(name: string, path: string, read: ReadSettingFile): string | nul
     if (file.kind === "text") return file.text;
     if (file.kind === "unreadable") throw new UsageError(`${name}: ${candidate} ${file.why}`);
   }
+
   if (isSetByImage(name, path)) return null;
-  throw new UsageError(
-    `${name}: there is no file ${path}${path.startsWith("/") ? "" : `, nor ${SECRETS_FOLDER}${path}`}`,
-  );
+  if (path.startsWith("/")) throw new UsageError(`${name}: there is no file ${path}`);
+  throw new UsageError(`${name}: there is no file ${path}, nor ${SECRETS_FOLDER}${path}`);
 }
 
 /**
@@ -116,14 +124,17 @@ export function parseEnvironmentFile(text: string, where: string): Environment {
   for (const [index, raw] of text.split("\n").entries()) {
     const line = raw.trim();
     if (line === "" || line.startsWith("#")) continue;
+
     const fail = (why: string): UsageError => new UsageError(`${where}, line ${index + 1}: ${why}`);
     const assignment = line.replace(/^export\s+/, "");
     const equals = assignment.indexOf("=");
     const name = assignment.slice(0, Math.max(equals, 0));
     if (equals < 0) throw fail("expected KEY=value");
-    if (/\s$/.test(name) || /^\s/.test(assignment.slice(equals + 1)))
+    if (/\s$/.test(name) || /^\s/.test(assignment.slice(equals + 1))) {
       throw fail(`${name.trim().split(/\s/)[0]}: spaces are not allowed around the equals sign`);
+    }
     if (!/^[A-Za-z_][A-Za-z0-9_.-]*$/.test(name)) throw fail("the text before the equals sign is not a variable name");
+
     const value = unquoted(assignment.slice(equals + 1));
     if (value === null) throw fail(`${name}: there is text after the closing quote`);
     found[name] = value;

@@ -105,6 +105,7 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
 export function ignoredEnvironment(env: Environment, known: readonly string[]): string[] {
   const read = new Set([...known, ...FILE_VARIABLES.map((name) => `MINIO_${name}`)]);
   const ignored: string[] = [];
+
   for (const name of Object.keys(env).sort()) {
     const value = env[name] ?? "";
     if (value === "" || read.has(name) || HARMLESS.has(name)) continue;
@@ -112,14 +113,19 @@ export function ignoredEnvironment(env: Environment, known: readonly string[]): 
       refuseOtherCase(name, read);
       continue;
     }
-    if (SERVICE_LINK.test(name) || (name.endsWith("_PORT") && value.includes("://")) || isSetByImage(name, value))
-      continue;
-    if (name === "MINIO_CONFIG")
+
+    const isServiceLink = SERVICE_LINK.test(name) || (name.endsWith("_PORT") && value.includes("://"));
+    if (isServiceLink || isSetByImage(name, value)) continue;
+
+    if (name === "MINIO_CONFIG") {
       throw new UsageError(
         "MINIO_CONFIG: YAML configuration is not supported; pass its settings as flags and variables",
       );
-    if (name === "MINIO_API_ROOT_ACCESS" && /^(?:off|false|f|0|disabled?)$/i.test(value))
+    }
+    if (name === "MINIO_API_ROOT_ACCESS" && /^(?:off|false|f|0|disabled?)$/i.test(value)) {
       throw new UsageError("MINIO_API_ROOT_ACCESS: sherd cannot turn root off, so root would stay usable");
+    }
+
     if (IDENTITY_VARIABLE.test(name) && !name.endsWith("_FILE")) continue;
     if (TARGET_VARIABLE.test(name) || BROWSER_VARIABLE.test(name)) continue;
     if (isProtecting(name)) throw notUnderstood(name, known);
@@ -134,8 +140,9 @@ export function ignoredEnvironment(env: Environment, known: readonly string[]): 
  */
 function refuseOtherCase(name: string, known: ReadonlySet<string>): void {
   const upper = name.toUpperCase();
-  if (known.has(upper) && name !== upper)
+  if (known.has(upper) && name !== upper) {
     throw new UsageError(`${name}: environment variable names are upper case: ${upper}`);
+  }
 }
 
 function isProtecting(name: string): boolean {
@@ -146,6 +153,7 @@ function isProtecting(name: string): boolean {
 function notUnderstood(name: string, known: readonly string[]): UsageError {
   const reason = REASONS.find(([pattern]) => pattern.test(name))?.[1];
   if (reason !== undefined) return new UsageError(`${name}: ${reason}`);
+
   const names = [...known.filter((one) => one.startsWith("MINIO_")), ...FILE_VARIABLES.map((one) => `MINIO_${one}`)];
   return new UsageError(
     `${name} looks like a setting for credentials, keys or identities, but is unknown; ${nearestOrHelp(name, names)}`,
@@ -159,10 +167,10 @@ export function refuseUnknownVariables(env: Environment, options: readonly strin
     ...FILE_VARIABLES.map((name) => `SHERD_${name}`),
     ...NOT_OPTIONS,
   ];
+
   for (const name of Object.keys(env).sort()) {
-    if (!name.startsWith("SHERD_") || known.includes(name) || OWN_SERVICE.test(name) || SERVICE_LINK.test(name))
-      continue;
-    if (ALERT_VARIABLE.test(name)) continue;
+    if (!name.startsWith("SHERD_") || known.includes(name)) continue;
+    if (OWN_SERVICE.test(name) || SERVICE_LINK.test(name) || ALERT_VARIABLE.test(name)) continue;
     throw new UsageError(`unknown environment variable ${name}; ${nearestOrHelp(name, known)}`);
   }
 }

@@ -127,6 +127,7 @@ function exitCodeRows(name: CommandName): Row[] {
     ["1", failure],
     ["2", EXIT_CODES[2]],
   ];
+
   if (name === "server" || flags.includes("drive-wait")) rows.push(["3", EXIT_CODES[3]]);
   if (critical !== undefined) rows.push(["4", critical]);
   return rows;
@@ -181,5 +182,6 @@ function paragraph(text: string, indent = ""): string {
     if (!fits) lines.push(line);
     line = fits ? longer : word;
   }
+
   return [...lines, line].map((one) => indent + one).join("\n");
 }

@@ -86,10 +86,12 @@ export function twoOperandsOf(
   settings: { readonly env: Environment; readonly read: ReadSettingFile },
 ): { readonly from: RemoteOperand; readonly to: RemoteOperand } {
   const [first, second] = operands;
-  if (first === undefined || second === undefined || operands.length > 2)
+  if (first === undefined || second === undefined || operands.length > 2) {
     throw new UsageError(`sherd ${name} needs two servers or buckets: for example sherd ${name} old/photos new/photos`);
+  }
   if (options.follow && options.final) throw new UsageError("--follow and --final exclude each other");
   if (options.sinceMs !== null && !options.final) throw new UsageError("--since needs --final");
+
   const keysOf = (side: string, accessKey: string, secretKey: string): UrlKeys => {
     const from = `SHERD_${side}_ACCESS_KEY and SHERD_${side}_SECRET_KEY`;
     if ((accessKey === "") !== (secretKey === "")) throw new UsageError(`set both ${from}`);
@@ -98,10 +100,14 @@ export function twoOperandsOf(
   const { env, read } = settings;
   const from = remoteOperandOf(first, keysOf("FROM", options.fromAccessKey, options.fromSecretKey), env, read);
   const to = remoteOperandOf(second, keysOf("TO", options.toAccessKey, options.toSecretKey), env, read);
-  if (from.bucket === "" && to.bucket !== "")
+
+  if (from.bucket === "" && to.bucket !== "") {
     throw new UsageError("a whole server does not fit into one bucket: name a bucket on both sides, or on neither");
-  if (to.prefix !== "" && to.prefix !== from.prefix)
+  }
+  if (to.prefix !== "" && to.prefix !== from.prefix) {
     throw new UsageError("keys keep their names: give a prefix on the first side only");
+  }
+
   const bucket = to.bucket || from.bucket;
   if (from.origin === to.origin && from.bucket === bucket) throw new UsageError("both operands name the same place");
   return { from, to: { ...to, bucket, prefix: from.prefix } };

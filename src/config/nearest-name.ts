@@ -22,6 +22,7 @@ export function nearestOrHelp(typed: string, known: readonly string[], help = "s
 export function editDistance(a: string, b: string): number {
   const from = a.slice(0, 100);
   const to = b.slice(0, 100);
+
   let previous = Array.from({ length: to.length + 1 }, (_, j) => j);
   for (let i = 1; i <= from.length; i++) {
     const row = [i];

@@ -13,6 +13,7 @@ function parsedAs<T>(expected: string, parse: (text: string) => { readonly value
   return z.string().transform((text, context): T => {
     const result = parse(text.trim());
     if (result !== null) return result.value;
+
     context.addIssue({ code: "custom", message: `expected ${expected}` });
     return z.NEVER;
   });
@@ -40,11 +41,13 @@ const ADDRESS_FORM = "HOST:PORT or :PORT, with [ ] around an IPv6 host";
 /** Returns the address, or a text that says what is wrong. */
 function parseAddress(text: string): ListenAddress | string {
   const colon = text.lastIndexOf(":");
-  const [host, port] = [text.slice(0, Math.max(colon, 0)), text.slice(colon + 1)];
+  const host = text.slice(0, Math.max(colon, 0));
+  const port = text.slice(colon + 1);
   if (colon < 0 || text.endsWith("]")) return `${ADDRESS_FORM}; there is no port`;
   if (port === "") return `${ADDRESS_FORM}; the port is missing after the colon`;
   if (!/^\d{1,5}$/.test(port) || Number(port) > 65_535) return `${ADDRESS_FORM}; a port is a number from 0 to 65535`;
   if (text.includes("//")) return `${ADDRESS_FORM}, and not a URL`;
+
   const match = /^(?:\[([0-9a-fA-F:.%]+)\]|([^:[\]\s/]*))$/.exec(host);
   return match === null ? ADDRESS_FORM : { host: match[1] ?? match[2] ?? "", port: Number(port) };
 }
@@ -52,9 +55,11 @@ function parseAddress(text: string): ListenAddress | string {
 function validated(text: string, context: z.RefinementCtx): ListenAddress {
   const parsed = parseAddress(text.trim());
   if (typeof parsed !== "string") return parsed;
+
   context.addIssue({ code: "custom", message: `expected ${parsed}` });
   return z.NEVER;
 }
+
 export const listenAddress = z.string().transform(validated);
 export const optionalListenAddress = z
   .string()
@@ -71,12 +76,17 @@ export const anyText = z.string();
 /** Any text, or null if it is empty. */
 export const optionalText = z.string().transform((text): string | null => (text === "" ? null : text));
 
+/** The trimmed items between commas, without empty ones. */
+function itemsOf(text: string): string[] {
+  return text
+    .split(",")
+    .map((item) => item.trim())
+    .filter((item) => item !== "");
+}
+
 /** Words separated by commas. A single "*" stands for all and gives an empty list. */
 export const wordList = parsedAs<readonly string[]>("words separated by commas", (text) => {
-  const words = text
-    .split(",")
-    .map((word) => word.trim())
-    .filter((word) => word !== "");
+  const words = itemsOf(text);
   return { value: words.includes("*") ? [] : words };
 });
 
@@ -105,6 +115,7 @@ const DURATION_FORM = "a duration such as 30s, 1m30s or 500ms";
 
 function durationOf(text: string): { value: number } | null {
   if (!/^(?:\d{1,9}(?:ms|s|m|h))+$/.test(text)) return null;
+
   let value = 0;
   for (const [, count, unit] of text.matchAll(/(\d+)(ms|s|m|h)/g)) value += Number(count) * (UNIT_MS[unit ?? ""] ?? 0);
   return value < 2 ** 31 ? { value } : null;
@@ -127,10 +138,12 @@ export const optionalSizeBytes = parsedAs<number | null>("a size such as 128KiB"
 
 /** A size such as "64MiB" between two bounds. */
 export function sizeBetween(min: string, max: string) {
-  const [least, most] = [sizeOf(min), sizeOf(max)];
+  const least = sizeOf(min);
+  const most = sizeOf(max);
   return parsedAs(`a size from ${min} to ${max}`, (text) => {
     const value = sizeOf(text);
-    return value !== null && least !== null && most !== null && value >= least && value <= most ? { value } : null;
+    if (value === null || least === null || most === null) return null;
+    return value >= least && value <= most ? { value } : null;
   });
 }
 
@@ -143,11 +156,7 @@ export const storageClassText = parsedAs("EC:PARITY, for example EC:2", (text) =
 export const domainList = parsedAs<readonly string[]>(
   "domain names separated by commas, none a suffix of another",
   (text) => {
-    const names = text
-      .toLowerCase()
-      .split(",")
-      .map((name) => name.trim());
-    const value = names.filter((name) => name !== "");
+    const value = itemsOf(text.toLowerCase());
     const wellFormed = value.every((name) => /^[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?$/.test(name));
     const overlapping = value.some((a, i) => value.some((b, j) => i !== j && (a === b || a.endsWith(`.${b}`))));
     return wellFormed && !overlapping ? { value } : null;
@@ -167,8 +176,8 @@ export const bucketList = parsedAs<readonly { readonly name: string; readonly ac
     for (const word of text.split(/[,;\s]+/).filter((one) => one !== "")) {
       const [name = "", given = "private", ...more] = word.split(":");
       const access = ACCESS.find((one) => one === (given === "none" ? "private" : given));
-      if (!/^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$/.test(name) || access === undefined || more.length > 0)
-        return null;
+      const isName = /^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$/.test(name);
+      if (!isName || access === undefined || more.length > 0) return null;
       buckets.push({ name, access });
     }
     return { value: buckets };
@@ -178,11 +187,7 @@ export const bucketList = parsedAs<readonly { readonly name: string; readonly ac
 export const addressList = parsedAs<readonly IpRange[]>(
   "addresses and networks separated by commas, such as 10.0.0.0/8,fd00::/8",
   (text) => {
-    const value = text
-      .split(",")
-      .map((one) => one.trim())
-      .filter((one) => one !== "")
-      .map(parseIpRange);
+    const value = itemsOf(text).map(parseIpRange);
     return value.includes(null) ? null : { value: value as IpRange[] };
   },
 );
@@ -196,10 +201,7 @@ export const destinationList = parsedAs<Destinations>(
 );
 
 export const originList = parsedAs<readonly string[]>("origins separated by commas, one * in each at most", (text) => {
-  const value = text
-    .split(",")
-    .map((origin) => origin.trim())
-    .filter((origin) => origin !== "");
+  const value = itemsOf(text);
   const wellFormed = value.every((origin) => /^[\x21-\x7e]+$/.test(origin) && origin.split("*").length <= 2);
   return wellFormed ? { value } : null;
 });

@@ -439,11 +439,11 @@ function sourceOf(
 ): { readonly from: string; readonly text: string } {
   const flag = given.flags.get(name);
   if (flag !== undefined) return { from: `--${flag.flag}`, text: flag.text };
+
   const option: OptionRow = OPTIONS[name];
   const variable = namesOf(option).find((candidate) => (env[candidate] ?? "") !== "");
-  return variable === undefined
-    ? { from: "default", text: option.fallback }
-    : { from: variable, text: env[variable] ?? "" };
+  if (variable === undefined) return { from: "default", text: option.fallback };
+  return { from: variable, text: env[variable] ?? "" };
 }
 
 /** Returns the values of all options. Throws UsageError for the first invalid one. */
@@ -451,6 +451,7 @@ export function readOptions(given: GivenFlags, environment: Environment): Server
   const names = OPTION_ROWS.flatMap(([, option]) => namesOf(option));
   refuseUnknownVariables(environment, names);
   const env = withoutOldCredentials(environment);
+
   const values: Record<string, unknown> = {};
   const sources = new Map<OptionName, string>();
   for (const [name, option] of OPTION_ROWS) {
@@ -460,29 +461,35 @@ export function readOptions(given: GivenFlags, environment: Environment): Server
       const shown = option.secret === true ? "" : ` "${text}"`;
       throw new UsageError(`${from}${shown}: ${parsed.error.issues.map((issue) => issue.message).join("; ")}`);
     }
+
     values[name] = parsed.data;
     sources.set(name, from);
   }
+
   const userGiven = sources.get("rootUser") !== "default";
   const passwordGiven = sources.get("rootPassword") !== "default";
   if (userGiven !== passwordGiven) {
-    const [have, lack] = userGiven ? ["USER", "PASSWORD"] : ["PASSWORD", "USER"];
+    const have = userGiven ? "user" : "password";
+    const lack = userGiven ? "password" : "user";
     throw new UsageError(
-      `the root ${have.toLowerCase()} is set, but the root ${lack.toLowerCase()} is not; set SHERD_ROOT_${lack} too`,
+      `the root ${have} is set, but the root ${lack} is not; set SHERD_ROOT_${lack.toUpperCase()} too`,
     );
   }
   if (!userGiven) refuseEmptyCredentials(environment);
+
   const { rootUser, rootPassword } = OPTIONS;
   values["rootIsDefault"] =
     values["rootUser"] === rootUser.fallback && values["rootPassword"] === rootPassword.fallback;
   values["ignoredEnvironment"] = ignoredEnvironment(environment, names);
   values["ignoredFlags"] = given.ignored;
+
   const matching = (pattern: RegExp) =>
     new Map(Object.entries(env).filter(([name, value]) => pattern.test(name) && (value ?? "") !== ""));
   values["identityEnvironment"] = matching(IDENTITY_VARIABLE);
   values["targetEnvironment"] = new Map(
     [TARGET_VARIABLE, ALERT_VARIABLE, BROWSER_VARIABLE].flatMap((one) => [...matching(one)]),
   );
+
   // Each value was parsed by its row's schema, so it matches the mapped type.
   return values as ServerOptions;
 }
@@ -504,6 +511,7 @@ function refuseEmptyCredentials(env: Environment): void {
   const empty = Object.keys(env).find(
     (name) => env[name] === "" && (ROOT_VARIABLE.test(name) || OLD_ROOT_VARIABLE.test(name)),
   );
-  if (empty !== undefined)
+  if (empty !== undefined) {
     throw new UsageError(`${empty} is set and empty: the server would run with the well-known default password`);
+  }
 }

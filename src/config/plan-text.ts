@@ -20,6 +20,7 @@ export interface DriveFacts {
   /** Number of tombstones of replication that no target waits for. MinIO would never remove them. */
   readonly tombstones?: number;
 }
+
 export const ESCAPED_COUNTED_MAX = 10_000;
 
 export interface PlanClasses {
@@ -41,15 +42,19 @@ export function planText(
     return { fileSystem: String(device), totalBytes, freeBytes };
   };
   const sharers = countSharers([[...facts.keys()].map(spaceOf)]);
+
   const share = (endpoint: string): Space => shareOf(spaceOf(endpoint), sharers);
   const states = (endpoints: readonly string[]): string =>
     endpoints.map((endpoint) => `${endpoint} (${facts.get(endpoint)?.state})`).join(" ");
   const count: Deps["count"] = (set, what) => Math.max(...set.map((e) => facts.get(e)?.[what] ?? 0));
+
   const lines: string[] = [];
-  for (const [i, layout] of layouts.entries())
+  for (const [i, layout] of layouts.entries()) {
     lines.push(...poolLines(i, layout, classes, { share, states, count }), "");
-  if ([...sharers.values()].some((drives) => drives > 1))
+  }
+  if ([...sharers.values()].some((drives) => drives > 1)) {
     lines.push("note: some drives share a file system: they fail together, and share its space", "");
+  }
   return lines.join("\n");
 }
 
@@ -67,9 +72,10 @@ function poolLines(index: number, layout: PoolLayout, classes: PlanClasses, { sh
   const sets = Array.from({ length: setCount }, (_, s) => layout.endpoints.slice(s * setSize, (s + 1) * setSize));
   const usable = addSpace(sets.map((set) => usableSpace(set.map(share), data)));
   const raw = addSpace(layout.endpoints.map(share)).totalBytes;
+
   return [
     `pool ${index + 1}: ${layout.argument}`,
-    `  ${layout.endpoints.length} drives, ${setCount} erasure set${setCount === 1 ? "" : "s"} of ${setSize}`,
+    `  ${layout.endpoints.length} drives, ${counted(setCount, "erasure set")} of ${setSize}`,
     ...protectionLines(layout, classes),
     `  ${bytesText(usable.totalBytes)} usable of ${bytesText(raw)}, ${bytesText(usable.freeBytes)} of it free`,
     ...sets.map((set, s) => `  set ${s + 1}: ${states(set)}`),
@@ -86,13 +92,13 @@ export function protectionLines({ setSize }: Pick<PoolLayout, "setSize">, classe
   return [
     `  EC:${parity}: ${data} data + ${parity} parity shards, ${percent} % of the bytes usable` +
       ` (REDUCED_REDUNDANCY EC:${classes.reducedParity})`,
-    `  of each set ${parity} drive${parity === 1 ? "" : "s"} may fail for reads, ${spareForWrites(setSize, parity)} for writes`,
+    `  of each set ${counted(parity, "drive")} may fail for reads, ${spareForWrites(setSize, parity)} for writes`,
   ];
 }
 
 function tombstoneLines(count: number): readonly string[] {
   if (count === 0) return [];
-  const what = `${count} tombstone${count === 1 ? "" : "s"} of replicated deletes`;
+  const what = `${counted(count, "tombstone")} of replicated deletes`;
   return [`  ${what}, which can hide keys from MinIO: sherd removes each an hour after its delete`];
 }
 
@@ -100,6 +106,11 @@ function escapedLines(keys: number): readonly string[] {
   if (keys === 0) return [];
   const count = `${keys}${keys >= ESCAPED_COUNTED_MAX ? " or more" : ""} key${keys === 1 ? "" : "s"}`;
   return [`  ${count} that MinIO would not show: its layout cannot hold such names`];
+}
+
+/** Returns, for example, "1 node" or "2 nodes". */
+export function counted(count: number, what: string): string {
+  return `${count} ${what}${count === 1 ? "" : "s"}`;
 }
 
 /**

@@ -19,12 +19,16 @@ const KEYS = z.strictObject({
 
 const sftpSettings = z.string().transform((text, context) => {
   if (text === "") return null;
+
   const pairs = text.split(SFTP_SEPARATOR).map((pair) => pair.trim().split(/=(.*)/s, 2));
   const { data, error } = KEYS.safeParse(Object.fromEntries(pairs.map(([key, value = ""]) => [key, value])));
   for (const { path, message } of error?.issues ?? []) context.addIssue([...path, message].join(": "));
   if (data === undefined) return z.NEVER;
-  if (data["disable-password-auth"] && data["trusted-user-ca-key"] === "")
+
+  if (data["disable-password-auth"] && data["trusted-user-ca-key"] === "") {
     context.addIssue("without passwords and without trusted-user-ca-key, nobody could log in");
+  }
+
   return {
     address: data.address,
     hostKeyFile: data["ssh-private-key"],

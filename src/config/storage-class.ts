@@ -43,6 +43,7 @@ export function storageClassesOf(setSizes: readonly number[], texts: StorageClas
   const standardParity = standardParityOf(setSizes, texts.standard);
   const defaultReduced = (setSizes[0] ?? 1) <= 1 ? 0 : 1;
   const reducedParity = texts.reduced === "" ? defaultReduced : parseStorageClass(texts.reduced);
+
   for (const setSize of setSizes) {
     checkParity("STANDARD", standardParity, setSize);
     checkParity("REDUCED_REDUNDANCY", reducedParity, setSize);

@@ -3,7 +3,7 @@ import type { Environment, ReadSettingFile } from "../environment-files.ts";
 import { reachableHost } from "../option-values.ts";
 import type { ServerOptions } from "../options.ts";
 import { UsageError } from "../usage-error.ts";
-import { type RemoteOperand, remoteOperandOf, UnknownAlias } from "./remote-operand.ts";
+import { type RemoteOperand, remoteOperandOf, rootKeys, UnknownAlias } from "./remote-operand.ts";
 
 export interface StatusCommand {
   readonly name: "status";
@@ -31,8 +31,9 @@ export function serverOperandOf(
   settings: Settings,
 ): RemoteOperand {
   const server = words.length > 1 ? null : operandOf(words[0] ?? localOrigin(options), options, settings);
-  if (server === null || server.bucket !== "")
+  if (server === null || server.bucket !== "") {
     throw new UsageError(`sherd ${command} takes one alias of mc or the address of a node, such as http://node1:9000`);
+  }
   return server;
 }
 
@@ -46,9 +47,11 @@ export function inspectCommandOf(words: readonly string[], options: ServerOption
       return operandOf(`${localOrigin(options)}/${text}`, options, settings);
     }
   };
+
   const object = words.length === 1 ? objectOf(words[0] as string) : null;
-  if (object === null || object.prefix === "")
+  if (object === null || object.prefix === "") {
     throw new UsageError("sherd inspect needs one object: for example sherd inspect one/photos/2024/beach.jpg");
+  }
   return { name: "inspect", options, object };
 }
 
@@ -57,6 +60,5 @@ function localOrigin({ address }: ServerOptions): string {
 }
 
 function operandOf(text: string, options: ServerOptions, { env, read }: Settings): RemoteOperand {
-  const from = "SHERD_ROOT_USER and SHERD_ROOT_PASSWORD";
-  return remoteOperandOf(text, { accessKey: options.rootUser, secretKey: options.rootPassword, from }, env, read);
+  return remoteOperandOf(text, rootKeys(options), env, read);
 }

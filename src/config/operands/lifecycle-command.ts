@@ -4,7 +4,7 @@ import type { Environment, ReadSettingFile } from "../environment-files.ts";
 import { row } from "../option-row.ts";
 import { anyText, onOff } from "../option-values.ts";
 import { UsageError } from "../usage-error.ts";
-import { type RemoteOperand, remoteOperandOf } from "./remote-operand.ts";
+import { type RemoteOperand, remoteOperandOf, rootKeys } from "./remote-operand.ts";
 
 const VERBS = ["preview", "status", "start"] as const;
 
@@ -64,23 +64,27 @@ export function lifecycleOperandsOf(
   const [typed, target, extra] = words;
   const verb = VERBS.find((known) => known === typed);
   if (verb === undefined) throw new UsageError(`sherd lifecycle has these commands: ${VERBS.join(", ")}`);
-  const usage = `sherd lifecycle ${verb} needs one server${verb === "preview" ? " and" : ", or one"} bucket: for example prod/logs or http://node1:9000/logs`;
+
+  const operands = verb === "preview" ? "one server and bucket" : "one server, or one bucket";
+  const usage = `sherd lifecycle ${verb} needs ${operands}: for example prod/logs or http://node1:9000/logs`;
   if (target === undefined || extra !== undefined) throw new UsageError(usage);
-  const from = "SHERD_ROOT_USER and SHERD_ROOT_PASSWORD";
-  const keys = { accessKey: options.rootUser, secretKey: options.rootPassword, from };
-  const server = remoteOperandOf(target, keys, env, read);
+  const server = remoteOperandOf(target, rootKeys(options), env, read);
   if (server.prefix !== "" || (verb === "preview" && server.bucket === "")) throw new UsageError(usage);
+
   if (options.rulesFile === "") return { verb, server, rules: null };
   if (verb !== "preview") throw new UsageError("--rules is only for sherd lifecycle preview");
+
   const file = read(options.rulesFile);
-  if (file.kind !== "text")
+  if (file.kind !== "text") {
     throw new UsageError(`${options.rulesFile} ${file.kind === "absent" ? "does not exist" : file.why}`);
+  }
   return { verb, server, rules: rulesXml(options.rulesFile, file.text) };
 }
 
 /** `mc ilm rule export` and the AWS CLI write S3's document as JSON, with plural names for repeated elements. */
 function rulesXml(path: string, text: string): string {
   if (text.trimStart().startsWith("<")) return text;
+
   try {
     return elementOf("LifecycleConfiguration", z.looseObject({ Rules: z.array(z.unknown()) }).parse(JSON.parse(text)));
   } catch {
@@ -91,6 +95,7 @@ function rulesXml(path: string, text: string): string {
 function elementOf(name: string, value: unknown): string {
   if (value === null) return "";
   if (Array.isArray(value)) return value.map((item) => elementOf(name.replace(/s$/, ""), item)).join("");
+
   const content =
     typeof value === "object"
       ? Object.entries(value).map(([child, inner]) => elementOf(child, inner))
@@ -107,13 +112,13 @@ export interface TierOperands {
 /** `words`: the arguments after "tier". Throws UsageError. */
 export function tierOperandsOf(
   [verb, target, name, extra]: readonly string[],
-  { rootUser, rootPassword }: { readonly rootUser: string; readonly rootPassword: string },
+  options: { readonly rootUser: string; readonly rootPassword: string },
   { env, read }: { readonly env: Environment; readonly read: ReadSettingFile },
 ): TierOperands {
   const usage = new UsageError("usage: sherd tier verify|recall SERVER[/BUCKET] TIER");
   if ((verb !== "verify" && verb !== "recall") || target === undefined || extra !== undefined) throw usage;
-  const keys = { accessKey: rootUser, secretKey: rootPassword, from: "SHERD_ROOT_USER and SHERD_ROOT_PASSWORD" };
-  const server = remoteOperandOf(target, keys, env, read);
+
+  const server = remoteOperandOf(target, rootKeys(options), env, read);
   if (name === undefined || !/^\w[^/]*$/.test(name) || server.prefix !== "") throw usage;
   return { verb, server, tierName: name.toUpperCase() };
 }

@@ -3,7 +3,7 @@ import type { Environment, ReadSettingFile } from "../environment-files.ts";
 import { optionalSizeBytes } from "../option-values.ts";
 import type { ServerOptions } from "../options.ts";
 import { UsageError } from "../usage-error.ts";
-import { type RemoteOperand, remoteOperandOf } from "./remote-operand.ts";
+import { type RemoteOperand, remoteOperandOf, rootKeys } from "./remote-operand.ts";
 
 const VERBS = ["status", "drain", "cancel", "rebalance", "limit"] as const;
 
@@ -25,23 +25,27 @@ export function poolCommandOf(
   const [typed, target, ...operands] = words;
   const verb = VERBS.find((known) => known === typed);
   if (verb === undefined) throw new UsageError(`sherd pool has these commands: ${VERBS.join(", ")}`);
-  if (target === undefined)
+
+  if (target === undefined) {
     throw new UsageError(`sherd pool ${verb} needs an alias of mc or the address of a node, such as http://node1:9000`);
-  const from = "SHERD_ROOT_USER and SHERD_ROOT_PASSWORD";
-  const keys = { accessKey: options.rootUser, secretKey: options.rootPassword, from };
-  const command = { name: "pool", verb, options, server: remoteOperandOf(target, keys, env, read) } as const;
-  if (verb === "drain" && operands.length === 0)
+  }
+  const server = remoteOperandOf(target, rootKeys(options), env, read);
+
+  if (verb === "drain" && operands.length === 0) {
     throw new UsageError(
       "sherd pool drain needs the pools, by their argument or the number that sherd pool status shows",
     );
-  if ((verb === "status" || verb === "rebalance") && operands.length > 0)
+  }
+  if ((verb === "status" || verb === "rebalance") && operands.length > 0) {
     throw new UsageError(`sherd pool ${verb} takes only the server; found "${operands[0]}"`);
-  return { ...command, operands: verb === "limit" ? [limitOf(operands)] : operands };
+  }
+  return { name: "pool", verb, options, server, operands: verb === "limit" ? [limitOf(operands)] : operands };
 }
 
 function limitOf([text, ...more]: readonly string[]): string {
   const bytes = text === "default" ? text : optionalSizeBytes.safeParse(text).data;
-  if (bytes == null || more.length > 0)
+  if (bytes == null || more.length > 0) {
     throw new UsageError('sherd pool limit needs a size per second such as 200MiB, 0 for no limit, or "default"');
+  }
   return String(bytes);
 }

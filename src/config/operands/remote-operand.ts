@@ -46,6 +46,12 @@ const OPERAND = /^((?:https?:\/\/)?[^/]+)(?:\/([^/]*)(?:\/([\s\S]*))?)?$/;
 /** As `mc` reads it: the keys are not percent-encoded, and the secret may contain `/` and `@`. */
 const MC_HOST = /^(https?:\/\/)([^:]*):([^:]*)(?::([\s\S]*))?@([^@]+)$/;
 
+/** The root credentials, for the commands that send them to a URL. */
+export function rootKeys(options: { readonly rootUser: string; readonly rootPassword: string }): UrlKeys {
+  const from = "SHERD_ROOT_USER and SHERD_ROOT_PASSWORD";
+  return { accessKey: options.rootUser, secretKey: options.rootPassword, from };
+}
+
 /** Throws UsageError. No message repeats a secret. */
 export function remoteOperandOf(
   typed: string,
@@ -54,16 +60,21 @@ export function remoteOperandOf(
   read: ReadSettingFile,
 ): RemoteOperand {
   const text = withScheme(typed);
-  if (/^https?:\/\/(?:[^/]*@|[^/:]*:(?!\d+(?:\/|$))[\s\S]*@)/.test(text))
+  if (/^https?:\/\/(?:[^/]*@|[^/:]*:(?!\d+(?:\/|$))[\s\S]*@)/.test(text)) {
     throw new UsageError(
       `credentials in an argument are visible to other users: use an alias of mc, or ${urlKeys.from}`,
     );
+  }
+
   const [, server = "", bucket = "", prefix = ""] = OPERAND.exec(text) ?? [];
-  if (server === "" || (bucket === "" && prefix !== ""))
+  if (server === "" || (bucket === "" && prefix !== "")) {
     throw new UsageError(`"${text}" is neither ALIAS[/BUCKET] nor http[s]://HOST:PORT[/BUCKET]`);
+  }
+
   const folders = mcFolders(env);
   const place = { bucket, prefix, caFolders: folders.map((folder) => `${folder}/certs/CAs`) };
   if (!/^https?:\/\//.test(server)) return { ...place, name: server, ...aliasOf(server, folders, env, read) };
+
   const { accessKey, secretKey, from } = urlKeys;
   const origin = originOf(server, `"${server}"`);
   return {
@@ -96,16 +107,20 @@ function aliasOf(
   const variable = `MC_HOST_${alias}`;
   if (env[variable]) {
     const [, scheme, accessKey = "", secretKey = "", sessionToken = "", host] = MC_HOST.exec(env[variable]) ?? [];
-    if (host === undefined)
+    if (host === undefined) {
       throw new UsageError(`${variable} must have the form https://ACCESS_KEY:SECRET_KEY@HOST:PORT`);
+    }
+
     const credentials = { accessKey, secretKey, sessionToken };
     return { origin: originOf(`${scheme}${host}`, variable), credentials, credentialsFrom: variable };
   }
+
   for (const path of folders.map((folder) => `${folder}/config.json`)) {
     const file = read(path);
     if (file.kind === "unreadable") throw new UsageError(`${path} ${file.why}`);
     const entry = file.kind === "text" ? aliasesIn(path, file.text).get(alias) : undefined;
     if (entry === undefined) continue;
+
     const { url, ...credentials } = entry;
     const credentialsFrom = `the alias "${alias}" in ${path}`;
     return { origin: originOf(url, credentialsFrom), credentials, credentialsFrom };
