@@ -116,7 +116,8 @@ export class CommitHooks {
   }
 
   async nextGeneration(name: string): Promise<number> {
-    return (await this.hooks.find((hook) => hook.nextGeneration !== undefined)?.nextGeneration?.(name)) ?? 0;
+    const hook = this.hooks.find((one) => one.nextGeneration !== undefined);
+    return (await hook?.nextGeneration?.(name)) ?? 0;
   }
 
   async checkBucketRemoval(bucket: Bucket): Promise<void> {

@@ -35,6 +35,7 @@ class BodyWithChecksum implements ObjectBody {
   get sizeBytes(): number {
     return this.body.sizeBytes;
   }
+
   get sizeIsMax(): boolean {
     return this.body.sizeIsMax === true;
   }
@@ -42,13 +43,16 @@ class BodyWithChecksum implements ObjectBody {
   next(): Promise<Uint8Array | null> {
     return this.body.next();
   }
+
   receive(into: Scatter, from: number): Promise<number> | null {
     return this.body.receive?.(into, from) ?? null;
   }
+
   verify(digests: Digests): void {
     this.body.verify(digests);
     this.found = digests;
   }
+
   checksum(): { readonly algorithm: ChecksumName; readonly value: string } | null {
     const { found, algorithm } = this;
     return found === null ? null : { algorithm: algorithm.name, value: checksumToBase64(found[algorithm.digest]) };
@@ -67,8 +71,9 @@ export function partChecksums(
   const { defaultChecksum: name } = ctx;
   const checksums = new Map<string, string>();
   if (given !== null) checksums.set(given.algorithm, given.value);
-  if (name !== null && given?.algorithm !== name)
+  if (name !== null && given?.algorithm !== name) {
     checksums.set(name, checksumToBase64(digests[checksumAlgorithmOf(name).digest]));
+  }
   return checksums;
 }
 
@@ -81,7 +86,6 @@ export function checksumOfParts(
   parts: readonly Pick<UploadPart, "checksums">[],
 ): { readonly algorithm: ChecksumName; readonly type: ChecksumType } | null {
   const algorithm = ctx.defaultChecksum;
-  return algorithm !== null && parts.every((part) => part.checksums.has(algorithm))
-    ? { algorithm, type: "FULL_OBJECT" }
-    : null;
+  if (algorithm === null || !parts.every((part) => part.checksums.has(algorithm))) return null;
+  return { algorithm, type: "FULL_OBJECT" };
 }

@@ -10,9 +10,7 @@ import type { StoredVersion } from "../../erasure/store.ts";
 import type { ObjectContext } from "./context.ts";
 import { notFound } from "./errors.ts";
 import { STATUS_KEY, statusesOf } from "./replication-meta.ts";
-import { actualSize, modTimeMs } from "./version-info.ts";
-
-const TAGGING_KEY = "X-Amz-Tagging";
+import { actualSize, modTimeMs, TAGGING_KEY } from "./version-info.ts";
 
 /**
  * Returns when the version expires. null if it never does, is not the current version, or is protected by object lock.
@@ -20,6 +18,7 @@ const TAGGING_KEY = "X-Amz-Tagging";
 export function expiryOfVersion(ctx: ObjectContext, bucket: Bucket, key: string, version: StoredVersion): Due | null {
   if (bucket.lifecycle.length === 0 || !version.isLatest || version.isDeleteMarker) return null;
   if (isProtected(version.metaUsr, ctx.time.nowMs(), false)) return null;
+
   const due = expiryOf(bucket.lifecycle, {
     key,
     sizeBytes: actualSize(version),
@@ -32,9 +31,8 @@ export function expiryOfVersion(ctx: ObjectContext, bucket: Bucket, key: string,
 /** Whether a replication target still lacks the version. Until it has it, the version is neither hidden nor removed. */
 export function awaitsReplication(ctx: ObjectContext, bucket: Bucket, key: string, version: StoredVersion): boolean {
   const statuses = [...statusesOf(version.metaSys, STATUS_KEY).values()];
-  return (
-    statuses.some((status) => status === "PENDING" || status === "FAILED") || ctx.hooks.holds(bucket, key, version)
-  );
+  const isUnsent = statuses.some((status) => status === "PENDING" || status === "FAILED");
+  return isUnsent || ctx.hooks.holds(bucket, key, version);
 }
 
 export function isExpired(ctx: ObjectContext, due: Due | null): boolean {

@@ -34,8 +34,10 @@ async function etagOfCurrent(
 ): Promise<EtagOf> {
   const current = await ctx.store.readVersion(bucket, key, versionId);
   if (current === null || current.isDeleteMarker) return opaque;
+
   const sealed = storedEtag(current);
   if (encryptionKind(current.metaSys) !== "SSE-S3" || !isSealedEtag(sealed)) return opaque;
+
   const shown = await openEtag(ctx, { bucket, key }, current);
   return (version) => (storedEtag(version) === sealed ? shown : opaque(version));
 }
@@ -54,6 +56,7 @@ export async function openEtag(
   const sealed = storedEtag(version);
   const known = transforms.etags.get(sealed);
   if (known !== undefined) return known;
+
   const objectKey = await openObjectKey(transforms, place, version.metaSys, null);
   try {
     const shown = shownEtag(transforms.codec, "SSE-S3", objectKey, sealed);

@@ -10,10 +10,12 @@ const UTF8_BYTES_MAX = 3;
 
 /** Throws ObjectError with InvalidBucketName or ReservedBucket unless clients may use this name. */
 export function checkBucketName(name: string): void {
-  if (name === "minio" || name.startsWith(".minio.sys"))
+  if (name === "minio" || name.startsWith(".minio.sys")) {
     throw new ObjectError("ReservedBucket", "All access to this resource has been disabled.");
-  if (!isBucketName(name))
+  }
+  if (!isBucketName(name)) {
     throw new ObjectError("InvalidBucketName", "The specified bucket is not valid.", { bucket: name });
+  }
 }
 
 /** Whether the name follows S3's bucket naming rules (docs/s3.md §1.5). */
@@ -29,8 +31,9 @@ export function isPrefix(prefix: string): boolean {
 
 /** Throws ObjectError if the text cannot be a key. */
 export function checkKey(key: string): void {
-  if (key === "" || !key.isWellFormed())
+  if (key === "" || !key.isWellFormed()) {
     throw new ObjectError("InvalidObjectName", "Object name contains unsupported characters.", { key });
+  }
   if (!hasKeyLength(key)) throw new ObjectError("KeyTooLong", "Your key is too long.");
 }
 

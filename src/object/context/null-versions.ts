@@ -35,13 +35,16 @@ export function localId(
 ): ReplicaId {
   const { versionId, modTimeNs } = sent;
   if (!keepsNullVersions(bucket, sent.key)) return { versionId, modTimeNs };
+
   const held = versionOf("null", true);
   if (versionId !== "null") {
     // The sender has displaced the version, and this site has not yet.
     const isHeld = held !== null && versionId === displacedId(held.modTimeNs) && versionOf(versionId, true) === null;
     return isHeld ? { versionId: "null", modTimeNs: held.modTimeNs } : { versionId, modTimeNs };
   }
+
   if (held?.modTimeNs === modTimeNs) return { versionId, modTimeNs };
+
   const displaced = displacedId(modTimeNs);
   const isDisplaced = (held !== null && held.modTimeNs > modTimeNs) || versionOf(displaced, true) !== null;
   return { versionId: isDisplaced ? displaced : versionId, modTimeNs };

@@ -31,6 +31,7 @@ const CONTEXT_BYTES_MAX = 16 * 1024;
 /** The dependencies for opening a key. */
 type Opening = Pick<Transforms, "kms" | "codec">;
 type MetaSys = ReadonlyMap<string, Uint8Array>;
+
 export interface Place {
   readonly bucket: string;
   readonly key: string;
@@ -48,9 +49,11 @@ export function encryptionKind(metaSys: MetaSys): EncryptionKind | null {
 function text(metaSys: MetaSys, name: string): string {
   return Buffer.from(metaSys.get(name) ?? new Uint8Array(0)).toString("utf8");
 }
+
 function decoded(metaSys: MetaSys, name: string): Uint8Array {
   return new Uint8Array(Buffer.from(text(metaSys, name), "base64"));
 }
+
 function hmac(key: Uint8Array, ...parts: (string | Uint8Array)[]): Uint8Array {
   const mac = createHmac("sha256", key);
   for (const part of parts) mac.update(part);
@@ -78,10 +81,12 @@ export async function newObjectKey(
   const external = data?.plaintext ?? (encryption as Encryption & { kind: "SSE-C" }).key;
   const iv = rng.fill(new Uint8Array(KEY_BYTES));
   const objectKey = given ?? hmac(external, "object-encryption-key generation", rng.fill(new Uint8Array(KEY_BYTES)));
+
   const sealingKey = hmac(external, iv, encryption.kind, SEAL, pathOf(place));
   const sealed = sealStream(codec, sealingKey, rng.fill(new Uint8Array(NONCE_BYTES)), objectKey);
   sealingKey.fill(0);
   data?.plaintext.fill(0);
+
   const base64 = (bytes: Uint8Array): Uint8Array => Buffer.from(Buffer.from(bytes).toString("base64"));
   const metaSys = new Map<string, Uint8Array>([
     [ALGORITHM, Buffer.from(SEAL)],
@@ -92,8 +97,9 @@ export async function newObjectKey(
     metaSys.set(KMS_KEY_ID, Buffer.from(data.keyId));
     metaSys.set(KMS_DATA_KEY, base64(data.ciphertext));
   }
-  if (encryption.kind === "SSE-KMS" && encryption.context !== "")
+  if (encryption.kind === "SSE-KMS" && encryption.context !== "") {
     metaSys.set(KMS_CONTEXT, Buffer.from(encryption.context));
+  }
   return { objectKey, metaSys };
 }
 
@@ -110,7 +116,9 @@ export async function resealObjectKey(
   const objectKey = await openObjectKey(transforms, place, current, null);
   try {
     const { metaSys } = await newObjectKey(transforms, place, encryption, objectKey);
-    (await openObjectKey(transforms, place, metaSys, null)).fill(0);
+    const reopened = await openObjectKey(transforms, place, metaSys, null);
+    reopened.fill(0);
+
     const stale = [...Object.values(SEALED_KEY), KMS_CONTEXT].filter((name) => current.has(name));
     return new Map<string, Uint8Array | null>([...stale.map((name) => [name, null] as const), ...metaSys]);
   } finally {
@@ -126,14 +134,16 @@ export function hasSameSeal(a: MetaSys, b: MetaSys): boolean {
 async function dataKey(transforms: Transforms, place: Place, encryption: Exclude<Encryption, { kind: "SSE-C" }>) {
   const keyId = encryption.kind === "SSE-KMS" ? encryption.keyId : null;
   const given = encryption.kind === "SSE-KMS" ? encryption.context : "";
+
   const kms = kmsOf(transforms);
   const context = kmsContext(place, given);
   return await translated(() => kms.generateKey(keyId, context));
 }
 
 function kmsOf({ kms }: Opening): NonNullable<Transforms["kms"]> {
-  if (kms === null)
+  if (kms === null) {
     throw new ObjectError("KmsNotConfigured", "Server side encryption specified but KMS is not configured.");
+  }
   return kms;
 }
 
@@ -142,24 +152,31 @@ function kmsOf({ kms }: Opening): NonNullable<Transforms["kms"]> {
  * InvalidArgument.
  */
 export function kmsContext(place: Place, encoded: string): KmsContext {
-  const context = new Map<string, string>();
-  if (encoded !== "") {
-    let parsed: unknown;
-    try {
-      parsed = JSON.parse(Buffer.from(encoded, "base64").toString("utf8"));
-    } catch (cause) {
-      throw new ObjectError("InvalidArgument", "The encryption context is not base64 of JSON.", {}, { cause });
-    }
-    if (typeof parsed !== "object" || parsed === null || encoded.length > CONTEXT_BYTES_MAX)
-      throw new ObjectError("InvalidArgument", "The encryption context is not a JSON object of a reasonable size.");
-    for (const [name, value] of Object.entries(parsed)) {
-      if (typeof value !== "string")
-        throw new ObjectError("InvalidArgument", "A value of the encryption context is not text.");
-      context.set(name, value);
-    }
-  }
+  const context = encoded === "" ? new Map<string, string>() : parseContext(encoded);
+
   for (const [name, value] of place.bound ?? []) context.set(name, value);
   if (!context.has(place.bucket)) context.set(place.bucket, pathOf(place));
+  return context;
+}
+
+function parseContext(encoded: string): Map<string, string> {
+  let parsed: unknown;
+  try {
+    parsed = JSON.parse(Buffer.from(encoded, "base64").toString("utf8"));
+  } catch (cause) {
+    throw new ObjectError("InvalidArgument", "The encryption context is not base64 of JSON.", {}, { cause });
+  }
+  if (typeof parsed !== "object" || parsed === null || encoded.length > CONTEXT_BYTES_MAX) {
+    throw new ObjectError("InvalidArgument", "The encryption context is not a JSON object of a reasonable size.");
+  }
+
+  const context = new Map<string, string>();
+  for (const [name, value] of Object.entries(parsed)) {
+    if (typeof value !== "string") {
+      throw new ObjectError("InvalidArgument", "A value of the encryption context is not text.");
+    }
+    context.set(name, value);
+  }
   return context;
 }
 
@@ -172,20 +189,25 @@ export async function openObjectKey(
 ): Promise<Uint8Array> {
   const kind = encryptionKind(metaSys);
   if (kind === null) throw new ObjectError("ObjectTampered", "The object's encryption metadata are incomplete.");
+
   if (kind === "SSE-C") {
-    if (customerKey === null)
+    if (customerKey === null) {
       throw new ObjectError(
         "InvalidRequest",
         "The object was stored using a form of Server Side Encryption. The correct parameters must be provided to retrieve the object.",
       );
+    }
+
     const key = unseal(transforms, place, metaSys, { kind, external: customerKey });
-    if (key === null)
+    if (key === null) {
       throw new ObjectError(
         "WrongKey",
         "Requests specifying Server Side Encryption with Customer provided keys must provide the correct secret key.",
       );
+    }
     return key;
   }
+
   const external = await translated(() => openDataKey(kmsOf(transforms), place, metaSys, kind));
   const key = unseal(transforms, place, metaSys, { kind, external });
   external.fill(0);
@@ -202,6 +224,7 @@ async function openDataKey(
   const given = kind === "SSE-KMS" ? text(metaSys, KMS_CONTEXT) : "";
   const open = (context: string): Promise<Uint8Array> =>
     kms.decryptKey(text(metaSys, KMS_KEY_ID), decoded(metaSys, KMS_DATA_KEY), kmsContext(place, context));
+
   try {
     return await open(given);
   } catch (error) {
@@ -219,6 +242,7 @@ function unseal(
   const iv = decoded(metaSys, IV);
   const algorithm = text(metaSys, ALGORITHM);
   if (algorithm !== SEAL && algorithm !== OLD_SEAL) return null;
+
   const sealingKey =
     algorithm === SEAL
       ? hmac(external, iv, kind, SEAL, pathOf(place))
@@ -275,6 +299,7 @@ export function shownEtag(
   etag: string,
 ): string {
   if (!isSealedEtag(etag) || kind !== "SSE-S3") return opaqueEtag(etag);
+
   const md5 = openStream(codec, hmac(objectKey, "SSE-etag"), Buffer.from(etag, "hex"));
   if (md5 === null) throw new ObjectError("ObjectTampered", "The object's ETag cannot be decrypted.");
   return Buffer.from(md5).toString("hex");
@@ -282,9 +307,11 @@ export function shownEtag(
 
 /** Values that are stored encrypted in an object's metadata. */
 export type SideValue = "object-checksum" | "compression-index";
+
 export function sealSide({ codec, rng }: Transforms, objectKey: Uint8Array, what: SideValue, plain: Uint8Array) {
   return sealStream(codec, hmac(objectKey, what), rng.fill(new Uint8Array(NONCE_BYTES)), plain);
 }
+
 /** Decrypts such a value. Returns null if it is not authentic. */
 export function openSide(
   codec: Transforms["codec"],

@@ -17,15 +17,19 @@ export type FailedCondition = "If-Match" | "If-None-Match" | "If-Modified-Since"
 
 /** Returns the condition that forbids reading an existing object, or null if none does. */
 export function evaluateReadConditions(conditions: Conditions, found: Validators): FailedCondition | null {
-  const seconds = Math.floor(found.modTimeMs / 1000) * 1000;
+  const modTimeMs = Math.floor(found.modTimeMs / 1000) * 1000; // HTTP dates have whole seconds
+
   if (conditions.ifMatch !== undefined) {
     if (!matches(conditions.ifMatch, found.etag)) return "If-Match";
-  } else if (conditions.ifUnmodifiedSinceMs !== undefined && seconds > conditions.ifUnmodifiedSinceMs)
+  } else if (conditions.ifUnmodifiedSinceMs !== undefined && modTimeMs > conditions.ifUnmodifiedSinceMs) {
     return "If-Unmodified-Since";
+  }
+
   if (conditions.ifNoneMatch !== undefined) {
     if (matches(conditions.ifNoneMatch, found.etag)) return "If-None-Match";
-  } else if (conditions.ifModifiedSinceMs !== undefined && seconds <= conditions.ifModifiedSinceMs)
+  } else if (conditions.ifModifiedSinceMs !== undefined && modTimeMs <= conditions.ifModifiedSinceMs) {
     return "If-Modified-Since";
+  }
   return null;
 }
 
@@ -51,14 +55,20 @@ export function evaluateWriteConditions(conditions: Conditions, found: Validator
     if (found === null) return "absent";
     if (!matches(conditions.ifMatch, found.etag)) return "If-Match";
   }
-  if (conditions.ifNoneMatch !== undefined && found !== null && matches(conditions.ifNoneMatch, found.etag))
+
+  if (conditions.ifNoneMatch !== undefined && found !== null && matches(conditions.ifNoneMatch, found.etag)) {
     return "If-None-Match";
+  }
   if (found === null) return "go";
-  if (conditions.ifMatchSizeBytes !== undefined && conditions.ifMatchSizeBytes !== found.sizeBytes)
+
+  if (conditions.ifMatchSizeBytes !== undefined && conditions.ifMatchSizeBytes !== found.sizeBytes) {
     return "x-amz-if-match-size";
+  }
+
   const { ifMatchModTimeMs } = conditions;
-  if (ifMatchModTimeMs !== undefined && Math.floor(ifMatchModTimeMs / 1000) !== Math.floor(found.modTimeMs / 1000))
+  if (ifMatchModTimeMs !== undefined && Math.floor(ifMatchModTimeMs / 1000) !== Math.floor(found.modTimeMs / 1000)) {
     return "x-amz-if-match-last-modified-time";
+  }
   return "go";
 }
 

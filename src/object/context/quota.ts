@@ -38,15 +38,18 @@ export class QuotaLedger {
   ): Promise<QuotaReservation | null> {
     const all = this.buckets.get(bucket) ?? new Set();
     this.buckets.set(bucket, all);
+
     const before = [...all];
     const own: Reservation = { bytes, isCommitting: false, isOver: false, ended: Promise.withResolvers<void>() };
     all.add(own);
+
     const reservation: QuotaReservation = {
       committing() {
         own.isCommitting = true;
       },
       [Symbol.dispose]: () => this.release(bucket, all, own),
     };
+
     try {
       if (await fits({ before, bytes, limit, used })) return reservation;
     } catch (error) {
@@ -80,6 +83,7 @@ async function fits(requested: {
     const used = await requested.used();
     if (used === null || used + reserved + requested.bytes <= requested.limit) return true;
     if (used + requested.bytes > requested.limit) return false;
+
     const unsure = before.filter((other) => other.isCommitting || other.isOver);
     if (unsure.length === 0) return false;
     await Promise.all(unsure.map((other) => other.ended.promise));
@@ -116,6 +120,7 @@ async function reserveBelow(
 
 /** The reservation of writes that need none: the bucket has no quota, or they add no content. */
 export const NO_RESERVATION: QuotaReservation = { committing: nothing, [Symbol.dispose]: nothing };
+
 function nothing(): void {
   /* intentionally empty: there is nothing to count */
 }

@@ -63,13 +63,21 @@ export function remoteDataOf({ metaSys }: { readonly metaSys: MetaSys }): Remote
 
 /** The object that these entries name. A free version has them without a status. */
 export function remoteIn(metaSys: MetaSys): RemoteData {
-  const [tier = "", name = "", versionId = ""] = REMOTE_KEYS.slice(1).map((key) => textIn(metaSys, key));
-  return { tier, name, versionId };
+  return {
+    tier: textIn(metaSys, TIER_KEY),
+    name: textIn(metaSys, NAME_KEY),
+    versionId: textIn(metaSys, REMOTE_VERSION_KEY),
+  };
 }
 
 /** The MetaSys entries of a version whose data are in `remote`. */
 export function remoteEntries({ tier, name, versionId }: RemoteData): [string, Uint8Array][] {
-  return ["complete", tier, name, versionId].map((text, at) => [REMOTE_KEYS[at] as string, Buffer.from(text)]);
+  return [
+    [STATUS_KEY, Buffer.from("complete")],
+    [TIER_KEY, Buffer.from(tier)],
+    [NAME_KEY, Buffer.from(name)],
+    [REMOTE_VERSION_KEY, Buffer.from(versionId)],
+  ];
 }
 
 /** When the restored copy on the drives expires, in ms since 1970; null if there is none. */
@@ -91,6 +99,7 @@ export function throughTier(
   const { version } = reader;
   const remote = remoteDataOf(version);
   if (remote === null || (restoredUntilMs(version) ?? 0) > ctx.time.nowMs()) return reader;
+
   return {
     version,
     inline: null,

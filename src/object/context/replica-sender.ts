@@ -47,19 +47,24 @@ type OnVersion = Pick<EqualRequest, "action" | "orElse" | "headers">;
  */
 export function changeBy(sender: Sender, change: VersionChange, at: LockedKey): VersionChange {
   if (change.kind === "delete-versions" || change.kind === "patch-versions") return change;
+
   const held = at.versionOf(change.versionId);
   if (held !== null) demandEffect({ sender, bucket: at.bucket, key: at.key, held }, change, at.nowMs);
 
   const aged = sender.isNamed ? null : agedBy(change, at);
-  if (aged !== null)
+  if (aged !== null) {
     demandNotDenied({ sender, bucket: at.bucket, key: at.key, held: aged }, { action: "s3:DeleteObject" });
+  }
 
   if (sender.kind !== "import" || change.kind === "patch") return change;
-  if (change.kind !== "delete-version" && !isTombstone(change))
+  if (change.kind !== "delete-version" && !isTombstone(change)) {
     return { ...change, metaSys: new Map(change.metaSys).set(IMPORTED_KEY, new Uint8Array(0)) };
+  }
+
   // What a client wrote at another site is a replica too, and the import's source has never had it.
-  if (held !== null && !held.metaSys.has(IMPORTED_KEY))
+  if (held !== null && !held.metaSys.has(IMPORTED_KEY)) {
     throw new ObjectError("PreconditionFailed", "The version was not stored by an import.");
+  }
   return change;
 }
 
@@ -88,10 +93,14 @@ function agedBy(change: VersionChange, { bucket, key, versionOf, nowMs }: Locked
 }
 
 function demandEffect(affected: Affected, change: VersionChange, nowMs: number): void {
-  if (change.kind === "patch") demandSettings(affected, change.metaUsr ?? new Map(), nowMs);
-  else if (change.kind === "delete-version" || isTombstone(change)) demandRemoval(affected, nowMs);
-  // Otherwise a null version is replaced. Without versioning, any client's write does that.
-  else if (affected.bucket.versioning.status === "Enabled") demandDisplaceable(affected);
+  if (change.kind === "patch") {
+    demandSettings(affected, change.metaUsr ?? new Map(), nowMs);
+  } else if (change.kind === "delete-version" || isTombstone(change)) {
+    demandRemoval(affected, nowMs);
+  } else if (affected.bucket.versioning.status === "Enabled") {
+    // A null version is replaced. Without versioning, any client's write does that.
+    demandDisplaceable(affected);
+  }
 }
 
 function demandRemoval(affected: Affected, nowMs: number): void {
@@ -105,9 +114,11 @@ function demandRemoval(affected: Affected, nowMs: number): void {
 function demandSettings(affected: Affected, patch: ReadonlyMap<string, string | null>, nowMs: number): void {
   const before = affected.held.metaUsr;
   const after = new Map(before);
-  for (const [name, value] of patch)
+  for (const [name, value] of patch) {
     if (value === null) after.delete(name);
     else after.set(name, value);
+  }
+
   const differs = (name: string): boolean => (before.get(name) ?? "") !== (after.get(name) ?? "");
 
   if (differs(TAGGING_KEY)) {
@@ -135,8 +146,9 @@ function demandHold(affected: Affected, status: string): void {
 /** The source has checked the right to bypass GOVERNANCE, and MinIO's policy for replication does not grant it. */
 function demandBypass(affected: Affected, after: ReadonlyMap<string, string>, nowMs: number): void {
   const current = retentionOf(affected.held.metaUsr);
-  if (current?.mode === "GOVERNANCE" && !mayChangeRetention(current, retentionOf(after), nowMs, false))
+  if (current?.mode === "GOVERNANCE" && !mayChangeRetention(current, retentionOf(after), nowMs, false)) {
     demandNotDenied(affected, { action: "s3:BypassGovernanceRetention" });
+  }
 }
 
 function demandAllowed(affected: Affected, request: OnVersion): void {

@@ -69,6 +69,7 @@ export function purgeStatusEntry(statuses: ReadonlyMap<string, string>): Uint8Ar
 export function replicationStatusOf(metaSys: MetaSys): "REPLICA" | "PENDING" | "FAILED" | "COMPLETED" | null {
   if (metaSys.has(REPLICA_KEY) && textOf(metaSys, REPLICA_KEY) === "REPLICA") return "REPLICA";
   if (!metaSys.has(STATUS_KEY)) return null;
+
   const statuses = [...statusesOf(metaSys, STATUS_KEY).values()];
   if (statuses.length === 0) return null;
   if (statuses.includes("FAILED")) return "FAILED";
@@ -133,6 +134,7 @@ export interface Setting {
   /** The time of its last change, or that of the version if it was never changed. */
   readonly timeNs: bigint;
 }
+
 export type Settings = Readonly<Record<SettingName, Setting>>;
 
 type WithSettings = Pick<StoredVersion, "metaUsr" | "metaSys" | "modTimeNs">;
@@ -169,8 +171,12 @@ export function outranks(name: SettingName, one: Setting, other: Setting): boole
   const rank = ({ values: [mode, until = ""], timeNs }: Setting): bigint =>
     name === "retention" && mode === "COMPLIANCE" ? (parseRfc3339(until) ?? timeNs) : timeNs;
   if (rank(one) !== rank(other)) return rank(one) > rank(other);
-  const [text, otherText] = [one.values.join(" "), other.values.join(" ")];
+
+  const text = one.values.join(" ");
+  const otherText = other.values.join(" ");
   if (text === otherText) return one.timeNs > other.timeNs;
+
   // MinIO sends a removal of tags with the time at which they were set.
-  return name === "tags" && (text === "" || otherText === "") ? text === "" : text > otherText;
+  if (name === "tags" && (text === "" || otherText === "")) return text === "";
+  return text > otherText;
 }

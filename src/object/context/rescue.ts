@@ -19,10 +19,12 @@ export async function rescueContext(
   rescue: Rescue | null,
 ): Promise<ObjectContext> {
   if (rescue === null || (rescue === "delete" && !unreadable.isDamaged)) throw unreadable;
+
   const name = unreadable.bucket;
   const directoryNs = await ctx.store.statBucket(name);
   // Without directories the bucket was being removed, and that removal must be able to finish.
   if (directoryNs === null && rescue === "read") throw unreadable;
+
   const createdNs = directoryNs ?? 0n;
   const placeholder: Bucket = {
     name,

@@ -92,6 +92,7 @@ export function newTransforms(
   const readBlocks = new BlockPool(sizes.readBytes);
   const writeBlocks = new BlockPool(sizes.writeBytes);
   const tierReadBlocks = new BlockPool(sizes.tierReadBytes);
+
   return {
     ...deps,
     etags: new KnownEtags(),
@@ -115,9 +116,11 @@ const KNOWN_MAX = 32_768;
 /** Caches decrypted ETags by their encrypted form, which is unique. */
 export class KnownEtags {
   private readonly known = new Map<string, string>();
+
   get(sealed: string): string | undefined {
     return this.known.get(sealed);
   }
+
   remember(sealed: string, shown: string): void {
     if (this.known.size >= KNOWN_MAX) this.known.clear();
     this.known.set(sealed, shown);

@@ -64,6 +64,7 @@ export interface Conditions {
 }
 
 export type EncryptionKind = "SSE-C" | "SSE-S3" | "SSE-KMS";
+
 /** The encryption of a new version. */
 export type Encryption =
   | { readonly kind: "SSE-S3" }
@@ -199,6 +200,7 @@ export interface AcceptedWrite {
   /** The version that a copy reads. */
   readonly sourceVersionId?: string | null;
 }
+
 /** A write that can take long. */
 export interface LongWrite {
   readonly onAccepted?: ((write: AcceptedWrite) => void) | undefined;
@@ -213,6 +215,7 @@ export interface PutObjectRequest extends ObjectTarget, NewMetadata, LongWrite {
   /** Throws unless `current` is the version on which the write is based. null means that there is none. */
   demand?(current: StoredVersion | null): void;
 }
+
 export interface PutObjectResult {
   readonly etag: string;
   /** null if versioning is not enabled. Then the response has no version id. */
@@ -232,6 +235,7 @@ export interface AppendObjectRequest extends ObjectTarget, NewMetadata {
   readonly body: ObjectBody;
   readonly conditions: Conditions;
 }
+
 export interface AppendObjectResult extends PutObjectResult {
   /** Size of the whole object. */
   readonly sizeBytes: number;
@@ -248,6 +252,7 @@ export interface OpenObjectRequest extends Pick<ObjectTarget, "bucket" | "key"> 
   /** Whether only metadata is needed. The content is not opened then. */
   readonly withoutContent?: boolean;
 }
+
 export interface OpenedObject extends AsyncDisposable {
   readonly info: VersionInfo;
   /** When the bucket's lifecycle rules remove the version, or null. */
@@ -271,6 +276,7 @@ export interface CopySource {
   /** Called before the source's content is read. */
   readonly onOpened?: (info: VersionInfo) => void;
 }
+
 export interface CopyObjectRequest extends ObjectTarget, LongWrite {
   readonly source: CopySource;
   /** If absent, the bucket's default applies. */
@@ -289,6 +295,7 @@ export interface CopyObjectRequest extends ObjectTarget, LongWrite {
   readonly internal?: ReadonlyMap<string, Uint8Array>;
   readonly lock: RequestedLock;
 }
+
 export interface CopyObjectResult extends PutObjectResult {
   readonly sourceHasChecksum: boolean;
   readonly sourceVersionId: string | null;
@@ -301,6 +308,7 @@ export interface DeleteObjectRequest extends ObjectTarget {
   readonly bypassGovernance: boolean;
   readonly conditions: Conditions;
 }
+
 export interface DeleteObjectResult {
   /** The removed version or the new delete marker. null if the response has no version id. */
   readonly versionId: string | null;
@@ -317,11 +325,13 @@ export interface ListObjectsRequest {
   readonly maxKeys: number;
   readonly signal: Cancellation;
 }
+
 export interface ListedObject {
   readonly key: string;
   readonly isLatest: boolean;
   readonly version: ListedVersion;
 }
+
 export interface ListObjectsResult {
   readonly objects: readonly ListedObject[];
   readonly commonPrefixes: readonly string[];
@@ -329,10 +339,12 @@ export interface ListObjectsResult {
   /** The last key or prefix of this page, after which the next page begins. */
   readonly nextAfter: string;
 }
+
 export interface ListVersionsRequest extends Omit<ListObjectsRequest, "after"> {
   readonly keyMarker: string;
   readonly versionIdMarker: string;
 }
+
 export interface ListVersionsResult {
   readonly versions: readonly ListedObject[];
   readonly commonPrefixes: readonly string[];
@@ -354,6 +366,7 @@ export interface CreateUploadRequest extends ObjectTarget, NewMetadata {
   readonly checksumAlgorithm: ChecksumName | null;
   readonly checksumType: ChecksumType | null;
 }
+
 export interface CreateUploadResult {
   readonly uploadId: string;
   readonly encryption: EncryptionInfo | null;
@@ -362,6 +375,7 @@ export interface CreateUploadResult {
   /** When the bucket's lifecycle rules abort the upload, or null. */
   readonly abort: Due | null;
 }
+
 export interface UploadPartRequest extends ObjectTarget {
   readonly uploadId: string;
   readonly partNumber: number;
@@ -369,6 +383,7 @@ export interface UploadPartRequest extends ObjectTarget {
   /** The client's key for an upload with SSE-C. */
   readonly customerKey?: Uint8Array | undefined;
 }
+
 export interface PartInfo {
   readonly partNumber: number;
   readonly etag: string;
@@ -376,9 +391,11 @@ export interface PartInfo {
   readonly modTimeNs: bigint;
   readonly checksum: { readonly algorithm: ChecksumName; readonly value: string } | null;
 }
+
 export interface StoredPartInfo extends PartInfo {
   readonly encryption: EncryptionInfo | null;
 }
+
 export interface UploadPartCopyRequest extends ObjectTarget, LongWrite {
   readonly customerKey?: Uint8Array | undefined;
   readonly uploadId: string;
@@ -387,14 +404,17 @@ export interface UploadPartCopyRequest extends ObjectTarget, LongWrite {
   /** First and last byte, both included. null for the whole source. */
   readonly range: { readonly first: number; readonly last: number } | null;
 }
+
 export interface UploadPartCopyResult extends StoredPartInfo {
   readonly sourceVersionId: string | null;
 }
+
 export interface ListPartsRequest extends ObjectTarget {
   readonly uploadId: string;
   readonly partNumberMarker: number;
   readonly maxParts: number;
 }
+
 export interface ListPartsResult {
   readonly parts: readonly PartInfo[];
   readonly isTruncated: boolean;
@@ -405,6 +425,7 @@ export interface ListPartsResult {
   readonly checksumAlgorithm: ChecksumName | null;
   readonly checksumType: ChecksumType | null;
 }
+
 export interface CompleteUploadRequest extends ObjectTarget, LongWrite {
   /** The fields that a replica keeps from its source. `etag`: "" = that of the parts. */
   readonly replica?: {
@@ -427,6 +448,7 @@ export interface CompleteUploadRequest extends ObjectTarget, LongWrite {
   /** The value of `x-amz-mp-object-size`, or null. */
   readonly objectSizeBytes: number | null;
 }
+
 export interface ListUploadsRequest {
   readonly bucket: string;
   readonly prefix: string;
@@ -435,6 +457,7 @@ export interface ListUploadsRequest {
   readonly uploadIdMarker: string;
   readonly maxUploads: number;
 }
+
 export interface UploadInfo {
   readonly key: string;
   readonly uploadId: string;
@@ -446,6 +469,7 @@ export interface UploadInfo {
   readonly checksumAlgorithm: ChecksumName | null;
   readonly checksumType: ChecksumType | null;
 }
+
 export interface ListUploadsResult {
   readonly uploads: readonly UploadInfo[];
   readonly commonPrefixes: readonly string[];
@@ -459,5 +483,6 @@ export interface BucketInfo {
   readonly name: string;
   readonly createdNs: bigint;
 }
+
 /** The state of a bucket's versioning. "" if it was never set. */
 export type VersioningStatus = "" | "Enabled" | "Suspended";

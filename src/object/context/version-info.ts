@@ -64,6 +64,7 @@ class StoredInfo implements VersionInfo {
   ) {
     const { metaUsr, metaSys } = version;
     const etag = opaqueEtag(metaUsr.get("etag") ?? "");
+
     this.versionId = version.versionId;
     this.isLatest = version.isLatest;
     this.isDeleteMarker = version.isDeleteMarker;
@@ -89,7 +90,7 @@ class StoredInfo implements VersionInfo {
 
   get checksum(): Checksum | null {
     const record = this.checksums;
-    return record === null ? null : shown(record);
+    return record === null ? null : shownChecksum(record);
   }
 
   get partChecksums(): readonly string[] {
@@ -103,7 +104,7 @@ class StoredInfo implements VersionInfo {
   }
 }
 
-function shown(record: ChecksumRecord): Checksum {
+export function shownChecksum(record: ChecksumRecord): Checksum {
   return { algorithm: record.algorithm, type: record.type, value: checksumToBase64(record.value), parts: record.parts };
 }
 
@@ -114,6 +115,7 @@ export function actualSize(version: StoredVersion): number {
     const size = Number(Buffer.from(text).toString("latin1"));
     if (Number.isSafeInteger(size) && size >= 0) return size;
   }
+
   if (isTransformed(version)) return version.parts.reduce((sum, p) => sum + Math.max(0, p.actualBytes), 0);
   return version.sizeBytes;
 }
@@ -125,8 +127,10 @@ function checksumRecord(
   const own = version.metaSys.get(OWN_CRC_KEY);
   const stored = own ?? version.metaSys.get(CRC_KEY);
   if (stored === undefined) return null;
+
   const bytes = isEncrypted(version) ? (open?.(stored) ?? null) : stored;
   if (bytes === null) return null;
+
   try {
     return decodeChecksumRecords(bytes, own !== undefined)[0] ?? null;
   } catch {
@@ -139,6 +143,7 @@ export function isEncrypted(version: Pick<StoredVersion, "metaSys">): boolean {
   for (const name of version.metaSys.keys()) if (name.toLowerCase().startsWith(ENCRYPTION_MARK)) return true;
   return false;
 }
+
 function isTransformed(version: Pick<StoredVersion, "metaSys">): boolean {
   return isEncrypted(version) || version.metaSys.has(COMPRESSION_KEY);
 }
@@ -154,7 +159,9 @@ export function userMetadata(
   },
 ): Map<string, string> {
   const out = new Map(metadata);
-  if (own.lock !== undefined) for (const [name, value] of own.lock) out.set(name, value);
+  if (own.lock !== undefined) {
+    for (const [name, value] of own.lock) out.set(name, value);
+  }
   if (own.etag !== "") out.set("etag", own.etag);
   if (!out.has("content-type")) out.set("content-type", "binary/octet-stream");
   if (own.tagging !== "") out.set(TAGGING_KEY, own.tagging);

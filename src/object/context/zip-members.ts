@@ -29,6 +29,7 @@ export class KnownMembers {
     const name = nameOf(archive);
     const known = this.archives.get(name);
     if (known === undefined) return null;
+
     this.archives.delete(name); // to the end of the order
     this.archives.set(name, known);
     return known.members;
@@ -41,6 +42,7 @@ export class KnownMembers {
    */
   collect(archive: VersionInfo): MemberCollector | null {
     if (this.collecting === COLLECTING_MAX || archive.encryption?.kind === "SSE-C") return null;
+
     this.collecting++;
     return new MemberCollector(
       (members, bytes) => this.keep(nameOf(archive), members, bytes),
@@ -52,6 +54,7 @@ export class KnownMembers {
     this.drop(name);
     this.archives.set(name, { members, bytes });
     this.bytes += bytes;
+
     for (const oldest of this.archives.keys()) {
       if (this.bytes <= BYTES_MAX) return;
       this.drop(oldest);
@@ -78,6 +81,7 @@ export class MemberCollector implements Disposable {
     if (this.members === null) return;
     const text = memberName(name);
     if (this.members.has(text)) return;
+
     this.members.set(text, place);
     this.bytes += MEMBER_BYTES + text.length;
     if (this.bytes > ARCHIVE_BYTES_MAX) this.members = null;
