@@ -53,8 +53,11 @@ export function contentOf(
   const { version } = reader;
   const kind = encryptionKind(version.metaSys);
   const isCompressed = version.metaSys.has(COMPRESSION_KEY);
-  if (kind === null && customerKey !== undefined && !version.isDeleteMarker)
+
+  if (kind === null && customerKey !== undefined && !version.isDeleteMarker) {
     throw new ObjectError("InvalidRequest", "The encryption parameters are not applicable to this object.");
+  }
+
   if (kind === null && !isCompressed) return new PlainContent(versionInfo(place.bucket, place.key, version), reader);
   return codedContent(ctx, place, reader, { kind, isCompressed, customerKey });
 }
@@ -68,11 +71,13 @@ async function codedContent(
   const { version } = reader;
   const { kind, isCompressed, customerKey } = coding;
   const { transforms } = ctx;
+
   const objectKey = kind === null ? null : await openObjectKey(transforms, place, version.metaSys, customerKey ?? null);
   const info =
     objectKey === null
       ? versionInfo(place.bucket, place.key, version)
       : infoWithKey(ctx, place, version, objectKey, customerKey);
+
   const seekPoints = isCompressed ? new SeekPoints() : null;
   return {
     info,
@@ -98,7 +103,7 @@ class PlainContent implements Content {
   }
 
   close(): void {
-    /** intentionally empty: there is no key */
+    /* intentionally empty: there is no key */
   }
 }
 
@@ -109,6 +114,7 @@ export function encryptionInfo(
 ): EncryptionInfo | null {
   const kind = encryptionKind(metaSys);
   if (kind === null) return null;
+
   const of = (name: string): string => Buffer.from(metaSys.get(name) ?? []).toString("utf8");
   return {
     kind,
@@ -140,6 +146,7 @@ interface Coding {
   readonly seekPoints: SeekPoints | null;
   readonly info: VersionInfo;
 }
+
 interface Wanted {
   readonly sink: ByteSink;
   readonly offset: number;
@@ -155,14 +162,17 @@ async function streamParts(
   if (wanted.length === 0) return;
   const { version } = reader;
   const { seekPoints } = coding;
+
   // Acquire all memory at once, before the erasure reader holds blocks. Otherwise concurrent reads could deadlock.
   const packages = seekPoints !== null ? Number.POSITIVE_INFINITY : Math.ceil(wanted.length / PACKAGE_BYTES) + 1;
   const decrypting = coding.objectKey === null ? 0 : Math.min(DECRYPT_BYTES_MAX, packages * SEALED_PACKAGE_BYTES);
-  const bytes = decrypting + (seekPoints === null ? 0 : DECOMPRESS_BYTES);
-  using memory: Block = await transforms.readBlocks.acquire(bytes, wanted.sink.client);
+  const memoryBytes = decrypting + (seekPoints === null ? 0 : DECOMPRESS_BYTES);
+  using memory: Block = await transforms.readBlocks.acquire(memoryBytes, wanted.sink.client);
+
   let storedStart = 0;
   let start = 0;
   const isMultipart = version.metaSys.has(ENCRYPTED_MULTIPART);
+
   for (const [i, part] of version.parts.entries()) {
     const bytes = coding.info.parts[i]?.sizeBytes ?? 0;
     const from = Math.max(0, wanted.offset - start);
@@ -171,13 +181,16 @@ async function streamParts(
       const key = coding.objectKey === null || !isMultipart ? coding.objectKey : partKey(coding.objectKey, part.number);
       const stored = { storedStart, storedBytes: part.sizeBytes, key };
       const range = { sink: wanted.sink, offset: from, length: to - from, memory: memory.bytes };
-      if (seekPoints === null) await streamPart(transforms, reader, stored, range);
-      else {
+
+      if (seekPoints === null) {
+        await streamPart(transforms, reader, stored, range);
+      } else {
         const known = seekPoints.of(i) ?? indexOf(transforms, coding, part.index ?? null);
         const found = await streamCompressedPart(transforms, reader, { ...stored, points: known }, range);
         if (found !== null && to - from < bytes) seekPoints.remember(i, found);
       }
     }
+
     storedStart += part.sizeBytes;
     start += bytes;
   }
@@ -236,6 +249,7 @@ async function streamPart(
 
   const innerBytes = innerBytesOf(part);
   if (offset + length > innerBytes) throw new ObjectError("ObjectTampered", "A part is shorter than its object says.");
+
   using decrypt = new DecryptSink(jobs, sink, memory, { key: part.key, plainBytes: innerBytes, offset, length });
   const sealed = sealedRange(innerBytes, offset, length);
   await reader.stream(decrypt, part.storedStart + sealed.offset, sealed.length);

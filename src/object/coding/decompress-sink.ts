@@ -42,6 +42,7 @@ export class DecompressSink implements ByteSink {
       this.held += take;
       at += take;
       if (this.held < wanted) return;
+
       if (wanted > 4 || chunkBytes(this.chunk) === 0) await this.whole();
       else this.makeRoom(4 + chunkBytes(this.chunk));
     }
@@ -62,6 +63,7 @@ export class DecompressSink implements ByteSink {
   private makeRoom(bytes: number): void {
     if (bytes > S2_CHUNK_BYTES_MAX) throw damaged();
     if (bytes <= this.chunk.length) return;
+
     const larger = new Uint8Array(new ArrayBuffer(bytes));
     larger.set(this.chunk.subarray(0, this.held));
     this.chunk = larger;
@@ -72,11 +74,13 @@ export class DecompressSink implements ByteSink {
     this.held = 0;
     if (parsed === null) throw damaged();
     if (parsed.kind === "skip") return;
+
     const { range } = this;
     if (range.skip >= parsed.plainBytes) {
       range.skip -= parsed.plainBytes;
       return;
     }
+
     const content = await this.decoded(parsed);
     const to = Math.min(content.length, range.skip + range.left);
     const part = content.subarray(range.skip, to);
@@ -91,6 +95,7 @@ export class DecompressSink implements ByteSink {
       plainBytes <= this.plain.length
         ? this.plain.subarray(0, plainBytes)
         : new Uint8Array(new ArrayBuffer(plainBytes));
+
     const { error } = await this.jobs.run([
       block.isCompressed ? step.s2Decode(body, out, crc) : step.s2Check(body, crc),
     ]);

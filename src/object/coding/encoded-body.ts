@@ -75,6 +75,7 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
     this.signal = plain.signal;
     this.sizeBytes = plain.sizeBytes;
     this.sizeIsMax = plain.sizeIsMax === true;
+
     this.digest = new Digest(transforms.codec, plain.digests);
     this.lane = transforms.lanes.join(this.digest);
     const { encryption } = coding;
@@ -102,10 +103,12 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
 
   async next(): Promise<Uint8Array | null> {
     if (!this.regroups) return await this.nextCoded();
+
     let filled = 0;
     for (;;) {
       this.ready ??= await this.nextCoded();
       if (this.ready === null) return filled === 0 ? null : this.whole.subarray(0, filled);
+
       const take = Math.min(this.ready.length, BLOCK_BYTES - filled);
       this.whole.set(this.ready.subarray(0, take), filled);
       filled += take;
@@ -135,18 +138,24 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
       this.lane[Symbol.dispose](); // other uploads' digests need not wait for this one
       return null;
     }
+
     if (this.memory === null) {
       this.chunk ??= await this.body.next(); // before memory is acquired: a client that sends nothing holds none
       await this.reserve();
     }
-    const turn = this.round++ % 2;
+
+    const turn = this.round % 2;
+    this.round++;
     await this.digesting[turn];
     const block = await this.fill(this.plain[turn] as Uint8Array);
     this.digesting[turn] = this.lane.update(inOnePiece(block));
+
     const isLast = await this.atEnd();
     if (!this.coding.isCompressed) return await this.seal(block, isLast);
+
     await this.compress(block, isLast);
     if (this.stream !== null) return await this.sealWaiting(isLast);
+
     const out = this.coded.subarray(0, this.waiting);
     this.waiting = 0;
     return out;
@@ -158,6 +167,7 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
    */
   private async atEnd(): Promise<boolean> {
     if (!this.sizeIsMax) return this.taken === this.sizeBytes;
+
     while (!this.hasEnded && (this.chunk === null || this.chunk.length === 0)) {
       this.chunk = await this.more();
       this.hasEnded = this.chunk === null;
@@ -175,26 +185,23 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
     const { isCompressed } = this.coding;
     const codedBytes = isCompressed ? EXTRAS_BYTES + s2Room(plainBytes) : 0;
     const sealedBytes = this.stream === null ? 0 : sealedSize(Math.max(plainBytes, codedBytes));
-    const sizes = [plainBytes, plainBytes, codedBytes, sealedBytes, this.regroups ? BLOCK_BYTES : 0].map(
-      (bytes) => Math.ceil(bytes / ALIGN) * ALIGN,
-    );
-    this.memory = await this.transforms.writeBlocks.acquireFor(
-      sizes.reduce((sum, bytes) => sum + bytes, 0),
-      this.signal,
-    );
-    const { bytes } = this.memory;
+    const wholeBytes = this.regroups ? BLOCK_BYTES : 0;
+
+    const totalBytes = 2 * aligned(plainBytes) + aligned(codedBytes) + aligned(sealedBytes) + aligned(wholeBytes);
+    this.memory = await this.transforms.writeBlocks.acquireFor(totalBytes, this.signal);
+
+    const memory = this.memory.bytes;
     let at = 0;
-    const [a, b, coded, sealed, whole] = sizes.map((size) => bytes.subarray(at, (at += size))) as [
-      Uint8Array,
-      Uint8Array,
-      Uint8Array,
-      Uint8Array,
-      Uint8Array,
-    ];
-    this.plain.push(a, b);
-    this.coded = coded;
-    this.sealed = sealed;
-    this.whole = whole;
+    const carve = (bytes: number): Uint8Array => {
+      const from = at;
+      at += aligned(bytes);
+      return memory.subarray(from, at);
+    };
+
+    this.plain.push(carve(plainBytes), carve(plainBytes));
+    this.coded = carve(codedBytes);
+    this.sealed = carve(sealedBytes);
+    this.whole = carve(wholeBytes);
   }
 
   private async fill(block: Uint8Array): Promise<Uint8Array> {
@@ -216,6 +223,7 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
       step.dareSeal(stream.memory, plain, out, this.nextPackage, isLast),
     ]);
     assert(error === 0, "a block is encrypted");
+
     this.nextPackage += Math.ceil(plain.length / PACKAGE_BYTES);
     return out;
   }
@@ -226,6 +234,7 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
     if (this.compressedBytes === 0) this.append(S2_STREAM_START);
     const { error, results } = await this.transforms.jobs.run([step.s2Chunk(plain, this.coded.subarray(this.waiting))]);
     assert(error === 0, "a block is compressed");
+
     this.waiting += results[0] as number;
     this.compressedBytes += this.waiting - before;
     if (isLast && this.stream !== null) this.append(paddingFor(this.compressedBytes));
@@ -240,9 +249,14 @@ export class EncodedBody implements ByteSource, AsyncDisposable {
   private async sealWaiting(isLast: boolean): Promise<Uint8Array> {
     const now = isLast ? this.waiting : Math.floor(this.waiting / PACKAGE_BYTES) * PACKAGE_BYTES;
     if (now === 0) return this.sealed.subarray(0, 0);
+
     const out = await this.seal(this.coded.subarray(0, now), isLast);
     this.coded.copyWithin(0, now, this.waiting);
     this.waiting -= now;
     return out;
   }
+}
+
+function aligned(bytes: number): number {
+  return Math.ceil(bytes / ALIGN) * ALIGN;
 }

@@ -19,6 +19,7 @@ export async function withShownEtags(
 ): Promise<readonly ListedObject[]> {
   const sealed = [...objects.keys()].filter((i) => isSealedEtag((objects[i] as ListedObject).version.etag));
   if (sealed.length === 0) return objects;
+
   const out = [...objects];
   await mapLimit(sealed, LOOKUPS_AT_ONCE, async (i) => {
     const object = objects[i] as ListedObject;
@@ -30,10 +31,13 @@ export async function withShownEtags(
 async function shownOf(ctx: ObjectContext, bucket: string, { key, version }: ListedObject): Promise<string> {
   const known = ctx.transforms.etags.get(version.etag);
   if (known !== undefined) return known;
+
   const stored = await ctx.store.readVersion(bucket, key, version.versionId);
   const kind = stored === null ? null : encryptionKind(stored.metaSys);
-  if (stored === null || kind !== "SSE-S3" || stored.metaUsr.get("etag") !== version.etag)
+  if (stored === null || kind !== "SSE-S3" || stored.metaUsr.get("etag") !== version.etag) {
     return opaqueEtag(version.etag);
+  }
+
   try {
     return await openEtag(ctx, { bucket, key }, stored);
   } catch (error) {

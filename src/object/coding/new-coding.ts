@@ -75,6 +75,7 @@ export class Coding implements Disposable {
   etag(ctx: ObjectContext, md5: Uint8Array): { readonly stored: string; readonly shown: string } {
     const plain = md5.toHex();
     if (this.objectKey === null) return { stored: plain, shown: plain };
+
     const stored = sealEtag(ctx.transforms, this.objectKey, md5);
     return { stored, shown: this.encryption?.kind === "SSE-S3" ? plain : opaqueEtag(stored) };
   }
@@ -82,11 +83,11 @@ export class Coding implements Disposable {
   /** Returns the MetaSys entry for a checksum. It is an empty list if there is no checksum. */
   crcEntry(ctx: ObjectContext, record: ChecksumRecord | null): readonly (readonly [string, Uint8Array])[] {
     if (record === null) return [];
+
     const bytes = encodeChecksumRecords([record]);
     const key = isKnownToMinio(record.algorithm) ? CRC_KEY : OWN_CRC_KEY;
-    return [
-      [key, this.objectKey === null ? bytes : sealSide(ctx.transforms, this.objectKey, "object-checksum", bytes)],
-    ];
+    if (this.objectKey === null) return [[key, bytes]];
+    return [[key, sealSide(ctx.transforms, this.objectKey, "object-checksum", bytes)]];
   }
 
   [Symbol.dispose](): void {
@@ -116,6 +117,7 @@ export function newCoding(ctx: ObjectContext, what: NewContent, isUpload = false
     sizeBytes: isUpload ? Number.MAX_SAFE_INTEGER : what.sizeBytes,
     encryption: encryption?.kind ?? null,
   });
+
   const metaSys = compressed ? COMPRESSED : NOTHING;
   return encryption === undefined
     ? new Coding(null, compressed, null, metaSys)
@@ -137,6 +139,7 @@ async function encrypted(
   const made = await newObjectKey(transforms, what.place, encryption);
   for (const [name, value] of made.metaSys) metaSys.set(name, value);
   if (what.isUpload) metaSys.set(ENCRYPTED_MULTIPART, new Uint8Array(0));
+
   const info = encryptionInfo(metaSys, encryption.kind === "SSE-C" ? encryption.key : undefined);
   return new Coding(made.objectKey, compressed, info, metaSys);
 }
@@ -177,10 +180,13 @@ function shouldCompress(
 ): boolean {
   // SSE-C replicates as ciphertext, and the protocol cannot tell the target that it is compressed.
   if (object.encryption === "SSE-C") return false;
-  if (rules === null || object.sizeBytes <= SIZE_MIN || (object.encryption !== null && !rules.encrypted)) return false;
+  if (rules === null || object.sizeBytes <= SIZE_MIN) return false;
+  if (object.encryption !== null && !rules.encrypted) return false;
+
   const key = object.key.toLowerCase();
   const type = object.contentType.toLowerCase();
   if (NEVER_EXTENSIONS.some((e) => key.endsWith(e)) || NEVER_TYPES.some((t) => matchesType(t, type))) return false;
+
   if (rules.extensions.length === 0 && rules.types.length === 0) return true;
   return (
     rules.extensions.some((e) => key.endsWith(e.toLowerCase())) ||
@@ -217,6 +223,7 @@ export async function stageContent(
     const { sizeBytes, digests } = staged;
     return { staged, sizeBytes, digests, [Symbol.asyncDispose]: () => staged[Symbol.asyncDispose]() };
   }
+
   const { transforms } = ctx;
   const key = objectKey === null || part === undefined ? objectKey : partKey(objectKey, part);
   const nonce = transforms.rng.fill(new Uint8Array(NONCE_BYTES));
@@ -224,6 +231,7 @@ export async function stageContent(
     encryption: key === null ? null : { key, nonce },
     isCompressed: coding.isCompressed,
   });
+
   const staged = await ctx.store.stage({
     ...request,
     body,
@@ -231,6 +239,7 @@ export async function stageContent(
     clientBytes: () => body.clientBytes,
     digests: 0,
   });
+
   try {
     const digests = await body.digests();
     return { staged, sizeBytes: body.clientBytes, digests, [Symbol.asyncDispose]: () => staged[Symbol.asyncDispose]() };

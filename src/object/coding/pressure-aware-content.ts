@@ -51,6 +51,7 @@ export function pressureAware(
       await sink.write(bytes);
       lent += bytes.length;
     };
+
     await content.stream({ client, write }, offset, length).catch((error: unknown) => {
       if (!(error instanceof UnderPressure)) throw error;
     });
@@ -68,10 +69,12 @@ export function pressureAware(
     for (let at = offset, end = offset + length; at < end; ) {
       if (!reads.isUnderPressure) at += await lend(sink, at, end - at);
       if (at === end) return;
+
       const copied = await copy(at, Math.min(end - at, COPY_BYTES - (at % COPY_BYTES)));
       await sink.write(copied);
       at += copied.length;
     }
   };
+
   return { info: content.info, inline: content.inline, stream };
 }

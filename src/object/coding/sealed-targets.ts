@@ -25,6 +25,7 @@ export async function openTargets(
   { targets, targetsMeta }: Readonly<Record<BucketDocument, Uint8Array>>,
 ): Promise<Uint8Array> {
   if (targetsMeta.length === 0 || targets.length === 0) return targets;
+
   const key = await openObjectKey(transforms, placeOf(bucket), metadataOf(targetsMeta), null);
   const plain = openStream(transforms.codec, key, targets);
   key.fill(0);
@@ -36,9 +37,11 @@ export async function openTargets(
 export async function sealTargets(transforms: Transforms, bucket: string, json: Uint8Array): Promise<TargetDocuments> {
   const nothing = new Uint8Array(0);
   if (transforms.kms === null || json.length === 0) return { targets: json, targetsMeta: nothing };
+
   const { objectKey, metaSys } = await newObjectKey(transforms, placeOf(bucket), { kind: "SSE-S3" });
   const targets = sealStream(transforms.codec, objectKey, transforms.rng.fill(new Uint8Array(NONCE_BYTES)), json);
   objectKey.fill(0);
+
   const texts = [...metaSys].map(([name, value]) => [name, Buffer.from(value).toString("utf8")] as const);
   const sorted = texts.sort(([a], [b]) => (a < b ? -1 : 1));
   return { targets, targetsMeta: new TextEncoder().encode(JSON.stringify(Object.fromEntries(sorted))) };
@@ -51,6 +54,7 @@ function metadataOf(document: Uint8Array): ReadonlyMap<string, Uint8Array> {
   } catch (cause) {
     throw damaged(cause);
   }
+
   if (typeof parsed !== "object" || parsed === null) throw damaged();
   return new Map(Object.entries(parsed).map(([name, value]) => [name, Buffer.from(String(value))]));
 }

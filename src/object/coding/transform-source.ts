@@ -14,11 +14,13 @@ export function throughTransform(
   broken: (cause: unknown) => Error,
 ): TransformedSource {
   const chunks = transform[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
+
   // The iterator listens for errors only from the first `next` on. An earlier one without a listener ends the process.
   let damage: unknown = null;
   transform.on("error", (cause) => {
     damage = cause;
   });
+
   let failure: unknown = null;
   const pump = async (): Promise<void> => {
     try {
@@ -34,6 +36,7 @@ export function throughTransform(
     }
   };
   const pumped = pump();
+
   return {
     async next() {
       try {
@@ -42,10 +45,12 @@ export function throughTransform(
       } catch (cause) {
         if (failure === null) throw broken(cause);
       }
+
       if (failure !== null) throw failure;
       if (damage !== null) throw broken(damage);
       return null;
     },
+
     async [Symbol.asyncDispose]() {
       const isOver = transform.writableFinished;
       transform.destroy();

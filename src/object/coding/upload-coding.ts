@@ -32,13 +32,16 @@ export async function uploadCoding(
 ): Promise<Coding> {
   const { metaSys, ref } = state;
   const kind = encryptionKind(metaSys);
-  if (kind !== "SSE-C" && customerKey !== undefined)
+  if (kind !== "SSE-C" && customerKey !== undefined) {
     throw new ObjectError(
       "InvalidRequest",
       "The encryption parameters are not those that the upload was started with.",
     );
+  }
+
   const compressed = uploadIsCompressed(metaSys);
   if (kind === null || isCiphertextUpload(state)) return new Coding(null, compressed, null, new Map());
+
   const key = await openObjectKey(ctx.transforms, ref, metaSys, customerKey ?? null);
   return new Coding(key, compressed, encryptionInfo(metaSys, customerKey), new Map());
 }
@@ -63,8 +66,10 @@ export async function shownPartEtags(
   parts: readonly Pick<UploadPart, "etag">[],
 ): Promise<readonly string[]> {
   const kind = encryptionKind(state.metaSys);
-  if (kind !== "SSE-S3" || !parts.some((part) => isSealedEtag(part.etag)))
+  if (kind !== "SSE-S3" || !parts.some((part) => isSealedEtag(part.etag))) {
     return parts.map((part) => opaqueEtag(part.etag));
+  }
+
   const key = await openObjectKey(ctx.transforms, state.ref, state.metaSys, null);
   try {
     return parts.map((part) => shownEtag(ctx.transforms.codec, kind, key, part.etag));
