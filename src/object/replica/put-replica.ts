@@ -72,10 +72,14 @@ export async function putReplica(
 ): Promise<{ readonly etag: string; readonly encryption: EncryptionInfo | null }> {
   const { body, versionId, seal, conditions = {} } = request;
   const bucket = await admit(ctx, request);
-  if (body.sizeBytes > OBJECT_BYTES_MAX)
+
+  if (body.sizeBytes > OBJECT_BYTES_MAX) {
     throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
-  if (body.sizeBytes > UNCHECKED_BYTES_MAX || bucket.metadata.documents.quota.length > 0)
+  }
+  if (body.sizeBytes > UNCHECKED_BYTES_MAX || bucket.metadata.documents.quota.length > 0) {
     await refuseKnown(ctx, bucket, request);
+  }
+
   const sizeBytes = seal === null ? body.sizeBytes : sealedPlainSize(body.sizeBytes);
   using write = await beginWrite(ctx, bucket, { ...request, origin: "replica" }, sizeBytes);
   using coding = await codingOf(ctx, bucket, request, sizeBytes);
@@ -95,23 +99,29 @@ export async function putReplica(
     coding,
   );
   body.verify(content.digests);
+
   const etag = keptEtag(request, coding.etag(ctx, content.digests.md5));
   const checksum = seal === null ? body.checksum() : null;
   const record = checksum === null ? null : fullChecksum(checksum);
   const { metaUsr, internal } = metadataOf(ctx, bucket, request, etag.stored);
   const metaSys = coding.versionMeta(ctx, { internal, sizeBytes, record });
+
   const etagOf = await etagForConditions(ctx, request, conditions);
   write.shown = { etag: etag.shown, sizeBytes };
+
   const commit = () =>
     write.commit(hasWriteConditions(conditions) ? "latest" : { versionId }, (latest, versionOf) => {
       if (hasWriteConditions(conditions)) demandConditions(conditions, latest, etagOf);
+
       const id = localId(bucket, request, versionOf);
       const held = versionOf(id.versionId, true);
       if (held !== null && !isNew(id, held)) return mergeInto(ctx, held, id, request.settings);
+
       demandVacant(ctx, bucket, request, id.versionId, versionOf);
       demandUnhidden(bucket, id.modTimeNs, versionOf);
       return { kind: "put", ...id, staged: content.staged, metaUsr, metaSys };
     });
+
   const change = await liftingExpiry(ctx, bucket, request, () => displacingNull(ctx, bucket, request, commit));
   if (change?.kind !== "put") throw replicaExistsError();
   return { etag: etag.shown, encryption: coding.encryption };
@@ -132,6 +142,7 @@ export async function createReplicaUpload(
 ): Promise<CreateUploadResult> {
   const bucket = await admit(ctx, request);
   if (request.versionId !== NULL_VERSION) await refuseKnown(ctx, bucket, request);
+
   using coding = await codingOf(ctx, bucket, request, null);
   const checksum = request.seal === null ? {} : { checksumAlgorithm: null, checksumType: null };
   return await beginUpload(ctx, bucket, { ...request, ...checksum, ...metadataOf(ctx, bucket, request, "") }, coding);
@@ -150,6 +161,7 @@ type Arriving = NewReplica & Partial<ReplicaId>;
 /** Throws PreconditionFailed, after merging its settings, if the version is not new. */
 async function refuseKnown(ctx: ObjectContext, bucket: Bucket, request: Arriving): Promise<void> {
   const { versionId, modTimeNs = 0n } = request;
+
   let isKnown = false;
   await new VersionWrite(ctx, bucket, { ...request, origin: "replica" }).commit({ versionId }, (_, versionOf) => {
     const id = localId(bucket, { ...request, modTimeNs }, versionOf);
@@ -178,6 +190,7 @@ function codingOf(
   sizeBytes: number | null,
 ): Coding | Promise<Coding> {
   if (request.seal !== null) return new Coding(null, false, null, request.seal);
+
   const contentType = request.metadata.get("content-type") ?? "";
   const content = { place: request, bucket, contentType, sizeBytes: sizeBytes ?? 0, encryption: request.encryption };
   return newCoding(ctx, content, sizeBytes === null);
@@ -189,7 +202,8 @@ function keptEtag(
   own: { readonly stored: string; readonly shown: string },
 ): { readonly stored: string; readonly shown: string } {
   const shown = opaqueEtag(etag);
-  return etag === "" || shown === own.shown ? own : { stored: seal === null ? shown : etag, shown };
+  if (etag === "" || shown === own.shown) return own;
+  return { stored: seal === null ? shown : etag, shown };
 }
 
 function metadataOf(
@@ -201,6 +215,7 @@ function metadataOf(
   const { metadata, settings, storageClass } = request;
   const metaUsr = userMetadata(metadata, { etag, tagging: "", storageClass });
   metaUsr.set("X-Amz-Replication-Status", "REPLICA"); // as MinIO stores it
+
   const internal = replicaEntries(ctx.clock.nowNs());
   for (const name of SETTING_NAMES) {
     const { values, timeNs } = settings[name];

@@ -56,8 +56,9 @@ export function timedSettings(sent: SentSettings, modTimeNs: bigint): Settings {
 
 /** Throws if the settings have a lock that the bucket would not enforce. */
 export function demandLockableSettings(bucket: Bucket, { retention, legalHold }: SentSettings): void {
-  if ([...retention.values, ...legalHold.values].some((value) => value !== "") && !hasObjectLock(bucket))
+  if ([...retention.values, ...legalHold.values].some((value) => value !== "") && !hasObjectLock(bucket)) {
     throw new ObjectError("InvalidRequest", "Bucket is missing Object Lock Configuration", { bucket: bucket.name });
+  }
 }
 
 async function writeOf(ctx: ObjectContext, request: ReplicaTarget): Promise<[VersionWrite, Bucket]> {
@@ -77,6 +78,7 @@ export async function mergeSettings(
   const { versionId, settings } = request;
   const [write, bucket] = await writeOf(ctx, request);
   demandLockableSettings(bucket, settings);
+
   await write.commit({ versionId }, (_, versionOf) => {
     const id = localId(bucket, request, versionOf);
     const held = versionOf(id.versionId);
@@ -92,8 +94,10 @@ export async function mergeSettings(
  */
 export async function receiveMarker(ctx: ObjectContext, request: ReplicaTarget & ReplicaId): Promise<void> {
   const [write, bucket] = await writeOf(ctx, request);
-  if (bucket.versioning.status === "")
+  if (bucket.versioning.status === "") {
     throw new ObjectError("InvalidBucketState", "A bucket without versioning cannot keep a delete marker.");
+  }
+
   const decide: CommitRequest["decide"] = (_, versionOf) => {
     const id = localId(bucket, request, versionOf);
     const { versionId, modTimeNs } = id;
@@ -102,6 +106,7 @@ export async function receiveMarker(ctx: ObjectContext, request: ReplicaTarget &
       demandVacant(ctx, bucket, request, versionId, versionOf);
       return { kind: "delete-marker", versionId, modTimeNs, metaSys: replicaEntries(ctx.clock.nowNs()) };
     }
+
     const isRepeated = held.modTimeNs / NS_PER_MS === modTimeNs / NS_PER_MS;
     if (!held.isDeleteMarker || held.isPurged) return null;
     // An older version may follow, and lifecycle must not remove the marker just before it.
@@ -109,6 +114,7 @@ export async function receiveMarker(ctx: ObjectContext, request: ReplicaTarget &
     if (request.versionId === NULL_VERSION) return null;
     return tombstoneFor(ctx, { ...held, holdEndNs: null }, held);
   };
+
   await displacingNull(ctx, bucket, request, () => write.commit({ versionId: request.versionId }, decide));
 }
 
@@ -128,29 +134,37 @@ export async function receivePurge(ctx: ObjectContext, request: PurgeRequest): P
   const [write, bucket] = await writeOf(ctx, request);
   const keepsNull = keepsNullVersions(bucket, request.key);
   let isMarker = false;
+
   const decide: CommitRequest["decide"] = (_, versionOf) => {
     const meant = keepsNull ? meantBy(request, versionOf(request.versionId, true)) : request;
     if (meant === null) return null;
+
     const id = localId(bucket, meant, versionOf);
     const { versionId, modTimeNs } = id;
     const held = versionOf(versionId, true);
-    if (held?.isPurged === true && !isNew(id, held))
+
+    if (held?.isPurged === true && !isNew(id, held)) {
       return { kind: "patch", versionId, metaSys: new Map([[PURGE_TIME_KEY, timeEntry(ctx.clock.nowNs())]]) };
+    }
     if (held !== null && versionId === NULL_VERSION && held.modTimeNs > modTimeNs) return null;
     if (keepsNull && isNew(id, held)) {
       // The purged version never arrived. An older null version moves aside, as it does on the sites where it did.
       demandVacant(ctx, bucket, request, versionId, versionOf);
       return tombstoneFor(ctx, { ...id, holdEndNs }, null);
     }
+
     // A refusal would have the source repeat every delete for the whole retention, and MinIO keep the data meanwhile.
-    if (held !== null && request.by.sender?.kind === "rule" && keptUntilMs(held, ctx.time.nowMs()) !== null)
+    if (held !== null && request.by.sender?.kind === "rule" && keptUntilMs(held, ctx.time.nowMs()) !== null) {
       return null;
+    }
     if (held?.isPurged === false && resistsPurge(held, holdEndNs, ctx.time.nowMs())) throw locked(held);
+
     isMarker = held?.isDeleteMarker === true && !held.isPurged;
     // Such a bucket has no replication rules. Its only sender is an import, whose requests do not overtake each other.
     if (bucket.versioning.status === "") return held === null ? null : { kind: "delete-version", versionId };
     return tombstoneFor(ctx, { ...id, holdEndNs }, held);
   };
+
   await displacingNull(ctx, bucket, request, () => write.commit({ versionId: request.versionId }, decide));
   return isMarker;
 }
@@ -161,6 +175,7 @@ export async function receivePurge(ctx: ObjectContext, request: PurgeRequest): P
  */
 function meantBy(request: PurgeRequest, held: StoredVersion | null): PurgeRequest | null {
   if (request.hasExactTime || request.versionId !== NULL_VERSION || held === null) return request;
+
   const isShared = held.isPurged || ["REPLICA", "COMPLETED"].includes(replicationStatusOf(held.metaSys) ?? "");
   return isShared && held.modTimeNs <= request.modTimeNs ? { ...request, modTimeNs: held.modTimeNs } : null;
 }
