@@ -24,10 +24,12 @@ export async function getObjectAcl(
 ): Promise<{ readonly acl: Acl; readonly info: VersionInfo }> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);
+
   const version = await ctx.store.readVersion(request.bucket, request.key, request.versionId);
   if (version === null) throw notFound(request.versionId);
   demandVisible(version, toChange ? version.versionId : request.versionId);
   demandAlive(ctx, expiryOfVersion(ctx, bucket, request.key, version), request.versionId);
+
   return {
     acl: decodeAcl(version.metaSys.get(ACL_KEY), bucketOwner),
     info: versionInfo(request.bucket, request.key, version),

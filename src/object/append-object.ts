@@ -42,6 +42,7 @@ export async function appendObject(ctx: ObjectContext, request: AppendObjectRequ
   const bucket = await bucketOf(ctx, request.bucket);
   await using base = await openBase(ctx, bucket, request);
   if (request.offset !== base.sizeBytes) throw wrongOffset(base.sizeBytes);
+
   await using body = new AppendedBody(ctx, base, request.body, request.by.signal.client);
   const { content } = base;
   const result: PutObjectResult = await putObject(ctx, {
@@ -50,6 +51,7 @@ export async function appendObject(ctx: ObjectContext, request: AppendObjectRequ
     body,
     demand(current) {
       if (isSame(current, base.seen)) return;
+
       const sizeBytes = current === null || current.isDeleteMarker ? 0 : actualSize(current);
       if (sizeBytes !== request.offset) throw wrongOffset(sizeBytes);
       throw new ObjectError("Conflict", "The object was changed while it was appended to. Please try again.");
@@ -78,18 +80,22 @@ interface Base extends AsyncDisposable {
 async function openBase(ctx: ObjectContext, bucket: Bucket, request: AppendObjectRequest): Promise<Base> {
   const reader = await ctx.store.openVersion(request.bucket, request.key, undefined);
   if (reader === null) return absent(null);
+
   const { version } = reader;
   try {
     if (version.isDeleteMarker || isExpired(ctx, expiryOfVersion(ctx, bucket, request.key, version))) {
       await reader[Symbol.asyncDispose]();
       return absent(version.isDeleteMarker ? version : null);
     }
+
     const { encryption } = request;
-    if (encryption !== undefined && encryption.kind !== encryptionKind(version.metaSys))
+    if (encryption !== undefined && encryption.kind !== encryptionKind(version.metaSys)) {
       throw new ObjectError(
         "EncryptionMismatch",
         "The object is not encrypted in the way that the request asks for; what is appended is encrypted as the object is.",
       );
+    }
+
     const content = await contentOf(ctx, request, reader, encryption?.kind === "SSE-C" ? encryption.key : undefined);
     let isOpen = true;
     return {
@@ -116,15 +122,15 @@ function absent(seen: StoredVersion | null): Base {
 /** Returns the metadata that an append keeps. Throws if the request would change it. */
 function keptOf(request: AppendObjectRequest, { info }: Content): Omit<NewMetadata, "lock"> {
   const { storageClass } = info;
-  if (
-    request.tagging !== "" ||
-    [...request.metadata.keys()].some((name) => /^x-(amz|minio)-meta-/i.test(name)) ||
-    (request.storageClass !== "STANDARD" && request.storageClass !== storageClass)
-  )
+  const hasUserMetadata = [...request.metadata.keys()].some((name) => /^x-(amz|minio)-meta-/i.test(name));
+  const changesClass = request.storageClass !== "STANDARD" && request.storageClass !== storageClass;
+  if (request.tagging !== "" || hasUserMetadata || changesClass) {
     throw new ObjectError(
       "InvalidRequest",
       "An append keeps the object's metadata, tags and storage class: the request must not give any.",
     );
+  }
+
   const acl = info.internal.get(ACL_KEY);
   return {
     metadata: copiedMetadata(info),
@@ -149,6 +155,7 @@ function isSame(a: StoredVersion | null, b: StoredVersion | null): boolean {
   if (a === null || b === null) return a === b;
   if (a.versionId !== b.versionId || a.modTimeNs !== b.modTimeNs) return false;
   if (a.metaUsr.size !== b.metaUsr.size || a.metaSys.size !== b.metaSys.size) return false;
+
   for (const [name, value] of a.metaUsr) if (b.metaUsr.get(name) !== value) return false;
   for (const [name, value] of a.metaSys) {
     const other = b.metaSys.get(name);
@@ -199,10 +206,12 @@ class AppendedBody implements ObjectBody, AsyncDisposable {
       this.isStoredRead = true;
       await this.base[Symbol.asyncDispose](); // a slow client must not keep the old version open
     }
+
     await this.digesting;
     const bytes = await this.body.next();
-    if (bytes !== null && bytes.length > 0)
+    if (bytes !== null && bytes.length > 0) {
       this.digesting = this.ctx.transforms.jobs.run([step.digest(this.digest.state, bytes)]);
+    }
     this.left -= bytes?.length ?? 0;
     if (this.left === 0) await this.digesting; // the caller may stop after the last byte
     return bytes;

@@ -12,7 +12,7 @@ import { readStoredReplication } from "../bucket/replication-rules.ts";
 import { placedTagging, taggingOf } from "../bucket/tagging.ts";
 import { NEVER_VERSIONED, storedVersioning, type Versioning } from "../bucket/versioning.ts";
 import { openTargets } from "./coding/sealed-targets.ts";
-import { bucketOf, type ObjectContext, settingsTarget } from "./context/context.ts";
+import { bucketOf, noSuchBucket, type ObjectContext, settingsTarget } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
 import { checkBucketName } from "./context/names.ts";
 import type { BucketInfo } from "./context/types.ts";
@@ -31,14 +31,17 @@ export async function createBucket(
   } = { objectLock: false, own: new Map() },
 ): Promise<void> {
   checkBucketName(name);
+
   const locked = {
     versioning: storedVersioning({ ...NEVER_VERSIONED, status: "Enabled" }),
     objectLock: storedLockConfiguration({ retention: null }),
   };
-  const { tagging, own: ownTagging } = placedTagging(options.tagging ?? new Uint8Array(0));
   const versioned = ctx.hooks.requiresVersioning() ? { versioning: locked.versioning } : {};
+
+  const { tagging, own: ownTagging } = placedTagging(options.tagging ?? new Uint8Array(0));
   const documents = { ...(options.objectLock ? locked : versioned), ...(tagging.length === 0 ? {} : { tagging }) };
   const own = new Map([...options.own, ...ownTagging].filter(([, document]) => document.length > 0));
+
   const generation = await ctx.hooks.nextGeneration(name);
   if (await ctx.buckets.create(name, documents, own, { generation })) return;
   throw new ObjectError(
@@ -66,19 +69,21 @@ export async function removeBucket(ctx: ObjectContext, bucket: Bucket): Promise<
   const { name } = bucket;
   await ctx.hooks.beforeBucketRemoval(bucket);
   const outcome = await ctx.buckets.remove(name);
+
   if (outcome === "not-empty") {
     const notEmpty = "The bucket you tried to delete is not empty";
     const all = bucket.versioning.status === "" ? "" : ". You must delete all versions in the bucket.";
     throw new ObjectError("BucketNotEmpty", notEmpty + all, { bucket: name });
   }
-  if (outcome === "missing")
-    throw new ObjectError("NoSuchBucket", "The specified bucket does not exist", { bucket: name });
+  if (outcome === "missing") throw noSuchBucket(name);
+
   await ctx.store.abortUploads(name, (upload) => belongsTo(bucket, upload));
 }
 
 /** Returns a bucket's versioning configuration. Throws ObjectError with NoSuchBucket. */
 export async function getVersioning(ctx: ObjectContext, name: string): Promise<Versioning> {
-  return (await bucketOf(ctx, name)).versioning;
+  const bucket = await bucketOf(ctx, name);
+  return bucket.versioning;
 }
 
 /**
@@ -90,22 +95,27 @@ export async function putVersioning(ctx: ObjectContext, name: string, versioning
   const { objectLock, replication } = bucket.metadata.documents;
   const weakens = versioning.status === "Suspended";
   const excludes = versioning.excludeFolders || versioning.excludedPrefixes.length > 0;
-  if ((weakens || excludes) && objectLock.length > 0)
+
+  if ((weakens || excludes) && objectLock.length > 0) {
     throw new ObjectError(
       "InvalidBucketState",
       "An Object Lock configuration is present on this bucket, so the versioning state cannot be changed.",
       { bucket: name },
     );
-  if (weakens && ctx.hooks.requiresVersioning())
+  }
+  if (weakens && ctx.hooks.requiresVersioning()) {
     throw new ObjectError("InvalidBucketState", "Site replication is enabled, so versioning cannot be suspended.", {
       bucket: name,
     });
-  if (weakens && replication.length > 0)
+  }
+  if (weakens && replication.length > 0) {
     throw new ObjectError(
       "InvalidBucketState",
       "A replication configuration is present on this bucket, versioning cannot be suspended.",
       { bucket: name },
     );
+  }
+
   await ctx.buckets.setDocument(settingsTarget(ctx, bucket), "versioning", storedVersioning(versioning));
 }
 
@@ -117,14 +127,14 @@ export async function putLockConfiguration(
 ): Promise<void> {
   const bucket = await bucketOf(ctx, name);
   const { status, excludeFolders, excludedPrefixes } = bucket.versioning;
-  if (status !== "Enabled" || excludeFolders || excludedPrefixes.length > 0)
+  if (status !== "Enabled" || excludeFolders || excludedPrefixes.length > 0) {
     throw new ObjectError(
       "InvalidBucketState",
       "Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration",
-      {
-        bucket: name,
-      },
+      { bucket: name },
     );
+  }
+
   await ctx.buckets.setDocument(settingsTarget(ctx, bucket), "objectLock", storedLockConfiguration(configuration));
 }
 
@@ -152,8 +162,10 @@ export function policyTarget(ctx: ObjectContext, bucket: Bucket): SettingsTarget
 
 /** Returns the Tagging document, which is empty if the bucket has no tags. */
 export async function bucketTagging(ctx: ObjectContext, name: string): Promise<Uint8Array> {
-  return taggingOf((await bucketOf(ctx, name)).metadata);
+  const { metadata } = await bucketOf(ctx, name);
+  return taggingOf(metadata);
 }
+
 /** Stores a bucket's Tagging document. An empty one removes the tags. */
 export async function setBucketTagging(ctx: ObjectContext, name: string, document: Uint8Array): Promise<void> {
   const { tagging, own } = placedTagging(document);
@@ -223,12 +235,15 @@ function sendingTarget(
 /** Lets the rules of `bucket` remove data. Throws InvalidRequest if they have been replaced meanwhile. */
 export async function startLifecycle(ctx: ObjectContext, bucket: Bucket): Promise<void> {
   if (hasStarted(bucket)) return;
+
   const { lifecycle } = bucket.metadata.documents;
   const confirm = async (current: Bucket): Promise<void> => {
     await ctx.confirm?.(current);
-    if (Buffer.compare(current.metadata.documents.lifecycle, lifecycle) !== 0)
+    if (Buffer.compare(current.metadata.documents.lifecycle, lifecycle) !== 0) {
       throw new ObjectError("InvalidRequest", "The lifecycle rules have changed meanwhile.");
+    }
   };
+
   await ctx.buckets.setOwnDocuments({ name: bucket.name, confirm }, new Map([startEntry(lifecycle)]));
 }
 
@@ -243,11 +258,12 @@ export async function putReplication(
   checkTargets?: (bucket: Bucket) => Promise<void>,
 ): Promise<void> {
   const bucket = await bucketOf(ctx, name);
-  if (bucket.versioning.status !== "Enabled")
+  if (bucket.versioning.status !== "Enabled") {
     throw new ObjectError(
       "InvalidRequest",
       "Versioning must be 'Enabled' on the bucket to apply a replication configuration",
     );
+  }
   if (checkTargets !== undefined) {
     evaluate(await openTargets(ctx.transforms, name, bucket.metadata.documents)); // no requests for an invalid document
     await checkTargets(bucket);
@@ -271,7 +287,8 @@ export async function removeReplication(ctx: ObjectContext, name: string): Promi
 
 /** Returns a document that MinIO does not know. It is empty if the bucket has none. */
 export async function ownDocument(ctx: ObjectContext, name: string, which: OwnDocument): Promise<Uint8Array> {
-  return (await bucketOf(ctx, name)).metadata.own.get(which) ?? new Uint8Array(0);
+  const { metadata } = await bucketOf(ctx, name);
+  return metadata.own.get(which) ?? new Uint8Array(0);
 }
 
 /** Stores a document that MinIO does not know. An empty one removes it. */
@@ -286,5 +303,6 @@ export async function setOwnDocument(
 
 /** Returns a document as it is stored. It is empty if the bucket has none. */
 export async function bucketDocument(ctx: ObjectContext, name: string, which: BucketDocument): Promise<Uint8Array> {
-  return (await bucketOf(ctx, name)).metadata.documents[which];
+  const { metadata } = await bucketOf(ctx, name);
+  return metadata.documents[which];
 }

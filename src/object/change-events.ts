@@ -31,29 +31,37 @@ export interface ChangeDetails {
 export function eventsOf(committed: CommittedChange, { versionOf, shown }: ChangeDetails): ObjectEvent[] {
   const { bucket, key, by, origin, cause, kind, change, after } = committed;
   if ((origin === "replica" && by.sender?.isNamed !== false) || cause !== undefined) return [];
+
   const common = { bucket, key, by, versionId: after.versionId, sequencer: after.stamp || undefined };
-  const name = NAMES[by.source?.operation ?? ""];
   if (kind === "delete-marker") return [{ ...common, name: "s3:ObjectRemoved:DeleteMarkerCreated" }];
-  if (kind === "delete-version" || kind === "delete-versions")
+  if (kind === "delete-version" || kind === "delete-versions") {
     return (after.removed ?? [after.versionId]).flatMap((versionId) => {
       const version = versionOf(versionId);
       if (version === null && origin === "server") return []; // a tombstone
+
       // MinIO names the removal of a delete marker like its creation.
       const name =
         version?.isDeleteMarker === true ? "s3:ObjectRemoved:DeleteMarkerCreated" : "s3:ObjectRemoved:Delete";
       return [{ ...common, name, versionId }];
     });
+  }
+
   if (origin === "server") return [];
+
+  const name = NAMES[by.source?.operation ?? ""];
   if (change.kind === "put") {
     const { sizeBytes, etag } = shown ?? { sizeBytes: change.staged.sizeBytes, etag: change.metaUsr.get("etag") ?? "" };
     const content = { sizeBytes, etag, metadata: change.metaUsr, internal: change.metaSys };
     return [{ ...common, name: name ?? "s3:ObjectCreated:Put", content }];
   }
+
   const version = versionOf(after.versionId);
   if (change.kind !== "patch" || name === undefined || version === null) return [];
+
   const metaUsr = new Map(version.metaUsr);
-  for (const [entry, value] of change.metaUsr ?? [])
+  for (const [entry, value] of change.metaUsr ?? []) {
     if (value === null) metaUsr.delete(entry);
     else metaUsr.set(entry, value);
+  }
   return [{ ...common, name, content: versionInfo(bucket.name, key, { ...version, metaUsr }) }];
 }

@@ -26,9 +26,9 @@ import { checkKey } from "./context/names.ts";
 import { localId } from "./context/null-versions.ts";
 import { encryptionKind } from "./context/object-key.ts";
 import { isNew, replicaExistsError } from "./context/replica-rules.ts";
-import type { Checksum, ChecksumType, CompleteUploadRequest, PutObjectResult, VersionInfo } from "./context/types.ts";
+import type { ChecksumType, CompleteUploadRequest, PutObjectResult, VersionInfo } from "./context/types.ts";
 import { BUCKET_CREATED_KEY } from "./context/upload-owner.ts";
-import { ACTUAL_SIZE_KEY, actualSize, versionInfo } from "./context/version-info.ts";
+import { ACTUAL_SIZE_KEY, actualSize, shownChecksum, TAGGING_KEY, versionInfo } from "./context/version-info.ts";
 import { demandVacant, displacingNull } from "./displace-null.ts";
 import { openObject } from "./get-object.ts";
 import { demandUnhidden, liftingExpiry } from "./lift-expiry.ts";
@@ -59,6 +59,7 @@ interface DeclaredChecksum {
 export async function completeUpload(ctx: ObjectContext, request: CompleteUploadRequest): Promise<PutObjectResult> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);
+
   using _ = await ctx.ending.acquire(request.uploadId);
   try {
     return await complete(ctx, bucket, request);
@@ -66,10 +67,11 @@ export async function completeUpload(ctx: ObjectContext, request: CompleteUpload
     const { key, uploadId } = request;
     const version = await ctx.store.completedVersion(bucket.name, key, uploadId);
     if (version === null) {
-      if (request.replica !== undefined && error instanceof ObjectError && error.code === "PreconditionFailed")
-        await discard(ctx, request);
+      const isRefused = error instanceof ObjectError && error.code === "PreconditionFailed";
+      if (request.replica !== undefined && isRefused) await discard(ctx, request);
       throw error;
     }
+
     if (!isMadeOf(version, request)) throw noSuchUpload(request);
     return await repeatedResponse(ctx, bucket, request, version);
   }
@@ -107,16 +109,19 @@ async function repeatedResponse(
 ): Promise<PutObjectResult> {
   const { key, customerKey } = request;
   const { versionId, modTimeNs, metaSys } = version;
+
   const isClosed = encryptionKind(metaSys) === "SSE-C" && customerKey === undefined;
   const requested = { bucket: bucket.name, key, versionId, customerKey, conditions: {}, withoutContent: true };
   await using opened = isClosed ? null : await openObject(ctx, requested);
   if (opened !== null && hasOtherChecksums(opened.info, request)) throw noSuchUpload(request);
+
   // The first request may have ended between its commit and its event.
   const event = { name: "s3:ObjectCreated:CompleteMultipartUpload", bucket, key, by: request.by, versionId };
   if (request.replica === undefined && ctx.hooks.events.isWanted(bucket))
     await ctx.hooks.events.publish([
       { ...event, sequencer: version.writeStamp, content: versionInfo(bucket.name, key, version) },
     ]);
+
   return {
     etag: version.metaUsr.get("etag") ?? "",
     versionId: versionId === NULL_VERSION ? null : versionId,
@@ -137,35 +142,42 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
   const state = await ownUploadOf(ctx, request);
   const declared = uploadChecksum(state);
   demandType(request, declared);
+
   const versionId = state.versionId === NULL_VERSION ? null : state.versionId;
   const encryption = encryptionInfo(state.metaSys, undefined);
   request.onAccepted?.({ versionId, encryption });
+
   const stored = await ctx.store.listParts(state.ref);
   const shown = await shownPartEtags(ctx, state, stored);
-  const parts = pickParts(
-    request,
-    stored.map((part, i) => ({ ...part, etag: shown[i] as string })),
-    declared,
-  );
+  const asShown = stored.map((part, i) => ({ ...part, etag: shown[i] as string }));
+  const parts = pickParts(request, asShown, declared);
 
   const sizeBytes = parts.reduce((sum, p) => sum + p.actualBytes, 0);
   demandSize(request, sizeBytes);
   using write = await beginWrite(ctx, bucket, request, sizeBytes);
+
   const { replica } = request;
   const etag = replica?.etag || multipartEtag(parts);
   const kept = declared ?? checksumOfParts(ctx, parts);
   const record = kept === null ? null : foldChecksums(ctx, parts, kept);
   if (declared !== null) demandChecksum(request, record);
-  const metaUsr = new Map([...state.metaUsr].filter(([name]) => name !== CHECKSUM_KEY && name !== CHECKSUM_TYPE_KEY));
+
+  const metaUsr = new Map(state.metaUsr);
+  metaUsr.delete(CHECKSUM_KEY);
+  metaUsr.delete(CHECKSUM_TYPE_KEY);
   metaUsr.set("etag", etag);
-  const metaSys = new Map(
-    [...state.metaSys].filter(([name]) => name !== OWN_CHECKSUM_KEY && name !== BUCKET_CREATED_KEY),
-  );
+
+  const metaSys = new Map(state.metaSys);
+  metaSys.delete(OWN_CHECKSUM_KEY);
+  metaSys.delete(BUCKET_CREATED_KEY);
   metaSys.set(ACTUAL_SIZE_KEY, new TextEncoder().encode(String(sizeBytes)));
+
   using coding = await completionCoding(ctx, state, request.customerKey);
   for (const [name, value] of coding?.crcEntry(ctx, record) ?? []) metaSys.set(name, value);
-  if (replica !== undefined && isCiphertextUpload(state))
+  if (replica !== undefined && isCiphertextUpload(state)) {
     for (const [name, value] of replica.sealedChecksum) metaSys.set(name, value);
+  }
+
   const etagOf = await etagForConditions(ctx, request, request.conditions);
   write.shown = { etag, sizeBytes };
   const commit = () =>
@@ -178,39 +190,36 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
         const id = replica && localId(bucket, { ...request, ...replica, versionId: state.versionId }, versionOf);
         if (id !== undefined && !isNew(id, versionOf(id.versionId, true))) throw replicaExistsError();
         demandConditions(request.conditions, current, etagOf);
-        if (id === undefined) demandReplaceable(ctx, state.versionId, versionOf);
-        else demandVacant(ctx, bucket, request, id.versionId, versionOf);
-        if (id !== undefined) demandUnhidden(bucket, id.modTimeNs, versionOf);
+
+        if (id === undefined) {
+          demandReplaceable(ctx, state.versionId, versionOf);
+        } else {
+          demandVacant(ctx, bucket, request, id.versionId, versionOf);
+          demandUnhidden(bucket, id.modTimeNs, versionOf);
+        }
         return { kind: "put", versionId: state.versionId, ...id, staged, metaUsr, metaSys };
       },
     });
+
   const { after } = await liftingExpiry(ctx, bucket, request, () => displacingNull(ctx, bucket, request, commit));
-  const checksum: Checksum | null =
-    record === null
-      ? null
-      : { algorithm: record.algorithm, type: record.type, value: checksumToBase64(record.value), parts: record.parts };
-  return {
-    etag,
-    versionId,
-    modTimeNs: after.modTimeNs,
-    checksum,
-    encryption,
-    expiry: expiryOfNew(bucket, request.key, {
-      sizeBytes,
-      tagging: metaUsr.get("X-Amz-Tagging") ?? "",
-      modTimeNs: after.modTimeNs,
-    }),
-  };
+
+  const { modTimeNs } = after;
+  const checksum = record === null ? null : shownChecksum(record);
+  const tagging = metaUsr.get(TAGGING_KEY) ?? "";
+  const expiry = expiryOfNew(bucket, request.key, { sizeBytes, tagging, modTimeNs });
+  return { etag, versionId, modTimeNs, checksum, encryption, expiry };
 }
 
 function demandSize({ objectSizeBytes }: CompleteUploadRequest, sizeBytes: number): void {
-  if (sizeBytes > OBJECT_BYTES_MAX)
+  if (sizeBytes > OBJECT_BYTES_MAX) {
     throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
-  if (objectSizeBytes !== null && objectSizeBytes !== sizeBytes)
+  }
+  if (objectSizeBytes !== null && objectSizeBytes !== sizeBytes) {
     throw new ObjectError(
       "InvalidRequest",
       `The provided 'x-amz-mp-object-size' header value ${objectSizeBytes} does not match what was computed: ${sizeBytes}`,
     );
+  }
 }
 
 /**
@@ -223,17 +232,20 @@ function pickParts(
   declared: DeclaredChecksum | null,
 ): UploadPart[] {
   if (request.parts.length === 0) throw new ObjectError("InvalidRequest", "You must specify at least one part");
+
   const byNumber = new Map(stored.map((p) => [p.number, p]));
   const picked: UploadPart[] = [];
   for (const [i, requested] of request.parts.entries()) {
     const previous = request.parts[i - 1];
-    if (previous !== undefined && previous.partNumber >= requested.partNumber)
+    if (previous !== undefined && previous.partNumber >= requested.partNumber) {
       throw new ObjectError(
         "InvalidPartOrder",
         "The list of parts was not in ascending order. Parts must be ordered by part number.",
         { uploadId: request.uploadId },
       );
+    }
     if (declared !== null && request.replica === undefined) demandPartChecksum(declared, requested);
+
     const part = byNumber.get(requested.partNumber);
     // A part lacks the listed checksum if it was sent to a presigned URL, whose query had it.
     const known = requested.checksum === null ? undefined : part?.checksums.get(requested.checksum.algorithm);
@@ -247,15 +259,17 @@ function pickParts(
     }
     picked.push(part);
   }
+
   // A replica has the parts of its source, whatever the limits are there.
   for (const part of request.replica === undefined ? picked.slice(0, -1) : []) {
-    if (part.actualBytes < PART_BYTES_MIN)
+    if (part.actualBytes < PART_BYTES_MIN) {
       throw new ObjectError("EntityTooSmall", "Your proposed upload is smaller than the minimum allowed size", {
         etag: part.etag,
         partNumber: part.number,
         proposedSize: part.actualBytes,
         minSizeAllowed: PART_BYTES_MIN,
       });
+    }
   }
   return picked;
 }
@@ -268,16 +282,18 @@ function demandPartChecksum(
   { algorithm, type }: DeclaredChecksum,
   { checksum, partNumber }: CompleteUploadRequest["parts"][number],
 ): void {
-  if (checksum === null && type === "COMPOSITE")
+  if (checksum === null && type === "COMPOSITE") {
     throw new ObjectError(
       "InvalidRequest",
       `The upload was created using a ${algorithm.toLowerCase()} checksum. The complete request must include the checksum for each part. It was missing for part ${partNumber} in the request.`,
     );
-  if (checksum !== null && checksum.algorithm !== algorithm)
+  }
+  if (checksum !== null && checksum.algorithm !== algorithm) {
     throw new ObjectError(
       "BadDigest",
       `The ${checksum.algorithm.toLowerCase()} you specified for part ${partNumber} did not match what we received.`,
     );
+  }
 }
 
 function multipartEtag(parts: readonly { readonly etag: string }[]): string {
@@ -294,22 +310,24 @@ function foldChecksums(
   const { algorithm, type } = declared;
   const partValues = parts.map((part) => {
     const text = part.checksums.get(algorithm);
-    if (text === undefined)
+    if (text === undefined) {
       throw new ObjectError("InvalidPart", `Part ${part.number} has no ${algorithm} checksum.`, {
         partNumber: part.number,
       });
+    }
     return checksumFromBase64(algorithm, text);
   });
-  let value: Uint8Array;
-  if (type === "FULL_OBJECT" && isCombinable(algorithm)) {
-    value = partValues[0] as Uint8Array;
-    for (const [i, part] of parts.entries())
-      if (i > 0)
-        value = combineCrc(ctx.codec, algorithm, value, {
-          value: partValues[i] as Uint8Array,
-          sizeBytes: part.actualBytes,
-        });
-  } else value = compositeChecksum(ctx.codec, algorithm, partValues);
+
+  if (type !== "FULL_OBJECT" || !isCombinable(algorithm)) {
+    const value = compositeChecksum(ctx.codec, algorithm, partValues);
+    return { algorithm, type, value, parts: parts.length, partValues, trailing: false };
+  }
+
+  let value = partValues[0] as Uint8Array;
+  for (const [i, { actualBytes }] of parts.entries()) {
+    if (i === 0) continue;
+    value = combineCrc(ctx.codec, algorithm, value, { value: partValues[i] as Uint8Array, sizeBytes: actualBytes });
+  }
   return { algorithm, type, value, parts: parts.length, partValues, trailing: false };
 }
 
@@ -328,10 +346,12 @@ function demandType({ checksum, checksumType }: CompleteUploadRequest, declared:
  */
 function demandChecksum({ checksum }: CompleteUploadRequest, record: ChecksumRecord | null): void {
   if (checksum === null) return;
+
   const given = checksum.value.replace(/-\d+$/, "");
-  if (record === null || checksum.algorithm !== record.algorithm || given !== checksumToBase64(record.value))
+  if (record === null || checksum.algorithm !== record.algorithm || given !== checksumToBase64(record.value)) {
     throw new ObjectError(
       "ChecksumMismatch",
       `The ${checksum.algorithm} you specified did not match the calculated checksum.`,
     );
+  }
 }

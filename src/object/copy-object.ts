@@ -38,6 +38,7 @@ export async function openSource(ctx: ObjectContext, source: CopySource): Promis
       source.onOpened?.(info);
       return opened;
     }
+
     await opened[Symbol.asyncDispose]();
     throw preconditionFailed(`x-amz-copy-source-${failed}`);
   } catch (error) {
@@ -46,14 +47,14 @@ export async function openSource(ctx: ObjectContext, source: CopySource): Promis
 }
 
 function ofSource(error: ObjectError, { bucket, key, versionId }: CopySource): ObjectError {
-  if (error.code !== "DeleteMarker")
+  if (error.code !== "DeleteMarker") {
     return new ObjectError(error.code, error.message, { ...error.detail, bucket, key }, { cause: error });
-  return versionId === undefined
-    ? new ObjectError("NoSuchKey", error.message, { bucket, key })
-    : new ObjectError(
-        "InvalidRequest",
-        "The source of a copy request may not specifically refer to a delete marker by version id.",
-      );
+  }
+  if (versionId === undefined) return new ObjectError("NoSuchKey", error.message, { bucket, key });
+  return new ObjectError(
+    "InvalidRequest",
+    "The source of a copy request may not specifically refer to a delete marker by version id.",
+  );
 }
 
 /** Copies a version to a new version of the target key. Throws ObjectError or QuorumError. */
@@ -61,13 +62,16 @@ export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest)
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);
   demandLockable(bucket, request.lock);
+
   await using source = await openSource(ctx, request.source);
   const { info } = source;
   demandChange(request, info, bucket);
+
   const metadata = new Map(request.replaceMetadata ?? copiedMetadata(info));
   if (request.redirectLocation !== null) metadata.set(REDIRECT_LOCATION_KEY, request.redirectLocation);
   const algorithm = request.checksumAlgorithm ?? info.checksum?.algorithm ?? "CRC64NVME";
   await using body = new CopiedBody(source, 0, info.sizeBytes, algorithm, request.by.signal.client);
+
   const { by, conditions, encryption, internal, key, lock } = request;
   const nullId = modeOf(bucket.versioning, key) === "suspended" ? NULL_VERSION : null; // a copy's response shows it
   const sourceVersionId = info.versionId === NULL_VERSION ? null : info.versionId;
@@ -85,6 +89,7 @@ export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest)
     encryption,
     ...(internal === undefined ? {} : { internal }),
   });
+
   return {
     ...made,
     versionId: made.versionId ?? nullId,
@@ -105,6 +110,7 @@ export function copiedMetadata({ metadata }: Pick<VersionInfo, "metadata">): Map
  */
 function demandChange(request: CopyObjectRequest, info: VersionInfo, bucket: Bucket): void {
   if (request.bucket !== request.source.bucket || request.key !== request.source.key) return;
+
   const changes =
     request.replaceMetadata !== null ||
     request.replaceTagging !== null ||
@@ -114,11 +120,11 @@ function demandChange(request: CopyObjectRequest, info: VersionInfo, bucket: Buc
     request.storageClass !== null ||
     bucket.metadata.documents.encryption.length > 0 ||
     info.encryption?.kind === "SSE-C"; // the copy is stored without the customer's key
-  if (!changes) {
-    demandConditions(request.conditions, info, () => info.etag);
-    throw new ObjectError(
-      "InvalidCopy",
-      "This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.",
-    );
-  }
+  if (changes) return;
+
+  demandConditions(request.conditions, info, () => info.etag);
+  throw new ObjectError(
+    "InvalidCopy",
+    "This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.",
+  );
 }

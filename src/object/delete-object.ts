@@ -30,11 +30,14 @@ export async function deleteObject(
   checkKey(request.key);
   const bucket = knownBucket(ctx, request.bucket) ?? (await bucketOf(ctx, request.bucket));
   const write = new VersionWrite(ctx, bucket, request);
+
   try {
     return await remove(ctx, request, bucket, write);
   } catch (error) {
-    if (isAgain || !isCorruptMetaError(error) || !(await write.clearDamage(damagedKeyPolicyOf(request, bucket))))
-      throw error;
+    if (isAgain || !isCorruptMetaError(error)) throw error;
+
+    const isCleared = await write.clearDamage(damagedKeyPolicyOf(request, bucket));
+    if (!isCleared) throw error;
     return await deleteObject(ctx, request, true);
   }
 }
@@ -48,12 +51,14 @@ async function remove(
   const { conditions, key, versionId: named } = request;
   const mode = modeOf(bucket.versioning, key);
   const etagOf = await etagForConditions(ctx, request, conditions, named);
+
   const removal: CommitRequest["decide"] = (current) => {
     demandDeletable(conditions, current, etagOf);
     if (current === null) return null;
     demandUnlocked(ctx, request, current);
     return { kind: "delete-version", versionId: current.versionId };
   };
+
   if (named !== undefined) {
     const change = await write.commit(
       { versionId: named },
@@ -62,6 +67,7 @@ async function remove(
     if (change === null) await publishNoOp(ctx, bucket, request);
     return { versionId: named, isDeleteMarker: change?.before?.isDeleteMarker === true };
   }
+
   if (bucket.unreadable !== undefined) throw bucket.unreadable; // the effect depends on the bucket's versioning
   if (mode === "unversioned" || key.endsWith("/")) {
     const change = hasWriteConditions(conditions)
@@ -70,6 +76,7 @@ async function remove(
     if (change === null) await publishNoOp(ctx, bucket, request);
     return { versionId: null, isDeleteMarker: false };
   }
+
   const versionId = mode === "enabled" ? ctx.rng.uuid() : NULL_VERSION;
   const change = await write.commit("latest", (current, versionOf) => {
     demandDeletable(conditions, current, etagOf);
@@ -91,8 +98,8 @@ function purgeOfAbsent(
   versionOf: VersionLookup,
 ): VersionChange | null {
   const { versionId } = request;
-  if (versionId === undefined || !purgesAbsent(ctx, bucket, request) || versionOf(versionId, true) !== null)
-    return null;
+  if (versionId === undefined || !purgesAbsent(ctx, bucket, request)) return null;
+  if (versionOf(versionId, true) !== null) return null;
 
   const nowNs = ctx.clock.nowNs();
   return tombstoneOf({ versionId, modTimeNs: nowNs, holdTimeNs: null, statuses: new Map(), nowNs });
@@ -131,15 +138,17 @@ function demandUnlocked(ctx: ObjectContext, request: DeleteObjectRequest, curren
  * existing for `*`, but has no ETag, size or time that could match.
  */
 function demandDeletable(conditions: Conditions, current: StoredVersion | null, etagOf: EtagOf): void {
-  if (current === null ? conditions.ifMatch === undefined : current.isDeleteMarker && isUnconditional(conditions))
-    return;
-  const hasMoreConditions = conditions.ifMatchSizeBytes !== undefined || conditions.ifMatchModTimeMs !== undefined;
+  if (current === null && conditions.ifMatch === undefined) return;
+  if (current?.isDeleteMarker === true && isUnconditional(conditions)) return;
+
   const found =
     current === null || current.isDeleteMarker
       ? null
       : { etag: etagOf(current), modTimeMs: modTimeMs(current), sizeBytes: actualSize(current) };
   const verdict = evaluateWriteConditions(conditions, found);
   if (verdict !== "go") throw preconditionFailed(verdict === "absent" ? "If-Match" : verdict);
+
+  const hasMoreConditions = conditions.ifMatchSizeBytes !== undefined || conditions.ifMatchModTimeMs !== undefined;
   if (hasMoreConditions && current?.isDeleteMarker === true) throw preconditionFailed("x-amz-if-match-size");
 }
 
@@ -168,15 +177,15 @@ export async function deleteVersions(
 ): Promise<ReadonlyMap<VersionDeletion, DeletionOutcome>> {
   const batch = new Batch(ctx);
   for (const request of requests) await batch.add(request);
+
   try {
     while (batch.pending.size > 0) await batch.commitSome();
   } catch (error) {
     // Fall back to single deletes, which can handle a damaged key.
-    for (const request of [...batch.pending.keys()])
-      batch.end(
-        request,
-        isCorruptMetaError(error) ? await deleteObject(ctx, request).catch(asOutcome) : asOutcome(error),
-      );
+    for (const request of [...batch.pending.keys()]) {
+      const outcome = isCorruptMetaError(error) ? await deleteObject(ctx, request).catch(asOutcome) : asOutcome(error);
+      batch.end(request, outcome);
+    }
   }
   return batch.outcomes;
 }
@@ -206,45 +215,57 @@ class Batch implements Permit {
   }
 
   async renew(): Promise<void> {
-    for (const request of [...this.pending.keys()])
+    for (const request of [...this.pending.keys()]) {
       await request.by.permit?.renew().catch((error: unknown) => this.end(request, asOutcome(error)));
+    }
   }
 
   /** Makes at most one commit, and finishes at least one request. */
   async commitSome(): Promise<void> {
     const { bucket, key, by, origin, versionId } = this.pending.keys().next().value as VersionDeletion;
     checkKey(key);
+
     const caller = { accessKey: by.accessKey, signal: by.signal, source: by.source, permit: this };
     const settings = await bucketOf(this.ctx, bucket);
     const write = new VersionWrite(this.ctx, settings, { bucket, key, origin, by: caller });
+
     // The key may be read several times. Only the decisions based on the last read count.
     let allowed = new Map<VersionDeletion, StoredVersion>();
     let unchanged = new Map<VersionDeletion, DeletionOutcome>();
     const change = await write.commit({ versionId }, (_, versionOf) => {
-      [allowed, unchanged] = [new Map(), new Map()];
-      for (const [request, etagOf] of this.pending)
+      allowed = new Map();
+      unchanged = new Map();
+
+      for (const [request, etagOf] of this.pending) {
+        if (allowed.size === VERSIONS_A_COMMIT_MAX) break;
         try {
-          if (allowed.size === VERSIONS_A_COMMIT_MAX) break;
           const current = versionOf(request.versionId);
           demandDeletable(request.conditions, current, etagOf);
-          if (current === null) unchanged.set(request, { versionId: request.versionId, isDeleteMarker: false });
-          else {
+          if (current === null) {
+            unchanged.set(request, { versionId: request.versionId, isDeleteMarker: false });
+          } else {
             demandUnlocked(this.ctx, request, current);
             allowed.set(request, current);
           }
         } catch (error) {
           unchanged.set(request, asOutcome(error));
         }
+      }
+
       const versionIds = [...new Set([...allowed.values()].map((version) => version.versionId))];
       return versionIds.length === 0 ? null : { kind: "delete-versions", versionIds };
     });
+
     const absent = [...unchanged].filter(([, outcome]) => !(outcome instanceof Error));
     await Promise.all(absent.map(([request]) => this.deleteAbsent(settings, request)));
     for (const [request, outcome] of unchanged) this.end(request, outcome);
+
     const removed = new Set(change?.after.removed);
-    for (const [request, version] of allowed)
-      if (removed.has(version.versionId))
+    for (const [request, version] of allowed) {
+      if (removed.has(version.versionId)) {
         this.end(request, { versionId: request.versionId, isDeleteMarker: version.isDeleteMarker });
+      }
+    }
   }
 
   private async deleteAbsent(bucket: Bucket, request: VersionDeletion): Promise<void> {

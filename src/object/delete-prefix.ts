@@ -40,9 +40,11 @@ async function* pages(ctx: ObjectContext, request: DeletePrefixRequest): AsyncGe
   const { key } = request;
   const isFolder = key === "" || key.endsWith("/");
   if (!isFolder) {
-    const [first] = (await page(ctx, request, { prefix: key, after: "", limit: 1 })).entries;
+    const { entries } = await page(ctx, request, { prefix: key, after: "", limit: 1 });
+    const [first] = entries;
     if (first?.key === key) yield [first];
   }
+
   const prefix = isFolder ? key : `${key}/`;
   for (let after = ""; ; ) {
     const { entries, isTruncated, next } = await page(ctx, request, { prefix, after, limit: KEYS_AT_ONCE });
@@ -62,12 +64,14 @@ function page(
 
 async function removeAll(ctx: ObjectContext, request: DeletePrefixRequest, keys: readonly ListedKey[]): Promise<void> {
   const pace = new Pace(ctx.clock);
-  for (const { key, versions } of keys)
+  for (const { key, versions } of keys) {
     for (const { versionId } of versions) {
       await pace.pause(); // evaluating a policy for each key takes time
       request.by.signal.throwIfAborted();
       await request.demand(key, versionId);
     }
+  }
+
   await mapLimit(keys, DELETES_AT_ONCE, async ({ key, versions }) => {
     const { bucket, by } = request;
     const all = versions.map(({ versionId }) => ({
@@ -80,8 +84,9 @@ async function removeAll(ctx: ObjectContext, request: DeletePrefixRequest, keys:
     }));
     const outcomes = await deleteVersions(ctx, all);
 
-    for (const [deletion, outcome] of outcomes)
+    for (const [deletion, outcome] of outcomes) {
       if (!(outcome instanceof Error)) auditObject(ctx, by, "DeleteObject", deletion);
+    }
     for (const outcome of outcomes.values()) if (outcome instanceof Error) throw outcome;
   });
 }

@@ -36,8 +36,10 @@ export function demandVacant(
   versionOf: VersionLookup,
 ): void {
   demandReplaceable(ctx, versionId, versionOf);
+
   const held = versionId === NULL_VERSION && keepsNullVersions(bucket, key) ? versionOf(versionId, true) : null;
   if (held === null) return;
+
   // Now, or a sender that is refused later would leave a copy behind.
   if (!held.isPurged && by.sender !== undefined) demandDisplaceable({ sender: by.sender, bucket, key, held });
   if (missingChange(ctx, held, versionOf) !== null) throw new NotDisplaced();
@@ -66,14 +68,15 @@ async function copyNull(ctx: ObjectContext, bucket: Bucket, { key, by }: ObjectT
   await using reader = await store.openVersion(bucket.name, key, NULL_VERSION);
   const hasData = reader !== null && !reader.version.isDeleteMarker;
   await using staged = hasData ? await store.stageCopy(bucket.name, key, throughTier(ctx, reader)) : null;
+
   const target = { bucket: bucket.name, key, by: { accessKey: null, signal: by.signal }, origin: "server" } as const;
   await new VersionWrite(ctx, bucket, target).commit({ versionId: NULL_VERSION }, (_, versionOf) => {
     const held = versionOf(NULL_VERSION, true);
     const change = held && missingChange(ctx, held, versionOf);
     if (change !== "put") return change;
-    return held !== null && staged !== null && held.writeStamp === reader?.version.writeStamp
-      ? copyOf(held, staged)
-      : null;
+
+    if (held === null || staged === null || held.writeStamp !== reader?.version.writeStamp) return null;
+    return copyOf(held, staged);
   });
 }
 
@@ -87,9 +90,11 @@ function missingChange(
   const versionId = displacedId(modTimeNs);
   const copy = versionOf(versionId, true);
   if (copy?.isPurged === true) return null;
+
   // A tombstone moves too: its purge may still be pending, and it must go on stopping late requests.
-  if (held.isPurged || (held.isDeleteMarker && copy === null))
+  if (held.isPurged || (held.isDeleteMarker && copy === null)) {
     return { kind: "delete-marker", versionId, modTimeNs, metaSys };
+  }
   return copy === null ? "put" : catchUp(ctx, held, copy);
 }
 
@@ -101,6 +106,7 @@ function catchUp(ctx: ObjectContext, held: StoredVersion, copy: StoredVersion): 
     ([arn, status]) => !status.startsWith("COMPLETE") && (merged !== null || !statuses.has(arn)),
   );
   if (due.length === 0) return merged;
+
   for (const [arn] of due) statuses.set(arn, "PENDING");
   const metaSys = new Map(merged?.metaSys).set(STATUS_KEY, statusEntry(statuses));
   return { ...merged, kind: "patch", versionId: copy.versionId, metaSys };
@@ -108,8 +114,11 @@ function catchUp(ctx: ObjectContext, held: StoredVersion, copy: StoredVersion): 
 
 /** The copy has its data on the drives, and cannot resume an upload that was begun under the id "null". */
 function copyOf(held: StoredVersion, staged: Staged): VersionChange {
-  const [metaUsr, metaSys] = [new Map(held.metaUsr), new Map(held.metaSys)];
+  const metaUsr = new Map(held.metaUsr);
   for (const name of [RESTORE_KEY, RESTORE_DAYS_KEY]) metaUsr.delete(name);
+
+  const metaSys = new Map(held.metaSys);
   for (const name of [...REMOTE_KEYS, UPLOAD_KEY]) metaSys.delete(name);
+
   return { kind: "put", versionId: displacedId(held.modTimeNs), modTimeNs: held.modTimeNs, staged, metaUsr, metaSys };
 }

@@ -62,18 +62,22 @@ export async function expireKey(ctx: ObjectContext, target: LifecycleTarget, sin
   for (let stale = 0; stale < STALE_MAX; ) {
     const bucket = await ctx.buckets.get(target.bucket);
     if (bucket === null || !hasStarted(bucket)) return;
+
     const { decision, committed } = await commitNext(ctx, bucket, target);
     if (decision === null) {
       stale++;
       continue;
     }
+
     const { steps, held } = decision.plan;
     const isMarker = committed?.kind === "delete-marker";
     const ids = new Set(committed === null ? [] : (committed.after.removed ?? [steps[0]?.version.versionId]));
     const done = steps.filter(({ version }) => ids.has(version.versionId));
     for (const step of done) sink.done(key, step, !isMarker || step.version.versionId === committed.after.versionId);
+
     const mayFollow = isMarker && bucket.lifecycle.some((rule) => actsAtOnce(rule, ctx.time.nowMs()));
     if (committed !== null && (done.length < steps.length || mayFollow)) continue;
+
     for (const step of held) sink.held(key, step);
     for (const move of decision.moves ?? []) sink.moving?.(key, move);
     return;
@@ -90,13 +94,16 @@ async function commitNext(
   const { events } = ctx.hooks;
   const intentsOf = (stored: readonly StoredVersion[], { plan, change } = decide(ctx, bucket, key, stored)): Intent[] =>
     expiryIntents(bucket, key, { stored, steps: plan.steps, change });
+
   // The journal cannot be written under the lock, so the intents come from a plan that is made before.
   const journaled =
     bucket.notification.length > 0 ? intentsOf(await ctx.store.readAllVersions(bucket.name, key)) : null;
+
   const by = { accessKey: null, signal };
   const write = new VersionWrite(ctx, bucket, { bucket: bucket.name, key, by, origin: "server", cause: "lifecycle" });
   let decision: Decision | null = null;
   let committed: CommittedChange | null = null;
+
   await events.publishAround(journaled ?? [], async () => {
     let intents: readonly Intent[] = [];
     committed = await write.commit("latest", (_, versionOf) => {
@@ -104,6 +111,7 @@ async function commitNext(
       const current = ctx.buckets.known(bucket.name);
       decision = null;
       if (current === null || !hasStarted(current)) return null;
+
       const stored = versionOf.all();
       const planned = decide(ctx, current, key, stored);
       intents = events.isWanted(bucket) ? intentsOf(stored, planned) : [];
@@ -112,6 +120,7 @@ async function commitNext(
           ? planned.change
           : journaledPart(planned.change, intents, journaled);
       if (change === null && planned.change !== null) return null;
+
       decision = { ...planned, moves: dueTransitions(ctx, current, key, stored, ctx.time.nowMs()) };
       return change;
     });
@@ -129,6 +138,7 @@ export async function previewKey(
   const stored = await ctx.store.readAllVersions(bucket.name, key);
   const { steps, held } = planOf(ctx, bucket, key, stored, atMs);
   for (const move of dueTransitions(ctx, bucket, key, stored, atMs)) sink.moving?.(key, move);
+
   const mode = modeOf(bucket.versioning, key);
   for (const step of steps) {
     const isReplaced = mode !== "enabled" && step.version.versionId === NULL_VERSION;
@@ -146,10 +156,7 @@ export function dueTransitions(
   nowMs: number,
 ): Move[] {
   if (bucket.lifecycle.every(({ transitions }) => transitions.length === 0)) return [];
-  const versions = stored
-    .filter(({ isPurged }) => !isPurged)
-    .map((version) => planned(ctx, bucket, key, version, nowMs));
-  return planMoves(bucket.lifecycle, key, versions, nowMs);
+  return planMoves(bucket.lifecycle, key, plannedVersions(ctx, bucket, key, stored, nowMs), nowMs);
 }
 
 function planOf(
@@ -159,10 +166,9 @@ function planOf(
   stored: readonly StoredVersion[],
   nowMs: number,
 ): KeyPlan {
-  const versions = stored
-    .filter(({ isPurged }) => !isPurged)
-    .map((version) => planned(ctx, bucket, key, version, nowMs));
+  const versions = plannedVersions(ctx, bucket, key, stored, nowMs);
   const plan = planKey(bucket.lifecycle, key, versions, nowMs);
+
   const last = plan.steps.at(-1);
   // Without versioning, the delete marker would replace the null version, which may be an older one.
   const replacesHeld =
@@ -172,24 +178,28 @@ function planOf(
   return replacesHeld ? { steps: plan.steps.slice(0, -1), held: [...plan.held, last] } : plan;
 }
 
-function planned(
+/** The versions that clients can see, as the planner knows them. */
+function plannedVersions(
   ctx: ObjectContext,
   bucket: Bucket,
   key: string,
-  version: StoredVersion,
+  stored: readonly StoredVersion[],
   nowMs: number,
-): PlannedVersion {
-  const isUnsent = awaitsReplication(ctx, bucket, key, version);
-  return {
-    versionId: version.versionId,
-    modTimeMs: modTimeMs(version),
-    isDeleteMarker: version.isDeleteMarker,
-    sizeBytes: actualSize(version),
-    storageClass: remoteDataOf(version)?.tier ?? "STANDARD",
-    tagging: version.metaUsr.get(TAGGING_KEY) ?? "",
-    isHeld: isUnsent || isProtected(version.metaUsr, nowMs, false),
-    isUnsent,
-  };
+): PlannedVersion[] {
+  const visible = stored.filter(({ isPurged }) => !isPurged);
+  return visible.map((version) => {
+    const isUnsent = awaitsReplication(ctx, bucket, key, version);
+    return {
+      versionId: version.versionId,
+      modTimeMs: modTimeMs(version),
+      isDeleteMarker: version.isDeleteMarker,
+      sizeBytes: actualSize(version),
+      storageClass: remoteDataOf(version)?.tier ?? "STANDARD",
+      tagging: version.metaUsr.get(TAGGING_KEY) ?? "",
+      isHeld: isUnsent || isProtected(version.metaUsr, nowMs, false),
+      isUnsent,
+    };
+  });
 }
 
 /**
@@ -200,13 +210,17 @@ function decide(ctx: ObjectContext, bucket: Bucket, key: string, stored: readonl
   const plan = planOf(ctx, bucket, key, stored, ctx.time.nowMs());
   const latest = stored.find(({ isLatest }) => isLatest);
   const older = plan.steps.map(({ version }) => version.versionId).filter((id) => id !== latest?.versionId);
-  if (older.length > 0)
+  if (older.length > 0) {
     return { plan, change: { kind: "delete-versions", versionIds: older.slice(0, VERSIONS_A_COMMIT_MAX) } };
+  }
+
   const [step] = plan.steps;
   if (step === undefined) return { plan, change: null };
+
   const mode = modeOf(bucket.versioning, key);
-  if (step.action !== "expire" || mode === "unversioned" || key.endsWith("/"))
+  if (step.action !== "expire" || mode === "unversioned" || key.endsWith("/")) {
     return { plan, change: { kind: "delete-version", versionId: step.version.versionId } };
+  }
 
   const versionId = mode === "enabled" ? ctx.rng.uuid() : NULL_VERSION;
   const metaSys = expiryEntries(present(latest, "the version that expires").modTimeNs);

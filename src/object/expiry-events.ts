@@ -14,13 +14,16 @@ export interface PlannedExpiry {
 /** Returns an intent for each version that the change expires, with MinIO's names. */
 export function expiryIntents(bucket: Bucket, key: string, { stored, steps, change }: PlannedExpiry): Intent[] {
   if (change === null) return [];
+
   const isMarker = change.kind === "delete-marker";
   const ids = new Set(change.kind === "delete-versions" ? change.versionIds : [steps[0]?.version.versionId]);
   const versions = new Map(stored.map((version) => [version.versionId, version]));
+
   return steps.flatMap(({ action, version: { versionId } }) => {
     const version = ids.has(versionId) ? versions.get(versionId) : undefined;
     const name = version === undefined ? null : nameOf(action, version);
     if (version === undefined || name === null) return [];
+
     const outcome = { state: isMarker ? "superseded" : "removed", versionId, modTimeNs: version.modTimeNs } as const;
     return [{ name, bucket, key, by: "ILM-Expiry", versionId: isMarker ? undefined : versionId, outcome }];
   });
@@ -28,8 +31,9 @@ export function expiryIntents(bucket: Bucket, key: string, { stored, steps, chan
 
 /** A rule that removes all versions has one event, with the last of them. */
 function nameOf(action: Step["action"], { isLatest, isDeleteMarker }: StoredVersion): string | null {
-  if (action !== "remove-all")
+  if (action !== "remove-all") {
     return isDeleteMarker ? "s3:ObjectRemoved:DeleteMarkerCreated" : "s3:ObjectRemoved:Delete";
+  }
   if (!isLatest) return null;
   return isDeleteMarker ? "s3:LifecycleDelMarkerExpiration:Delete" : "s3:ObjectRemoved:DeleteAllVersions";
 }
@@ -44,6 +48,7 @@ export function journaledPart(
   const known = new Set(journaled.map(idOf));
   const first = needed.find((intent) => !known.has(idOf(intent)));
   if (first === undefined) return change;
+
   if (change.kind !== "delete-versions") return null;
   const versionIds = change.versionIds.slice(0, change.versionIds.indexOf(first.outcome.versionId));
   return versionIds.length === 0 ? null : { ...change, versionIds };

@@ -24,16 +24,19 @@ import { modTimeMs } from "./context/version-info.ts";
 export async function openObject(ctx: ObjectContext, request: OpenObjectRequest): Promise<OpenedObject> {
   checkKey(request.key);
   const bucket = knownBucket(ctx, request.bucket) ?? (await bucketOf(ctx, request.bucket));
+
   const { key, versionId } = request;
   const reader =
     request.withoutContent === true
       ? withoutData(await ctx.store.readVersion(request.bucket, key, versionId))
       : await ctx.store.openVersion(request.bucket, key, versionId);
   if (reader === null) throw notFound(versionId);
+
   try {
     demandVisible(reader.version, versionId);
     const expiry = expiryOfVersion(ctx, bucket, key, reader.version);
     demandAlive(ctx, expiry, versionId);
+
     const opening = contentOf(ctx, request, reader, request.customerKey);
     const content = opening instanceof Promise ? await opening : opening;
     demandConditions(request, content.info, reader.version);
@@ -102,16 +105,15 @@ class SingleVersionReader implements VersionReader {
  */
 export function demandVisible(version: StoredVersion, versionId: string | undefined): void {
   if (!version.isDeleteMarker) return;
-  throw new ObjectError(
-    "DeleteMarker",
-    versionId === undefined
-      ? "The specified key does not exist."
-      : "The specified method is not allowed against this resource.",
-    {
-      versionId: version.versionId,
-      modTimeNs: version.modTimeNs,
-      named: versionId !== undefined,
-      replication: replicationStatusOf(version.metaSys),
-    },
-  );
+
+  const named = versionId !== undefined;
+  const message = named
+    ? "The specified method is not allowed against this resource."
+    : "The specified key does not exist.";
+  throw new ObjectError("DeleteMarker", message, {
+    versionId: version.versionId,
+    modTimeNs: version.modTimeNs,
+    named,
+    replication: replicationStatusOf(version.metaSys),
+  });
 }

@@ -24,8 +24,9 @@ class HiddenByExpiry extends Error {
 /** Call it under the key's lock, within `liftingExpiry`, before a replica of `modTimeNs` is stored. */
 export function demandUnhidden(bucket: Bucket, modTimeNs: bigint, versionOf: VersionLookup): void {
   const hasHadLifecycle = bucket.lifecycle.length > 0 || bucket.metadata.updatedAt.lifecycle > 0n;
-  if (hasHadLifecycle && versionOf.all().some((version) => hidesUnexpired(version, modTimeNs)))
+  if (hasHadLifecycle && versionOf.all().some((version) => hidesUnexpired(version, modTimeNs))) {
     throw new HiddenByExpiry(modTimeNs);
+  }
 }
 
 /** Runs `commit`. If its `demandUnhidden` finds a marker in the way, removes that and runs `commit` again. */

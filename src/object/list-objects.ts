@@ -31,6 +31,7 @@ export function behindMarker(
   { prefix, delimiter }: { readonly prefix: string; readonly delimiter: string },
 ): string {
   if (delimiter === "" || marker.length <= prefix.length || !marker.startsWith(prefix)) return marker;
+
   const at = marker.indexOf(delimiter, prefix.length);
   return at < 0 ? marker : marker.slice(0, at + delimiter.length);
 }
@@ -39,6 +40,7 @@ export function behindMarker(
 async function pageOf({ clock, store }: ObjectContext, request: ListRequest): Promise<ListPage> {
   await clock.yieldNow();
   request.signal.throwIfAborted();
+
   const page = await store.list(request);
   if (page.entries.length > 100) await clock.yieldNow();
   return page;
@@ -48,10 +50,11 @@ async function pageOf({ clock, store }: ObjectContext, request: ListRequest): Pr
 export async function listObjects(ctx: ObjectContext, request: ListObjectsRequest): Promise<ListObjectsResult> {
   const bucket = await bucketOf(ctx, request.bucket);
   if (!isPrefix(request.prefix)) return { objects: [], commonPrefixes: [], isTruncated: false, nextAfter: "" };
+
   const page = await pageOf(ctx, { ...request, inclusive: false, limit: request.maxKeys, allVersions: false });
-  const objects = (await alive(ctx, bucket, page.entries)).flatMap(({ key, versions }) =>
-    versions.map((version) => ({ key, isLatest: true, version })),
-  );
+  const entries = await alive(ctx, bucket, page.entries);
+  const objects = entries.flatMap(({ key, versions }) => versions.map((version) => ({ key, isLatest: true, version })));
+
   return {
     objects: await withShownEtags(ctx, request.bucket, objects),
     commonPrefixes: page.commonPrefixes,
@@ -67,10 +70,12 @@ export async function listObjects(ctx: ObjectContext, request: ListObjectsReques
  */
 async function alive(ctx: ObjectContext, bucket: Bucket, entries: readonly ListedKey[]): Promise<readonly ListedKey[]> {
   if (!hasExpiration(bucket.lifecycle) || hasObjectLock(bucket)) return entries;
+
   const now = ctx.time.nowMs();
   const isAlive = ({ key, versions }: ListedKey): boolean => {
     const latest = versions[0];
     if (latest === undefined) return true;
+
     const tags = latest.tagging === "" ? null : new Map(new URLSearchParams(latest.tagging));
     const subject = { key, sizeBytes: latest.sizeBytes, tags, modTimeMs: latest.modTimeMs };
     const due = expiryOf(bucket.lifecycle, subject);
@@ -101,8 +106,10 @@ async function versionsPage(ctx: ObjectContext, request: ListVersionsRequest): P
   const { maxKeys } = request;
   const keyMarker = behindMarker(request.keyMarker, request);
   const versionIdMarker = keyMarker === request.keyMarker ? request.versionIdMarker : "";
-  if (!isPrefix(request.prefix))
+  if (!isPrefix(request.prefix)) {
     return { versions: [], commonPrefixes: [], isTruncated: false, nextKeyMarker: "", nextVersionIdMarker: "" };
+  }
+
   const limit = Math.max(maxKeys, 0);
   const inclusive = versionIdMarker !== "";
   const page = await pageOf(ctx, {
@@ -112,29 +119,32 @@ async function versionsPage(ctx: ObjectContext, request: ListVersionsRequest): P
     limit: inclusive && limit > 0 ? limit + 1 : limit, // the marker's key may have no more versions
     allVersions: true,
   });
+
   const versions: ListedObject[] = [];
   const prefixes = [...page.commonPrefixes];
   const commonPrefixes: string[] = [];
+
+  const isFull = (): boolean => versions.length + commonPrefixes.length >= limit;
+
   for (const { key, versions: all } of page.entries) {
     // Keys and common prefixes are merged in order, which determines what fits the page.
-    while (
-      prefixes.length > 0 &&
-      compareKeys(prefixes[0] as string, key) < 0 &&
-      versions.length + commonPrefixes.length < limit
-    )
+    while (prefixes.length > 0 && compareKeys(prefixes[0] as string, key) < 0 && !isFull()) {
       commonPrefixes.push(prefixes.shift() as string);
-    const resumeAt =
-      key === keyMarker && versionIdMarker !== "" ? all.findIndex((v) => v.versionId === versionIdMarker) + 1 : 0;
+    }
+
+    const resumeAt = key === keyMarker && inclusive ? all.findIndex((v) => v.versionId === versionIdMarker) + 1 : 0;
     for (const [i, version] of all.entries()) {
       if (i < resumeAt) continue;
-      if (versions.length + commonPrefixes.length >= limit) return cut(versions, commonPrefixes);
+      if (isFull()) return cut(versions, commonPrefixes);
       versions.push({ key, isLatest: i === 0, version });
     }
   }
+
   while (prefixes.length > 0) {
-    if (versions.length + commonPrefixes.length >= limit) return cut(versions, commonPrefixes);
+    if (isFull()) return cut(versions, commonPrefixes);
     commonPrefixes.push(prefixes.shift() as string);
   }
+
   if (page.isTruncated) return cut(versions, commonPrefixes, page.next);
   return { versions, commonPrefixes, isTruncated: false, nextKeyMarker: "", nextVersionIdMarker: "" };
 }
@@ -142,19 +152,10 @@ async function versionsPage(ctx: ObjectContext, request: ListVersionsRequest): P
 function cut(versions: readonly ListedObject[], commonPrefixes: readonly string[], next = ""): ListVersionsResult {
   const last = versions.at(-1);
   const prefix = commonPrefixes.at(-1) ?? "";
-  if (last === undefined || compareKeys(prefix, last.key) > 0)
-    return {
-      versions,
-      commonPrefixes,
-      isTruncated: true,
-      nextKeyMarker: prefix === "" ? next : prefix,
-      nextVersionIdMarker: "",
-    };
-  return {
-    versions,
-    commonPrefixes,
-    isTruncated: true,
-    nextKeyMarker: last.key,
-    nextVersionIdMarker: last.version.versionId,
-  };
+  const page = { versions, commonPrefixes, isTruncated: true };
+
+  if (last === undefined || compareKeys(prefix, last.key) > 0) {
+    return { ...page, nextKeyMarker: prefix === "" ? next : prefix, nextVersionIdMarker: "" };
+  }
+  return { ...page, nextKeyMarker: last.key, nextVersionIdMarker: last.version.versionId };
 }

@@ -17,6 +17,7 @@ interface Place {
   readonly uploadId: string;
   readonly initiatedNs: bigint;
 }
+
 interface Entry extends Place {
   /** Null for a common prefix. */
   readonly upload: UploadInfo | null;
@@ -31,29 +32,37 @@ export async function listUploads(
   const { bucket, prefix, keyMarker, uploadIdMarker, maxUploads } = request;
   const owner = await bucketOf(ctx, bucket);
   if (maxUploads === 0) return pageOf([], false);
+
   const marker = await markerOf(ctx, request);
   let kept: Entry[] = [];
+
   // Keys come in order, so later ones cannot get into a page that is full. One upload proves a common prefix.
   const skips = (key: string): boolean => {
     if (kept.length > maxUploads) kept = firstOf(kept, maxUploads + 1);
     const last = kept.at(-1);
     if (kept.length > maxUploads && last?.key !== key) return true;
     if (last?.upload === null && key.startsWith(last.key)) return true;
+
     if (marker?.isOpen === false) return false; // the id may be that of an earlier key, which is refused below
     const group = groupOf(key, request);
     const isBefore = compareKeys(key, keyMarker) < (marker === null ? 1 : 0);
     return isBefore || (group !== null && keyMarker.startsWith(group));
   };
+
   for await (const state of ctx.store.listUploads(bucket, prefix, pause, skips)) {
     if (!belongsTo(owner, state)) continue;
     const { key, uploadId } = state.ref;
     if (marker !== null && uploadId === uploadIdMarker && key !== keyMarker) throw invalidMarker(uploadIdMarker);
+
     const entry = entryOf(state, request);
     const isBehind =
       marker === null || entry.upload === null ? compareKeys(key, keyMarker) > 0 : compare(entry, marker) > 0;
     if (!isBehind || (entry.upload === null && keyMarker.startsWith(entry.key))) continue;
-    if (kept.push(entry) > 2 * maxUploads + 2) kept = firstOf(kept, maxUploads + 1);
+
+    kept.push(entry);
+    if (kept.length > 2 * maxUploads + 2) kept = firstOf(kept, maxUploads + 1);
   }
+
   kept = firstOf(kept, maxUploads + 1);
   return pageOf(kept.slice(0, maxUploads), kept.length > maxUploads);
 }
@@ -68,6 +77,7 @@ async function markerOf(
 ): Promise<(Place & { readonly isOpen: boolean }) | null> {
   const { bucket, keyMarker: key, uploadIdMarker: uploadId } = request;
   if (key === "" || uploadId === "") return null;
+
   const open = await ctx.store.openUpload(bucket, key, uploadId);
   const initiatedNs = open?.initiatedNs ?? initiatedNsOf(uploadId);
   if (initiatedNs === null) throw invalidMarker(uploadId);
@@ -97,7 +107,8 @@ function entryOf(state: UploadState, request: ListUploadsRequest): Entry {
 function compare(a: Place, b: Place): number {
   if (a.key !== b.key) return compareKeys(a.key, b.key);
   if (a.initiatedNs !== b.initiatedNs) return a.initiatedNs < b.initiatedNs ? -1 : 1;
-  return a.uploadId === b.uploadId ? 0 : a.uploadId < b.uploadId ? -1 : 1;
+  if (a.uploadId !== b.uploadId) return a.uploadId < b.uploadId ? -1 : 1;
+  return 0;
 }
 
 /** The first `count` entries in order, each of them once. */

@@ -55,12 +55,14 @@ export async function createUpload(ctx: ObjectContext, request: CreateUploadRequ
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);
   typeOf(request.checksumAlgorithm, request.checksumType); // before the KMS is called
+
   const metaUsr = userMetadata(new Map([...request.metadata, ...lockOfNewVersion(ctx, bucket, request.lock)]), {
     etag: "",
     tagging: request.tagging,
     storageClass: request.storageClass,
   });
   const versionId = modeOf(bucket.versioning, request.key) === "enabled" ? ctx.rng.uuid() : NULL_VERSION;
+
   const contentType = metaUsr.get("content-type") ?? "";
   const content = { place: request, bucket, contentType, sizeBytes: 0, encryption: request.encryption };
   using coding = await newCoding(ctx, content, true);
@@ -81,13 +83,16 @@ export async function beginUpload(
 ): Promise<CreateUploadResult> {
   const { checksumAlgorithm, versionId } = request;
   const checksumType = typeOf(checksumAlgorithm, request.checksumType);
-  const [metaUsr, internal] = [new Map(request.metaUsr), new Map(request.internal)];
-  if (checksumAlgorithm !== null && !isKnownToMinio(checksumAlgorithm))
+
+  const metaUsr = new Map(request.metaUsr);
+  const internal = new Map(request.internal);
+  if (checksumAlgorithm !== null && !isKnownToMinio(checksumAlgorithm)) {
     internal.set(OWN_CHECKSUM_KEY, Buffer.from(checksumAlgorithm));
-  else if (checksumAlgorithm !== null && checksumType !== null) {
+  } else if (checksumAlgorithm !== null && checksumType !== null) {
     metaUsr.set(CHECKSUM_KEY, checksumAlgorithm);
     metaUsr.set(CHECKSUM_TYPE_KEY, checksumType);
   }
+
   const state = await ctx.store.createUpload({
     bucket: request.bucket,
     key: request.key,
@@ -96,6 +101,7 @@ export async function beginUpload(
     metaUsr,
     metaSys: new Map([...internal, ...coding.metaSys, ownerEntry(bucket)]),
   });
+
   const abort = abortOf(bucket.lifecycle, request.key, Number(state.initiatedNs / 1_000_000n));
   const { encryption } = coding;
   return { uploadId: state.ref.uploadId, checksumAlgorithm, checksumType, encryption, abort };
@@ -103,19 +109,22 @@ export async function beginUpload(
 
 function typeOf(algorithm: ChecksumName | null, requested: ChecksumType | null): ChecksumType | null {
   if (algorithm === null) {
-    if (requested !== null)
+    if (requested !== null) {
       throw new ObjectError(
         "InvalidRequest",
         "The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.",
       );
+    }
     return null;
   }
+
   const { multipartTypes } = checksumAlgorithmOf(algorithm);
-  if (requested !== null && !multipartTypes.includes(requested))
+  if (requested !== null && !multipartTypes.includes(requested)) {
     throw new ObjectError(
       "InvalidRequest",
       `The ${requested} checksum type cannot be used with the ${algorithm.toLowerCase()} checksum algorithm.`,
     );
+  }
   return requested ?? (multipartTypes[0] as ChecksumType);
 }
 
@@ -172,6 +181,7 @@ async function isGone(
 ): Promise<boolean> {
   // Drives refuse parts while another worker completes the upload, and it still looks open then.
   using _ = await ctx.ending.acquire(uploadId);
+
   try {
     return (await ctx.store.openUpload(bucket, key, uploadId)) === null;
   } catch (error) {
@@ -185,17 +195,12 @@ export function uploadChecksum(
   state: UploadState,
 ): { readonly algorithm: ChecksumName; readonly type: ChecksumType } | null {
   const own = state.metaSys.get(OWN_CHECKSUM_KEY);
-  const found = checksumAlgorithmOf(
-    own === undefined ? (state.metaUsr.get(CHECKSUM_KEY) ?? "") : Buffer.from(own).toString(),
-  );
+  const name = own === undefined ? (state.metaUsr.get(CHECKSUM_KEY) ?? "") : Buffer.from(own).toString();
+  const found = checksumAlgorithmOf(name);
   if (found === undefined) return null;
-  return {
-    algorithm: found.name,
-    type:
-      state.metaUsr.get(CHECKSUM_TYPE_KEY) === "FULL_OBJECT" || found.multipartTypes[0] === "FULL_OBJECT"
-        ? "FULL_OBJECT"
-        : "COMPOSITE",
-  };
+
+  const isFull = state.metaUsr.get(CHECKSUM_TYPE_KEY) === "FULL_OBJECT" || found.multipartTypes[0] === "FULL_OBJECT";
+  return { algorithm: found.name, type: isFull ? "FULL_OBJECT" : "COMPOSITE" };
 }
 
 /**
@@ -217,17 +222,22 @@ async function storePart(
   const declared = uploadChecksum(state);
   // The source of a replica may not have kept the checksums of its parts.
   if (request.origin !== "replica" || request.body.declares !== null) demandAlgorithm(declared, request.body.declares);
+
   const wanted = declared?.algorithm ?? ctx.defaultChecksum;
   const body = wanted === null ? request.body : withChecksum(request.body, wanted);
-  if (body.sizeBytes > OBJECT_BYTES_MAX)
+  if (body.sizeBytes > OBJECT_BYTES_MAX) {
     throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
+  }
+
   // The quota is reserved by Complete. A part that would not fit even alone is rejected now, so that a full bucket
   // accepts no data.
-  (await reserveQuota(ctx, await bucketOf(ctx, request.bucket), body.sizeBytes))[Symbol.dispose]();
+  const reservation = await reserveQuota(ctx, await bucketOf(ctx, request.bucket), body.sizeBytes);
+  reservation[Symbol.dispose]();
 
   const actualBytes = isCiphertextUpload(state) ? sealedPlainSize(body.sizeBytes) : body.sizeBytes;
   using coding = await uploadCoding(ctx, state, request.customerKey);
   request.onAccepted?.({ versionId: null, encryption: coding.encryption });
+
   await using content = await stageContent(
     ctx,
     {
@@ -246,6 +256,7 @@ async function storePart(
   );
   body.verify(content.digests);
   if (request.by.permit?.isCurrent() === false) await request.by.permit.renew();
+
   const checksum = body.checksum();
   const etag = coding.etag(ctx, content.digests.md5);
   const stored = await ctx.store.putPart(state.ref, content.staged, {
@@ -258,6 +269,7 @@ async function storePart(
         ? new Map([[checksum.algorithm, checksum.value]])
         : partChecksums(ctx, content.digests, checksum),
   });
+
   return {
     partNumber: request.partNumber,
     etag: etag.shown,
@@ -274,7 +286,9 @@ async function storePart(
  */
 function demandAlgorithm(declared: ReturnType<typeof uploadChecksum>, given: ChecksumName | null): void {
   if (declared === null || given === declared.algorithm || (given === null && declared.type === "FULL_OBJECT")) return;
-  const [expected, actual] = [declared.algorithm.toLowerCase(), given?.toLowerCase() ?? "null"];
+
+  const expected = declared.algorithm.toLowerCase();
+  const actual = given?.toLowerCase() ?? "null";
   throw new ObjectError(
     "InvalidRequest",
     `Checksum Type mismatch occurred, expected checksum Type: ${expected}, actual checksum Type: ${actual}`,
@@ -294,29 +308,29 @@ export async function uploadPartCopy(
  * end.
  */
 function demandWithin(range: { readonly first: number; readonly last: number }, sizeBytes: number): void {
-  if (range.first >= sizeBytes)
+  if (range.first >= sizeBytes) {
     throw new ObjectError("InvalidRequest", "The specified copy range is invalid for the source object size");
-  if (range.last >= sizeBytes)
+  }
+  if (range.last >= sizeBytes) {
     throw new ObjectError("InvalidArgument", `Range specified is not valid for source object of size: ${sizeBytes}`, {
       argumentName: "x-amz-copy-source-range",
       argumentValue: `bytes=${range.first}-${range.last}`,
     });
+  }
 }
 
 async function copyPart(ctx: ObjectContext, request: UploadPartCopyRequest): Promise<UploadPartCopyResult> {
   const state = await ownUploadOf(ctx, request);
   await using source = await openSource(ctx, request.source);
+
   const { sizeBytes } = source.info;
   const range = request.range ?? { first: 0, last: sizeBytes - 1 };
   if (request.range !== null) demandWithin(request.range, sizeBytes);
+
   const algorithm = uploadChecksum(state)?.algorithm ?? null;
-  await using body = new CopiedBody(
-    source,
-    range.first,
-    range.last - range.first + 1,
-    algorithm,
-    request.by.signal.client,
-  );
+  const length = range.last - range.first + 1;
+  await using body = new CopiedBody(source, range.first, length, algorithm, request.by.signal.client);
+
   const sourceVersionId = source.info.versionId === NULL_VERSION ? null : source.info.versionId;
   const part = await storePart(ctx, state, {
     ...request,
@@ -335,6 +349,7 @@ export async function listParts(ctx: ObjectContext, request: ListPartsRequest): 
   const state = await uploadOf(ctx, request);
   const after = await partsAfter(ctx, state, request.partNumberMarker, request.maxParts + 1);
   const page = after.slice(0, request.maxParts);
+
   const declared = uploadChecksum(state);
   const shown = await shownPartEtags(ctx, state, page);
   return {
@@ -387,10 +402,11 @@ export async function abortUpload(
 ): Promise<void> {
   using _ = await ctx.ending.acquire(request.uploadId);
   const state = await uploadOf(ctx, request);
-  if (
-    request.initiatedMs !== null &&
-    Math.floor(request.initiatedMs / 1000) !== Number(state.initiatedNs / 1_000_000_000n)
-  )
+
+  const { initiatedMs } = request;
+  if (initiatedMs !== null && Math.floor(initiatedMs / 1000) !== Number(state.initiatedNs / 1_000_000_000n)) {
     throw preconditionFailed("x-amz-if-match-initiated-time");
+  }
+
   await ctx.store.abortUpload(state.ref);
 }

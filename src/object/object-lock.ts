@@ -43,8 +43,9 @@ export function lockOfNewVersion(
 
 /** Throws if the client wants a lock and the bucket has no object lock. Called before the body is read. */
 export function demandLockable(bucket: Bucket, requested: RequestedLock): void {
-  if ((requested.retention !== null || requested.legalHold !== null) && !hasObjectLock(bucket))
+  if ((requested.retention !== null || requested.legalHold !== null) && !hasObjectLock(bucket)) {
     throw new ObjectError("InvalidRequest", "Bucket is missing Object Lock Configuration", { bucket: bucket.name });
+  }
 }
 
 /** Returns what a write must read before it commits. A null version that would be replaced can be locked. */
@@ -74,8 +75,9 @@ export async function lockedVersion(ctx: ObjectContext, request: TaggingRequest)
 async function lockBucket(ctx: ObjectContext, request: TaggingRequest): Promise<void> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);
-  if (!hasObjectLock(bucket))
+  if (!hasObjectLock(bucket)) {
     throw new ObjectError("InvalidRequest", "Bucket is missing Object Lock Configuration", { bucket: bucket.name });
+  }
 }
 
 /** Sets the retention, or removes it if it is null. Returns the id of the changed version. */
@@ -84,18 +86,21 @@ export async function putRetention(
   request: LockChange & { readonly retention: Retention | null; readonly bypassGovernance: boolean },
 ): Promise<{ readonly versionId: string }> {
   const { retention } = request;
-  if (retention !== null && Date.parse(retention.until) <= ctx.clock.nowMs())
+  if (retention !== null && Date.parse(retention.until) <= ctx.clock.nowMs()) {
     throw new ObjectError("InvalidArgument", "The retain until date must be in the future!", {
       argumentName: "RetainUntilDate",
     });
+  }
+
   const change = new Map([
     [LOCK_MODE_KEY, retention?.mode ?? null],
     [LOCK_UNTIL_KEY, retention?.until ?? null],
   ]);
   return await patch(ctx, request, change, (current) => {
     const now = ctx.time.nowMs();
-    if (!mayChangeRetention(retentionOf(current.metaUsr), retention, now, request.bypassGovernance))
+    if (!mayChangeRetention(retentionOf(current.metaUsr), retention, now, request.bypassGovernance)) {
       throw locked(current);
+    }
   });
 }
 

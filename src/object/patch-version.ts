@@ -27,6 +27,7 @@ export async function patchVersion(
 ): Promise<{ readonly versionId: string }> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);
+
   const reads = request.versionId === undefined ? "latest" : { versionId: request.versionId };
   const change = await new VersionWrite(ctx, bucket, request).commit(reads, (current) => {
     if (current === null) throw notFound(request.versionId);

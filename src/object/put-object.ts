@@ -32,6 +32,7 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
   checkKey(request.key);
   const bucket = knownBucket(ctx, request.bucket) ?? (await bucketOf(ctx, request.bucket));
   demandAdmissible(bucket, request);
+
   const body = withDefaultChecksum(ctx, request.body);
   using write = await beginWrite(ctx, bucket, request, body.sizeBytes);
   const mode = modeOf(bucket.versioning, request.key);
@@ -42,6 +43,7 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
     sizeBytes: body.sizeBytes,
     encryption: request.encryption,
   });
+
   const versionId = mode === "enabled" ? ctx.rng.uuid() : NULL_VERSION;
   request.onAccepted?.({ versionId: mode === "enabled" ? versionId : null, encryption: coding.encryption });
   await using content = await stageContent(
@@ -60,9 +62,11 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
     coding,
   );
   body.verify(content.digests);
+
   const etag = coding.etag(ctx, content.digests.md5);
   const given = body.checksum();
   const record = given === null ? null : fullChecksum(given);
+
   const etagOf = await etagForConditions(ctx, request, request.conditions);
   const reads = request.demand === undefined ? readsForWrite(bucket, versionId, request.conditions) : "latest";
   write.shown = { etag: etag.shown, sizeBytes: content.sizeBytes };
@@ -70,6 +74,7 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
     demandConditions(request.conditions, current, etagOf);
     request.demand?.(current);
     demandReplaceable(ctx, versionId, versionOf);
+
     const lock = lockOfNewVersion(ctx, bucket, request.lock);
     return {
       kind: "put",
@@ -80,6 +85,7 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
       metaSys: coding.versionMeta(ctx, { internal: request.internal, sizeBytes: content.sizeBytes, record }),
     };
   });
+
   const checksum: Checksum | null = given === null ? null : { ...given, type: "FULL_OBJECT", parts: 0 };
   const modTimeNs = change?.after.modTimeNs ?? 0n;
   return {
@@ -94,8 +100,9 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
 
 /** Throws if the write is not allowed, whatever its content is. */
 function demandAdmissible(bucket: Bucket, { body, lock }: PutObjectRequest): void {
-  if (body.sizeBytes > OBJECT_BYTES_MAX)
+  if (body.sizeBytes > OBJECT_BYTES_MAX) {
     throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
+  }
   demandLockable(bucket, lock);
 }
 

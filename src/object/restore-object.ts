@@ -19,6 +19,7 @@ export async function requestRestore(ctx: ObjectContext, request: TaggingRequest
   const found = await ctx.store.readVersion(request.bucket, request.key, request.versionId);
   if (found === null) throw notFound(request.versionId);
   demandVisible(found, request.versionId);
+
   const notInTier = new ObjectError(
     "InvalidObjectState",
     "The operation is not valid for the current state of the object.",
@@ -29,8 +30,10 @@ export async function requestRestore(ctx: ObjectContext, request: TaggingRequest
   try {
     await patchVersion(ctx, { ...request, versionId: found.versionId }, (current) => {
       if (remoteDataOf(current) === null) throw notInTier;
-      if (current.metaUsr.get(RESTORE_KEY) === RESTORING)
+      if (current.metaUsr.get(RESTORE_KEY) === RESTORING) {
         throw new ObjectError("RestoreAlreadyInProgress", "Object restore is already in progress.");
+      }
+
       const nowMs = ctx.time.nowMs();
       isThere = (restoredUntilMs(current) ?? 0) > nowMs;
       const state = isThere ? restoredUntil(dueAfter(nowMs, days)) : RESTORING;

@@ -7,16 +7,15 @@ import { demandAlive, expiryOfVersion } from "./context/expiry.ts";
 import { checkKey } from "./context/names.ts";
 import { changeTimeEntry } from "./context/replication-meta.ts";
 import type { TaggingRequest, VersionInfo } from "./context/types.ts";
-import { versionInfo } from "./context/version-info.ts";
+import { TAGGING_KEY, versionInfo } from "./context/version-info.ts";
 import { demandVisible } from "./get-object.ts";
 import { patchVersion } from "./patch-version.ts";
-
-const TAGGING_KEY = "X-Amz-Tagging";
 
 /** Returns the version with its tags. Throws ObjectError for a delete marker, because it has no tags. */
 export async function getTagging(ctx: ObjectContext, request: TaggingRequest): Promise<VersionInfo> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);
+
   const version = await ctx.store.readVersion(request.bucket, request.key, request.versionId);
   if (version === null) throw notFound(request.versionId);
   demandVisible(version, version.versionId); // delete markers have no tags

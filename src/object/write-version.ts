@@ -72,6 +72,7 @@ class Unreleased extends Error {
  */
 function withPermit<T>(permit: Permit | undefined, commit: (guard?: () => void) => Promise<T>): () => Promise<T> {
   if (permit === undefined) return commit;
+
   return async () => {
     for (let attempt = 1; ; attempt++) {
       if (!permit.isCurrent()) await permit.renew();
@@ -149,20 +150,21 @@ export class VersionWrite implements Disposable {
     let before: CommittedChange["before"];
     let final: VersionChange | undefined;
     let lookup: ChangeDetails["versionOf"] = () => null;
+
     // An upload can take hours, and hooks must see the settings that the bucket has now.
-    if (!hooks.isEmpty)
+    if (!hooks.isEmpty) {
       this.bucket = buckets.known(this.bucket.name) ?? (await buckets.get(this.bucket.name)) ?? this.bucket;
+    }
     this.reservation.committing();
+
     const commit = (guard?: () => void): Promise<Committed | null> =>
       send(reads === "none" && hasTiers ? "latest" : reads, (current, versionOf, ...extra) => {
         guard?.();
         if (reads !== "none") before = current;
-        const requested = decide(
-          reads === "latest" ? this.unlessExpired(current) : (before ?? null),
-          versionOf,
-          ...extra,
-        );
+        const visible = reads === "latest" ? this.unlessExpired(current) : (before ?? null);
+        const requested = decide(visible, versionOf, ...extra);
         if (requested === null) return null;
+
         lookup = (versionId) => (current?.versionId === versionId ? current : versionOf(versionId));
         const change = this.forSender(requested, versionOf);
         kind = isTombstone(change) ? "delete-version" : change.kind;
@@ -170,12 +172,14 @@ export class VersionWrite implements Disposable {
         final = hooks.isEmpty ? change : this.beforeCommit(change, versionOf);
         return final;
       });
+
     const permitted = this.withReleases(withPermit(by.permit, commit));
     const committed = await permitted().catch((error: unknown) => this.again(error, permitted));
     if (committed === null) {
       if (before === null) await store.clearAbsent(this.target.bucket, key); // a delete of nothing
       return null;
     }
+
     const outcome = { kind, before, after: reported(kind, committed), change: present(final, "a committed change") };
     const change = { bucket: this.currentBucket(), key, by, origin, cause, ...outcome };
     if (!hooks.isEmpty) await hooks.afterCommit(change);
@@ -246,10 +250,10 @@ export class VersionWrite implements Disposable {
   private async again<T>(first: unknown, commit: () => Promise<T>): Promise<T> {
     let error = first;
     for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
-      if (!(error instanceof QuorumError) || error.code !== "WriteQuorum" || error.detail["lacksBucket"] !== true)
-        break;
+      if (!lacksBucket(error)) break;
       if (!(await this.ctx.buckets.keep(this.target.bucket))) throw noSuchBucket(this.target.bucket);
       this.bucket = (await this.ctx.buckets.get(this.target.bucket)) ?? this.bucket;
+
       try {
         return await commit();
       } catch (next) {
@@ -270,6 +274,10 @@ export class VersionWrite implements Disposable {
   [Symbol.dispose](): void {
     this.reservation[Symbol.dispose]();
   }
+}
+
+function lacksBucket(error: unknown): boolean {
+  return error instanceof QuorumError && error.code === "WriteQuorum" && error.detail["lacksBucket"] === true;
 }
 
 /** A batch that was cut to one version for a hook still reports which versions it has removed. */
