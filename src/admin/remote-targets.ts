@@ -11,7 +11,7 @@ import { isObject, type JsonObject } from "../iam/documents.ts";
 import { openTargets, sealTargets } from "../object/coding/sealed-targets.ts";
 import { isBucketName } from "../object/context/names.ts";
 import { hasObjectLock } from "../object/object-lock.ts";
-import { demandToSend } from "../object/sent-objects.ts";
+import { requireRightsToSend } from "../object/sent-objects.ts";
 import type { TargetKind } from "../remote/replica.ts";
 import { ReplicationError } from "../replication/errors.ts";
 import { lagOf } from "../replication/status.ts";
@@ -78,7 +78,7 @@ async function demandDestination(
   if (isKnown) return;
 
   call.demandDestination(endpoint.origin);
-  await demandToSend(call.objects(), bucket, [""]);
+  await requireRightsToSend(call.objects(), bucket, [""]);
 }
 
 function notFound(): AdminError {

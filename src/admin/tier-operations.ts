@@ -5,7 +5,7 @@ import type { Bucket } from "../bucket/catalog.ts";
 import { redactUrls } from "../core/formats/url-secrets.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import { bucketOf } from "../object/context/context.ts";
-import { demandToSend, tieredPrefixes } from "../object/sent-objects.ts";
+import { requireRightsToSend, tieredPrefixes } from "../object/sent-objects.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { listVersions, recallTier, verifyTier } from "../tiers/survey.ts";
 import { BACKEND, type Backend, backendOf, originOf, TIER_TYPES, type TierConfig } from "../tiers/tier-config.ts";
@@ -150,7 +150,8 @@ function namedIn(call: AdminCall, tiers: ReadonlyMap<string, TierConfig>): Backe
 async function demandToFill(call: AdminCall, name: string): Promise<void> {
   if (call.rights.mayEverything) return;
   for await (const { settings } of call.context.buckets.list())
-    if (settings !== null) await demandToSend(call.objects(), settings, tieredPrefixes(settings.lifecycle, name));
+    if (settings !== null)
+      await requireRightsToSend(call.objects(), settings, tieredPrefixes(settings.lifecycle, name));
 }
 
 async function demandUnused(call: AdminCall, name: string, only: string): Promise<void> {

@@ -5,11 +5,11 @@
 import { ACL_KEY, type Acl, decodeAcl, encodeAcl, isPrivate } from "../bucket/acl.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { notFound } from "./context/errors.ts";
-import { demandAlive, expiryOfVersion } from "./context/expiry.ts";
+import { expiryOfVersion, requireAlive } from "./context/expiry.ts";
 import { checkKey } from "./context/names.ts";
 import type { TaggingRequest, VersionInfo } from "./context/types.ts";
 import { versionInfo } from "./context/version-info.ts";
-import { demandVisible } from "./get-object.ts";
+import { requireVisible } from "./get-object.ts";
 import { patchVersion } from "./patch-version.ts";
 
 /**
@@ -27,8 +27,8 @@ export async function getObjectAcl(
 
   const version = await ctx.store.readVersion(request.bucket, request.key, request.versionId);
   if (version === null) throw notFound(request.versionId);
-  demandVisible(version, toChange ? version.versionId : request.versionId);
-  demandAlive(ctx, expiryOfVersion(ctx, bucket, request.key, version), request.versionId);
+  requireVisible(version, toChange ? version.versionId : request.versionId);
+  requireAlive(ctx, expiryOfVersion(ctx, bucket, request.key, version), request.versionId);
 
   return {
     acl: decodeAcl(version.metaSys.get(ACL_KEY), bucketOwner),

@@ -49,7 +49,7 @@ export async function appendObject(ctx: ObjectContext, request: AppendObjectRequ
     ...request,
     ...(content === null ? {} : keptOf(request, content)),
     body,
-    demand(current) {
+    requireBase(current) {
       if (isSame(current, base.seen)) return;
 
       const sizeBytes = current === null || current.isDeleteMarker ? 0 : actualSize(current);

@@ -17,7 +17,7 @@ import { ObjectError } from "./context/errors.ts";
 import { checkBucketName } from "./context/names.ts";
 import type { BucketInfo } from "./context/types.ts";
 import { belongsTo } from "./context/upload-owner.ts";
-import { addedRules, demandToSend, tieredPrefixes } from "./sent-objects.ts";
+import { addedRules, requireRightsToSend, tieredPrefixes } from "./sent-objects.ts";
 
 /** Creates a bucket. `options.own` has the initial documents that MinIO does not know (bucket/access-settings.ts). */
 export async function createBucket(
@@ -227,7 +227,7 @@ function sendingTarget(
 ): SettingsTarget {
   const confirm = async (current: Bucket): Promise<void> => {
     await ctx.confirm?.(current);
-    if (ctx.rights?.().mayEverything === false) await demandToSend(ctx, current, await sentOf(current));
+    if (ctx.rights?.().mayEverything === false) await requireRightsToSend(ctx, current, await sentOf(current));
   };
   return { name, confirm };
 }
@@ -273,7 +273,7 @@ export async function putReplication(
     const replication = evaluate(await openTargets(ctx.transforms, name, current.metadata.documents));
     const rules = await readStoredReplication(replication, () => ctx.clock.yieldNow());
     const sent = addedRules(current.replication, rules).flatMap(({ isEnabled, prefix }) => (isEnabled ? [prefix] : []));
-    await demandToSend(ctx, current, sent);
+    await requireRightsToSend(ctx, current, sent);
     return { replication };
   });
 }

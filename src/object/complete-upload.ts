@@ -29,9 +29,9 @@ import { isNew, replicaExistsError } from "./context/replica-rules.ts";
 import type { ChecksumType, CompleteUploadRequest, PutObjectResult, VersionInfo } from "./context/types.ts";
 import { BUCKET_CREATED_KEY } from "./context/upload-owner.ts";
 import { ACTUAL_SIZE_KEY, actualSize, shownChecksum, TAGGING_KEY, versionInfo } from "./context/version-info.ts";
-import { demandVacant, displacingNull } from "./displace-null.ts";
+import { displacingNull, requireVacant } from "./displace-null.ts";
 import { openObject } from "./get-object.ts";
-import { demandUnhidden, liftingExpiry } from "./lift-expiry.ts";
+import { liftingExpiry, requireUnhidden } from "./lift-expiry.ts";
 import {
   CHECKSUM_KEY,
   CHECKSUM_TYPE_KEY,
@@ -40,8 +40,8 @@ import {
   ownUploadOf,
   uploadChecksum,
 } from "./multipart.ts";
-import { demandReplaceable, readsForWrite } from "./object-lock.ts";
-import { demandConditions, NULL_VERSION, OBJECT_BYTES_MAX } from "./put-object.ts";
+import { readsForWrite, requireReplaceable } from "./object-lock.ts";
+import { NULL_VERSION, OBJECT_BYTES_MAX, requireConditions } from "./put-object.ts";
 import { beginWrite } from "./write-version.ts";
 
 const PART_BYTES_MIN = 5 * 1024 * 1024;
@@ -141,7 +141,7 @@ async function discard(ctx: ObjectContext, { bucket, key, uploadId }: CompleteUp
 async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUploadRequest): Promise<PutObjectResult> {
   const state = await ownUploadOf(ctx, request);
   const declared = uploadChecksum(state);
-  demandType(request, declared);
+  requireType(request, declared);
 
   const versionId = state.versionId === NULL_VERSION ? null : state.versionId;
   const encryption = encryptionInfo(state.metaSys, undefined);
@@ -153,14 +153,14 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
   const parts = pickParts(request, asShown, declared);
 
   const sizeBytes = parts.reduce((sum, p) => sum + p.actualBytes, 0);
-  demandSize(request, sizeBytes);
+  requireSize(request, sizeBytes);
   using write = await beginWrite(ctx, bucket, request, sizeBytes);
 
   const { replica } = request;
   const etag = replica?.etag || multipartEtag(parts);
   const kept = declared ?? checksumOfParts(ctx, parts);
   const record = kept === null ? null : foldChecksums(ctx, parts, kept);
-  if (declared !== null) demandChecksum(request, record);
+  if (declared !== null) requireChecksum(request, record);
 
   const metaUsr = new Map(state.metaUsr);
   metaUsr.delete(CHECKSUM_KEY);
@@ -189,13 +189,13 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
       decide(current, versionOf, staged) {
         const id = replica && localId(bucket, { ...request, ...replica, versionId: state.versionId }, versionOf);
         if (id !== undefined && !isNew(id, versionOf(id.versionId, true))) throw replicaExistsError();
-        demandConditions(request.conditions, current, etagOf);
+        requireConditions(request.conditions, current, etagOf);
 
         if (id === undefined) {
-          demandReplaceable(ctx, state.versionId, versionOf);
+          requireReplaceable(ctx, state.versionId, versionOf);
         } else {
-          demandVacant(ctx, bucket, request, id.versionId, versionOf);
-          demandUnhidden(bucket, id.modTimeNs, versionOf);
+          requireVacant(ctx, bucket, request, id.versionId, versionOf);
+          requireUnhidden(bucket, id.modTimeNs, versionOf);
         }
         return { kind: "put", versionId: state.versionId, ...id, staged, metaUsr, metaSys };
       },
@@ -210,7 +210,7 @@ async function complete(ctx: ObjectContext, bucket: Bucket, request: CompleteUpl
   return { etag, versionId, modTimeNs, checksum, encryption, expiry };
 }
 
-function demandSize({ objectSizeBytes }: CompleteUploadRequest, sizeBytes: number): void {
+function requireSize({ objectSizeBytes }: CompleteUploadRequest, sizeBytes: number): void {
   if (sizeBytes > OBJECT_BYTES_MAX) {
     throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
   }
@@ -244,7 +244,7 @@ function pickParts(
         { uploadId: request.uploadId },
       );
     }
-    if (declared !== null && request.replica === undefined) demandPartChecksum(declared, requested);
+    if (declared !== null && request.replica === undefined) requirePartChecksum(declared, requested);
 
     const part = byNumber.get(requested.partNumber);
     // A part lacks the listed checksum if it was sent to a presigned URL, whose query had it.
@@ -278,7 +278,7 @@ function pickParts(
  * Throws unless the request lists the upload's checksum for a part. Uploads with a checksum of the full object do not
  * require it, but no other algorithm is accepted.
  */
-function demandPartChecksum(
+function requirePartChecksum(
   { algorithm, type }: DeclaredChecksum,
   { checksum, partNumber }: CompleteUploadRequest["parts"][number],
 ): void {
@@ -332,7 +332,7 @@ function foldChecksums(
 }
 
 /** Throws if the request has a checksum of another type than the upload's. Without one the type means nothing. */
-function demandType({ checksum, checksumType }: CompleteUploadRequest, declared: DeclaredChecksum | null): void {
+function requireType({ checksum, checksumType }: CompleteUploadRequest, declared: DeclaredChecksum | null): void {
   if (checksum === null || checksumType === null || declared === null || checksumType === declared.type) return;
   throw new ObjectError(
     "InvalidRequest",
@@ -344,7 +344,7 @@ function demandType({ checksum, checksumType }: CompleteUploadRequest, declared:
  * Throws if the request's checksum differs from the computed one. As on AWS, it is only compared if the upload declares
  * an algorithm.
  */
-function demandChecksum({ checksum }: CompleteUploadRequest, record: ChecksumRecord | null): void {
+function requireChecksum({ checksum }: CompleteUploadRequest, record: ChecksumRecord | null): void {
   if (checksum === null) return;
 
   const given = checksum.value.replace(/-\d+$/, "");

@@ -12,8 +12,8 @@ import { evaluateReadConditions, preconditionFailed } from "./context/preconditi
 import type { CopyObjectRequest, CopyObjectResult, CopySource, OpenedObject, VersionInfo } from "./context/types.ts";
 import { modTimeMs, REDIRECT_LOCATION_KEY } from "./context/version-info.ts";
 import { openObject } from "./get-object.ts";
-import { demandLockable } from "./object-lock.ts";
-import { demandConditions, NULL_VERSION, putObject } from "./put-object.ts";
+import { requireLockable } from "./object-lock.ts";
+import { NULL_VERSION, putObject, requireConditions } from "./put-object.ts";
 
 /** Metadata that is not copied, because it belongs to the source version. */
 const NOT_COPIED = [
@@ -61,11 +61,11 @@ function ofSource(error: ObjectError, { bucket, key, versionId }: CopySource): O
 export async function copyObject(ctx: ObjectContext, request: CopyObjectRequest): Promise<CopyObjectResult> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);
-  demandLockable(bucket, request.lock);
+  requireLockable(bucket, request.lock);
 
   await using source = await openSource(ctx, request.source);
   const { info } = source;
-  demandChange(request, info, bucket);
+  requireChange(request, info, bucket);
 
   const metadata = new Map(request.replaceMetadata ?? copiedMetadata(info));
   if (request.redirectLocation !== null) metadata.set(REDIRECT_LOCATION_KEY, request.redirectLocation);
@@ -108,7 +108,7 @@ export function copiedMetadata({ metadata }: Pick<VersionInfo, "metadata">): Map
  * is the current one. So does a default encryption of the bucket, because a copy is the way to apply it to existing
  * objects. The request's conditions are checked first.
  */
-function demandChange(request: CopyObjectRequest, info: VersionInfo, bucket: Bucket): void {
+function requireChange(request: CopyObjectRequest, info: VersionInfo, bucket: Bucket): void {
   if (request.bucket !== request.source.bucket || request.key !== request.source.key) return;
 
   const changes =
@@ -122,7 +122,7 @@ function demandChange(request: CopyObjectRequest, info: VersionInfo, bucket: Buc
     info.encryption?.kind === "SSE-C"; // the copy is stored without the customer's key
   if (changes) return;
 
-  demandConditions(request.conditions, info, () => info.etag);
+  requireConditions(request.conditions, info, () => info.etag);
   throw new ObjectError(
     "InvalidCopy",
     "This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.",

@@ -17,7 +17,7 @@ import { evaluateWriteConditions, hasWriteConditions, preconditionFailed } from 
 import { tombstoneOf } from "./context/replication-meta.ts";
 import type { Conditions, DeleteObjectRequest, DeleteObjectResult, Permit } from "./context/types.ts";
 import { actualSize, modTimeMs } from "./context/version-info.ts";
-import { demandReplaceable, hasObjectLock, locked } from "./object-lock.ts";
+import { hasObjectLock, locked, requireReplaceable } from "./object-lock.ts";
 import { NULL_VERSION } from "./put-object.ts";
 import { VersionWrite } from "./write-version.ts";
 
@@ -53,9 +53,9 @@ async function remove(
   const etagOf = await etagForConditions(ctx, request, conditions, named);
 
   const removal: CommitRequest["decide"] = (current) => {
-    demandDeletable(conditions, current, etagOf);
+    requireDeletable(conditions, current, etagOf);
     if (current === null) return null;
-    demandUnlocked(ctx, request, current);
+    requireUnlocked(ctx, request, current);
     return { kind: "delete-version", versionId: current.versionId };
   };
 
@@ -79,9 +79,9 @@ async function remove(
 
   const versionId = mode === "enabled" ? ctx.rng.uuid() : NULL_VERSION;
   const change = await write.commit("latest", (current, versionOf) => {
-    demandDeletable(conditions, current, etagOf);
+    requireDeletable(conditions, current, etagOf);
     if (current === null && hasWriteConditions(conditions)) return null; // the conditions are about an existing version
-    demandReplaceable(ctx, versionId, versionOf);
+    requireReplaceable(ctx, versionId, versionOf);
     return { kind: "delete-marker", versionId, metaSys: clientMarkerEntries(bucket) };
   });
   return change === null ? { versionId: null, isDeleteMarker: false } : { versionId, isDeleteMarker: true };
@@ -128,7 +128,7 @@ function damagedKeyPolicyOf({ conditions }: DeleteObjectRequest, bucket: Bucket)
 }
 
 /** Throws if the version is under retention or legal hold. */
-function demandUnlocked(ctx: ObjectContext, request: DeleteObjectRequest, current: StoredVersion): void {
+function requireUnlocked(ctx: ObjectContext, request: DeleteObjectRequest, current: StoredVersion): void {
   if (isProtected(current.metaUsr, ctx.time.nowMs(), request.bypassGovernance)) throw locked(current);
 }
 
@@ -137,7 +137,7 @@ function demandUnlocked(ctx: ObjectContext, request: DeleteObjectRequest, curren
  * (docs/s3.md §4.1). Conditions on size and time hold if the key does not exist, as on AWS. A delete marker counts as
  * existing for `*`, but has no ETag, size or time that could match.
  */
-function demandDeletable(conditions: Conditions, current: StoredVersion | null, etagOf: EtagOf): void {
+function requireDeletable(conditions: Conditions, current: StoredVersion | null, etagOf: EtagOf): void {
   if (current === null && conditions.ifMatch === undefined) return;
   if (current?.isDeleteMarker === true && isUnconditional(conditions)) return;
 
@@ -240,11 +240,11 @@ class Batch implements Permit {
         if (allowed.size === VERSIONS_A_COMMIT_MAX) break;
         try {
           const current = versionOf(request.versionId);
-          demandDeletable(request.conditions, current, etagOf);
+          requireDeletable(request.conditions, current, etagOf);
           if (current === null) {
             unchanged.set(request, { versionId: request.versionId, isDeleteMarker: false });
           } else {
-            demandUnlocked(this.ctx, request, current);
+            requireUnlocked(this.ctx, request, current);
             allowed.set(request, current);
           }
         } catch (error) {

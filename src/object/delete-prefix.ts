@@ -26,7 +26,7 @@ export interface DeletePrefixRequest extends ObjectTarget {
    * Throws if the caller may not delete the version. It is called for all versions of a page before any of them is
    * deleted.
    */
-  readonly demand: (key: string, versionId: string) => Promise<void>;
+  readonly authorize: (key: string, versionId: string) => Promise<void>;
 }
 
 /** Deletes every version under `request.key`. Not atomic. Throws ObjectError or QuorumError. */
@@ -68,7 +68,7 @@ async function removeAll(ctx: ObjectContext, request: DeletePrefixRequest, keys:
     for (const { versionId } of versions) {
       await pace.pause(); // evaluating a policy for each key takes time
       request.by.signal.throwIfAborted();
-      await request.demand(key, versionId);
+      await request.authorize(key, versionId);
     }
   }
 

@@ -11,10 +11,10 @@ import type { ObjectContext } from "./context/context.ts";
 import { displacedId, keepsNullVersions } from "./context/null-versions.ts";
 import { REMOTE_KEYS, RESTORE_DAYS_KEY, RESTORE_KEY, throughTier } from "./context/remote-data.ts";
 import { mergedSettings } from "./context/replica-rules.ts";
-import { demandDisplaceable } from "./context/replica-sender.ts";
+import { requireDisplaceable } from "./context/replica-sender.ts";
 import { STATUS_KEY, settingsOf, statusEntry, statusesOf, UPLOAD_KEY } from "./context/replication-meta.ts";
 import type { ObjectTarget } from "./context/types.ts";
-import { demandReplaceable } from "./object-lock.ts";
+import { requireReplaceable } from "./object-lock.ts";
 import { NULL_VERSION } from "./put-object.ts";
 import { VersionWrite } from "./write-version.ts";
 
@@ -28,24 +28,24 @@ class NotDisplaced extends Error {}
  * Call it under the key's lock, within `displacingNull`, before a replica is stored under `versionId`. Throws
  * ObjectLocked and AccessDenied if the version that has this id must keep it.
  */
-export function demandVacant(
+export function requireVacant(
   ctx: ObjectContext,
   bucket: Bucket,
   { key, by }: ObjectTarget,
   versionId: string,
   versionOf: VersionLookup,
 ): void {
-  demandReplaceable(ctx, versionId, versionOf);
+  requireReplaceable(ctx, versionId, versionOf);
 
   const held = versionId === NULL_VERSION && keepsNullVersions(bucket, key) ? versionOf(versionId, true) : null;
   if (held === null) return;
 
   // Now, or a sender that is refused later would leave a copy behind.
-  if (!held.isPurged && by.sender !== undefined) demandDisplaceable({ sender: by.sender, bucket, key, held });
+  if (!held.isPurged && by.sender !== undefined) requireDisplaceable({ sender: by.sender, bucket, key, held });
   if (missingChange(ctx, held, versionOf) !== null) throw new NotDisplaced();
 }
 
-/** Runs `commit`. If its `demandVacant` finds a null version in the way, copies that and runs `commit` again. */
+/** Runs `commit`. If its `requireVacant` finds a null version in the way, copies that and runs `commit` again. */
 export async function displacingNull<T>(
   ctx: ObjectContext,
   bucket: Bucket,

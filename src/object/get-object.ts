@@ -10,7 +10,7 @@ import type { StoredVersion, VersionReader } from "../erasure/store.ts";
 import { type Content, contentOf } from "./coding/content.ts";
 import { bucketOf, knownBucket, type ObjectContext } from "./context/context.ts";
 import { notFound, ObjectError } from "./context/errors.ts";
-import { demandAlive, expiryOfVersion } from "./context/expiry.ts";
+import { expiryOfVersion, requireAlive } from "./context/expiry.ts";
 import { checkKey } from "./context/names.ts";
 import { evaluateReadConditions, isNotModified, preconditionFailed } from "./context/precondition.ts";
 import { replicationStatusOf } from "./context/replication-meta.ts";
@@ -33,13 +33,13 @@ export async function openObject(ctx: ObjectContext, request: OpenObjectRequest)
   if (reader === null) throw notFound(versionId);
 
   try {
-    demandVisible(reader.version, versionId);
+    requireVisible(reader.version, versionId);
     const expiry = expiryOfVersion(ctx, bucket, key, reader.version);
-    demandAlive(ctx, expiry, versionId);
+    requireAlive(ctx, expiry, versionId);
 
     const opening = contentOf(ctx, request, reader, request.customerKey);
     const content = opening instanceof Promise ? await opening : opening;
-    demandConditions(request, content.info, reader.version);
+    requireConditions(request, content.info, reader.version);
     return new Opened(content, expiry, reader, bucket.versioning.status !== "");
   } catch (error) {
     await reader[Symbol.asyncDispose]();
@@ -47,7 +47,7 @@ export async function openObject(ctx: ObjectContext, request: OpenObjectRequest)
   }
 }
 
-function demandConditions({ conditions }: OpenObjectRequest, info: VersionInfo, version: StoredVersion): void {
+function requireConditions({ conditions }: OpenObjectRequest, info: VersionInfo, version: StoredVersion): void {
   const failed = evaluateReadConditions(conditions, { etag: info.etag, modTimeMs: modTimeMs(version) });
   if (failed === null) return;
   if (isNotModified(failed)) throw new ObjectError("NotModified", "Not Modified", { info });
@@ -103,7 +103,7 @@ class SingleVersionReader implements VersionReader {
  * Throws DeleteMarker if the version is a delete marker. The error's details have its id and time for the response
  * headers.
  */
-export function demandVisible(version: StoredVersion, versionId: string | undefined): void {
+export function requireVisible(version: StoredVersion, versionId: string | undefined): void {
   if (!version.isDeleteMarker) return;
 
   const named = versionId !== undefined;

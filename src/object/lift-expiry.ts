@@ -22,14 +22,14 @@ class HiddenByExpiry extends Error {
 }
 
 /** Call it under the key's lock, within `liftingExpiry`, before a replica of `modTimeNs` is stored. */
-export function demandUnhidden(bucket: Bucket, modTimeNs: bigint, versionOf: VersionLookup): void {
+export function requireUnhidden(bucket: Bucket, modTimeNs: bigint, versionOf: VersionLookup): void {
   const hasHadLifecycle = bucket.lifecycle.length > 0 || bucket.metadata.updatedAt.lifecycle > 0n;
   if (hasHadLifecycle && versionOf.all().some((version) => hidesUnexpired(version, modTimeNs))) {
     throw new HiddenByExpiry(modTimeNs);
   }
 }
 
-/** Runs `commit`. If its `demandUnhidden` finds a marker in the way, removes that and runs `commit` again. */
+/** Runs `commit`. If its `requireUnhidden` finds a marker in the way, removes that and runs `commit` again. */
 export async function liftingExpiry<T>(
   ctx: ObjectContext,
   bucket: Bucket,

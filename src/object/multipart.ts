@@ -221,7 +221,7 @@ async function storePart(
 ): Promise<StoredPartInfo> {
   const declared = uploadChecksum(state);
   // The source of a replica may not have kept the checksums of its parts.
-  if (request.origin !== "replica" || request.body.declares !== null) demandAlgorithm(declared, request.body.declares);
+  if (request.origin !== "replica" || request.body.declares !== null) requireAlgorithm(declared, request.body.declares);
 
   const wanted = declared?.algorithm ?? ctx.defaultChecksum;
   const body = wanted === null ? request.body : withChecksum(request.body, wanted);
@@ -284,7 +284,7 @@ async function storePart(
  * Throws unless the part has the checksum algorithm that the upload declares. If the upload declares a checksum of the
  * full object, a part may have none, because the server computes it.
  */
-function demandAlgorithm(declared: ReturnType<typeof uploadChecksum>, given: ChecksumName | null): void {
+function requireAlgorithm(declared: ReturnType<typeof uploadChecksum>, given: ChecksumName | null): void {
   if (declared === null || given === declared.algorithm || (given === null && declared.type === "FULL_OBJECT")) return;
 
   const expected = declared.algorithm.toLowerCase();
@@ -307,7 +307,7 @@ export async function uploadPartCopy(
  * Throws if a range exceeds the source. As on AWS, the error is another one if the range even begins after the source's
  * end.
  */
-function demandWithin(range: { readonly first: number; readonly last: number }, sizeBytes: number): void {
+function requireWithin(range: { readonly first: number; readonly last: number }, sizeBytes: number): void {
   if (range.first >= sizeBytes) {
     throw new ObjectError("InvalidRequest", "The specified copy range is invalid for the source object size");
   }
@@ -325,7 +325,7 @@ async function copyPart(ctx: ObjectContext, request: UploadPartCopyRequest): Pro
 
   const { sizeBytes } = source.info;
   const range = request.range ?? { first: 0, last: sizeBytes - 1 };
-  if (request.range !== null) demandWithin(request.range, sizeBytes);
+  if (request.range !== null) requireWithin(request.range, sizeBytes);
 
   const algorithm = uploadChecksum(state)?.algorithm ?? null;
   const length = range.last - range.first + 1;

@@ -37,12 +37,12 @@ export function lockOfNewVersion(
   bucket: Bucket,
   requested: RequestedLock,
 ): ReadonlyMap<string, string> {
-  demandLockable(bucket, requested);
+  requireLockable(bucket, requested);
   return lockMetadata(bucket.metadata.documents.objectLock, requested, ctx.clock.nowMs());
 }
 
 /** Throws if the client wants a lock and the bucket has no object lock. Called before the body is read. */
-export function demandLockable(bucket: Bucket, requested: RequestedLock): void {
+export function requireLockable(bucket: Bucket, requested: RequestedLock): void {
   if ((requested.retention !== null || requested.legalHold !== null) && !hasObjectLock(bucket)) {
     throw new ObjectError("InvalidRequest", "Bucket is missing Object Lock Configuration", { bucket: bucket.name });
   }
@@ -54,7 +54,7 @@ export function readsForWrite(bucket: Bucket, versionId: string, conditions: Con
 }
 
 /** Throws if the write would replace a locked null version. No permission allows that. */
-export function demandReplaceable(ctx: ObjectContext, versionId: string, versionOf: VersionLookup): void {
+export function requireReplaceable(ctx: ObjectContext, versionId: string, versionOf: VersionLookup): void {
   const replaced = versionId === NULL_VERSION ? versionOf(versionId) : null;
   if (replaced !== null && isProtected(replaced.metaUsr, ctx.time.nowMs(), false)) throw locked(replaced);
 }
@@ -116,11 +116,11 @@ async function patch(
   ctx: ObjectContext,
   request: LockChange,
   metaUsr: ReadonlyMap<string, string | null>,
-  demand: (current: StoredVersion) => void,
+  requireAllowed: (current: StoredVersion) => void,
 ): Promise<{ readonly versionId: string }> {
   await lockBucket(ctx, request);
   return await patchVersion(ctx, request, (current) => {
-    demand(current);
+    requireAllowed(current);
     const setting = metaUsr.has(LOCK_HOLD_KEY) ? "legalHold" : "retention";
     return { metaUsr, metaSys: changeTimeEntry(current, setting, ctx.clock.nowNs()) };
   });

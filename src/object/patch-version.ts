@@ -7,7 +7,7 @@ import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { notFound } from "./context/errors.ts";
 import { checkKey } from "./context/names.ts";
 import type { TaggingRequest } from "./context/types.ts";
-import { demandVisible } from "./get-object.ts";
+import { requireVisible } from "./get-object.ts";
 import { VersionWrite } from "./write-version.ts";
 
 export interface MetadataPatch {
@@ -31,7 +31,7 @@ export async function patchVersion(
   const reads = request.versionId === undefined ? "latest" : { versionId: request.versionId };
   const change = await new VersionWrite(ctx, bucket, request).commit(reads, (current) => {
     if (current === null) throw notFound(request.versionId);
-    demandVisible(current, current.versionId); // delete markers cannot be changed
+    requireVisible(current, current.versionId); // delete markers cannot be changed
     return { kind: "patch", versionId: current.versionId, ...patchOf(current) };
   });
   return present(change, "a patch").after;

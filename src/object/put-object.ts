@@ -17,7 +17,7 @@ import { checkKey } from "./context/names.ts";
 import { evaluateWriteConditions, preconditionFailed } from "./context/precondition.ts";
 import type { Checksum, Conditions, PutObjectRequest, PutObjectResult } from "./context/types.ts";
 import { modTimeMs, userMetadata } from "./context/version-info.ts";
-import { demandLockable, demandReplaceable, lockOfNewVersion, readsForWrite } from "./object-lock.ts";
+import { lockOfNewVersion, readsForWrite, requireLockable, requireReplaceable } from "./object-lock.ts";
 import { beginWrite } from "./write-version.ts";
 
 export const OBJECT_BYTES_MAX = 5 * 2 ** 40;
@@ -31,7 +31,7 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
   const { tagging, storageClass } = request;
   checkKey(request.key);
   const bucket = knownBucket(ctx, request.bucket) ?? (await bucketOf(ctx, request.bucket));
-  demandAdmissible(bucket, request);
+  requireAdmissible(bucket, request);
 
   const body = withDefaultChecksum(ctx, request.body);
   using write = await beginWrite(ctx, bucket, request, body.sizeBytes);
@@ -68,12 +68,12 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
   const record = given === null ? null : fullChecksum(given);
 
   const etagOf = await etagForConditions(ctx, request, request.conditions);
-  const reads = request.demand === undefined ? readsForWrite(bucket, versionId, request.conditions) : "latest";
+  const reads = request.requireBase === undefined ? readsForWrite(bucket, versionId, request.conditions) : "latest";
   write.shown = { etag: etag.shown, sizeBytes: content.sizeBytes };
   const change = await write.commit(reads, (current, versionOf) => {
-    demandConditions(request.conditions, current, etagOf);
-    request.demand?.(current);
-    demandReplaceable(ctx, versionId, versionOf);
+    requireConditions(request.conditions, current, etagOf);
+    request.requireBase?.(current);
+    requireReplaceable(ctx, versionId, versionOf);
 
     const lock = lockOfNewVersion(ctx, bucket, request.lock);
     return {
@@ -99,11 +99,11 @@ export async function putObject(ctx: ObjectContext, request: PutObjectRequest): 
 }
 
 /** Throws if the write is not allowed, whatever its content is. */
-function demandAdmissible(bucket: Bucket, { body, lock }: PutObjectRequest): void {
+function requireAdmissible(bucket: Bucket, { body, lock }: PutObjectRequest): void {
   if (body.sizeBytes > OBJECT_BYTES_MAX) {
     throw new ObjectError("EntityTooLarge", "Your proposed upload exceeds the maximum allowed object size.");
   }
-  demandLockable(bucket, lock);
+  requireLockable(bucket, lock);
 }
 
 /** Returns the stored form of the checksum of a version that was written in one piece. */
@@ -119,7 +119,7 @@ export function fullChecksum({ algorithm, value }: { algorithm: ChecksumName; va
 }
 
 /** Throws unless the conditions allow the write. */
-export function demandConditions<V extends Pick<StoredVersion, "isDeleteMarker" | "modTimeNs">>(
+export function requireConditions<V extends Pick<StoredVersion, "isDeleteMarker" | "modTimeNs">>(
   conditions: Conditions,
   current: V | null,
   etagOf: (version: V) => string,

@@ -11,14 +11,14 @@ import {
   restoredUntilMs,
 } from "./context/remote-data.ts";
 import type { TaggingRequest } from "./context/types.ts";
-import { demandVisible } from "./get-object.ts";
+import { requireVisible } from "./get-object.ts";
 import { patchVersion } from "./patch-version.ts";
 
 /** Returns true if a copy was there already, and only its expiry has changed. Throws ObjectError. */
 export async function requestRestore(ctx: ObjectContext, request: TaggingRequest, days: number): Promise<boolean> {
   const found = await ctx.store.readVersion(request.bucket, request.key, request.versionId);
   if (found === null) throw notFound(request.versionId);
-  demandVisible(found, request.versionId);
+  requireVisible(found, request.versionId);
 
   const notInTier = new ObjectError(
     "InvalidObjectState",

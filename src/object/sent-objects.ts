@@ -14,7 +14,11 @@ import { mayReadBelow } from "./context/user-rights.ts";
  * Throws AccessDenied unless the caller of the context's request may list and read everything below these prefixes.
  * The server itself has no caller, and may send anything.
  */
-export async function demandToSend(ctx: ObjectContext, bucket: Bucket, prefixes: readonly string[]): Promise<void> {
+export async function requireRightsToSend(
+  ctx: ObjectContext,
+  bucket: Bucket,
+  prefixes: readonly string[],
+): Promise<void> {
   const rights = ctx.rights?.();
   if (rights === undefined || rights.mayEverything) return;
 

@@ -3,12 +3,12 @@
  */
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { notFound } from "./context/errors.ts";
-import { demandAlive, expiryOfVersion } from "./context/expiry.ts";
+import { expiryOfVersion, requireAlive } from "./context/expiry.ts";
 import { checkKey } from "./context/names.ts";
 import { changeTimeEntry } from "./context/replication-meta.ts";
 import type { TaggingRequest, VersionInfo } from "./context/types.ts";
 import { TAGGING_KEY, versionInfo } from "./context/version-info.ts";
-import { demandVisible } from "./get-object.ts";
+import { requireVisible } from "./get-object.ts";
 import { patchVersion } from "./patch-version.ts";
 
 /** Returns the version with its tags. Throws ObjectError for a delete marker, because it has no tags. */
@@ -18,8 +18,8 @@ export async function getTagging(ctx: ObjectContext, request: TaggingRequest): P
 
   const version = await ctx.store.readVersion(request.bucket, request.key, request.versionId);
   if (version === null) throw notFound(request.versionId);
-  demandVisible(version, version.versionId); // delete markers have no tags
-  demandAlive(ctx, expiryOfVersion(ctx, bucket, request.key, version), request.versionId);
+  requireVisible(version, version.versionId); // delete markers have no tags
+  requireAlive(ctx, expiryOfVersion(ctx, bucket, request.key, version), request.versionId);
   return versionInfo(request.bucket, request.key, version);
 }
 

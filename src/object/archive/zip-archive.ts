@@ -196,7 +196,7 @@ export async function openMember(
   archive: Archive,
   member: MemberPlace,
 ): Promise<ByteSource & AsyncDisposable> {
-  demandReadable(member);
+  requireReadable(member);
   const header = bytesOf(archive, member.offset, LOCAL_HEADER_BYTES);
   const start = member.offset + (await header.then(localHeaderBytes).catch(throwAsObjectError));
   if (start + member.storedBytes > archive.info.sizeBytes) throw brokenArchive("a member ends after the archive");
@@ -222,7 +222,7 @@ function decompressorOf(method: number): Transform | null {
   return method === ZSTD ? createZstdDecompress() : null;
 }
 
-function demandReadable({ isEncrypted, method, storedBytes, sizeBytes }: MemberPlace): void {
+function requireReadable({ isEncrypted, method, storedBytes, sizeBytes }: MemberPlace): void {
   if (isEncrypted) throw new ObjectError("InvalidRequest", "The member of the zip archive is encrypted.");
   if (method === STORED && storedBytes !== sizeBytes) throw brokenArchive("a member's two sizes differ");
   if (method === DEFLATED && sizeBytes > storedBytes * DEFLATE_GROWTH_MAX) {

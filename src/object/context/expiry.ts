@@ -40,7 +40,7 @@ export function isExpired(ctx: ObjectContext, due: Due | null): boolean {
 }
 
 /** Throws if the current version has expired. A request that names a version can still read it. */
-export function demandAlive(ctx: ObjectContext, due: Due | null, versionId: string | undefined): void {
+export function requireAlive(ctx: ObjectContext, due: Due | null, versionId: string | undefined): void {
   if (versionId === undefined && isExpired(ctx, due)) throw notFound(undefined);
 }
 

@@ -26,7 +26,7 @@ export interface ReplicaId {
 }
 
 /** Throws if the bucket cannot hold a version with this id. Any bucket holds a null version. */
-export function demandVersioned(bucket: Bucket, versionId: string): void {
+export function requireVersioned(bucket: Bucket, versionId: string): void {
   if (versionId !== "null" && bucket.versioning.status === "") {
     throw new ObjectError("InvalidBucketState", "A bucket without versioning cannot keep the version id of a replica.");
   }
@@ -63,7 +63,7 @@ export function mergedSettings(
     const setting = sent[name];
     if (!outranks(name, setting, settingOf(held, name))) continue;
     if (name === "retention" && shortensDefault(held, setting, nowMs)) continue;
-    if (name === "retention" && setting.values[0] !== "COMPLIANCE") demandComplianceOver(held, nowMs);
+    if (name === "retention" && setting.values[0] !== "COMPLIANCE") requireComplianceOver(held, nowMs);
 
     for (const [i, entry] of SETTINGS[name].names.entries()) metaUsr.set(entry, setting.values[i] || null);
     metaSys.set(SETTINGS[name].timeKey, timeEntry(setting.timeNs));
@@ -90,7 +90,7 @@ function shortensDefault(held: StoredVersion, { values: [, until = ""] }: Settin
 }
 
 /** A sender whose clock is ahead sees a COMPLIANCE retention end before this site does. It has to retry. */
-function demandComplianceOver({ metaUsr }: StoredVersion, nowMs: number): void {
+function requireComplianceOver({ metaUsr }: StoredVersion, nowMs: number): void {
   const retention = retentionOf(metaUsr);
   if (retention?.mode === "COMPLIANCE" && !(Date.parse(retention.until) <= nowMs)) {
     throw new ObjectError("ClockAhead", "The retention that this change replaces has not ended at this site yet.");

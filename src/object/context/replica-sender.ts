@@ -49,11 +49,11 @@ export function changeBy(sender: Sender, change: VersionChange, at: LockedKey): 
   if (change.kind === "delete-versions" || change.kind === "patch-versions") return change;
 
   const held = at.versionOf(change.versionId);
-  if (held !== null) demandEffect({ sender, bucket: at.bucket, key: at.key, held }, change, at.nowMs);
+  if (held !== null) requireEffect({ sender, bucket: at.bucket, key: at.key, held }, change, at.nowMs);
 
   const aged = sender.isNamed ? null : agedBy(change, at);
   if (aged !== null) {
-    demandNotDenied({ sender, bucket: at.bucket, key: at.key, held: aged }, { action: "s3:DeleteObject" });
+    requireNotDenied({ sender, bucket: at.bucket, key: at.key, held: aged }, { action: "s3:DeleteObject" });
   }
 
   if (sender.kind !== "import" || change.kind === "patch") return change;
@@ -72,8 +72,8 @@ export function changeBy(sender: Sender, change: VersionChange, at: LockedKey): 
  * Throws AccessDenied if a policy protects the null version from deletion, and a replica would take its id. No client
  * can do that while versioning is enabled. It needs no Allow, because the version is kept under another id.
  */
-export function demandDisplaceable(affected: Affected): void {
-  demandNotDenied(affected, { action: "s3:DeleteObject" });
+export function requireDisplaceable(affected: Affected): void {
+  requireNotDenied(affected, { action: "s3:DeleteObject" });
 }
 
 /**
@@ -92,26 +92,26 @@ function agedBy(change: VersionChange, { bucket, key, versionOf, nowMs }: Locked
   return versionOf.all().find((version) => !version.isPurged && version.modTimeNs <= modTimeNs) ?? null;
 }
 
-function demandEffect(affected: Affected, change: VersionChange, nowMs: number): void {
+function requireEffect(affected: Affected, change: VersionChange, nowMs: number): void {
   if (change.kind === "patch") {
-    demandSettings(affected, change.metaUsr ?? new Map(), nowMs);
+    requireSettings(affected, change.metaUsr ?? new Map(), nowMs);
   } else if (change.kind === "delete-version" || isTombstone(change)) {
-    demandRemoval(affected, nowMs);
+    requireRemoval(affected, nowMs);
   } else if (affected.bucket.versioning.status === "Enabled") {
     // A null version is replaced. Without versioning, any client's write does that.
-    demandDisplaceable(affected);
+    requireDisplaceable(affected);
   }
 }
 
-function demandRemoval(affected: Affected, nowMs: number): void {
+function requireRemoval(affected: Affected, nowMs: number): void {
   const { metaUsr } = affected.held;
-  demandAllowed(affected, { action: "s3:DeleteObject" });
-  if (metaUsr.get(LOCK_HOLD_KEY) === "ON") demandHold(affected, "OFF");
-  demandBypass(affected, new Map(), nowMs);
+  requireAllowed(affected, { action: "s3:DeleteObject" });
+  if (metaUsr.get(LOCK_HOLD_KEY) === "ON") requireHold(affected, "OFF");
+  requireBypass(affected, new Map(), nowMs);
 }
 
 /** Only what differs counts: a sender repeats all settings with each change, and clears those that it leaves out. */
-function demandSettings(affected: Affected, patch: ReadonlyMap<string, string | null>, nowMs: number): void {
+function requireSettings(affected: Affected, patch: ReadonlyMap<string, string | null>, nowMs: number): void {
   const before = affected.held.metaUsr;
   const after = new Map(before);
   for (const [name, value] of patch) {
@@ -123,8 +123,8 @@ function demandSettings(affected: Affected, patch: ReadonlyMap<string, string | 
 
   if (differs(TAGGING_KEY)) {
     const headers = { "x-amz-tagging": after.get(TAGGING_KEY) };
-    demandAllowed(affected, { action: "s3:PutObjectTagging", orElse: "s3:ReplicateTags", headers });
-    if (!after.has(TAGGING_KEY)) demandNotDenied(affected, { action: "s3:DeleteObjectTagging" });
+    requireAllowed(affected, { action: "s3:PutObjectTagging", orElse: "s3:ReplicateTags", headers });
+    if (!after.has(TAGGING_KEY)) requireNotDenied(affected, { action: "s3:DeleteObjectTagging" });
   }
 
   if (differs(LOCK_MODE_KEY) || differs(LOCK_UNTIL_KEY)) {
@@ -132,30 +132,30 @@ function demandSettings(affected: Affected, patch: ReadonlyMap<string, string | 
       "x-amz-object-lock-mode": after.get(LOCK_MODE_KEY),
       "x-amz-object-lock-retain-until-date": after.get(LOCK_UNTIL_KEY),
     };
-    demandAllowed(affected, { action: "s3:PutObjectRetention", headers });
-    demandBypass(affected, after, nowMs);
+    requireAllowed(affected, { action: "s3:PutObjectRetention", headers });
+    requireBypass(affected, after, nowMs);
   }
 
-  if (differs(LOCK_HOLD_KEY)) demandHold(affected, after.get(LOCK_HOLD_KEY) ?? "OFF");
+  if (differs(LOCK_HOLD_KEY)) requireHold(affected, after.get(LOCK_HOLD_KEY) ?? "OFF");
 }
 
-function demandHold(affected: Affected, status: string): void {
-  demandAllowed(affected, { action: "s3:PutObjectLegalHold", headers: { "x-amz-object-lock-legal-hold": status } });
+function requireHold(affected: Affected, status: string): void {
+  requireAllowed(affected, { action: "s3:PutObjectLegalHold", headers: { "x-amz-object-lock-legal-hold": status } });
 }
 
 /** The source has checked the right to bypass GOVERNANCE, and MinIO's policy for replication does not grant it. */
-function demandBypass(affected: Affected, after: ReadonlyMap<string, string>, nowMs: number): void {
+function requireBypass(affected: Affected, after: ReadonlyMap<string, string>, nowMs: number): void {
   const current = retentionOf(affected.held.metaUsr);
   if (current?.mode === "GOVERNANCE" && !mayChangeRetention(current, retentionOf(after), nowMs, false)) {
-    demandNotDenied(affected, { action: "s3:BypassGovernanceRetention" });
+    requireNotDenied(affected, { action: "s3:BypassGovernanceRetention" });
   }
 }
 
-function demandAllowed(affected: Affected, request: OnVersion): void {
+function requireAllowed(affected: Affected, request: OnVersion): void {
   if (verdictOn(affected, request) !== "allow") throw refusal(request);
 }
 
-function demandNotDenied(affected: Affected, request: OnVersion): void {
+function requireNotDenied(affected: Affected, request: OnVersion): void {
   if (verdictOn(affected, request) === "deny") throw refusal(request);
 }
 

@@ -213,7 +213,7 @@ export interface PutObjectRequest extends ObjectTarget, NewMetadata, LongWrite {
   readonly body: ObjectBody;
   readonly conditions: Conditions;
   /** Throws unless `current` is the version on which the write is based. null means that there is none. */
-  demand?(current: StoredVersion | null): void;
+  requireBase?(current: StoredVersion | null): void;
 }
 
 export interface PutObjectResult {

@@ -23,22 +23,22 @@ import { localId } from "../context/null-versions.ts";
 import { opaqueEtag } from "../context/object-key.ts";
 import { hasWriteConditions } from "../context/precondition.ts";
 import {
-  demandVersioned,
   isNew,
   isSameObject,
   mergedSettings,
   type ReplicaId,
   replicaExistsError,
+  requireVersioned,
 } from "../context/replica-rules.ts";
 import { KEPT_UNTIL_KEY, replicaEntries, SETTING_NAMES, SETTINGS, timeEntry } from "../context/replication-meta.ts";
 import type { Conditions, CreateUploadResult, Encryption, EncryptionInfo, ObjectBody } from "../context/types.ts";
 import { userMetadata } from "../context/version-info.ts";
-import { demandVacant, displacingNull } from "../displace-null.ts";
-import { demandUnhidden, liftingExpiry } from "../lift-expiry.ts";
+import { displacingNull, requireVacant } from "../displace-null.ts";
+import { liftingExpiry, requireUnhidden } from "../lift-expiry.ts";
 import { beginUpload } from "../multipart.ts";
-import { demandConditions, fullChecksum, NULL_VERSION, OBJECT_BYTES_MAX } from "../put-object.ts";
+import { fullChecksum, NULL_VERSION, OBJECT_BYTES_MAX, requireConditions } from "../put-object.ts";
 import { beginWrite, VersionWrite } from "../write-version.ts";
-import { demandLockableSettings, type ReplicaTarget, type SentSettings, timedSettings } from "./replica-changes.ts";
+import { type ReplicaTarget, requireLockableSettings, type SentSettings, timedSettings } from "./replica-changes.ts";
 
 /** Above this size the key is read before the body, so that a repeated request is refused without its data. */
 const UNCHECKED_BYTES_MAX = 1024 * 1024;
@@ -111,14 +111,14 @@ export async function putReplica(
 
   const commit = () =>
     write.commit(hasWriteConditions(conditions) ? "latest" : { versionId }, (latest, versionOf) => {
-      if (hasWriteConditions(conditions)) demandConditions(conditions, latest, etagOf);
+      if (hasWriteConditions(conditions)) requireConditions(conditions, latest, etagOf);
 
       const id = localId(bucket, request, versionOf);
       const held = versionOf(id.versionId, true);
       if (held !== null && !isNew(id, held)) return mergeInto(ctx, held, id, request.settings);
 
-      demandVacant(ctx, bucket, request, id.versionId, versionOf);
-      demandUnhidden(bucket, id.modTimeNs, versionOf);
+      requireVacant(ctx, bucket, request, id.versionId, versionOf);
+      requireUnhidden(bucket, id.modTimeNs, versionOf);
       return { kind: "put", ...id, staged: content.staged, metaUsr, metaSys };
     });
 
@@ -151,8 +151,8 @@ export async function createReplicaUpload(
 async function admit(ctx: ObjectContext, request: NewReplica): Promise<Bucket> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);
-  demandVersioned(bucket, request.versionId);
-  demandLockableSettings(bucket, request.settings);
+  requireVersioned(bucket, request.versionId);
+  requireLockableSettings(bucket, request.settings);
   return bucket;
 }
 

@@ -31,7 +31,7 @@ import {
   tombstoneOf,
 } from "../context/replication-meta.ts";
 import type { ObjectTarget } from "../context/types.ts";
-import { demandVacant, displacingNull } from "../displace-null.ts";
+import { displacingNull, requireVacant } from "../displace-null.ts";
 import { hasObjectLock, locked } from "../object-lock.ts";
 import { NULL_VERSION } from "../put-object.ts";
 import { VersionWrite } from "../write-version.ts";
@@ -55,7 +55,7 @@ export function timedSettings(sent: SentSettings, modTimeNs: bigint): Settings {
 }
 
 /** Throws if the settings have a lock that the bucket would not enforce. */
-export function demandLockableSettings(bucket: Bucket, { retention, legalHold }: SentSettings): void {
+export function requireLockableSettings(bucket: Bucket, { retention, legalHold }: SentSettings): void {
   if ([...retention.values, ...legalHold.values].some((value) => value !== "") && !hasObjectLock(bucket)) {
     throw new ObjectError("InvalidRequest", "Bucket is missing Object Lock Configuration", { bucket: bucket.name });
   }
@@ -77,7 +77,7 @@ export async function mergeSettings(
 ): Promise<void> {
   const { versionId, settings } = request;
   const [write, bucket] = await writeOf(ctx, request);
-  demandLockableSettings(bucket, settings);
+  requireLockableSettings(bucket, settings);
 
   await write.commit({ versionId }, (_, versionOf) => {
     const id = localId(bucket, request, versionOf);
@@ -103,7 +103,7 @@ export async function receiveMarker(ctx: ObjectContext, request: ReplicaTarget &
     const { versionId, modTimeNs } = id;
     const held = versionOf(versionId, true);
     if (held === null || isNew(id, held)) {
-      demandVacant(ctx, bucket, request, versionId, versionOf);
+      requireVacant(ctx, bucket, request, versionId, versionOf);
       return { kind: "delete-marker", versionId, modTimeNs, metaSys: replicaEntries(ctx.clock.nowNs()) };
     }
 
@@ -149,7 +149,7 @@ export async function receivePurge(ctx: ObjectContext, request: PurgeRequest): P
     if (held !== null && versionId === NULL_VERSION && held.modTimeNs > modTimeNs) return null;
     if (keepsNull && isNew(id, held)) {
       // The purged version never arrived. An older null version moves aside, as it does on the sites where it did.
-      demandVacant(ctx, bucket, request, versionId, versionOf);
+      requireVacant(ctx, bucket, request, versionId, versionOf);
       return tombstoneFor(ctx, { ...id, holdEndNs }, null);
     }
 

@@ -188,11 +188,11 @@ async function empty(call: Call): Promise<void> {
   }
 
   // `s3:*` includes the action, so it must not get its holder past a Deny that protects the objects.
-  const demand = async (key: string, versionId: string): Promise<void> => {
+  const authorize = async (key: string, versionId: string): Promise<void> => {
     const deletion = { ...onObject("s3:DeleteObject", call.bucket, key, versionId), headers: {} };
     if ((await call.access.verdict(deletion)) === "deny") throw denied();
   };
-  await deletePrefix(call.objects, { bucket: call.bucket, key: "", by: call, demand });
+  await deletePrefix(call.objects, { bucket: call.bucket, key: "", by: call, authorize });
 }
 
 export async function getBucketLocation(call: Call): Promise<S3Reply> {

@@ -427,7 +427,7 @@ async function deleteBelow(call: Call): Promise<S3Reply> {
     bucket: call.bucket,
     key: call.key,
     by: call,
-    demand: (key, versionId) => requireDeletion(call, key, versionId),
+    authorize: (key, versionId) => requireDeletion(call, key, versionId),
   });
   return reply(204);
 }
