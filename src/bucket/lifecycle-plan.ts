@@ -31,7 +31,7 @@ export type StepAction =
   /** ExpiredObjectAllVersions or DelMarkerExpiration. */
   | "remove-all";
 
-export interface Step {
+export interface LifecycleStep {
   readonly action: StepAction;
   readonly version: PlannedVersion;
   readonly ruleId: string;
@@ -39,9 +39,9 @@ export interface Step {
 
 export interface KeyPlan {
   /** Oldest version first, so that stopping after any step uncovers no older version. */
-  readonly steps: readonly Step[];
+  readonly steps: readonly LifecycleStep[];
   /** What is due, but must wait because of a hold. */
-  readonly held: readonly Step[];
+  readonly held: readonly LifecycleStep[];
 }
 
 const NOTHING: KeyPlan = { steps: [], held: [] };
@@ -60,7 +60,9 @@ export function planKey(
   const planner = new Planner(rules, TagIndex.of(allRules), nowMs);
   const wipe = planner.find(latest, (rule) => planner.endsKey(rule, latest));
   if (wipe !== undefined) {
-    const all = versions.map((version): Step => ({ action: "remove-all", version, ruleId: wipe.id })).reverse();
+    const all = versions
+      .map((version): LifecycleStep => ({ action: "remove-all", version, ruleId: wipe.id }))
+      .reverse();
     if (!versions.some(({ isHeld }) => isHeld)) return { steps: all, held: [] };
     planner.held.push(...all.filter(({ version }) => version.isHeld));
   }
@@ -145,8 +147,8 @@ export function mergedPrefixes(prefixes: readonly string[]): string[] {
 }
 
 class Planner {
-  readonly steps: Step[] = [];
-  readonly held: Step[] = [];
+  readonly steps: LifecycleStep[] = [];
+  readonly held: LifecycleStep[] = [];
   /** Of the version that was looked at last. */
   private tagged: { readonly tagging: string; readonly met: ReadonlySet<LifecycleFilter> } | null = null;
 

@@ -2,7 +2,7 @@
  * The quota of a bucket: a limit for the bytes of all versions, in MinIO's format. A document that cannot be parsed
  * counts as no quota, as in MinIO. Source: docs/s3.md §4.23.
  */
-export interface Quota {
+export interface BucketQuota {
   /** Limit in bytes; 0 means none. `size` is the newer name of `quota`. */
   readonly quota: number;
   readonly size: number;
@@ -12,11 +12,13 @@ export interface Quota {
 }
 
 /** Returns null if there is no quota. */
-export function quotaOf(document: Uint8Array): Quota | null {
+export function quotaOf(document: Uint8Array): BucketQuota | null {
   if (document.length === 0) return null;
 
   try {
-    const { quota, size, rate, requests, quotatype } = JSON.parse(Buffer.from(document).toString("utf8")) as Quota;
+    const { quota, size, rate, requests, quotatype } = JSON.parse(
+      Buffer.from(document).toString("utf8"),
+    ) as BucketQuota;
     const bytes = (value: unknown): number => (typeof value === "number" && value > 0 ? value : 0);
     const sums = { quota: bytes(quota), size: bytes(size), rate: bytes(rate), requests: bytes(requests) };
     return typeof quotatype === "string" && quotatype !== "" ? { ...sums, quotatype } : sums;

@@ -7,7 +7,7 @@ import { loadCodec } from "../codec/native.ts";
 import { NativePool } from "../codec/pool.ts";
 import { layoutPools } from "../config/endpoints.ts";
 import { nodeEndpoints } from "../config/node-endpoints.ts";
-import { type DriveFacts, ESCAPED_COUNTED_MAX, planText } from "../config/plan-text.ts";
+import { ESCAPED_COUNTED_MAX, type PlannedDrive, planText } from "../config/plan-text.ts";
 import { storageClassesOf } from "../config/storage-class.ts";
 import { trustStoreOf } from "../node/ports/certificate-watch.ts";
 import { planAdvice } from "../node/takeover/plan-advice.ts";
@@ -40,7 +40,7 @@ export const plan: RunCommand = async ({ options, endpoints }, runtime, print) =
     return isPossible ? 0 : 1;
   }
   const kind = { ...ESCAPED_KEYS, most: ESCAPED_COUNTED_MAX };
-  const factsOf = (endpoint: string): DriveFacts => {
+  const factsOf = (endpoint: string): PlannedDrive => {
     const path = absolute(endpoint);
     const tombstones = countSecondaryRows(indexPath(path), queueName({ bucket: "", state: "confirmed", arn: "" }));
     return { ...inspectDrive(path), escapedKeys: countFolders(`${path}/.minio.sys/buckets`, kind), tombstones };

@@ -8,7 +8,7 @@ import { addSpace, countSharers, type SharedSpace, type Space, shareOf, usableSp
 import type { PoolLayout } from "./endpoints.ts";
 
 /** The result of inspecting a drive's path. */
-export interface DriveFacts {
+export interface PlannedDrive {
   /** Such as "formatted" or "empty". */
   readonly state: string;
   /** Device number of the file system that contains the directory, or would contain it if it were created. */
@@ -34,11 +34,11 @@ export interface PlanClasses {
 export function planText(
   layouts: readonly PoolLayout[],
   classes: PlanClasses,
-  factsOf: (endpoint: string) => DriveFacts,
+  factsOf: (endpoint: string) => PlannedDrive,
 ): string {
   const facts = new Map(layouts.flatMap((l) => l.endpoints).map((endpoint) => [endpoint, factsOf(endpoint)]));
   const spaceOf = (endpoint: string): SharedSpace => {
-    const { device, totalBytes, freeBytes } = facts.get(endpoint) as DriveFacts;
+    const { device, totalBytes, freeBytes } = facts.get(endpoint) as PlannedDrive;
     return { fileSystem: String(device), totalBytes, freeBytes };
   };
   const sharers = countSharers([[...facts.keys()].map(spaceOf)]);

@@ -3,7 +3,7 @@
  * to wait keeps what it has already received in its Inbox, and leaves the rest in the kernel. Sizes are in bytes.
  */
 import { networkOf } from "../core/formats/network-of.ts";
-import type { Holder, MemoryShares } from "./memory-shares.ts";
+import type { MemoryHolder, MemoryShares } from "./memory-shares.ts";
 import { freeReceived, type Socket } from "./socket.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 
@@ -76,7 +76,7 @@ export class Inbox {
   constructor(
     private readonly socket: Socket,
     private readonly intake: Intake,
-    private readonly holder: Holder,
+    private readonly holder: MemoryHolder,
   ) {
     this.network = networkOf(socket.remoteAddress);
   }

@@ -1,8 +1,8 @@
 /**
- * Listener accepts the connections of a port, a bounded number in each turn of the event loop (ADR 0047).
+ * PortListener accepts the connections of a port, a bounded number in each turn of the event loop (ADR 0047).
  *
  * Bun accepts until no connection is waiting, which under a flood is never. Only closing its descriptor stops it.
- * So the Listener duplicates the descriptor, closes Bun's, and gives Bun the duplicate in the next turn. The socket
+ * So the listener duplicates the descriptor, closes Bun's, and gives Bun the duplicate in the next turn. The socket
  * stays open all the time, and new connections wait in the kernel's queue.
  */
 import { closeSync } from "node:fs";
@@ -17,11 +17,11 @@ import { TlsAcceptor } from "./tls-acceptor.ts";
 /** Length of the kernel's accept queue. Clients beyond it retry after a second. */
 const BACKLOG = 4_096;
 
-export interface ListenerOptions {
+export interface PortListenerOptions {
   /** Address to listen on. "" means all interfaces, IPv4 and IPv6. */
   readonly host: string;
   readonly port: number;
-  /** A socket that listens on `port` already. The Listener closes it. Default: it binds one. */
+  /** A socket that listens on `port` already. The listener closes it. Default: it binds one. */
   readonly descriptor?: number | undefined;
   readonly tls: CertificateFolder | null;
   /** Whether to request client certificates, which are verified against the CAs of `tls`. Default: no. */
@@ -33,7 +33,7 @@ export interface ListenerOptions {
   readonly upgrade?: { readonly firstByte: number } | undefined;
 }
 
-export class Listener {
+export class PortListener {
   private readonly acceptor: Acceptor;
   /** Makes Bun close the descriptor. Null while Bun does not have it. */
   private stopAccepting: (() => void) | null = null;
@@ -43,7 +43,7 @@ export class Listener {
   private constructor(
     readonly port: number,
     private descriptor: number,
-    private readonly options: ListenerOptions,
+    private readonly options: PortListenerOptions,
     ready: (socket: Socket) => void,
   ) {
     const { tls, requestsCertificates = false, connectionsMax, upgrade } = options;
@@ -55,10 +55,10 @@ export class Listener {
   }
 
   /** `ready` gets each connection, after its TLS handshake if there is one. Throws HttpError CannotListen. */
-  static open(options: ListenerOptions, ready: (socket: Socket) => void): Listener {
+  static open(options: PortListenerOptions, ready: (socket: Socket) => void): PortListener {
     const { port, descriptor } =
       options.descriptor === undefined ? listeningSocket(options, options.calls) : (options as ListeningSocket);
-    return new Listener(port, descriptor, options, ready);
+    return new PortListener(port, descriptor, options, ready);
   }
 
   certificatesRenewed(): void {
@@ -115,7 +115,7 @@ export interface ListeningSocket {
  * are `isShared` (SO_REUSEPORT). Throws HttpError CannotListen.
  */
 export function listeningSocket(
-  { host, port }: Pick<ListenerOptions, "host" | "port">,
+  { host, port }: Pick<PortListenerOptions, "host" | "port">,
   calls: SocketCalls,
   isShared = false,
 ): ListeningSocket {

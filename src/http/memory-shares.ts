@@ -3,7 +3,7 @@
  * that holds the most loses the connection that has held its bytes the longest. Sizes are in bytes.
  */
 
-export interface Holder {
+export interface MemoryHolder {
   /** Closes its connection. */
   drop(): void;
 }
@@ -11,7 +11,7 @@ export interface Holder {
 interface Share {
   bytes: number;
   /** Holder → its bytes, the oldest first. */
-  readonly holders: Map<Holder, number>;
+  readonly holders: Map<MemoryHolder, number>;
 }
 
 export class MemoryShares {
@@ -24,13 +24,13 @@ export class MemoryShares {
    * Records what `holder` currently holds, and drops other holders if necessary. A holder is never dropped by its own
    * call.
    */
-  set(client: string, holder: Holder, bytes: number): void {
+  set(client: string, holder: MemoryHolder, bytes: number): void {
     this.remove(client, holder);
     if (bytes === 0) return;
 
     while (this.bytes > 0 && this.bytes + bytes > this.bytesMax) {
       const [largest, { holders }] = this.byClient.entries().reduce((a, b) => (b[1].bytes > a[1].bytes ? b : a));
-      const oldest = holders.keys().next().value as Holder;
+      const oldest = holders.keys().next().value as MemoryHolder;
       this.remove(largest, oldest);
       oldest.drop();
     }
@@ -47,7 +47,7 @@ export class MemoryShares {
     return this.byClient.get(client)?.bytes ?? 0;
   }
 
-  remove(client: string, holder: Holder): void {
+  remove(client: string, holder: MemoryHolder): void {
     const share = this.byClient.get(client);
     const bytes = share?.holders.get(holder);
     if (share === undefined || bytes === undefined) return;

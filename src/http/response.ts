@@ -124,7 +124,7 @@ export class StandardHeaders {
   }
 }
 
-export class Responder implements HttpResponder, ByteSink {
+export class ConnectionResponder implements HttpResponder, ByteSink {
   headSent = false;
   bytesSent = 0;
   firstByteMs = Number.NaN;

@@ -30,12 +30,12 @@ import {
 } from "./forwarded.ts";
 import type { RequestHead } from "./head.ts";
 import { COST } from "./intake.ts";
-import { Listener, type ListenerOptions } from "./listener.ts";
+import { PortListener, type PortListenerOptions } from "./listener.ts";
 import { MemoryShares } from "./memory-shares.ts";
 import {
+  ConnectionResponder,
   type HttpResponder,
   type RequestTraits,
-  Responder,
   type ResponseRules,
   STALLED,
   StandardHeaders,
@@ -111,7 +111,7 @@ export interface HttpExchange {
   named(operation: string): void;
 }
 
-export interface HttpServerOptions extends ListenerOptions {
+export interface HttpServerOptions extends PortListenerOptions {
   /** Limit for the size of all headers together. */
   readonly headerBytesMax: number;
   /**
@@ -177,7 +177,7 @@ export interface RunningServer {
 /** Throws HttpError CannotListen. */
 export function startHttpServer(options: HttpServerOptions): RunningServer {
   const server = new HttpServer(servingOptions(options));
-  const listener = Listener.open(options, (socket) => server.accept(socket));
+  const listener = PortListener.open(options, (socket) => server.accept(socket));
   server.handle = options.handlerAt(listener.port);
 
   return {
@@ -321,7 +321,7 @@ const EMPTY: ByteSource = { next: () => Promise.resolve(null) };
 class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits {
   readonly request: HttpRequest = this;
   readonly signal: Cancellation = this;
-  readonly response: Responder;
+  readonly response: ConnectionResponder;
   readonly method: string;
   readonly rawPath: string;
   readonly rawQuery: string;
@@ -345,7 +345,7 @@ class Exchange implements HttpExchange, HttpRequest, Cancellation, RequestTraits
     this.rawQuery = question < 0 ? "" : target.slice(question + 1);
     this.headers = head.headers;
     this.body = content ?? EMPTY;
-    this.response = new Responder(connection, this, options);
+    this.response = new ConnectionResponder(connection, this, options);
   }
 
   signedBy(user: string): void {

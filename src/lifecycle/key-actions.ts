@@ -1,5 +1,5 @@
 /** Carries out lifecycle steps for passes and for recent writes alike, and counts them for the metrics. */
-import type { Step } from "../bucket/lifecycle-plan.ts";
+import type { LifecycleStep } from "../bucket/lifecycle-plan.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { expireKey, type LifecycleTarget, type StepSink } from "../object/expire-key.ts";
 import type { LifecycleTotals } from "../observe/lifecycle-families.ts";
@@ -10,7 +10,7 @@ const ACTION_NAMES = {
   "remove-noncurrent": "delete_version_action",
   "remove-marker": "delete_version_action",
   "remove-all": "delete_all_versions_action",
-} as const satisfies Record<Step["action"], string>;
+} as const satisfies Record<LifecycleStep["action"], string>;
 
 export class KeyActions {
   readonly totals: LifecycleTotals = { actions: new Map(), versionsScanned: 0, bytes: 0, uploads: 0, failures: 0 };
@@ -45,7 +45,11 @@ export class KeyActions {
   }
 }
 
-function spanOf({ bucket, key }: LifecycleTarget, { action, version, ruleId }: Step, durationMs: number): Span {
+function spanOf(
+  { bucket, key }: LifecycleTarget,
+  { action, version, ruleId }: LifecycleStep,
+  durationMs: number,
+): Span {
   const details = { "ilm-action": ACTION_NAMES[action], "ilm-rule-id": ruleId, "version-id": version.versionId };
   const path = `${bucket}/${key}`;
   return {

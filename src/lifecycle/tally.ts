@@ -1,6 +1,6 @@
 /** What a lifecycle pass has done, or a dry run would do. */
 import { z } from "zod";
-import type { Step } from "../bucket/lifecycle-plan.ts";
+import type { LifecycleStep } from "../bucket/lifecycle-plan.ts";
 import type { StepSink } from "../object/expire-key.ts";
 
 const count = z.number().default(0);
@@ -30,7 +30,7 @@ export interface PassSink extends StepSink {
 /** A sink that adds every step to the counts that `countsOf` returns for it. */
 export function countingSink(countsOf: (key: string, ruleId: string) => Counts): PassSink {
   return {
-    done(key: string, { action, version, ruleId }: Step, isRemoved: boolean) {
+    done(key: string, { action, version, ruleId }: LifecycleStep, isRemoved: boolean) {
       const counts = countsOf(key, ruleId);
       if (action === "expire" && !isRemoved) counts.markersAdded++;
       else if (version.isDeleteMarker) counts.markersRemoved++;

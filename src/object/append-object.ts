@@ -14,7 +14,7 @@ import type { Client } from "../core/client-queue.ts";
 import { type PipedContent, pipeContent } from "../core/streams/pipe-content.ts";
 import type { StoredVersion } from "../erasure/store.ts";
 import { step } from "../sys/disk.ts";
-import { type Content, contentOf } from "./coding/content.ts";
+import { contentOf, type VersionContent } from "./coding/content.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { ObjectError } from "./context/errors.ts";
 import { expiryOfVersion, isExpired } from "./context/expiry.ts";
@@ -73,7 +73,7 @@ interface Base extends AsyncDisposable {
   /** The version that the commit must find. null if there must be none. */
   readonly seen: StoredVersion | null;
   /** null if there is no content to append to: no version, a delete marker or an expired version. */
-  readonly content: Content | null;
+  readonly content: VersionContent | null;
   readonly sizeBytes: number;
 }
 
@@ -120,7 +120,7 @@ function absent(seen: StoredVersion | null): Base {
 }
 
 /** Returns the metadata that an append keeps. Throws if the request would change it. */
-function keptOf(request: AppendObjectRequest, { info }: Content): Omit<NewMetadata, "lock"> {
+function keptOf(request: AppendObjectRequest, { info }: VersionContent): Omit<NewMetadata, "lock"> {
   const { storageClass } = info;
   const hasUserMetadata = [...request.metadata.keys()].some((name) => /^x-(amz|minio)-meta-/i.test(name));
   const changesClass = request.storageClass !== "STANDARD" && request.storageClass !== storageClass;
@@ -143,7 +143,7 @@ function keptOf(request: AppendObjectRequest, { info }: Content): Omit<NewMetada
 
 function encryptionOf(
   { encryption: requested }: AppendObjectRequest,
-  stored: Content["info"]["encryption"],
+  stored: VersionContent["info"]["encryption"],
 ): Encryption | undefined {
   if (stored === null) return undefined;
   if (stored.kind === "SSE-C") return requested;

@@ -6,11 +6,11 @@ import type { Bucket } from "../bucket/catalog.ts";
 import {
   actsAtOnce,
   type KeyPlan,
+  type LifecycleStep,
   type Move,
   type PlannedVersion,
   planKey,
   planMoves,
-  type Step,
 } from "../bucket/lifecycle-plan.ts";
 import { hasStarted } from "../bucket/lifecycle-start.ts";
 import { isProtected } from "../bucket/object-lock.ts";
@@ -44,8 +44,8 @@ export interface LifecycleTarget {
 /** Receives the steps as they are committed, so that those before a failure are counted too. */
 export interface StepSink {
   /** `isRemoved`: false if the version stays as a noncurrent one. */
-  done(key: string, step: Step, isRemoved: boolean): void;
-  held(key: string, step: Step): void;
+  done(key: string, step: LifecycleStep, isRemoved: boolean): void;
+  held(key: string, step: LifecycleStep): void;
   /** The version is due for a tier. */
   moving?(key: string, move: Move): void;
 }

@@ -1,13 +1,13 @@
 /** The events of one lifecycle commit. They are journaled as intents before it, because no client would retry it. */
 import type { Bucket } from "../bucket/catalog.ts";
-import type { Step } from "../bucket/lifecycle-plan.ts";
+import type { LifecycleStep } from "../bucket/lifecycle-plan.ts";
 import type { Committed, StoredVersion, VersionChange } from "../erasure/store.ts";
 import type { Intent, ObjectEvent } from "./context/events.ts";
 
 /** A planned commit, with the versions from which it was planned. */
 export interface PlannedExpiry {
   readonly stored: readonly StoredVersion[];
-  readonly steps: readonly Step[];
+  readonly steps: readonly LifecycleStep[];
   readonly change: VersionChange | null;
 }
 
@@ -30,7 +30,7 @@ export function expiryIntents(bucket: Bucket, key: string, { stored, steps, chan
 }
 
 /** A rule that removes all versions has one event, with the last of them. */
-function nameOf(action: Step["action"], { isLatest, isDeleteMarker }: StoredVersion): string | null {
+function nameOf(action: LifecycleStep["action"], { isLatest, isDeleteMarker }: StoredVersion): string | null {
   if (action !== "remove-all") {
     return isDeleteMarker ? "s3:ObjectRemoved:DeleteMarkerCreated" : "s3:ObjectRemoved:Delete";
   }

@@ -7,7 +7,7 @@ import type { Due } from "../bucket/lifecycle.ts";
 import { assert } from "../core/assert.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { StoredVersion, VersionReader } from "../erasure/store.ts";
-import { type Content, contentOf } from "./coding/content.ts";
+import { contentOf, type VersionContent } from "./coding/content.ts";
 import { bucketOf, knownBucket, type ObjectContext } from "./context/context.ts";
 import { notFound, ObjectError } from "./context/errors.ts";
 import { expiryOfVersion, requireAlive } from "./context/expiry.ts";
@@ -56,7 +56,7 @@ function requireConditions({ conditions }: OpenObjectRequest, info: VersionInfo,
 
 class Opened implements OpenedObject {
   constructor(
-    private readonly content: Content,
+    private readonly content: VersionContent,
     readonly expiry: Due | null,
     private readonly reader: VersionReader,
     readonly isVersioned: boolean,

@@ -15,7 +15,7 @@ import {
 import { QuorumError } from "../core/quorum-error.ts";
 import type { UploadPart, UploadState } from "../erasure/store.ts";
 import { CopiedBody } from "./coding/copied-body.ts";
-import { type Coding, newCoding, stageContent } from "./coding/new-coding.ts";
+import { newCoding, stageContent, type VersionCoding } from "./coding/new-coding.ts";
 import { isCiphertextUpload, sealedPlainSize, shownPartEtags, uploadCoding } from "./coding/upload-coding.ts";
 import { bucketOf, type ObjectContext } from "./context/context.ts";
 import { partChecksums, withChecksum } from "./context/default-checksum.ts";
@@ -79,7 +79,7 @@ export async function beginUpload(
   ctx: ObjectContext,
   bucket: Bucket,
   request: NewUpload,
-  coding: Coding,
+  coding: VersionCoding,
 ): Promise<CreateUploadResult> {
   const { checksumAlgorithm, versionId } = request;
   const checksumType = typeOf(checksumAlgorithm, request.checksumType);

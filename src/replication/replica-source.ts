@@ -8,7 +8,7 @@ import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { StoredVersion, VersionReader } from "../erasure/store.ts";
 import { contentOf } from "../object/coding/content.ts";
 import type { ObjectContext } from "../object/context/context.ts";
-import { ENCRYPTED_MULTIPART, encryptionKind, type Place } from "../object/context/object-key.ts";
+import { ENCRYPTED_MULTIPART, encryptionKind, type ObjectPlace } from "../object/context/object-key.ts";
 import { throughTier } from "../object/context/remote-data.ts";
 import { SETTINGS, type SettingName, settingOf, textOf } from "../object/context/replication-meta.ts";
 import type { EncryptionInfo, VersionInfo } from "../object/context/types.ts";
@@ -53,7 +53,7 @@ const SSE = "x-amz-server-side-encryption";
 /** Throws UnsendableVersion, and ObjectError or KmsError if the content cannot be opened. */
 export async function openReplica(
   objects: ObjectContext,
-  place: Place,
+  place: ObjectPlace,
   reader: VersionReader,
   to: Destination,
 ): Promise<ReplicaSource> {
@@ -155,7 +155,7 @@ export function sealedObstacle({ metaSys }: StoredVersion, bucket: string, to: D
   return metaSys.has(COMPRESSION_KEY) ? "a compressed SSE-C version would be unreadable at the target" : null;
 }
 
-function sealedFields(version: StoredVersion, place: Place, to: Destination) {
+function sealedFields(version: StoredVersion, place: ObjectPlace, to: Destination) {
   const { metaSys } = version;
   const obstacle = sealedObstacle(version, place.bucket, to);
   if (obstacle !== null) throw new UnsendableVersion(obstacle);

@@ -2,14 +2,14 @@
  * SessionMemory counts what one connection holds against its user's share of the process's memory. Above the limit, the
  * user who holds the most loses a connection (ADR 0040).
  */
-import type { Holder, MemoryShares } from "../http/memory-shares.ts";
+import type { MemoryHolder, MemoryShares } from "../http/memory-shares.ts";
 
 /** Uploads, pages of directories and unread responses of all connections together. */
 export const SFTP_MEMORY_BYTES = 512 * 1024 * 1024;
 
 export class SessionMemory {
   /** Each thing is a holder of its own. A holder never drops itself, so one for all could grow without a limit. */
-  private readonly holders = new Map<object, Holder>();
+  private readonly holders = new Map<object, MemoryHolder>();
 
   constructor(
     private readonly shares: MemoryShares,

@@ -97,9 +97,9 @@ plugin({
   },
 });
 
-const { Responder } = await import("../../src/http/response.ts");
-const { start } = Responder.prototype;
-Responder.prototype.start = function (status, headers, length) {
+const { ConnectionResponder } = await import("../../src/http/response.ts");
+const { start } = ConnectionResponder.prototype;
+ConnectionResponder.prototype.start = function (status, headers, length) {
   const withSteps = [...headers];
   withSteps.push(["x-steps", String(Math.max(count.most, count.turn))], ["x-steps-all", String(count.all)]);
   if (count.at !== "") withSteps.push(["x-steps-at", count.at]);

@@ -5,7 +5,7 @@
 import { afterEach, expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { Listener } from "../../src/http/listener.ts";
+import { PortListener } from "../../src/http/listener.ts";
 import { bareServer, codec, nextTurn, talk } from "../unit/http/bare-server.ts";
 import { Tally } from "./tally.ts";
 
@@ -127,7 +127,7 @@ test.each([
 test("connections are accepted a few per turn, and none is lost", async () => {
   const accepted = new Tally();
   const options = { host: "127.0.0.1", port: 0, tls: null, connectionsMax: 1_000, calls: codec };
-  const listener = Listener.open(options, () => accepted.add());
+  const listener = PortListener.open(options, () => accepted.add());
   await connections(400, listener.port);
   await accepted.reaches(400);
   listener.close();

@@ -9,8 +9,8 @@ import {
   findDirectory64,
   localHeaderBytes,
   TAIL_BYTES_MAX,
+  type ZipDirectoryEntry,
   ZipError,
-  type ZipMember,
 } from "./zip-directory.ts";
 
 const STORED = 0;
@@ -50,7 +50,7 @@ export function unzip(
   return files;
 }
 
-function visitMembers(archive: Uint8Array, visit: (member: ZipMember) => void): void {
+function visitMembers(archive: Uint8Array, visit: (member: ZipDirectoryEntry) => void): void {
   const end = findDirectory(archive.subarray(-TAIL_BYTES_MAX), archive.length);
   const directory = end.kind === "place" ? end.place : findDirectory64(archive.subarray(end.at), end.at);
 
@@ -59,7 +59,7 @@ function visitMembers(archive: Uint8Array, visit: (member: ZipMember) => void): 
   parser.end();
 }
 
-function contentOf(archive: Uint8Array, { offset, method, storedBytes, sizeBytes }: ZipMember): Uint8Array {
+function contentOf(archive: Uint8Array, { offset, method, storedBytes, sizeBytes }: ZipDirectoryEntry): Uint8Array {
   const start = offset + localHeaderBytes(archive.subarray(offset));
   const stored = archive.subarray(start, start + storedBytes);
 

@@ -44,7 +44,7 @@ export interface DirectoryPlace {
 }
 
 /** One member. `name` is valid until the parser continues. */
-export interface ZipMember {
+export interface ZipDirectoryEntry {
   readonly name: Uint8Array;
   readonly method: number;
   readonly isEncrypted: boolean;
@@ -125,7 +125,7 @@ export class DirectoryParser {
 
   constructor(
     private readonly place: DirectoryPlace,
-    private readonly visit: (member: ZipMember) => void,
+    private readonly visit: (member: ZipDirectoryEntry) => void,
   ) {}
 
   push(bytes: Uint8Array): void {
@@ -164,7 +164,7 @@ export class DirectoryParser {
     }
   }
 
-  private memberOf(record: Uint8Array): ZipMember {
+  private memberOf(record: Uint8Array): ZipDirectoryEntry {
     const view = viewOf(record);
     const nameEnd = RECORD_BYTES + view.getUint16(28, true);
     const extra = record.subarray(nameEnd, nameEnd + view.getUint16(30, true));

@@ -7,7 +7,7 @@ import type { NodeListener } from "../../cluster/node-connections.ts";
 import type { Codec } from "../../codec/native.ts";
 import type { ServerOptions } from "../../config/options.ts";
 import type { Emitter } from "../../core/emitter.ts";
-import { Listener, type ListeningSocket, listeningSocket } from "../../http/listener.ts";
+import { type ListeningSocket, listeningSocket, PortListener } from "../../http/listener.ts";
 import type { HttpHandler, HttpServerOptions, RunningServer } from "../../http/server.ts";
 import { SocketConnection } from "../../http/socket-connection.ts";
 import type { CertificateFolder } from "../../http/tls.ts";
@@ -95,5 +95,5 @@ function soleListener({ address }: ServerOptions, deps: ServerListenerDeps): Ser
 /** Accepts the other processes of this node until this one exits. */
 function acceptSiblings(listener: NodeListener, calls: Codec): void {
   const options = { host: "", port: 0, descriptor: INHERITED.local, tls: null, connectionsMax: 0, calls };
-  Listener.open(options, (socket) => listener.accept(new SocketConnection(socket, []), () => undefined));
+  PortListener.open(options, (socket) => listener.accept(new SocketConnection(socket, []), () => undefined));
 }

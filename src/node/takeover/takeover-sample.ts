@@ -4,10 +4,10 @@
  */
 import { FormatError } from "../../core/format-error.ts";
 import { type DriveFiles, type PeekedObject, peekObject } from "../../erasure/read/peek-document.ts";
-import { KMS_KEY_ID, type Place } from "../../object/context/object-key.ts";
+import { KMS_KEY_ID, type ObjectPlace } from "../../object/context/object-key.ts";
 
 export interface EncryptedObject {
-  readonly place: Place;
+  readonly place: ObjectPlace;
   readonly metaSys: ReadonlyMap<string, Uint8Array>;
 }
 

@@ -16,8 +16,8 @@ import {
   localHeaderBytes,
   TAIL_BYTES_MAX,
   ZIP64_END_BYTES,
+  type ZipDirectoryEntry,
   ZipError,
-  type ZipMember,
 } from "../../core/formats/zip-directory.ts";
 import { compareKeys } from "../../core/key-order.ts";
 import type { ByteSource } from "../../core/streams/byte-stream.ts";
@@ -49,13 +49,13 @@ export function splitArchiveKey(key: string): { readonly archive: string; readon
 export type Archive = Pick<OpenedObject, "info" | "stream">;
 
 /** Called between the steps of reading a directory. It yields to other requests, and throws to cancel the work. */
-export type Pause = () => Promise<void>;
+export type DirectoryPause = () => Promise<void>;
 
 /** Returns the first file of this name, or null. `known` is the cache of locations. */
 export async function findMember(
   archive: Archive,
   name: string,
-  pause: Pause,
+  pause: DirectoryPause,
   known: KnownMembers | null = null,
 ): Promise<MemberPlace | null> {
   const wanted = Buffer.from(name, "utf8");
@@ -96,7 +96,7 @@ export interface ListMembersRequest {
 export async function listMembers(
   archive: Archive,
   request: ListMembersRequest,
-  pause: Pause,
+  pause: DirectoryPause,
 ): Promise<{ readonly members: readonly ListedMember[]; readonly isTruncated: boolean }> {
   const { prefix, delimiter, after, limit } = request;
   const page: ListedMember[] = [];
@@ -135,7 +135,7 @@ function insert(page: ListedMember[], member: ListedMember, max: number): void {
 }
 
 /** Whether a member is visible. As in MinIO, these are files with a supported compression method. */
-function isShown({ isFile, method }: ZipMember): boolean {
+function isShown({ isFile, method }: ZipDirectoryEntry): boolean {
   return isFile && METHODS.has(method);
 }
 
@@ -147,11 +147,19 @@ function throwAsObjectError(error: unknown): never {
   throw error instanceof ZipError ? brokenArchive(error.message, error) : error;
 }
 
-function readDirectory(archive: Archive, visit: (member: ZipMember) => void, pause: Pause): Promise<void> {
+function readDirectory(
+  archive: Archive,
+  visit: (member: ZipDirectoryEntry) => void,
+  pause: DirectoryPause,
+): Promise<void> {
   return parseDirectory(archive, visit, pause).catch(throwAsObjectError);
 }
 
-async function parseDirectory(archive: Archive, visit: (member: ZipMember) => void, pause: Pause): Promise<void> {
+async function parseDirectory(
+  archive: Archive,
+  visit: (member: ZipDirectoryEntry) => void,
+  pause: DirectoryPause,
+): Promise<void> {
   const place = await directoryOf(archive);
   if (place.sizeBytes === 0) return;
 

@@ -17,10 +17,10 @@ import {
   KMS_CONTEXT,
   KMS_KEY_ID,
   keyMd5,
+  type ObjectPlace,
   opaqueEtag,
   openObjectKey,
   openSide,
-  type Place,
   partKey,
   shownEtag,
 } from "../context/object-key.ts";
@@ -32,7 +32,7 @@ import { DECOMPRESS_BYTES, DecompressSink } from "./decompress-sink.ts";
 import { DECRYPT_BYTES_MAX, DecryptSink, sealedRange } from "./decrypt-sink.ts";
 import { PointFinder, SeekPoints, storedRange } from "./seek-points.ts";
 
-export interface Content {
+export interface VersionContent {
   readonly info: VersionInfo;
   /** The whole content if it is in memory, otherwise null. */
   readonly inline: Uint8Array | null;
@@ -45,10 +45,10 @@ export interface Content {
 /** Opens the content of a version. Throws ObjectError if a key is needed and missing, wrong or not available. */
 export function contentOf(
   ctx: ObjectContext,
-  place: Place,
+  place: ObjectPlace,
   opened: VersionReader,
   customerKey: Uint8Array | undefined,
-): Content | Promise<Content> {
+): VersionContent | Promise<VersionContent> {
   const reader = throughTier(ctx, opened);
   const { version } = reader;
   const kind = encryptionKind(version.metaSys);
@@ -64,10 +64,10 @@ export function contentOf(
 
 async function codedContent(
   ctx: ObjectContext,
-  place: Place,
+  place: ObjectPlace,
   reader: VersionReader,
   coding: { kind: EncryptionKind | null; isCompressed: boolean; customerKey: Uint8Array | undefined },
-): Promise<Content> {
+): Promise<VersionContent> {
   const { version } = reader;
   const { kind, isCompressed, customerKey } = coding;
   const { transforms } = ctx;
@@ -88,7 +88,7 @@ async function codedContent(
   };
 }
 
-class PlainContent implements Content {
+class PlainContent implements VersionContent {
   constructor(
     readonly info: VersionInfo,
     private readonly reader: VersionReader,
@@ -126,7 +126,7 @@ export function encryptionInfo(
 
 function infoWithKey(
   { transforms }: ObjectContext,
-  place: Place,
+  place: ObjectPlace,
   version: StoredVersion,
   objectKey: Uint8Array,
   customerKey: Uint8Array | undefined,
@@ -140,7 +140,7 @@ function infoWithKey(
   });
 }
 
-interface Coding {
+interface Decoding {
   readonly objectKey: Uint8Array | null;
   /** null if the content is not compressed. */
   readonly seekPoints: SeekPoints | null;
@@ -156,7 +156,7 @@ interface Wanted {
 async function streamParts(
   transforms: Transforms,
   reader: VersionReader,
-  coding: Coding,
+  coding: Decoding,
   wanted: Wanted,
 ): Promise<void> {
   if (wanted.length === 0) return;
@@ -197,7 +197,7 @@ async function streamParts(
 }
 
 /** Returns the index into a part's compressed stream, or null. Without it the part is decompressed from its start. */
-function indexOf({ codec }: Transforms, { objectKey }: Coding, stored: Uint8Array | null): readonly S2Start[] | null {
+function indexOf({ codec }: Transforms, { objectKey }: Decoding, stored: Uint8Array | null): readonly S2Start[] | null {
   if (stored === null || stored.length === 0) return null;
   const index = objectKey === null ? stored : openSide(codec, objectKey, "compression-index", stored);
   return index === null ? null : readIndex(index);

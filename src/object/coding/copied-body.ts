@@ -5,7 +5,7 @@ import { checksumAlgorithmOf, checksumToBase64 } from "../../codec/checksum.ts";
 import type { Client } from "../../core/client-queue.ts";
 import { type PipedContent, pipeContent } from "../../core/streams/pipe-content.ts";
 import type { ChecksumName, Digests, ObjectBody } from "../context/types.ts";
-import type { Content } from "./content.ts";
+import type { VersionContent } from "./content.ts";
 
 export class CopiedBody implements ObjectBody, AsyncDisposable {
   readonly digests: number;
@@ -14,7 +14,7 @@ export class CopiedBody implements ObjectBody, AsyncDisposable {
 
   /** `declares` is the checksum algorithm for the copy, or null for none. */
   constructor(
-    source: Pick<Content, "stream">,
+    source: Pick<VersionContent, "stream">,
     offset: number,
     readonly sizeBytes: number,
     readonly declares: ChecksumName | null,

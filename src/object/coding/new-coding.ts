@@ -14,8 +14,8 @@ import { ObjectError } from "../context/errors.ts";
 import {
   ENCRYPTED_MULTIPART,
   newObjectKey,
+  type ObjectPlace,
   opaqueEtag,
-  type Place,
   partKey,
   sealEtag,
   sealSide,
@@ -46,7 +46,7 @@ const NEVER_TYPES = [
 ];
 
 /** How the content of a version or part is encoded. Dispose it to overwrite the object key. */
-export class Coding implements Disposable {
+export class VersionCoding implements Disposable {
   constructor(
     readonly objectKey: Uint8Array | null,
     readonly isCompressed: boolean,
@@ -96,7 +96,7 @@ export class Coding implements Disposable {
 }
 
 export interface NewContent {
-  readonly place: Place;
+  readonly place: ObjectPlace;
   readonly bucket: Bucket;
   readonly contentType: string;
   /** The size, or an upper bound of it. */
@@ -108,7 +108,11 @@ export interface NewContent {
  * Returns the coding of a new object, or of an upload, whose parts all use it. It only waits if the object is
  * encrypted.
  */
-export function newCoding(ctx: ObjectContext, what: NewContent, isUpload = false): Coding | Promise<Coding> {
+export function newCoding(
+  ctx: ObjectContext,
+  what: NewContent,
+  isUpload = false,
+): VersionCoding | Promise<VersionCoding> {
   const { transforms } = ctx;
   const encryption = what.encryption ?? defaultOf(ctx, what.bucket);
   const compressed = shouldCompress(transforms.compression, {
@@ -120,20 +124,20 @@ export function newCoding(ctx: ObjectContext, what: NewContent, isUpload = false
 
   const metaSys = compressed ? COMPRESSED : NOTHING;
   return encryption === undefined
-    ? new Coding(null, compressed, null, metaSys)
+    ? new VersionCoding(null, compressed, null, metaSys)
     : encrypted(ctx, { place: what.place, encryption, compressed, metaSys, isUpload });
 }
 
 async function encrypted(
   { transforms }: ObjectContext,
   what: {
-    readonly place: Place;
+    readonly place: ObjectPlace;
     readonly encryption: Encryption;
     readonly compressed: boolean;
     readonly metaSys: ReadonlyMap<string, Uint8Array>;
     readonly isUpload: boolean;
   },
-): Promise<Coding> {
+): Promise<VersionCoding> {
   const { encryption, compressed } = what;
   const metaSys = new Map(what.metaSys);
   const made = await newObjectKey(transforms, what.place, encryption);
@@ -141,7 +145,7 @@ async function encrypted(
   if (what.isUpload) metaSys.set(ENCRYPTED_MULTIPART, new Uint8Array(0));
 
   const info = encryptionInfo(metaSys, encryption.kind === "SSE-C" ? encryption.key : undefined);
-  return new Coding(made.objectKey, compressed, info, metaSys);
+  return new VersionCoding(made.objectKey, compressed, info, metaSys);
 }
 
 function defaultOf({ transforms }: ObjectContext, bucket: Bucket): Encryption | undefined {
@@ -214,7 +218,7 @@ export interface StagedContent extends AsyncDisposable {
 export async function stageContent(
   ctx: ObjectContext,
   request: Omit<StageRequest, "body" | "sizeBytes"> & { readonly body: ByteSource; readonly sizeBytes: number },
-  coding: Coding,
+  coding: VersionCoding,
   part?: number,
 ): Promise<StagedContent> {
   const { objectKey } = coding;

@@ -8,14 +8,14 @@ import type { Cancellation } from "../../core/cancellation.ts";
 import type { Client } from "../../core/client-queue.ts";
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import type { Transforms } from "../context/transforms.ts";
-import type { Content } from "./content.ts";
+import type { VersionContent } from "./content.ts";
 
 /** Copies end where blocks end, so that a block is read once. */
 const COPY_BYTES = 1024 * 1024;
 
 class UnderPressure extends Error {}
 
-export type PressureAwareContent = Pick<Content, "info" | "inline" | "stream">;
+export type PressureAwareContent = Pick<VersionContent, "info" | "inline" | "stream">;
 
 /** Fills `into` with the content from `offset` on. It holds no block afterwards. */
 export async function copyContent(

@@ -6,7 +6,7 @@
 import type { BucketDocument } from "../../bucket/metadata-format.ts";
 import { openStream, sealStream } from "../../codec/dare.ts";
 import { ObjectError } from "../context/errors.ts";
-import { newObjectKey, openObjectKey, type Place } from "../context/object-key.ts";
+import { newObjectKey, type ObjectPlace, openObjectKey } from "../context/object-key.ts";
 import type { Transforms } from "../context/transforms.ts";
 
 const NONCE_BYTES = 12;
@@ -14,7 +14,7 @@ const FILE = "bucket-targets.json";
 
 export type TargetDocuments = Readonly<Record<"targets" | "targetsMeta", Uint8Array>>;
 
-function placeOf(bucket: string): Place {
+function placeOf(bucket: string): ObjectPlace {
   return { bucket, key: "", bound: new Map([[FILE, FILE]]) };
 }
 

@@ -10,7 +10,7 @@ import { ObjectError } from "../context/errors.ts";
 import { encryptionKind, isSealedEtag, opaqueEtag, openObjectKey, shownEtag } from "../context/object-key.ts";
 import { REPLICA_KEY } from "../context/replication-meta.ts";
 import { encryptionInfo } from "./content.ts";
-import { Coding, uploadIsCompressed } from "./new-coding.ts";
+import { uploadIsCompressed, VersionCoding } from "./new-coding.ts";
 
 /** Whether the upload is that of a replica with SSE-C, whose parts arrive encrypted and are stored as they are. */
 export function isCiphertextUpload({ metaSys }: UploadState): boolean {
@@ -29,7 +29,7 @@ export async function uploadCoding(
   ctx: ObjectContext,
   state: UploadState,
   customerKey: Uint8Array | undefined,
-): Promise<Coding> {
+): Promise<VersionCoding> {
   const { metaSys, ref } = state;
   const kind = encryptionKind(metaSys);
   if (kind !== "SSE-C" && customerKey !== undefined) {
@@ -40,10 +40,10 @@ export async function uploadCoding(
   }
 
   const compressed = uploadIsCompressed(metaSys);
-  if (kind === null || isCiphertextUpload(state)) return new Coding(null, compressed, null, new Map());
+  if (kind === null || isCiphertextUpload(state)) return new VersionCoding(null, compressed, null, new Map());
 
   const key = await openObjectKey(ctx.transforms, ref, metaSys, customerKey ?? null);
-  return new Coding(key, compressed, encryptionInfo(metaSys, customerKey), new Map());
+  return new VersionCoding(key, compressed, encryptionInfo(metaSys, customerKey), new Map());
 }
 
 /**
@@ -54,7 +54,7 @@ export async function completionCoding(
   ctx: ObjectContext,
   state: UploadState,
   customerKey: Uint8Array | undefined,
-): Promise<Coding | null> {
+): Promise<VersionCoding | null> {
   if (encryptionKind(state.metaSys) === "SSE-C" && customerKey === undefined) return null;
   return await uploadCoding(ctx, state, customerKey);
 }

@@ -11,9 +11,9 @@ import {
   outranks,
   SETTING_NAMES,
   SETTINGS,
-  type Setting,
-  type Settings,
   settingOf,
+  type TimedSetting,
+  type TimedSettings,
   timeEntry,
   timeOf,
 } from "./replication-meta.ts";
@@ -53,7 +53,7 @@ export function isSameObject({ versionId, modTimeNs }: ReplicaId, held: StoredVe
 /** The patch that takes over those of the sent settings that outrank the stored ones; null if none does. */
 export function mergedSettings(
   held: StoredVersion,
-  sent: Settings,
+  sent: TimedSettings,
   nowMs: number,
 ): Extract<VersionChange, { kind: "patch" }> | null {
   const metaUsr = new Map<string, string | null>();
@@ -84,7 +84,7 @@ export function keptUntilMs({ metaSys, metaUsr }: StoredVersion, nowMs: number):
   return untilMs > nowMs ? untilMs : null;
 }
 
-function shortensDefault(held: StoredVersion, { values: [, until = ""] }: Setting, nowMs: number): boolean {
+function shortensDefault(held: StoredVersion, { values: [, until = ""] }: TimedSetting, nowMs: number): boolean {
   const keptMs = keptUntilMs(held, nowMs);
   return keptMs !== null && (until === "" || Date.parse(until) < keptMs);
 }

@@ -86,7 +86,7 @@ export function replicaEntries(nowNs: bigint): Map<string, Uint8Array> {
 
 // ---- tombstones
 
-export interface Purge {
+export interface PurgedVersion {
   readonly versionId: string;
   /** The time of the purged version. */
   readonly modTimeNs: bigint;
@@ -103,7 +103,7 @@ export type Tombstone = Extract<VersionChange, { kind: "delete-marker" }> & { re
  * The change that replaces a version by its tombstone: a delete marker with the same id and time that no client sees.
  * It frees the version's data, and keeps a late or repeated replica from bringing the version back.
  */
-export function tombstoneOf({ versionId, modTimeNs, holdTimeNs, statuses, nowNs }: Purge): Tombstone {
+export function tombstoneOf({ versionId, modTimeNs, holdTimeNs, statuses, nowNs }: PurgedVersion): Tombstone {
   const metaSys = new Map([
     [PURGE_STATUS_KEY, purgeStatusEntry(statuses)],
     [PURGE_TIME_KEY, timeEntry(nowNs)],
@@ -128,25 +128,25 @@ export const SETTINGS = {
 export type SettingName = keyof typeof SETTINGS;
 export const SETTING_NAMES: readonly SettingName[] = ["tags", "retention", "legalHold"];
 
-export interface Setting {
+export interface TimedSetting {
   /** In the order of the setting's `names`; "" = not set. */
   readonly values: readonly string[];
   /** The time of its last change, or that of the version if it was never changed. */
   readonly timeNs: bigint;
 }
 
-export type Settings = Readonly<Record<SettingName, Setting>>;
+export type TimedSettings = Readonly<Record<SettingName, TimedSetting>>;
 
 type WithSettings = Pick<StoredVersion, "metaUsr" | "metaSys" | "modTimeNs">;
 
 /** Returns one setting of a version with its time. */
-export function settingOf({ metaUsr, metaSys, modTimeNs }: WithSettings, name: SettingName): Setting {
+export function settingOf({ metaUsr, metaSys, modTimeNs }: WithSettings, name: SettingName): TimedSetting {
   const { names, timeKey } = SETTINGS[name];
   return { values: names.map((entry) => metaUsr.get(entry) ?? ""), timeNs: timeOf(metaSys, timeKey) ?? modTimeNs };
 }
 
 /** Returns the tags, retention and legal hold of a version, each with its time. */
-export function settingsOf(version: WithSettings): Settings {
+export function settingsOf(version: WithSettings): TimedSettings {
   return {
     tags: settingOf(version, "tags"),
     retention: settingOf(version, "retention"),
@@ -167,8 +167,8 @@ export function changeTimeEntry(version: WithSettings, name: SettingName, nowNs:
  * Whether `one` wins over `other` in a merge. It is a total order, so sites converge in any order of arrival. A
  * COMPLIANCE retention ranks by its end instead of its time, so that no merge shortens it.
  */
-export function outranks(name: SettingName, one: Setting, other: Setting): boolean {
-  const rank = ({ values: [mode, until = ""], timeNs }: Setting): bigint =>
+export function outranks(name: SettingName, one: TimedSetting, other: TimedSetting): boolean {
+  const rank = ({ values: [mode, until = ""], timeNs }: TimedSetting): bigint =>
     name === "retention" && mode === "COMPLIANCE" ? (parseRfc3339(until) ?? timeNs) : timeNs;
   if (rank(one) !== rank(other)) return rank(one) > rank(other);
 

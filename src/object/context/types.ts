@@ -483,6 +483,3 @@ export interface BucketInfo {
   readonly name: string;
   readonly createdNs: bigint;
 }
-
-/** The state of a bucket's versioning. "" if it was never set. */
-export type VersioningStatus = "" | "Enabled" | "Suspended";

@@ -4,13 +4,13 @@
  * uses old entries. The cache is limited in bytes and drops the least recently used archive first.
  */
 
-import type { ZipMember } from "../../core/formats/zip-directory.ts";
+import type { ZipDirectoryEntry } from "../../core/formats/zip-directory.ts";
 import type { VersionInfo } from "./types.ts";
 
-export type MemberPlace = Omit<ZipMember, "name">;
+export type MemberPlace = Omit<ZipDirectoryEntry, "name">;
 
 /** Members by name. Each character is one byte of the name (Latin-1). */
-export type Members = ReadonlyMap<string, MemberPlace>;
+export type MembersByName = ReadonlyMap<string, MemberPlace>;
 
 const BYTES_MAX = 32 * 1024 * 1024;
 /** Limit for one archive. If it has more members, its directory is read each time. */
@@ -21,11 +21,11 @@ const MEMBER_BYTES = 256;
 const COLLECTING_MAX = 4;
 
 export class KnownMembers {
-  private readonly archives = new Map<string, { readonly members: Members; readonly bytes: number }>();
+  private readonly archives = new Map<string, { readonly members: MembersByName; readonly bytes: number }>();
   private bytes = 0;
   private collecting = 0;
 
-  get(archive: VersionInfo): Members | null {
+  get(archive: VersionInfo): MembersByName | null {
     const name = nameOf(archive);
     const known = this.archives.get(name);
     if (known === undefined) return null;
@@ -50,7 +50,7 @@ export class KnownMembers {
     );
   }
 
-  private keep(name: string, members: Members, bytes: number): void {
+  private keep(name: string, members: MembersByName, bytes: number): void {
     this.drop(name);
     this.archives.set(name, { members, bytes });
     this.bytes += bytes;
@@ -72,12 +72,12 @@ export class MemberCollector implements Disposable {
   private bytes = 0;
 
   constructor(
-    private readonly keep: (members: Members, bytes: number) => void,
+    private readonly keep: (members: MembersByName, bytes: number) => void,
     private readonly done: () => void,
   ) {}
 
   /** Adds a member. Of members with the same name the first wins. */
-  add({ name, ...place }: ZipMember): void {
+  add({ name, ...place }: ZipDirectoryEntry): void {
     if (this.members === null) return;
     const text = memberName(name);
     if (this.members.has(text)) return;

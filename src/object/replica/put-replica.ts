@@ -13,7 +13,7 @@ import {
 } from "../../bucket/object-lock.ts";
 import { type ChecksumName, type ChecksumType, DIGEST } from "../../codec/checksum.ts";
 import type { StoredVersion, VersionChange } from "../../erasure/store.ts";
-import { Coding, newCoding, stageContent } from "../coding/new-coding.ts";
+import { newCoding, stageContent, VersionCoding } from "../coding/new-coding.ts";
 import { sealedPlainSize } from "../coding/upload-coding.ts";
 import { bucketOf, type ObjectContext } from "../context/context.ts";
 import { ObjectError } from "../context/errors.ts";
@@ -38,12 +38,17 @@ import { liftingExpiry, requireUnhidden } from "../lift-expiry.ts";
 import { beginUpload } from "../multipart.ts";
 import { fullChecksum, NULL_VERSION, OBJECT_BYTES_MAX, requireConditions } from "../put-object.ts";
 import { beginWrite, VersionWrite } from "../write-version.ts";
-import { type ReplicaTarget, requireLockableSettings, type SentSettings, timedSettings } from "./replica-changes.ts";
+import {
+  type ReplicaVersionTarget,
+  requireLockableSettings,
+  type SentSettings,
+  timedSettings,
+} from "./replica-changes.ts";
 
 /** Above this size the key is read before the body, so that a repeated request is refused without its data. */
 const UNCHECKED_BYTES_MAX = 1024 * 1024;
 
-export interface NewReplica extends ReplicaTarget {
+export interface NewReplica extends ReplicaVersionTarget {
   /** Content headers and user metadata, under their stored names. */
   readonly metadata: ReadonlyMap<string, string>;
   readonly settings: SentSettings;
@@ -188,8 +193,8 @@ function codingOf(
   bucket: Bucket,
   request: NewReplica,
   sizeBytes: number | null,
-): Coding | Promise<Coding> {
-  if (request.seal !== null) return new Coding(null, false, null, request.seal);
+): VersionCoding | Promise<VersionCoding> {
+  if (request.seal !== null) return new VersionCoding(null, false, null, request.seal);
 
   const contentType = request.metadata.get("content-type") ?? "";
   const content = { place: request, bucket, contentType, sizeBytes: sizeBytes ?? 0, encryption: request.encryption };

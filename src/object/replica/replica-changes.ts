@@ -24,8 +24,8 @@ import {
   replicationStatusOf,
   SETTINGS,
   type SettingName,
-  type Settings,
   statusesOf,
+  type TimedSettings,
   timeEntry,
   timeOf,
   tombstoneOf,
@@ -38,7 +38,7 @@ import { VersionWrite } from "../write-version.ts";
 
 const NS_PER_MS = 1_000_000n;
 
-export interface ReplicaTarget extends ObjectTarget {
+export interface ReplicaVersionTarget extends ObjectTarget {
   /** A UUID or "null". */
   readonly versionId: string;
 }
@@ -49,7 +49,7 @@ export type SentSettings = Readonly<
 >;
 
 /** Fills in the version's time where a setting has none. */
-export function timedSettings(sent: SentSettings, modTimeNs: bigint): Settings {
+export function timedSettings(sent: SentSettings, modTimeNs: bigint): TimedSettings {
   const timed = (name: SettingName) => ({ values: sent[name].values, timeNs: sent[name].timeNs ?? modTimeNs });
   return { tags: timed("tags"), retention: timed("retention"), legalHold: timed("legalHold") };
 }
@@ -61,7 +61,7 @@ export function requireLockableSettings(bucket: Bucket, { retention, legalHold }
   }
 }
 
-async function writeOf(ctx: ObjectContext, request: ReplicaTarget): Promise<[VersionWrite, Bucket]> {
+async function writeOf(ctx: ObjectContext, request: ReplicaVersionTarget): Promise<[VersionWrite, Bucket]> {
   checkKey(request.key);
   const bucket = await bucketOf(ctx, request.bucket);
   return [new VersionWrite(ctx, bucket, { ...request, origin: "replica" }), bucket];
@@ -73,7 +73,7 @@ async function writeOf(ctx: ObjectContext, request: ReplicaTarget): Promise<[Ver
  */
 export async function mergeSettings(
   ctx: ObjectContext,
-  request: ReplicaTarget & ReplicaId & { readonly settings: SentSettings },
+  request: ReplicaVersionTarget & ReplicaId & { readonly settings: SentSettings },
 ): Promise<void> {
   const { versionId, settings } = request;
   const [write, bucket] = await writeOf(ctx, request);
@@ -92,7 +92,7 @@ export async function mergeSettings(
  * Stores a delete marker. MinIO sends the same request to remove a marker, but with the time of that removal. So a
  * request with the marker's own time is a repetition, and one with another millisecond is a purge.
  */
-export async function receiveMarker(ctx: ObjectContext, request: ReplicaTarget & ReplicaId): Promise<void> {
+export async function receiveMarker(ctx: ObjectContext, request: ReplicaVersionTarget & ReplicaId): Promise<void> {
   const [write, bucket] = await writeOf(ctx, request);
   if (bucket.versioning.status === "") {
     throw new ObjectError("InvalidBucketState", "A bucket without versioning cannot keep a delete marker.");
@@ -118,7 +118,7 @@ export async function receiveMarker(ctx: ObjectContext, request: ReplicaTarget &
   await displacingNull(ctx, bucket, request, () => write.commit({ versionId: request.versionId }, decide));
 }
 
-export interface PurgeRequest extends ReplicaTarget, ReplicaId {
+export interface PurgeRequest extends ReplicaVersionTarget, ReplicaId {
   /** False if `modTimeNs` is only an upper bound of the version's time, as from MinIO or an import. */
   readonly hasExactTime: boolean;
   /** When the version's legal hold was lifted at the source; null = it had none, or the sender does not say. */

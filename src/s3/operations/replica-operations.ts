@@ -12,7 +12,7 @@ import type { ChecksumName, ChecksumType } from "../../object/context/types.ts";
 import { createReplicaUpload, type NewReplica, putReplica } from "../../object/replica/put-replica.ts";
 import {
   mergeSettings,
-  type ReplicaTarget,
+  type ReplicaVersionTarget,
   receiveMarker,
   receivePurge,
   type SentSettings,
@@ -150,7 +150,7 @@ function refuseConditions(call: Call): void {
   if (hasWriteConditions(conditionsFrom(call))) throw unobeyed("If-Match or If-None-Match");
 }
 
-function targetOf(call: Call): ReplicaTarget {
+function targetOf(call: Call): ReplicaVersionTarget {
   // MinIO's batch jobs name no version if their source bucket has no versioning.
   const mayOmit = call.request.method !== "DELETE" && call.request.headers.has("x-minio-source-replication-request");
   const versionId = versionIdFrom(call.query.get("versionId")) ?? (mayOmit ? "null" : undefined);
