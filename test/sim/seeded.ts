@@ -57,7 +57,7 @@ export class SimulatedClock implements Clock {
     return this.startMs + this.ms;
   }
   nowNs(): bigint {
-    const now = BigInt(this.nowMs()) * 1_000_000n;
+    const now = BigInt(Math.floor(this.nowMs())) * 1_000_000n;
     this.lastNs = now > this.lastNs ? now : this.lastNs + 1n;
     return this.lastNs;
   }

@@ -327,7 +327,8 @@ function damagedNeeded(plan: CommitPlan, responses: readonly (RoundResponse | nu
 
 /**
  * Resends COMMIT to the drives in `replacedDamaged`, now allowing them to replace an unreadable xl.meta. The others
- * keep their `first` responses.
+ * keep their `first` responses. An abandoned drive may yet accept: if it counted against the write, the writer could roll
+ * back and repeat what a reader has just seen on F drives.
  */
 function sendOverDamage(
   set: ErasureSet,
@@ -341,9 +342,13 @@ function sendOverDamage(
 
   for (const [position, response] of first.entries()) {
     if (replacedDamaged.has(position)) send(round, set, again, position);
-    else round.onResponded(position, response ?? NOT_SENT);
+    else round.onResponded(position, response ?? bad(abandoned(set, position)));
   }
   return round.over;
+}
+
+function abandoned(set: ErasureSet, position: number): DriveError {
+  return new DriveError("Timeout", `${set.drives[position]?.endpoint} has not responded to the commit`);
 }
 
 function hasFailedWith(code: DriveErrorCode, outcome: RoundResponse | null | undefined): boolean {

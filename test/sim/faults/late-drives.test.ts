@@ -8,6 +8,7 @@ import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import type { Committed, HintSink } from "../../../src/erasure/set/damage.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
+import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
 import { Op } from "../../../src/sys/disk.ts";
 import { SimulatedClock, seededRng, timed } from "../seeded.ts";
 import { SimulatedDisk } from "../simulated-disk.ts";
@@ -280,4 +281,20 @@ describe("the memory of inline shards", () => {
     await expectWhole(store, known);
     expect(given).toHaveBeenCalledTimes(2 * KEYS.length);
   });
+});
+
+test("a hung drive does not count against a write that is resent over a damaged xl.meta", async () => {
+  const { pools, set, drives, disk, clock } = await fresh(1, 20 * SLOW_MS);
+  const [damaged, refusing, accepting] = set.drives as [Drive, Drive, Drive];
+  await timed(clock, pools.background.idle());
+  for (const drive of drives) await timed(clock, (drive as LocalDrive).flush());
+
+  disk.damage(`${damaged.endpoint}/bucket/old/xl.meta`, 40);
+  await timed(clock, refusing.fence({ bucket: "bucket", path: "old" }, clock.nowNs() + 1_000_000_000n));
+  disk.fail({ prefix: logOf(DRIVES[3] as string), effect: () => clock.sleep(10 * SLOW_MS), ...IN_LOG });
+  const rollBack = spyOn(accepting, "rollBack");
+
+  await timed(clock, putBytes(pools, "old", bytesOf(2)));
+  expect(rollBack).not.toHaveBeenCalled();
+  expect((await timed(clock, getBytes(pools, "old"))).value).toEqual(bytesOf(2));
 });
