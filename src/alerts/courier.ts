@@ -1,6 +1,6 @@
 /** Courier delivers the pending alerts of one receiver, in their order, until it is stopped. */
 
-import { delayAfter } from "../core/delay-queue.ts";
+import { delayAfter } from "../core/backoff.ts";
 import { RoundWorker } from "../jobs/worker.ts";
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";

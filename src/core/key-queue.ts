@@ -5,7 +5,8 @@
  * owner must be able to find the work again.
  */
 import { present } from "./assert.ts";
-import { type Backoff, DelayQueue, delayAfter } from "./delay-queue.ts";
+import { type Backoff, delayAfter } from "./backoff.ts";
+import { DelayQueue } from "./delay-queue.ts";
 import { Emitter } from "./emitter.ts";
 import { messageOf } from "./message-of.ts";
 import type { QueueState } from "./queue-state.ts";

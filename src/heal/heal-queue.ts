@@ -12,7 +12,7 @@ import { KeyQueue } from "../core/key-queue.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { QueueState } from "../core/queue-state.ts";
 import type { DamageReport, DamageSink } from "../erasure/set/damage.ts";
-import { LogLimiter } from "../jobs/log-limiter.ts";
+import { LogLimiter } from "../observe/log-limiter.ts";
 import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
 

@@ -11,7 +11,7 @@ import type { Clock } from "../sys/clock.ts";
 import { backoffMs, untilRetry } from "./failed-keys.ts";
 import type { Job, Speed } from "./job.ts";
 import { JobRun } from "./job-run.ts";
-import { LogLimiter } from "./log-limiter.ts";
+import { LogLimiter } from "../observe/log-limiter.ts";
 import { emptyStatus, type JobStatus, loadStatus, nextPass, noteOf } from "./status.ts";
 import { type ClientLoadFacts, Throttle } from "./throttle.ts";
 import { RoundWorker } from "./worker.ts";
@@ -186,7 +186,7 @@ export class SetLoop<J extends Job> {
 
   private failed({ bucket, path }: ObjectPath, error: unknown): void {
     // Messages name their key, so all failures count as one cause: a full drive fails every key.
-    if (!this.causes.shouldLog("")) return;
+    if (!this.causes.shouldLog()) return;
     this.deps.log.warn("background job failed on a key", {
       ...this.place,
       bucket,

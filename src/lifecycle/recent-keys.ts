@@ -8,7 +8,7 @@ import { actsAtOnce } from "../bucket/lifecycle-plan.ts";
 import { OperatingError } from "../core/errors.ts";
 import { KeyQueue, placeOf } from "../core/key-queue.ts";
 import { messageOf } from "../core/message-of.ts";
-import { LogLimiter } from "../jobs/log-limiter.ts";
+import { LogLimiter } from "../observe/log-limiter.ts";
 import type { CommitHook, CommittedChange } from "../object/context/commit-hooks.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
@@ -40,7 +40,7 @@ export class RecentKeys implements CommitHook {
         await actions.apply({ ...placeOf(name), signal });
       },
       onFailure(error) {
-        if (!(error instanceof OperatingError) && limiter.shouldLog(""))
+        if (!(error instanceof OperatingError) && limiter.shouldLog())
           log.warn("background task failed", { what: "lifecycle", message: messageOf(error) });
       },
     });

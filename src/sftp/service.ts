@@ -6,7 +6,7 @@ import { LoginLimiter } from "../iam/login-limiter.ts";
 import { type FoundIdentity, findAgain } from "../iam/principal.ts";
 import { isSuspended } from "../iam/principals.ts";
 import type { StsDeps } from "../iam/sts.ts";
-import { LogLimiter } from "../jobs/log-limiter.ts";
+import { LogLimiter } from "../observe/log-limiter.ts";
 import type { Log } from "../observe/log.ts";
 import type { SftpFacts } from "../observe/sftp-families.ts";
 import { type ChildProcess, spawnSelf } from "../sys/child-process.ts";
@@ -149,7 +149,7 @@ export class SftpService {
     if (backend === null || credentials === null || identity == null || isSuspended(identity.principal)) {
       totals.refusedLogins++;
       // Without the name, which is sometimes a mistyped password.
-      if (this.refusals.shouldLog("")) log.warn("SFTP login refused", { address: login.address, message });
+      if (this.refusals.shouldLog()) log.warn("SFTP login refused", { address: login.address, message });
       return null;
     }
 

@@ -10,7 +10,7 @@ import type { Pools } from "../erasure/pools/pools.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { StoredVersion } from "../erasure/store.ts";
 import type { Job } from "../jobs/job.ts";
-import { LogLimiter } from "../jobs/log-limiter.ts";
+import { LogLimiter } from "../observe/log-limiter.ts";
 import type { JobKind } from "../jobs/runner.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
@@ -89,7 +89,7 @@ export class Tiers implements TierAccess {
 
     const failed = (error: unknown): void => {
       work.totals.failures++;
-      if (limiter.shouldLog("")) log.warn("tier operation failed", { message: messageOf(error) });
+      if (limiter.shouldLog()) log.warn("tier operation failed", { message: messageOf(error) });
     };
     const queueOf = (options: Omit<KeyQueueOptions, "clock" | "onFailure">): KeyQueue =>
       new KeyQueue({ ...options, clock, retry: RETRY, onFailure: failed });

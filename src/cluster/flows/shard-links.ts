@@ -5,7 +5,7 @@
  * Nobody waits for a link. A caller that finds none idle uses RPCs this time, and one is dialled for the next. So a
  * relay, a proxy or a limit that keeps links from working only costs processor time.
  */
-import { type Backoff, delayAfter } from "../../core/delay-queue.ts";
+import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import type { LinkPool, ShardLink } from "../../storage/drive/shard-access.ts";
 import type { NativeLink, NativeLinks } from "../../storage/files/native-link.ts";
 import type { Clock } from "../../sys/clock.ts";

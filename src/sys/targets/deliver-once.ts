@@ -1,5 +1,5 @@
 /** Delivers a single message, for a caller that waits for the outcome. */
-import type { Backoff } from "../../core/delay-queue.ts";
+import type { Backoff } from "../../core/backoff.ts";
 import type { Clock } from "../clock.ts";
 import { MemoryBacklog } from "./backlog.ts";
 import { Delivery } from "./delivery.ts";

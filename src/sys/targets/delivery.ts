@@ -3,7 +3,8 @@
  * (ADR 0129). Requests are independent of each other. An entry that fails is set aside in a lane, with the later
  * entries of its key, and retried from there. So it delays no other key.
  */
-import { type Backoff, DelayQueue, delayAfter } from "../../core/delay-queue.ts";
+import { type Backoff, delayAfter } from "../../core/backoff.ts";
+import { DelayQueue } from "../../core/delay-queue.ts";
 import type { QueueState } from "../../core/queue-state.ts";
 import type { Clock } from "../clock.ts";
 import type { Backlog } from "./backlog.ts";
