@@ -8,6 +8,7 @@
  * lookup throws UnreadableBucket.
  */
 
+import { type Backoff, delayAfter } from "../core/backoff.ts";
 import { Emitter } from "../core/emitter.ts";
 import { FormatError } from "../core/format-error.ts";
 import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
@@ -57,8 +58,7 @@ const WARN_EVERY_MS = 60_000;
 const ACCESS_DOCUMENTS = ["acl", "publicAccessBlock", "ownershipControls"] as const;
 /** Attempts for a bucket deletion that conflicts with other requests, or with deletes awaiting replay. */
 const REMOVE_ATTEMPTS = 8;
-/** Initial backoff, doubled on each attempt. */
-const REMOVE_PAUSE_MS = 25;
+const REMOVE_BACKOFF: Backoff = { firstMs: 25, maxMs: 1_600 };
 
 export interface Bucket {
   readonly name: string;
@@ -339,7 +339,7 @@ export class BucketCatalog {
     if (await this.isDamaged(name)) return await this.removeDamaged(name);
 
     for (let attempt = 1; attempt <= REMOVE_ATTEMPTS; attempt++) {
-      if (attempt > 1) await this.clock.sleep(REMOVE_PAUSE_MS * 2 ** (attempt - 2));
+      if (attempt > 1) await this.clock.sleep(delayAfter(REMOVE_BACKOFF, attempt - 1));
       const renewed = await this.renew(name);
       if (renewed === null) return "missing";
 

@@ -3,6 +3,8 @@
  * connection is lost. A host that turns out to be this node is redialled until that is confirmed, because its name may
  * have been stale. While the direct link is down, the host is reached through another node if possible (ADR 0074).
  */
+
+import { type Backoff, delayAfter } from "../core/backoff.ts";
 import { bad, good, type Outcome } from "../core/fan-out.ts";
 import type { Peer, PeerTopic } from "../core/peers.ts";
 import type { UpgradeTarget } from "../http/upgrade.ts";
@@ -18,7 +20,7 @@ import { type ConnectionPair, type DialOptions, dialLink, dialPair } from "./nod
 import { type RemoteHost, RemoteNode } from "./remote-node.ts";
 
 /** Exponential backoff between failed dial attempts. */
-const REDIAL_MS = { min: 200, max: 1_000 } as const;
+const REDIAL: Backoff = { firstMs: 200, maxMs: 1_000 };
 const RECHECK_MS = 2_000;
 /** The head start of a direct dial before a relay is tried too, for each process that shares the port. */
 const HEAD_START_MS = 200;
@@ -80,7 +82,6 @@ export class PeerNode implements Peer {
   /** The node that relays the present connections; null = they are direct. */
   private via: string | null = null;
   private onStall: () => void = () => undefined;
-  private pauseMs: number = REDIAL_MS.min;
 
   constructor(private readonly options: PeerNodeOptions) {
     this.number = options.number;
@@ -158,6 +159,7 @@ export class PeerNode implements Peer {
 
   private async keepConnected(): Promise<void> {
     const { connected } = this.options;
+    let failures = 0;
     while (!this.isStopped) {
       this.metSelf = false;
       const path = await this.dial();
@@ -172,7 +174,7 @@ export class PeerNode implements Peer {
         continue;
       }
       if (dialled.ok) {
-        this.pauseMs = REDIAL_MS.min;
+        failures = 0;
         connected();
         const reason = await this.followRoutes();
         this.remote.close(reason); // the other connection, too
@@ -180,8 +182,8 @@ export class PeerNode implements Peer {
         this.options.time.forget(this.name);
         if (!this.isStopped) this.linkLog.lost(reason, this.remote.isStopping);
       } else this.linkLog.dialFailed(dialled.error);
-      await this.pause(this.pauseMs);
-      this.pauseMs = Math.min(REDIAL_MS.max, 2 * this.pauseMs);
+      failures++;
+      await this.pause(delayAfter(REDIAL, failures));
     }
   }
 

@@ -1,9 +1,9 @@
 /** TargetQueue puts together what one node has for one target: journal, adoption and delivery. */
 import { messageOf } from "../core/message-of.ts";
 import type { Peers } from "../core/peers.ts";
-import { LogLimiter } from "../observe/log-limiter.ts";
 import type { TargetFacts } from "../observe/event-families.ts";
 import type { Log } from "../observe/log.ts";
+import { LogLimiter } from "../observe/log-limiter.ts";
 import type { Rng } from "../sys/rng.ts";
 import { Delivery } from "../sys/targets/delivery.ts";
 import { Adoption } from "./adoption.ts";

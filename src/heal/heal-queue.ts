@@ -12,8 +12,8 @@ import { KeyQueue } from "../core/key-queue.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { QueueState } from "../core/queue-state.ts";
 import type { DamageReport, DamageSink } from "../erasure/set/damage.ts";
-import { LogLimiter } from "../observe/log-limiter.ts";
 import type { Log } from "../observe/log.ts";
+import { LogLimiter } from "../observe/log-limiter.ts";
 import type { Clock } from "../sys/clock.ts";
 
 const BYTES_DEFAULT = 8 * 1024 * 1024;

@@ -1,17 +1,14 @@
 /** The list of failed keys in a JobStatus: bounded, with exponential backoff for each key. Pure. */
+
+import { type Backoff, delayAfter } from "../core/backoff.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import type { FailedKey, JobStatus } from "./status.ts";
 
 /** With keys of 1 KiB the status record stays below 400 KiB. */
 export const FAILED_KEYS_MAX = 256;
 const MESSAGE_CHARACTERS_MAX = 200;
-const BACKOFF_MS_MIN = 5_000;
-const BACKOFF_MS_MAX = 60 * 60_000;
-
-/** The backoff after this many failed attempts: 5 s, doubling up to an hour. */
-export function backoffMs(attempts: number): number {
-  return Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** (attempts - 1));
-}
+/** Of a key, and of a job as a whole. */
+export const JOB_BACKOFF: Backoff = { firstMs: 5_000, maxMs: 60 * 60_000 };
 
 export function noteFailure(status: JobStatus, key: ObjectPath, message: string, nowMs: number): void {
   const attempts = (forgetFailure(status, key)?.attempts ?? 0) + 1;
@@ -20,7 +17,7 @@ export function noteFailure(status: JobStatus, key: ObjectPath, message: string,
     return;
   }
   const { bucket, path } = key;
-  const retryMs = nowMs + backoffMs(attempts);
+  const retryMs = nowMs + delayAfter(JOB_BACKOFF, attempts);
   status.failed.push({ bucket, path, attempts, retryMs, message: message.slice(0, MESSAGE_CHARACTERS_MAX) });
 }
 
@@ -31,5 +28,5 @@ export function forgetFailure({ failed }: JobStatus, key: ObjectPath): FailedKey
 
 /** Milliseconds until the key is retried. A time beyond the longest backoff came from a wrong clock. */
 export function untilRetry({ retryMs }: FailedKey, nowMs: number): number {
-  return retryMs - nowMs > BACKOFF_MS_MAX ? 0 : Math.max(0, retryMs - nowMs);
+  return retryMs - nowMs > JOB_BACKOFF.maxMs ? 0 : Math.max(0, retryMs - nowMs);
 }

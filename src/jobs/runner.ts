@@ -2,16 +2,18 @@
  * JobRunner runs one kind of job on every erasure set (ADR 0060). It owns the lease, the status record, the throttle
  * and the schedule. Each set has a loop of its own, so that a set that is slow or has no quorum delays no other.
  */
+
+import { delayAfter } from "../core/backoff.ts";
 import { NEVER_ABORTED } from "../core/cancellation.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Log } from "../observe/log.ts";
+import { LogLimiter } from "../observe/log-limiter.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import type { Clock } from "../sys/clock.ts";
-import { backoffMs, untilRetry } from "./failed-keys.ts";
+import { JOB_BACKOFF, untilRetry } from "./failed-keys.ts";
 import type { Job, Speed } from "./job.ts";
 import { JobRun } from "./job-run.ts";
-import { LogLimiter } from "../observe/log-limiter.ts";
 import { emptyStatus, type JobStatus, loadStatus, nextPass, noteOf } from "./status.ts";
 import { type ClientLoadFacts, Throttle } from "./throttle.ts";
 import { RoundWorker } from "./worker.ts";
@@ -178,7 +180,7 @@ export class SetLoop<J extends Job> {
     const { pollMs } = this.kind;
     // No round retries the failed keys of a drained pool, so they would be due for ever.
     if (this.deps.isInUse?.(this.job.set) === false) return pollMs;
-    if (this.errors > 0) return Math.min(pollMs, backoffMs(this.errors));
+    if (this.errors > 0) return Math.min(pollMs, delayAfter(JOB_BACKOFF, this.errors));
     const nowMs = this.clock.nowMs();
     const failed = this.lease?.aborted === false ? (this.status?.failed ?? []) : [];
     return Math.min(pollMs, this.job.dueInMs ?? pollMs, ...failed.map((key) => untilRetry(key, nowMs)));

@@ -8,10 +8,10 @@ import { actsAtOnce } from "../bucket/lifecycle-plan.ts";
 import { OperatingError } from "../core/errors.ts";
 import { KeyQueue, placeOf } from "../core/key-queue.ts";
 import { messageOf } from "../core/message-of.ts";
-import { LogLimiter } from "../observe/log-limiter.ts";
 import type { CommitHook, CommittedChange } from "../object/context/commit-hooks.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
+import { LogLimiter } from "../observe/log-limiter.ts";
 import type { KeyActions } from "./key-actions.ts";
 
 const BYTES_DEFAULT = 8 * 1024 * 1024;

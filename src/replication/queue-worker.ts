@@ -3,6 +3,8 @@
  * entry to a task without waiting for it, so a large or slow version delays no other. It keeps one page in memory,
  * and ends when the queue is empty.
  */
+
+import { type Backoff, delayAfter } from "../core/backoff.ts";
 import { compareKeys } from "../core/key-order.ts";
 import { type QueuePage, readQueue } from "../erasure/list/outbox-queues.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
@@ -17,9 +19,10 @@ import { Wakeup } from "./wakeup.ts";
 const PASS_GAP_MS = 150;
 /** Added for each entry that a pass had to skip, so that long passes without work stay a small load. */
 const GAP_PER_SKIP_MS = 0.05;
-const IDLE_GAP_MS_MAX = 5_000;
+/** Between passes that start nothing. */
+const IDLE_GAP: Backoff = { firstMs: PASS_GAP_MS, maxMs: 5_000 };
 /** An entry can show up just before its commit is readable, so the first retry of an idle one is quick. */
-const BACKOFF_MS = { idle: 100, retry: 1_000, max: 60_000 } as const;
+const BACKOFF = { idle: { firstMs: 100, maxMs: 60_000 }, retry: { firstMs: 1_000, maxMs: 60_000 } } as const;
 /** Entries that have a backoff of their own. Further ones that fail share the Overflow. */
 const DEFERRED_MAX = 4_096;
 const OVERFLOW_PAUSE_MS_MAX = 5_000;
@@ -117,7 +120,8 @@ export class QueueWorker {
   private unfinished: Pass | null = null;
   private passes = 0;
   private epoch = 0;
-  private idleGapMs = PASS_GAP_MS;
+  /** Passes in a row that have started nothing. */
+  private idlePasses = 0;
 
   constructor(
     private readonly name: string,
@@ -147,9 +151,10 @@ export class QueueWorker {
           continue;
         }
         if (pass.started + pass.skipped + this.tasks.size === 0 && !this.wakeup.take()) return;
-        this.idleGapMs = pass.started > 0 ? PASS_GAP_MS : Math.min(IDLE_GAP_MS_MAX, 2 * this.idleGapMs);
+        this.idlePasses = pass.started > 0 ? 0 : this.idlePasses + 1;
+        const idleGapMs = delayAfter(IDLE_GAP, this.idlePasses + 1);
         const gapMs = beganMs + PASS_GAP_MS + pass.skipped * GAP_PER_SKIP_MS - clock.elapsedMs();
-        await this.wakeup.wait(gapMs, pass.started + pass.skipped === 0 ? PASS_GAP_MS : this.idleGapMs);
+        await this.wakeup.wait(gapMs, pass.started + pass.skipped === 0 ? PASS_GAP_MS : idleGapMs);
       }
     } finally {
       onEnd();
@@ -239,7 +244,7 @@ export class QueueWorker {
       return;
     }
 
-    const untilMs = this.deps.clock.elapsedMs() + Math.min(BACKOFF_MS.max, BACKOFF_MS[outcome] * 2 ** attempts);
+    const untilMs = this.deps.clock.elapsedMs() + delayAfter(BACKOFF[outcome], attempts + 1);
     this.deferred.set(position, { untilMs, attempts: attempts + 1, pass: this.passes });
   }
 }

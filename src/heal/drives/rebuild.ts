@@ -3,9 +3,11 @@
  * fail are retried alone. A drive is complete, and votes like the others, when no failed key is left. A lost version is
  * no failure: waiting would not bring it back.
  */
+
+import { delayAfter } from "../../core/backoff.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { isOnline } from "../../erasure/set/health.ts";
-import { backoffMs } from "../../jobs/failed-keys.ts";
+import { JOB_BACKOFF } from "../../jobs/failed-keys.ts";
 import type { Entry, Job, Pass } from "../../jobs/job.ts";
 import type { JobKind } from "../../jobs/runner.ts";
 import { hasPassed, type JobStatus } from "../../jobs/status.ts";
@@ -70,7 +72,8 @@ export class RebuildJob extends DriveHeal implements Job {
     const id = this.id;
     if (id === "") return null;
     if (status.id !== id || status.endedMs === null) return id;
-    const mayRepeat = isForced || hasPassed(backoffMs(this.repeats + 4), status.endedMs, this.set.clock.nowMs());
+    const backoffMs = delayAfter(JOB_BACKOFF, this.repeats + 4);
+    const mayRepeat = isForced || hasPassed(backoffMs, status.endedMs, this.set.clock.nowMs());
     if (status.dropped === 0 || !mayRepeat) return null;
     this.repeats++;
     return id;

@@ -7,6 +7,8 @@
  * proportional to the number of missed writes. If it is unknown what a drive missed, its set is compared instead
  * (`comparison.ts`).
  */
+
+import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import { Generations } from "../../core/generations.ts";
 import type { HintStore } from "../../erasure/repair/hint-store.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
@@ -25,8 +27,7 @@ const POLL_MS = 5_000;
  * Exponential backoff for a drive that keeps hints. It starts short: a heal fails whenever a client changes the key
  * meanwhile, and until it succeeds, the versions that the drive missed would not survive the loss of another node.
  */
-const RETRY_MS = 50;
-const RETRY_MS_MAX = 60_000;
+const RETRY: Backoff = { firstMs: 50, maxMs: 60_000 };
 /**
  * After a heal that took longer than `fromMs`, its key waits `factor` times as long. On an overloaded cluster, writes
  * of a busy key miss drives and make its heals fail. Heals in a row would add to the load that causes their hints.
@@ -193,7 +194,8 @@ export class ReplayJob implements Job {
     const ms = Math.round(nowMs - startedMs);
     if (settled < before && left > 0) {
       const tries = settled > 0 ? 0 : Math.min(work.retries + 1, this.hasSkipped ? COOLING_TRIES_MAX : Infinity);
-      this.backoffs.set(drive, { untilMs: nowMs + Math.min(RETRY_MS_MAX, Math.max(ms, RETRY_MS * 2 ** tries)), tries });
+      const backoffMs = Math.max(Math.min(ms, RETRY.maxMs), delayAfter(RETRY, tries + 1));
+      this.backoffs.set(drive, { untilMs: nowMs + backoffMs, tries });
     } else this.backoffs.delete(drive);
     if (settled === 0 && left > 0) return;
     this.deps.log.info("missed writes replayed", { endpoint: drive.endpoint, before, settled, left, ms });

@@ -5,6 +5,7 @@
 import { ClusterError } from "../../cluster/cluster.ts";
 import type { ListenAddress } from "../../config/option-values.ts";
 import { present } from "../../core/assert.ts";
+import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import { OperatingError } from "../../core/errors.ts";
 import { messageOf } from "../../core/message-of.ts";
 import { closeSocket, type ListeningSocket, listeningSocket } from "../../http/listener.ts";
@@ -20,8 +21,9 @@ import { freePort } from "./free-port.ts";
 import type { Assignment, FromWorker, Query, StopReason, WorkerPlace } from "./messages.ts";
 import { WorkerProcess } from "./worker-process.ts";
 
-/** The backoff between restarts. It starts again from `min` after a run of at least `resetAfter`. */
-const BACKOFF_MS = { min: 100, max: 30_000, resetAfter: 10_000 } as const;
+const RESTART: Backoff = { firstMs: 100, maxMs: 30_000 };
+/** A worker that has run for this long ends the backoff. */
+const STABLE_MS = 10_000;
 
 /** The node did not start. The message and the exit code are those that a single process would have had. */
 export class WorkerStartError extends OperatingError<"CannotStart"> {
@@ -134,7 +136,7 @@ export class WorkerGroup implements RunningSherd {
   private async supervise(place: Omit<WorkerPlace, "consolePort">, local: ListeningSocket): Promise<void> {
     const { clock, log } = this.options;
     const { signal } = this.stopping;
-    let backoffMs: number = BACKOFF_MS.min;
+    let failures = 0;
     while (!signal.aborted) {
       const startedMs = clock.elapsedMs();
       const { message, exitCode } = await this.run({ ...place, consolePort: this.consolePort }, local).catch(
@@ -142,11 +144,12 @@ export class WorkerGroup implements RunningSherd {
       );
       if (signal.aborted) return;
       if (exitCode !== null && !this.hasStarted) return this.started.resolve(new WorkerStartError(message, exitCode));
-      if (clock.elapsedMs() - startedMs >= BACKOFF_MS.resetAfter) backoffMs = BACKOFF_MS.min;
+
+      failures = clock.elapsedMs() - startedMs >= STABLE_MS ? 1 : failures + 1;
+      const backoffMs = delayAfter(RESTART, failures);
       this.restarts++;
       log.error("worker process ended", { process: place.index, restartInMs: backoffMs, message });
       await Promise.allSettled([clock.sleep(backoffMs, signal)]); // it rejects when the node stops
-      backoffMs = Math.min(BACKOFF_MS.max, 2 * backoffMs);
     }
   }
 

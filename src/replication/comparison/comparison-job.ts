@@ -3,6 +3,7 @@
  * the set's lease (ADR 0130). One entry of the job is one slice of a pass, so a large bucket delays no other.
  */
 import type { Bucket } from "../../bucket/catalog.ts";
+import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import { OperatingError } from "../../core/errors.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import type { Entry, Job, Pass } from "../../jobs/job.ts";
@@ -46,7 +47,7 @@ const SLICE_MS = 5_000;
 /** After this many slices the job checks again what is due. */
 const SLICES_A_ROUND = 32;
 /** It begins short, because a new bucket reaches the other sites a moment after its first comparison is due. */
-const BACKOFF_MS = { first: 250, max: 600_000 } as const;
+const RETRY: Backoff = { firstMs: 250, maxMs: 600_000 };
 /** The least time between passes, and how often the job checks whether one that found differences is due again. */
 const PAUSE_MS = 1_000;
 
@@ -124,7 +125,7 @@ export class ComparisonJob implements Job {
     const due = links.filter((link) => this.isDue(link));
     const soonestMs = due.reduce((least, link) => Math.min(least, this.waitMs(link)), Number.POSITIVE_INFINITY);
     const isRepeating = links.some((link) => (this.visitOf(link)?.comparison.repeats ?? 0) > 0);
-    this.dueInMs = Math.max(BACKOFF_MS.first, isRepeating ? Math.min(PAUSE_MS, soonestMs) : soonestMs);
+    this.dueInMs = Math.max(RETRY.firstMs, isRepeating ? Math.min(PAUSE_MS, soonestMs) : soonestMs);
 
     const lastVisitMs = (link: TargetLink): number => this.visitOf(link)?.atMs ?? -1;
     const ready = due.filter((link) => this.waitMs(link) === 0).sort((a, b) => lastVisitMs(a) - lastVisitMs(b));
@@ -272,7 +273,7 @@ export class ComparisonJob implements Job {
     const atMs = this.set.clock.elapsedMs();
     // Passes are apart even without failures, because nodes with different clocks can make one due again at once.
     const pauseMs = comparison.running === null && comparison.last !== null ? PAUSE_MS : 0;
-    const backoffMs = failures === 0 ? pauseMs : Math.min(BACKOFF_MS.max, BACKOFF_MS.first * 2 ** (failures - 1));
+    const backoffMs = failures === 0 ? pauseMs : delayAfter(RETRY, failures);
     const targets = this.visited.get(bucket) ?? new Map<string, Visited>();
     targets.set(target.arn, { comparison, atMs, failures, notBeforeMs: atMs + backoffMs });
     this.visited.set(bucket, targets);

@@ -4,6 +4,7 @@
  */
 import { z } from "zod";
 import type { Bucket } from "../../bucket/catalog.ts";
+import { delayAfter } from "../../core/backoff.ts";
 import { documentType } from "../../core/formats/document-type.ts";
 import type { Store } from "../../erasure/store.ts";
 import { hasPassed } from "../../jobs/status.ts";
@@ -141,9 +142,9 @@ export function isPassDue({ running, last, repeats }: Comparison, now: Circumsta
 
   // A third site or an operator may have mended the differences, and nothing tells this site.
   const tookMs = last.endedMs - last.startedMs;
-  const longestMs = Math.min(DAY_MS, Math.max(REPEAT_MS.max, REPEAT_MS.passes * tookMs));
-  const backoffMs = Math.max(REPEAT_MS.first, tookMs) * 2 ** (repeats - 1);
-  return hasPassed(Math.min(longestMs, backoffMs), last.endedMs, now.nowMs);
+  const firstMs = Math.max(REPEAT_MS.first, tookMs);
+  const maxMs = Math.min(DAY_MS, Math.max(REPEAT_MS.max, REPEAT_MS.passes * tookMs));
+  return hasPassed(delayAfter({ firstMs, maxMs }, repeats), last.endedMs, now.nowMs);
 }
 
 /** Throws QuorumError. */

@@ -5,6 +5,8 @@
  * A detached drive is abandoned as if the process had been killed, and an attached one goes through crash recovery. The
  * erasure set is notified before the drive serves requests, so that it can replay the writes that the drive missed.
  */
+
+import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import type { Log } from "../../observe/log.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Drive, DriveError, DriveState } from "../drive/drive.ts";
@@ -22,14 +24,12 @@ import type { OpenedPlace } from "./open-pool.ts";
 import { type DriveDeps, faultOf, type PoolOfSlot, type Used, useDrive } from "./use-drive.ts";
 
 /** Exponential backoff after a formatted drive failed to open. An attempt may read the whole commit log. */
-const BACKOFF_MS_MIN = 1_000;
-const BACKOFF_MS_MAX = 8_000;
+const OPEN_BACKOFF: Backoff = { firstMs: 1_000, maxMs: 8_000 };
 /**
  * Minimum uptime before a drive that rejects writes is reopened. Doubles after each attempt, because the next write may
  * fail again.
  */
-const REOPEN_MS_MIN = 2_000;
-const REOPEN_MS_MAX = 600_000;
+const REOPEN_BACKOFF: Backoff = { firstMs: 2_000, maxMs: 600_000 };
 
 /** For a drive whose place has been taken by one that can be used. */
 const EXCHANGED: Fault = { reason: "it was removed or replaced", advice: "What is there now is used in a moment." };
@@ -92,9 +92,9 @@ export class DriveSlot implements OpenedDrive {
   private isClosed = false;
 
   private triedMs = 0;
-  private backoffMs = 0;
+  private failedOpens = 0;
   private attachedMs: number;
-  private reopenMs = REOPEN_MS_MIN;
+  private reopenings = 0;
   /** True if the last poll found an empty drive. */
   private wasEmpty = false;
 
@@ -193,9 +193,9 @@ export class DriveSlot implements OpenedDrive {
 
     if (!(await drive.wantsReopening())) return false;
     const servedMs = this.options.deps.clock.elapsedMs() - this.attachedMs;
-    if (servedMs < this.reopenMs) return false;
+    if (servedMs < delayAfter(REOPEN_BACKOFF, this.reopenings + 1)) return false;
 
-    this.reopenMs = servedMs > REOPEN_MS_MAX ? REOPEN_MS_MIN : Math.min(REOPEN_MS_MAX, 2 * this.reopenMs);
+    this.reopenings = servedMs > REOPEN_BACKOFF.maxMs ? 0 : this.reopenings + 1;
     this.warn(`${this.endpoint} is rejecting writes and is being reopened`);
     return true;
   }
@@ -239,7 +239,7 @@ export class DriveSlot implements OpenedDrive {
   private async tryToAttach(): Promise<void> {
     const { deps, place, format, position } = this.options;
     const { clock, owners } = deps;
-    if (this.backoffMs > 0 && clock.elapsedMs() - this.triedMs < this.backoffMs) return;
+    if (this.failedOpens > 0 && clock.elapsedMs() - this.triedMs < delayAfter(OPEN_BACKOFF, this.failedOpens)) return;
 
     await owners?.release(place.path); // the lock may be on the directory underneath a newer mount
     const claim = (await owners?.take(place.path)) ?? "ours";
@@ -260,8 +260,7 @@ export class DriveSlot implements OpenedDrive {
     const used = await useDrive(deps, root, verdict, await this.poolFor(verdict));
     this.triedMs = clock.elapsedMs();
     if (used.drive === null) {
-      this.backoffMs =
-        verdict.kind === "accepted" ? Math.min(BACKOFF_MS_MAX, Math.max(BACKOFF_MS_MIN, 2 * this.backoffMs)) : 0;
+      this.failedOpens = verdict.kind === "accepted" ? this.failedOpens + 1 : 0;
       await owners?.release(place.path);
       this.refuse(used.fault);
       return;
@@ -299,7 +298,7 @@ export class DriveSlot implements OpenedDrive {
     this.isReplaced = isReplaced;
     this.why = null;
     this.isMissing = false;
-    this.backoffMs = 0;
+    this.failedOpens = 0;
     this.attachedMs = this.options.deps.clock.elapsedMs();
 
     try {
