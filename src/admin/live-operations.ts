@@ -1,5 +1,6 @@
 /** Admin API: the live streams of `mc admin trace` and `mc admin logs`. Source: docs/admin.md §3.10. */
 import { parseGoDuration } from "../core/formats/go-time.ts";
+import { withTimeout } from "../core/timeout.ts";
 import { type Feed, FeedLimitError } from "../observe/live/feed.ts";
 import { KEPT_ENTRIES_MAX } from "../observe/live/server-log.ts";
 import { TRACE_TYPES } from "../observe/live/trace.ts";
@@ -74,9 +75,9 @@ export async function* withKeepAlive(
   work: Promise<readonly unknown[]>,
 ): AsyncGenerator<string> {
   const lines = work.then((values) => values.map((value) => `${JSON.stringify(value)}\n`).join(""));
-  for (let piece = KEEP_ALIVE.text; piece === KEEP_ALIVE.text; yield piece) {
-    const tick = Promise.withResolvers<string>();
-    const cancel = context.clock.after(KEEP_ALIVE.everyMs, () => tick.resolve(KEEP_ALIVE.text));
-    piece = await Promise.race([lines, tick.promise]).finally(cancel);
+  for (;;) {
+    const text = await withTimeout(context.clock, KEEP_ALIVE.everyMs, lines);
+    yield text ?? KEEP_ALIVE.text;
+    if (text !== null) return;
   }
 }

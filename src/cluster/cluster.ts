@@ -6,6 +6,7 @@
  */
 import { OperatingError } from "../core/errors.ts";
 import { PEER_TOPIC, type Peer, type Peers, PROCESSES_MAX, peerNumber, processOfPeer } from "../core/peers.ts";
+import { withTimeout } from "../core/timeout.ts";
 import type { Log } from "../observe/log.ts";
 import type { OtherNodeFacts } from "../observe/node-families.ts";
 import type { Drive } from "../storage/drive/drive.ts";
@@ -212,10 +213,7 @@ export class Cluster implements Peers {
     do {
       while (!isSettled()) await this.dialled.promise;
       const others = this.nodes.filter(({ isSelf }) => !isSelf);
-      const late = Promise.withResolvers<void>();
-      const cancel = clock.after(NAMES_MS, late.resolve);
-      await Promise.race([Promise.all(others.map(({ tried }) => tried)), late.promise]);
-      cancel();
+      await withTimeout(clock, NAMES_MS, Promise.all(others.map(({ tried }) => tried)));
     } while (!isSettled());
     this.found = own();
     this.index = this.nodes.indexOf(this.found[0] as PeerNode);

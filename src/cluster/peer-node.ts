@@ -7,6 +7,7 @@
 import { type Backoff, delayAfter } from "../core/backoff.ts";
 import { bad, good, type Outcome } from "../core/fan-out.ts";
 import type { Peer, PeerTopic } from "../core/peers.ts";
+import { withTimeout } from "../core/timeout.ts";
 import type { UpgradeTarget } from "../http/upgrade.ts";
 import type { Log } from "../observe/log.ts";
 import { DriveError } from "../storage/drive/drive.ts";
@@ -190,13 +191,8 @@ export class PeerNode implements Peer {
   /** Dials directly, and through a relay too if that fails or is slow. The first to succeed is taken. */
   private async dial(): Promise<Outcome<Path>> {
     const direct = this.dialDirectly();
-    const headStart = Promise.withResolvers<null>();
-    const cancel = this.options.clock.after(
-      HEAD_START_MS * Math.max(this.options.processes ?? 1, this.remote.facts.processes),
-      () => headStart.resolve(null),
-    );
-    const early = await Promise.race([direct, headStart.promise]);
-    cancel();
+    const headStartMs = HEAD_START_MS * Math.max(this.options.processes ?? 1, this.remote.facts.processes);
+    const early = await withTimeout(this.options.clock, headStartMs, direct);
     if (early?.ok === true) return early;
     const relayed = this.dialRelayed();
     const first = await Promise.race([direct, relayed]);

@@ -7,10 +7,7 @@ import type { z } from "zod";
 import { FormatError } from "./format-error.ts";
 import { MsgpackReader } from "./formats/msgpack.ts";
 import type { Peer, Peers, PeerTopic } from "./peers.ts";
-
-interface Timers {
-  after(ms: number, run: () => void): () => void;
-}
+import type { Timers } from "./timeout.ts";
 
 /** How long `broadcast` waits for a peer, in ms. */
 const BROADCAST_TIMEOUT_MS = 1_000;

@@ -4,6 +4,7 @@ import { z } from "zod";
 import type { Bucket } from "../bucket/catalog.ts";
 import { onOtherNodes, PEER_TOPIC, type Peers } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
+import { withTimeout } from "../core/timeout.ts";
 import { listQueues } from "../erasure/list/outbox-queues.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import type { ReplicationFacts } from "../observe/replication-families.ts";
@@ -143,10 +144,8 @@ export class ReplicationStatus {
   /** The health of each target of a bucket as this node sees it. Stale ones are probed, with a short timeout. */
   async health(bucket: Bucket): Promise<ReadonlyMap<string, LinkHealth>> {
     const links = [...(await this.deps.links.of(bucket))];
-    const timeout = Promise.withResolvers<unknown>();
-    const cancel = this.deps.clock.after(HEALTH_WAIT_MS, () => timeout.resolve(null));
-    await Promise.race([timeout.promise, Promise.allSettled(links.map(([, link]) => link.refresh(HEALTH_MAX_AGE_MS)))]);
-    cancel();
+    const probes = links.map(([, link]) => link.refresh(HEALTH_MAX_AGE_MS));
+    await withTimeout(this.deps.clock, HEALTH_WAIT_MS, Promise.allSettled(probes));
     return new Map(links.map(([arn, link]) => [arn, link.health]));
   }
 

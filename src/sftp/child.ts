@@ -1,5 +1,6 @@
 /** The SFTP process. The server decides each login, and the session is then an S3 client with the user's keys. */
 import { messageOf } from "../core/message-of.ts";
+import { withTimeout } from "../core/timeout.ts";
 import { MemoryShares } from "../http/memory-shares.ts";
 import { RemoteClient } from "../remote/client.ts";
 import { connectToParent } from "../sys/child-process.ts";
@@ -65,5 +66,5 @@ export async function runSftpChild(clock: Clock): Promise<void> {
   await parent.disconnected;
   for (const resolve of logins.values()) resolve(null);
   // The server is stopping, and a new one needs the port.
-  await Promise.race([listener?.stop(), clock.sleep(STOP_MS)]);
+  if (listener !== null) await withTimeout(clock, STOP_MS, listener.stop());
 }

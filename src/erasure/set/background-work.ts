@@ -2,6 +2,8 @@
  * BackgroundWork: tracks work that continues after the response to its client. Shutdown waits for all of it, and a
  * bucket's removal for the work on that bucket's keys. Failures go to the constructor's callback.
  */
+
+import { withTimeout } from "../../core/timeout.ts";
 import type { Clock } from "../../sys/clock.ts";
 
 /** Work that creates its completion promise only on demand: a promise per write would cost too much. */
@@ -52,11 +54,6 @@ export class BackgroundWork {
   async finished(bucket: string, atMostMs: number, clock: Clock): Promise<void> {
     const own = [...this.running].flatMap(([work, of]) => (of === bucket ? [work] : []));
     for (const work of this.held) if (work.bucket === bucket) own.push(work.finished());
-    if (own.length === 0) return;
-
-    const { promise: late, resolve } = Promise.withResolvers<void>();
-    const cancel = clock.after(atMostMs, resolve);
-    await Promise.race([Promise.all(own), late]);
-    cancel();
+    if (own.length > 0) await withTimeout(clock, atMostMs, Promise.all(own));
   }
 }

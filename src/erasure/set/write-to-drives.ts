@@ -4,6 +4,7 @@
  */
 import { bad, isFulfilled } from "../../core/fan-out.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
+import { withTimeout } from "../../core/timeout.ts";
 import {
   type Drive,
   DriveError,
@@ -123,10 +124,7 @@ async function awaitOrSkip<T>(
 
 /** Resolves when the calls have ended, or after `WAIT_MS.overdueGrace`. */
 async function gracePeriod<T>({ clock }: ErasureSet, calls: readonly Call<T>[]): Promise<void> {
-  const expired = Promise.withResolvers<void>();
-  const cancel = clock.after(WAIT_MS.overdueGrace, expired.resolve);
-  await Promise.race([expired.promise, Promise.all(calls.map(({ response }) => response))]);
-  cancel();
+  await withTimeout(clock, WAIT_MS.overdueGrace, Promise.all(calls.map(({ response }) => response)));
 }
 
 function knownToHang<T>(set: ErasureSet, calls: readonly PendingCall<T>[]): readonly PendingCall<T>[] {

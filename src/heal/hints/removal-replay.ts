@@ -7,6 +7,7 @@ import { z } from "zod";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
+import { withTimeout } from "../../core/timeout.ts";
 import type { Pools } from "../../erasure/pools/pools.ts";
 import { healKey } from "../../erasure/repair/heal-version.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
@@ -46,10 +47,8 @@ export class RemovalReplay {
   /** Resolves when all nodes have replayed their hints for removals of the key, or after a second. Never throws. */
   async replay({ bucket, path }: ObjectPath): Promise<void> {
     const { peers, clock } = this;
-    const timeout = Promise.withResolvers<void>();
-    const cancel = clock.after(TIMEOUT_MS, timeout.resolve);
     await Promise.all([
-      Promise.race([this.replayLocal({ bucket, path }), timeout.promise]).finally(cancel),
+      withTimeout(clock, TIMEOUT_MS, this.replayLocal({ bucket, path })),
       REPLAY_REMOVALS.broadcast(peers.others, { bucket, path }, clock),
     ]);
   }

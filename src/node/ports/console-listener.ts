@@ -6,6 +6,7 @@ import { type ListenAddress, reachableHost } from "../../config/option-values.ts
 import type { ServerOptions } from "../../config/options.ts";
 import type { BrowserSettings } from "../../console/browser-settings.ts";
 import { messageOf } from "../../core/message-of.ts";
+import { withTimeout } from "../../core/timeout.ts";
 import { HttpError } from "../../http/error.ts";
 import type { HttpHandler, HttpRequest, RunningServer } from "../../http/server.ts";
 import { DEFAULT_TARGET } from "../../settings/config-table.ts";
@@ -134,15 +135,13 @@ export class ConsoleListener {
       reading = null;
     });
     return async () => {
-      const timeout = Promise.withResolvers<null>();
-      const cancelTimer = clock.after(SETTINGS_WAIT_MS, () => timeout.resolve(null));
       try {
-        known = (await Promise.race([(reading ??= config.effective("browser")), timeout.promise])) ?? known;
+        reading ??= config.effective("browser");
+        known = (await withTimeout(clock, SETTINGS_WAIT_MS, reading)) ?? known;
       } catch (error) {
         reading = null;
         log.debug("console settings not read", { message: messageOf(error) });
       }
-      cancelTimer();
       return known.get(DEFAULT_TARGET) ?? new Map();
     };
   }

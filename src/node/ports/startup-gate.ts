@@ -2,6 +2,8 @@
  * The outermost request handler of a cluster node. The node listens before its store is open, because peers connect on
  * the same port. Until then every request gets 503. Later, writes get 503 while the node must not accept them.
  */
+
+import { withTimeout } from "../../core/timeout.ts";
 import type { HttpExchange, HttpHandler } from "../../http/server.ts";
 import type { Clock } from "../../sys/clock.ts";
 
@@ -32,7 +34,7 @@ export class StartupGate {
   readonly handle = async (exchange: HttpExchange): Promise<void> => {
     const { method, rawPath } = exchange.request;
     if (this.handler === null && this.clock !== null && !rawPath.startsWith("/minio/health/"))
-      await Promise.race([this.opened.promise, this.clock.sleep(WAIT_MS)]);
+      await withTimeout(this.clock, WAIT_MS, this.opened.promise);
     if (this.handler === null) {
       if (rawPath === "/minio/health/live") await exchange.response.send(200, [], "");
       else await refuse(exchange, STARTING);

@@ -4,6 +4,7 @@
  * waiting. At most half of the nodes are unready for this reason (ADR 0122).
  */
 import { nodeOfPeer, onOtherNodes, type Peers, processOfPeer } from "../../core/peers.ts";
+import { withTimeout } from "../../core/timeout.ts";
 import { isOnline } from "../../erasure/set/health.ts";
 import type { ManagedSet } from "../../heal/drives/managed-set.ts";
 import type { DriveReport, HealReports, NodeReport, Survey } from "../../heal/heal-report.ts";
@@ -94,9 +95,9 @@ export class OutageRecovery {
 
   /** Whether this node must report unready. Surveys the peers. */
   async isUnready(): Promise<boolean> {
-    const { lag, peers } = this.options;
+    const { lag, peers, clock } = this.options;
     if (lag.isResuming) this.resumed();
-    const survey = await (this.outage === null ? this.withinProbe(this.check()) : this.check());
+    const survey = await (this.outage === null ? withTimeout(clock, PROBE_MS, this.check()) : this.check());
     // A node without peers takes no writes that it could have missed, and may be the only one left to serve reads.
     if (survey === null || !survey.others.some(({ peer }) => peer.isConnected)) return false;
     const own = nodeOfPeer(peers.place.number);
@@ -116,13 +117,6 @@ export class OutageRecovery {
       (report, node) => report !== null && (!report.isReady || (report.recovery === "catching-up" && node < own)),
     );
     return 2 * (unready + 1) <= nodesThat(() => true) + 1;
-  }
-
-  /** Null if the survey takes longer than PROBE_MS. */
-  private withinProbe(survey: Promise<Survey>): Promise<Survey | null> {
-    const { promise: timeout, resolve } = Promise.withResolvers<null>();
-    const stopTimer = this.options.clock.after(PROBE_MS, () => resolve(null));
-    return Promise.race([survey, timeout]).finally(stopTimer);
   }
 
   private begin(isLocal: boolean): void {

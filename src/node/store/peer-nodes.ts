@@ -7,6 +7,7 @@ import { Cluster, ClusterError, type ClusterOptions } from "../../cluster/cluste
 import { type DrivePlace, RemotePosition, serveFormatRpcs } from "../../cluster/format-rpc.ts";
 import type { PoolLayout } from "../../config/endpoints.ts";
 import { isUrl, type NodeEndpoints } from "../../config/node-endpoints.ts";
+import { withTimeout } from "../../core/timeout.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { isOnline, setHealth } from "../../erasure/set/health.ts";
 import type { Drive } from "../../storage/drive/drive.ts";
@@ -82,7 +83,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     });
     while (!isFound) {
       this.logWait(why);
-      await this.unlessStopped(Promise.race([finding, this.options.clock.sleep(POLL_MS.format)]));
+      await this.unlessStopped(withTimeout(this.options.clock, POLL_MS.format, finding));
     }
     // In turn, so that a process that crashes takes as few drives as possible from each set.
     const here = [...this.places.keys()].filter((endpoint) => this.isOnThisNode(endpoint));
@@ -270,7 +271,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     return (this.options.own?.index ?? 0) === 0;
   }
 
-  private async unlessStopped(work: Promise<void>): Promise<void> {
+  private async unlessStopped(work: Promise<unknown>): Promise<void> {
     if (this.identityMismatch !== null) throw new ClusterError("WrongHost", this.identityMismatch);
     const { stop } = this.options;
     const stopped = Promise.withResolvers<never>();

@@ -5,6 +5,7 @@
  */
 import { messageOf } from "../../core/message-of.ts";
 import type { QueueState } from "../../core/queue-state.ts";
+import { withTimeout } from "../../core/timeout.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { Delivery } from "../../sys/targets/delivery.ts";
 import type { SendEntries } from "../../sys/targets/log-sinks.ts";
@@ -121,12 +122,7 @@ export class LogTarget {
     this.endLinger?.();
     await this.flushing;
 
-    if (graceMs > 0 && this.isOnline !== false) {
-      const expired = Promise.withResolvers<void>();
-      const cancel = this.options.clock.after(graceMs, expired.resolve);
-      await Promise.race([delivery.emptied(), expired.promise]);
-      cancel();
-    }
+    if (graceMs > 0 && this.isOnline !== false) await withTimeout(this.options.clock, graceMs, delivery.emptied());
     await delivery.stop(0);
     await backlog.idle();
   }

@@ -9,6 +9,7 @@
  */
 
 import { processLocks } from "../../core/process-locks.ts";
+import { withTimeout } from "../../core/timeout.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type DiskResult, Errno, Ignore, Op, type Step, step } from "../../sys/disk.ts";
 import { DriveError } from "../drive/drive.ts";
@@ -526,11 +527,8 @@ export class ApplyLog {
     const { changes, clock } = this.parts;
     if (changes === null) return;
 
-    const { promise, resolve } = Promise.withResolvers<"late">();
-    const stop = clock.after(SINK_TIMEOUT_MS, () => resolve("late"));
-    const outcome = await Promise.race([changes.keep(sequence), promise]);
-    stop();
-    if (outcome === "late") changes.giveUp("it is too far behind the commit log");
+    const kept = await withTimeout(clock, SINK_TIMEOUT_MS, changes.keep(sequence));
+    if (kept === null) changes.giveUp("it is too far behind the commit log");
   }
 
   /**
