@@ -195,7 +195,7 @@ async function deliverVersion(
 
 /** Logs, at a limited rate, why a key stays in the queue. */
 export function logDelay({ bucket, key, link, log }: DeliveryJob, error: unknown): void {
-  if (link.mayLog())
+  if (link.limiter.shouldLog())
     log.warn("replication delayed", { bucket: bucket.name, key, target: link.target.arn, message: messageOf(error) });
 }
 
@@ -231,7 +231,7 @@ async function recordFailure(job: DeliveryJob, sentVersion: StoredVersion, reaso
   const isRecorded = await editMarks(job, versionId, (marks, version) => {
     if (isStillDue(version, sentVersion, arn)) marks.failed(arn, reason, objects.clock.nowNs());
   });
-  if (isRecorded && link.mayLog())
+  if (isRecorded && link.limiter.shouldLog())
     log.warn("replication failed", { bucket: bucket.name, key, versionId, target: arn, message: reason });
 }
 

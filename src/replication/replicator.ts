@@ -16,6 +16,7 @@ import type { Pools } from "../erasure/pools/pools.ts";
 import type { CommittedChange } from "../object/context/commit-hooks.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
+import { LogLimiter, ONCE_A_MINUTE } from "../observe/log-limiter.ts";
 import { parseQueueName, parseQueuePosition, type QueueId, queueName } from "../storage/xl-meta/outbox-queue.ts";
 import { PURGE_STATUS_KEY, parseTargetList, STATUS_KEY } from "../storage/xl-meta/replication-status.ts";
 import { untilNextTick } from "../sys/clock.ts";
@@ -40,7 +41,6 @@ const POLL_MS_PER_QUEUE = 5;
 const WAKE_PEERS_EVERY_MS = 100;
 const WAKE_QUEUES_MAX = 1_000;
 const CLEANUPS_AT_ONCE = 8;
-const LOG_EVERY_MS = 60_000;
 
 const WAKE = new RpcTopic(PEER_TOPIC.wakeReplication, {
   request: z.object({ queues: z.array(z.string().regex(/^[^/]{3,63}\/pending\/./)).max(WAKE_QUEUES_MAX) }),
@@ -77,7 +77,7 @@ export class Replicator {
   /** Queues that the other nodes have not been notified of yet. */
   private readonly unannounced = new Set<string>();
   private readonly announcing: Wakeup;
-  private nextLogMs = 0;
+  private readonly failures: LogLimiter;
 
   /** Marks commits from now on. Sending begins with `start`. */
   constructor(readonly deps: ReplicatorDeps) {
@@ -98,6 +98,7 @@ export class Replicator {
     this.backfill = new Backfill({ ...deps, book, links, lanes, stopping, onQueued: (queue) => this.queued(queue) });
     const { backfill, received, proxied } = this;
     this.status = new ReplicationStatus({ ...deps, clock, links, backfill, received, proxied });
+    this.failures = new LogLimiter(clock, ONCE_A_MINUTE);
     this.polling = new Wakeup(clock, stopping);
     this.announcing = new Wakeup(clock, stopping);
     objects.hooks.add({
@@ -225,14 +226,12 @@ export class Replicator {
 
   /** A worker that fails, for example on unreadable bucket settings, is started again by the next poll. */
   private track(work: Promise<void>): void {
-    const { log, objects } = this.deps;
-    const tracked = work
-      .catch((error: unknown) => {
-        if (this.stopping.signal.aborted || objects.clock.elapsedMs() < this.nextLogMs) return;
-        this.nextLogMs = objects.clock.elapsedMs() + LOG_EVERY_MS;
-        log.warn("replication delayed", { message: messageOf(error) });
-      })
-      .finally(() => this.running.delete(tracked));
+    const tracked = work.catch((error: unknown) => this.logFailure(error)).finally(() => this.running.delete(tracked));
     this.running.add(tracked);
+  }
+
+  private logFailure(error: unknown): void {
+    if (this.stopping.signal.aborted || !this.failures.shouldLog()) return;
+    this.deps.log.warn("replication delayed", { message: messageOf(error) });
   }
 }

@@ -6,6 +6,7 @@ import { Semaphore } from "../core/semaphore.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import { TokenBucket } from "../core/token-bucket.ts";
 import type { Log } from "../observe/log.ts";
+import { LogLimiter, ONCE_A_MINUTE } from "../observe/log-limiter.ts";
 import { RemoteClient, type RemoteDeps } from "../remote/client.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { probeTarget, type TargetFacts } from "../remote/probe.ts";
@@ -22,7 +23,6 @@ const STREAK_PAUSE_MS = 250;
 const LARGE_BODIES = 8;
 /** A probe this recent is trusted to describe the target. */
 const PROBE_FRESH_MS = 1_000;
-const LOG_EVERY_MS = 60_000;
 const BURST_SECONDS = 0.25;
 /** Sending counts as one user of the read buffers, so a stalled target cannot take all of them from clients. */
 const AS_CLIENT = { user: "\0replication", address: "" };
@@ -66,6 +66,8 @@ export interface LinkHealth {
 
 export class TargetLink {
   readonly stats: LinkStats;
+  /** For log lines about single versions. */
+  readonly limiter: LogLimiter;
   /** Keys that are being sent. A key has one sender at a time, which keeps its versions in order. */
   readonly busyKeys = new Set<string>();
   /** Taken before the server's, so that another bucket never waits behind all large versions of this one. */
@@ -76,7 +78,6 @@ export class TargetLink {
   private probing: Promise<void> | null = null;
   private probedMs = Number.NEGATIVE_INFINITY;
   private pausedUntilMs = 0;
-  private nextLogMs = 0;
   private offlineSinceMs: number | null = null;
   private streak = { errors: 0, sinceMs: 0 };
   private readonly tokens: TokenBucket;
@@ -90,6 +91,7 @@ export class TargetLink {
     private readonly deps: LinkDeps,
   ) {
     this.stats = new LinkStats(deps.clock);
+    this.limiter = new LogLimiter(deps.clock, ONCE_A_MINUTE);
     this.tokens = new TokenBucket(0, deps.clock.elapsedMs());
   }
 
@@ -161,14 +163,6 @@ export class TargetLink {
     // Retries do not count, or a few versions that always fail would slow down all others.
     if (isTransient && isFirstAttempt) this.extendStreak(isOfTarget || [403, 429, 503].includes(error.status));
     return isTransient;
-  }
-
-  /** Limits log lines about single versions to one a minute. */
-  mayLog(): boolean {
-    const nowMs = this.deps.clock.elapsedMs();
-    if (nowMs < this.nextLogMs) return false;
-    this.nextLogMs = nowMs + LOG_EVERY_MS;
-    return true;
   }
 
   /** Wraps the sink of a request body: counts its bytes and keeps to the bandwidth limit. */

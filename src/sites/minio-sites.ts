@@ -11,6 +11,7 @@ import { documentType } from "../core/formats/document-type.ts";
 import { allChildren, contentOf, parseXmlDocument, textOf } from "../core/formats/xml.ts";
 import { messageOf } from "../core/message-of.ts";
 import { openTargets, sealTargets } from "../object/coding/sealed-targets.ts";
+import { LogLimiter, ONCE_A_MINUTE } from "../observe/log-limiter.ts";
 import { Wakeup } from "../replication/wakeup.ts";
 import { BUCKET_PREFIX, fieldsOfSettings } from "./bucket-fields.ts";
 import { BucketRecords } from "./bucket-records.ts";
@@ -53,7 +54,7 @@ export class MinioSites {
   /** False once MinIO's list is known to have no other site. */
   mayHavePeers = true;
   private readonly wakeup: Wakeup;
-  private nextLogMs = 0;
+  private readonly limiter: LogLimiter;
 
   /** `groupOf` throws while it is not known whether the site belongs to a group. */
   constructor(
@@ -64,6 +65,7 @@ export class MinioSites {
     const { id, iam, replicator } = deps;
     const { objects } = replicator.deps;
     const { clock } = objects;
+    this.limiter = new LogLimiter(clock, ONCE_A_MINUTE);
     this.wakeup = new Wakeup(clock, signal);
 
     const removals = new BucketRemovals(replicator, [], signal);
@@ -239,9 +241,8 @@ export class MinioSites {
   }
 
   private warn(error: unknown): void {
-    const { log, objects } = this.deps.replicator.deps;
-    if (this.signal.aborted || objects.clock.elapsedMs() < this.nextLogMs) return;
-    this.nextLogMs = objects.clock.elapsedMs() + POLL_MS;
+    const { log } = this.deps.replicator.deps;
+    if (this.signal.aborted || !this.limiter.shouldLog()) return;
     log.warn("site replication delayed", { subject: MINIO_STATE_PATH, message: messageOf(error) });
   }
 }

@@ -7,6 +7,7 @@ import type { Bucket } from "../bucket/catalog.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import type { PasswordEnvelope } from "../iam/password-envelope.ts";
+import { LogLimiter, ONCE_A_MINUTE } from "../observe/log-limiter.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { retryFailed } from "../replication/backlog.ts";
 import type { Replicator } from "../replication/replicator.ts";
@@ -32,7 +33,6 @@ const RETRY_MS = 1_000;
 const PAUSE_FACTOR = 2;
 const PAUSE_MS_MAX = 5_000;
 const RESENDS = 2;
-const LOG_EVERY_MS = 60_000;
 
 export interface SiteDeps {
   /** The deployment id of this site. */
@@ -80,7 +80,7 @@ export class SiteGroup {
   private readonly stopping = new AbortController();
   private readonly observing: Wakeup;
   private loops: Promise<unknown> = Promise.resolve();
-  private readonly nextLogMs = new Map<string, number>();
+  private readonly limiter: LogLimiter;
 
   constructor(
     private readonly deps: SiteDeps,
@@ -92,6 +92,7 @@ export class SiteGroup {
     const { objects, transport } = replicator.deps;
     const { clock } = objects;
     const { signal } = this.stopping;
+    this.limiter = new LogLimiter(clock, ONCE_A_MINUTE);
     this.membership = stored.membership;
     const peers = peersOf(stored);
     this.links = peers.map((site) => ({
@@ -265,10 +266,9 @@ export class SiteGroup {
 
   /** Logs once a minute for each site. */
   private warn(site: string, subject: string, error: unknown): void {
-    const { log, objects } = this.deps.replicator.deps;
+    const { log } = this.deps.replicator.deps;
     const isRace = error instanceof SiteError && error.code === "Changed";
-    if (isRace || this.stopping.signal.aborted || objects.clock.elapsedMs() < (this.nextLogMs.get(site) ?? 0)) return;
-    this.nextLogMs.set(site, objects.clock.elapsedMs() + LOG_EVERY_MS);
+    if (isRace || this.stopping.signal.aborted || !this.limiter.shouldLog(site)) return;
     log.warn("site replication delayed", { site, subject: subject || undefined, message: messageOf(error) });
   }
 }

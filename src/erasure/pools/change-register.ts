@@ -19,6 +19,7 @@ import { documentType } from "../../core/formats/document-type.ts";
 import { messageOf } from "../../core/message-of.ts";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import type { Log } from "../../observe/log.ts";
+import { LogLimiter, ONCE } from "../../observe/log-limiter.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { type Clock, untilNextTick } from "../../sys/clock.ts";
 import type { Store } from "../store.ts";
@@ -118,10 +119,11 @@ export class ChangeRegister {
   private periodicPoll: Promise<void> = Promise.resolve();
   private cancelTimer: (() => void) | null = null;
   private isStopped = false;
-  private isLogged = false;
+  private readonly failures: LogLimiter;
   private readonly isSingleNode: boolean;
 
   constructor(private readonly options: RegisterOptions) {
+    this.failures = new LogLimiter(options.clock, ONCE);
     this.isSingleNode = options.peers.others.length === 0;
     this.copies = options.pools.flatMap((pool) =>
       pool.paths.map((path) => ({ pool, path, taken: null, unnoted: new Set() })),
@@ -170,8 +172,8 @@ export class ChangeRegister {
 
   /** Logs once until a poll succeeds. */
   private logFailure(error: unknown): void {
-    if (!this.isLogged) this.options.log.warn("cannot read metadata changes from peers", { message: messageOf(error) });
-    this.isLogged = true;
+    if (!this.failures.shouldLog()) return;
+    this.options.log.warn("cannot read metadata changes from peers", { message: messageOf(error) });
   }
 
   /** Refreshes this node's caches of buckets and identities. Throws QuorumError if too few drives respond. */
@@ -235,7 +237,7 @@ export class ChangeRegister {
     if (changed?.length !== 0 && !(await this.applyChanges(changed))) return { visits, takenIn: [] };
     for (const { copy, found, added } of visits) if (found !== null) copy.taken = found.count + (added ?? 0);
     this.goodUntilMs = beganMs + LEASE_MS;
-    this.isLogged = false;
+    this.failures.reset();
     return { visits, takenIn: visits.flatMap(({ copy, found }) => (found === null ? [] : [copy])) };
   }
 

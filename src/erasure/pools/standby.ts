@@ -10,6 +10,7 @@ import { messageOf } from "../../core/message-of.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { decodeMessage, encodeMessage } from "../../core/rpc-topic.ts";
 import type { Log } from "../../observe/log.ts";
+import { LogLimiter, ONCE } from "../../observe/log-limiter.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { ChangeRegister, History } from "./change-register.ts";
@@ -83,10 +84,11 @@ export class Standby implements DocumentFallback {
   private needsRescan = false;
   private documentCount = 0;
   private isStopped = false;
-  private lastFailure = "";
+  private readonly failures: LogLimiter;
 
   constructor(private readonly deps: StandbyDeps) {
     this.isTrusted = !deps.isForeign;
+    this.failures = new LogLimiter(deps.clock, ONCE);
     deps.register.announced.listen(() => this.saveIn(DELAY_MS.least + DELAY_MS.perDocument * this.documentCount));
   }
 
@@ -196,11 +198,10 @@ export class Standby implements DocumentFallback {
       const bytes = encodeMessage({ pools: this.poolIds(), positions, documents: [...documents] });
       await onAll(places, ({ pool, path }) => pool.writeDocument(path, bytes));
       this.isTrusted = true;
-      this.lastFailure = "";
+      this.failures.reset();
     } catch (error) {
       const message = messageOf(error);
-      if (message !== this.lastFailure) this.deps.log.warn("standby copy of settings not saved", { message });
-      this.lastFailure = message;
+      if (this.failures.shouldLog(message)) this.deps.log.warn("standby copy of settings not saved", { message });
       this.retryLater();
     } finally {
       this.cached = null;

@@ -9,6 +9,7 @@ import { type ClusterHealth, clusterHealth, type SetHealth } from "../../erasure
 import type { ManagedSet } from "../../heal/drives/managed-set.ts";
 import { type DriveReport, isBehind, type NodeReport, type Survey } from "../../heal/heal-report.ts";
 import { RoundWorker } from "../../jobs/worker.ts";
+import { LogLimiter, ONCE } from "../../observe/log-limiter.ts";
 import {
   canCatchUp,
   OutageRecovery,
@@ -38,13 +39,14 @@ export class Readiness {
   private reportedMs: number;
   private progressMs: number;
   private lastHintCount = Number.POSITIVE_INFINITY;
-  private isLogged = false;
+  private readonly notices: LogLimiter;
   private readonly recovery: OutageRecovery;
 
   constructor(private readonly options: ReadinessOptions) {
     const { clock, log, isShared } = options;
     this.isReady = !isShared;
     this.startedMs = this.offlineMs = this.reportedMs = this.progressMs = clock.elapsedMs();
+    this.notices = new LogLimiter(clock, ONCE);
     this.recovery = new OutageRecovery(options);
     this.worker = new RoundWorker({
       name: "readiness",
@@ -163,8 +165,7 @@ export class Readiness {
     if (lagging.length + awaited === 0 || isAmongTheFirst) log.info("node ready", { seconds });
     else if (nowMs - this.progressMs > STALLED_MS) log.warn("node ready with lagging drives", { hintCount, seconds });
     else {
-      if (!this.isLogged && lagging.length > 0) log.info("local drives catching up", { hintCount });
-      this.isLogged ||= lagging.length > 0;
+      if (lagging.length > 0 && this.notices.shouldLog()) log.info("local drives catching up", { hintCount });
       return false;
     }
     return true;

@@ -12,6 +12,7 @@ import type { SendEntries } from "../../sys/targets/log-sinks.ts";
 import type { Spool } from "../../sys/targets/spool.ts";
 import { type Channel, TargetLink } from "../../sys/targets/target-link.ts";
 import type { Log } from "../log.ts";
+import { type LogLimit, LogLimiter, ONCE } from "../log-limiter.ts";
 import { LogBacklog, type LogEntry, logEntryOf } from "./log-backlog.ts";
 
 const REQUESTS_AT_ONCE = 8;
@@ -20,7 +21,7 @@ const CROWDED = 7 / 8;
 /** How long entries gather for a batch or a spool file. */
 const LINGER_MS = 100;
 /** A logger target is offered these lines too, so it could otherwise keep itself busy with them. */
-const OFFLINE_LOG_EVERY_MS = 10_000;
+const OFFLINE_LINES: LogLimit = { lines: 1, periodMs: 10_000 };
 
 export interface LogTargetOptions {
   /** As `mc admin config` names it, for the log. */
@@ -46,12 +47,12 @@ export class LogTarget {
   private readonly delivery: Delivery<LogEntry, LogEntry>;
   private offered = 0;
   private dropped = 0;
-  private isDropping = false;
-  /** `offered` when that was logged. The next offer may be the line itself, which must not end the episode. */
+  private readonly drops: LogLimiter;
+  /** `offered` when a drop was logged. The next offer may be the line itself, which must not end the episode. */
   private droppedAtOffer = 0;
   private isLoggedOffline = false;
-  private nextOfflineLogMs = 0;
-  private lastSpoolError = "";
+  private readonly outages: LogLimiter;
+  private readonly spoolErrors: LogLimiter;
   /** The opening of the spool, or the flush that is under way. */
   private flushing: Promise<void> | null;
   private endLinger: (() => void) | null = null;
@@ -59,6 +60,10 @@ export class LogTarget {
 
   constructor(private readonly options: LogTargetOptions) {
     const { clock, retryMs, timeoutMs, attemptsMax } = options;
+    this.drops = new LogLimiter(clock, ONCE);
+    this.outages = new LogLimiter(clock, OFFLINE_LINES);
+    this.spoolErrors = new LogLimiter(clock, ONCE);
+
     this.backlog = new LogBacklog(
       options.bytesMax,
       (error) => this.spoolFailed(error),
@@ -111,7 +116,7 @@ export class LogTarget {
     }
 
     const hasRecovered = length === 0 && this.delivery.failure === null && this.offered > this.droppedAtOffer + 1;
-    if (hasRecovered) this.isDropping = false;
+    if (hasRecovered) this.drops.reset();
     this.flushSoon();
   }
 
@@ -187,13 +192,12 @@ export class LogTarget {
   }
 
   private logStatus(failure: string | null): void {
-    const { name, log, clock } = this.options;
+    const { name, log } = this.options;
     if (failure === null) {
       if (this.isLoggedOffline) log.info("log target online", { target: name, queued: this.length });
       this.isLoggedOffline = false;
-    } else if (clock.elapsedMs() >= this.nextOfflineLogMs) {
+    } else if (this.outages.shouldLog()) {
       this.isLoggedOffline = true;
-      this.nextOfflineLogMs = clock.elapsedMs() + OFFLINE_LOG_EVERY_MS;
       log.warn("log target offline", { target: name, message: failure });
     }
   }
@@ -201,18 +205,15 @@ export class LogTarget {
   /** Logs only the first drop until the queue has emptied. The line itself is offered to logger targets. */
   private drop(message: string): void {
     this.dropped++;
-    if (this.isDropping) return;
+    if (!this.drops.shouldLog()) return;
 
-    this.isDropping = true;
     this.droppedAtOffer = this.offered;
     this.options.log.error("log target drops entries", { target: this.options.name, message });
   }
 
   private spoolFailed(error: unknown): void {
     const { code = "failed" } = error as { readonly code?: string };
-    const isNew = code !== this.lastSpoolError;
-    this.lastSpoolError = code;
-    if (isNew)
-      this.options.log.error("log target queue_dir failed", { target: this.options.name, message: messageOf(error) });
+    if (!this.spoolErrors.shouldLog(code)) return;
+    this.options.log.error("log target queue_dir failed", { target: this.options.name, message: messageOf(error) });
   }
 }

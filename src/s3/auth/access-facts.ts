@@ -13,6 +13,7 @@ import { PolicyError } from "../../iam/policy/policy-error.ts";
 import { type Accounts, type Identities, NO_OTHER_ACCOUNTS, ROOT_ACCOUNT_ID } from "../../iam/principal.ts";
 import type { ObjectContext } from "../../object/context/context.ts";
 import type { Log } from "../../observe/log.ts";
+import { LogLimiter, ONCE } from "../../observe/log-limiter.ts";
 
 const DENY_ALL = '{"Statement":[{"Effect":"Deny","Principal":"*","Action":"*","Resource":"*"}]}';
 
@@ -50,7 +51,7 @@ export class AccessFacts {
   /** Whether a request that names a version needs the action for versions, as on AWS. */
   readonly needsVersionActions: boolean;
   readonly replicationWildcard: ReplicationWildcard;
-  private hasWarned = false;
+  private readonly ignoredLists: LogLimiter;
 
   constructor(
     private readonly objects: ObjectContext,
@@ -65,6 +66,7 @@ export class AccessFacts {
     this.replicationWildcard = replicationWildcard;
     this.hasAccounts = defaultOwnership === "ObjectWriter";
     this.accounts = this.hasAccounts ? identities : NO_OTHER_ACCOUNTS;
+    this.ignoredLists = new LogLimiter(objects.clock, ONCE);
   }
 
   /** Returns the account of a canonical id, as it is stored or shown. */
@@ -72,9 +74,8 @@ export class AccessFacts {
 
   /** Logs a warning, once per process, when a client sends a canned ACL for a bucket without ACLs. */
   listIgnored(bucket: string, canned: string): void {
-    if (this.hasWarned) return;
+    if (!this.ignoredLists.shouldLog()) return;
 
-    this.hasWarned = true;
     this.log.warn("x-amz-acl ignored: ACLs are disabled for this bucket", {
       bucket,
       acl: canned,
