@@ -6,9 +6,9 @@ import type { Destinations } from "../core/formats/destinations.ts";
 import type { DocumentStore } from "../core/formats/document-type.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { Peers } from "../core/peers.ts";
-import { RoundWorker } from "../jobs/worker.ts";
 import type { AlertFacts } from "../observe/alert-families.ts";
 import type { Log } from "../observe/log.ts";
+import type { Loop, Loops } from "../observe/loops.ts";
 import type { StoreState } from "../observe/status/status-summary.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 import type { Clock } from "../sys/clock.ts";
@@ -37,6 +37,7 @@ export interface AlertsDeps {
   readonly clock: Clock;
   readonly rng: Pick<Rng, "uuid">;
   readonly log: Log;
+  readonly loops: Loops;
 }
 
 export class Alerts {
@@ -44,7 +45,7 @@ export class Alerts {
   verdict: () => Promise<Verdict> = () => Promise.reject(new Error("the node does not serve yet"));
   readonly ledger: Ledger;
   private readonly election: Election;
-  private readonly worker: RoundWorker;
+  private readonly loop: Loop;
   private readonly stopping = new AbortController();
 
   /** As last read. They stay in force while the configuration cannot be read. */
@@ -62,15 +63,13 @@ export class Alerts {
   private readonly totals = new Map<string, { sent: number; failures: number }>();
 
   constructor(private readonly deps: AlertsDeps) {
-    const { config, documents, peers, clock, log } = deps;
+    const { config, documents, peers, clock, loops } = deps;
     const mayExist = (name: string): boolean => this.appliedRead === 0 || this.enabled.some((one) => one.name === name);
     this.ledger = new Ledger(documents, () => clock.nowMs(), mayExist);
     this.election = new Election(peers, clock, this.ledger);
     this.known = receiversIn(config.effectiveOfEnvironment());
-    this.worker = new RoundWorker({
+    this.loop = loops.add({
       name: "alerts",
-      clock,
-      log,
       everyMs: () => (this.enabled.length === 0 && this.loading !== null ? UNUSED_MS : this.roundMs),
       round: () => this.round(),
     });
@@ -80,17 +79,17 @@ export class Alerts {
     );
     config.changes.listen(() => {
       this.loading = null;
-      this.worker.wake();
+      this.loop.wake();
     });
   }
 
   start(): void {
-    this.worker.start();
+    this.loop.start();
   }
 
   async stop(): Promise<void> {
     this.stopping.abort(new Error("the server stops"));
-    await this.worker.stop();
+    await this.loop.stop();
     await this.employ([]);
     this.election.withdraw();
   }

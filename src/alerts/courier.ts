@@ -1,8 +1,8 @@
 /** Courier delivers the pending alerts of one receiver, in their order, until it is stopped. */
 
 import { delayAfter } from "../core/backoff.ts";
-import { RoundWorker } from "../jobs/worker.ts";
 import type { Log } from "../observe/log.ts";
+import type { Loop, Loops } from "../observe/loops.ts";
 import type { Clock } from "../sys/clock.ts";
 import { deliverOnce } from "../sys/targets/deliver-once.ts";
 import type { Alert } from "./alert.ts";
@@ -18,6 +18,7 @@ export interface CourierDeps {
   readonly send: Send;
   readonly clock: Clock;
   readonly log: Log;
+  readonly loops: Loops;
   readonly ledger: Ledger;
   /** Called after an attempt has been recorded in the ledger. */
   readonly attempted: (name: string, isSent: boolean) => Promise<void>;
@@ -35,7 +36,7 @@ export function attempt(
 }
 
 export class Courier {
-  private readonly worker: RoundWorker;
+  private readonly loop: Loop;
   /** In a row. */
   private failures = 0;
 
@@ -43,23 +44,21 @@ export class Courier {
     readonly receiver: Receiver,
     private readonly deps: CourierDeps,
   ) {
-    this.worker = new RoundWorker({
-      name: "alert delivery",
-      clock: deps.clock,
-      log: deps.log,
+    this.loop = deps.loops.add({
+      name: "alert-delivery",
       everyMs: () => (this.failures === 0 ? IDLE_MS : delayAfter(RETRY, this.failures)),
       round: (signal) => this.deliverOldest(signal),
     });
-    this.worker.start();
+    this.loop.start();
   }
 
   /** Call it when there is a new alert. A backoff goes on. */
   wake(): void {
-    if (this.failures === 0) this.worker.wake();
+    if (this.failures === 0) this.loop.wake();
   }
 
   stop(): Promise<void> {
-    return this.worker.stop();
+    return this.loop.stop();
   }
 
   private async deliverOldest(signal: AbortSignal): Promise<void> {

@@ -26,6 +26,7 @@ export const heal: RunCommand = async ({ options, endpoints }, runtime) => {
     sets,
     locks: pools.locks,
     log,
+    loops: store.loops,
     settings: options,
   });
   // A set that fails here fails in the walk below too, which reports it.

@@ -4,6 +4,7 @@ import type { Peers } from "../core/peers.ts";
 import type { TargetFacts } from "../observe/event-families.ts";
 import type { Log } from "../observe/log.ts";
 import { LogLimiter } from "../observe/log-limiter.ts";
+import type { Loop, Loops } from "../observe/loops.ts";
 import type { Rng } from "../sys/rng.ts";
 import { Delivery } from "../sys/targets/delivery.ts";
 import { Adoption } from "./adoption.ts";
@@ -23,6 +24,7 @@ const STOP_GRACE_MS = 2_000;
 
 export interface QueueDeps extends Pick<JournalBacklogDeps, "clock" | "hasHappened"> {
   readonly log: Log;
+  readonly loops: Loops;
   readonly store: JournalStore;
   readonly rng: Rng;
   readonly peers: Peers;
@@ -36,7 +38,8 @@ export class TargetQueue {
   private dropped = 0;
   private readonly adoption: Adoption;
   private readonly stopping = new AbortController();
-  private running: Promise<void> | null = null;
+  private readonly loop: Loop;
+  private imported: Promise<void> | null = null;
 
   /** `name` is `id:type`, the end of the target's ARN. `laneBytesMax` is its memory for failing keys. */
   constructor(
@@ -65,35 +68,35 @@ export class TargetQueue {
       onStatus: (failure) => this.logStatus(failure),
     });
     this.journal.appended.listen(() => this.delivery.wake());
+
+    this.loop = deps.loops.add({
+      name: "event-journal",
+      everyMs: TICK_MS,
+      round: (signal) => this.tick(signal),
+      onFailure: (error) => this.journalFailed(error),
+    });
   }
 
   /** `alongside` runs once, in the background, and must not reject. */
   start(alongside: (signal: AbortSignal) => Promise<void>): void {
-    this.running ??= this.run(alongside);
+    this.imported ??= alongside(this.stopping.signal);
+    this.loop.start();
   }
 
   async stop(): Promise<void> {
     this.stopping.abort();
     const graceMs = this.delivery.failure === null ? STOP_GRACE_MS : 0;
-    await Promise.all([this.delivery.stop(graceMs), this.running]);
+    await Promise.all([this.delivery.stop(graceMs), this.loop.stop(), this.imported]);
     await this.backlog.close();
   }
 
-  private async run(alongside: (signal: AbortSignal) => Promise<void>): Promise<void> {
-    const { signal } = this.stopping;
-    const imported = alongside(signal);
-    while (!signal.aborted) {
-      try {
-        if (await this.adoption.update()) this.delivery.wake();
-        this.delivery.start(); // not earlier, so that events from before a restart come first
-        await this.countBacklog(signal);
-      } catch (error) {
-        this.delivery.start();
-        this.journalFailed(error);
-      }
-      await this.deps.clock.sleep(TICK_MS, signal).catch(() => "stopped");
+  private async tick(signal: AbortSignal): Promise<void> {
+    try {
+      if (await this.adoption.update()) this.delivery.wake();
+    } finally {
+      this.delivery.start(); // not earlier, so that events from before a restart come first
     }
-    await imported;
+    await this.countBacklog(signal);
   }
 
   private async countBacklog(signal: AbortSignal): Promise<void> {

@@ -1,6 +1,9 @@
 /** Targets follows the server's configuration, and keeps a TargetQueue for each event target in it. */
 import { assert } from "../core/assert.ts";
+import type { Backoff } from "../core/backoff.ts";
 import { messageOf } from "../core/message-of.ts";
+import { LogLimiter, ONCE } from "../observe/log-limiter.ts";
+import { type Loop, UNTIL_WOKEN } from "../observe/loops.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 import { SettingsError } from "../settings/errors.ts";
 import type { ConnectOptions, Message } from "../sys/targets/connection.ts";
@@ -12,7 +15,7 @@ import type { Entry } from "./journal.ts";
 import { type ImportDeps, importQueueDir } from "./queue-import.ts";
 import { folderOf, type QueueDeps, TargetQueue } from "./target-queue.ts";
 
-const RETRY_MS = 2_000;
+const RETRY: Backoff = { firstMs: 2_000, maxMs: 2_000 };
 /** A rule can reach this node before its target does. An unknown name causes a reload if the last is this old. */
 const FRESH_MS = 2_000;
 const CLEANUP_MS = { first: 10 * 60_000, every: 24 * 3_600_000 };
@@ -42,29 +45,45 @@ export class Targets {
   private configured: readonly string[] = [];
   private loading: Promise<void> = Promise.resolve();
   private loadedMs = Number.NEGATIVE_INFINITY;
-  private cleaning: Promise<void> = Promise.resolve();
-  private readonly stopping = new AbortController();
-  private cancelRetry: (() => void) | null = null;
+  private readonly reloading: Loop;
+  private readonly cleaning: Loop;
+  private readonly failures: LogLimiter;
 
   constructor(private readonly deps: TargetsDeps) {
-    deps.config.changes.listen(() => {
-      this.loading = this.reload();
+    const { clock, log, loops } = deps;
+    this.failures = new LogLimiter(clock, ONCE);
+
+    this.reloading = loops.add({
+      name: "event-targets",
+      everyMs: UNTIL_WOKEN,
+      retry: RETRY,
+      round: () => this.load(),
+      onFailure: (error) => {
+        if (this.failures.shouldLog()) log.warn("cannot read the event targets", { message: messageOf(error) });
+      },
     });
+    this.cleaning = loops.add({
+      name: "event-cleanup",
+      everyMs: CLEANUP_MS.every,
+      hasLongRounds: true,
+      round: (signal) => this.cleanUp(signal),
+      onFailure: (error) => log.warn("event journal unavailable", { message: messageOf(error) }),
+    });
+
+    deps.config.changes.listen(() => this.reload());
     deps.config.validators.push((subSystem, id, values) => this.validate(subSystem, id, values));
   }
 
   /** Reads the configuration. Does not wait for any target. */
   async start(): Promise<void> {
-    this.loading = this.reload();
+    this.reload();
     await this.loading;
-    this.cleaning = this.cleanUp();
+    this.cleaning.start(CLEANUP_MS.first);
   }
 
   async stop(): Promise<void> {
-    this.stopping.abort();
-    await this.loading;
-    this.cancelRetry?.();
-    await Promise.all([this.cleaning, ...[...this.queues.values()].map((queue) => queue.stop())]);
+    await this.reloading.stop();
+    await Promise.all([this.cleaning.stop(), ...[...this.queues.values()].map((queue) => queue.stop())]);
   }
 
   /** The queues of the enabled targets. */
@@ -72,14 +91,14 @@ export class Targets {
     return [...(this.enabled?.keys() ?? [])].map((name) => this.queueOf(name));
   }
 
-  /** Resolves when the running reload, if any, has ended. */
+  /** Resolves when every reload that has been requested is over. */
   loaded(): Promise<void> {
     return this.loading;
   }
 
   /** Returns the names of the enabled targets, as the drives have them now. */
   async names(): Promise<ReadonlySet<string>> {
-    this.loading = this.reload();
+    this.reload();
     await this.loading;
     return new Set(this.enabled?.keys());
   }
@@ -92,7 +111,7 @@ export class Targets {
     const found = () => names.filter((name) => this.enabled?.has(name) ?? true).map((name) => this.queueOf(name));
     const queues = found();
     if (queues.length === names.length) return queues;
-    if (this.deps.clock.elapsedMs() - this.loadedMs > FRESH_MS) this.loading = this.reload();
+    if (this.deps.clock.elapsedMs() - this.loadedMs > FRESH_MS) this.reload();
     return this.loading.then(found);
   }
 
@@ -126,32 +145,27 @@ export class Targets {
     return queue;
   }
 
-  /** Never rejects. Runs after the previous reload, so that an older configuration cannot replace a newer one. */
-  private async reload(): Promise<void> {
-    const { config, clock, log, types } = this.deps;
-    this.loadedMs = clock.elapsedMs();
-    await this.loading;
-    if (this.stopping.signal.aborted) return;
-    const isRetry = this.cancelRetry !== null;
-    this.cancelRetry?.();
-    try {
-      const effective = await config.effectiveOfAll();
-      const all = types.flatMap((type) =>
-        [...effective(type.subSystem)].map(([id, values]) => ({ name: `${id}:${type.name}`, id, type, values })),
-      );
-      const enabled = all.filter(({ values }) => isEnabled(values));
-      const before = this.enabled;
-      this.configured = all.filter(({ id, values }) => id !== "_" || isEnabled(values)).map(({ name }) => name);
-      this.enabled = new Map(enabled.map(({ name, values }) => [name, values]));
-      for (const [name, queue] of this.queues) if (!this.enabled.has(name)) queue.delivery.connectTo(null);
-      for (const target of enabled) if (!Bun.deepEquals(before?.get(target.name), target.values)) this.open(target);
-      this.cancelRetry = null;
-    } catch (error) {
-      if (!isRetry) log.warn("cannot read the event targets", { message: messageOf(error) });
-      this.cancelRetry = clock.after(RETRY_MS, () => {
-        this.loading = this.reload();
-      });
-    }
+  /** Reloads run one after the other, so that an older configuration cannot replace a newer one. */
+  private reload(): void {
+    this.loadedMs = this.deps.clock.elapsedMs();
+    this.loading = this.reloading.runRound();
+  }
+
+  private async load(): Promise<void> {
+    const { config, types } = this.deps;
+    const effective = await config.effectiveOfAll();
+    const all = types.flatMap((type) =>
+      [...effective(type.subSystem)].map(([id, values]) => ({ name: `${id}:${type.name}`, id, type, values })),
+    );
+    const enabled = all.filter(({ values }) => isEnabled(values));
+
+    const before = this.enabled;
+    this.configured = all.filter(({ id, values }) => id !== "_" || isEnabled(values)).map(({ name }) => name);
+    this.enabled = new Map(enabled.map(({ name, values }) => [name, values]));
+
+    for (const [name, queue] of this.queues) if (!this.enabled.has(name)) queue.delivery.connectTo(null);
+    for (const target of enabled) if (!Bun.deepEquals(before?.get(target.name), target.values)) this.open(target);
+    this.failures.reset();
   }
 
   private open({ name, id, type, values }: { name: string; id: string; type: TargetType; values: Values }): void {
@@ -193,19 +207,13 @@ export class Targets {
     }
   }
 
-  private async cleanUp(): Promise<void> {
-    const { store, clock, time, log } = this.deps;
-    const { signal } = this.stopping;
+  private async cleanUp(signal: AbortSignal): Promise<void> {
+    const { store, time, log } = this.deps;
     const isInUse = (folder: string): boolean =>
       this.enabled === null || this.configured.some((name) => folderOf(name) === folder);
-    for (let waitMs = CLEANUP_MS.first; !signal.aborted; waitMs = CLEANUP_MS.every)
-      try {
-        await clock.sleep(waitMs, signal);
-        const count = await removeAbandoned(store, isInUse, time.nowMs(), signal);
-        if (count > 0) log.info("events of removed targets deleted", { count });
-      } catch (error) {
-        if (!signal.aborted) log.warn("event journal unavailable", { message: messageOf(error) });
-      }
+
+    const count = await removeAbandoned(store, isInUse, time.nowMs(), signal);
+    if (count > 0) log.info("events of removed targets deleted", { count });
   }
 }
 

@@ -7,8 +7,7 @@ import type { Locks } from "../core/locks.ts";
 import { Contention } from "../erasure/protocol/contention.ts";
 import type { BackgroundWork } from "../erasure/set/background-work.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import { RoundWorker } from "../jobs/worker.ts";
-import type { Log } from "../observe/log.ts";
+import type { Loop, Loops } from "../observe/loops.ts";
 import { nameOf, type ObjectPath, type Stamp } from "../storage/drive/drive.ts";
 import type { Clock } from "../sys/clock.ts";
 
@@ -22,38 +21,37 @@ export interface DoubtSweepOptions {
   readonly locks: Locks;
   readonly background: BackgroundWork;
   readonly clock: Clock;
-  readonly log: Log;
+  readonly loops: Loops;
 }
 
 export class DoubtSweep {
-  private readonly worker: RoundWorker;
+  private readonly loop: Loop;
   /** The operations that were in doubt at the last poll. Only those still in doubt are resolved. */
   private seen: ReadonlyMap<string, Stamp> = new Map();
   private pauseMs = EVERY_MS;
   private hasReturned = false;
 
   constructor(private readonly options: DoubtSweepOptions) {
-    const { clock, log } = options;
-    this.worker = new RoundWorker({
+    const { clock, loops } = options;
+    this.loop = loops.add({
       name: "doubts",
       clock,
-      log,
       everyMs: () => this.pauseMs,
       round: (end) => this.round(end),
     });
   }
 
   start(): void {
-    this.worker.start();
+    this.loop.start();
   }
   stop(): Promise<void> {
-    return this.worker.stop();
+    return this.loop.stop();
   }
 
   /** Called when a drive is back online. What its outage left in doubt must be resolved before the next outage. */
   driveReturned(): void {
     this.hasReturned = true;
-    this.worker.wake();
+    this.loop.wake();
   }
 
   private async round(end: AbortSignal): Promise<void> {

@@ -6,10 +6,10 @@ import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Job } from "../jobs/job.ts";
 import { type JobKind, JobRunner, type RunnerDeps } from "../jobs/runner.ts";
 import { estimatedEndMs } from "../jobs/status.ts";
-import type { RoundWorker } from "../jobs/worker.ts";
 import { MARKING, MarkJob } from "../move/mark-job.ts";
 import { KeyTurns, type TurnsDeps } from "../move/move-pacer.ts";
 import { MOVE, type MoveDeps, MoveJob, type MoveSettings, STREAMS_MAX } from "../move/mover.ts";
+import type { Loop } from "../observe/loops.ts";
 import type { JobFacts, MaintenanceFacts, RoundFacts } from "../observe/maintenance-families.ts";
 import { COMPARISON, ComparisonJob } from "./comparison.ts";
 import type { ManagedSet } from "./drives/managed-set.ts";
@@ -43,7 +43,7 @@ export class MaintenanceJobs {
   /** Null: the store has one pool. */
   private readonly marking: JobRunner<MarkJob> | null = null;
   private readonly runners: JobRunner<Job>[] = [];
-  private readonly workers: Pick<RoundWorker, "start" | "stop">[] = [];
+  private readonly workers: Pick<Loop, "start" | "stop">[] = [];
 
   constructor(private readonly options: MaintenanceJobsOptions) {
     const { settings } = options;
@@ -84,7 +84,7 @@ export class MaintenanceJobs {
   }
 
   /** Registers a worker that belongs to no set. It is started and stopped with the jobs. */
-  addWorker(worker: Pick<RoundWorker, "start" | "stop">): void {
+  addWorker(worker: Pick<Loop, "start" | "stop">): void {
     this.workers.push(worker);
   }
 

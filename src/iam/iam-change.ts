@@ -7,6 +7,7 @@
 import { QuorumError } from "../core/quorum-error.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { Log } from "../observe/log.ts";
+import type { Loops } from "../observe/loops.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Rng } from "../sys/rng.ts";
 import type { ConfigDocuments } from "./config-documents.ts";
@@ -216,6 +217,7 @@ export interface IamOptions {
   readonly clock: Clock;
   readonly rng: Rng;
   readonly log: Log;
+  readonly loops: Loops;
   /** Role ARN of an OpenID provider → policy names. */
   readonly roles: ReadonlyMap<string, readonly string[]>;
 }

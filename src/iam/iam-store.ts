@@ -16,6 +16,7 @@ import { messageOf } from "../core/message-of.ts";
 import { Pace } from "../core/pace.ts";
 import { processLocks } from "../core/process-locks.ts";
 import { QuorumError } from "../core/quorum-error.ts";
+import type { Loop } from "../observe/loops.ts";
 import { isCanned } from "./canned-policies.ts";
 import {
   BATCH,
@@ -81,8 +82,9 @@ export class IamStore implements Identities, IamWriter {
   private changedDuringReload: Set<string> | null = null;
   /** Periods of RELOAD_MS that pass without a reload. */
   private periodsToSkip = 0;
-  private cancelTimer: (() => void) | null = null;
-  private background: Promise<void> = Promise.resolve();
+  private readonly loop: Loop;
+  /** The removal of expired keys that `start` does not wait for. */
+  private firstCleanup: Promise<void> = Promise.resolve();
   private stopped = false;
   /** Users whose excess of temporary keys was logged. */
   private readonly trimmed = new Set<string>();
@@ -92,6 +94,14 @@ export class IamStore implements Identities, IamWriter {
     this.keyUse = new KeyUse(options.documents, (key) => this.state.identities.service.has(key));
     this.principals = this.principalsOf(this.current);
     options.register.listen((paths) => this.applyChanges(paths));
+
+    this.loop = options.loops.add({
+      name: "identities",
+      everyMs: () => this.pauseMs,
+      hasLongRounds: true,
+      round: () => this.round(),
+      onFailure: () => undefined, // `load` has logged it
+    });
   }
 
   // ---- Identities
@@ -160,23 +170,26 @@ export class IamStore implements Identities, IamWriter {
 
   /** Reads the documents, and from then on regularly until `stop`. Resolves after the first attempt. */
   async start(): Promise<void> {
-    if (await this.load()) this.background = this.removeExpired();
-    this.schedule();
+    if (await this.load()) this.firstCleanup = this.removeExpired();
+    this.loop.start(this.pauseMs);
   }
 
   async stop(): Promise<void> {
     this.stopped = true;
-    this.cancelTimer?.();
-    await this.background;
+    await Promise.all([this.loop.stop(), this.firstCleanup]);
   }
 
-  private schedule(ms = this.loaded ? RELOAD_MS : RETRY_MS): void {
-    if (this.stopped) return;
-    this.cancelTimer?.();
-    this.cancelTimer = this.options.clock.after(ms, () => {
-      const work = this.loaded && this.periodsToSkip-- > 0 ? this.removeExpired() : this.reload();
-      this.background = Promise.all([this.background, work.then(() => this.schedule())]).then(() => undefined);
-    });
+  private get pauseMs(): number {
+    return this.loaded ? RELOAD_MS : RETRY_MS;
+  }
+
+  private async round(): Promise<void> {
+    if (this.loaded && this.periodsToSkip > 0) {
+      this.periodsToSkip--;
+      return await this.removeExpired();
+    }
+
+    if (!(await this.reload())) throw this.notLoaded();
   }
 
   private async load(): Promise<boolean> {
@@ -236,7 +249,7 @@ export class IamStore implements Identities, IamWriter {
       this.gaps++;
       this.loaded = false;
       this.why = "this node missed changes from its peers and is reloading all identities";
-      if (this.changedDuringReload === null) this.schedule(0);
+      if (this.changedDuringReload === null) this.loop.wake();
       return;
     }
 
@@ -376,7 +389,8 @@ export class IamStore implements Identities, IamWriter {
 
     try {
       await inBatches(expired, async ({ accessKey }) => {
-        if (this.stopped) return;
+        // Nobody but root can sign in until the next round has reloaded.
+        if (this.stopped || !this.loaded) return;
         await this.options.documents.remove(identityPath("sts", accessKey));
         this.current.dropIdentity("sts", accessKey);
       });

@@ -3,12 +3,12 @@
  * and the schedule. Each set has a loop of its own, so that a set that is slow or has no quorum delays no other.
  */
 
-import { delayAfter } from "../core/backoff.ts";
 import { NEVER_ABORTED } from "../core/cancellation.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Log } from "../observe/log.ts";
-import { LogLimiter } from "../observe/log-limiter.ts";
+import { LogLimiter, ONCE } from "../observe/log-limiter.ts";
+import type { Loop, Loops } from "../observe/loops.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import type { Clock } from "../sys/clock.ts";
 import { JOB_BACKOFF, untilRetry } from "./failed-keys.ts";
@@ -16,7 +16,6 @@ import type { Job, Speed } from "./job.ts";
 import { JobRun } from "./job-run.ts";
 import { emptyStatus, type JobStatus, loadStatus, nextPass, noteOf } from "./status.ts";
 import { type ClientLoadFacts, Throttle } from "./throttle.ts";
-import { RoundWorker } from "./worker.ts";
 
 /** The parts of a job that all sets share. */
 export interface JobKind {
@@ -42,6 +41,7 @@ export interface RunnerDeps {
   /** A view of the clock whose long turns are reported under the name of the job. */
   readonly clockOf: (job: string) => Clock;
   readonly log: Log;
+  readonly loops: Loops;
   readonly load: ClientLoadFacts;
   /** Returns the event-loop lag, in seconds. */
   readonly eventLoopLag: () => number;
@@ -86,15 +86,13 @@ export class SetLoop<J extends Job> {
   status: JobStatus | null = null;
   /** True during a pass. */
   isRunning = false;
-  /** Why the job cannot continue; "" = it can. */
-  error = "";
-  private errors = 0;
   private isForced = false;
   private lease: AbortSignal | null = null;
   private readonly clock: Clock;
-  private readonly worker: RoundWorker;
+  private readonly loop: Loop;
   private readonly throttle: Throttle | null;
   private readonly causes: LogLimiter;
+  private readonly suspensions: LogLimiter;
   private readonly note: string | null;
 
   /** `share`: the part of the job's speed that this set may use now. */
@@ -104,27 +102,44 @@ export class SetLoop<J extends Job> {
     private readonly deps: RunnerDeps,
     share: () => number,
   ) {
-    const { name, scope, speed } = kind;
+    const { name, scope, speed, pollMs } = kind;
     const clock = deps.clockOf(name);
     this.clock = clock;
     this.causes = new LogLimiter(clock);
-    const everyMs = (): number => this.pauseMs();
-    this.worker = new RoundWorker({ name, clock, log: deps.log, everyMs, round: (signal) => this.logged(signal) });
+    this.suspensions = new LogLimiter(clock, ONCE);
     this.throttle = speed === null ? null : new Throttle({ ...deps, clock, speed: () => scaled(speed, share()) });
     const folder = scope === "leased" ? name : `${name}-${job.set.resources.stamps.node}`;
     this.note = scope === "memory" ? null : noteOf(folder);
+
+    this.loop = deps.loops.add({
+      name,
+      clock,
+      hasLongRounds: true,
+      everyMs: () => this.pauseMs(),
+      retry: { firstMs: JOB_BACKOFF.firstMs, maxMs: Math.min(pollMs, JOB_BACKOFF.maxMs) },
+      round: async (signal) => {
+        await this.round(signal);
+        this.suspensions.reset();
+      },
+      onFailure: (error) => this.suspended(error),
+    });
+  }
+
+  /** Why the job cannot continue; "" = it can. */
+  get error(): string {
+    return this.loop.failures?.message ?? "";
   }
 
   start(): void {
-    this.worker.start();
+    this.loop.start();
   }
   /** Checks at once whether a pass is due. "forced": also ends all backoffs, and passes `isForced` to `Job.due`. */
   wake(how?: "forced"): void {
     this.isForced ||= how === "forced";
-    this.worker.wake();
+    this.loop.wake();
   }
   stop(): Promise<void> {
-    return this.worker.stop();
+    return this.loop.stop();
   }
 
   /** Runs the pass and the retries that are due, if this node may. */
@@ -161,26 +176,16 @@ export class SetLoop<J extends Job> {
     await job.idle?.(this.status);
   }
 
-  /** A round whose error is logged once, however often it is repeated. */
-  private async logged(signal: AbortSignal): Promise<void> {
-    try {
-      await this.round(signal);
-      this.error = "";
-      this.errors = 0;
-    } catch (error) {
-      if (signal.aborted) return;
-      const message = messageOf(error);
-      if (message !== this.error) this.deps.log.warn("background job suspended", { ...this.place, message });
-      this.error = message;
-      this.errors++;
-    }
+  private suspended(error: unknown): void {
+    const message = messageOf(error);
+    if (!this.suspensions.shouldLog(message)) return;
+    this.deps.log.warn("background job suspended", { ...this.place, message });
   }
 
   private pauseMs(): number {
     const { pollMs } = this.kind;
     // No round retries the failed keys of a drained pool, so they would be due for ever.
     if (this.deps.isInUse?.(this.job.set) === false) return pollMs;
-    if (this.errors > 0) return Math.min(pollMs, delayAfter(JOB_BACKOFF, this.errors));
     const nowMs = this.clock.nowMs();
     const failed = this.lease?.aborted === false ? (this.status?.failed ?? []) : [];
     return Math.min(pollMs, this.job.dueInMs ?? pollMs, ...failed.map((key) => untilRetry(key, nowMs)));

@@ -7,7 +7,7 @@ import { NEVER_ABORTED } from "../core/cancellation.ts";
 import { Emitter } from "../core/emitter.ts";
 import type { LockClaim, LockSpec, NodeLocks } from "../core/locks.ts";
 import { type Peers, peerAt } from "../core/peers.ts";
-import { type Clock, untilNextTick } from "../sys/clock.ts";
+import type { Loop, Loops } from "../observe/loops.ts";
 
 const CHECK_MS = 500;
 /** How many checks must find a lock free before a node other than the preferred one claims it. */
@@ -16,7 +16,7 @@ const FREE_CHECKS = 2;
 export interface SpreadLeasesDeps {
   readonly locks: NodeLocks;
   readonly peers: Peers;
-  readonly clock: Clock;
+  readonly loops: Loops;
 }
 
 interface Shard {
@@ -31,7 +31,7 @@ export class SpreadLeases<Key> {
   /** Emits when this node acquires a lease. */
   readonly acquisitions = new Emitter();
   private readonly shards = new Map<Key, Shard>();
-  private cancelTimer: (() => void) | null = null;
+  private loop: Loop | null = null;
 
   /** This node competes only for the locks on which it votes. */
   constructor(
@@ -53,17 +53,27 @@ export class SpreadLeases<Key> {
 
   start(): void {
     if (this.deps.peers.others.length === 0) return;
-    for (const shard of this.shards.values()) this.check(shard);
-    this.cancelTimer = this.deps.clock.after(untilNextTick(this.deps.clock, CHECK_MS), () => this.start());
+
+    this.loop = this.deps.loops.add({
+      name: "leases",
+      everyMs: CHECK_MS,
+      isAligned: true,
+      round: () => this.checkAll(),
+    });
+    this.loop.start();
   }
 
   /** Releases all leases. `start` may be called again. */
   stop(): void {
-    this.cancelTimer?.();
+    this.loop?.cancel();
     for (const shard of this.shards.values()) {
       shard.claim?.[Symbol.dispose]();
       shard.freeChecks = 0;
     }
+  }
+
+  private checkAll(): void {
+    for (const shard of this.shards.values()) this.check(shard);
   }
 
   private check(shard: Shard): void {

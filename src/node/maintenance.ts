@@ -55,11 +55,11 @@ export class Maintenance {
   private readonly doubts: readonly DoubtSweep[];
 
   constructor({ store, settings, clock, clockOf, log, threadCpuMs = () => 0 }: MaintenanceOptions) {
-    const { pools, sets, background, reconnects, peers, layoutStore, healQueue: queue } = store;
+    const { pools, sets, background, reconnects, peers, layoutStore, loops, healQueue: queue } = store;
     const { locks } = pools;
     this.lag = new EventLoopLag(clock);
-    this.drives = new DriveWatch({ sets, locks, background, clock, log, rebuild: () => this.jobs.rebuild.wake() });
-    this.leases = new SetLeases({ sets: pools.everySet, nodesOf: store.nodesOf, locks: store.nodeLocks, peers, clock });
+    this.drives = new DriveWatch({ sets, locks, background, log, loops, rebuild: () => this.jobs.rebuild.wake() });
+    this.leases = new SetLeases({ sets: pools.everySet, nodesOf: store.nodesOf, locks: store.nodeLocks, peers, loops });
     this.jobs = new MaintenanceJobs({
       sets,
       lease: (set) => this.leases.of(set),
@@ -67,6 +67,7 @@ export class Maintenance {
       locks,
       clockOf,
       log,
+      loops,
       load: this.load,
       left: new OrphanedHints(peers, clock),
       eventLoopLag: () => this.lag.lastSeconds,
@@ -78,7 +79,8 @@ export class Maintenance {
     const readiness = (): Readiness["state"] => this.readiness.state;
     this.reports = new HealReports({ pools, sets, nodesOf: store.nodesOf, queue, jobs, readiness, peers, clock });
     const isShared = pools.isShared && onOtherNodes(peers).length > 0;
-    this.readiness = new Readiness({ sets, pools, reports: this.reports, isShared, peers, lag: this.lag, clock, log });
+    const { reports, lag } = this;
+    this.readiness = new Readiness({ sets, pools, reports, isShared, peers, lag, clock, log, loops });
     this.heals = new HealSequences({ store: pools, peers, clock, rng: store.resources.rng, log });
     this.leases.acquisitions.listen(() => jobs.leaseAcquired());
     let { allSets } = pools;
@@ -101,7 +103,7 @@ export class Maintenance {
     this.removals = new RemovalReplay(pools, peers, clock);
     pools.replayRemovals = (key) => this.removals.replay(key);
     const shared = pools.isShared ? pools.everySet : [];
-    this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), log }));
+    this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), loops }));
     for (const sweep of this.doubts) reconnects.listen(() => sweep.driveReturned());
   }
 

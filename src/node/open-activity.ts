@@ -7,13 +7,14 @@ import type { OpenedStore, Runtime } from "./store/open-store.ts";
 
 /** Returns an Activity that has started to record. */
 export function openActivity(
-  { pools, peers }: OpenedStore,
+  { pools, peers, loops }: OpenedStore,
   requests: RequestCounters,
   observers: Observers,
   { clock, log }: Runtime,
 ): Activity {
   return new Activity({
     ...{ clock, log, peers, documents: pools, entries: observers.serverLog.events },
+    loops,
     ownName: () => observers.node,
     counters: () => new Map([...requests.buckets].map(([bucket, counter]) => [bucket, requestTotals(counter)])),
   });

@@ -30,5 +30,6 @@ export function openAlerts(options: ServerOptions, config: ConfigStore, parts: A
     clock: runtime.clock,
     rng: runtime.rng,
     log: runtime.log,
+    loops: store.loops,
   });
 }

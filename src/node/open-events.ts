@@ -21,7 +21,7 @@ export interface EventParts {
 
 /** Changes are journaled from now on, and delivery begins. Stop it with `targets.stop`. */
 export async function openEvents(
-  { pools, peers, queueBudget }: Pick<AssembledStore, "pools" | "peers" | "queueBudget">,
+  { pools, peers, loops, queueBudget }: Pick<AssembledStore, "pools" | "peers" | "loops" | "queueBudget">,
   objects: ObjectContext,
   { types = TARGET_TYPES, ...parts }: EventParts,
 ): Promise<Notifier> {
@@ -29,6 +29,7 @@ export async function openEvents(
   const { deploymentId } = pools.options;
   const notifier = new Notifier({
     ...{ ...parts, store: pools, peers, clock, time, rng, types, queueDirs: REAL_QUEUE_DIRS },
+    loops,
     laneBytes: queueBudget.eventLaneBytes,
     deployment: { id: deploymentId, region, hostId: hostIdOf(deploymentId) },
     decompress: (block) => codec.decodeS2Block(block),

@@ -12,7 +12,7 @@ import type { OpenedStore, Runtime } from "./store/open-store.ts";
 
 /** Returns a history that has started to record. */
 export function openHistory(
-  { pools, peers, sets }: OpenedStore,
+  { pools, peers, sets, loops }: OpenedStore,
   requests: RequestCounters,
   keyUse: KeyUse,
   { clock, log }: Runtime,
@@ -20,6 +20,7 @@ export function openHistory(
   const localSlots = () => sets.flatMap(({ slots }) => slots).filter(({ remote }) => remote === null);
   const history = new MetricHistory({
     ...{ clock, log, peers, documents: pools },
+    loops,
     counters: () => ({ ...requestTotals(requests), cpuCores: processCpuSeconds() }),
     gauges: () => ({
       memoryBytes: residentBytes(),

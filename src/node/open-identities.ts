@@ -19,6 +19,7 @@ import { followRootName } from "../iam/root-keys.ts";
 import type { StsProviders } from "../iam/sts.ts";
 import type { Kms } from "../kms/kms.ts";
 import type { Log } from "../observe/log.ts";
+import type { Loops } from "../observe/loops.ts";
 import { ConfigStore } from "../settings/config-store.ts";
 import { DEFAULT_TARGET } from "../settings/config-table.ts";
 import type { Clock } from "../sys/clock.ts";
@@ -36,6 +37,7 @@ export interface IdentitiesOptions {
   readonly clock: Clock;
   readonly rng: Rng;
   readonly log: Log;
+  readonly loops: Loops;
   readonly kms: Kms | null;
   readonly envelope: PasswordEnvelope;
   readonly trust: TrustStore;
@@ -63,7 +65,7 @@ export interface OpenedIdentities {
 }
 
 export async function openIdentities(parts: IdentitiesOptions): Promise<OpenedIdentities> {
-  const { pools, register, codec, clock, rng, log, kms, envelope } = parts;
+  const { pools, register, codec, clock, rng, log, loops, kms, envelope } = parts;
   const { rootUser, rootPassword, identityEnvironment, targetEnvironment = [] } = parts.options;
   const seal = new ConfigSeal({ codec, rng, kms, envelope, rootUser, rootPassword });
   const documents = new ConfigDocuments(pools, seal);
@@ -76,7 +78,7 @@ export async function openIdentities(parts: IdentitiesOptions): Promise<OpenedId
   });
   const root = { accessKey: rootUser, secretKey: rootPassword };
   const providers = await openProviders(config, parts);
-  const iam = new IamStore({ documents, register, root, clock, rng, log, roles: providers.openId.roles });
+  const iam = new IamStore({ documents, register, root, clock, rng, log, loops, roles: providers.openId.roles });
   await iam.start();
   await followRootName(iam);
   const wantsRestart = new Promise<"restart">((resolve, reject) => {

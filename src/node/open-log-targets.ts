@@ -7,7 +7,7 @@ import type { Observers } from "../observe/live/observers.ts";
 import { LogTargets, type LogTargetsOptions } from "../observe/targets/log-targets.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 
-export interface LogTargetParts extends Pick<LogTargetsOptions, "trust" | "clock" | "log" | "bytesMax"> {
+export interface LogTargetParts extends Pick<LogTargetsOptions, "trust" | "clock" | "log" | "loops" | "bytesMax"> {
   readonly config: ConfigStore;
   readonly codec: Codec;
 }

@@ -245,11 +245,11 @@ export async function assembleNode(options: ServerOptions, base: NodeBase) {
   observers.connect(store.peers, store.pools.options.deploymentId);
   const standby = startStandby(store, { clock, log });
   const objects = await objectContext(options, store, kms, runtime);
-  const { pools, register } = store;
-  const identities = await openIdentities({ ...runtime, pools, register, codec, kms, trust, options, envelope });
+  const { pools, register, loops } = store;
+  const identities = await openIdentities({ ...runtime, pools, register, loops, codec, kms, trust, options, envelope });
 
   const { config } = identities;
-  await openLogTargets(observers, { config, codec, trust, clock, log, bytesMax: store.queueBudget.logBytes });
+  await openLogTargets(observers, { config, codec, trust, clock, log, loops, bytesMax: store.queueBudget.logBytes });
   const notifier = await openEvents(store, objects, { config, feeds: observers.feeds, trust, log });
   const alerts = openAlerts(options, config, base);
   const clockOf = (job: string): Clock => namedWaits(clock, work, job);
@@ -379,13 +379,15 @@ function openPorts(
     webConsole.redirecting(maintenance.load.counted(frontOf({ ...front, history, activity }, port)));
   const s3 = open(handlerAt, identities.providers.certificates);
   webConsole.start(s3);
-  sockets.sftp?.serve({ ...identities, origin: `${front.scheme}://${reachableHost(options.address)}:${s3.port}` });
+  const { loops } = store;
+  const origin = `${front.scheme}://${reachableHost(options.address)}:${s3.port}`;
+  sockets.sftp?.serve({ ...identities, origin, loops });
   const renewed = (): void => {
     s3.certificatesRenewed();
     webConsole.certificatesRenewed();
   };
   const { tls: folder, clock, log } = sockets;
-  const watch = folder === null ? null : new CertificateWatch({ folder, clock, log, renewed });
+  const watch = folder === null ? null : new CertificateWatch({ folder, clock, log, loops, renewed });
   watch?.start();
   return {
     port: s3.port,

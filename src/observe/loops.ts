@@ -89,8 +89,10 @@ export class Loops {
     return new Loop({ ...options, clock, onFailure: options.onFailure ?? warn }, group);
   }
 
+  /** Leaves out the names of which no loop has started. */
   facts(): LoopFacts[] {
-    return Array.from(this.groups, ([name, { members, rounds, errors }]) => {
+    const started = [...this.groups].filter(([, { members, rounds }]) => members.size + rounds > 0);
+    return started.map(([name, { members, rounds, errors }]) => {
       const loops = [...members];
       const runningMs = loops.reduce((most, loop) => Math.max(most, loop.runningMs), 0);
       return { name, rounds, errors, runningMs, stuck: loops.flatMap((loop) => loop.stuck ?? []) };

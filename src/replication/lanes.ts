@@ -5,6 +5,7 @@
 import type { NodeLocks } from "../core/locks.ts";
 import type { Peers } from "../core/peers.ts";
 import { SpreadLeases } from "../jobs/spread-leases.ts";
+import type { Loops } from "../observe/loops.ts";
 import { SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import type { Clock } from "../sys/clock.ts";
 
@@ -18,6 +19,7 @@ export interface LanesDeps {
   /** The numbers of the nodes that send now, in ascending order. */
   readonly nodes: () => readonly number[];
   readonly clock: Clock;
+  readonly loops: Loops;
   readonly stopping: AbortSignal;
   /** Called when this node has acquired a lane. */
   readonly onAcquire: () => void;

@@ -8,12 +8,12 @@ import { type Backoff, delayAfter } from "../core/backoff.ts";
 import { compareKeys } from "../core/key-order.ts";
 import { type QueuePage, readQueue } from "../erasure/list/outbox-queues.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
+import type { Loop, Loops } from "../observe/loops.ts";
 import { parseQueuePosition, type QueuedVersion } from "../storage/xl-meta/outbox-queue.ts";
 import type { Clock } from "../sys/clock.ts";
 import { Brake } from "../sys/targets/brake.ts";
 import type { DeliveryOutcome } from "./delivery.ts";
 import type { Lanes } from "./lanes.ts";
-import { Wakeup } from "./wakeup.ts";
 
 /** Between the starts of two passes. Each pass flushes the key indexes, which is cheaper for many rows at once. */
 const PASS_GAP_MS = 150;
@@ -56,7 +56,12 @@ export interface WorkerDeps {
   readonly pools: Pick<Pools, "allSets">;
   readonly lanes: Lanes;
   readonly clock: Clock;
+  readonly loops: Loops;
   readonly stopping: AbortSignal;
+  /** Called in the turn of the event loop in which the worker decides to end. `stop` waits for its last tasks. */
+  readonly onEnd: () => void;
+  /** Takes the error that ends the worker. */
+  readonly onFailure: (error: unknown) => void;
 }
 
 interface Deferral {
@@ -111,7 +116,9 @@ class Overflow {
 }
 
 export class QueueWorker {
-  private readonly wakeup: Wakeup;
+  private readonly loop: Loop;
+  /** Until the next pass. */
+  private pause = { minMs: 0, maxMs: 0 };
   private readonly tasks = new Set<Promise<void>>();
   /** By position. */
   private readonly deferred = new Map<string, Deferral>();
@@ -128,38 +135,55 @@ export class QueueWorker {
     private readonly handler: QueueHandler,
     private readonly deps: WorkerDeps,
   ) {
-    this.wakeup = new Wakeup(deps.clock, deps.stopping);
+    this.loop = deps.loops.add({
+      name: "replication-queue",
+      everyMs: () => this.pause.maxMs,
+      minGapMs: () => this.pause.minMs,
+      hasLongRounds: true,
+      round: () => this.round(),
+      onFailure: (error) => {
+        deps.onFailure(error);
+        this.end();
+      },
+    });
+  }
+
+  start(): void {
+    this.loop.start();
   }
 
   wake(): void {
-    this.wakeup.wake();
+    this.loop.wake();
   }
 
-  /**
-   * Resolves when the queue is empty or the server stops. `onEnd` is called in the same event-loop turn as that
-   * decision.
-   */
-  async run(onEnd: () => void): Promise<void> {
-    const { clock, stopping } = this.deps;
-    try {
-      while (!stopping.aborted) {
-        const beganMs = clock.elapsedMs();
-        const pass = await this.pass();
-        if (pass === null) return;
-        if (typeof pass === "number") {
-          await this.wakeup.wait(PASS_GAP_MS, pass);
-          continue;
-        }
-        if (pass.started + pass.skipped + this.tasks.size === 0 && !this.wakeup.take()) return;
-        this.idlePasses = pass.started > 0 ? 0 : this.idlePasses + 1;
-        const idleGapMs = delayAfter(IDLE_GAP, this.idlePasses + 1);
-        const gapMs = beganMs + PASS_GAP_MS + pass.skipped * GAP_PER_SKIP_MS - clock.elapsedMs();
-        await this.wakeup.wait(gapMs, pass.started + pass.skipped === 0 ? PASS_GAP_MS : idleGapMs);
-      }
-    } finally {
-      onEnd();
-      await Promise.all(this.tasks);
+  async stop(): Promise<void> {
+    await this.loop.stop();
+    await Promise.all(this.tasks);
+  }
+
+  private end(): void {
+    this.loop.cancel();
+    this.deps.onEnd();
+  }
+
+  private async round(): Promise<void> {
+    const { clock } = this.deps;
+    const beganMs = clock.elapsedMs();
+    const pass = await this.pass();
+    if (pass === null) return this.end();
+    if (typeof pass === "number") {
+      this.pause = { minMs: PASS_GAP_MS, maxMs: pass };
+      return;
     }
+
+    const isEmpty = pass.started + pass.skipped === 0;
+    if (isEmpty && this.tasks.size === 0 && !this.loop.isWoken) return this.end();
+
+    this.idlePasses = pass.started > 0 ? 0 : this.idlePasses + 1;
+    this.pause = {
+      minMs: beganMs + PASS_GAP_MS + pass.skipped * GAP_PER_SKIP_MS - clock.elapsedMs(),
+      maxMs: isEmpty ? PASS_GAP_MS : delayAfter(IDLE_GAP, this.idlePasses + 1),
+    };
   }
 
   /** Returns what the handler's `open` has returned if the pass could not be finished. */

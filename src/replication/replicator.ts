@@ -17,9 +17,9 @@ import type { CommittedChange } from "../object/context/commit-hooks.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
 import { LogLimiter, ONCE_A_MINUTE } from "../observe/log-limiter.ts";
+import { type Loop, type Loops, UNTIL_WOKEN } from "../observe/loops.ts";
 import { parseQueueName, parseQueuePosition, type QueueId, queueName } from "../storage/xl-meta/outbox-queue.ts";
 import { PURGE_STATUS_KEY, parseTargetList, STATUS_KEY } from "../storage/xl-meta/replication-status.ts";
-import { untilNextTick } from "../sys/clock.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import { Backfill } from "./backfill.ts";
 import { removeTombstonesOf } from "./bucket-removal.ts";
@@ -32,7 +32,6 @@ import { dueBeforeNs, OutboxHandler } from "./queue-handlers.ts";
 import { QueueWorker } from "./queue-worker.ts";
 import { RuleCache, type RuleSource } from "./rule-cache.ts";
 import { ReplicationStatus } from "./status.ts";
-import { Wakeup } from "./wakeup.ts";
 
 const POLL_MS = 10_000;
 /** While key indexes are being built or drives are missing, and at the start. */
@@ -57,6 +56,7 @@ export interface ReplicatorDeps {
   readonly nodeLocks: NodeLocks;
   readonly transport: Transport;
   readonly log: Log;
+  readonly loops: Loops;
 }
 
 export class Replicator {
@@ -73,15 +73,16 @@ export class Replicator {
   private readonly workers = new Map<string, QueueWorker>();
   private readonly running = new Set<Promise<void>>();
   private readonly cleanupSlots = new Semaphore(CLEANUPS_AT_ONCE);
-  private readonly polling: Wakeup;
+  private readonly polling: Loop;
+  private lastPoll = { queues: 0, isComplete: false };
   /** Queues that the other nodes have not been notified of yet. */
   private readonly unannounced = new Set<string>();
-  private readonly announcing: Wakeup;
+  private readonly announcing: Loop;
   private readonly failures: LogLimiter;
 
   /** Marks commits from now on. Sending begins with `start`. */
   constructor(readonly deps: ReplicatorDeps) {
-    const { objects, peers, log, transport } = deps;
+    const { objects, peers, log, loops, transport } = deps;
     const { clock } = objects;
     const stopping = this.stopping.signal;
     const book = (this.book = new RuleCache(objects.transforms));
@@ -90,6 +91,7 @@ export class Replicator {
       nodes: () => [...new Set(deps.pools.allSets.flatMap(deps.nodesOf))].sort((a, b) => a - b),
       locks: deps.nodeLocks,
       clock,
+      loops,
       stopping,
       onAcquire: () => this.wakeAll(null),
     }));
@@ -99,8 +101,22 @@ export class Replicator {
     const { backfill, received, proxied } = this;
     this.status = new ReplicationStatus({ ...deps, clock, links, backfill, received, proxied });
     this.failures = new LogLimiter(clock, ONCE_A_MINUTE);
-    this.polling = new Wakeup(clock, stopping);
-    this.announcing = new Wakeup(clock, stopping);
+
+    this.polling = loops.add({
+      name: "replication-poll",
+      everyMs: () => (this.lastPoll.isComplete ? POLL_MS : POLL_INCOMPLETE_MS),
+      isAligned: true,
+      minGapMs: () => this.lastPoll.queues * POLL_MS_PER_QUEUE,
+      round: () => this.poll(),
+      onFailure: (error) => this.logFailure(error),
+    });
+    this.announcing = loops.add({
+      name: "replication-announce",
+      everyMs: UNTIL_WOKEN,
+      minGapMs: WAKE_PEERS_EVERY_MS,
+      round: () => this.announce(),
+    });
+
     objects.hooks.add({
       rewritesRemovals: (bucket, key) => book.match(bucket, key, null).length > 0,
       beforeCommit: (proposed) =>
@@ -145,12 +161,16 @@ export class Replicator {
   }
 
   start(): void {
-    for (const loop of [this.poll(), this.announce(), this.backfill.run()]) this.track(loop);
+    this.polling.start();
+    this.announcing.start();
+    this.track(this.backfill.run());
   }
 
   /** Aborts the requests in flight. Their versions stay pending. */
   async stop(): Promise<void> {
     this.stopping.abort(new Error("the server stops"));
+    for (const loop of [this.polling, this.announcing, ...this.workers.values()]) this.track(loop.stop());
+
     while (this.running.size > 0) await Promise.all(this.running);
     this.lanes.release();
   }
@@ -179,31 +199,43 @@ export class Replicator {
     for (const [queue, worker] of this.workers) if (bucket === null || queue.startsWith(`${bucket}/`)) worker.wake();
   }
 
+  /** A worker that fails, for example on unreadable bucket settings, is started again by the next poll. */
   private startWorker(queue: string): void {
     const stopping = this.stopping.signal;
     if (stopping.aborted || this.workers.has(queue)) return;
+
     const { book, links, lanes, cleanupSlots, deps } = this;
     const handler = new OutboxHandler(parseQueueName(queue), { ...deps, book, links, cleanupSlots });
-    const worker = new QueueWorker(queue, handler, { pools: deps.pools, lanes, clock: deps.objects.clock, stopping });
+    const worker: QueueWorker = new QueueWorker(queue, handler, {
+      pools: deps.pools,
+      lanes,
+      clock: deps.objects.clock,
+      loops: deps.loops,
+      stopping,
+      onEnd: () => {
+        this.workers.delete(queue);
+        this.track(worker.stop());
+      },
+      onFailure: (error) => this.logFailure(error),
+    });
+
     this.workers.set(queue, worker);
-    this.track(worker.run(() => this.workers.delete(queue)));
+    worker.start();
   }
 
   private async poll(): Promise<void> {
     const { objects, pools } = this.deps;
-    while (!this.stopping.signal.aborted) {
-      const { queues, isComplete } = await listQueues(pools.allSets, "");
-      this.status.sample(queues);
-      for (const { name, first } of queues) {
-        const id = parseQueueName(name);
-        const { dueNs } = parseQueuePosition(first);
-        const isDue = dueNs <= (dueBeforeNs(id, objects, this.book) ?? dueNs);
-        // Failed entries of a removed target or rule are discarded at once.
-        const isOrphan = id.state === "failed" && !this.hasTargetAndRule(id);
-        if (isDue || isOrphan) this.startWorker(name);
-      }
-      const minMs = queues.length * POLL_MS_PER_QUEUE;
-      await this.polling.wait(minMs, untilNextTick(objects.clock, isComplete ? POLL_MS : POLL_INCOMPLETE_MS));
+    const { queues, isComplete } = await listQueues(pools.allSets, "");
+    this.lastPoll = { queues: queues.length, isComplete };
+    this.status.sample(queues);
+
+    for (const { name, first } of queues) {
+      const id = parseQueueName(name);
+      const { dueNs } = parseQueuePosition(first);
+      const isDue = dueNs <= (dueBeforeNs(id, objects, this.book) ?? dueNs);
+      // Failed entries of a removed target or rule are discarded at once.
+      const isOrphan = id.state === "failed" && !this.hasTargetAndRule(id);
+      if (isDue || isOrphan) this.startWorker(name);
     }
   }
 
@@ -214,17 +246,14 @@ export class Replicator {
     return !!bucket && !this.book.lacksRuleFor(bucket, arn);
   }
 
-  private async announce(): Promise<void> {
+  private announce(): void {
     const { peers, objects } = this.deps;
-    while (!this.stopping.signal.aborted) {
-      const queues = [...this.unannounced];
-      this.unannounced.clear();
-      if (queues.length > 0) this.track(WAKE.broadcast(peers.others, { queues }, objects.clock).then(() => undefined));
-      await this.announcing.wait(queues.length > 0 ? WAKE_PEERS_EVERY_MS : 0, 360 * POLL_MS);
-    }
+    const queues = [...this.unannounced];
+    this.unannounced.clear();
+    if (queues.length > 0) this.track(WAKE.broadcast(peers.others, { queues }, objects.clock).then(() => undefined));
   }
 
-  /** A worker that fails, for example on unreadable bucket settings, is started again by the next poll. */
+  /** `stop` waits for the work. */
   private track(work: Promise<void>): void {
     const tracked = work.catch((error: unknown) => this.logFailure(error)).finally(() => this.running.delete(tracked));
     this.running.add(tracked);

@@ -8,6 +8,7 @@ import { isSuspended } from "../iam/principals.ts";
 import type { StsDeps } from "../iam/sts.ts";
 import type { Log } from "../observe/log.ts";
 import { LogLimiter } from "../observe/log-limiter.ts";
+import { type Loop, type Loops, UNTIL_WOKEN } from "../observe/loops.ts";
 import type { SftpFacts } from "../observe/sftp-families.ts";
 import { type ChildProcess, spawnSelf } from "../sys/child-process.ts";
 import type { Clock } from "../sys/clock.ts";
@@ -34,6 +35,7 @@ export interface SftpOptions {
 /** What logins need. It exists once the server serves S3. */
 export interface SftpBackend extends Omit<StsDeps, "loginLimiter"> {
   readonly origin: string;
+  readonly loops: Loops;
 }
 
 export class SftpService {
@@ -43,7 +45,7 @@ export class SftpService {
   private readonly refusals: LogLimiter;
   /** Login id → the key of a connection of the current process. */
   private sessions = new Map<number, FoundIdentity>();
-  private cancelReview: (() => void) | null = null;
+  private reviewing: Loop | null = null;
   private address: SftpOptions["listen"]["address"];
   private backend: SftpBackend | null = null;
   private child: ChildProcess | null = null;
@@ -63,13 +65,21 @@ export class SftpService {
 
   serve(backend: SftpBackend): void {
     this.backend = backend;
+    this.reviewing = backend.loops.add({
+      name: "sftp-logins",
+      everyMs: () => (this.sessions.size === 0 ? UNTIL_WOKEN : REVIEW_MS),
+      minGapMs: REVIEW_MS,
+      round: () => this.review(backend),
+    });
+    this.reviewing.start(UNTIL_WOKEN);
+
     this.options.log.info("serving SFTP", { address: `${this.address.host}:${this.address.port}` });
   }
 
   /** Ends the sessions. Files that were not closed are not stored. */
   async stop(): Promise<void> {
     this.stopping.abort();
-    this.cancelReview?.();
+    this.reviewing?.cancel();
     await this.child?.stop();
     await this.supervising;
   }
@@ -120,18 +130,12 @@ export class SftpService {
   }
 
   /** Ends the connections whose keys were revoked, so that they hold no share. Runs while there are connections. */
-  private reviewLater({ iam }: SftpBackend): void {
-    if (this.cancelReview !== null || this.sessions.size === 0 || this.stopping.signal.aborted) return;
-
-    this.cancelReview = this.options.clock.after(REVIEW_MS, () => {
-      this.cancelReview = null;
-      for (const [id, identity] of this.sessions) {
-        const current = findAgain(iam.known, identity);
-        if (current === null || isSuspended(current.principal))
-          this.child?.send({ kind: "revoke", id } satisfies ToChild);
-      }
-      if (this.backend !== null) this.reviewLater(this.backend);
-    });
+  private review({ iam }: SftpBackend): void {
+    for (const [id, identity] of this.sessions) {
+      const current = findAgain(iam.known, identity);
+      if (current === null || isSuspended(current.principal))
+        this.child?.send({ kind: "revoke", id } satisfies ToChild);
+    }
   }
 
   /** Adds a granted login to `sessions`. Does not throw. */
@@ -156,7 +160,7 @@ export class SftpService {
     totals.logins++;
     // With the secret that the session has got, which may have been replaced since.
     sessions.set(login.id, { ...identity, secretKey: credentials.secretKey });
-    this.reviewLater(backend);
+    this.reviewing?.wake();
 
     const { parentUser, userName } = identity.principal;
     const endpoint = { origin: backend.origin, region: this.options.region, credentials };

@@ -7,12 +7,13 @@ import { z } from "zod";
 import type { Bucket } from "../bucket/catalog.ts";
 import { targetEntries } from "../bucket/replication.ts";
 import { storedDocument } from "../bucket/stored-document.ts";
+import { type Backoff, delayAfter } from "../core/backoff.ts";
 import { documentType } from "../core/formats/document-type.ts";
 import { allChildren, contentOf, parseXmlDocument, textOf } from "../core/formats/xml.ts";
 import { messageOf } from "../core/message-of.ts";
 import { openTargets, sealTargets } from "../object/coding/sealed-targets.ts";
 import { LogLimiter, ONCE_A_MINUTE } from "../observe/log-limiter.ts";
-import { Wakeup } from "../replication/wakeup.ts";
+import type { Loop } from "../observe/loops.ts";
 import { BUCKET_PREFIX, fieldsOfSettings } from "./bucket-fields.ts";
 import { BucketRecords } from "./bucket-records.ts";
 import { BucketRemovals } from "./bucket-removals.ts";
@@ -36,9 +37,10 @@ import type { SiteDeps, SiteGroup } from "./site-group.ts";
 
 const SINCE_PATH = "config/sherd-sites/takeover.json";
 const POLL_MS = 60_000;
-const RETRY_MS = 1_000;
+const RETRY: Backoff = { firstMs: 1_000, maxMs: POLL_MS };
 /** A pass is followed by a pause of this many times its duration, which bounds its share of the processor. */
 const PAUSE_FACTOR = 2;
+const PAUSE_MS_MAX = 1_000;
 const EMPTY = new Uint8Array(0);
 
 const SINCE = documentType({
@@ -53,20 +55,30 @@ export class MinioSites {
   readonly sync: RecordSync;
   /** False once MinIO's list is known to have no other site. */
   mayHavePeers = true;
-  private readonly wakeup: Wakeup;
+  /** Ends by itself when no site of MinIO is left. */
+  readonly loop: Loop;
+  /** Passes in a row that have not done all their work. */
+  private unfinished = 0;
   private readonly limiter: LogLimiter;
 
   /** `groupOf` throws while it is not known whether the site belongs to a group. */
   constructor(
     private readonly deps: SiteDeps,
     private readonly groupOf: () => SiteGroup | null,
-    private readonly signal: AbortSignal,
+    signal: AbortSignal,
   ) {
     const { id, iam, replicator } = deps;
-    const { objects } = replicator.deps;
+    const { objects, loops } = replicator.deps;
     const { clock } = objects;
     this.limiter = new LogLimiter(clock, ONCE_A_MINUTE);
-    this.wakeup = new Wakeup(clock, signal);
+    this.loop = loops.add({
+      name: "site-takeover",
+      everyMs: () => (this.unfinished === 0 ? POLL_MS : delayAfter(RETRY, this.unfinished)),
+      minGapMs: (tookMs) => Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * tookMs),
+      hasLongRounds: true,
+      round: () => this.round(),
+      onFailure: (error) => this.warn(error),
+    });
 
     const removals = new BucketRemovals(replicator, [], signal);
     const buckets = new BucketRecords(objects, removals, { replicatesExpiry: false, enablesVersioning: false });
@@ -76,20 +88,7 @@ export class MinioSites {
 
   /** Called when a bucket, an identity or the list of sites may have changed. */
   changed(): void {
-    this.wakeup.wake();
-  }
-
-  /** Resolves when the server stops, or when no site of MinIO is left. */
-  async run(): Promise<void> {
-    const { clock } = this.deps.replicator.deps.objects;
-    for (let retryMs = RETRY_MS; this.mayHavePeers && !this.signal.aborted; ) {
-      const beganMs = clock.elapsedMs();
-      const isDone = await this.pass().catch((error: unknown) => this.warn(error));
-      const pauseMs = Math.min(RETRY_MS, PAUSE_FACTOR * (clock.elapsedMs() - beganMs));
-
-      if (this.mayHavePeers) await this.wakeup.wait(pauseMs, isDone === true ? POLL_MS : retryMs);
-      retryMs = isDone === true ? RETRY_MS : Math.min(POLL_MS, 2 * retryMs);
-    }
+    this.loop.wake();
   }
 
   /** The sites in MinIO's list that have neither joined again nor been removed. */
@@ -163,6 +162,12 @@ export class MinioSites {
     await store.changeDocument(MINIO_STATE_PATH, (stored) => stored && withoutMinioPeers(stored, ids));
     for (const { id, name } of peers) if (ids.includes(id)) log.info("site rules of MinIO removed", { site: name });
     this.changed();
+  }
+
+  private async round(): Promise<void> {
+    this.unfinished++;
+    if (await this.pass()) this.unfinished = 0;
+    if (!this.mayHavePeers) this.loop.cancel();
   }
 
   /** Returns whether it has done all its work. */
@@ -242,7 +247,7 @@ export class MinioSites {
 
   private warn(error: unknown): void {
     const { log } = this.deps.replicator.deps;
-    if (this.signal.aborted || !this.limiter.shouldLog()) return;
+    if (!this.limiter.shouldLog()) return;
     log.warn("site replication delayed", { subject: MINIO_STATE_PATH, message: messageOf(error) });
   }
 }

@@ -4,14 +4,15 @@
  */
 
 import type { Bucket } from "../bucket/catalog.ts";
+import { delayAfter } from "../core/backoff.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { IamStore } from "../iam/iam-store.ts";
 import type { PasswordEnvelope } from "../iam/password-envelope.ts";
 import { LogLimiter, ONCE_A_MINUTE } from "../observe/log-limiter.ts";
+import type { Loop } from "../observe/loops.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { retryFailed } from "../replication/backlog.ts";
 import type { Replicator } from "../replication/replicator.ts";
-import { Wakeup } from "../replication/wakeup.ts";
 import { BUCKET_PREFIX, generationAfter, isRecorded } from "./bucket-fields.ts";
 import { BucketRecords } from "./bucket-records.ts";
 import { BucketRemovals } from "./bucket-removals.ts";
@@ -53,7 +54,8 @@ export interface GroupHost {
 export interface PeerLink {
   readonly site: Peer;
   readonly client: PeerClient;
-  readonly wakeup: Wakeup;
+  /** Compares the records with those of the peer, and pulls what differs. */
+  readonly loop: Loop;
   readonly backlog: PeerBacklog;
   /** Whether the peer has to be notified that this site has new records. */
   hasNews: boolean;
@@ -78,8 +80,7 @@ export class SiteGroup {
   readonly removals: BucketRemovals;
   readonly sync: RecordSync;
   private readonly stopping = new AbortController();
-  private readonly observing: Wakeup;
-  private loops: Promise<unknown> = Promise.resolve();
+  private readonly observing: Loop;
   private readonly limiter: LogLimiter;
 
   constructor(
@@ -95,10 +96,10 @@ export class SiteGroup {
     this.limiter = new LogLimiter(clock, ONCE_A_MINUTE);
     this.membership = stored.membership;
     const peers = peersOf(stored);
-    this.links = peers.map((site) => ({
+    this.links = peers.map((site, i) => ({
       site,
       client: new PeerClient(endpointOf(own, site), { transport, clock, envelope, signal }),
-      wakeup: new Wakeup(clock, signal),
+      loop: this.loopOf("site-compare", site.name, () => this.compare(this.links[i] as PeerLink)),
       backlog: new PeerBacklog(clock),
       hasNews: true,
       isOnline: null,
@@ -109,7 +110,7 @@ export class SiteGroup {
       resends: RESENDS,
     }));
     this.rules = new SiteRules(own, peers, stored.sinceMs);
-    this.observing = new Wakeup(clock, signal);
+    this.observing = this.loopOf("site-records", own.name, () => this.maintain());
     this.identities = new IamRecords(iam);
     this.removals = new BucketRemovals(replicator, this.links, signal);
     const replicatesExpiry = this.membership.replicatesExpiry === true;
@@ -119,14 +120,14 @@ export class SiteGroup {
   }
 
   start(): void {
-    const peers = this.links.map((link) => this.repeat(link.wakeup, link.site.name, () => this.compare(link)));
-    this.loops = Promise.all([this.repeat(this.observing, this.own.name, () => this.maintain()), ...peers]);
+    for (const { loop } of this.links) loop.start();
+    this.observing.start();
   }
 
   /** Aborts the requests in flight, and resolves when the loops have ended. */
   async stop(): Promise<void> {
     this.stopping.abort(new Error("site replication stops"));
-    await this.loops;
+    await Promise.all([this.observing.stop(), ...this.links.map(({ loop }) => loop.stop())]);
   }
 
   /** The listed sites for which this one has no secret, because it has missed the `add` that joined them. */
@@ -173,23 +174,29 @@ export class SiteGroup {
   private announced(result: SyncResult): SyncResult {
     for (const link of result.hasNews ? this.links : []) {
       link.hasNews = true;
-      link.wakeup.wake();
+      link.loop.wake();
     }
     return result;
   }
 
   /** `pass` returns whether it has done all its work. If not, it is retried with backoff. */
-  private async repeat(wakeup: Wakeup, site: string, pass: () => Promise<boolean>): Promise<void> {
-    const { objects, peers } = this.deps.replicator.deps;
+  private loopOf(name: string, site: string, pass: () => Promise<boolean>): Loop {
+    const { objects, peers, loops } = this.deps.replicator.deps;
     const pollMs = POLL_MS * Math.max(1, peers.place.count / 4);
-    for (let retryMs = RETRY_MS; !this.stopping.signal.aborted; ) {
-      const beganMs = objects.clock.elapsedMs();
-      const isDone = await pass().catch((error: unknown) => this.warn(site, "", error));
-      const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * (objects.clock.elapsedMs() - beganMs));
-      const waitMs = isDone === true ? pollMs * (0.75 + objects.rng.next() / 2) : retryMs;
-      retryMs = isDone === true ? RETRY_MS : Math.min(pollMs, 2 * retryMs);
-      await wakeup.wait(pauseMs, waitMs);
-    }
+    const retry = { firstMs: RETRY_MS, maxMs: pollMs };
+    let unfinished = 0;
+
+    return loops.add({
+      name,
+      everyMs: () => (unfinished === 0 ? pollMs * (0.75 + objects.rng.next() / 2) : delayAfter(retry, unfinished)),
+      minGapMs: (tookMs) => Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * tookMs),
+      hasLongRounds: true,
+      async round() {
+        unfinished++;
+        if (await pass()) unfinished = 0;
+      },
+      onFailure: (error) => this.warn(site, "", error),
+    });
   }
 
   private async maintain(): Promise<boolean> {

@@ -6,10 +6,10 @@ import type { Bucket } from "../bucket/catalog.ts";
 import { messageOf } from "../core/message-of.ts";
 import { processLocks } from "../core/process-locks.ts";
 import { QuorumError } from "../core/quorum-error.ts";
+import type { Loop } from "../observe/loops.ts";
 import type { SiteFacts } from "../observe/site-families.ts";
 import type { RuleSet, RuleSource } from "../replication/rule-cache.ts";
 import type { RemoteTarget } from "../replication/targets.ts";
-import { Wakeup } from "../replication/wakeup.ts";
 import { SiteError } from "./errors.ts";
 import { Ledger } from "./ledger.ts";
 import {
@@ -38,22 +38,28 @@ export class SiteReplication implements RuleSource, GroupHost {
   private readonly announcements = { heard: 0, read: 0 };
   private isRunning = false;
   private readonly stopping = new AbortController();
-  private readonly reloading: Wakeup;
+  private readonly reloading: Loop;
   private readonly locks = processLocks();
   private background: Promise<unknown> = Promise.resolve();
   private lastFailure = "";
 
   constructor(readonly deps: SiteDeps) {
     const { iam, replicator } = deps;
-    const { objects, register } = replicator.deps;
-    this.reloading = new Wakeup(objects.clock, this.stopping.signal);
+    const { objects, register, loops } = replicator.deps;
+    this.reloading = loops.add({
+      name: "site-list",
+      everyMs: RELOAD_MS,
+      minGapMs: RETRY_MS,
+      round: () => this.round(),
+      onFailure: (error) => this.failed(error),
+    });
     this.minio = new MinioSites(deps, () => this.group, this.stopping.signal);
     register.listen((paths) => {
       this.minio.sync.ledger.invalidate(paths);
       this.current?.sync.ledger.invalidate(paths);
       if (paths?.includes(MEMBERSHIP_PATH) === true) this.announcements.heard++;
       // A failure must not delay the ChangeRegister, on which every sign-in depends.
-      return paths === null || paths.includes(MEMBERSHIP_PATH) ? this.attempt(() => this.reload()) : undefined;
+      return paths === null || paths.includes(MEMBERSHIP_PATH) ? this.tryReload() : undefined;
     });
     iam.changes.listen(() => this.changed("identity"));
     objects.buckets.changes.listen(() => this.changed("bucket"));
@@ -77,20 +83,21 @@ export class SiteReplication implements RuleSource, GroupHost {
 
   /** Reads the list of sites. Call it before requests are served. It does not throw; `start` retries. */
   async open(): Promise<void> {
-    await this.attempt(() => this.reload());
+    await this.tryReload();
     this.deps.replicator.addRuleSource(this);
   }
 
   start(): void {
     this.isRunning = true;
     this.current?.start();
-    this.background = Promise.all([this.background, this.keepLoaded(), this.minio.run()]);
+    this.reloading.start(this.lastFailure === "" ? RELOAD_MS : RETRY_MS);
+    this.minio.loop.start();
   }
 
   async stop(): Promise<void> {
     this.isRunning = false;
     this.stopping.abort(new Error("the server stops"));
-    await Promise.all([this.current?.stop(), this.background]);
+    await Promise.all([this.current?.stop(), this.reloading.stop(), this.minio.loop.stop(), this.background]);
   }
 
   /** Aborted when the server stops. */
@@ -202,15 +209,10 @@ export class SiteReplication implements RuleSource, GroupHost {
     this.minio.changed();
   }
 
-  private async keepLoaded(): Promise<void> {
-    for (;;) {
-      await this.reloading.wait(RETRY_MS, this.lastFailure === "" ? RELOAD_MS : RETRY_MS);
-      if (this.stopping.signal.aborted) return;
-      await this.attempt(async () => {
-        await this.reload();
-        await this.repair();
-      });
-    }
+  private async round(): Promise<void> {
+    await this.reload();
+    await this.repair();
+    this.lastFailure = "";
   }
 
   /** Completes work that a crash or a lost quorum interrupted. */
@@ -219,17 +221,22 @@ export class SiteReplication implements RuleSource, GroupHost {
     if (this.current === null && iam.isLoaded) await ensureSiteKeys(iam, null);
   }
 
-  /** Logs the first failure of a series, and has `keepLoaded` retry. */
-  private async attempt(work: () => Promise<void>): Promise<void> {
+  private async tryReload(): Promise<void> {
     try {
-      await work();
+      await this.reload();
       this.lastFailure = "";
     } catch (error) {
-      const message = messageOf(error);
-      if (this.lastFailure === "") this.deps.iam.options.log.warn("cannot read the list of sites", { message });
-      this.lastFailure = message;
-      this.reloading.wake();
+      this.failed(error);
     }
+  }
+
+  /** Logs the first failure of a series, and has the loop retry. */
+  private failed(error: unknown): void {
+    const message = messageOf(error);
+    if (this.lastFailure === "") this.deps.iam.options.log.warn("cannot read the list of sites", { message });
+
+    this.lastFailure = message;
+    this.reloading.wake();
   }
 
   private async reload(): Promise<void> {

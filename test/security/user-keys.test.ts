@@ -15,6 +15,7 @@ import { PasswordEnvelope } from "../../src/iam/password-envelope.ts";
 import { addServiceAccount } from "../../src/iam/service-accounts.ts";
 import { addSession } from "../../src/iam/sessions.ts";
 import { putUser } from "../../src/iam/users.ts";
+import { Loops } from "../../src/observe/loops.ts";
 import { realClock } from "../../src/sys/clock.ts";
 import { realRng } from "../../src/sys/rng.ts";
 
@@ -46,8 +47,9 @@ async function openIam(): Promise<{ iam: IamStore; warnings: string[] }> {
     warn: (event: string) => void warnings.push(event),
     error: () => undefined,
   };
-  const register = new ChangeRegister({ pools: [], peers: NO_PEERS, clock, log });
-  const iam = new IamStore({ documents, register, root, clock, rng, log, roles: new Map() });
+  const loops = new Loops(clock, log);
+  const register = new ChangeRegister({ pools: [], peers: NO_PEERS, clock, log, loops });
+  const iam = new IamStore({ documents, register, root, clock, rng, log, loops, roles: new Map() });
   expect(await iam.reload()).toBe(true);
   return { iam, warnings };
 }

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { TimeKeeper } from "../../src/node/store/time-keeper.ts";
 import { createLog } from "../../src/observe/log.ts";
+import { Loops } from "../../src/observe/loops.ts";
 import { realClock } from "../../src/sys/clock.ts";
 import { codec } from "./managed-store.ts";
 import { seededRng } from "./seeded.ts";
@@ -16,7 +17,7 @@ test("a clock that jumped by years is trusted only after a start with --accept-c
     const clock = { ...realClock(), nowMs: () => nowMs, elapsedMs: () => 0 };
     const lines: string[] = [];
     const log = createLog({ json: true, quiet: false, clock, write: (line) => void lines.push(line) });
-    const keeper = new TimeKeeper({ clock, log, acceptClock });
+    const keeper = new TimeKeeper({ clock, log, loops: new Loops(clock, log), acceptClock });
     await keeper.load(sets);
     await keeper.start();
     await keeper.stop();

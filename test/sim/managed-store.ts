@@ -9,6 +9,7 @@ import {
   type MaintenanceSettings,
 } from "../../src/heal/maintenance-jobs.ts";
 import { createLog } from "../../src/observe/log.ts";
+import { Loops } from "../../src/observe/loops.ts";
 import type { IndexOptions } from "../../src/storage/index/drive-index.ts";
 import { type Clock, realClock } from "../../src/sys/clock.ts";
 import { seededRng } from "./seeded.ts";
@@ -64,6 +65,7 @@ export function upkeepOf(
     sets: store.keptSets,
     locks: store.pools.locks,
     log: quietLog,
+    loops: new Loops(store.set.clock, quietLog),
     lease: () => signal,
     clockOf: () => store.set.clock,
     load: { inFlight: 0, begun: 0 },

@@ -17,6 +17,7 @@ import type { ManagedSet } from "../../src/heal/drives/managed-set.ts";
 import { type AssembledStore, assembleStore } from "../../src/node/store/assemble-store.ts";
 import type { StoreDeps } from "../../src/node/store/store-deps.ts";
 import { createLog } from "../../src/observe/log.ts";
+import { Loops } from "../../src/observe/loops.ts";
 import type { CommitLogSettings } from "../../src/storage/commit/drive-log.ts";
 import { type Drive, DriveError, type DriveOutcome, type ObjectPath } from "../../src/storage/drive/drive.ts";
 import type { IndexOptions } from "../../src/storage/index/drive-index.ts";
@@ -90,13 +91,15 @@ export async function simulatedStore(
     if (event === "drive online") states.push(`${message?.split(" ", 1)[0]} ok`);
     if (level === "warn") warnings.push(line);
   };
+  const log = createLog({ json: true, quiet: false, clock, write });
   const deps: StoreDeps = {
     codec,
     disk,
     flows: new SimulatedFlows(codec),
     clock,
     rng,
-    log: createLog({ json: true, quiet: false, clock, write }),
+    log,
+    loops: new Loops(clock, log),
     absolute: (path) => path,
     owners: null,
     allowRootDrive: true,

@@ -27,7 +27,7 @@ const HANDLERS: Handlers = {
     return {};
   },
   compare(call, { hasNews }) {
-    if (hasNews) callerOf(call)?.wakeup.wake();
+    if (hasNews) callerOf(call)?.loop.wake();
     return call.context.sites.demandGroup().summary();
   },
   shard: async ({ context }, { shard }) => ({

@@ -20,8 +20,9 @@ import { messageOf } from "../../core/message-of.ts";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import type { Log } from "../../observe/log.ts";
 import { LogLimiter, ONCE } from "../../observe/log-limiter.ts";
+import type { Loop, Loops } from "../../observe/loops.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
-import { type Clock, untilNextTick } from "../../sys/clock.ts";
+import type { Clock } from "../../sys/clock.ts";
 import type { Store } from "../store.ts";
 import { mayHoldKeys } from "./layout.ts";
 import { singlePoolStore } from "./layout-store.ts";
@@ -73,6 +74,7 @@ export interface RegisterOptions {
   readonly peers: Peers;
   readonly clock: Clock;
   readonly log: Log;
+  readonly loops: Loops;
 }
 
 /** The locations of the register in every pool of the command line. */
@@ -116,9 +118,7 @@ export class ChangeRegister {
   /** Until this time, a peer that has not confirmed a revocation by this node may still serve from its cache. */
   private revokedFromMs = 0;
   private readonly polls = new SharedRuns(() => this.pollNow());
-  private periodicPoll: Promise<void> = Promise.resolve();
-  private cancelTimer: (() => void) | null = null;
-  private isStopped = false;
+  private readonly loop: Loop;
   private readonly failures: LogLimiter;
   private readonly isSingleNode: boolean;
 
@@ -128,6 +128,14 @@ export class ChangeRegister {
     this.copies = options.pools.flatMap((pool) =>
       pool.paths.map((path) => ({ pool, path, taken: null, unnoted: new Set() })),
     );
+
+    this.loop = options.loops.add({
+      name: "change-register",
+      everyMs: POLL_MS,
+      isAligned: true,
+      round: () => this.poll(),
+      onFailure: (error) => this.logFailure(error),
+    });
   }
 
   /** False: the cache lease has expired, so peers may have changed documents unnoticed. */
@@ -149,25 +157,11 @@ export class ChangeRegister {
       const names = request.length === 0 ? this.copies.map(nameOf) : Buffer.from(request).toString().split("\n", 256);
       return Uint8Array.from(names, (name) => Number(takenIn.some((copy) => nameOf(copy) === name)));
     });
-    await this.pollPeriodically();
+    await this.loop.runRound();
   }
 
-  async stop(): Promise<void> {
-    this.isStopped = true;
-    this.cancelTimer?.();
-    await this.periodicPoll;
-  }
-
-  private async pollPeriodically(): Promise<void> {
-    try {
-      await this.poll();
-    } catch (error) {
-      this.logFailure(error);
-    }
-    if (this.isStopped) return;
-    this.cancelTimer = this.options.clock.after(untilNextTick(this.options.clock, POLL_MS), () => {
-      this.periodicPoll = this.pollPeriodically();
-    });
+  stop(): Promise<void> {
+    return this.loop.stop();
   }
 
   /** Logs once until a poll succeeds. */

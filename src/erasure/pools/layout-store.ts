@@ -7,6 +7,7 @@ import { FormatError } from "../../core/format-error.ts";
 import { messageOf } from "../../core/message-of.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { Log } from "../../observe/log.ts";
+import type { Loop, Loops } from "../../observe/loops.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { isMoving, LAYOUT_DOCUMENT, LAYOUT_PATH, type Layout, mayHoldKeys, withNewEra, withPools } from "./layout.ts";
 import { REBALANCE_PATH, withRebalanceStopped } from "./minio-rebalance.ts";
@@ -28,19 +29,19 @@ export interface LayoutStoreDeps {
   readonly register: Announcements;
   readonly clock: Clock;
   readonly log: Log;
+  readonly loops: Loops;
 }
 
 export class LayoutStore {
   /** The newest revision that this node has found or put in the reports of all pools that are not drained. */
   private reported = 0;
-  private polling: Promise<void> = Promise.resolve();
-  private cancelTimer: (() => void) | null = null;
-  private isStopped = false;
+  private readonly loop: Loop;
   private readonly singlePoolStores: ReadonlyMap<Pool, Pools>;
 
   constructor(private readonly deps: LayoutStoreDeps) {
     const { options } = deps.pools;
     this.singlePoolStores = new Map(options.pools.map((pool) => [pool, singlePoolStore(options, pool)]));
+    this.loop = deps.loops.add({ name: "layout", everyMs: POLL_MS, round: () => this.poll() });
     deps.register.listen(async (paths) => {
       if (paths === null || paths.includes(LAYOUT_PATH)) await this.refresh();
     });
@@ -105,16 +106,11 @@ export class LayoutStore {
 
   /** Starts to poll for changes that the ChangeRegister cannot deliver. */
   start(): void {
-    if (this.isStopped || this.deps.pools.options.pools.length === 1) return;
-    this.cancelTimer = this.deps.clock.after(POLL_MS, () => {
-      this.polling = this.poll().finally(() => this.start());
-    });
+    if (this.deps.pools.options.pools.length > 1) this.loop.start(POLL_MS);
   }
 
-  async stop(): Promise<void> {
-    this.isStopped = true;
-    this.cancelTimer?.();
-    await this.polling;
+  stop(): Promise<void> {
+    return this.loop.stop();
   }
 
   /** A node may die between a change and its announcement, so the layout is polled while keys move. */

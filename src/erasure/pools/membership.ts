@@ -13,6 +13,7 @@ import { nodeOfPeer, PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
 import type { Log } from "../../observe/log.ts";
+import { type Loop, type Loops, UNTIL_WOKEN } from "../../observe/loops.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { setHealth } from "../set/health.ts";
@@ -47,6 +48,7 @@ export interface MembershipDeps {
   readonly nodesOf: (set: ErasureSet) => readonly number[];
   readonly clock: Clock;
   readonly log: Log;
+  readonly loops: Loops;
 }
 
 export class PoolMembership {
@@ -55,25 +57,30 @@ export class PoolMembership {
   /** Ids of the joining pools that every request of this node reads. */
   private readonly read = new Set<string>();
   private readonly logged = new Map<string, { readonly reason: string; sinceMs: number }>();
-  private running: Promise<void> | null = null;
-  private cancelTimer: (() => void) | null = null;
-  private isActive = false;
+  private readonly loop: Loop;
 
   constructor(private readonly deps: MembershipDeps) {
+    this.loop = deps.loops.add({
+      name: "pool-membership",
+      everyMs: () => this.pauseMs,
+      hasLongRounds: true, // a round waits for earlier requests
+      round: () => this.attempt(),
+    });
+
     STATUS.handle(deps.peers, () => this.status());
-    deps.pools.layout.changes.listen(() => this.schedule(0));
+    deps.pools.layout.changes.listen(() => {
+      if (!this.loop.isRunning) this.loop.wake();
+    });
   }
 
   /** Runs rounds whenever a pool joins or leaves. Resolves after the first one. */
   async start(): Promise<void> {
-    this.isActive = true;
-    await this.run();
+    await this.attempt();
+    this.loop.start(this.pauseMs);
   }
 
-  async stop(): Promise<void> {
-    this.isActive = false;
-    this.cancelTimer?.();
-    await this.running;
+  stop(): Promise<void> {
+    return this.loop.stop();
   }
 
   /** The pools of the command line that are not open yet. */
@@ -97,25 +104,23 @@ export class PoolMembership {
     return { named: named.map(({ id }) => id), writable: writable.map(({ id }) => id), read: [...this.read] };
   }
 
-  private schedule(afterMs: number): void {
-    if (!this.isActive || this.running !== null) return;
-    this.cancelTimer?.();
-    if (this.newPools.length + this.leaving.length === 0) this.waitsFor.clear();
-    else this.cancelTimer = this.deps.clock.after(afterMs, () => this.deps.pools.background.track(this.run()));
+  private get hasWork(): boolean {
+    return this.newPools.length + this.leaving.length > 0;
   }
 
-  private async run(): Promise<void> {
-    if (this.newPools.length + this.leaving.length === 0) return;
-    this.running = this.round().catch((error: unknown) => {
+  private get pauseMs(): number {
+    return this.hasWork ? ROUND_MS : UNTIL_WOKEN;
+  }
+
+  private async attempt(): Promise<void> {
+    try {
+      if (this.hasWork) await this.round();
+    } catch (error) {
       if (!(error instanceof QuorumError)) throw error;
       for (const pool of this.newPools) this.wait(pool, error.message);
-    });
-    try {
-      await this.running;
-    } finally {
-      this.running = null;
-      this.schedule(ROUND_MS);
     }
+
+    if (!this.hasWork) this.waitsFor.clear();
   }
 
   private async round(): Promise<void> {

@@ -11,6 +11,7 @@ import { QuorumError } from "../../core/quorum-error.ts";
 import { decodeMessage, encodeMessage } from "../../core/rpc-topic.ts";
 import type { Log } from "../../observe/log.ts";
 import { LogLimiter, ONCE } from "../../observe/log-limiter.ts";
+import { type Loop, type Loops, UNTIL_WOKEN } from "../../observe/loops.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { ChangeRegister, History } from "./change-register.ts";
@@ -67,6 +68,7 @@ export interface StandbyDeps {
   readonly scope: StandbyScope;
   readonly clock: Clock;
   readonly log: Log;
+  readonly loops: Loops;
   /** Another server has used the drives, and did not record its changes in the register. */
   readonly isForeign: boolean;
 }
@@ -77,10 +79,10 @@ export class Standby implements DocumentFallback {
   /** Concurrent reads share one reading of the register, and so its result. */
   private readonly checks = new WeakMap<History, Promise<Checked | null>>();
   private cancelExpiry: () => void = () => undefined;
+  /** Not null from a change until its save begins. */
   private cancelSave: (() => void) | null = null;
-  private cancelRescan: () => void = () => undefined;
-  private cancelRetry: () => void = () => undefined;
-  private saving: Promise<void> = Promise.resolve();
+  private readonly saving: Loop;
+  private readonly rescanning: Loop;
   private needsRescan = false;
   private documentCount = 0;
   private isStopped = false;
@@ -89,21 +91,40 @@ export class Standby implements DocumentFallback {
   constructor(private readonly deps: StandbyDeps) {
     this.isTrusted = !deps.isForeign;
     this.failures = new LogLimiter(deps.clock, ONCE);
-    deps.register.announced.listen(() => this.saveIn(DELAY_MS.least + DELAY_MS.perDocument * this.documentCount));
+
+    this.saving = deps.loops.add({
+      name: "standby",
+      everyMs: () => (this.saving.failures === null ? UNTIL_WOKEN : this.delayFrom(RETRY_MS)),
+      round: () => this.save(),
+      onFailure: (error) => this.logFailure(error),
+    });
+    this.rescanning = deps.loops.add({
+      name: "standby-rescan",
+      everyMs: RESCAN_MS,
+      round: () => {
+        this.needsRescan = true;
+        this.saveIn(0);
+      },
+    });
+
+    deps.register.announced.listen(() => this.saveIn(this.delayFrom(DELAY_MS.least)));
   }
 
   start(): void {
+    this.saving.start(UNTIL_WOKEN);
     this.saveIn(0);
-    this.rescanLater();
+    this.rescanning.start(RESCAN_MS);
   }
 
   /** Saves what has changed, so that the next start finds the snapshot complete. */
   async stop(): Promise<void> {
     const isDue = this.cancelSave !== null;
     this.isStopped = true;
-    for (const cancel of [this.cancelSave, this.cancelRescan, this.cancelRetry]) cancel?.();
-    await this.saving;
-    if (isDue) await this.save();
+    this.cancelSave?.();
+    this.rescanning.cancel();
+
+    await this.saving.stop();
+    if (isDue) await this.save().catch((error: unknown) => this.logFailure(error));
     this.cancelExpiry();
   }
 
@@ -169,25 +190,19 @@ export class Standby implements DocumentFallback {
 
   // ---- saving
 
-  private saveIn(ms: number): void {
-    if (this.isStopped) return;
-    this.cancelSave ??= this.deps.clock.after(ms, () => {
-      this.saving = this.saving.then(() => {
-        this.cancelSave = null;
-        return this.save();
-      });
-    });
+  private delayFrom(leastMs: number): number {
+    return leastMs + DELAY_MS.perDocument * this.documentCount;
   }
 
-  private rescanLater(): void {
-    this.cancelRescan = this.deps.clock.after(RESCAN_MS, () => {
-      this.needsRescan = true;
-      this.saveIn(0);
-      this.rescanLater();
-    });
+  /** Changes that follow within `ms` share the save. */
+  private saveIn(ms: number): void {
+    if (!this.isStopped) this.cancelSave ??= this.deps.clock.after(ms, () => this.saving.wake());
   }
 
   private async save(): Promise<void> {
+    this.cancelSave?.();
+    this.cancelSave = null;
+
     const places = this.places();
     if (places.length < 2) return;
     this.cached = null;
@@ -199,21 +214,14 @@ export class Standby implements DocumentFallback {
       await onAll(places, ({ pool, path }) => pool.writeDocument(path, bytes));
       this.isTrusted = true;
       this.failures.reset();
-    } catch (error) {
-      const message = messageOf(error);
-      if (this.failures.shouldLog(message)) this.deps.log.warn("standby copy of settings not saved", { message });
-      this.retryLater();
     } finally {
       this.cached = null;
     }
   }
 
-  /** A retry must not delay the save of a change that is announced meanwhile, so it has its own timer. */
-  private retryLater(): void {
-    this.cancelRetry();
-    if (this.isStopped) return;
-    const delayMs = RETRY_MS + DELAY_MS.perDocument * this.documentCount;
-    this.cancelRetry = this.deps.clock.after(delayMs, () => this.saveIn(0));
+  private logFailure(error: unknown): void {
+    const message = messageOf(error);
+    if (this.failures.shouldLog(message)) this.deps.log.warn("standby copy of settings not saved", { message });
   }
 
   /** Reads the register before the documents, so that a concurrent change counts as later than the snapshot. */

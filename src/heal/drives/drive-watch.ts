@@ -9,8 +9,8 @@ import { resolveDoubtsOf } from "../../erasure/protocol/resolve-doubt.ts";
 import type { BackgroundWork } from "../../erasure/set/background-work.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import type { Log } from "../../observe/log.ts";
+import type { Loop, Loops } from "../../observe/loops.ts";
 import type { Arrival } from "../../storage/slot/drive-slot.ts";
-import { type Clock, untilNextTick } from "../../sys/clock.ts";
 import type { ManagedSet } from "./managed-set.ts";
 
 const POLL_MS = 1_000;
@@ -19,28 +19,35 @@ export interface WatchOptions {
   readonly sets: readonly ManagedSet[];
   readonly locks: Locks;
   readonly background: BackgroundWork;
-  readonly clock: Clock;
   readonly log: Log;
+  readonly loops: Loops;
   /** Called when a drive has to be rebuilt. */
   readonly rebuild: () => void;
 }
 
 export class DriveWatch {
-  private stopTimer: (() => void) | null = null;
+  private readonly loop: Loop;
 
   constructor(private readonly options: WatchOptions) {
     for (const { set, arrivals } of options.sets) arrivals.listen((arrival) => this.arrived(set, arrival));
+    this.loop = options.loops.add({
+      name: "drive-watch",
+      everyMs: POLL_MS,
+      isAligned: true,
+      round: () => {
+        this.poll();
+        this.saveRecords();
+      },
+    });
   }
 
   start(): void {
-    for (const { records } of this.options.sets) records.save();
-    this.stopTimer = this.options.clock.after(untilNextTick(this.options.clock, POLL_MS), () => {
-      this.poll();
-      this.start();
-    });
+    this.saveRecords();
+    this.loop.start(POLL_MS);
   }
+
   stop(): void {
-    this.stopTimer?.();
+    this.loop.cancel();
   }
 
   /** Checks all slots at once, so that a hung drive delays no other. */
@@ -50,6 +57,10 @@ export class DriveWatch {
         slot.poll().then(undefined, (error: unknown) => {
           this.options.log.warn("drive", { message: `${slot.endpoint} cannot be checked: ${messageOf(error)}` });
         });
+  }
+
+  private saveRecords(): void {
+    for (const { records } of this.options.sets) records.save();
   }
 
   private arrived(set: ErasureSet, { drive, isReplaced }: Arrival): void {

@@ -4,6 +4,7 @@
  */
 import { CertificateError, CertificateFolder, type CertificatePair } from "../../http/tls.ts";
 import type { Log } from "../../observe/log.ts";
+import type { Loop, Loops } from "../../observe/loops.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type SystemTrust, TrustStore } from "../../sys/net/trust-store.ts";
 
@@ -13,27 +14,24 @@ export interface CertificateWatchOptions {
   readonly folder: CertificateFolder;
   readonly clock: Clock;
   readonly log: Log;
+  readonly loops: Loops;
   /** Called after at least one certificate was renewed, or the authorities have changed. */
   readonly renewed: () => void;
-  readonly everyMs?: number;
 }
 
 export class CertificateWatch {
-  private cancel: (() => void) | null = null;
+  private readonly loop: Loop;
 
-  constructor(private readonly options: CertificateWatchOptions) {}
+  constructor(private readonly options: CertificateWatchOptions) {
+    this.loop = options.loops.add({ name: "certificates", everyMs: POLL_MS, round: () => this.pollNow() });
+  }
 
   start(): void {
-    const { clock, everyMs = POLL_MS } = this.options;
-    this.cancel = clock.after(everyMs, () => {
-      this.start();
-      this.pollNow();
-    });
+    this.loop.start(POLL_MS);
   }
 
   stop(): void {
-    this.cancel?.();
-    this.cancel = null;
+    this.loop.cancel();
   }
 
   pollNow(): void {

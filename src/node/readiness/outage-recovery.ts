@@ -8,9 +8,9 @@ import { withTimeout } from "../../core/timeout.ts";
 import { isOnline } from "../../erasure/set/health.ts";
 import type { ManagedSet } from "../../heal/drives/managed-set.ts";
 import type { DriveReport, HealReports, NodeReport, Survey } from "../../heal/heal-report.ts";
-import { RoundWorker } from "../../jobs/worker.ts";
 import type { EventLoopLag } from "../../observe/event-loop-lag.ts";
 import type { Log } from "../../observe/log.ts";
+import type { Loop, Loops } from "../../observe/loops.ts";
 import type { Clock } from "../../sys/clock.ts";
 
 export const POLL_MS = 500;
@@ -36,6 +36,7 @@ export interface OutageRecoveryOptions {
   readonly lag: Pick<EventLoopLag, "isResuming">;
   readonly clock: Clock;
   readonly log: Log;
+  readonly loops: Loops;
 }
 
 /** Times are on the monotonic clock. */
@@ -59,18 +60,22 @@ export class OutageRecovery {
   /** When this node last stopped catching up, and when it last did so for lack of progress. */
   private caughtUpMs = Number.NEGATIVE_INFINITY;
   private stalledMs = Number.NEGATIVE_INFINITY;
-  private readonly worker: RoundWorker;
+  private readonly loop: Loop;
 
   constructor(private readonly options: OutageRecoveryOptions) {
-    const { clock, log } = options;
-    this.worker = new RoundWorker({ name: "recovery", clock, log, everyMs: 3_600_000, round: (end) => this.poll(end) });
+    this.loop = options.loops.add({
+      name: "recovery",
+      everyMs: 3_600_000,
+      hasLongRounds: true,
+      round: (end) => this.poll(end),
+    });
   }
 
   start(): void {
-    this.worker.start();
+    this.loop.start();
   }
   stop(): Promise<void> {
-    return this.worker.stop();
+    return this.loop.stop();
   }
 
   /** Peers see it, so that they agree on which nodes are unready. */
@@ -133,7 +138,7 @@ export class OutageRecovery {
       fewestHints: waiting?.fewestHints ?? Number.POSITIVE_INFINITY,
     };
     this.isCatchingUp ||= isLocal;
-    this.worker.wake();
+    this.loop.wake();
   }
 
   private async poll(end: AbortSignal): Promise<void> {

@@ -8,8 +8,8 @@ import type { Pools } from "../../erasure/pools/pools.ts";
 import { type ClusterHealth, clusterHealth, type SetHealth } from "../../erasure/set/health.ts";
 import type { ManagedSet } from "../../heal/drives/managed-set.ts";
 import { type DriveReport, isBehind, type NodeReport, type Survey } from "../../heal/heal-report.ts";
-import { RoundWorker } from "../../jobs/worker.ts";
 import { LogLimiter, ONCE } from "../../observe/log-limiter.ts";
+import type { Loop } from "../../observe/loops.ts";
 import {
   canCatchUp,
   OutageRecovery,
@@ -31,7 +31,7 @@ export interface ReadinessOptions extends OutageRecoveryOptions {
 
 export class Readiness {
   isReady: boolean;
-  private readonly worker: RoundWorker;
+  private readonly loop: Loop;
   private readonly startedMs: number;
   /** When some node last considered a local drive offline. Later hints are due to load, and are not waited for. */
   private offlineMs: number;
@@ -43,27 +43,26 @@ export class Readiness {
   private readonly recovery: OutageRecovery;
 
   constructor(private readonly options: ReadinessOptions) {
-    const { clock, log, isShared } = options;
+    const { clock, loops, isShared } = options;
     this.isReady = !isShared;
     this.startedMs = this.offlineMs = this.reportedMs = this.progressMs = clock.elapsedMs();
     this.notices = new LogLimiter(clock, ONCE);
     this.recovery = new OutageRecovery(options);
-    this.worker = new RoundWorker({
+    this.loop = loops.add({
       name: "readiness",
-      clock,
-      log,
       everyMs: 3_600_000,
+      hasLongRounds: true,
       round: (end) => this.wait(end),
     });
   }
 
   start(): void {
-    this.worker.start();
+    this.loop.start();
     this.recovery.start();
   }
   async stop(): Promise<void> {
     await this.recovery.stop();
-    await this.worker.stop();
+    await this.loop.stop();
   }
 
   /** Called when a peer or a drive is back. For all that this node knows, it was the one that was offline. */

@@ -27,6 +27,7 @@ import type { ManagedSet } from "../../heal/drives/managed-set.ts";
 import { HealQueue } from "../../heal/heal-queue.ts";
 import { repairKey } from "../../heal/repair-key.ts";
 import type { Log } from "../../observe/log.ts";
+import type { Loops } from "../../observe/loops.ts";
 import { GroupSyncs } from "../../storage/files/group-syncs.ts";
 import type { LocalDrive } from "../../storage/local/local-drive.ts";
 import { MetaCopier } from "../../storage/local/meta-copier.ts";
@@ -46,6 +47,8 @@ export interface AssembledStore {
   readonly resources: SetResources;
   readonly syncs: GroupSyncs;
   readonly background: BackgroundWork;
+  /** All background loops of the process. */
+  readonly loops: Loops;
   readonly healQueue: HealQueue;
   readonly queueBudget: QueueBudget;
   /** Emits when a failed drive is back online. */
@@ -71,7 +74,7 @@ export async function assembleStore(
   deps: StoreDeps,
   settings: StoreSettings,
 ): Promise<AssembledStore> {
-  const { clock, log, disk } = deps;
+  const { clock, log, loops, disk } = deps;
   const background = new BackgroundWork((error) => log.error("background work failed", { message: messageOf(error) }));
   const { queueBudget = memoryBudget().queues } = settings;
   const healQueue = new HealQueue(deps.clockOf?.("repair") ?? clock, log, queueBudget.healBytes);
@@ -95,7 +98,7 @@ export async function assembleStore(
   const drives = (): LocalDrive[] => slots.flatMap(({ drive }) => (drive === null ? [] : [drive]));
   for (const drive of drives()) background.track(drive.sweep().then(() => undefined));
   const { register, layoutStore } = await startDocuments(pools, reports, deps);
-  const membership = new PoolMembership({ pools, layoutStore, peers, nodesOf, clock, log });
+  const membership = new PoolMembership({ pools, layoutStore, peers, nodesOf, clock, log, loops });
   await membership.start();
   await awaitOwnPools({ pools, membership, sets, isFirstStart }, deps.others);
   return {
@@ -105,6 +108,7 @@ export async function assembleStore(
     resources,
     syncs,
     background,
+    loops,
     healQueue,
     queueBudget,
     reconnects,
@@ -145,9 +149,9 @@ async function startDocuments(
   reports: Reports,
   deps: StoreDeps,
 ): Promise<Pick<AssembledStore, "register" | "layoutStore">> {
-  const { peers = NO_PEERS, clock, log } = deps;
-  const register = new ChangeRegister({ pools: registerPools(pools), peers, clock, log });
-  const layoutStore = new LayoutStore({ pools, register, clock, log });
+  const { peers = NO_PEERS, clock, log, loops } = deps;
+  const register = new ChangeRegister({ pools: registerPools(pools), peers, clock, log, loops });
+  const layoutStore = new LayoutStore({ pools, register, clock, log, loops });
   await whenPossible(() => layoutStore.open(reports), deps.others);
   await register.start();
   layoutStore.start();

@@ -14,6 +14,7 @@ import type { TurnWatch } from "../../core/turn-watch.ts";
 import type { SpanSink } from "../../observe/live/trace.ts";
 import type { Log } from "../../observe/log.ts";
 import { namedWaits } from "../../observe/long-turns.ts";
+import { Loops } from "../../observe/loops.ts";
 import { LOG_DEFAULTS } from "../../storage/commit/drive-log.ts";
 import { NativeFlows } from "../../storage/files/native-flows.ts";
 import { NativeLinks } from "../../storage/files/native-link.ts";
@@ -174,7 +175,8 @@ async function openOwned(
   const tables = new SqliteTables(new CachedReads(codec), budget.indexCacheBytes / drives);
   const warn = (message: string): void => log.warn("drive", { message });
   const place = (endpoint: string): string => peerNodes?.pathOf(endpoint) ?? absolute(endpoint);
-  const keeper = new TimeKeeper({ clock, log, acceptClock: options.acceptClock });
+  const loops = new Loops(clock, log);
+  const keeper = new TimeKeeper({ clock, log, loops, acceptClock: options.acceptClock });
   const deps: StoreDeps = {
     codec,
     disk: native,
@@ -184,6 +186,7 @@ async function openOwned(
     nextTurn: () => clock.yieldNow(),
     rng,
     log,
+    loops,
     spans,
     absolute: place,
     owners,

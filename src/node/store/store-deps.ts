@@ -19,6 +19,7 @@ export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
   readonly disk: SharedDisk;
   readonly flows: Flows;
   readonly log: Log;
+  readonly loops: Loops;
   /** Returns a view of `clock` that attributes event loop stalls to `job`. Default: every job uses `clock`. */
   readonly clockOf?: (job: string) => Clock;
   /** Yields to the event loop before newly allocated memory is used. Default: no yield. */
@@ -45,6 +46,7 @@ export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
   readonly seenAs?: (drive: Drive, position: number) => Drive | null;
 }
 
+import type { Loops } from "../../observe/loops.ts";
 import type { QueueBudget } from "../memory-budget.ts";
 
 export interface StoreSettings {

@@ -7,6 +7,7 @@ import { good } from "../../core/fan-out.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { pollDrives } from "../../erasure/set/query-drives.ts";
 import type { Log } from "../../observe/log.ts";
+import type { Loop, Loops } from "../../observe/loops.ts";
 import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { versionsIn } from "../../storage/xl-meta/xl-meta.ts";
@@ -22,6 +23,7 @@ const LAG_MS_MIN = 60_000;
 export interface TimeKeeperDeps {
   readonly clock: Clock;
   readonly log: Log;
+  readonly loops: Loops;
   /** The operator has confirmed that the clock is correct (`--accept-clock`). */
   readonly acceptClock: boolean;
 }
@@ -29,13 +31,12 @@ export interface TimeKeeperDeps {
 export class TimeKeeper {
   readonly time: CautiousTime;
   private readonly sets: ErasureSet[] = [];
-  private syncing: Promise<void> = Promise.resolve();
-  private cancelTimer: (() => void) | null = null;
-  private isStopped = false;
+  private readonly loop: Loop;
 
   constructor(private readonly deps: TimeKeeperDeps) {
     this.time = new CautiousTime(deps.clock);
     if (deps.acceptClock) this.time.observe(deps.clock.nowMs());
+    this.loop = deps.loops.add({ name: "time-keeper", everyMs: SYNC_MS, round: () => this.sync() });
   }
 
   /** Reads the last recorded time from a pool's drives. Must be called before anything is written to them. */
@@ -51,26 +52,16 @@ export class TimeKeeper {
   async start(): Promise<void> {
     if (this.time.reachedMs === null) this.time.observe(this.deps.clock.nowMs());
     await this.save();
-    this.schedule();
+    this.loop.start(SYNC_MS);
   }
 
-  async stop(): Promise<void> {
-    this.isStopped = true;
-    this.cancelTimer?.();
-    await this.syncing;
-  }
-
-  private schedule(): void {
-    if (this.isStopped) return;
-    this.cancelTimer = this.deps.clock.after(SYNC_MS, () => {
-      this.syncing = this.sync();
-    });
+  stop(): Promise<void> {
+    return this.loop.stop();
   }
 
   private async sync(): Promise<void> {
     await Promise.all(this.sets.map((set) => this.readNotes(set)));
     await this.save();
-    this.schedule();
   }
 
   private async readNotes(set: ErasureSet): Promise<void> {

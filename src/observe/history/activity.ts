@@ -1,6 +1,7 @@
 /** Activity is the part of a node's history that is updated once a minute: its events, and the traffic by bucket. */
-import { type Clock, untilNextTick } from "../../sys/clock.ts";
+import type { Clock } from "../../sys/clock.ts";
 import type { Log } from "../log.ts";
+import type { Loop, Loops } from "../loops.ts";
 import { FINE } from "./archive.ts";
 import { BucketTraffic, type BucketTrafficDeps, MINUTE_MS } from "./bucket-traffic.ts";
 import { EventHistory, type EventHistoryDeps } from "./event-history.ts";
@@ -10,30 +11,30 @@ export class Activity {
   readonly traffic: BucketTraffic;
   private readonly startedMs: number;
   private saving: Promise<void> | null = null;
-  private cancelTimer = (): void => undefined;
+  private readonly loop: Loop;
 
   /** Starts recording. */
-  constructor(private readonly deps: EventHistoryDeps & BucketTrafficDeps & { clock: Clock; log: Log }) {
+  constructor(private readonly deps: EventHistoryDeps & BucketTrafficDeps & { clock: Clock; log: Log; loops: Loops }) {
     this.events = new EventHistory(deps);
     this.traffic = new BucketTraffic(deps);
     this.startedMs = deps.clock.elapsedMs();
-    this.schedule();
+
+    this.loop = deps.loops.add({ name: "activity", everyMs: MINUTE_MS, isAligned: true, round: () => this.sample() });
+    this.loop.start(MINUTE_MS);
   }
 
   /** Stops recording, and saves the events of the last minute. */
   async stop(): Promise<void> {
-    this.cancelTimer();
+    this.loop.cancel();
     await this.saving;
     await this.save();
   }
 
-  private schedule(): void {
-    this.cancelTimer = this.deps.clock.after(untilNextTick(this.deps.clock, MINUTE_MS), () => {
-      this.traffic.sample();
-      this.saving ??= this.save().finally(() => {
-        this.saving = null;
-      });
-      this.schedule();
+  /** A slow save must not delay the next sample. */
+  private sample(): void {
+    this.traffic.sample();
+    this.saving ??= this.save().finally(() => {
+      this.saving = null;
     });
   }
 

@@ -7,8 +7,9 @@ import type { DocumentStore } from "../../core/formats/document-type.ts";
 import { mapLimit } from "../../core/map-limit.ts";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
-import { type Clock, untilNextTick } from "../../sys/clock.ts";
+import type { Clock } from "../../sys/clock.ts";
 import type { Log } from "../log.ts";
+import type { Loop, Loops } from "../loops.ts";
 import { COARSE, FINE, floorTo, HistoryArchive, type Point } from "./archive.ts";
 import { combine, type History, meanOf, type Sample, SERIES_NAMES, type SeriesName } from "./series.ts";
 
@@ -27,6 +28,7 @@ const RECENT = new RpcTopic(PEER_TOPIC.recentMetrics, {
 export interface HistoryDeps {
   readonly clock: Clock;
   readonly log: Log;
+  readonly loops: Loops;
   readonly peers: Peers;
   readonly documents: DocumentStore;
   /** Totals since the process started. The history records their rates. */
@@ -45,21 +47,27 @@ export class MetricHistory {
   /** The end of the last step that was archived, or the start of the process. */
   private archivedMs: number;
   private saving: Promise<void> | null = null;
-  private cancelTimer = (): void => undefined;
+  private readonly loop: Loop;
 
   constructor(private readonly deps: HistoryDeps) {
     this.archive = new HistoryArchive(deps.documents);
     this.last = { elapsedMs: deps.clock.elapsedMs(), counters: deps.counters() };
     this.archivedMs = deps.clock.nowMs();
+    this.loop = deps.loops.add({
+      name: "metric-history",
+      everyMs: SAMPLE_MS,
+      isAligned: true,
+      round: () => this.sample(),
+    });
   }
 
   start(): void {
     RECENT.handle(this.deps.peers, () => this.recent as [number, Record<string, number>][]);
-    this.schedule();
+    this.loop.start(SAMPLE_MS);
   }
 
   async stop(): Promise<void> {
-    this.cancelTimer();
+    this.loop.cancel();
     await this.saving;
   }
 
@@ -102,13 +110,6 @@ export class MetricHistory {
       series: series as Record<SeriesName, (number | null)[]>,
       latest: Object.fromEntries(latest),
     };
-  }
-
-  private schedule(): void {
-    this.cancelTimer = this.deps.clock.after(untilNextTick(this.deps.clock, SAMPLE_MS), () => {
-      this.sample();
-      this.schedule();
-    });
   }
 
   private sample(): void {

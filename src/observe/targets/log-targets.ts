@@ -1,5 +1,6 @@
 /** LogTargets runs one LogTarget for each enabled `audit_webhook`, `audit_kafka` and `logger_webhook` setting. */
 import { assert } from "../../core/assert.ts";
+import type { Backoff } from "../../core/backoff.ts";
 import { parseGoDuration } from "../../core/formats/go-time.ts";
 import { messageOf } from "../../core/message-of.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -8,12 +9,14 @@ import { deliverOnce } from "../../sys/targets/deliver-once.ts";
 import { type OpenSink, openKafkaSink, openWebhookSink } from "../../sys/targets/log-sinks.ts";
 import { Spool } from "../../sys/targets/spool.ts";
 import type { Log } from "../log.ts";
+import { LogLimiter, ONCE } from "../log-limiter.ts";
+import { type Loop, type Loops, UNTIL_WOKEN } from "../loops.ts";
 import type { LogTargetFacts } from "../observer-families.ts";
 import { LogTarget } from "./log-target.ts";
 
 /** How long a shutdown waits for the last entries to be delivered. */
 const STOP_GRACE_MS = 5_000;
-const RELOAD_RETRY_MS = 5_000;
+const RELOAD_RETRY: Backoff = { firstMs: 5_000, maxMs: 5_000 };
 const QUEUE_SIZE_DEFAULT = 100_000;
 const KAFKA_BATCH_SIZE = 100;
 const ONE_ATTEMPT = { attemptsMax: 1, retry: { firstMs: 1_000, maxMs: 1_000 }, timeoutMs: 15_000 };
@@ -52,6 +55,7 @@ export interface LogTargetsOptions {
   readonly trust: TrustStore;
   readonly clock: Clock;
   readonly log: Log;
+  readonly loops: Loops;
 }
 
 interface Running {
@@ -66,11 +70,23 @@ export class LogTargets {
   readonly wants: Record<Stream, boolean> = { audit: false, logger: false };
   private readonly running = new Map<string, Running>();
   private reloading: Promise<void> = Promise.resolve();
-  private cancelRetry: (() => void) | null = null;
+  private readonly loop: Loop;
+  private readonly failures: LogLimiter;
   private hasLoaded = false;
-  private isStopped = false;
 
-  constructor(private readonly options: LogTargetsOptions) {}
+  constructor(private readonly options: LogTargetsOptions) {
+    const { clock, log, loops } = options;
+    this.failures = new LogLimiter(clock, ONCE);
+    this.loop = loops.add({
+      name: "log-targets",
+      everyMs: UNTIL_WOKEN,
+      retry: RELOAD_RETRY,
+      round: () => this.load(),
+      onFailure: (error) => {
+        if (this.failures.shouldLog()) log.error("log targets cannot be loaded", { message: messageOf(error) });
+      },
+    });
+  }
 
   offer(stream: Stream, entry: object): void {
     const line = JSON.stringify(entry);
@@ -100,20 +116,11 @@ export class LogTargets {
 
   /** Applies the current configuration. If it cannot be read, the targets stay, and it is tried again. */
   reload(): void {
-    this.reloading = this.reloading
-      .then(() => this.load())
-      .catch((error: unknown) => {
-        const { clock, log } = this.options;
-        if (this.cancelRetry === null) log.error("log targets cannot be loaded", { message: messageOf(error) });
-        this.cancelRetry?.();
-        this.cancelRetry = clock.after(RELOAD_RETRY_MS, () => this.reload());
-      });
+    this.reloading = this.loop.runRound();
   }
 
   async stop(): Promise<void> {
-    this.isStopped = true;
-    await this.reloading;
-    this.cancelRetry?.();
+    await this.loop.stop();
     await Promise.all([...this.running.keys()].map((name) => this.remove(name, STOP_GRACE_MS)));
   }
 
@@ -128,14 +135,12 @@ export class LogTargets {
   }
 
   private async load(): Promise<void> {
-    if (this.isStopped) return;
     const settings = await this.options.settings().catch(async (error: unknown) => {
       if (!this.hasLoaded) await this.apply(this.options.initialSettings);
       throw error;
     });
     this.hasLoaded = true;
-    this.cancelRetry?.();
-    this.cancelRetry = null;
+    this.failures.reset();
     await this.apply(settings);
   }
 

@@ -48,7 +48,7 @@ export function iamOf(all: SimulatedCluster, number: number, rootName = ROOT.acc
   const rng = seededRng(number);
   const envelope = new PasswordEnvelope(codec, rng);
   const seal = new ConfigSeal({ codec, rng, kms: null, envelope, rootUser: "root", rootPassword: ROOT.secretKey });
-  const { pools, register } = all.store(number);
+  const { pools, register, loops } = all.store(number);
   const log = createLog({ json: true, quiet: true, clock, write: () => undefined });
   const documents = new ConfigDocuments(pools, seal);
   return new IamStore({
@@ -58,6 +58,7 @@ export function iamOf(all: SimulatedCluster, number: number, rootName = ROOT.acc
     clock,
     rng,
     log,
+    loops,
     roles: new Map(),
   });
 }

@@ -15,6 +15,7 @@ import { Maintenance } from "../../../src/node/maintenance.ts";
 import { type AssembledStore, assembleStore } from "../../../src/node/store/assemble-store.ts";
 import type { StoreDeps } from "../../../src/node/store/store-deps.ts";
 import { createLog } from "../../../src/observe/log.ts";
+import { Loops } from "../../../src/observe/loops.ts";
 import { LOG_DEFAULTS } from "../../../src/storage/commit/drive-log.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { RowCache } from "../../../src/storage/index/row-cache.ts";
@@ -200,6 +201,7 @@ export class SimulatedNode {
       clock,
       rng,
       log,
+      loops: new Loops(clock, log),
       node: { number: this.number - 1, count: cluster.shape.nodes },
       absolute: (path) => path,
       owners: null,

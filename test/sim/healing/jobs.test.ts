@@ -10,6 +10,7 @@ import type { MaintenanceJobs } from "../../../src/heal/maintenance-jobs.ts";
 import { FAILED_KEYS_MAX } from "../../../src/jobs/failed-keys.ts";
 import type { Entry, Job } from "../../../src/jobs/job.ts";
 import { JobRunner } from "../../../src/jobs/runner.ts";
+import { Loops } from "../../../src/observe/loops.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { XlMeta } from "../../../src/storage/xl-meta/xl-meta.ts";
 import { step } from "../../../src/sys/disk.ts";
@@ -29,6 +30,7 @@ function runnerOf(at: TimedStore, jobs: readonly Job[], eventLoopLag = 0): JobRu
     lease: () => signal,
     clockOf: () => at.clock,
     log: quietLog,
+    loops: new Loops(at.clock, quietLog),
     eventLoopLag: () => eventLoopLag,
   };
   return new JobRunner({ name: "test", scope: "leased", pollMs: DAY_MS, speed }, jobs, deps);

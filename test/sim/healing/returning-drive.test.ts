@@ -5,6 +5,7 @@
 import { expect, test } from "bun:test";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { DriveWatch } from "../../../src/heal/drives/drive-watch.ts";
+import { Loops } from "../../../src/observe/loops.ts";
 import type { DriveSlot } from "../../../src/storage/slot/drive-slot.ts";
 import { Errno } from "../../../src/sys/disk.ts";
 import { codec, type ManagedStore, managedStore, quietLog, signal, unlike } from "../managed-store.ts";
@@ -22,7 +23,8 @@ type Kept = ManagedStore & { readonly clock: SimulatedClock };
 async function open(disk: SimulatedDisk, seed: number, clock: SimulatedClock = new SimulatedClock()): Promise<Kept> {
   const store = await managedStore(disk, seed, { clock });
   const { locks, background } = store.pools;
-  new DriveWatch({ sets: [store.kept], locks, background, clock, log: quietLog, rebuild: () => undefined });
+  const loops = new Loops(clock, quietLog);
+  new DriveWatch({ sets: [store.kept], locks, background, log: quietLog, loops, rebuild: () => undefined });
   return { ...store, clock };
 }
 

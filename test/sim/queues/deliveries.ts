@@ -4,6 +4,7 @@ import { RunningJob } from "../../../src/batch/running-job.ts";
 import { NO_PEERS } from "../../../src/core/peers.ts";
 import type { Entry, JournalStore } from "../../../src/events/journal.ts";
 import { TargetQueue } from "../../../src/events/target-queue.ts";
+import { Loops } from "../../../src/observe/loops.ts";
 import { LogTarget } from "../../../src/observe/targets/log-target.ts";
 import type { Spool, SpoolFile } from "../../../src/sys/targets/spool.ts";
 import { TargetLink } from "../../../src/sys/targets/target-link.ts";
@@ -39,7 +40,9 @@ function events(name: string, limits: { batchMax: number; requestsMax: number })
       const send = (entries: readonly Entry[]) => Promise.all(entries.map(({ event }) => world.take(event.key)));
 
       return (clock) => {
-        const deps = { store, rng, clock, log: silentLog(clock), peers: NO_PEERS, hasHappened: null as never };
+        const log = silentLog(clock);
+        const loops = new Loops(clock, log);
+        const deps = { store, rng, clock, log, loops, peers: NO_PEERS, hasHappened: null as never };
         const queue = new TargetQueue("target:webhook", deps, () => bytesMax);
         const connect = () => Promise.resolve({ ...limits, send });
         queue.delivery.connectTo(new TargetLink(connect, clock, { connectMs: 10_000, sendMs: 30_000 }));

@@ -5,6 +5,7 @@
 import { spyOn } from "bun:test";
 import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
 import * as index from "../../../src/erasure/list/outbox-queues.ts";
+import { Loops } from "../../../src/observe/loops.ts";
 import { RemoteError } from "../../../src/remote/errors.ts";
 import * as delivery from "../../../src/replication/delivery.ts";
 import { OutboxHandler } from "../../../src/replication/queue-handlers.ts";
@@ -87,20 +88,33 @@ function startWorker(clock: Clock): Queue {
   const lanes = { use: () => ({ [Symbol.dispose]() {} }), leaseFor: () => stopping } as never;
 
   const root = { link, worker: null as QueueWorker | null, running: Promise.resolve() };
+  const loops = new Loops(clock, log);
   const wake = (): void => {
     root.worker?.wake();
     if (root.worker !== null) return;
 
-    root.worker = new QueueWorker("", handler, { pools: { allSets: [] }, lanes, clock, stopping });
-    root.running = root.worker.run(() => {
-      root.worker = null;
+    const worker: QueueWorker = new QueueWorker("", handler, {
+      pools: { allSets: [] },
+      lanes,
+      clock,
+      loops,
+      stopping,
+      onEnd() {
+        root.worker = null;
+        root.running = worker.stop();
+      },
+      onFailure(error) {
+        throw error;
+      },
     });
+    root.worker = worker;
+    worker.start();
   };
   wake();
 
   const stop = (): Promise<void> => {
     stopper.abort();
-    return root.running;
+    return root.worker?.stop() ?? root.running;
   };
   return { root, add: wake, stop };
 }

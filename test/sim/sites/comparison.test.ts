@@ -28,9 +28,9 @@ async function oneWay(rule: RuleOptions = {}, plan: SitesPlan = {}) {
 async function startComparing(sites: Sites, site: Site): Promise<TargetReport> {
   await sites.settle();
   const { replicator, objects } = site.server;
-  const { log, pools } = replicator.deps;
+  const { log, loops, pools } = replicator.deps;
   const load = { inFlight: 0, begun: 0 };
-  const deps = { log, load, lease: () => signal, clockOf: () => objects.clock, eventLoopLag: () => 0 };
+  const deps = { log, loops, load, lease: () => signal, clockOf: () => objects.clock, eventLoopLag: () => 0 };
   addComparisons(replicator, {
     add(kind, jobOf) {
       const jobs = pools.allSets.map((set) => jobOf({ set }));

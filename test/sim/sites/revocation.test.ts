@@ -13,6 +13,7 @@ import { IamStore } from "../../../src/iam/iam-store.ts";
 import { changeAttached, putPolicy, setAttached } from "../../../src/iam/policies.ts";
 import { addServiceAccount, removeServiceAccount, updateServiceAccount } from "../../../src/iam/service-accounts.ts";
 import { addMembers, putUser, removeMembers, removeUser, setUserStatus } from "../../../src/iam/users.ts";
+import { Loops } from "../../../src/observe/loops.ts";
 import { IamRecords } from "../../../src/sites/iam-records.ts";
 import { ALL_SHARDS, Ledger } from "../../../src/sites/ledger.ts";
 import { RecordSync } from "../../../src/sites/record-sync.ts";
@@ -77,8 +78,9 @@ class Site {
       after: () => () => undefined,
       yieldNow: () => Promise.resolve(),
     };
-    const register = new ChangeRegister({ pools: [], peers: NO_PEERS, clock, log: SILENT });
-    const options = { documents: this.documents(), register, clock, rng: world.rng, log: SILENT };
+    const loops = new Loops(clock, SILENT);
+    const register = new ChangeRegister({ pools: [], peers: NO_PEERS, clock, log: SILENT, loops });
+    const options = { documents: this.documents(), register, clock, rng: world.rng, log: SILENT, loops };
     this.iam = new IamStore({ ...options, root: ROOT, roles: new Map() });
     this.root = this.as("root");
 

@@ -8,6 +8,7 @@ import { bad, good } from "../../../src/core/fan-out.ts";
 import type { Peer, Peers } from "../../../src/core/peers.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { createLog } from "../../../src/observe/log.ts";
+import { Loops } from "../../../src/observe/loops.ts";
 import type { StoreState } from "../../../src/observe/status/status-summary.ts";
 import { MemoryDocuments } from "../../memory-documents.ts";
 import { SimulatedClock } from "../../sim/seeded.ts";
@@ -106,6 +107,8 @@ class Cluster {
       return work();
     };
 
+    const write = (line: string) => this.warnings.push(JSON.parse(line).event);
+    const log = createLog({ json: true, quiet: true, clock, write });
     const alerts = new Alerts({
       config: {
         effectiveOfAll: () => withQuorum(() => settings),
@@ -129,7 +132,8 @@ class Cluster {
       origin: () => ({ site: "", deploymentId: "", node: `n${number}` }),
       clock,
       rng: { uuid: () => String(this.ids++) },
-      log: createLog({ json: true, quiet: true, clock, write: (line) => this.warnings.push(JSON.parse(line).event) }),
+      log,
+      loops: new Loops(clock, log),
     });
     alerts.verdict = async () => verdictOf(this.cutOff === number ? "no-read" : this.state);
     alerts.start();

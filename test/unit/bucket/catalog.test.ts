@@ -5,6 +5,7 @@ import { encodeBucketMetadata, newBucketMetadata, withDocument } from "../../../
 import { NO_PEERS } from "../../../src/core/peers.ts";
 import { ChangeRegister } from "../../../src/erasure/pools/change-register.ts";
 import type { DocumentChange, Store } from "../../../src/erasure/store.ts";
+import { Loops } from "../../../src/observe/loops.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 
 const SILENT = { debug: () => undefined, info: () => undefined, warn: () => undefined, error: () => undefined };
@@ -28,7 +29,7 @@ function catalogOf(name: string, files: ReadonlyMap<string, Uint8Array> = new Ma
   const times = { elapsedMs: () => clock.ms, nowNs: () => 1n, yieldNow };
   const documents = store as Partial<Store> as Store;
   const nowhere = { peers: NO_PEERS, clock: times as Partial<Clock> as Clock, log: SILENT };
-  const register = new ChangeRegister({ pools: [], ...nowhere });
+  const register = new ChangeRegister({ pools: [], ...nowhere, loops: new Loops(nowhere.clock, SILENT) });
   return { catalog: new BucketCatalog(documents, nowhere.clock, register), clock };
 }
 

@@ -5,6 +5,7 @@ import type { Peers } from "../../../src/core/peers.ts";
 import { QuorumError } from "../../../src/core/quorum-error.ts";
 import { ChangeRegister } from "../../../src/erasure/pools/change-register.ts";
 import type { DocumentChange } from "../../../src/erasure/store.ts";
+import { Loops } from "../../../src/observe/loops.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 
 const SILENT = { info: () => undefined, warn: () => undefined, error: () => undefined, debug: () => undefined };
@@ -13,7 +14,8 @@ const SILENT = { info: () => undefined, warn: () => undefined, error: () => unde
 async function twoNodes(...pathsByPool: readonly (readonly string[])[]) {
   const files = new Map<string, Uint8Array>();
   const world = { ms: 0, isCut: false };
-  const clock = { elapsedMs: () => world.ms, nowMs: () => world.ms, after: () => () => undefined };
+  const times = { elapsedMs: () => world.ms, nowMs: () => world.ms, after: () => () => undefined };
+  const clock = times as Partial<Clock> as Clock;
   const answerers: Parameters<Peers["handle"]>[1][] = [];
   const nodeAt = async (number: number) => {
     const lost = new Set<string>();
@@ -36,7 +38,7 @@ async function twoNodes(...pathsByPool: readonly (readonly string[])[]) {
       paths,
       isUsed: () => true,
     }));
-    const register = new ChangeRegister({ pools, peers, clock: clock as Partial<Clock> as Clock, log: SILENT });
+    const register = new ChangeRegister({ pools, peers, clock, log: SILENT, loops: new Loops(clock, SILENT) });
     const heard: (readonly string[] | null)[] = [];
     register.listen((changed) => void heard.push(changed));
     await register.start();

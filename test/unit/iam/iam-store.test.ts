@@ -16,6 +16,7 @@ import { evaluate } from "../../../src/iam/policy/policy.ts";
 import { addSession } from "../../../src/iam/sessions.ts";
 import { addMembers, putUser, setGroupStatus } from "../../../src/iam/users.ts";
 import { BuiltinKms } from "../../../src/kms/builtin-kms.ts";
+import { Loops } from "../../../src/observe/loops.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 import { realRng } from "../../../src/sys/rng.ts";
 
@@ -64,8 +65,9 @@ function open(secrets: { root?: string; kms?: string } = {}): IamStore {
   const envelope = new PasswordEnvelope(codec, rng);
   const seal = new ConfigSeal({ codec, rng, kms, envelope, rootUser: root.accessKey, rootPassword: root.secretKey });
   const documents = new ConfigDocuments(store, seal);
-  const register = new ChangeRegister({ pools: [], peers: NO_PEERS, clock, log: SILENT });
-  return new IamStore({ documents, register, root, clock, rng, log: SILENT, roles: new Map() });
+  const loops = new Loops(clock, SILENT);
+  const register = new ChangeRegister({ pools: [], peers: NO_PEERS, clock, log: SILENT, loops });
+  return new IamStore({ documents, register, root, clock, rng, log: SILENT, loops, roles: new Map() });
 }
 async function loaded(secrets: { root?: string; kms?: string } = {}): Promise<IamStore> {
   const iam = open(secrets);

@@ -5,6 +5,7 @@ import { Activity } from "../../../src/observe/history/activity.ts";
 import type { Sample } from "../../../src/observe/history/series.ts";
 import { Observers } from "../../../src/observe/live/observers.ts";
 import { createLog } from "../../../src/observe/log.ts";
+import { Loops } from "../../../src/observe/loops.ts";
 import { MemoryDocuments } from "../../memory-documents.ts";
 import { SimulatedClock } from "../../sim/seeded.ts";
 
@@ -28,6 +29,7 @@ function start(
     );
   const activity = new Activity({
     ...{ clock, log, peers, documents, entries: observers.serverLog.events, ownName: () => `n${peers.place.number}` },
+    loops: new Loops(clock, log),
     counters: () => new Map(Object.entries(rates).map(([bucket, rate]) => [bucket, totalsOf(rate)])),
   });
   const texts = async (beforeMs = NO_BOUND) => (await activity.events.query(beforeMs, 10)).map(({ text }) => text);

@@ -5,6 +5,7 @@ import { NO_PEERS, type Peer, type Peers } from "../../../src/core/peers.ts";
 import { COARSE, FINE, HistoryArchive } from "../../../src/observe/history/archive.ts";
 import { MetricHistory } from "../../../src/observe/history/metric-history.ts";
 import { createLog } from "../../../src/observe/log.ts";
+import { Loops } from "../../../src/observe/loops.ts";
 import { MemoryDocuments } from "../../memory-documents.ts";
 import { SimulatedClock } from "../../sim/seeded.ts";
 
@@ -18,8 +19,9 @@ function record(
   rate: number,
   peers: Peers = NO_PEERS,
 ): MetricHistory {
+  const log = createLog({ json: true, quiet: true, clock, write: () => undefined });
   const history = new MetricHistory({
-    ...{ clock, documents, peers, log: createLog({ json: true, quiet: true, clock, write: () => undefined }) },
+    ...{ clock, documents, peers, log, loops: new Loops(clock, log) },
     counters: () => ({ requests: (rate * clock.elapsedMs()) / 1000 }),
     gauges: () => ({ memoryBytes: 100 }),
     space: async () => ({ usedBytes: 7 }),
@@ -94,7 +96,7 @@ test("other records are made after each archived point", async () => {
   const [clock, times] = [new SimulatedClock(START_MS), [] as number[]];
   const log = createLog({ json: true, quiet: true, clock, write: () => undefined });
   const history = new MetricHistory({
-    ...{ clock, log, documents: new MemoryDocuments(), peers: NO_PEERS },
+    ...{ clock, log, documents: new MemoryDocuments(), peers: NO_PEERS, loops: new Loops(clock, log) },
     ...{ counters: () => ({}), gauges: () => ({}), space: async () => ({}) },
     recorders: [
       async (nowMs) => {
