@@ -34,6 +34,7 @@ export function diagnosticsOf({
     faults: () => Promise.all(slots.filter(({ guard }) => guard.state !== "ok").map(faultSample)),
     details: () => slots.map(detailSample),
     stuckQueues: () => queues().filter(isStuck),
+    stuckLoops: () => store.loops.facts().flatMap(({ stuck }) => stuck),
     async drives() {
       const diskstats = await readProcFile(store.native, "/proc/diskstats");
       return slots.map(({ guard, device }) => ({ driveId: guard.id, iostats: deviceCounters(diskstats, device) }));

@@ -262,7 +262,8 @@ export async function assembleNode(options: ServerOptions, base: NodeBase) {
   const jobs = openObjectJobs({ ...base, objects, maintenance, identities, access, log });
   const measured = { ...metricSources(store, maintenance, peerNodes, counted, replication), ...jobs, notifier, sftp };
   const queues = () => queueFacts({ store, tiers: jobs.tiers, notifier, observers });
-  const sources = { ...measured, observers, alerts, queues, store: () => storeFacts(store, identities.iam, peerNodes) };
+  const ofStore = () => storeFacts(store, identities.iam, peerNodes);
+  const sources = { ...measured, observers, alerts, queues, loops, store: ofStore };
   const server = `${reachableHost(options.address)}:${options.address.port}`;
   const metrics = openMetrics(
     { sources, clock, lag: maintenance.lag, turns, server, version: VERSION },

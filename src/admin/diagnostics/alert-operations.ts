@@ -9,10 +9,10 @@ import type { AdminContext } from "../context.ts";
 import { AdminError } from "../errors.ts";
 import { summarize } from "./status-collector.ts";
 
-/** Returns the verdict for alerts. Stuck queues do not affect the state, and their errors may name keys. */
+/** Returns the verdict for alerts. Stuck queues and loops do not affect the state, and their errors may name keys. */
 export async function verdictForAlerts(context: AdminContext): Promise<Verdict> {
   const summary = await context.status.get(0, () => summarize(context));
-  return { ...evaluateStatus({ ...summary, stuckQueues: [] }), drives: summary.drives };
+  return { ...evaluateStatus({ ...summary, stuckQueues: [], stuckLoops: [] }), drives: summary.drives };
 }
 
 export async function listAlertReceivers({ context }: AdminCall): Promise<AdminReply> {

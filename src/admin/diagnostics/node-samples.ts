@@ -1,4 +1,4 @@
-/** NodeSamples collects what only each node knows about itself: its drives, network interface, scanner and queues. */
+/** NodeSamples collects what only each node knows about itself: its drives, network, scanner, queues and loops. */
 import { z } from "zod";
 import { PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
@@ -23,6 +23,7 @@ const PARTS = {
       stalledMs: count,
     }),
   ),
+  stuckLoops: z.array(z.object({ name: text, forMs: count, failure: text.nullable() })),
   drives: z.array(z.object({ driveId: text, iostats: COUNTERS.nullable() })),
   net: z.object({ name: text, counters: COUNTERS }).nullable(),
   scanner: z.object({
@@ -79,6 +80,7 @@ function merged(a: NodeSample | null = null, b: NodeSample | null = null): NodeS
     faults: a.faults?.concat(b.faults ?? []),
     details: a.details?.concat(b.details ?? []),
     stuckQueues: a.stuckQueues?.concat(b.stuckQueues ?? []),
+    stuckLoops: a.stuckLoops?.concat(b.stuckLoops ?? []),
     drives: a.drives?.concat(b.drives ?? []),
   };
 }

@@ -34,14 +34,18 @@ export async function statusSummary(call: AdminCall): Promise<AdminReply> {
   return jsonReply(seesAll ? await shownSummary(call, summary) : { state: summary.state });
 }
 
-/** The last error of a queue may name a key of any bucket, and `problems` quotes it. */
+/** The last error of a queue or a loop may name a key of any bucket, and `problems` quotes it. */
 async function shownSummary(call: AdminCall, summary: StatusSummary): Promise<StatusSummary> {
-  const hasErrors = summary.stuckQueues.some(({ failure }) => failure !== null);
+  const { stuckQueues, stuckLoops } = summary;
+  const hasErrors = [...stuckQueues, ...stuckLoops].some(({ failure }) => failure !== null);
   if (!hasErrors || (await call.mayListAll())) return summary;
 
-  const stuckQueues = summary.stuckQueues.map((queue) => ({ ...queue, failure: queue.failure && HIDDEN_KEY }));
-  const facts = { ...summary, stuckQueues };
+  const facts = { ...summary, stuckQueues: stuckQueues.map(withoutError), stuckLoops: stuckLoops.map(withoutError) };
   return { ...facts, ...evaluateStatus(facts) };
+}
+
+function withoutError<Stuck extends { readonly failure: string | null }>(stuck: Stuck): Stuck {
+  return { ...stuck, failure: stuck.failure && HIDDEN_KEY };
 }
 
 export async function summarize(context: AdminContext): Promise<StatusSummary> {
@@ -80,6 +84,7 @@ export async function summarize(context: AdminContext): Promise<StatusSummary> {
       targetRow(host, targets, replication?.isComplete === true),
     ),
     stuckQueues: partsOfQueues([...ofNodes, ...outboxes]).map(queueRow),
+    stuckLoops: loopRows(sampled),
   };
   return { ...evaluateStatus(facts), ...facts };
 }
@@ -87,7 +92,7 @@ export async function summarize(context: AdminContext): Promise<StatusSummary> {
 /** Measuring finds the drives that have just gone, so the nodes are asked for the causes after it. */
 async function measureDrives({ samples, server }: AdminContext, sets: readonly ErasureSet[]) {
   const space = await StoreSpace.measure(sets);
-  return { space, sampled: await samples.collect(server.endpoint, ["faults", "stuckQueues"]) };
+  return { space, sampled: await samples.collect(server.endpoint, ["faults", "stuckQueues", "stuckLoops"]) };
 }
 
 function unlessNoQuorum<T>(work: Promise<T>): Promise<T | null> {
@@ -166,6 +171,19 @@ function runningMoves(pool: PoolMoveFacts): StatusFacts["moves"] {
 function queueRow(parts: readonly [QueueFacts, ...QueueFacts[]]): StatusFacts["stuckQueues"][number] {
   const [{ kind, target, ageMs, failure }] = parts;
   return { kind, target, length: sum(parts, ({ length }) => length), oldestSeconds: Math.round(ageMs / 1000), failure };
+}
+
+/** One row for each name, with the loop that has been stuck longest. */
+function loopRows(sampled: ReadonlyMap<string, NodeSample | null>): StatusFacts["stuckLoops"] {
+  const loops = [...sampled].flatMap(([node, sample]) => (sample?.stuckLoops ?? []).map((loop) => ({ ...loop, node })));
+  const rows = new Map<string, StatusFacts["stuckLoops"][number]>();
+
+  for (const { name, node, forMs, failure } of loops.toSorted((a, b) => b.forMs - a.forMs)) {
+    const row = rows.get(name) ?? { name, nodes: [], seconds: Math.round(forMs / 1000), failure };
+    if (!row.nodes.includes(node)) row.nodes.push(node);
+    rows.set(name, row);
+  }
+  return [...rows.values()];
 }
 
 function targetRow(

@@ -20,6 +20,8 @@ import { type FlowFacts, flowFamilies } from "../flow-families.ts";
 import { type LifecycleFacts, lifecycleFamilies, type TierFacts, tierFamilies } from "../lifecycle-families.ts";
 import { type LogFacts, logFamilies } from "../log-families.ts";
 import type { LongTurns } from "../long-turns.ts";
+import { loopFamilies } from "../loop-families.ts";
+import type { LoopFacts } from "../loops.ts";
 import { type MaintenanceFacts, maintenanceFamilies } from "../maintenance-families.ts";
 import { nodeFamilies, type OtherNodeFacts, refusalFamilies } from "../node-families.ts";
 import { type ObserverFacts, observerFamilies } from "../observer-families.ts";
@@ -129,6 +131,7 @@ export interface MetricSources {
   readonly lifecycle?: { facts(): LifecycleFacts };
   /** The queues of this process. */
   queues?(): readonly QueueFacts[];
+  readonly loops?: { facts(): readonly LoopFacts[] };
   driveCalls(): readonly DriveCallFacts[];
   /** Facts about hints, scanner and scrub. Null if they do not run. */
   maintenance(): Promise<MaintenanceFacts | null>;
@@ -260,6 +263,7 @@ export class Metrics {
       eventFamilies(families, this.options.sources.notifier?.facts() ?? []);
       siteFamilies(families, this.options.sources.sites?.() ?? []);
       queueFamilies(families, this.options.sources.queues?.() ?? []);
+      loopFamilies(families, this.options.sources.loops?.facts() ?? []);
       if (kind === "cluster") {
         poolFamilies(families, await this.options.sources.pools());
         const { sources } = this.options;

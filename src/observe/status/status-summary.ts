@@ -130,6 +130,15 @@ const STUCK_QUEUE = z.object({
   failure: text.nullable(),
 });
 
+/** The stuck background loops of one name. `seconds` and `failure` are of the one that has been stuck longest. */
+const STUCK_LOOP = z.object({
+  name: text,
+  nodes: z.array(text),
+  seconds: count,
+  /** The last error. Null if a round does not end. */
+  failure: text.nullable(),
+});
+
 export const STATUS_SUMMARY = z.object({
   state: z.enum(STORE_STATES),
   /** The state in one or two sentences. */
@@ -157,6 +166,7 @@ export const STATUS_SUMMARY = z.object({
   replication: z.array(TARGET),
   /** Oldest first. */
   stuckQueues: z.array(STUCK_QUEUE).default([]),
+  stuckLoops: z.array(STUCK_LOOP).default([]),
 });
 export type StatusSummary = z.infer<typeof STATUS_SUMMARY>;
 /** The part of a summary that is measured. The rest is derived from it. */

@@ -8,6 +8,8 @@ const USED_SHARE_MAX = 0.9;
 
 const CHECK_TARGET = "Check the target. What it has not accepted is retried.";
 const CHECK_TIER = "Check the tier with mc ilm tier check. The work is retried.";
+const CHECK_FAILING_LOOP = "Mend the cause. The work is retried.";
+const CHECK_HUNG_LOOP = "Check the drives and the network. If they are in order, restart the node and report it.";
 /** For each queue: its name, what it holds, and what to do if it is stuck. */
 const QUEUES: Readonly<Record<QueueKind, { readonly name: string; readonly item: string; readonly action: string }>> = {
   events: { name: "The queue of event target", item: "event", action: CHECK_TARGET },
@@ -46,6 +48,7 @@ export function evaluateStatus(facts: StatusFacts): Pick<StatusSummary, "state" 
     ...spaceProblems(facts),
     ...backgroundProblems(facts),
     ...facts.stuckQueues.map(queueProblem),
+    ...loopProblems(facts, state),
   ];
   return { state, headline, notes: [...marginNotes(facts), ...diskNotes(facts)], problems };
 }
@@ -213,4 +216,18 @@ function queueProblem({ kind, target, length, oldestSeconds, failure }: StatusFa
   const cause = failure === null ? "Nothing moves." : `Last error: ${failure}`;
 
   return { text: `${subject} is stuck with ${backlog}. ${cause}`, action };
+}
+
+/** Most loops fail without a quorum. Listing them then would only bury the cause. */
+function loopProblems({ stuckLoops, nodes }: StatusFacts, state: StoreState): Problem[] {
+  if (state === "no-read" || state === "no-write") return [];
+
+  return stuckLoops.map(({ name, nodes: stuckOn, seconds, failure }) => {
+    const where = stuckOn.length <= NAMED_MAX ? listed(stuckOn) : counted(stuckOn.length, "node");
+    const subject = `The background loop ${name}${nodes.all > 1 ? ` on ${where}` : ""}`;
+    const duration = durationText(seconds);
+
+    if (failure === null) return { text: `${subject} has hung for ${duration}.`, action: CHECK_HUNG_LOOP };
+    return { text: `${subject} has failed for ${duration}. Last error: ${failure}`, action: CHECK_FAILING_LOOP };
+  });
 }

@@ -114,6 +114,26 @@ test("the status names each stuck queue with its oldest item, until it moves aga
   world.end();
 });
 
+test("the status names a loop that keeps failing on some node, until it works again", async () => {
+  const { world, site } = await withTieredKeys([], FOUR_NODES);
+  const { loops } = site.running[1]?.replicator.deps ?? expect.unreachable();
+  let isBroken = true;
+  const round = (): void => {
+    if (isBroken) throw new Error("broken");
+  };
+  loops.add({ name: "planted", everyMs: 1_000, round, onFailure: () => undefined }).start();
+
+  await world.time.pass(61_000);
+  const summary = await summaryOf(site);
+  expect(summary.stuckLoops).toMatchObject([{ name: "planted", nodes: [expect.any(String)], failure: "broken" }]);
+  expect(exitCodeOf(summary)).toBe(1);
+
+  isBroken = false;
+  await world.time.pass(2_000);
+  expect((await summaryOf(site)).stuckLoops).toEqual([]);
+  world.end();
+});
+
 // These cost seconds. The contract of queues has a short form of the first.
 if (IS_LONG) {
   test("versions that the target answers with 500 hold up no later one", async () => {

@@ -58,6 +58,7 @@ const FACTS = {
   moves: [],
   replication: [],
   stuckQueues: [{ kind: "heal" as const, target: "", length: 1, oldestSeconds: 100, failure: ERROR }],
+  stuckLoops: [{ name: "scanner", nodes: ["node"], seconds: 100, failure: ERROR }],
 };
 
 const CONTEXT = {

@@ -114,6 +114,7 @@ export const SOURCES: MetricSources = {
   },
   alerts: { facts: () => [{ name: "alert_mail", pending: 1, sent: 2, failures: 3 }] },
   queues: () => [{ kind: "events", target: "hook:webhook", ...QUEUE }],
+  loops: { facts: () => [{ name: "scanner", rounds: 3, errors: 1, runningMs: 2000, stuck: [] }] },
   sites: () => [{ name: "paris", isOnline: true, sinceEqualMs: 4000, failures: 0 }],
   replication: () => {
     const some = { count: 2, bytes: 2048 };

@@ -33,6 +33,8 @@ const NODE_OFFLINE: Partial<StatusFacts> = {
   ],
 };
 
+const LOOP = { name: "layout", nodes: ["a:9000", "b:9000"], seconds: 300, failure: "broken" };
+
 function onOneDisk(count: number, loses: "all data" | "redundancy"): Partial<StatusFacts> {
   return { sharedDisks: [{ drives: Array.from({ length: count }, (_, i) => `/d${i + 1}`), loses }] };
 }
@@ -42,6 +44,7 @@ function summaryOf(facts: Partial<StatusFacts>): StatusSummary {
     ...{ sets: [SET], drives: [], nodes: { online: 4, all: 4, offline: [] }, moves: [], replication: [] },
     ...{ belowFullRedundancy: 0, secondsLeft: 0, lostVersions: 0, usedBytes: 2 ** 30, usableBytes: 2 ** 32 },
     stuckQueues: [],
+    stuckLoops: [],
     ...facts,
   };
   return { ...all, ...evaluateStatus(all) };
@@ -70,6 +73,8 @@ test.each([
     1,
     "t:webhook is stuck with 24 events, the oldest for 5 min. Last error: status 500",
   ],
+  [{ stuckLoops: [LOOP] }, "safe", 1, "loop layout on a:9000 and b:9000 has failed for 5 min. Last error: broken"],
+  [{ stuckLoops: [{ ...LOOP, nodes: ["a:9000"], failure: null }] }, "safe", 1, "layout on a:9000 has hung for 5 min."],
   [{ usedBytes: 0.95 * 2 ** 32 }, "safe", 1, "of 4.0 GiB are free"],
   [{ belowFullRedundancy: 1 }, "degraded", 1, "1 object below full redundancy"],
   [{ belowFullRedundancy: null }, "degraded", 1, "may still need healing"],
@@ -129,4 +134,8 @@ test("a thousand troubled drives fit on one screen", () => {
   const sets = Array.from({ length: 1000 }, (_, set) => ({ ...SET, set, rebuilding: 1, readTolerance: 3 }));
   const drives = sets.map(({ set }) => ({ ...DRIVE, set, state: "rebuilding" as const, progress }));
   expect(statusText(summaryOf({ sets, drives })).split("\n").length).toBeLessThan(40);
+});
+
+test("loops that fail for lack of a quorum are not listed beside the cause", () => {
+  expect(summaryOf({ ...without(4), stuckLoops: [LOOP] }).problems).toEqual(summaryOf(without(4)).problems);
 });
