@@ -283,6 +283,35 @@ describe("calls", () => {
   });
 });
 
+describe("mechanisms", () => {
+  test.each([
+    ["private loop", "while (!this.stopping.signal.aborted) await work();"],
+    ["private loop", "for (let ms = 1; !signal.aborted; ) await work();"],
+    ["private loop", "  private poll(): void {\n    clock.after(MS, () => this.poll());\n  }"],
+    [
+      "private loop",
+      "  start(): void {\n    work();\n\n    clock.after(MS, () => {\n      this.start();\n    });\n  }",
+    ],
+    ["private backoff", "const ms = FIRST_MS * 2 ** (failures - 1);"],
+    ["private backoff", "this.pauseMs = Math.min(MAX_MS, 2 * this.pauseMs);"],
+    ["private timeout", "clock.after(MS, late.resolve); // …\nawait Promise.race([work, late.promise]);"],
+    ["private timeout", "await Promise.race([work, clock.sleep(MS)]);"],
+    ["private log limit", "if (nowMs < this.nextLogMs) return;"],
+    ["private log limit", "  private isLogged = false;"],
+  ])("%s: %s", (rule, code) => {
+    expect(planted("src/heal/a.ts", code).map((found) => found.split("@")[0])).toEqual([rule]);
+  });
+
+  test.each([
+    "while (!isFree() && !signal.aborted) await changed();",
+    "  start(): void {\n    clock.after(MS, () => this.end());\n  }\n  end(): void {\n    this.start();\n  }",
+    "const mask = 2 ** bits - 1;",
+    "await Promise.race([work, stopped]);",
+  ])("allowed: %s", (code) => {
+    expect(planted("src/heal/a.ts", code)).toEqual([]);
+  });
+});
+
 describe("regular expressions", () => {
   test.each([
     ['text.replace(/\\/+$/, "")', 1],

@@ -210,6 +210,76 @@ const BANNED_CALLS: readonly Ban[] = [
   },
 ];
 
+/** They still have mechanisms of their own, until they run as tasks of the job runner. */
+const NOT_YET_TASKS = ["src/replication/backfill", "src/lifecycle/bucket-state.ts", "src/batch/"];
+
+const WHILE_NOT_STOPPED = /\b(?:while \(|for \([^;\n]*; )![\w.]*(?:aborted|isStopped)\b/;
+/** A method that arms a timer, and calls itself from there on. */
+const REARMING_METHOD =
+  /^ {2}(?:private )?(?:async )?(\w+)(?=\(.*\{\n(?: {4}.*\n|\n)*?.*\.after\((?:.*\n {4})*?.*this\.\1\()/;
+
+/** Each of these mechanisms exists once. */
+const PRIVATE_MECHANISMS: readonly Ban[] = [
+  {
+    rule: "private loop",
+    pattern: new RegExp(`${WHILE_NOT_STOPPED.source}|${REARMING_METHOD.source}`, "gm"),
+    allowed: [
+      "src/observe/loops.ts",
+      // Deadlines and heartbeats of the data path, and work that ends with its drive or connection.
+      "src/core/deadline-watch.ts",
+      "src/storage/",
+      "src/cluster/",
+      "src/erasure/protocol/",
+      "src/erasure/shards/",
+      // They last as long as one client.
+      "src/observe/live/feed.ts",
+      "src/s3/call/early-response.ts",
+      // Queues.
+      "src/sys/targets/delivery.ts",
+      "src/sys/net/sftp-admission.ts",
+      // They watch a child process.
+      "src/node/processes/",
+      "src/sftp/service.ts",
+      // It measures its own timer.
+      "src/observe/event-loop-lag.ts",
+      ...NOT_YET_TASKS,
+      WEB,
+    ],
+    instead: "add a loop to Loops (src/observe/loops.ts), which shows it in the metrics and the status",
+  },
+  {
+    rule: "private backoff",
+    pattern:
+      /\b2 \*\* \(?[\w.]*(?:[aA]ttempt|[tT]ries|[fF]ail|[pP]asses|[rR]epeats)\w*|(?<![\w.])([\w.]+Ms) =[^;]*\b2 \* \1\b/g,
+    allowed: [
+      "src/core/backoff.ts",
+      "src/erasure/protocol/contention.ts", // a random pause within a request
+      ...NOT_YET_TASKS,
+      WEB,
+    ],
+    instead: "count the failures, and ask delayAfter (src/core/backoff.ts)",
+  },
+  {
+    rule: "private timeout",
+    pattern: /\bPromise\.race\((?:(?<=\.after\((?:.*\n){1,4}.*)|(?=.*\.sleep\())/g,
+    allowed: [
+      "src/core/timeout.ts",
+      "src/core/rpc-topic.ts", // one timer for the calls to all peers
+      WEB,
+    ],
+    instead: "use withTimeout (src/core/timeout.ts)",
+  },
+  {
+    rule: "private log limit",
+    pattern: /\bnext\w*LogMs\b|\bprivate (?:isLogged|hasLogged|hasWarned|isDropping)\b/g,
+    allowed: [
+      "src/cluster/clock-difference.ts", // the state of a hysteresis, without a clock
+      ...NOT_YET_TASKS,
+    ],
+    instead: "ask a LogLimiter (src/observe/log-limiter.ts)",
+  },
+];
+
 interface ModuleBan {
   readonly pattern: RegExp;
   readonly allowed: readonly string[];
@@ -321,7 +391,7 @@ function checkLayer(
 
 function checkCalls(file: SourceFile, masked: string): Violation[] {
   const found: Violation[] = [];
-  for (const ban of BANNED_CALLS) {
+  for (const ban of [...BANNED_CALLS, ...PRIVATE_MECHANISMS]) {
     if (listed(ban.allowed, file.path) || !listed(ban.within ?? [""], file.path)) continue;
     if (ban.ifFileHas?.test(masked) === false) continue;
     for (const match of masked.matchAll(ban.pattern)) {
