@@ -327,8 +327,8 @@ function damagedNeeded(plan: CommitPlan, responses: readonly (RoundResponse | nu
 
 /**
  * Resends COMMIT to the drives in `replacedDamaged`, now allowing them to replace an unreadable xl.meta. The others
- * keep their `first` responses. An abandoned drive may yet accept: if it counted against the write, the writer could roll
- * back and repeat what a reader has just seen on F drives.
+ * keep their `first` responses. An abandoned drive may yet accept: if it counted against the write, the writer could
+ * roll back and repeat what a reader has just seen on F drives.
  */
 function sendOverDamage(
   set: ErasureSet,
