@@ -85,14 +85,14 @@ export class BatchJobs {
     const document = readYaml(yaml);
     const definition = definitionOf(document);
     const { type, bucket: name } = definition;
+
     const bucket = await objects.buckets.get(name);
     if (bucket === null) {
       const isTarget = definition.type === "replicate" && definition.source.endpoint !== undefined;
-      throw new BatchError(
-        isTarget ? "NoSuchTargetBucket" : "NoSuchSourceBucket",
-        `The bucket ${name} does not exist.`,
-      );
+      const code = isTarget ? "NoSuchTargetBucket" : "NoSuchSourceBucket";
+      throw new BatchError(code, `The bucket ${name} does not exist.`);
     }
+
     const letters = Array.from(objects.rng.fill(new Uint8Array(22)), (byte) => ID_LETTERS[byte % ID_LETTERS.length]);
     const startedMs = objects.clock.nowMs();
     const id = `${type}-${letters.join("")}:0`;
@@ -109,9 +109,13 @@ export class BatchJobs {
       agesFromMs: objects.time.nowMs(),
     });
 
-    await openTask(await contextOf(this.deps, record, new AbortController().signal), definition, this.deps);
-    if (definition.type === "keyrotate")
+    // A first attempt, so that the caller learns of a server or a master key that cannot be used.
+    const context = await contextOf(this.deps, record, new AbortController().signal);
+    await openTask(context, definition, this.deps);
+    if (definition.type === "keyrotate") {
       await newObjectKey(objects.transforms, { bucket: name, key: "" }, encryptionOf(definition));
+    }
+
     await this.create(record, confirm);
     this.changed();
     await register.announce([pathOf(record.id)]);
@@ -130,6 +134,7 @@ export class BatchJobs {
   async list(): Promise<JobRecord[]> {
     const ids = await this.store.ids();
     for (const id of new Set(this.finished.keys()).difference(new Set(ids))) this.finished.delete(id);
+
     const records = await mapLimit(ids, READS_AT_ONCE, async (id) => this.finished.get(id) ?? this.store.read(id));
     return records.filter((record) => record !== null).sort((a, b) => a.startedMs - b.startedMs);
   }
@@ -167,6 +172,7 @@ export class BatchJobs {
 
   private async unfinished(): Promise<JobRecord[]> {
     const records = await this.list();
+
     const finished = records.filter(({ isNotified }) => isNotified);
     for (const record of finished.slice(-FINISHED_MAX)) this.finished.set(record.id, record);
     for (const { id } of finished.slice(0, -FINISHED_MAX)) await this.store.remove(id);

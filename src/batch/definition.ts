@@ -82,8 +82,12 @@ const pairs = z
 const NOTIFY = z.strictObject({ endpoint: url, token: text }).prefault({});
 const RETRY = z.strictObject({ attempts: z.int().min(0).max(1000).default(0), delay: durationMs }).prefault({});
 const FILTER = z.strictObject({
-  ...{ newerThan: durationMs, olderThan: durationMs, createdAfter: timeMs, createdBefore: timeMs },
-  ...{ tags: pairs, metadata: pairs },
+  newerThan: durationMs,
+  olderThan: durationMs,
+  createdAfter: timeMs,
+  createdBefore: timeMs,
+  tags: pairs,
+  metadata: pairs,
 });
 export type Filter = z.infer<typeof FILTER>;
 
@@ -91,7 +95,10 @@ const RULE = z
   .strictObject({
     type: z.enum(["object", "deleted"]),
     name: keyText.default("").transform((name) => Glob.of(name || "*")),
-    ...{ olderThan: durationMs, createdBefore: timeMs, tags: pairs, metadata: pairs },
+    olderThan: durationMs,
+    createdBefore: timeMs,
+    tags: pairs,
+    metadata: pairs,
     size: z.strictObject({ lessThan: bytes, greaterThan: bytes }).prefault({}),
     purge: z.strictObject({ retainVersions: z.int().min(0).default(0) }).prefault({}),
   })
@@ -103,7 +110,11 @@ const RULE = z
 export type ExpireRule = z.infer<typeof RULE>;
 
 const EXPIRE = z.strictObject({
-  ...{ apiVersion, bucket, prefix: prefixes, notify: NOTIFY, retry: RETRY },
+  apiVersion,
+  bucket,
+  prefix: prefixes,
+  notify: NOTIFY,
+  retry: RETRY,
   rules: z
     .array(RULE)
     .min(1)
@@ -115,7 +126,9 @@ const EXPIRE = z.strictObject({
 });
 
 const KEYROTATE = z.strictObject({
-  ...{ apiVersion, bucket, prefix: prefixes },
+  apiVersion,
+  bucket,
+  prefix: prefixes,
   encryption: z.strictObject({ type: z.enum(["sse-s3", "sse-kms"]), key: text, context: text }),
   // The template of mc says kmskey, and MinIO reads kmskeyid.
   flags: z
@@ -128,7 +141,10 @@ const KEYROTATE = z.strictObject({
 });
 
 const SIDE = z.strictObject({
-  ...{ type: z.enum(["minio", "s3"]).default("minio"), bucket, endpoint: url, path: text },
+  type: z.enum(["minio", "s3"]).default("minio"),
+  bucket,
+  endpoint: url,
+  path: text,
   credentials: z.strictObject({ accessKey: text, secretKey: text, sessionToken: text }).prefault({}),
 });
 export type Side = z.infer<typeof SIDE>;
@@ -157,6 +173,7 @@ interface Common {
   readonly notify: z.infer<typeof NOTIFY>;
   readonly retry: z.infer<typeof RETRY>;
 }
+
 export type ExpireDefinition = Common & { readonly type: "expire" } & z.infer<typeof EXPIRE>;
 export type KeyrotateDefinition = Common & { readonly type: "keyrotate" } & z.infer<typeof KEYROTATE>;
 export type ReplicateDefinition = Common & { readonly type: "replicate" } & z.infer<typeof REPLICATE>;
@@ -164,8 +181,9 @@ export type Definition = ExpireDefinition | KeyrotateDefinition | ReplicateDefin
 
 /** Parses YAML into a plain value without empty fields. Throws BatchError. */
 export function readYaml(yaml: string): unknown {
-  if (yaml.length * repetitionsMax(yaml) > EXPANSION_MAX)
+  if (yaml.length * repetitionsMax(yaml) > EXPANSION_MAX) {
     throw new BatchError("Invalid", "The job has too many aliases.");
+  }
 
   let value: unknown;
   try {
@@ -186,7 +204,9 @@ function repetitionsMax(yaml: string): number {
     if (anchor === undefined) continue;
     // The name may be cut off. Several anchors would then count as one, and their uses as a sum.
     if (sign === "*" && name.length === ANCHOR_LENGTH_MAX) return Number.POSITIVE_INFINITY;
-    if (anchor.uses++ > 0) continue;
+
+    anchor.uses++;
+    if (anchor.uses > 1) continue;
 
     latest.set(name, anchor);
     anchors.push(anchor);
@@ -201,6 +221,7 @@ export function definitionOf(document: unknown): Definition {
     const [{ path, message }] = error.issues as [z.core.$ZodIssue];
     throw new BatchError("Invalid", `${path.join(".") || "the job"}: ${message.slice(0, 300)}`);
   }
+
   const { expire, keyrotate, replicate } = data;
   if (JOB_TYPES.filter((type) => data[type] !== undefined).length === 1) {
     if (expire !== undefined) return { type: "expire", ...expire };
@@ -226,10 +247,13 @@ export function describe(document: unknown): string {
 function mapValues(root: unknown, edit: (name: string, value: unknown) => unknown): unknown {
   let count = 0;
   let characters = 0;
+
   const copy = (value: unknown, depth: number): unknown => {
+    count++;
     if (typeof value === "string") characters += value.length;
-    if (depth > DEPTH_MAX || ++count > VALUES_MAX || characters > CHARACTERS_MAX)
+    if (depth > DEPTH_MAX || count > VALUES_MAX || characters > CHARACTERS_MAX) {
       throw new BatchError("Invalid", "The job is too large.");
+    }
 
     if (typeof value !== "object" || value === null) return value;
     if (Array.isArray(value)) return value.map((item) => copy(item, depth + 1));

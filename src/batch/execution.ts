@@ -53,12 +53,17 @@ export class Execution {
   /** Resolves after the last key. Throws if the keys cannot be listed, or a server stays offline. */
   async run(open: () => Promise<Task>): Promise<void> {
     const { record } = this;
-    for (let attempt = 1, failedAt = record.cursor; ; attempt++) {
+    let failedAt = record.cursor;
+
+    for (let attempt = 1; ; attempt++) {
       record.counts = { ...record.settled };
       try {
         return await this.visitAll(await open());
       } catch (error) {
-        if (record.cursor !== failedAt) [attempt, failedAt] = [1, record.cursor];
+        // Only attempts that make no progress count.
+        if (record.cursor !== failedAt) attempt = 1;
+        failedAt = record.cursor;
+
         if (isOutage(error) || !isTemporary(error) || attempt >= this.attempts) throw error;
         await this.backOff(attempt);
       }
@@ -72,9 +77,12 @@ export class Execution {
   private async visitAll(task: Task): Promise<void> {
     const pace = new Pace(this.deps.clock);
     let page: Item[] = [];
+
     for await (const item of task(this.record.cursor)) {
       await pace.pause(); // the task may have matched a hundred patterns for this key
-      if (page.push(item) < PAGE_KEYS) continue;
+      page.push(item);
+      if (page.length < PAGE_KEYS) continue;
+
       await this.visitPage(page);
       page = [];
     }
@@ -86,8 +94,10 @@ export class Execution {
     await deps.clock.yieldNow();
     await deps.check();
     await deps.pace(Math.ceil(page.length / SKIPS_AN_OPERATION));
+
     await forEachLimit(page, KEYS_AT_ONCE, (item) => this.visit(item));
     deps.signal.throwIfAborted();
+
     record.cursor = page.at(-1)?.key ?? record.cursor;
     record.lastKey = record.cursor;
     record.settled = { ...record.counts };
@@ -95,7 +105,9 @@ export class Execution {
 
   private async visit({ key, visit }: Item): Promise<void> {
     if (visit === null) return;
-    for (let attempt = 1, outcome = new KeyOutcome(this.record, key); ; attempt++) {
+
+    const outcome = new KeyOutcome(this.record, key);
+    for (let attempt = 1; ; attempt++) {
       await this.deps.pace(1);
       try {
         await visit(outcome);
@@ -103,8 +115,10 @@ export class Execution {
         return;
       } catch (error) {
         this.deps.signal.throwIfAborted();
+
         // Going on would count every remaining key as failed, each after its timeouts.
-        if (isOffline(error) || !(error instanceof OperatingError || error instanceof FormatError)) throw error;
+        if (isOffline(error)) throw error;
+        if (!(error instanceof OperatingError || error instanceof FormatError)) throw error;
         if (!isTemporary(error) || attempt >= this.attempts) return outcome.abandon(error);
         await this.backOff(attempt);
       }
@@ -148,6 +162,7 @@ class KeyOutcome implements Outcome {
 
   async attempt(id: string, version: CountedVersion, work: () => Promise<boolean>): Promise<void> {
     if (this.counted.has(id)) return;
+
     this.current = version;
     try {
       if (await work()) this.done(id, version);

@@ -20,7 +20,8 @@ interface Latest {
 
 /** Returns the task of an expire job. */
 export function expireTask(context: TaskContext, { prefix, rules }: ExpireDefinition): Task {
-  context.owner.demandListing(prefix);
+  context.owner.requireListing(prefix);
+
   return async function* (cursor) {
     for await (const { key, versions } of context.owner.keys(prefix, cursor)) {
       const mayMatch = (rule: ExpireRule): boolean =>
@@ -32,9 +33,11 @@ export function expireTask(context: TaskContext, { prefix, rules }: ExpireDefini
 
 /** Checks the conditions that the key index can answer. */
 function matchesListed({ record }: TaskContext, rule: ExpireRule, key: string, latest: Latest): boolean {
-  const { lessThan, greaterThan } = rule.size;
   if (latest.isDeleteMarker !== (rule.type === "deleted") || !rule.name.matches(key)) return false;
-  if ((lessThan && latest.sizeBytes >= lessThan) || (greaterThan && latest.sizeBytes <= greaterThan)) return false;
+
+  const { lessThan, greaterThan } = rule.size;
+  if (lessThan && latest.sizeBytes >= lessThan) return false;
+  if (greaterThan && latest.sizeBytes <= greaterThan) return false;
   return isInTime(rule, record, latest.modTimeMs);
 }
 
@@ -43,6 +46,7 @@ function dueVersions(context: TaskContext, rules: readonly ExpireRule[], key: st
   const versions = all.filter(({ isPurged }) => !isPurged);
   const [latest] = versions;
   if (latest === undefined) return [];
+
   const listed = { isDeleteMarker: latest.isDeleteMarker, modTimeMs: modTimeMs(latest), sizeBytes: actualSize(latest) };
   const rule = rules.find(
     (one) => matchesListed(context, one, key, listed) && context.owner.hasLabels(one, "every", key, latest),
@@ -77,8 +81,9 @@ async function expire(
     }
 
     const removed = new Set(removedIds);
-    for (const { versionId, isDeleteMarker } of due)
+    for (const { versionId, isDeleteMarker } of due) {
       if (removed.has(versionId)) outcome.done(versionId, { isDeleteMarker });
+    }
     if (removed.size === due.length) return;
   }
 }

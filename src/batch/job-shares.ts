@@ -12,10 +12,12 @@ export function requireRoom(jobs: readonly Job[], user: string): void {
   const unfinished = jobs.filter(({ state }) => state === "running");
   const own = unfinished.filter((job) => job.user === user);
 
-  if (own.length >= UNFINISHED_MAX.ofUser)
+  if (own.length >= UNFINISHED_MAX.ofUser) {
     throw new BatchError("TooMany", `${own.length} of your jobs are unfinished: wait for one, or cancel one.`);
-  if (unfinished.length >= UNFINISHED_MAX.total)
+  }
+  if (unfinished.length >= UNFINISHED_MAX.total) {
     throw new BatchError("TooMany", `${unfinished.length} jobs are unfinished: wait for one, or cancel one.`);
+  }
 }
 
 /** The oldest waiting job of the user who runs the fewest. Null if none may start. `unfinished`: the oldest first. */

@@ -18,7 +18,8 @@ const OBJECT = { isDeleteMarker: false };
 
 /** Returns the task of a keyrotate job. */
 export function keyrotateTask(context: TaskContext, definition: KeyrotateDefinition): Task {
-  context.owner.demandListing(definition.prefix);
+  context.owner.requireListing(definition.prefix);
+
   return async function* (cursor) {
     for await (const { key, versions } of context.owner.keys(definition.prefix, cursor)) {
       const mayMatch = versions.some(
@@ -49,7 +50,9 @@ function bareKeyId(id: string): string {
 function isSelected({ record }: TaskContext, { encryption, flags }: KeyrotateDefinition, version: StoredVersion) {
   const { filter } = flags;
   const kind = encryptionKind(version.metaSys);
-  if (version.isPurged || (kind !== "SSE-S3" && (kind !== "SSE-KMS" || encryption.type === "sse-s3"))) return false;
+  const isRotatable = kind === "SSE-S3" || (kind === "SSE-KMS" && encryption.type !== "sse-s3");
+  if (version.isPurged || !isRotatable) return false;
+
   const keyId = bareKeyId(filter.kmskey || filter.kmskeyid);
   if (keyId !== "" && keyId !== bareKeyId(textOf(version.metaSys, KMS_KEY_ID))) return false;
   return isInTime(filter, record, modTimeMs(version));
@@ -58,6 +61,7 @@ function isSelected({ record }: TaskContext, { encryption, flags }: KeyrotateDef
 async function rotateKey(context: TaskContext, definition: KeyrotateDefinition, key: string, outcome: Outcome) {
   const { objects, owner, record } = context;
   const place = { bucket: record.bucket, key };
+
   for (const version of await owner.versionsOf(key)) {
     if (!isSelected(context, definition, version)) continue;
     if (!owner.hasLabels(definition.flags.filter, "some", key, version)) continue;

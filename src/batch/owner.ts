@@ -74,10 +74,11 @@ export class Owner {
   }
 
   /** Throws unless the owner may list these prefixes. Otherwise a job's counts would tell which keys exist. */
-  demandListing(prefixes: readonly string[]): void {
+  requireListing(prefixes: readonly string[]): void {
     const rights = this.rights();
-    for (const { prefix } of rangesOf(prefixes, ""))
+    for (const { prefix } of rangesOf(prefixes, "")) {
       if (!mayListVersions(rights, this.bucket, prefix)) throw refusal(`to list ${this.bucket.name}/${prefix}`);
+    }
   }
 
   /** Yields the keys after the cursor from the key index. Throws QuorumError. */
@@ -88,7 +89,7 @@ export class Owner {
     for (const range of rangesOf(prefixes, cursor))
       for (let after: string | null = range.after; after !== null; ) {
         await this.confirm();
-        this.demandListing([range.prefix]);
+        this.requireListing([range.prefix]);
 
         const page = await this.deps.objects.store.list({ ...request, prefix: range.prefix, after, signal });
         yield* page.entries;
@@ -103,8 +104,8 @@ export class Owner {
 
   /** Like `hasLabels`. Throws unless the owner may read the tags or the metadata that the filter asks about. */
   hasLabels(filter: Pick<Filter, "tags" | "metadata">, how: "every" | "some", key: string, version: StoredVersion) {
-    if (filter.tags.length > 0) this.demand(this.onVersion("s3:GetObjectTagging", key, version));
-    if (filter.metadata.length > 0) this.demand(this.onVersion("s3:GetObject", key, version));
+    if (filter.tags.length > 0) this.requireAllowed(this.onVersion("s3:GetObjectTagging", key, version));
+    if (filter.metadata.length > 0) this.requireAllowed(this.onVersion("s3:GetObject", key, version));
 
     return hasLabels(filter, how, { tagging: version.metaUsr.get(TAGGING_KEY) ?? "", metadata: version.metaUsr });
   }
@@ -124,8 +125,9 @@ export class Owner {
     if (change === null) return [];
 
     const removed = change.after.removed ?? [change.after.versionId];
-    for (const versionId of removed)
+    for (const versionId of removed) {
       auditObject(this.deps.objects, change.by, "DeleteObject", { bucket: this.record.bucket, key, versionId });
+    }
     return removed;
   }
 
@@ -143,8 +145,8 @@ export class Owner {
       if (current === null) return null;
 
       const copied = { "x-amz-copy-source": `${bucket}/${key}`, "x-amz-tagging": current.metaUsr.get(TAGGING_KEY) };
-      this.demand(this.onVersion("s3:GetObject", key, current));
-      this.demand({ ...this.onVersion("s3:PutObject", key, current), headers: { ...headers, ...copied } });
+      this.requireAllowed(this.onVersion("s3:GetObject", key, current));
+      this.requireAllowed({ ...this.onVersion("s3:PutObject", key, current), headers: { ...headers, ...copied } });
 
       const metaSys = patchOf(current);
       return metaSys === null ? null : { kind: "patch", versionId, metaSys };
@@ -200,7 +202,7 @@ export class Owner {
     return { action, bucket: this.bucket, object: { kind: "version", key, version } };
   }
 
-  private demand(request: EqualRequest): void {
+  private requireAllowed(request: EqualRequest): void {
     if (!isAllowed(this.rights(), request)) throw refusal(request.action);
   }
 
@@ -214,8 +216,9 @@ export class Owner {
     const found = this.deps.findOwner(accessKey);
     if (found !== null && found === this.verified) return found;
 
-    if (found === null || (secretDigest !== null && secretDigest !== secretDigestOf(id, found.secretKey)))
+    if (found === null || (secretDigest !== null && secretDigest !== secretDigestOf(id, found.secretKey))) {
       throw new BatchError("AccessDenied", "The access key that started the job has expired or was revoked.");
+    }
     this.verified = found;
     return found;
   }

@@ -42,19 +42,24 @@ export async function replicateTask(
   const { source, target, flags } = definition;
   const from = await placeOf(context, source, "NoSuchSourceBucket", network);
   const found = await placeOf(context, target, "NoSuchTargetBucket", network);
+
   const keepsVersions = from.kind !== "s3" && found.kind !== "s3";
-  if (keepsVersions && (await isVersioned(from)) && !(await isVersioned(found)))
+  if (keepsVersions && (await isVersioned(from)) && !(await isVersioned(found))) {
     throw new BatchError("Invalid", 'The source has versioning and the target has not: enable it, or use type "s3".');
+  }
+
   const to: Place = keepsVersions ? found : { ...found, kind: "s3" };
   const folder = target.prefix === "" ? "" : `${trimEndOf(target.prefix, "/")}/`;
   const copier = new KeyCopier(from, to, folder, flags.filter);
+
   return async function* (cursor) {
-    for (const { prefix, after } of rangesOf(source.prefix, cursor))
+    for (const { prefix, after } of rangesOf(source.prefix, cursor)) {
       for await (const { key, versions } of listKeys({ ...from, prefix }, scopeOf(from), after)) {
         const wanted = keepsVersions ? versions : versions.slice(0, 1).filter(({ isMarker }) => !isMarker);
         const due = wanted.filter(({ modTimeMs }) => isInTime(flags.filter, context.record, modTimeMs));
         yield { key, visit: due.length === 0 ? null : (outcome) => copier.copyKey(key, due, outcome) };
       }
+    }
   };
 }
 
@@ -74,6 +79,7 @@ async function placeOf(
     endpoint === undefined
       ? ownClientOf(context, own)
       : new RemoteClient({ origin: endpoint, region: "", credentials }, { transport, clock });
+
   const name = endpoint === undefined ? "this server" : client.host;
   const credentialsFrom = endpoint === undefined ? "the permissions of the job's owner" : "the job's credentials";
   const server = await connect({ name, client, signal, bucket, credentialsFrom }).catch((error: unknown) => {
@@ -81,6 +87,7 @@ async function placeOf(
     const isRefused = isRefusal(error.cause, 400, 403);
     throw new BatchError(isRefused ? "Invalid" : "Offline", error.message);
   });
+
   const place = { ...server, bucket, prefix: "", ...(type === "s3" && endpoint !== undefined ? { kind: type } : {}) };
   if (!(await hasBucket(place))) throw new BatchError(ifAbsent, `The bucket ${bucket} does not exist on ${name}.`);
   return place;
@@ -122,6 +129,7 @@ class KeyCopier {
       sameMs = versions[at - 1]?.modTimeMs === version.modTimeMs ? sameMs + 1n : 0n;
       const counted = { isDeleteMarker: version.isMarker, sizeBytes: version.size };
       const modTimeNs = BigInt(version.modTimeMs) * NS_PER_MS + sameMs;
+
       await outcome.attempt(version.versionId, counted, () =>
         this.copy(key, version, modTimeNs).catch((error: unknown) => {
           throw needsCustomerKey(error) ? new BatchError("Invalid", "it is encrypted with a customer key") : error;
@@ -133,11 +141,13 @@ class KeyCopier {
   private async copy(key: string, version: ListedVersion, modTimeNs: bigint): Promise<boolean> {
     const { to, copier } = this;
     if (!(await this.hasLabels(key, version))) return false;
+
     if (to.kind === "s3") {
       // A plain PUT that is repeated would add a version.
       const there = await withRetries(to, () => headVersion(to, this.folder + key, undefined));
       if (bareEtag(there?.get("etag")) === version.etag) return true;
     }
+
     if ((await copier.copy(key, version, modTimeNs, NO_EVENTS)) !== "changed") return true;
     const now = await withRetries(this.from, () => headVersion(this.from, key, copier.idAtSource(version)));
     if (now === null) return false;
@@ -148,12 +158,14 @@ class KeyCopier {
     const { from, filter } = this;
     if (filter.tags.length + filter.metadata.length === 0) return true;
     if (version.isMarker) return false;
+
     const id = this.copier.idAtSource(version);
     const headers = await withRetries(from, async () => {
       const head = await headVersion(from, key, id);
       return head === null ? null : await withTags(from, key, id, head);
     });
     if (headers === null) return false;
+
     return hasLabels(filter, "some", {
       tagging: headers.get("x-amz-tagging") ?? "",
       metadata: contentHeaders(headers),

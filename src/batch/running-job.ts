@@ -31,9 +31,10 @@ export async function contextOf(deps: RunningJobDeps, record: JobRecord, signal:
 /** Throws BatchError or RemoteError if a server or bucket of the job cannot be used. */
 export async function openTask(context: TaskContext, definition: Definition, deps: RunningJobDeps): Promise<Task> {
   const sides = definition.type === "replicate" ? [definition.source, definition.target] : [];
-  for (const { endpoint } of [definition.notify, ...sides])
-    if (endpoint !== undefined && !deps.destinations.allows(endpoint))
-      throw new BatchError("AccessDenied", notAllowed(endpoint));
+  for (const { endpoint } of [definition.notify, ...sides]) {
+    if (endpoint === undefined || deps.destinations.allows(endpoint)) continue;
+    throw new BatchError("AccessDenied", notAllowed(endpoint));
+  }
 
   if (definition.type === "replicate") return await replicateTask(context, definition, deps);
   return definition.type === "expire" ? expireTask(context, definition) : keyrotateTask(context, definition);
@@ -69,29 +70,41 @@ export class RunningJob {
     const { record, deps } = this;
     const definition = definitionOf(record.document);
     if (record.state === "running") {
-      const saves = this.keepSaving();
-      const failure = await this.execute(definition).then(
-        () => null,
-        (error: unknown) => ({ error }),
-      );
-      const interruption: unknown = this.signal.reason;
-      this.stopping.abort(new Error("the job has ended"));
-      await saves;
-      if (this.isCancelled) return;
-      if (interruption !== undefined || isOutage(failure?.error)) throw interruption ?? failure?.error;
-      const { objectsFailed, deleteMarkersFailed } = record.counts;
-      if (failure !== null) record.failure = messageOf(failure.error);
-      record.state = failure === null && objectsFailed + deleteMarkersFailed === 0 ? "complete" : "failed";
-      record.isNotified = definition.notify.endpoint === undefined;
-      if (!(await this.save())) return;
-      const fields = { id: record.id, bucket: record.bucket, ...record.counts };
-      if (record.state === "complete") deps.log.info("batch job finished", fields);
-      else deps.log.warn("batch job failed", { ...fields, message: record.failure });
+      const isEndSaved = await this.runToEnd(definition);
+      if (!isEndSaved) return;
     }
     if (record.isNotified) return;
-    // The list may have changed since the job was started.
+
+    // The allowed destinations may have changed since the job was started.
     if (deps.destinations.allows(definition.notify.endpoint ?? "")) await this.notify(definition.notify);
     await deps.store.update({ ...record, isNotified: true });
+  }
+
+  /** Returns false if the job was cancelled, or another node has ended it. */
+  private async runToEnd(definition: Definition): Promise<boolean> {
+    const { record, deps } = this;
+    const saves = this.keepSaving();
+    const failure = await this.execute(definition).then(
+      () => null,
+      (error: unknown) => ({ error }),
+    );
+
+    const interruption: unknown = this.signal.reason;
+    this.stopping.abort(new Error("the job has ended"));
+    await saves;
+    if (this.isCancelled) return false;
+    if (interruption !== undefined || isOutage(failure?.error)) throw interruption ?? failure?.error;
+
+    const { objectsFailed, deleteMarkersFailed } = record.counts;
+    if (failure !== null) record.failure = messageOf(failure.error);
+    record.state = failure === null && objectsFailed + deleteMarkersFailed === 0 ? "complete" : "failed";
+    record.isNotified = definition.notify.endpoint === undefined;
+    if (!(await this.save())) return false;
+
+    const fields = { id: record.id, bucket: record.bucket, ...record.counts };
+    if (record.state === "complete") deps.log.info("batch job finished", fields);
+    else deps.log.warn("batch job failed", { ...fields, message: record.failure });
+    return true;
   }
 
   private async execute(definition: Definition): Promise<void> {
@@ -101,6 +114,7 @@ export class RunningJob {
       await this.pass.pace(operations);
       signal.throwIfAborted();
     };
+
     const execution = new Execution(record, {
       clock: deps.objects.clock,
       retry: definition.retry,
@@ -134,16 +148,11 @@ export class RunningJob {
     const body = Buffer.from(JSON.stringify({ ...summaryOf(record), attempts: record.retries + 1, ...record.counts }));
 
     const post = async (signal: AbortSignal): Promise<void> => {
-      const { status } = await deps.transport({
-        method: "POST",
-        origin,
-        target: pathname + search,
-        headers,
-        body,
-        signal,
-      });
+      const request = { method: "POST", origin, target: pathname + search, headers, body, signal } as const;
+      const { status } = await deps.transport(request);
       if (status >= 300) throw new Error(`it responded ${status}`);
     };
+
     const problem = await deliverOnce(post, { ...NOTIFY, clock: deps.objects.clock, signal: pass.signal });
     if (problem !== null) deps.log.warn("batch notification failed", { id: record.id, host, message: problem });
   }
@@ -151,7 +160,13 @@ export class RunningJob {
 
 /** The fields that MinIO's status and notification have in common. */
 export function summaryOf({ id, type, startedMs, updatedMs, retries, state }: JobRecord) {
-  const [startTime, lastUpdate] = [startedMs, updatedMs].map((ms) => new Date(ms).toISOString());
-  const [complete, failed] = [state === "complete", state === "failed"];
-  return { jobID: id, jobType: type, startTime, lastUpdate, retryAttempts: retries, complete, failed };
+  return {
+    jobID: id,
+    jobType: type,
+    startTime: new Date(startedMs).toISOString(),
+    lastUpdate: new Date(updatedMs).toISOString(),
+    retryAttempts: retries,
+    complete: state === "complete",
+    failed: state === "failed",
+  };
 }

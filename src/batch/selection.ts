@@ -16,11 +16,14 @@ export function rangesOf(prefixes: readonly string[], cursor: string): { prefix:
 /** Whether a version's time meets the filter. A version that is newer than the job never does. */
 export function isInTime(filter: Partial<Filter>, { startedMs, agesFromMs }: JobRecord, modTimeMs: number): boolean {
   const { newerThan, olderThan, createdAfter, createdBefore } = filter;
+  if (modTimeMs > startedMs) return false;
+
   const ageMs = agesFromMs - modTimeMs;
-  if (modTimeMs > startedMs || (olderThan && ageMs <= olderThan) || (newerThan && ageMs >= newerThan)) return false;
-  return (
-    modTimeMs > (createdAfter ?? Number.NEGATIVE_INFINITY) && modTimeMs < (createdBefore ?? Number.POSITIVE_INFINITY)
-  );
+  if (olderThan && ageMs <= olderThan) return false;
+  if (newerThan && ageMs >= newerThan) return false;
+
+  if (createdAfter !== undefined && modTimeMs <= createdAfter) return false;
+  return createdBefore === undefined || modTimeMs < createdBefore;
 }
 
 /** Whether a version's tags and metadata meet `how` of the filter's. Names are compared without case. */
@@ -34,5 +37,6 @@ export function hasLabels(
     wanted[how](({ key, value }) =>
       [...given].some(([name, text]) => name.toLowerCase() === key.toLowerCase() && value.matches(text)),
     );
+
   return meets(filter.tags, new URLSearchParams(version.tagging)) && meets(filter.metadata, version.metadata);
 }

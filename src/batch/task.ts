@@ -22,6 +22,7 @@ export interface Outcome {
    */
   attempt(id: string, version: CountedVersion, work: () => Promise<boolean>): Promise<void>;
 }
+
 export interface CountedVersion {
   readonly isDeleteMarker: boolean;
   readonly sizeBytes?: number;

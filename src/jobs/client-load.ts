@@ -15,6 +15,7 @@ export class ClientLoad {
       if (exchange.request.rawPath.startsWith("/minio/")) return await handle(exchange);
       // A listener for events stays connected for hours, and costs the drives nothing.
       if (LISTENS.test(exchange.request.rawQuery)) return await handle(exchange);
+
       this.inFlight++;
       this.begun++;
       try {

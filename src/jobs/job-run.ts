@@ -51,16 +51,19 @@ export class JobRun implements Pass {
     this.signal = deps.signal;
     this.clock = job.set.clock;
     this.slices = new Pace(this.clock);
-    this.checkpointMs = this.savedMs = this.clock.elapsedMs();
+    this.savedMs = this.clock.elapsedMs();
+    this.checkpointMs = this.savedMs;
   }
 
   async pace(operations: number, bytes = 0): Promise<void> {
     const { signal, status, deadline } = this;
     signal.throwIfAborted();
+
     const floor = deadline === null ? NO_FLOOR : floorOf(deadline, status, this.clock.nowMs());
     await this.deps.throttle?.take(operations, bytes, signal, floor);
     // At full speed over cached data nothing else waits, and a job would occupy the event loop until a cache miss.
     await this.slices.pause();
+
     status.operations += operations;
     status.bytes += bytes;
   }
@@ -73,7 +76,10 @@ export class JobRun implements Pass {
       await job.begin?.(this);
       await this.visitAll(job.entries?.(this) ?? walkKeys(job.set, this));
       await job.end?.(this);
-      Object.assign(status, { bucket: "", path: "", endedMs: this.clock.nowMs() });
+
+      status.bucket = "";
+      status.path = "";
+      status.endedMs = this.clock.nowMs();
     } finally {
       await this.save();
     }
@@ -84,6 +90,7 @@ export class JobRun implements Pass {
     const nowMs = this.clock.nowMs();
     const due = this.status.failed.filter((failed) => untilRetry(failed, nowMs) === 0);
     if (due.length === 0) return;
+
     await forEachLimit(due, this.job.concurrency, async ({ bucket, path }) => {
       await this.pace(1);
       await this.visit({ key: { bucket, path } });
@@ -96,15 +103,18 @@ export class JobRun implements Pass {
     /** For each visit in flight, oldest first: the entry before it. */
     const running = new Map<Entry, ObjectPath>();
     let newest: ObjectPath = { bucket: status.bucket, path: status.path };
+
     await forEachLimit(entries, this.job.concurrency, async (entry) => {
       running.set(entry, newest);
       newest = entry.key;
       await this.visit(entry);
       running.delete(entry);
+
       const { bucket, path } = running.values().next().value ?? newest;
       status.bucket = bucket;
       status.path = path;
       if (entry.isObject !== false) status.keys++;
+
       if (!this.isAtCheckpoint && this.isDue(this.checkpointMs)) await this.checkpoint();
     });
     this.signal.throwIfAborted();
@@ -112,6 +122,7 @@ export class JobRun implements Pass {
 
   private async visit(entry: Entry): Promise<void> {
     this.signal.throwIfAborted();
+
     const startedMs = this.clock.elapsedMs();
     try {
       await this.job.visit(entry, this);
@@ -120,6 +131,7 @@ export class JobRun implements Pass {
     } catch (error) {
       this.signal.throwIfAborted();
       this.trace(entry, startedMs, messageOf(error));
+
       // Without a saved status the key would never be retried.
       if (this.deps.note !== null) noteFailure(this.status, entry.key, messageOf(error), this.clock.nowMs());
       this.deps.onFailure(entry.key, error);
@@ -129,6 +141,7 @@ export class JobRun implements Pass {
   private trace({ key, isObject }: Entry, startedMs: number, error?: string): void {
     const { tracedAs, set } = this.job;
     if (tracedAs === undefined || isObject === false || set.resources.spans?.wants(tracedAs.type) !== true) return;
+
     const durationMs = this.clock.elapsedMs() - startedMs;
     set.resources.spans.publish({ ...tracedAs, path: `${key.bucket}/${key.path}`, durationMs, error });
   }

@@ -21,12 +21,13 @@ export async function bucketsOfSet(set: ErasureSet): Promise<readonly SetBucket[
     call: (drive) => drive.listBuckets(),
     extract: (outcome) => (outcome.ok ? outcome.value : null),
   });
+
   const responseCount = listed.length;
-  if (responseCount < needed)
-    throw new QuorumError("ReadQuorum", `${responseCount} of ${needed} needed drives list the buckets`, {
-      responseCount,
-      needed,
-    });
+  if (responseCount < needed) {
+    const message = `${responseCount} of ${needed} needed drives list the buckets`;
+    throw new QuorumError("ReadQuorum", message, { responseCount, needed });
+  }
+
   return [...Map.groupBy(listed.flat(), ({ name }) => name)]
     .filter(([, votes]) => votes.length + set.size - responseCount >= needed)
     .map(([name, votes]) => ({ name, isCertain: votes.length >= needed }))

@@ -1,6 +1,6 @@
 /**
- * SetLeases decides which node scans and scrubs a set (ADR 0049). The preferred node is counted from the number of the
- * set, so that sets spread over the nodes that have their drives.
+ * SetLeases decides which node runs the leased jobs of a set (ADR 0049). The preferred node is counted from the number
+ * of the set, so that sets spread over the nodes that have their drives.
  */
 
 import type { LockSpec } from "../core/locks.ts";
@@ -25,6 +25,7 @@ export class SetLeases extends SpreadLeases<ErasureSet> {
       const name = `${SYSTEM_BUCKET}/lease/set-${set.id}`;
       specs.set(set, { name, purpose: "scanner and scrub", voters });
     }
+
     super(specs, options);
   }
 }

@@ -39,14 +39,16 @@ export class SpreadLeases<Key> {
     private readonly deps: SpreadLeasesDeps,
   ) {
     // One more check at first: a claim that came before this node listened is repeated only after a while.
-    for (const [key, spec] of specs)
-      if (spec.voters.includes(deps.peers.place.number))
-        this.shards.set(key, { spec, claim: null, isHeld: false, freeChecks: -1 });
+    for (const [key, spec] of specs) {
+      if (!spec.voters.includes(deps.peers.place.number)) continue;
+      this.shards.set(key, { spec, claim: null, isHeld: false, freeChecks: -1 });
+    }
   }
 
   /** A signal that aborts when this node loses the lease. Null if it does not hold it now. */
   of(key: Key): AbortSignal | null {
     if (this.deps.peers.others.length === 0) return NEVER_ABORTED;
+
     const shard = this.shards.get(key);
     return shard?.isHeld === true && shard.claim?.lost.aborted === false ? shard.claim.lost : null;
   }
@@ -82,16 +84,21 @@ export class SpreadLeases<Key> {
     const first = shard.spec.voters.find((node) => peerAt(peers, node)?.isConnected !== false);
     const competitors = locks.claimants(shard.spec.name).filter((node) => node !== own);
     shard.freeChecks = competitors.length === 0 ? shard.freeChecks + 1 : 0;
-    if (shard.claim?.lost.aborted !== false) {
+
+    if (shard.claim === null || shard.claim.lost.aborted) {
       if (first === own || shard.freeChecks >= FREE_CHECKS) this.claim(shard);
-    } else if (first !== own && competitors.some((node) => node === first || !shard.isHeld))
-      shard.claim[Symbol.dispose]();
+      return;
+    }
+
+    const mustYield = first !== own && competitors.some((node) => node === first || !shard.isHeld);
+    if (mustYield) shard.claim[Symbol.dispose]();
   }
 
   private claim(shard: Shard): void {
     const claim = this.deps.locks.claim(shard.spec);
     shard.claim = claim;
     shard.isHeld = false;
+
     claim.granted.then(
       (isGranted) => {
         shard.isHeld = isGranted;

@@ -80,6 +80,7 @@ export function hasPassed(ms: number, sinceMs: number, nowMs: number): boolean {
 export function estimatedEndMs(status: JobStatus, nowMs: number): number | null {
   if (status.endedMs !== null) return status.endedMs;
   if (status.keys === 0 || status.lastKeys === 0) return null;
+
   const share = Math.min(1, status.keys / status.lastKeys);
   return Math.round(status.startedMs + (nowMs - status.startedMs) / share);
 }

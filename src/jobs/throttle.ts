@@ -22,6 +22,7 @@ export interface ClientLoadFacts {
   readonly inFlight: number;
   readonly begun: number;
 }
+
 export interface ThrottleOptions {
   readonly clock: Clock;
   readonly speed: () => Speed;
@@ -34,6 +35,7 @@ export interface ThrottleOptions {
 export interface Floor extends Speed {
   readonly isBehind: boolean;
 }
+
 export const NO_FLOOR: Floor = { operationsPerSecond: 0, bytesPerSecond: 0, isBehind: false };
 
 /** The operations of a pass are estimated from the previous pass, or else from the bytes that are left. */
@@ -42,13 +44,14 @@ export function floorOf({ withinMs, bytes, bytesPerSecondMax }: Deadline, status
   const spent = Math.max(0, nowMs - status.startedMs) / 1000;
   const rate = (total: number, done: number): number => {
     const even = total / seconds;
-    return spent >= seconds
-      ? CATCH_UP_MAX * even
-      : Math.min(CATCH_UP_MAX * even, Math.max(even, (total - done) / (seconds - spent)));
+    if (spent >= seconds) return CATCH_UP_MAX * even;
+    return Math.min(CATCH_UP_MAX * even, Math.max(even, (total - done) / (seconds - spent)));
   };
+
   const extrapolated = status.bytes > 0 ? (status.operations * bytes) / status.bytes : 0;
   // The operation rate must not be the bottleneck: operations are spread unevenly, and their number is an estimate.
   const operations = 2 * Math.max(status.lastOperations, extrapolated);
+
   return {
     operationsPerSecond: rate(operations, status.operations),
     bytesPerSecond: Math.min(bytesPerSecondMax, rate(bytes, status.bytes)),
@@ -73,20 +76,22 @@ export class Throttle {
   async take(operations: number, bytes: number, signal: AbortSignal, floor = NO_FLOOR): Promise<void> {
     const { clock, load, eventLoopLag } = this.options;
     signal.throwIfAborted();
+
     if (eventLoopLag() > LAG_SECONDS && !floor.isBehind) await clock.sleep(LAG_PAUSE_MS, signal);
+
     const now = clock.elapsedMs();
     if (load.inFlight > 0 || load.begun !== this.begun) this.busyUntilMs = now + BUSY_MS;
     this.begun = load.begun;
     const share = now < this.busyUntilMs ? BUSY_SHARE : 1;
     const speed = this.options.speed();
-    const rate = (of: keyof Speed): number => Math.max(floor[of], speed[of] * share);
+
     // A second of the floor can be saved up, or else each timer that fires late would be lost for the deadline.
-    const ms = Math.max(
-      operations > 0
-        ? this.operations.spend(operations, rate("operationsPerSecond"), now, floor.operationsPerSecond)
-        : 0,
-      bytes > 0 ? this.bytes.spend(bytes, rate("bytesPerSecond"), now, floor.bytesPerSecond) : 0,
-    );
+    const spend = (tokens: TokenBucket, amount: number, of: keyof Speed): number =>
+      amount > 0 ? tokens.spend(amount, Math.max(floor[of], speed[of] * share), now, floor[of]) : 0;
+    const operationsMs = spend(this.operations, operations, "operationsPerSecond");
+    const bytesMs = spend(this.bytes, bytes, "bytesPerSecond");
+
+    const ms = Math.max(operationsMs, bytesMs);
     if (ms > 0) await clock.sleep(ms, signal);
   }
 }

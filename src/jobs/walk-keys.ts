@@ -31,11 +31,14 @@ export interface WalkKeysOptions {
 export async function* walkKeys(set: ErasureSet, pass: Pass, options: WalkKeysOptions = {}): AsyncGenerator<Entry> {
   const { bucket: atBucket, path: atPath } = pass.status;
   const buckets = await bucketsOfSet(set);
+
   const isInBuckets = atBucket !== "" && atBucket !== SYSTEM_BUCKET;
   if (!isInBuckets) yield* walkBucket(set, pass, { bucket: SYSTEM_BUCKET, path: atPath }, options);
+
   for (const { name: bucket, isCertain } of buckets) {
     if (isInBuckets && compareKeys(bucket, atBucket) < 0) continue;
     if (options.buckets === true && isCertain) yield { key: { bucket, path: "" }, isObject: false };
+
     const after = { bucket, path: bucket === atBucket ? atPath : "" };
     yield* options.inBucket?.(after) ?? walkBucket(set, pass, after, options);
     await options.afterBucket?.(bucket);
@@ -62,6 +65,7 @@ export async function* walkBucket(
       pass.status.found++;
     },
   });
+
   for await (const visit of visits) {
     requireQuorum(set);
     if (visit.isObject || directories) yield visit;
@@ -77,6 +81,7 @@ export function requireQuorum(set: ErasureSet): void {
   const online = set.present().filter((position) => isOnline(set.drives[position] ?? null));
   const complete = online.filter((position) => !set.rebuilding.has(position)).length;
   if (online.length >= set.dataShards && 2 * complete >= set.size) return;
+
   throw new QuorumError(
     "ReadQuorum",
     `no read quorum: ${online.length} of ${set.size} drives are online, ${complete} of them complete`,

@@ -21,6 +21,7 @@ import { countingSink, type PassSink } from "./tally.ts";
 const SLICE_MS = 5_000;
 /** Concurrent commits share the fsync of the commit log. */
 const KEYS_AT_ONCE = 64;
+const UPLOADS_AT_ONCE = 4;
 /** For the throttle: searching this many index rows costs about as much as one removal. */
 const ROWS_AN_OPERATION = 32;
 
@@ -44,9 +45,12 @@ export class BucketPass {
     private readonly state: BucketState,
     private readonly run: Pick<Pass, "signal" | "pace">,
   ) {
-    const [revision, atMs] = [revisionOf(bucket), deps.objects.time.nowMs()];
-    if (state.running?.revision !== revision)
+    const revision = revisionOf(bucket);
+    const atMs = deps.objects.time.nowMs();
+    if (state.running?.revision !== revision) {
       state.running = PASS.parse({ revision, isDryRun: !hasStarted(bucket), startedMs: atMs });
+    }
+
     this.pass = state.running;
     this.sink = countingSink(() => this.pass);
     this.search = { bucket, atMs, signal: run.signal };
@@ -56,18 +60,22 @@ export class BucketPass {
   async runSlice(): Promise<void> {
     const { pass, state, bucket } = this;
     const { objects } = this.deps;
+
     const removedBefore = pass.versions;
     const isAtEnd = await this.searchSome();
     if (!pass.isDryRun && pass.versions > removedBefore) await this.deps.freeSpace();
+
     if (isAtEnd) {
-      await forEachLimit(searchUploads(objects, this.search), 4, ({ ref, ruleId }) =>
+      await forEachLimit(searchUploads(objects, this.search), UPLOADS_AT_ONCE, ({ ref, ruleId }) =>
         this.attempt(ref.key, () => this.abort(ref, ruleId)),
       );
+
       state.last = { ...pass, after: "", endedMs: objects.time.nowMs() };
       state.running = null;
       state.failedPasses = pass.failed > 0 ? state.failedPasses + 1 : 0;
       this.report();
     }
+
     await saveState(objects.store, bucket.name, state);
   }
 
@@ -76,11 +84,13 @@ export class BucketPass {
     const { pass, search } = this;
     const { objects, actions } = this.deps;
     const endMs = objects.clock.elapsedMs() + SLICE_MS;
+
     for await (const page of searchKeys(objects, search, pass.after)) {
       await this.run.pace(Math.ceil(page.keys / ROWS_AN_OPERATION) + page.due.length);
       await forEachLimit(page.due, KEYS_AT_ONCE, (key) => this.attempt(key, () => this.visit(key)));
       pass.keys += page.keys;
       actions.totals.versionsScanned += page.versions;
+
       const hasMoved = pass.after !== page.after;
       pass.after = page.after;
       if (hasMoved && objects.clock.elapsedMs() >= endMs) return false;
@@ -101,6 +111,7 @@ export class BucketPass {
       await this.run.pace(1);
       const current = await objects.buckets.get(bucket);
       if (current === null || revisionOf(current) !== this.pass.revision) return;
+
       const by = { accessKey: null, signal: this.run.signal };
       try {
         await abortUpload(objects, { bucket, key, uploadId, initiatedMs: null, by });
@@ -129,10 +140,13 @@ export class BucketPass {
     const { isDryRun, keys, versions, bytes, markersAdded, markersRemoved, uploads, held, failed, failure } = this.pass;
     const { name: bucket } = this.bucket;
     const fields = { bucket, keys, versions, bytes, markersAdded, markersRemoved, uploads, held };
+
     if (isDryRun) {
       const message = "the numbers are what they would remove now: see `sherd lifecycle preview`";
       log.warn("lifecycle rules start in 24 hours", { ...fields, message });
-    } else if (versions + markersAdded + markersRemoved + uploads > 0) log.info("lifecycle pass finished", fields);
+    } else if (versions + markersAdded + markersRemoved + uploads > 0) {
+      log.info("lifecycle pass finished", fields);
+    }
     if (failed > 0) log.warn("lifecycle failed on some keys", { bucket, failed, message: failure });
   }
 }

@@ -65,15 +65,11 @@ export function revisionOf(bucket: Bucket): string {
 
 /** When the bucket needs attention next: a pass, or after a dry run the start of its rules. 0 means at once. */
 export function nextPassMs(bucket: Bucket, { running, last, failedPasses }: BucketState, nowMs: number): number {
+  if (running !== null || last?.endedMs == null || last.revision !== revisionOf(bucket)) return 0;
   // A pass from the future was made by a wrong clock, and must not delay the next one.
-  if (
-    running !== null ||
-    last?.endedMs == null ||
-    last.revision !== revisionOf(bucket) ||
-    last.endedMs > nowMs + HOUR_MS
-  )
-    return 0;
+  if (last.endedMs > nowMs + HOUR_MS) return 0;
   if (last.isDryRun) return last.endedMs + DAY_MS;
+
   const times = [(Math.floor(last.startedMs / DAY_MS) + 1) * DAY_MS];
   if (bucket.lifecycle.some((rule) => actsAtOnce(rule, nowMs))) times.push(last.endedMs + HOUR_MS);
   // The queue of transitions may have overflowed, failed, or been lost in a restart.

@@ -34,6 +34,7 @@ export class BucketsWithRules {
 
   private async refresh(): Promise<void> {
     if (this.listedMs === null || this.clock.elapsedMs() - this.listedMs >= RELIST_MS) await this.relist();
+
     const names = this.changed;
     this.changed = new Set();
     for (const name of names) {
@@ -50,6 +51,7 @@ export class BucketsWithRules {
   private async relist(): Promise<void> {
     this.listedMs = this.clock.elapsedMs();
     const gone = new Set(this.known.keys());
+
     try {
       for await (const { name, settings } of this.buckets.list()) {
         gone.delete(name);
@@ -60,6 +62,7 @@ export class BucketsWithRules {
       this.listedMs = null;
       throw error;
     }
+
     for (const name of gone) this.known.delete(name);
   }
 

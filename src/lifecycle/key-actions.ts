@@ -22,6 +22,7 @@ export class KeyActions {
     const { totals } = this;
     const { spans, clock } = this.objects;
     const startedMs = clock.elapsedMs();
+
     const counting: StepSink = {
       done(key, step, isRemoved) {
         const name = ACTION_NAMES[step.action];
@@ -36,6 +37,7 @@ export class KeyActions {
         sink?.moving?.(key, move);
       },
     };
+
     try {
       await expireKey(this.objects, target, counting);
     } catch (error) {

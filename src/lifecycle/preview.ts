@@ -25,18 +25,21 @@ export async function* previewLifecycle(ctx: ObjectContext, search: Search): Asy
     ...noCounts(),
     examples: [] as string[],
   }));
+
   const byId = new Map(rules.map((rule) => [rule.id, rule]));
   const sink = countingSink((key, ruleId) => {
     const rule = present(byId.get(ruleId), "the rule of a step");
     if (rule.examples.length < EXAMPLES_MAX && !rule.examples.includes(key)) rule.examples.push(key);
     return rule;
   });
+
   let keys = 0;
   for await (const page of searchKeys(ctx, search, "")) {
     await forEachLimit(page.due, KEYS_AT_ONCE, (key) => previewKey(ctx, { bucket, key, atMs }, sink));
     keys += page.keys;
     yield { keys, atMs };
   }
+
   for await (const { ref, ruleId } of searchUploads(ctx, search)) sink.aborted(ref.key, ruleId);
   for (const { examples } of rules) examples.sort();
   yield { keys, atMs, rules };

@@ -40,19 +40,21 @@ export class RecentKeys implements CommitHook {
         await actions.apply({ ...placeOf(name), signal });
       },
       onFailure(error) {
-        if (!(error instanceof OperatingError) && limiter.shouldLog())
-          log.warn("background task failed", { what: "lifecycle", message: messageOf(error) });
+        if (error instanceof OperatingError || !limiter.shouldLog()) return;
+        log.warn("background task failed", { what: "lifecycle", message: messageOf(error) });
       },
     });
   }
 
   afterCommit({ bucket, key, cause, kind, after }: CommittedChange): void {
     if (bucket.lifecycle.length === 0 || cause !== undefined) return;
+
     const nowMs = this.objects.time.nowMs();
     const isKept = kind === "put" || kind === "patch" || kind === "patch-versions";
     const isOld = isKept && nowMs - Number(after.modTimeNs / 1_000_000n) >= DAY_MS;
     const mayAct = (rule: LifecycleRule): boolean => (isOld ? rule.isEnabled : actsAtOnce(rule, nowMs));
     if (!bucket.lifecycle.some((rule) => mayAct(rule) && key.startsWith(rule.filter.prefix))) return;
+
     this.queue.add(`${bucket.name}/${key}`);
   }
 }

@@ -28,6 +28,7 @@ export async function statusOf(objects: ObjectContext, bucket: Bucket): Promise<
   const nextMs = nextPassMs(bucket, state, nowMs);
   const rules = bucket.lifecycle.filter(({ isEnabled }) => isEnabled).length;
   const running = state.running?.revision === revisionOf(bucket) ? state.running : null;
+
   return {
     bucket: bucket.name,
     rules,

@@ -32,9 +32,11 @@ export function countingSink(countsOf: (key: string, ruleId: string) => Counts):
   return {
     done(key: string, { action, version, ruleId }: LifecycleStep, isRemoved: boolean) {
       const counts = countsOf(key, ruleId);
-      if (action === "expire" && !isRemoved) counts.markersAdded++;
-      else if (version.isDeleteMarker) counts.markersRemoved++;
-      else {
+      if (action === "expire" && !isRemoved) {
+        counts.markersAdded++;
+      } else if (version.isDeleteMarker) {
+        counts.markersRemoved++;
+      } else {
         counts.versions++;
         counts.bytes += version.sizeBytes;
       }

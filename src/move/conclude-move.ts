@@ -29,6 +29,7 @@ export interface Conclusion {
   readonly obstacle: string;
   readonly needsOperator?: boolean;
 }
+
 const NO_OBSTACLE: Conclusion = { obstacle: "" };
 const NAMED_MAX = 5;
 
@@ -51,31 +52,39 @@ async function conclude(pool: Pool, first: JobStatus, { pools, layoutStore, log 
     status.endedMs !== null &&
     (isRebalanceSource || status.found + status.failed.length + status.dropped === 0);
   if (!isDone(first)) return NO_OBSTACLE;
+
   const statuses = [first, ...(await Promise.all(pool.sets.slice(1).map(loadMoverStatus)))];
   if (!statuses.every(isDone)) return NO_OBSTACLE;
+
   const moved = { versions: 0, bytes: 0 };
   for (const { versions, bytes } of statuses.map((status) => recordIn(status, id))) {
     moved.versions += versions;
     moved.bytes += bytes;
   }
+
   if (isRebalanceSource) {
     const after = await layoutStore.change((layout) => finishRebalanceSource(layout, pool.id, id, clock.nowMs()));
     log.info("a pool has reached its rebalance target", { pool: poolIndex + 1, ...moved });
     if (after.rebalance?.givers.every(({ endedMs }) => endedMs !== null) === true) log.info("rebalance finished");
     return NO_OBSTACLE;
   }
+
   // Before the seal, so that the operator can still cancel the drain and restore them.
   const quarantined = await quarantineOf(pool, pools, recordIn(first, id).obstacle);
   if (quarantined !== null) return quarantined;
+
   // The layout comes first: once a drive is sealed, the drain can no longer be canceled.
   await layoutStore.change((layout) => sealPool(layout, pool.id, id, clock.nowMs()));
   if (pools.layout.stateOf(pool) !== "sealed") return NO_OBSTACLE;
+
   for (const set of pool.sets) {
     const found = await sealAndProve(set);
     if (found !== null) return { obstacle: `drives of set ${set.setIndex + 1} still have ${JSON.stringify(found)}` };
   }
+
   const quarantinedSince = await quarantineOf(pool, pools, recordIn(first, id).obstacle);
   if (quarantinedSince !== null) return quarantinedSince;
+
   await layoutStore.change((layout) => finishDrain(layout, pool.id, moved, clock.nowMs()));
   log.info("a pool is drained", { pool: poolIndex + 1, argument: pool.argument, ...moved });
   return NO_OBSTACLE;
@@ -87,13 +96,16 @@ async function conclude(pool: Pool, first: JobStatus, { pools, layoutStore, log 
  */
 async function quarantineOf(pool: Pool, { layout }: Pools, reported: string): Promise<Conclusion | null> {
   if (entryOf(layout.current, pool)?.drain?.leavesQuarantine === true) return null;
+
   const counts = await Promise.all(pool.sets.map(countQuarantine));
   const count = counts.reduce((sum, one) => sum + one, 0);
   const set = pool.sets[counts.findIndex((one) => one > 0)];
   if (set === undefined) return null;
+
   const cause = `${count} version${count === 1 ? " is" : "s are"} in quarantine and cannot move`;
   // This is polled, and the names cost a read of every quarantined xl.meta.
   if (reported.startsWith(cause)) return { obstacle: reported, needsOperator: true };
+
   const remedy = "Restore or drop them with `sherd quarantine`, or repeat `sherd pool drain` with --leave-quarantine";
   return { obstacle: `${cause}, such as ${await quarantinedKeys(set)}. ${remedy}`, needsOperator: true };
 }

@@ -26,6 +26,7 @@ export async function* indexedKeys(
 ): AsyncGenerator<Entry> {
   // Without indexes, every page would read its directories again.
   if ((await storedOn([set], [bucket])) === null) return requireQuorum(set);
+
   const where = { setsOf: () => [set], allSets: [set], bucket, prefix: "", signal };
   const request = { ...where, delimiter: "", inclusive: false, limit: PAGE_KEYS, allVersions: true };
   for (let after = decodeKey(path); ; ) {
@@ -36,6 +37,7 @@ export async function* indexedKeys(
       if (!(error instanceof QuorumError)) throw error;
       return requireQuorum(set);
     }
+
     for (const { key } of page.entries) yield { key: pathOf(bucket, key) };
     if (!page.isTruncated) return;
     after = page.next;

@@ -36,14 +36,17 @@ export class MarkJob implements Job {
   /** A new pass begins with each era, and whenever a drain or a rebalance has begun or ended. */
   due({ id, endedMs, startedMs }: JobStatus): string | null {
     if (!this.isWanted) return null;
+
     const { passId } = this;
-    return id !== passId || endedMs === null || hasPassed(REPEAT_MS, startedMs, this.set.clock.nowMs()) ? passId : null;
+    const isDone = id === passId && endedMs !== null;
+    return isDone && !hasPassed(REPEAT_MS, startedMs, this.set.clock.nowMs()) ? null : passId;
   }
 
   /** Null: the set's keys are not to be marked. While a mover runs, unmarked keys keep arriving. */
   factsOf({ id, endedMs, keys, found, failed, dropped }: JobStatus): MarkingFacts | null {
     const { allSets, layout } = this.deps.pools;
     if (!this.isWanted || !allSets.includes(this.set)) return null;
+
     const isStable = !layout.current.pools.some(({ state }) => isMoving(state));
     const isDone = isStable && id === this.passId && endedMs !== null && failed.length + dropped === 0;
     return { pool: this.set.poolIndex, set: this.set.setIndex, keys, spreadKeys: found, isDone };
@@ -53,9 +56,9 @@ export class MarkJob implements Job {
     const { markEra, layout } = this.deps.pools;
     const moves = layout.current.pools.flatMap(({ state, drain }) => (drain === null ? [] : [`${drain.id} ${state}`]));
     const givers = layout.current.rebalance?.givers.map(({ endedMs: ms }) => ms);
-    return Bun.hash
-      .xxHash64(JSON.stringify([markEra, moves, givers, layout.current.rebalance?.stoppedMs]))
-      .toString(16);
+
+    const causes = JSON.stringify([markEra, moves, givers, layout.current.rebalance?.stoppedMs]);
+    return Bun.hash.xxHash64(causes).toString(16);
   }
 
   /** In a rebalance source, the mover would have to remove each mark again. */
@@ -66,9 +69,11 @@ export class MarkJob implements Job {
 
   async visit({ key }: Entry, pass: Pass): Promise<void> {
     if (isUploadKey(key) || isPoolLocal(key) || !this.isWanted) return;
+
     // MinIO keeps caches below `buckets/` under the same name in every pool. They do not shadow each other.
     const dropsShadowed =
       key.bucket !== SYSTEM_BUCKET || key.path.startsWith("config/") || key.path.endsWith("/.metadata.bin");
+
     const marking = await markKey(this.deps.pools, key, dropsShadowed);
     if (marking === "spread" && dropsShadowed) pass.status.found++;
     if (marking === "marked") await pass.pace(2);

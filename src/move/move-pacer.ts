@@ -41,12 +41,15 @@ export class MovePacer {
     signal.throwIfAborted();
     const rate = bytesPerSecond();
     if (rate === 0 || bytes === 0) return;
+
     const nowMs = clock.elapsedMs();
     if (this.bucket?.rate !== rate) this.bucket = { tokens: new TokenBucket(rate * BUSY_BURST_SECONDS, nowMs), rate };
     const burst = this.deps.turns.hasClients() ? 0 : rate * BURST_SECONDS;
     const untilMs = nowMs + this.bucket.tokens.spend(bytes, rate, nowMs, burst);
-    while (clock.elapsedMs() < untilMs && bytesPerSecond() === rate)
+
+    while (clock.elapsedMs() < untilMs && bytesPerSecond() === rate) {
       await clock.sleep(Math.ceil(Math.min(RECHECK_MS, untilMs - clock.elapsedMs())), signal);
+    }
   }
 }
 
@@ -76,6 +79,7 @@ export class KeyTurns {
     const { clock, eventLoopLag, threadCpuMs } = this.deps;
     if (eventLoopLag() > LATE_SECONDS) await clock.sleep(LATE_REST_MS, signal);
     if (!this.hasClients()) return;
+
     await this.queue.acquire(1);
     try {
       signal.throwIfAborted();

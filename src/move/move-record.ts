@@ -42,7 +42,8 @@ export function recordIn(status: JobStatus, id: string): MoveRecord {
 export function moveIdOf(layout: Layout, pool: PoolName): string | null {
   const entry = entryOf(layout, pool);
   if (entry?.state === "giving") return layout.rebalance?.id ?? null;
-  return entry?.state === "draining" || entry?.state === "sealed" ? (entry.drain?.id ?? null) : null;
+  if (entry?.state === "draining" || entry?.state === "sealed") return entry.drain?.id ?? null;
+  return null;
 }
 
 /** The status that the mover of the set has saved last. Throws QuorumError. */

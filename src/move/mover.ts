@@ -90,7 +90,7 @@ export class MoveJob implements Job {
   }
 
   get tracedAs(): Pick<Span, "type" | "name"> {
-    return this.deps.pools.stateOf(this.set) === "giving"
+    return this.isRebalanceSource
       ? { type: "rebalance", name: "rebalance.RebalanceObject" }
       : { type: "decommission", name: "decommission.DecommissionObject" };
   }
@@ -99,15 +99,18 @@ export class MoveJob implements Job {
   get concurrency(): number {
     return this.isRebalanceSource ? FILES_MAX : DRAIN_KEYS_MAX;
   }
+
   /** A pass that has moved keys is followed by the next one at once. Asking resets it, in case the lease is lost. */
   get dueInMs(): number {
     const isDue = this.isNextPassDue;
     this.isNextPassDue = false;
     return isDue ? 0 : MOVE.pollMs;
   }
+
   private get moveId(): string | null {
     return moveIdOf(this.deps.pools.layout.current, this.pool);
   }
+
   private get isRebalanceSource(): boolean {
     return this.deps.pools.stateOf(this.set) === "giving";
   }
@@ -116,6 +119,7 @@ export class MoveJob implements Job {
     const id = this.moveId;
     if (id === null || status.id !== id || status.endedMs === null) return id;
     if (this.isRebalanceSource) return null;
+
     // While a drain waits for an upload or a drive, the set is not walked all the time.
     const { idlePasses, idleSinceMs } = recordIn(status, id);
     const backoffMs = Math.min(BACKOFF_MS_MAX, 2 * (status.endedMs - status.startedMs));
@@ -127,7 +131,11 @@ export class MoveJob implements Job {
   begin({ status }: Pass): void {
     const record = this.recordOf(status);
     this.sample = { atMs: this.set.clock.elapsedMs(), versions: record.versions, bytes: 0 };
-    [this.commits, this.uploadCount, this.uploads, this.lastBucket] = [0, 0, [], null];
+
+    this.commits = 0;
+    this.uploads = [];
+    this.uploadCount = 0;
+    this.lastBucket = null;
     this.filled = new Set();
     this.earlierFailures = new Set(status.bucket === "" ? status.failed : []);
   }
@@ -144,13 +152,16 @@ export class MoveJob implements Job {
     const { clock } = this.set;
     const record = this.recordOf(pass.status);
     let measured = { bytes: Number.NEGATIVE_INFINITY, atMs: 0 };
+
     const listed = (after: Entry["key"]): AsyncIterable<Entry> => {
       pass.status.found++; // only a walk shows that a set is empty
       return indexedKeys(this.set, after, pass.signal);
     };
     const inBucket = record.hasListed || this.isRebalanceSource ? undefined : listed;
+
     for await (const entry of walkKeys(this.set, pass, { buckets: true, readAhead: READ_AHEAD, inBucket })) {
       if (this.moveId !== pass.status.id) return;
+
       if (this.isRebalanceSource) {
         if (entry.key.bucket === SYSTEM_BUCKET) continue;
         if (record.bytes - measured.bytes >= MEASURE_BYTES || clock.elapsedMs() - measured.atMs >= RATE_MS) {
@@ -158,6 +169,7 @@ export class MoveJob implements Job {
           if (await this.isBalanced()) return;
         }
       }
+
       if (!isPoolLocal(entry.key) && !this.isLeftover(entry)) yield entry;
     }
   }
@@ -170,9 +182,11 @@ export class MoveJob implements Job {
       const { totalBytes, freeBytes } = await usableSpaceOf([set]);
       return totalBytes === 0 ? null : 1 - freeBytes / totalBytes;
     };
+
     const open = pools.allSets.filter((set) => pools.stateOf(set) === "open");
     const [own, ...used] = await Promise.all([this.set, ...open].map(usedOf));
     const full = open.filter((_, i) => (used[i] ?? 0) >= level);
+
     // A key has one set in each pool. Only a pool as a whole is avoided, so that every key finds a set.
     this.filled = new Set(full.filter((set) => pools.poolOf(set).sets.every((one) => full.includes(one))));
     return (own ?? 1) <= level || this.filled.size === open.length;
@@ -193,12 +207,16 @@ export class MoveJob implements Job {
   async visit({ key }: Entry, pass: Pass): Promise<void> {
     const { pools } = this.deps;
     if (this.moveId !== pass.status.id) return;
+
     if (key.bucket !== SYSTEM_BUCKET) await this.makeBucket(key.bucket);
     if (key.path === "") return;
+
     pass.status.found++;
     if (isUploadKey(key)) return await this.noteUpload(key.path);
-    if (!pools.setsOf(key).includes(this.set))
+    if (!pools.setsOf(key).includes(this.set)) {
       throw new QuorumError("ReadQuorum", `${nameOf(key)} lies in a set where no request finds it: remove its folders`);
+    }
+
     try {
       await this.deps.turns.next(pass.signal);
       const commits = await moveKey(pools, key, this.set, this.controlOf(pass));
@@ -214,11 +232,13 @@ export class MoveJob implements Job {
     const pace = async (bytes: number): Promise<void> => {
       const due = Math.max(0, bytes - prepaid);
       prepaid -= bytes - due;
+
       await this.pacer.take(due, pass.signal);
       if (this.moveId !== record.id) throw new Withdrawn();
       this.measureRates(record, due);
       await pass.report();
     };
+
     return {
       pace,
       admit: async (sizeBytes) => {
@@ -228,6 +248,7 @@ export class MoveJob implements Job {
           await this.files.acquire(1);
           return { [Symbol.dispose]: () => this.files.release(1) };
         }
+
         // The blocks of several streams would queue up in front of the clients' small requests.
         const slots = this.deps.turns.hasClients() ? STREAMS_MAX : 1;
         await this.deps.streams.acquire(slots);
@@ -248,6 +269,7 @@ export class MoveJob implements Job {
     sample.bytes += pacedBytes;
     const ms = clock.elapsedMs() - sample.atMs;
     if (ms < (record.measuredMs === 0 ? this.checkpointMs : RATE_MS)) return;
+
     record.versionsPerSecond = (1000 * (record.versions - sample.versions)) / ms;
     record.bytesPerSecond = (1000 * sample.bytes) / ms;
     record.measuredMs = clock.nowMs();
@@ -257,10 +279,12 @@ export class MoveJob implements Job {
   /** The other pools need the bucket's directory: for its keys, and to list the buckets when this one is gone. */
   private makeBucket(name: string): Promise<void> {
     if (this.lastBucket?.name === name) return this.lastBucket.made;
+
     const make = async (): Promise<void> => {
       // The pass may have listed the buckets days ago. A bucket that was removed since must not return.
       if ((await bucketDirectoryTime([this.set], name)) !== null) await this.deps.pools.makeBucket(name);
     };
+
     const made = make().catch((error: unknown) => {
       if (this.lastBucket?.made === made) this.lastBucket = null;
       throw error;
@@ -270,7 +294,9 @@ export class MoveJob implements Job {
   }
 
   private async noteUpload(path: string): Promise<void> {
-    if (this.uploadCount++ >= UPLOAD_KEYS_MAX) return;
+    this.uploadCount++;
+    if (this.uploadCount > UPLOAD_KEYS_MAX) return;
+
     const named = await this.deps.pools.uploads.nameOf(this.set, path).catch((error: unknown) => {
       if (error instanceof QuorumError) return null;
       throw error;
@@ -281,32 +307,38 @@ export class MoveJob implements Job {
   end({ status }: Pass): void {
     const { poolIndex: pool, setIndex: set, clock } = this.set;
     if (this.moveId !== status.id) return;
+
     // A whole pass has not found these keys, so they were deleted. Their backoff would hold up the drain for an hour.
     status.failed = status.failed.filter((failed) => !this.earlierFailures.has(failed));
+
     const record = this.recordOf(status);
-    if (this.uploadCount > 0 && record.uploads === 0)
-      this.deps.log.info("a drain waits for uploads", {
-        pool: pool + 1,
-        set: set + 1,
-        count: this.uploadCount,
-        keys: this.uploads.join(),
-      });
-    Object.assign(record, { uploads: this.uploadCount, uploadKeys: this.uploads, hasListed: true });
+    if (this.uploadCount > 0 && record.uploads === 0) {
+      const fields = { pool: pool + 1, set: set + 1, count: this.uploadCount, keys: this.uploads.join() };
+      this.deps.log.info("a drain waits for uploads", fields);
+    }
+    record.uploads = this.uploadCount;
+    record.uploadKeys = this.uploads;
+    record.hasListed = true;
+
     this.isNextPassDue = this.commits > 0 && !this.isRebalanceSource;
     record.idlePasses = this.commits > 0 ? 0 : record.idlePasses + 1;
     if (record.idlePasses === 1) record.idleSinceMs = clock.nowMs();
   }
 
   async idle(status: JobStatus): Promise<void> {
+    if (this.moveId !== status.id) return;
+
     // Only these keys may be left. After an outage, their backoff would hold up the drain for up to an hour.
     const latestMs = this.set.clock.nowMs() + PAUSE_MS_MAX;
-    if (this.moveId === status.id)
-      for (const failed of status.failed) failed.retryMs = Math.min(failed.retryMs, latestMs);
-    if (this.set !== this.pool.sets[0] || this.moveId !== status.id) return;
+    for (const failed of status.failed) failed.retryMs = Math.min(failed.retryMs, latestMs);
+    if (this.set !== this.pool.sets[0]) return;
+
     const { obstacle, needsOperator = false } = await concludeMove(this.pool, status, this.deps);
     const record = this.recordOf(status);
     if (obstacle === record.obstacle) return;
-    Object.assign(record, { obstacle, needsOperator });
+
+    record.obstacle = obstacle;
+    record.needsOperator = needsOperator;
     await saveStatus(this.set, noteOf(MOVER), status);
   }
 }

@@ -82,9 +82,10 @@ export class PoolMoves {
       return leavesQuarantine ? ids.reduce(leaveQuarantine, started) : started;
     });
 
-    for (const pool of some)
-      if (entryOf(after, pool)?.drain?.id === order.id)
-        this.deps.log.info("drain started", { ...this.fieldsOf(pool), user: operator.user });
+    for (const pool of some) {
+      if (entryOf(after, pool)?.drain?.id !== order.id) continue;
+      this.deps.log.info("drain started", { ...this.fieldsOf(pool), user: operator.user });
+    }
   }
 
   async cancel(pool: Pool, operator: Operator): Promise<void> {
@@ -184,12 +185,10 @@ export class PoolMoves {
   /** Null: the key indexes are incomplete, or too few drives respond. */
   private async storedIn({ sets }: Pool): Promise<{ versions: number; bytes: number } | null> {
     const buckets = await orNull(bucketsOfSet(sets[0] as ErasureSet));
-    return buckets === null
-      ? null
-      : await storedOn(
-          sets,
-          buckets.map(({ name }) => name),
-        );
+    if (buckets === null) return null;
+
+    const names = buckets.map(({ name }) => name);
+    return await storedOn(sets, names);
   }
 
   // ---- status
@@ -201,36 +200,41 @@ export class PoolMoves {
     // pool.bin.
     const isReported = (await orNull(layoutStore.publish())) !== null;
     const space = await StoreSpace.measure(this.poolsInUse.flatMap(({ sets }) => sets));
-    return await Promise.all(
-      pools.options.pools.map(async (pool, index) => {
-        const entry = entryOf(layoutStore.current, pool);
-        const known = pools.layout.stateOf(pool);
-        const isUnseen = known === "drained" && !isReported && entry?.changedMs === lastChangeMs(layoutStore.current);
-        const state: PoolState = isUnseen ? "sealed" : known;
-        const size = known === "drained" ? emptySpace(entry?.drain?.totalBytes ?? 0) : space.usable(pool.sets);
-        const [drain, rebalance] = await Promise.all([this.drainOf(pool, true), this.rebalanceOf(pool)]);
-        const shown = isUnseen && drain !== null ? { ...drain, outcome: "running" as const, endedMs: null } : drain;
-        return {
-          index,
-          argument: pool.argument,
-          state,
-          changedMs: entry?.changedMs ?? 0,
-          ...size,
-          drain: shown,
-          rebalance,
-        };
-      }),
-    );
+
+    return await Promise.all(pools.options.pools.map((pool, index) => this.statusOf(pool, index, space, isReported)));
+  }
+
+  private async statusOf(pool: Pool, index: number, space: StoreSpace, isReported: boolean): Promise<PoolMoveFacts> {
+    const { pools, layoutStore } = this.deps;
+    const entry = entryOf(layoutStore.current, pool);
+    const known = pools.layout.stateOf(pool);
+    const isUnseen = known === "drained" && !isReported && entry?.changedMs === lastChangeMs(layoutStore.current);
+    const size = known === "drained" ? emptySpace(entry?.drain?.totalBytes ?? 0) : space.usable(pool.sets);
+
+    const [drain, rebalance] = await Promise.all([this.drainOf(pool, true), this.rebalanceOf(pool)]);
+    const state: PoolState = isUnseen ? "sealed" : known;
+    const shown = isUnseen && drain !== null ? { ...drain, outcome: "running" as const, endedMs: null } : drain;
+    return {
+      index,
+      argument: pool.argument,
+      state,
+      changedMs: entry?.changedMs ?? 0,
+      ...size,
+      drain: shown,
+      rebalance,
+    };
   }
 
   private async drainOf(pool: Pool, countsLeft: boolean): Promise<MoveFacts | null> {
     const entry = entryOf(this.deps.layoutStore.current, pool);
     if (entry?.drain == null) return null;
+
     const { id, startedMs, endedMs, moved } = entry.drain;
     if (endedMs !== null) {
       const outcome = entry.state === "drained" ? "complete" : "canceled";
       return { ...NO_PROGRESS, versions: moved.versions, bytes: moved.bytes, startedMs, endedMs, outcome };
     }
+
     const [progress, left] = await Promise.all([this.progressOf(pool, id), countsLeft ? this.storedIn(pool) : null]);
     const facts = { ...progress, versionsLeft: left?.versions ?? null, bytesLeft: left?.bytes ?? null };
     return { ...facts, secondsLeft: this.estimate(facts, startedMs), startedMs, endedMs, outcome: "running" };
@@ -241,6 +245,7 @@ export class PoolMoves {
     const { rebalance } = layoutStore.current;
     const source = rebalance?.givers.find(({ id }) => id === pool.id);
     if (rebalance === null || source === undefined || pools.layout.stateOf(pool) === "drained") return null;
+
     const progress = await this.progressOf(pool, rebalance.id);
     const { startedMs, stoppedMs } = rebalance;
     const endedMs = source.endedMs ?? stoppedMs;
@@ -248,6 +253,7 @@ export class PoolMoves {
       const outcome = source.endedMs === null ? "canceled" : "complete";
       return { ...NO_PROGRESS, versions: progress.versions, bytes: progress.bytes, startedMs, endedMs, outcome };
     }
+
     const facts = { ...progress, bytesLeft: Math.max(0, source.bytesToGive - progress.bytes) };
     return { ...facts, secondsLeft: this.estimate(facts, startedMs), startedMs, endedMs, outcome: "running" };
   }
@@ -260,15 +266,20 @@ export class PoolMoves {
     const { sets } = pool;
     const leavesQuarantine = entryOf(this.deps.layoutStore.current, pool)?.drain?.leavesQuarantine === true;
     const nowMs = this.deps.clock.nowMs();
+
     const loaded = await Promise.all(sets.map((set) => orNull(loadMoverStatus(set))));
     const statuses = loaded.filter((status): status is JobStatus => status?.id === id);
     const records = statuses.map((status) => recordIn(status, id));
     const fresh = records.filter(({ measuredMs }) => !hasPassed(RATE_FRESH_MS, measuredMs, nowMs));
     const failures = statuses.flatMap(({ failed }) => failed);
-    const isIdle = ({ idlePasses, idleSinceMs }: MoveRecord): boolean =>
-      idlePasses >= 2 && hasPassed(STUCK_MS, idleSinceMs, nowMs);
     const offline = loaded.indexOf(null);
     const at = statuses.find(({ bucket }) => bucket !== "");
+
+    const isIdle = ({ idlePasses, idleSinceMs }: MoveRecord): boolean =>
+      idlePasses >= 2 && hasPassed(STUCK_MS, idleSinceMs, nowMs);
+    const waitsForOperator = records[0]?.needsOperator === true && !leavesQuarantine;
+    const hasOnlyFailures = failures.length > 0 && records.length === sets.length && records.every(isIdle);
+
     return {
       ...NO_PROGRESS,
       versions: total(records, "versions"),
@@ -283,9 +294,7 @@ export class PoolMoves {
       failures: failures
         .slice(0, NAMED_MAX)
         .map(({ bucket, path, message }) => ({ bucket, key: decodeKey(path), message })),
-      isStuck:
-        (records[0]?.needsOperator === true && !leavesQuarantine) ||
-        (failures.length > 0 && records.length === sets.length && records.every(isIdle)),
+      isStuck: waitsForOperator || hasOnlyFailures,
       obstacle: offline >= 0 ? `set ${offline + 1} has too few drives online` : (records[0]?.obstacle ?? ""),
     };
   }
@@ -294,17 +303,28 @@ export class PoolMoves {
 type Progress = Omit<MoveFacts, "startedMs" | "endedMs" | "outcome">;
 
 const NO_PROGRESS: Progress = {
-  ...{ versions: 0, bytes: 0, versionsLeft: null, bytesLeft: null },
-  ...{ versionsPerSecond: 0, bytesPerSecond: 0, secondsLeft: null, bucket: "", key: "" },
-  ...{ uploads: 0, uploadKeys: [], failedKeys: 0, failures: [], isStuck: false, obstacle: "" },
+  versions: 0,
+  bytes: 0,
+  versionsLeft: null,
+  bytesLeft: null,
+  versionsPerSecond: 0,
+  bytesPerSecond: 0,
+  secondsLeft: null,
+  bucket: "",
+  key: "",
+  uploads: 0,
+  uploadKeys: [],
+  failedKeys: 0,
+  failures: [],
+  isStuck: false,
+  obstacle: "",
 };
 
 /** Small versions cost by their number and large ones by their size, so the longer of the two estimates counts. */
 function secondsLeft({ versionsLeft, bytesLeft, versionsPerSecond, bytesPerSecond }: Progress): number | null {
-  const estimates = [
-    ...(versionsLeft !== null && versionsPerSecond > 0 ? [versionsLeft / versionsPerSecond] : []),
-    ...(bytesLeft !== null && bytesPerSecond > 0 ? [bytesLeft / bytesPerSecond] : []),
-  ];
+  const estimates: number[] = [];
+  if (versionsLeft !== null && versionsPerSecond > 0) estimates.push(versionsLeft / versionsPerSecond);
+  if (bytesLeft !== null && bytesPerSecond > 0) estimates.push(bytesLeft / bytesPerSecond);
   return estimates.length === 0 ? null : Math.ceil(Math.max(...estimates));
 }
 

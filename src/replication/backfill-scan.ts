@@ -28,6 +28,7 @@ export async function scanPage(context: ScanContext, scan: Scan): Promise<Scan> 
   const { objects, bucket, signal } = context;
   const listing = { bucket: bucket.name, prefix: commonPrefix(context, scan.arn), delimiter: "", allVersions: true };
   const page = await objects.store.list({ ...listing, after: scan.cursor, inclusive: false, limit: PAGE_KEYS, signal });
+
   const queued = { ...scan.queued };
   let { skippedKeys, restartMs } = scan;
   const candidates = page.entries.filter((entry) => mayNeedMarks(context, scan, entry));
@@ -40,6 +41,7 @@ export async function scanPage(context: ScanContext, scan: Scan): Promise<Scan> 
     }
   });
   if (page.isTruncated) return { ...scan, cursor: page.next, queued, skippedKeys };
+
   const nowMs = objects.clock.nowMs();
   if (skippedKeys > 0) restartMs ??= nowMs + Math.min(RESTART_MS.max, RESTART_MS.first * 2 ** scan.passes);
   const cursor = page.entries.at(-1)?.key ?? scan.cursor;
@@ -60,6 +62,7 @@ function rulesSinceMs(scan: Scan): number {
 /** Saves the read of a key where the listing shows that no rule can select a version. */
 function mayNeedMarks({ book, bucket }: ScanContext, scan: Scan, { key, versions }: ListedKey): boolean {
   if (!book.match(bucket, key, null).some(({ arn }) => arn === scan.arn)) return false;
+
   const takesExisting = book.rules(bucket).some((rule) => rule.arn === scan.arn && rule.existingObjects);
   return takesExisting || versions.some((version) => version.modTimeMs >= rulesSinceMs(scan));
 }
@@ -80,6 +83,7 @@ async function markKey(context: ScanContext, scan: Scan, key: string, queued: Sc
       marks.pending(scan.arn, objects.clock.nowNs());
       if (scan.kind === "resync") marks.note(RESYNC_KEY, scan.arn, scan.id);
     });
+
     queued.count += marked.length;
     for (const [versionId, version] of listed) if (marked.includes(versionId)) queued.bytes += actualSize(version);
     // A replica has moved the null version to another id since the key was read.
@@ -119,12 +123,15 @@ export function needsMark(
   const { arn, olderThanMs } = scan;
   const rule = book.match(bucket, key, version.metaUsr.get(TAGGING_KEY) ?? "").find((one) => one.arn === arn);
   if (rule === undefined || version.isPurged || (version.isDeleteMarker && !rule.deleteMarkers)) return false;
+
   if (scan.kind === "resync") {
     const isOldEnough = olderThanMs === null || modTimeMs(version) < olderThanMs;
     return rule.existingObjects && isOldEnough && noteOf(version, RESYNC_KEY, arn) !== scan.id;
   }
+
   if (statusesOf(version).has(arn)) return false;
   if (!version.metaSys.has(REPLICA_KEY)) return rule.existingObjects || modTimeMs(version) >= rulesSinceMs(scan);
+
   const arrivedNs = timeOf(version.metaSys, REPLICA_TIME_KEY) ?? version.writeStamp;
   return rule.existingObjects && Number(arrivedNs / 1_000_000n) < scan.replicasBeforeMs;
 }

@@ -113,7 +113,7 @@ export async function removeHashes(documents: Documents, name: string): Promise<
   let pages = 0;
   while ((await documents.readDocument(pathOf(name, pages))) !== null) pages++;
 
-  while (pages > 0) await documents.removeDocument(pathOf(name, --pages));
+  for (let page = pages - 1; page >= 0; page--) await documents.removeDocument(pathOf(name, page));
 }
 
 function hasPages(sizeBytes: number): boolean {

@@ -75,8 +75,9 @@ export async function* verifyTier(survey: Survey, readsContent: boolean): AsyncG
     if (readsContent && !(await survey.tiers.reader.verify(place, version, remote, sink))) unverified++;
     return null;
   });
-  if (unverified > 0)
+  if (unverified > 0) {
     yield { versions, notes: [`${unverified} versions have no hash and no usable ETag: only their size was checked`] };
+  }
 
   if (survey.bucket !== "" || names.size === namesMax) yield { versions, notes: ["orphans were not searched for"] };
   else yield* findOrphans(client.list(), names, versions);
@@ -90,9 +91,14 @@ async function* findOrphans(
 ): AsyncGenerator<Line> {
   let listed = 0;
   try {
-    for await (const name of listing)
-      if (!names.has(name)) yield { versions, notes: [`no version names ${name}`] };
-      else if (++listed % 1000 === 0) yield { versions };
+    for await (const name of listing) {
+      if (names.has(name)) {
+        listed++;
+        if (listed % 1000 === 0) yield { versions };
+      } else {
+        yield { versions, notes: [`no version names ${name}`] };
+      }
+    }
   } catch (error) {
     // The response has begun. An error would cut it off, and look like a failure of this server.
     if (!(error instanceof OperatingError)) throw error;
@@ -113,24 +119,31 @@ async function* visit(
   survey: Survey,
   check: (place: KeyName, version: StoredVersion, remote: RemoteData) => Promise<string | null>,
 ): AsyncGenerator<Line, number> {
-  const one = async ({ bucket, key, version: { versionId } }: Listed): Promise<string[]> => {
-    const named = async (problem: string | null): Promise<string[]> =>
-      problem === null ? [] : [`${bucket}/${(await survey.shownKey?.(bucket, key)) ?? key} (${versionId}): ${problem}`];
+  const problemsOf = async ({ bucket, key, version: { versionId } }: Listed): Promise<string[]> => {
+    const named = async (problem: string | null): Promise<string[]> => {
+      if (problem === null) return [];
+      const shownKey = (await survey.shownKey?.(bucket, key)) ?? key;
+      return [`${bucket}/${shownKey} (${versionId}): ${problem}`];
+    };
+
     try {
       const version = await survey.objects.store.readVersion(bucket, key, versionId);
       const remote = version === null ? null : remoteDataOf(version);
-      return version === null || remote === null ? [] : await named(await check({ bucket, key }, version, remote));
+      if (version === null || remote === null) return [];
+      return await named(await check({ bucket, key }, version, remote));
     } catch (error) {
       if (error instanceof OperatingError) return await named(error.message);
       throw error;
     }
   };
+
   let versions = 0;
   for await (const page of listVersions(survey)) {
     const own = page.filter(({ version }) => version.storageClass === survey.tier);
     yield { versions };
+
     for (let at = 0; at < own.length; at += VERSIONS_AT_ONCE) {
-      const problems = await mapLimit(own.slice(at, at + VERSIONS_AT_ONCE), VERSIONS_AT_ONCE, one);
+      const problems = await mapLimit(own.slice(at, at + VERSIONS_AT_ONCE), VERSIONS_AT_ONCE, problemsOf);
       versions += problems.length;
       yield { versions, problems: problems.flat() };
     }

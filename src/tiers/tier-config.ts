@@ -23,7 +23,12 @@ const NONCE_BYTES = 12;
 
 const text = z.string().default("");
 export const BACKEND = z.looseObject({
-  ...{ Endpoint: text, AccessKey: text, SecretKey: text, Bucket: text, Prefix: text, Region: text },
+  Endpoint: text,
+  AccessKey: text,
+  SecretKey: text,
+  Bucket: text,
+  Prefix: text,
+  Region: text,
   StorageClass: z.string().optional(),
 });
 export type Backend = z.infer<typeof BACKEND>;
@@ -40,13 +45,16 @@ export interface StoredTiers {
 
 /** The endpoint of a tier; null if its type is not supported. */
 export function backendOf({ Type, S3, MinIO }: TierConfig): Backend | null {
-  return (TIER_TYPES[Type] === "s3" ? S3 : TIER_TYPES[Type] === "minio" ? MinIO : null) ?? null;
+  if (TIER_TYPES[Type] === "s3") return S3 ?? null;
+  if (TIER_TYPES[Type] === "minio") return MinIO ?? null;
+  return null;
 }
 
 /** Throws QuorumError, FormatError, or ObjectError if the KMS fails. */
 export async function readTiers(ctx: ObjectContext): Promise<StoredTiers> {
   await using reader = await ctx.store.openVersion(CONFIG_PLACE.bucket, CONFIG_PLACE.key);
   if (reader === null) return { tiers: new Map(), writeStamp: null };
+
   const { metaSys, sizeBytes, writeStamp } = reader.version;
   const pieces: Uint8Array[] = [];
   const write = (bytes: Uint8Array): Promise<void> => {
@@ -54,6 +62,7 @@ export async function readTiers(ctx: ObjectContext): Promise<StoredTiers> {
     return Promise.resolve();
   };
   await reader.stream({ write }, 0, sizeBytes);
+
   return { tiers: await decodeTiers(ctx.transforms, Buffer.concat(pieces), metaSys), writeStamp };
 }
 
@@ -68,6 +77,7 @@ export async function decodeTiers(
   const plain = key === null ? stored : openStream(keys.codec, key, stored);
   key?.fill(0);
   if (plain === null) throw new FormatError(`${CONFIG_PLACE.key} cannot be decrypted`);
+
   try {
     const value: unknown = new Unpackr({ useRecords: false }).unpack(plain.subarray(HEADER.length));
     return new Map(Object.entries(CONFIG.parse(value).Tiers ?? {}));
@@ -85,21 +95,25 @@ export async function writeTiers(
   const { transforms, store } = ctx;
   const plain = Buffer.concat([HEADER, encodeMessage({ Tiers: Object.fromEntries(tiers) })]);
   const md5 = new Bun.CryptoHasher("md5").update(plain).digest();
+
   const key = transforms.kms === null ? null : await newObjectKey(transforms, CONFIG_PLACE, { kind: "SSE-S3" });
   const nonce = transforms.rng.fill(new Uint8Array(NONCE_BYTES));
   const bytes = key === null ? plain : sealStream(transforms.codec, key.objectKey, nonce, plain);
   const metaUsr = new Map([["etag", key === null ? md5.toString("hex") : sealEtag(transforms, key.objectKey, md5)]]);
   key?.objectKey.fill(0);
+
   const content = { body: sourceOf(bytes), sizeBytes: bytes.length, digests: 0 };
   const place = { ...CONFIG_PLACE, signal: NEVER_ABORTED };
   await using staged = await store.stage({ ...place, ...content, storageClass: "STANDARD", inline: "unversioned" });
+
   await store.commit({
     ...place,
     reads: "latest",
     decide(current) {
       confirm();
-      if ((current?.writeStamp ?? null) !== writeStamp)
+      if ((current?.writeStamp ?? null) !== writeStamp) {
         throw new QuorumError("WriteQuorum", "the tiers were changed meanwhile");
+      }
       return { kind: "put", versionId: "null", staged, metaUsr, metaSys: key?.metaSys ?? new Map() };
     },
   });

@@ -74,15 +74,21 @@ export class WalkJob implements Job {
   async visit({ key }: Entry): Promise<void> {
     const { objects, pools, work } = this.deps;
     if (key.bucket === SYSTEM_BUCKET) return;
+
+    const { pools: holders } = await pools.locate(key);
+    const reading = holders.find(({ set }) => set === this.set)?.reading;
+    if (reading === undefined) return;
+
     const place = { bucket: key.bucket, key: decodeKey(key.path) };
-    const reading = (await pools.locate(key)).pools.find(({ set }) => set === this.set)?.reading;
-    for (const merged of reading?.merged.versions ?? []) {
-      if (reading === undefined) return;
+    for (const merged of reading.merged.versions) {
       const { metaSys, metaUsr, versionId } = storedVersion(reading, merged, { isLatest: false, versionCount: 0 });
       if (merged.header.isFreeVersion) {
         await work.deleteUnnamed(place, [remoteIn(metaSys)]);
         await removeFreeVersion(pools, this.set, key, versionId);
-      } else if (metaUsr.has(RESTORE_KEY)) (await objects.tiers.journalRestore(place, versionId))();
+      } else if (metaUsr.has(RESTORE_KEY)) {
+        const settleSoon = await objects.tiers.journalRestore(place, versionId);
+        settleSoon();
+      }
     }
   }
 }

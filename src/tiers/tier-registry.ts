@@ -45,10 +45,12 @@ export class TierRegistry {
     const { tiers, writeStamp } = await readTiers(this.objects);
     const changed = new Map(tiers);
     await edit(changed);
+
     this.objects.hasTiers = true;
     await writeTiers(this.objects, { tiers: changed, writeStamp }, confirm).finally(() => {
       this.cached = null;
     });
+
     // A node that does not know of tiers would overwrite a tiered version unread, and orphan its data.
     await this.register.announce([CONFIG_PLACE.key], true);
     await this.register.awaitRevocations();
@@ -59,8 +61,9 @@ export class TierRegistry {
   async clientOf(name: string): Promise<TierClient> {
     const config = (await this.all()).get(name);
     const backend = config === undefined ? null : backendOf(config);
-    if (backend === null)
+    if (backend === null) {
       throw new ObjectError("TierUnavailable", `The tier ${name} is not configured, or not of the type s3 or minio.`);
+    }
     return this.connect(backend);
   }
 

@@ -75,6 +75,7 @@ export class TierWork {
     const { objects } = this;
     const bucket = await objects.buckets.get(place.bucket);
     if (bucket === null || !hasStarted(bucket)) return;
+
     const stored = await objects.store.readAllVersions(place.bucket, place.key);
     const moves = dueTransitions(objects, bucket, place.key, stored, objects.time.nowMs());
 
@@ -103,34 +104,43 @@ export class TierWork {
     const id = rng.uuid();
     const folder = Bun.hash.xxHash3(`${this.pools.options.deploymentId}/${place.bucket}`).toString(16);
     const name = `${folder}/${id.slice(0, 2)}/${id.slice(2, 4)}/${id}`;
+
     // A tier that is down must not cost commits and records.
     await this.request(tier, () => client.head({ name, versionId: "" }));
+
     const claim = { kind: "patch", versionId, metaSys: new Map([[CLAIM_KEY, Buffer.from(name)]]) } as const;
     const decide = (current: StoredVersion | null) => (current?.writeStamp === writeStamp ? claim : null);
     await this.patch(place, { versionId }, decide);
     await using reader = await store.openVersion(place.bucket, place.key, versionId);
     if (reader === null || textOf(reader.version.metaSys, CLAIM_KEY) !== name) return;
+
     const { sizeBytes } = reader.version;
     const intent = { remote: { tier, name, versionId: "" }, isMultipart: sizeBytes > PART_BYTES };
     const record = { kind: "upload", ...place, createdMs: time.nowMs(), ...intent } as const;
     const path = await writeRecord(store, name, record);
     const finish = (): Promise<void> => this.settleUpload(record).then(() => removeRecord(store, path, record));
+
     try {
       const source = new HashingSource(store, name, reader, sizeBytes);
       const remote = { tier, name, versionId: await client.write(name, source, sizeBytes) };
       const hashes = await source.finish();
+
       const isMoved = await this.withEvent(place, reader.version, "transitioned", () =>
         this.rewrite(place, versionId, null, (current, _, metaSys) => {
           for (const [entry, value] of remoteEntries(remote)) metaSys.set(entry, value);
           metaSys.set(HASHES_KEY, hashes);
-          return textOf(current.metaSys, CLAIM_KEY) === name && metaSys.delete(CLAIM_KEY);
+          metaSys.delete(CLAIM_KEY);
+          return textOf(current.metaSys, CLAIM_KEY) === name;
         }),
       );
-      this.totals.transitions += Number(isMoved);
-      this.totals.transitionedBytes += isMoved ? sizeBytes : 0;
+      if (isMoved) {
+        this.totals.transitions++;
+        this.totals.transitionedBytes += sizeBytes;
+      }
     } catch (error) {
       const failed = await this.eventOf(place, reader.version, "s3:ObjectTransition:Failed");
       if (failed !== null) this.objects.hooks.events.publishLater(failed);
+
       // An upload without a response may still arrive, so its record stays for the sweep.
       if (error instanceof RemoteError && error.code === "Refused") await finish();
       throw error;
@@ -148,26 +158,34 @@ export class TierWork {
   async settleRecord(path: string, record: JournalRecord, gate: DownloadGate): Promise<void> {
     const { store, time } = this.objects;
     const isOld = Math.abs(time.nowMs() - record.createdMs) > GRACE_MS;
+
     let isDone = isOld;
-    if (record.kind === "release") isDone = (await this.deleteUnnamed(record, record.remotes)) || isOld;
-    else if (record.kind === "restore") isDone = !(await this.settleRestore(record, record.versionId, gate)) && isOld;
-    else if (isOld) await this.settleUpload(record);
+    if (record.kind === "release") {
+      const areAllDeleted = await this.deleteUnnamed(record, record.remotes);
+      isDone = isOld || areAllDeleted;
+    } else if (record.kind === "restore") {
+      const mayHaveCopy = await this.settleRestore(record, record.versionId, gate);
+      isDone = isOld && !mayHaveCopy;
+    } else if (isOld) {
+      await this.settleUpload(record);
+    }
+
     if (isDone) await removeRecord(store, path, record);
   }
 
-  private async settleUpload({
-    bucket,
-    key,
-    remote,
-    isMultipart,
-  }: Extract<JournalRecord, { kind: "upload" }>): Promise<void> {
+  private async settleUpload(record: Extract<JournalRecord, { kind: "upload" }>): Promise<void> {
+    const { bucket, key, remote, isMultipart } = record;
     const metaSys = new Map([[CLAIM_KEY, null]]);
     await this.patch({ bucket, key }, "latest", (_, versionOf) => {
       const claimed = versionOf.all().find((version) => textOf(version.metaSys, CLAIM_KEY) === remote.name);
       return claimed === undefined ? null : { kind: "patch", versionId: claimed.versionId, metaSys };
     });
-    if ((await this.deleteUnnamed({ bucket, key }, [remote])) && isMultipart)
-      await (await this.registry.clientOf(remote.tier)).abortUploads(remote.name);
+
+    const isDeleted = await this.deleteUnnamed({ bucket, key }, [remote]);
+    if (!isDeleted || !isMultipart) return;
+
+    const client = await this.registry.clientOf(remote.tier);
+    await client.abortUploads(remote.name);
   }
 
   /** Deletes the objects that no version of the key names or claims. Returns whether those were all. */
@@ -175,6 +193,7 @@ export class TierWork {
     const versions = await this.objects.store.readAllVersions(bucket, key);
     const named = new Set(versions.flatMap((one) => [remoteDataOf(one)?.name, textOf(one.metaSys, CLAIM_KEY)]));
     const unnamed = remotes.filter(({ name }) => name !== "" && !named.has(name));
+
     for (const remote of unnamed) {
       await this.request(remote.tier, (client) => client.remove(remote));
       await removeHashes(this.objects.store, remote.name);
@@ -219,7 +238,7 @@ export class TierWork {
 
     try {
       const isRestored = await this.withEvent(place, version, "restored", download);
-      this.totals.restores += Number(isRestored);
+      if (isRestored) this.totals.restores++;
     } catch (error) {
       // Withdraw the request, or every sweep would download the object again.
       if (isTampered(error)) await this.patchRestore(place, version, new Map(RESTORE_KEYS.map((name) => [name, null])));
@@ -257,11 +276,10 @@ export class TierWork {
   /** Throws ObjectTampered if the remote object is missing or has changed. */
   private async requireIntact(place: KeyName, version: StoredVersion, remote: RemoteData): Promise<void> {
     const found = await this.request(remote.tier, (client) => client.head(remote));
-    if (found?.sizeBytes !== version.sizeBytes)
-      throw new ObjectError(
-        "ObjectTampered",
-        `${remote.name} is missing in the tier ${remote.tier}, or has another size.`,
-      );
+    if (found?.sizeBytes !== version.sizeBytes) {
+      const message = `${remote.name} is missing in the tier ${remote.tier}, or has another size.`;
+      throw new ObjectError("ObjectTampered", message);
+    }
 
     await this.reader.verify(place, version, remote);
   }
@@ -283,6 +301,7 @@ export class TierWork {
       for (const name of REMOTE_KEYS) metaSys.delete(name);
       return remoteDataOf(current)?.name === remote.name;
     });
+
     await this.settle(path);
     return isBack;
   }
@@ -296,6 +315,7 @@ export class TierWork {
   ): Promise<boolean> {
     const event = await this.eventOf(place, version, EVENT_NAMES[state]);
     if (event === null) return await rewrite();
+
     const outcome = { state, versionId: version.versionId, modTimeNs: version.modTimeNs };
     let isDone = false;
     await this.objects.hooks.events.publishAround([{ ...event, outcome }], async () => {
@@ -309,6 +329,7 @@ export class TierWork {
   private async eventOf(place: KeyName, version: StoredVersion, name: string): Promise<ObjectEvent | null> {
     const bucket = await this.objects.buckets.get(place.bucket);
     if (bucket === null || !this.objects.hooks.events.isWanted(bucket)) return null;
+
     const content = versionInfo(bucket.name, place.key, version);
     return { name, bucket, key: place.key, by: "ILM-Transition", versionId: version.versionId, content };
   }
@@ -316,20 +337,19 @@ export class TierWork {
   private async patch(place: KeyName, reads: CommitRequest["reads"], decide: CommitRequest["decide"]): Promise<void> {
     const bucket = await this.objects.buckets.get(place.bucket);
     if (bucket === null) return;
-    const target = {
-      ...place,
-      by: { accessKey: null, signal: NEVER_ABORTED },
-      origin: "server",
-      cause: "lifecycle",
-    } as const;
+
+    const by = { accessKey: null, signal: NEVER_ABORTED };
+    const target = { ...place, by, origin: "server", cause: "lifecycle" } as const;
     await new VersionWrite(this.objects, bucket, target).commit(reads, decide);
   }
 
   /** All tiers share the queues. Without the backoff, a frozen tier would occupy them for one timeout per key. */
   private async request<T>(tier: string, send: (client: TierClient) => Promise<T>): Promise<T> {
     const { clock } = this.objects;
-    if (clock.elapsedMs() - (this.timedOutMs.get(tier) ?? Number.NEGATIVE_INFINITY) < BACKOFF_MS)
+    const timedOutMs = this.timedOutMs.get(tier) ?? Number.NEGATIVE_INFINITY;
+    if (clock.elapsedMs() - timedOutMs < BACKOFF_MS) {
       throw new RemoteError("Timeout", `the tier ${tier} has not responded recently`);
+    }
 
     const client = await this.registry.clientOf(tier);
     try {

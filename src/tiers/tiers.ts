@@ -75,6 +75,7 @@ export class Tiers implements TierAccess {
     const { clock } = objects;
     const stopping = new AbortController();
     const limiter = new LogLimiter(clock);
+
     this.objects = objects;
     this.cluster = deps.cluster;
     this.surveyBytes = deps.surveyBytes ?? SURVEY_BYTES_DEFAULT;
@@ -91,6 +92,7 @@ export class Tiers implements TierAccess {
       work.totals.failures++;
       if (limiter.shouldLog()) log.warn("tier operation failed", { message: messageOf(error) });
     };
+
     const queueOf = (options: Omit<KeyQueueOptions, "clock" | "onFailure">): KeyQueue =>
       new KeyQueue({ ...options, clock, retry: RETRY, onFailure: failed });
     this.transitions = queueOf({
@@ -132,16 +134,12 @@ export class Tiers implements TierAccess {
     try {
       await this.reader.read(remote, version, sink, range);
     } catch (cause) {
-      if (isTampered(cause)) this.work.totals.failures++;
+      if (isTampered(cause) || cause instanceof RemoteError) this.work.totals.failures++;
       if (!(cause instanceof RemoteError)) throw cause;
-      this.work.totals.failures++;
+
       // Never a 404: a client would take the object for deleted.
-      throw new ObjectError(
-        "TierUnavailable",
-        `The tier ${remote.tier} cannot be read: ${cause.message}`,
-        {},
-        { cause },
-      );
+      const message = `The tier ${remote.tier} cannot be read: ${cause.message}`;
+      throw new ObjectError("TierUnavailable", message, {}, { cause });
     }
   }
 
@@ -166,6 +164,14 @@ export class Tiers implements TierAccess {
     return { ...this.work.totals, queued: this.transitions.length };
   }
 
+  queueStates(): Record<"transitions" | "restores" | "journal", QueueState> {
+    return {
+      transitions: this.transitions.state(),
+      restores: this.restores.state(),
+      journal: this.records.state(),
+    };
+  }
+
   /** All tiers share the memory for reads. Reads of a frozen one fail at once, or their timeouts would hold it all. */
   private async request<T>(tier: string, send: (client: TierClient) => Promise<T>): Promise<T> {
     const client = await this.registry.clientOf(tier);
@@ -188,14 +194,6 @@ export class Tiers implements TierAccess {
       () => this.frozen.delete(tier),
       (error: unknown) => (isTimeout(error) ? this.awaitThaw(tier, client) : this.frozen.delete(tier)),
     );
-  }
-
-  queueStates(): Record<"transitions" | "restores" | "journal", QueueState> {
-    return {
-      transitions: this.transitions.state(),
-      restores: this.restores.state(),
-      journal: this.records.state(),
-    };
   }
 
   /** Leaves a download to the queue of restores. */
@@ -229,8 +227,8 @@ export class Tiers implements TierAccess {
    */
   private async unlessRunningElsewhere(path: string, download: () => Promise<void>): Promise<void> {
     if (this.cluster === undefined || this.cluster.peers.others.length === 0) return await download();
-    const { peers, nodeLocks } = this.cluster;
 
+    const { peers, nodeLocks } = this.cluster;
     if (nodeLocks.claimants(path).some((number) => number !== peers.place.number)) return;
 
     const voters = [...new Set(nodeNumbers(peers).map(nodeOfPeer))];
