@@ -4,8 +4,16 @@ import type { HttpExchange } from "../http/server.ts";
 type Handler = (exchange: HttpExchange) => Promise<void>;
 
 const LISTENS = /(?:^|&)events=/;
+/** Clients count as active for this long after a request. */
+const ACTIVE_MS = 1_000;
 
-export class ClientLoad {
+/** Numbers of clients' requests: in flight, and started so far. */
+export interface ClientLoadFacts {
+  readonly inFlight: number;
+  readonly begun: number;
+}
+
+export class ClientLoad implements ClientLoadFacts {
   inFlight = 0;
   begun = 0;
 
@@ -24,5 +32,22 @@ export class ClientLoad {
         this.inFlight--;
       }
     };
+  }
+}
+
+/** Tells whether clients are active by sampling the counters, so that a request need not read the clock. */
+export class ClientActivity {
+  private begun = 0;
+  private activeUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(private readonly load: ClientLoadFacts) {}
+
+  /** True if this call, or one within the last second, has found a request in flight or a new one. */
+  isActiveAt(elapsedMs: number): boolean {
+    const { inFlight, begun } = this.load;
+    if (inFlight > 0 || begun !== this.begun) this.activeUntilMs = elapsedMs + ACTIVE_MS;
+    this.begun = begun;
+
+    return elapsedMs < this.activeUntilMs;
   }
 }

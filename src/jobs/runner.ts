@@ -11,11 +11,12 @@ import { LogLimiter, ONCE } from "../observe/log-limiter.ts";
 import type { Loop, Loops } from "../observe/loops.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import type { Clock } from "../sys/clock.ts";
+import type { ClientLoadFacts } from "./client-load.ts";
 import { JOB_BACKOFF, untilRetry } from "./failed-keys.ts";
 import type { Job, Speed } from "./job.ts";
 import { JobRun } from "./job-run.ts";
 import { emptyStatus, type JobStatus, loadStatus, nextPass, noteOf } from "./status.ts";
-import { type ClientLoadFacts, Throttle } from "./throttle.ts";
+import { Throttle } from "./throttle.ts";
 
 /** The parts of a job that all sets share. */
 export interface JobKind {

@@ -5,23 +5,17 @@
  */
 import { TokenBucket } from "../core/token-bucket.ts";
 import type { Clock } from "../sys/clock.ts";
+import { ClientActivity, type ClientLoadFacts } from "./client-load.ts";
 import type { Deadline, Speed } from "./job.ts";
 import type { JobStatus } from "./status.ts";
 
 const LAG_SECONDS = 0.05;
 const LAG_PAUSE_MS = 250;
 const BUSY_SHARE = 0.1;
-const BUSY_MS = 1_000;
 /** A pass aims at this share of its deadline. The rest is for restarts, outages and wrong estimates. */
 const AIM = 0.8;
 /** A pass that is behind runs at most this many times its average speed, so that it does not saturate the drives. */
 const CATCH_UP_MAX = 4;
-
-/** Numbers of clients' requests: in flight, and started so far. */
-export interface ClientLoadFacts {
-  readonly inFlight: number;
-  readonly begun: number;
-}
 
 export interface ThrottleOptions {
   readonly clock: Clock;
@@ -62,27 +56,25 @@ export function floorOf({ withinMs, bytes, bytesPerSecondMax }: Deadline, status
 export class Throttle {
   private readonly bytes: TokenBucket;
   private readonly operations: TokenBucket;
-  private begun = 0;
-  private busyUntilMs = Number.NEGATIVE_INFINITY;
+  private readonly clients: ClientActivity;
 
   constructor(private readonly options: ThrottleOptions) {
     const now = options.clock.elapsedMs();
     const { bytesPerSecond, operationsPerSecond } = options.speed();
     this.bytes = new TokenBucket(bytesPerSecond, now);
     this.operations = new TokenBucket(operationsPerSecond, now);
+    this.clients = new ClientActivity(options.load);
   }
 
   /** Call before each unit of work; waits until the rate limit allows it. Throws the signal's reason when it aborts. */
   async take(operations: number, bytes: number, signal: AbortSignal, floor = NO_FLOOR): Promise<void> {
-    const { clock, load, eventLoopLag } = this.options;
+    const { clock, eventLoopLag } = this.options;
     signal.throwIfAborted();
 
     if (eventLoopLag() > LAG_SECONDS && !floor.isBehind) await clock.sleep(LAG_PAUSE_MS, signal);
 
     const now = clock.elapsedMs();
-    if (load.inFlight > 0 || load.begun !== this.begun) this.busyUntilMs = now + BUSY_MS;
-    this.begun = load.begun;
-    const share = now < this.busyUntilMs ? BUSY_SHARE : 1;
+    const share = this.clients.isActiveAt(now) ? BUSY_SHARE : 1;
     const speed = this.options.speed();
 
     // A second of the floor can be saved up, or else each timer that fires late would be lost for the deadline.

@@ -5,11 +5,9 @@
  */
 import { Semaphore } from "../core/semaphore.ts";
 import { TokenBucket } from "../core/token-bucket.ts";
-import type { ClientLoadFacts } from "../jobs/throttle.ts";
+import { ClientActivity, type ClientLoadFacts } from "../jobs/client-load.ts";
 import type { Clock } from "../sys/clock.ts";
 
-/** Clients count as active for this long after a request. */
-const BUSY_MS = 1_000;
 /** While clients are active, keys begin at such intervals that the thread is busy for this share of the time. */
 const THREAD_SHARE = 1 / 3;
 const INTERVAL_MS_MIN = 1;
@@ -69,10 +67,11 @@ export interface TurnsDeps {
 export class KeyTurns {
   private readonly queue = new Semaphore(1);
   private last = { atMs: Number.NEGATIVE_INFINITY, cpuMs: 0 };
-  private begun = 0;
-  private busyUntilMs = Number.NEGATIVE_INFINITY;
+  private readonly clients: ClientActivity;
 
-  constructor(private readonly deps: TurnsDeps) {}
+  constructor(private readonly deps: TurnsDeps) {
+    this.clients = new ClientActivity(deps.load);
+  }
 
   /** Waits until the next key may begin. Throws on abort. */
   async next(signal: AbortSignal): Promise<void> {
@@ -98,10 +97,6 @@ export class KeyTurns {
 
   /** True if this node has served a client within the last second. */
   hasClients(): boolean {
-    const { clock, load } = this.deps;
-    const nowMs = clock.elapsedMs();
-    if (load.inFlight > 0 || load.begun !== this.begun) this.busyUntilMs = nowMs + BUSY_MS;
-    this.begun = load.begun;
-    return nowMs < this.busyUntilMs;
+    return this.clients.isActiveAt(this.deps.clock.elapsedMs());
   }
 }
