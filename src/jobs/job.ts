@@ -50,8 +50,6 @@ export interface Job {
   readonly set: ErasureSet;
   /** Entries that are visited at the same time. */
   readonly concurrency: number;
-  /** In how many ms `due` should be asked again, if that is before the next poll. */
-  readonly dueInMs?: number;
   /** How often the status is saved during a pass. Default: every 30 s. */
   readonly checkpointMs?: number;
   /** The type and name under which `mc admin trace` shows visits of objects. Default: it does not. */
@@ -72,6 +70,8 @@ export interface Job {
   end?(pass: Pass): Promise<void> | void;
   /** Called whenever the runner has done what is due: a pass, retries, or nothing. */
   idle?(status: JobStatus): Promise<void> | void;
+  /** Called once before each pause: in how many ms `due` should be asked again, if that is before the next poll. */
+  takeDelayMs?(): number;
   /** Called again at each checkpoint, because the set may grow. */
   deadline?(): Promise<Deadline>;
 }

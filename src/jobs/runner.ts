@@ -189,7 +189,7 @@ export class SetLoop<J extends Job> {
     if (this.deps.isInUse?.(this.job.set) === false) return pollMs;
     const nowMs = this.clock.nowMs();
     const failed = this.lease?.aborted === false ? (this.status?.failed ?? []) : [];
-    return Math.min(pollMs, this.job.dueInMs ?? pollMs, ...failed.map((key) => untilRetry(key, nowMs)));
+    return Math.min(pollMs, this.job.takeDelayMs?.() ?? pollMs, ...failed.map((key) => untilRetry(key, nowMs)));
   }
 
   private failed({ bucket, path }: ObjectPath, error: unknown): void {

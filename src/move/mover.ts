@@ -100,8 +100,8 @@ export class MoveJob implements Job {
     return this.isRebalanceSource ? FILES_MAX : DRAIN_KEYS_MAX;
   }
 
-  /** A pass that has moved keys is followed by the next one at once. Asking resets it, in case the lease is lost. */
-  get dueInMs(): number {
+  /** A pass that has moved keys is followed by the next one at once. Only once, because the lease may be lost. */
+  takeDelayMs(): number {
     const isDue = this.isNextPassDue;
     this.isNextPassDue = false;
     return isDue ? 0 : MOVE.pollMs;

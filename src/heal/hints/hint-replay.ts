@@ -68,7 +68,7 @@ export class ReplayJob implements Job {
     private readonly deps: ReplayDeps,
   ) {}
 
-  get dueInMs(): number {
+  takeDelayMs(): number {
     const nowMs = this.set.clock.elapsedMs();
     return Math.min(
       ...[...this.backoffs.values()].map(({ untilMs }) => (untilMs > nowMs ? untilMs - nowMs + 1 : POLL_MS)),

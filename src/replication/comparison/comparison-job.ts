@@ -88,7 +88,7 @@ interface Visited {
 
 export class ComparisonJob implements Job {
   readonly concurrency = 4;
-  dueInMs = Number.POSITIVE_INFINITY;
+  private dueInMs = Number.POSITIVE_INFINITY;
   /** By bucket, then by ARN. */
   private readonly visited = new Map<string, Map<string, Visited>>();
   private dueLinks: readonly TargetLink[] = [];
@@ -133,6 +133,10 @@ export class ComparisonJob implements Job {
     if (ready[0] === undefined) return null;
     this.deps.wake(ready[0].bucket);
     return "slices";
+  }
+
+  takeDelayMs(): number {
+    return this.dueInMs;
   }
 
   begin({ status }: Pass): void {
