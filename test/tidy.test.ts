@@ -241,6 +241,8 @@ describe("calls", () => {
     ["version change", "await ctx.store.commit(request);"],
     ["version change", "await store.completeUpload(request);"],
     ["own verdict", "evaluate(policies, { action, resource, principalNames: [], values });"],
+    ["job of the first set", "const isDue = pools.allSets[0] === set;"],
+    ["job of the first set", "if (this.set !== deps.pools.allSets[0]) return;"],
     ["mutable module state", "let counter = 0;"],
     ["mutable module state", "export let counter = 0;"],
     ["default export", "export default function f(): void {}"],

@@ -1,25 +1,23 @@
 /**
- * BatchJobs starts and cancels batch jobs, and runs them on the node that holds the lease of the first erasure set
- * (ADR 0107). Every node answers for a job from its document.
+ * BatchJobs starts and cancels batch jobs. Each is a task of the whole store, so one node runs them all and shares the
+ * slots among their users (ADR 0107). Every node answers for a job from its document.
  */
 
 import { mapLimit } from "../core/map-limit.ts";
 import { messageOf } from "../core/message-of.ts";
 import { Semaphore } from "../core/semaphore.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
-import type { Pools } from "../erasure/pools/pools.ts";
-import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import type { Entry, Job, Pass } from "../jobs/job.ts";
-import type { JobKind, JobRunner } from "../jobs/runner.ts";
 import { newObjectKey } from "../object/context/object-key.ts";
 import type { BatchFacts } from "../observe/batch-families.ts";
-import { Wakeup } from "../replication/wakeup.ts";
 import { BatchError, definitionOf, readYaml } from "./definition.ts";
 import { nextJob, RUNNING_MAX, requireRoom } from "./job-shares.ts";
 import { JOB_FOLDER, type JobRecord, JobStore, newRecord, pathOf } from "./job-store.ts";
 import { encryptionOf } from "./keyrotate.ts";
 import { secretDigestOf } from "./owner.ts";
 import { contextOf, openTask, RunningJob, type RunningJobDeps } from "./running-job.ts";
+import type { JobTable } from "../jobs/job-table.ts";
+import { type TaskId, type TaskKind, type TaskPass, type TaskShare, WHOLE_STORE } from "../jobs/task.ts";
+import type { TaskRunner } from "../jobs/task-runner.ts";
 
 /** The documents of older finished jobs are removed. */
 const FINISHED_MAX = 200;
@@ -28,20 +26,17 @@ const READS_AT_ONCE = 8;
 const RESUME_MS = 10_000;
 const ID_LETTERS = "23456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
 
-const BATCH: JobKind = {
+const BATCH: TaskKind = {
   name: "batch",
-  scope: "leased",
   pollMs: 60_000,
   speed: { operationsPerSecond: 20_000, bytesPerSecond: Number.MAX_SAFE_INTEGER },
+  concurrency: RUNNING_MAX.total,
 };
-
-type Runner = Pick<JobRunner<Job>, "wake" | "stop">;
 
 export interface BatchDeps extends Omit<RunningJobDeps, "store"> {
   readonly documents: ConstructorParameters<typeof JobStore>[0];
-  readonly pools: Pick<Pools, "allSets">;
   readonly register: Pick<ChangeRegister, "listen" | "announce">;
-  readonly jobs: { add(kind: JobKind, jobOf: (of: { readonly set: ErasureSet }) => Job): Runner };
+  readonly jobs: Pick<JobTable, "addTasks">;
 }
 
 export interface StartRequest extends Pick<JobRecord, "user" | "accessKey" | "origin"> {
@@ -56,24 +51,21 @@ export class BatchJobs {
   readonly store: JobStore;
   isStopped = false;
   private readonly deps: BatchDeps & RunningJobDeps;
-  private readonly runner: Runner;
+  private readonly runner: TaskRunner;
   /** The jobs that this node runs. Null while the document is being read. */
   private readonly running = new Map<string, RunningJob | null>();
   /** Finished jobs never change, so the holder of the lease reads each of them once. */
   private readonly finished = new Map<string, JobRecord>();
   private readonly creating = new Semaphore(1);
-  private wakeup: Wakeup | null = null;
 
   constructor(deps: BatchDeps) {
     this.store = new JobStore(deps.documents);
     this.deps = { ...deps, store: this.store };
-    this.runner = deps.jobs.add(BATCH, ({ set }) => ({
-      set,
-      concurrency: RUNNING_MAX.total,
-      due: async () => (deps.pools.allSets[0] === set && (await this.unfinished()).length > 0 ? "jobs" : null),
-      entries: (pass) => this.entries(pass),
-      visit: ({ key }, pass) => this.visit(key.path, pass),
-    }));
+    this.runner = deps.jobs.addTasks(BATCH, {
+      due: (share) => this.due(share),
+      run: ({ name }, pass) => this.run(name, pass),
+    });
+
     deps.register.listen((paths) => {
       if (paths === null || paths.some((path) => path.startsWith(JOB_FOLDER))) this.changed();
     });
@@ -166,7 +158,6 @@ export class BatchJobs {
 
   private changed(): void {
     for (const job of this.running.values()) job?.saveSoon();
-    this.wakeup?.wake();
     this.runner.wake();
   }
 
@@ -179,23 +170,28 @@ export class BatchJobs {
     return records.filter(({ isNotified }) => !isNotified);
   }
 
-  /** Yields jobs as they are started, so that a long one delays no later one. Ends when none is left. */
-  private async *entries({ signal }: Pass): AsyncGenerator<Entry> {
-    const wakeup = (this.wakeup = new Wakeup(this.deps.objects.clock, signal));
-    while (!signal.aborted) {
-      const next = nextJob(await this.unfinished(), (id) => this.running.has(id));
-      if (next !== null) yield { key: { bucket: "", path: next.id }, isObject: false };
-      else if (this.running.size === 0) return;
-      else await wakeup.wait(0, BATCH.pollMs);
+  /** No more jobs than there are free slots, because the choice depends on which ones are running by then. */
+  private async due(share: TaskShare): Promise<TaskId[]> {
+    if (!share.owns(WHOLE_STORE)) return [];
+
+    const unfinished = await this.unfinished();
+    const chosen: string[] = [];
+    while (this.running.size + chosen.length < RUNNING_MAX.total) {
+      const next = nextJob(unfinished, (id) => this.running.has(id) || chosen.includes(id));
+      if (next === null) break;
+      chosen.push(next.id);
     }
+    return chosen.map((id) => ({ bucket: WHOLE_STORE, name: id }));
   }
 
-  private async visit(id: string, pass: Pass): Promise<void> {
+  private async run(id: string, pass: TaskPass): Promise<void> {
     const { objects, log } = this.deps;
     this.running.set(id, null);
+
     try {
       const record = await this.store.read(id);
       if (record === null || record.isNotified) return;
+
       const job = new RunningJob(this.deps, record, pass);
       this.running.set(id, job);
       await job.run();
@@ -205,7 +201,6 @@ export class BatchJobs {
       await objects.clock.sleep(RESUME_MS, pass.signal);
     } finally {
       this.running.delete(id);
-      this.wakeup?.wake();
     }
   }
 }

@@ -8,7 +8,7 @@ import { forEachLimit } from "../core/map-limit.ts";
 import { messageOf } from "../core/message-of.ts";
 import { Pace } from "../core/pace.ts";
 import { QuorumError } from "../core/quorum-error.ts";
-import type { Pass } from "../jobs/job.ts";
+import type { TaskPass } from "../jobs/task.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Definition } from "./definition.ts";
@@ -23,7 +23,7 @@ const RETRY = { attempts: 3, delayMs: 500, delayMsMax: 60_000 } as const;
 const CHECK_MS = 5_000;
 const FAILURE_MAX = 1500;
 
-export interface ExecutionDeps extends Pick<Pass, "pace" | "signal"> {
+export interface ExecutionDeps extends TaskPass {
   readonly clock: Clock;
   readonly retry: Definition["retry"];
   /** Called before each page. Throws if the job must not continue. */

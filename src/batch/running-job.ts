@@ -1,7 +1,7 @@
 /** RunningJob is one batch job on the node that runs it: its saved progress and its end. */
 import { type Destinations, notAllowed } from "../core/formats/destinations.ts";
 import { messageOf } from "../core/message-of.ts";
-import type { Pass } from "../jobs/job.ts";
+import type { TaskPass } from "../jobs/task.ts";
 import type { Log } from "../observe/log.ts";
 import { Wakeup } from "../replication/wakeup.ts";
 import { deliverOnce } from "../sys/targets/deliver-once.ts";
@@ -49,7 +49,7 @@ export class RunningJob {
   constructor(
     private readonly deps: RunningJobDeps,
     readonly record: JobRecord,
-    private readonly pass: Pick<Pass, "signal" | "pace">,
+    private readonly pass: TaskPass,
   ) {
     this.signal = AbortSignal.any([pass.signal, this.stopping.signal]);
     this.saving = new Wakeup(deps.objects.clock, this.signal);

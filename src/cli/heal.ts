@@ -5,9 +5,10 @@
 
 import { usageOfBuckets } from "../erasure/list/bucket-usage.ts";
 import { type HealProgress, healDrives, RebuildLog } from "../heal/drives/drive-healer.ts";
-import { MaintenanceJobs } from "../heal/maintenance-jobs.ts";
+import { HealJobs } from "../heal/heal-jobs.ts";
 import { openStore } from "../node/store/open-store.ts";
 import { type RunCommand, refuseNodes } from "./command.ts";
+import { JobTable } from "../jobs/job-table.ts";
 
 export const heal: RunCommand = async ({ options, endpoints }, runtime) => {
   const { clock, log, progress } = runtime;
@@ -15,20 +16,16 @@ export const heal: RunCommand = async ({ options, endpoints }, runtime) => {
   const store = await openStore(options, endpoints, runtime);
   const { pools, sets } = store;
   const { signal } = new AbortController();
-  const standalone = {
+  const jobs = new JobTable({
+    pools,
     lease: () => signal,
     load: { inFlight: 0, begun: 0 },
     eventLoopLag: () => 0,
     clockOf: () => clock,
-  };
-  const { replay, comparison } = new MaintenanceJobs({
-    ...standalone,
-    sets,
-    locks: pools.locks,
-    log,
     loops: store.loops,
-    settings: options,
+    log,
   });
+  const { replay, comparison } = new HealJobs(jobs, { sets, locks: pools.locks, log, settings: options });
   // A set that fails here fails in the walk below too, which reports it.
   for (const runner of [replay, comparison]) await Promise.allSettled([runner.round(signal)]);
   // Complete key indexes give the object count for the progress bar.

@@ -13,7 +13,7 @@ import type { Clock } from "../sys/clock.ts";
 import type { ManagedSet } from "./drives/managed-set.ts";
 import type { HealQueue } from "./heal-queue.ts";
 import { type HealWork, NO_WORK } from "./heal-work.ts";
-import type { MaintenanceJobs } from "./maintenance-jobs.ts";
+import type { HealJobs } from "./heal-jobs.ts";
 
 /** Key hashes that all nodes together send per request round, and the maximum number of requests per node. */
 const PART_KEYS = 50_000;
@@ -115,7 +115,7 @@ export interface HealReportsOptions {
   /** The numbers of the nodes that have drives of the set. */
   readonly nodesOf: (set: ErasureSet) => readonly number[];
   readonly queue: HealQueue;
-  readonly jobs: MaintenanceJobs;
+  readonly jobs: HealJobs;
   readonly readiness: () => Pick<NodeReport, "isReady" | "recovery">;
   readonly peers: Peers;
   readonly clock: Clock;

@@ -2,6 +2,7 @@
  * Keeps the keys of LDAP users in step with the directory. An access key outlives the login that made it, so without
  * this a user who has left would keep access.
  */
+import type { JobTable } from "../jobs/job-table.ts";
 import type { Log } from "../observe/log.ts";
 import { type LdapDirectory, LdapError } from "../sys/net/ldap-directory.ts";
 import { type StoredIdentity, tokenClaims } from "./documents.ts";
@@ -10,6 +11,19 @@ import { normalDn } from "./ldap.ts";
 
 /** If this many users are all missing, the lookup account or the search settings are more likely to be wrong. */
 const IMPLAUSIBLE_USERS = 3;
+const REVIEW_MS = 10 * 60_000;
+
+/** Has one node review the keys at its start, and then periodically. Does nothing if LDAP is not configured. */
+export function addLdapReview(jobs: JobTable, iam: IamStore, ldap: LdapDirectory | null, log: Log): void {
+  if (ldap === null) return;
+
+  jobs.addPeriodic({
+    name: "ldap-review",
+    everyMs: REVIEW_MS,
+    speed: null,
+    run: ({ signal }) => reviewLdapKeys(iam, ldap, log, signal),
+  });
+}
 
 /** The login name of the LDAP user to whom a key belongs, or "". */
 export function ldapNameOf({ sessionToken, claims }: StoredIdentity): string {

@@ -1,6 +1,6 @@
 /**
  * The interface between a background job and the runner (ADR 0060). A Job object works on one erasure set. It says when
- * a pass is due and what to do with a key; the runner does the rest.
+ * a pass is due and what to do with a key; the runner does the rest. task.ts is for jobs that belong to no set.
  */
 import type { DriveView } from "../erasure/repair/walk-set.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";

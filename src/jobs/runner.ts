@@ -17,6 +17,7 @@ import type { Job, Speed } from "./job.ts";
 import { JobRun } from "./job-run.ts";
 import { emptyStatus, type JobStatus, loadStatus, nextPass, noteOf } from "./status.ts";
 import { Throttle } from "./throttle.ts";
+import type { JobFacts } from "../observe/maintenance-families.ts";
 
 /** The parts of a job that all sets share. */
 export interface JobKind {
@@ -78,6 +79,17 @@ export class JobRunner<J extends Job> {
   async round(signal: AbortSignal): Promise<void> {
     for (const outcome of await Promise.allSettled(this.loops.map((loop) => loop.round(signal))))
       if (outcome.status === "rejected") throw outcome.reason;
+  }
+
+  facts(): JobFacts[] {
+    return this.loops.map(({ job: { set }, status, isRunning, error }) => ({
+      job: this.kind.name,
+      pool: set.poolIndex,
+      set: set.setIndex,
+      isRunning,
+      isSuspended: error !== "",
+      failedKeys: status === null ? 0 : status.failed.length + status.dropped,
+    }));
   }
 }
 

@@ -7,7 +7,7 @@ import { hasStarted } from "../bucket/lifecycle-start.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { UploadRef } from "../erasure/store.ts";
-import type { Pass } from "../jobs/job.ts";
+import type { TaskPass } from "../jobs/task.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import { previewKey } from "../object/expire-key.ts";
@@ -43,7 +43,7 @@ export class BucketPass {
     private readonly deps: BucketPassDeps,
     private readonly bucket: Bucket,
     private readonly state: BucketState,
-    private readonly run: Pick<Pass, "signal" | "pace">,
+    private readonly run: TaskPass,
   ) {
     const revision = revisionOf(bucket);
     const atMs = deps.objects.time.nowMs();

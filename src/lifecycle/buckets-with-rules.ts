@@ -11,7 +11,6 @@ export class BucketsWithRules {
   private changed = new Set<string>();
   /** By `elapsedMs`. Null: all buckets must be listed. */
   private listedMs: number | null = null;
-  private refreshing: Promise<unknown> = Promise.resolve();
 
   constructor(
     private readonly buckets: Buckets,
@@ -24,15 +23,11 @@ export class BucketsWithRules {
     else this.changed.add(name);
   }
 
-  /** Throws QuorumError if the buckets cannot be listed. One whose settings cannot be read is left out. */
+  /**
+   * Throws QuorumError if the buckets cannot be listed. One whose settings cannot be read is left out. Calls must not
+   * overlap.
+   */
   async current(): Promise<ReadonlyMap<string, Bucket>> {
-    const refresh = (): Promise<void> => this.refresh();
-    this.refreshing = this.refreshing.then(refresh, refresh);
-    await this.refreshing;
-    return this.known;
-  }
-
-  private async refresh(): Promise<void> {
     if (this.listedMs === null || this.clock.elapsedMs() - this.listedMs >= RELIST_MS) await this.relist();
 
     const names = this.changed;
@@ -46,6 +41,7 @@ export class BucketsWithRules {
         this.changed.add(name);
       }
     }
+    return this.known;
   }
 
   private async relist(): Promise<void> {

@@ -4,7 +4,7 @@ import { type NodeSample, NodeSamples, type Samplers } from "../admin/diagnostic
 import { ObjectBytes } from "../admin/diagnostics/object-bytes.ts";
 import { isStuck } from "../core/queue-state.ts";
 import { SharedResult } from "../core/shared-result.ts";
-import type { MaintenanceJobs } from "../heal/maintenance-jobs.ts";
+import type { HealJobs } from "../heal/heal-jobs.ts";
 import { busiestInterface, deviceCounters, readProcFile } from "../observe/metrics/kernel-counters.ts";
 import type { TimedCount } from "../observe/metrics/last-minute.ts";
 import type { QueueFacts } from "../observe/queue-families.ts";
@@ -15,7 +15,7 @@ import type { OpenedStore } from "./store/open-store.ts";
 
 export interface DiagnosticsParts {
   readonly store: OpenedStore;
-  readonly jobs: MaintenanceJobs;
+  readonly jobs: HealJobs;
   /** The host of the listen address. */
   readonly host: string;
   readonly clock: Clock;
@@ -66,7 +66,7 @@ function diskOf({ record }: DriveSlot): Disk | undefined {
   return record === null ? undefined : { device: record.device, model: record.model, serial: record.serial };
 }
 
-function scannerSample({ scanner, scanned }: MaintenanceJobs, elapsedMs: number): NodeSample["scanner"] {
+function scannerSample({ scanner, scanned }: HealJobs, elapsedMs: number): NodeSample["scanner"] {
   const recent = (of: "objects" | "versions"): TimedCount =>
     scanner.jobs
       .map(({ lastMinute }) => lastMinute[of].total(elapsedMs))

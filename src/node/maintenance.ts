@@ -12,7 +12,7 @@ import { HealReports } from "../heal/heal-report.ts";
 import { HealSequences } from "../heal/heal-sequences.ts";
 import { OrphanedHints } from "../heal/hints/orphaned-hints.ts";
 import { RemovalReplay } from "../heal/hints/removal-replay.ts";
-import { MaintenanceJobs, type MaintenanceSettings } from "../heal/maintenance-jobs.ts";
+import { HealJobs, type HealSettings } from "../heal/heal-jobs.ts";
 import { ClientLoad } from "../jobs/client-load.ts";
 import { SetLeases } from "../jobs/set-leases.ts";
 import { PoolMoves } from "../move/pool-moves.ts";
@@ -21,6 +21,10 @@ import type { Log } from "../observe/log.ts";
 import type { Clock } from "../sys/clock.ts";
 import { Readiness } from "./readiness/readiness.ts";
 import type { AssembledStore } from "./store/assemble-store.ts";
+import { JobTable } from "../jobs/job-table.ts";
+import { addMoveJobs, type MoveJobs } from "../move/move-jobs.ts";
+import type { MoveSettings } from "../move/mover.ts";
+import type { MaintenanceFacts } from "../observe/maintenance-families.ts";
 
 /**
  * Triggers hint replay on the peers. A drive that missed a delete cannot remove the bucket, and only the node that
@@ -30,7 +34,7 @@ const REPLAY_HINTS = new RpcTopic(PEER_TOPIC.replayHints, { request: z.object({}
 
 export interface MaintenanceOptions {
   readonly store: AssembledStore;
-  readonly settings: MaintenanceSettings;
+  readonly settings: HealSettings & MoveSettings;
   readonly clock: Clock;
   /** Returns a view of `clock` that attributes event loop stalls to `job`. */
   readonly clockOf: (job: string) => Clock;
@@ -43,12 +47,14 @@ export class Maintenance {
   /** Counts client requests, so that background work can yield to them. */
   readonly load = new ClientLoad();
   readonly lag: EventLoopLag;
-  readonly jobs: MaintenanceJobs;
+  readonly jobs: JobTable;
+  readonly healJobs: HealJobs;
   readonly leases: SetLeases;
   readonly reports: HealReports;
   readonly readiness: Readiness;
   readonly heals: HealSequences;
   readonly moves: PoolMoves;
+  private readonly moveJobs: MoveJobs;
   private readonly drives: DriveWatch;
   private readonly removals: RemovalReplay;
   /** Empty if no other node writes to the drives. */
@@ -58,26 +64,25 @@ export class Maintenance {
     const { pools, sets, background, reconnects, peers, layoutStore, loops, healQueue: queue } = store;
     const { locks } = pools;
     this.lag = new EventLoopLag(clock);
-    this.drives = new DriveWatch({ sets, locks, background, log, loops, rebuild: () => this.jobs.rebuild.wake() });
+    this.drives = new DriveWatch({ sets, locks, background, log, loops, rebuild: () => this.healJobs.rebuild.wake() });
     this.leases = new SetLeases({ sets: pools.everySet, nodesOf: store.nodesOf, locks: store.nodeLocks, peers, loops });
-    this.jobs = new MaintenanceJobs({
-      sets,
+    const { load } = this;
+    const eventLoopLag = (): number => this.lag.lastSeconds;
+    this.jobs = new JobTable({
+      pools,
       lease: (set) => this.leases.of(set),
-      isInUse: (set) => pools.allSets.includes(set),
-      locks,
       clockOf,
-      log,
       loops,
-      load: this.load,
-      left: new OrphanedHints(peers, clock),
-      eventLoopLag: () => this.lag.lastSeconds,
-      settings,
-      moving: { pools, layoutStore, threadCpuMs },
+      log,
+      load,
+      eventLoopLag,
     });
+    this.healJobs = new HealJobs(this.jobs, { sets, locks, log, settings, left: new OrphanedHints(peers, clock) });
+    this.moveJobs = addMoveJobs(this.jobs, { pools, layoutStore, settings, clockOf, log, load, eventLoopLag, threadCpuMs });
     this.moves = new PoolMoves({ pools, layoutStore, settings, clock, rng: store.resources.rng, log });
-    const { jobs } = this;
+    const { jobs, healJobs } = this;
     const readiness = (): Readiness["state"] => this.readiness.state;
-    this.reports = new HealReports({ pools, sets, nodesOf: store.nodesOf, queue, jobs, readiness, peers, clock });
+    this.reports = new HealReports({ pools, sets, nodesOf: store.nodesOf, queue, jobs: healJobs, readiness, peers, clock });
     const isShared = pools.isShared && onOtherNodes(peers).length > 0;
     const { reports, lag } = this;
     this.readiness = new Readiness({ sets, pools, reports, isShared, peers, lag, clock, log, loops });
@@ -88,16 +93,16 @@ export class Maintenance {
       if (pools.allSets.length > allSets.length) jobs.driveReturned();
       allSets = pools.allSets;
     });
-    queue.overflows.listen(() => jobs.scanner.wake("forced"));
+    queue.overflows.listen(() => healJobs.scanner.wake("forced"));
     reconnects.listen(() => jobs.driveReturned());
     reconnects.listen(() => this.readiness.driveReturned());
     this.lag.pauses.listen(() => this.readiness.resumed());
     REPLAY_HINTS.handle(peers, () => {
-      jobs.replay.wake("forced");
+      healJobs.replay.wake("forced");
       return {};
     });
     pools.leftovers.listen(() => {
-      jobs.replay.wake("forced");
+      healJobs.replay.wake("forced");
       background.track(REPLAY_HINTS.broadcast(peers.others, {}, clock).then(() => undefined));
     });
     this.removals = new RemovalReplay(pools, peers, clock);
@@ -105,6 +110,12 @@ export class Maintenance {
     const shared = pools.isShared ? pools.everySet : [];
     this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), loops }));
     for (const sweep of this.doubts) reconnects.listen(() => sweep.driveReturned());
+  }
+
+  /** Collects the facts for the metrics. The argument has those that only all nodes together know. */
+  async facts(ofAllNodes: Pick<MaintenanceFacts, "belowFull" | "secondsLeft">): Promise<MaintenanceFacts> {
+    const healing = await this.healJobs.facts(ofAllNodes);
+    return { ...healing, jobs: this.jobs.facts(), marking: this.moveJobs.markingFacts() };
   }
 
   start(): void {

@@ -20,7 +20,7 @@ import type { PeerNodes } from "./store/peer-nodes.ts";
 
 export function metricSources(
   store: OpenedStore,
-  { jobs, reports, moves }: Maintenance,
+  maintenance: Maintenance,
   peerNodes: PeerNodes | null,
   kms: CountedKms | null,
   { replicator, sites }: OpenedReplication,
@@ -63,9 +63,9 @@ export function metricSources(
         .flatMap(({ slots }) => slots)
         .filter(({ remote }) => remote === null)
         .map(({ guard }) => ({ endpoint: guard.endpoint, ...guard.stats() })),
-    maintenance: async () => await jobs.facts(await healStatus(pools, reports)),
-    pools: async () => (pools.options.pools.length === 1 ? [] : await moves.status()),
-    rebuild: () => jobs.rebuilt,
+    maintenance: async () => await maintenance.facts(await healStatus(pools, maintenance.reports)),
+    pools: async () => (pools.options.pools.length === 1 ? [] : await maintenance.moves.status()),
+    rebuild: () => maintenance.healJobs.rebuilt,
     nativePool: () => store.native.stats(),
     flows: () => ({
       threads: store.flowThreads,

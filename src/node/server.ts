@@ -38,7 +38,7 @@ import { withSharedTurns } from "../sys/shared-turns.ts";
 import { servedStoreOf } from "./banner.ts";
 import { checkDescriptorLimit, connectionsMaxOf } from "./descriptors.ts";
 import { makeInitialBuckets } from "./initial-buckets.ts";
-import { addLdapReview } from "./ldap-review-job.ts";
+import { addLdapReview } from "../iam/ldap-review.ts";
 import { Maintenance } from "./maintenance.ts";
 import { memoryBudget } from "./memory-budget.ts";
 import { metricSources, storeFacts } from "./metric-sources.ts";
@@ -254,7 +254,7 @@ export async function assembleNode(options: ServerOptions, base: NodeBase) {
   const alerts = openAlerts(options, config, base);
   const clockOf = (job: string): Clock => namedWaits(clock, work, job);
   const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log, threadCpuMs });
-  addLdapReview(maintenance.jobs, pools, identities, log);
+  addLdapReview(maintenance.jobs, identities.iam, identities.providers.ldap, log);
   const replication = await openReplication(store, objects, identities, { log, transport });
   await makeInitialBuckets(objects, options.initialBuckets, log);
   addComparisons(replication.replicator, maintenance.jobs);

@@ -4,7 +4,7 @@ import { removeFreeVersion } from "../erasure/move/rewrite-version.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import { storedVersion } from "../erasure/read/locate.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import type { Entry, Job, Pass } from "../jobs/job.ts";
+import type { Entry, Job } from "../jobs/job.ts";
 import type { JobKind } from "../jobs/runner.ts";
 import { hasPassed, type JobStatus } from "../jobs/status.ts";
 import type { ObjectContext } from "../object/context/context.ts";
@@ -13,12 +13,13 @@ import { decodeKey } from "../storage/drive/key-path.ts";
 import { SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import { JOURNAL_FOLDERS } from "./journal.ts";
 import type { TierWork } from "./tier-work.ts";
+import type { PeriodicWork } from "../jobs/periodic-task.ts";
+import type { TaskPass } from "../jobs/task.ts";
 
 const SWEEP_MS = 10 * 60_000;
 const WALK_MS = 30 * 24 * 3_600_000;
 const speed = { operationsPerSecond: 500, bytesPerSecond: 2 ** 40 };
 
-export const TIER_SWEEP: JobKind = { name: "tier-sweep", scope: "leased", pollMs: 60_000, speed };
 export const TIER_WALK: JobKind = { name: "tier-walk", scope: "leased", pollMs: 60_000, speed };
 
 export interface TierJobDeps {
@@ -27,33 +28,18 @@ export interface TierJobDeps {
   readonly work: TierWork;
 }
 
-/** Finds the records that their own node has not settled, as after a crash, and queues them. */
-export class SweepJob implements Job {
-  readonly concurrency = 1;
-
-  constructor(
-    readonly set: ErasureSet,
-    private readonly deps: Omit<TierJobDeps, "work"> & { readonly records: KeyQueue },
-  ) {}
-
-  due({ endedMs }: JobStatus): string | null {
-    const { objects, pools } = this.deps;
-    if (!objects.hasTiers || pools.allSets[0] !== this.set) return null;
-    return endedMs === null || hasPassed(SWEEP_MS, endedMs, this.set.clock.nowMs()) ? "" : null;
-  }
-
-  async *entries(): AsyncGenerator<Entry> {
-    for (const folder of JOURNAL_FOLDERS)
-      for (const path of await this.deps.pools.listDocuments(folder)) yield { key: { bucket: SYSTEM_BUCKET, path } };
-  }
-
-  async visit({ key }: Entry, pass: Pass): Promise<void> {
-    await pass.pace(1);
-
-    const { records } = this.deps;
-    await records.caughtUp();
-    if (!records.has(key.path)) records.add(key.path);
-  }
+/** Finds the records that their own node has not settled, as after a crash, and adds their paths to `records`. */
+export function journalSweep({ objects, pools }: Omit<TierJobDeps, "work">, records: KeyQueue): PeriodicWork {
+  const run = async (pass: TaskPass): Promise<void> => {
+    for (const folder of JOURNAL_FOLDERS) {
+      for (const path of await pools.listDocuments(folder)) {
+        await pass.pace(1);
+        await records.caughtUp();
+        if (!records.has(path)) records.add(path);
+      }
+    }
+  };
+  return { name: "tier-sweep", everyMs: SWEEP_MS, speed, isWanted: () => objects.hasTiers, run };
 }
 
 /** Finds MinIO's free versions and restored copies, which no listing shows and the journal does not know. */

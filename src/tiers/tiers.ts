@@ -7,10 +7,7 @@ import type { QueueState } from "../core/queue-state.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
-import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { StoredVersion } from "../erasure/store.ts";
-import type { Job } from "../jobs/job.ts";
-import type { JobKind } from "../jobs/runner.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import type { KeyName, RemoteData, TierAccess } from "../object/context/remote-data.ts";
@@ -21,10 +18,11 @@ import { RemoteError } from "../remote/errors.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import { readRecord, writeRecord } from "./journal.ts";
 import type { TierClient } from "./tier-client.ts";
-import { SweepJob, TIER_SWEEP, TIER_WALK, WalkJob } from "./tier-jobs.ts";
+import { journalSweep, TIER_WALK, WalkJob } from "./tier-jobs.ts";
 import { isTampered, TierReader } from "./tier-reader.ts";
 import { TierRegistry } from "./tier-registry.ts";
 import { type DownloadGate, TierWork } from "./tier-work.ts";
+import type { JobTable } from "../jobs/job-table.ts";
 
 const QUEUE_BYTES_DEFAULT = 32 * 1024 * 1024;
 const SURVEY_BYTES_DEFAULT = 64 * 1024 * 1024;
@@ -47,10 +45,7 @@ export interface TiersDeps {
   /** Memory for the names that one verification keeps. Default: 64 MiB. */
   readonly surveyBytes?: number;
   /** Starts and stops the background work. */
-  readonly jobs: {
-    add(kind: JobKind, jobOf: (of: { readonly set: ErasureSet }) => Job): { wake(how: "forced"): void };
-    addWorker(worker: { start(): void; stop(): Promise<void> }): void;
-  };
+  readonly jobs: Pick<JobTable, "add" | "addPeriodic" | "addWorker">;
 }
 
 export class Tiers implements TierAccess {
@@ -104,12 +99,13 @@ export class Tiers implements TierAccess {
     this.records = queueOf({ ...RECORDS, bytesMax: (queueBytes * 3) / 8, work: (path) => this.settleQuickly(path) });
     const queues = [this.transitions, this.restores, this.records];
 
-    const { records } = this;
-    const sweep = jobs.add(TIER_SWEEP, ({ set }) => new SweepJob(set, { objects, pools, records }));
-    const walk = jobs.add(TIER_WALK, ({ set }) => new WalkJob(set, { objects, pools, work }));
+    const sweep = jobs.addPeriodic(journalSweep({ objects, pools }, this.records));
+    const walkJobs = pools.everySet.map((set) => new WalkJob(set, { objects, pools, work }));
+    const walk = jobs.add(TIER_WALK, walkJobs);
     // New keys may let work succeed that is backing off.
     this.registry.changes.listen(() => {
-      for (const runner of [sweep, walk]) runner.wake("forced");
+      sweep.wake();
+      walk.wake("forced");
       for (const queue of queues) queue.retryNow();
     });
 

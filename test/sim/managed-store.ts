@@ -3,18 +3,16 @@
 import { loadCodec } from "../../src/codec/native.ts";
 import type { HintStore } from "../../src/erasure/repair/hint-store.ts";
 import { inspectKey } from "../../src/erasure/repair/inspect-key.ts";
-import {
-  MaintenanceJobs,
-  type MaintenanceJobsOptions,
-  type MaintenanceSettings,
-} from "../../src/heal/maintenance-jobs.ts";
+import { HealJobs, type HealSettings } from "../../src/heal/heal-jobs.ts";
+import { JobTable } from "../../src/jobs/job-table.ts";
+import type { TaskRunnerDeps } from "../../src/jobs/task-runner.ts";
 import { createLog } from "../../src/observe/log.ts";
-import { Loops } from "../../src/observe/loops.ts";
 import type { IndexOptions } from "../../src/storage/index/drive-index.ts";
 import { type Clock, realClock } from "../../src/sys/clock.ts";
 import { seededRng } from "./seeded.ts";
 import type { SimulatedDisk } from "./simulated-disk.ts";
 import { type SimulatedStore, simulatedStore } from "./simulated-store.ts";
+import { Loops } from "../../src/observe/loops.ts";
 
 export const codec = loadCodec();
 export const clock = realClock();
@@ -23,7 +21,7 @@ export const quietLog = createLog({ json: true, quiet: true, clock, write: () =>
 
 export interface ManagedStore extends SimulatedStore {
   readonly hintStore: HintStore;
-  readonly maintenance: MaintenanceJobs;
+  readonly maintenance: HealJobs;
   /** Replays missed writes, and then compares the drives if that is needed. */
   readonly replay: { round(signal: AbortSignal): Promise<void> };
 }
@@ -54,25 +52,35 @@ export async function managedStore(
   return { ...store, hintStore, maintenance, replay: { round } };
 }
 
-/** The background jobs of a server without clients. They are not started. */
+/** The table of jobs of a single node without clients. */
+export function jobTableOf(pools: TaskRunnerDeps["pools"], time: Clock, deps: Partial<TaskRunnerDeps> = {}): JobTable {
+  return new JobTable({
+    pools,
+    log: quietLog,
+    loops: new Loops(time, quietLog),
+    lease: () => signal,
+    clockOf: () => time,
+    load: { inFlight: 0, begun: 0 },
+    eventLoopLag: () => 0,
+    ...deps,
+  });
+}
+
+/** The jobs that heal the drives of a server without clients. They are not started. */
 export function upkeepOf(
   store: SimulatedStore,
-  settings: Partial<MaintenanceSettings> = {},
-  deps: Partial<MaintenanceJobsOptions> = {},
-): MaintenanceJobs {
+  settings: Partial<HealSettings> = {},
+  deps: Partial<TaskRunnerDeps> = {},
+): HealJobs & Pick<JobTable, "start" | "stop"> {
   const scan = { scanSpeed: "fastest", scanIntervalMs: 0, scanGraceMs: 0, staleUploadMs: 2 ** 52 } as const;
-  return new MaintenanceJobs({
+  const table = jobTableOf(store.pools, store.set.clock, deps);
+  const jobs = new HealJobs(table, {
     sets: store.keptSets,
     locks: store.pools.locks,
     log: quietLog,
-    loops: new Loops(store.set.clock, quietLog),
-    lease: () => signal,
-    clockOf: () => store.set.clock,
-    load: { inFlight: 0, begun: 0 },
-    eventLoopLag: () => 0,
-    settings: { ...scan, moveBytesPerSecond: 0, scrubDays: 30, scrubBytesPerSecond: 2 ** 40, ...settings },
-    ...deps,
+    settings: { ...scan, scrubDays: 30, scrubBytesPerSecond: 2 ** 40, ...settings },
   });
+  return Object.assign(jobs, { start: () => table.start(), stop: () => table.stop() });
 }
 
 /** Keys that some drive lacks, or has more of than the others. */

@@ -42,14 +42,14 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   remote: ["core", "sys", "codec"],
   migration: ["core", "remote"],
   bucket: ["core", "sys", "observe", "erasure"],
-  iam: ["core", "sys", "http", "observe", "codec", "kms", "erasure"],
+  iam: ["core", "sys", "http", "observe", "codec", "kms", "erasure", "jobs"],
   object: ["core", "sys", "observe", "codec", "kms", "erasure", "bucket"],
   select: ["core", "sys", "codec", "object"],
   settings: ["core", "sys", "bucket", "iam"],
   jobs: ["core", "sys", "http", "observe", "storage", "erasure"],
   move: ["core", "sys", "observe", "storage", "erasure", "jobs"],
-  heal: ["core", "sys", "observe", "storage", "erasure", "jobs", "move"],
-  lifecycle: ["core", "sys", "observe", "erasure", "jobs", "bucket", "object", "heal"],
+  heal: ["core", "sys", "observe", "storage", "erasure", "jobs"],
+  lifecycle: ["core", "sys", "observe", "erasure", "jobs", "bucket", "object"],
   replication: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
   tiers: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
   batch: ["core", "sys", "observe", "erasure", "jobs", "bucket", "iam", "object", "remote", "replication"],
@@ -171,6 +171,13 @@ const BANNED_CALLS: readonly Ban[] = [
     // The configuration and a bucket's targets are in MinIO's formats.
     allowed: ["src/core/formats/document-type.ts", "src/settings/config-store.ts", "src/sites/minio-sites.ts"],
     instead: "declare what is stored with documentType (src/core/formats/document-type.ts)",
+  },
+  {
+    rule: "job of the first set",
+    pattern: /\ballSets(?:\[0\]|\.at\(0\))\s*[!=]==|[!=]==\s*(?:\w+\.)*allSets(?:\[0\]|\.at\(0\))(?![?.])/g,
+    // It runs no job: a report shows the usage of the store as that of the first set.
+    allowed: ["src/admin/cluster-info.ts"],
+    instead: "work that belongs to no set is a task: see addTasks and addPeriodic in src/jobs/job-table.ts",
   },
   {
     rule: "mutable module state",

@@ -210,7 +210,7 @@ function adminOptions(shared: Shared, port: number): AdminOptions {
       speedTests: speedTestsOf(store, objects, () => shared.observers.feeds.isStopped),
       ...diagnosticsOf({
         store,
-        jobs: shared.maintenance.jobs,
+        jobs: shared.maintenance.healJobs,
         host: options.address.host,
         clock,
         queues: () => queueFacts(shared),

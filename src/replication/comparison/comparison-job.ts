@@ -1,14 +1,10 @@
 /**
- * ComparisonJob compares the replicated buckets that hash to one erasure set with their targets, on the node that holds
- * the set's lease (ADR 0130). One entry of the job is one slice of a pass, so a large bucket delays no other.
+ * ComparisonJob compares replicated buckets with their targets (ADR 0130). It has one task for each target of a bucket,
+ * which runs one slice of a pass, so a large bucket delays no other.
  */
 import type { Bucket } from "../../bucket/catalog.ts";
 import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import { OperatingError } from "../../core/errors.ts";
-import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
-import type { Entry, Job, Pass } from "../../jobs/job.ts";
-import type { JobKind } from "../../jobs/runner.ts";
-import type { JobStatus } from "../../jobs/status.ts";
 import { RemoteClient } from "../../remote/client.ts";
 import { RemoteError } from "../../remote/errors.ts";
 import { queueName } from "../../storage/xl-meta/outbox-queue.ts";
@@ -34,47 +30,41 @@ import {
 } from "./comparison-state.ts";
 import { RangeComparer } from "./range-comparer.ts";
 import { TargetServers } from "./target-servers.ts";
-
-/** At most 20,000 equal keys per second, and a tenth of that while clients are served. */
-const TARGET_COMPARISON: JobKind = {
-  name: "compare-targets",
-  scope: "leased",
-  pollMs: 10_000,
-  speed: { operationsPerSecond: 1_000, bytesPerSecond: Number.MAX_SAFE_INTEGER },
-};
+import type { JobTable } from "../../jobs/job-table.ts";
+import type { TaskId, TaskJob, TaskKind, TaskPass, TaskShare } from "../../jobs/task.ts";
+import type { Clock } from "../../sys/clock.ts";
 
 const SLICE_MS = 5_000;
-/** After this many slices the job checks again what is due. */
-const SLICES_A_ROUND = 32;
 /** It begins short, because a new bucket reaches the other sites a moment after its first comparison is due. */
 const RETRY: Backoff = { firstMs: 250, maxMs: 600_000 };
 /** The least time between passes, and how often the job checks whether one that found differences is due again. */
 const PAUSE_MS = 1_000;
 
-/** Runs jobs in the background. */
-export interface JobRegistry {
-  add(
-    kind: JobKind,
-    jobOf: (of: { readonly set: ErasureSet }) => ComparisonJob,
-  ): { readonly loops: readonly { readonly job: ComparisonJob; readonly status: JobStatus | null; wake(): void }[] };
-}
+/** At most 20,000 equal keys per second, and a tenth of that while clients are served. */
+const TARGET_COMPARISON: TaskKind = {
+  name: "compare-targets",
+  pollMs: 10_000,
+  speed: { operationsPerSecond: 1_000, bytesPerSecond: Number.MAX_SAFE_INTEGER },
+  concurrency: 4,
+  retry: RETRY,
+};
 
-/** Registers the job, and lets the status of replication report its results. */
-export function addComparisons(replicator: Replicator, jobs: JobRegistry): void {
+/** Adds the job, and lets the status of replication report its results. */
+export function addComparisons(replicator: Replicator, jobs: Pick<JobTable, "addTasks">): void {
   const { objects, transport } = replicator.deps;
   const servers = new TargetServers({ transport, clock: objects.clock }, replicator.stopSignal);
-  const wake = (bucket: string): void => loops.find(({ job }) => job.owns(bucket))?.wake();
-  const { loops } = jobs.add(TARGET_COMPARISON, ({ set }) => new ComparisonJob(set, { replicator, servers, wake }));
+  const job = new ComparisonJob(objects.clock, { replicator, servers });
+  const runner = jobs.addTasks(TARGET_COMPARISON, job);
 
-  replicator.backfill.finished.listen(wake);
-  replicator.status.verdicts = () => loops.flatMap(({ job, status }) => (status === null ? [] : job.verdicts()));
+  replicator.backfill.finished.listen((bucket) => {
+    if (runner.owns(bucket)) runner.wake();
+  });
+  replicator.status.verdicts = () => job.verdicts().filter(({ bucket }) => runner.owns(bucket));
 }
 
 interface ComparisonDeps {
   readonly replicator: Replicator;
   readonly servers: TargetServers;
-  /** Wakes the job that owns the bucket. */
-  readonly wake: (bucket: string) => void;
 }
 
 /** What the job remembers of one target of one bucket. Times are elapsed ms. */
@@ -84,70 +74,51 @@ interface Visited {
   /** Consecutive failed attempts, and the end of their backoff. */
   readonly failures: number;
   readonly notBeforeMs: number;
+  /** Aborts when this node loses the lease. The next holder may have newer results. */
+  readonly lease: AbortSignal;
 }
 
-export class ComparisonJob implements Job {
-  readonly concurrency = 4;
-  private dueInMs = Number.POSITIVE_INFINITY;
+class ComparisonJob implements TaskJob {
+  dueInMs = Number.POSITIVE_INFINITY;
   /** By bucket, then by ARN. */
   private readonly visited = new Map<string, Map<string, Visited>>();
-  private dueLinks: readonly TargetLink[] = [];
-  /** The runner's number of the last round on this node. */
-  private round = 0;
 
   constructor(
-    readonly set: ErasureSet,
+    private readonly clock: Clock,
     private readonly deps: ComparisonDeps,
   ) {}
 
-  owns(bucket: string): boolean {
-    const { allSets } = this.deps.replicator.deps.pools;
-    return allSets[Bun.hash.crc32(bucket) % allSets.length] === this.set;
-  }
-
   verdicts(): TargetVerdict[] {
-    const nowMs = this.set.clock.nowMs();
+    const nowMs = this.clock.nowMs();
     return [...this.visited].flatMap(([bucket, targets]) =>
       Array.from(targets, ([arn, { comparison }]) => ({ bucket, arn, ...verdictOf(comparison, nowMs) })),
     );
   }
 
-  async due(status: JobStatus): Promise<string | null> {
+  async due(share: TaskShare): Promise<TaskId[]> {
     const { replicator, servers } = this.deps;
-    // Another node has held the lease, and may have newer results.
-    if (status.round !== this.round) this.visited.clear();
-    await this.forgetRemoved();
+    await this.forgetStale(share);
 
-    const links = replicator.links.known(null).filter(({ bucket }) => this.owns(bucket));
+    const links = replicator.links.known(null).filter(({ bucket }) => share.owns(bucket));
     const compared = links.filter((link) => this.visitOf(link)?.comparison.last != null).map(({ target }) => target);
     await servers.probe(compared);
 
-    const due = links.filter((link) => this.isDue(link));
-    const soonestMs = due.reduce((least, link) => Math.min(least, this.waitMs(link)), Number.POSITIVE_INFINITY);
+    const ready: TargetLink[] = [];
     const isRepeating = links.some((link) => (this.visitOf(link)?.comparison.repeats ?? 0) > 0);
-    this.dueInMs = Math.max(RETRY.firstMs, isRepeating ? Math.min(PAUSE_MS, soonestMs) : soonestMs);
+    let soonestMs = isRepeating ? PAUSE_MS : Number.POSITIVE_INFINITY;
+    for (const link of links.filter((one) => this.isDue(one))) {
+      const waitMs = this.waitMs(link);
+      if (waitMs === 0) ready.push(link);
+      else soonestMs = Math.min(soonestMs, waitMs);
+    }
+    this.dueInMs = Math.max(RETRY.firstMs, soonestMs);
 
     const lastVisitMs = (link: TargetLink): number => this.visitOf(link)?.atMs ?? -1;
-    const ready = due.filter((link) => this.waitMs(link) === 0).sort((a, b) => lastVisitMs(a) - lastVisitMs(b));
-    this.dueLinks = ready.slice(0, SLICES_A_ROUND);
-    if (ready[0] === undefined) return null;
-    this.deps.wake(ready[0].bucket);
-    return "slices";
+    ready.sort((a, b) => lastVisitMs(a) - lastVisitMs(b));
+    return ready.map(({ bucket, target }) => ({ bucket, name: target.arn }));
   }
 
-  takeDelayMs(): number {
-    return this.dueInMs;
-  }
-
-  begin({ status }: Pass): void {
-    this.round = status.round;
-  }
-
-  entries(): Entry[] {
-    return this.dueLinks.map(({ bucket, target }) => ({ key: { bucket, path: target.arn }, isObject: false }));
-  }
-
-  async visit({ key: { bucket: name, path: arn } }: Entry, pass: Pass): Promise<void> {
+  async run({ bucket: name, name: arn }: TaskId, pass: TaskPass): Promise<void> {
     const { links, deps } = this.deps.replicator;
     const link = links.known(name).find(({ target }) => target.arn === arn);
     if (link === undefined || this.waitMs(link) > 0) return;
@@ -155,7 +126,7 @@ export class ComparisonJob implements Job {
     // Counted as a failure until it has succeeded, so that no error can make the job spin.
     const before = this.visitOf(link);
     const failures = (before?.failures ?? 0) + 1;
-    this.remember(link, before?.comparison ?? comparisonWith(link.target, []), failures);
+    this.remember(link, before?.comparison ?? comparisonWith(link.target, []), failures, pass.signal);
     const bucket = await deps.objects.buckets.get(name);
     if (bucket === null) return;
 
@@ -165,12 +136,12 @@ export class ComparisonJob implements Job {
 
     const arns = links.known(name).map(({ target }) => target.arn);
     if (!Bun.deepEquals(comparison, stored)) await saveComparison(deps.objects.store, bucket, comparison, arns);
-    this.remember(link, comparison, comparison.problem === "" ? 0 : failures);
+    this.remember(link, comparison, comparison.problem === "" ? 0 : failures, pass.signal);
   }
 
   /** Advances `comparison` if a pass is due. Returns why that failed, or "". */
-  private async attemptSlice(bucket: Bucket, link: TargetLink, comparison: Comparison, pass: Pass): Promise<string> {
-    const { clock } = this.set;
+  private async attemptSlice(bucket: Bucket, link: TargetLink, comparison: Comparison, pass: TaskPass): Promise<string> {
+    const { clock } = this;
     const scans = this.finishedScans(link);
     if (scans === null || !this.isPassDue(link, comparison, scans)) return "";
     if (link.target.kind === "s3") return "the target is not sherd";
@@ -192,7 +163,7 @@ export class ComparisonJob implements Job {
     target: RemoteTarget,
     comparison: Comparison,
     scans: FinishedScans,
-    run: Pass,
+    run: TaskPass,
   ): Promise<void> {
     const { replicator } = this.deps;
     const { objects, transport } = replicator.deps;
@@ -231,7 +202,7 @@ export class ComparisonJob implements Job {
   private endPass(bucket: Bucket, comparison: Comparison, pass: ComparisonPass): void {
     const isEqual = differencesIn(pass) === 0;
     const isNews = !isEqual && differencesIn(pass) !== differencesIn(comparison.last);
-    comparison.last = { ...pass, after: "", endedMs: this.set.clock.nowMs() };
+    comparison.last = { ...pass, after: "", endedMs: this.clock.nowMs() };
     comparison.running = null;
     comparison.repeats = isEqual ? 0 : comparison.repeats + 1;
 
@@ -248,13 +219,13 @@ export class ComparisonJob implements Job {
 
   private isPassDue({ target }: TargetLink, comparison: Comparison, { revision }: FinishedScans): boolean {
     const { replicator, servers } = this.deps;
-    const nowMs = this.set.clock.nowMs();
+    const nowMs = this.clock.nowMs();
     const startedMs = nowMs - replicator.status.uptimeMs;
     return isPassDue(comparison, { revision, nowMs, startedMs, targetStartedMs: servers.startedMs(target) });
   }
 
   private waitMs(link: TargetLink): number {
-    const backoffMs = (this.visitOf(link)?.notBeforeMs ?? 0) - this.set.clock.elapsedMs();
+    const backoffMs = (this.visitOf(link)?.notBeforeMs ?? 0) - this.clock.elapsedMs();
     return Math.max(0, backoffMs, this.deps.servers.pauseMs(link.target));
   }
 
@@ -273,21 +244,24 @@ export class ComparisonJob implements Job {
     return this.visited.get(bucket)?.get(target.arn);
   }
 
-  private remember({ bucket, target }: TargetLink, comparison: Comparison, failures: number): void {
-    const atMs = this.set.clock.elapsedMs();
+  private remember({ bucket, target }: TargetLink, comparison: Comparison, failures: number, lease: AbortSignal): void {
+    const atMs = this.clock.elapsedMs();
     // Passes are apart even without failures, because nodes with different clocks can make one due again at once.
     const pauseMs = comparison.running === null && comparison.last !== null ? PAUSE_MS : 0;
     const backoffMs = failures === 0 ? pauseMs : delayAfter(RETRY, failures);
     const targets = this.visited.get(bucket) ?? new Map<string, Visited>();
-    targets.set(target.arn, { comparison, atMs, failures, notBeforeMs: atMs + backoffMs });
+    targets.set(target.arn, { comparison, atMs, failures, notBeforeMs: atMs + backoffMs, lease });
     this.visited.set(bucket, targets);
   }
 
-  private async forgetRemoved(): Promise<void> {
+  private async forgetStale(share: TaskShare): Promise<void> {
     const { links, deps } = this.deps.replicator;
     for (const [bucket, targets] of this.visited) {
-      const arns = this.owns(bucket) ? links.known(bucket).map(({ target }) => target.arn) : [];
-      for (const arn of targets.keys()) if (!arns.includes(arn)) targets.delete(arn);
+      // A slice that is still running would save its comparison again.
+      if (share.isBusy(bucket)) continue;
+
+      const arns = share.owns(bucket) ? links.known(bucket).map(({ target }) => target.arn) : [];
+      for (const [arn, { lease }] of targets) if (lease.aborted || !arns.includes(arn)) targets.delete(arn);
       if (targets.size > 0) continue;
 
       this.visited.delete(bucket);

@@ -34,7 +34,7 @@ class Scene {
     const at = new Scene(await SimulatedCluster.start(codec, 1, FOUR));
     const { time } = at.all;
     await time.pass(2_000);
-    for (const node of [1, 2, 3]) await time.finish(at.maintenance(node).jobs.scanner.stop());
+    for (const node of [1, 2, 3]) await time.finish(at.maintenance(node).healJobs.scanner.stop());
     await time.finish(at.all.node(4).stop());
     const clients = new KeyClients(at.all);
     for (const key of KEYS) await time.finish(clients.put({ node: 1, key }, 900));
@@ -104,7 +104,7 @@ test("every node counts a missed key once, whichever nodes wrote it, and reports
     expect(await at.status(node)).toMatchObject({ belowFull: 16, drives: [{ position: 3, done: 0, total: 24 }] });
   at.all.network.delayMs = 20;
   const doneBy = (node: number): number =>
-    at.maintenance(node).jobs.replay.jobs[0]?.workOn(at.all.store(node).sets[0]?.set.drives[3] ?? null).done ?? 0;
+    at.maintenance(node).healJobs.replay.jobs[0]?.workOn(at.all.store(node).sets[0]?.set.drives[3] ?? null).done ?? 0;
   await at.all.time.run(() => doneBy(1) >= 4, 20_000);
   at.all.network.delayMs = 0.5;
   const { secondsLeft, drives } = await at.status(3);
@@ -149,7 +149,7 @@ test("a node that was cut off is ready again when it has all keys, and the other
   const routes = [1, 2, 3].flatMap((other) => [[4, other] as const, [other, 4] as const]);
   const ready = async (): Promise<number[]> => [await at.health(1, "ready"), await at.health(4, "ready")];
   await time.pass(2_000);
-  const { replay } = at.maintenance(1).jobs;
+  const { replay } = at.maintenance(1).healJobs;
   await time.finish(replay.stop());
   for (const [from, to] of routes) network.cut(from, to);
   const clients = new KeyClients(at.all);
@@ -170,7 +170,7 @@ test("a node that was frozen is not ready before it has all keys, even if none o
   const at = new Scene(await SimulatedCluster.start(codec, 1, { ...FOUR, drivesEach: 2 }));
   const { time } = at.all;
   await time.pass(10_000);
-  const { replay } = at.maintenance(1).jobs;
+  const { replay } = at.maintenance(1).healJobs;
   await time.finish(replay.stop());
   spyOn(at.all.store(4).reconnects, "emit").mockImplementation(() => undefined);
   at.all.node(4).freeze();
@@ -194,7 +194,7 @@ test("a node that was frozen is not ready before it has all keys, even if none o
 async function withoutRepair(): Promise<Scene> {
   const at = new Scene(await SimulatedCluster.start(codec, 1, FOUR));
   await at.all.time.pass(10_000);
-  const { replay, comparison } = at.maintenance(1).jobs;
+  const { replay, comparison } = at.maintenance(1).healJobs;
   await at.all.time.finish(Promise.all([replay.stop(), comparison.stop()]));
   return at;
 }
@@ -214,7 +214,7 @@ test("a node that was frozen is not ready while a peer must compare its drives",
   at.hints(1).compared([0, 1, 2, 3]);
   await at.all.time.pass(10_000);
   expect(await at.unready()).toEqual([4]);
-  await at.all.time.finish(at.maintenance(1).jobs.replay.round(new AbortController().signal));
+  await at.all.time.finish(at.maintenance(1).healJobs.replay.round(new AbortController().signal));
   expect(await at.unready()).toEqual([]);
 });
 
@@ -282,7 +282,7 @@ test("a node that has not noticed its outage learns of it from its peers' report
   at.all.node(4).thaw();
   await time.pass(20_000);
   expect(await at.unready()).toEqual([4]);
-  await time.finish(at.maintenance(1).jobs.replay.round(new AbortController().signal));
+  await time.finish(at.maintenance(1).healJobs.replay.round(new AbortController().signal));
   await time.pass(2_000);
   expect(await at.unready()).toEqual([]);
 });
@@ -331,7 +331,7 @@ test("a key whose replay was slow waits eight times as long for the next one", a
   const at = await Scene.missed();
   await at.start(4);
   const { time } = at.all;
-  const job = at.maintenance(1).jobs.replay.jobs[0] as ReplayJob;
+  const job = at.maintenance(1).healJobs.replay.jobs[0] as ReplayJob;
   const refusal = { ok: true, value: { accepted: false, reason: "prior", stamp: 0n } } as const;
   const commit = spyOn(at.all.store(4).drives()[0] as Drive, "commit");
   commit.mockImplementation(() => job.set.clock.sleep(400).then(() => refusal));
@@ -355,7 +355,7 @@ test("after a loss of power, half of the nodes are ready without waiting for the
   at.all.network.delayMs = 50;
   await at.start(1, 2, 3);
   await at.all.time.pass(1_500);
-  expect(at.maintenance(1).jobs.comparison.jobs[0]?.comparisons).toBe(0);
+  expect(at.maintenance(1).healJobs.comparison.jobs[0]?.comparisons).toBe(0);
   expect([1, 2, 3].filter((node) => at.maintenance(node).readiness.isReady).length).toBeGreaterThanOrEqual(2);
   at.all.network.delayMs = 0.5;
   await at.start(4);
@@ -426,8 +426,8 @@ test.each(["small", "large"])(
     await at.start(1, 2, 3, 4);
     const comparing = Promise.withResolvers<void>();
     for (const node of [1, 2, 3, 4]) {
-      await time.finish(at.maintenance(node).jobs.scanner.stop());
-      const job = at.maintenance(node).jobs.comparison.jobs[0] as ComparisonJob;
+      await time.finish(at.maintenance(node).healJobs.scanner.stop());
+      const job = at.maintenance(node).healJobs.comparison.jobs[0] as ComparisonJob;
       const visit = job.visit.bind(job);
       job.visit = (entry, pass) => comparing.promise.then(() => visit(entry, pass));
     }
@@ -464,7 +464,7 @@ test("nodes of a version without heal reports delay a rolling update by ten seco
 
 test("a heal that one node runs is joined, polled, replaced and stopped through the others", async () => {
   const at = await Scene.missed();
-  for (const node of [1, 2]) await at.all.time.finish(at.maintenance(node).jobs.replay.stop());
+  for (const node of [1, 2]) await at.all.time.finish(at.maintenance(node).healJobs.replay.stop());
   await at.start(4);
   await at.heal(3, "bucket", {}, { dryRun: true });
   await at.all.time.pass(2_000);

@@ -6,7 +6,7 @@ import { inspectKey } from "../../../src/erasure/repair/inspect-key.ts";
 import type { ErasureSet } from "../../../src/erasure/set/erasure-set.ts";
 import type { RebuildJob } from "../../../src/heal/drives/rebuild.ts";
 import { type HealItem, healPath } from "../../../src/heal/heal-path.ts";
-import type { MaintenanceJobs } from "../../../src/heal/maintenance-jobs.ts";
+import type { HealJobs } from "../../../src/heal/heal-jobs.ts";
 import { FAILED_KEYS_MAX } from "../../../src/jobs/failed-keys.ts";
 import type { Entry, Job } from "../../../src/jobs/job.ts";
 import { JobRunner } from "../../../src/jobs/runner.ts";
@@ -46,7 +46,7 @@ function jobOver(set: ErasureSet, count: number, visit: Job["visit"]): Job {
     visit,
   };
 }
-function rebuildOf(maintenance: MaintenanceJobs, set = 0): RebuildJob {
+function rebuildOf(maintenance: HealJobs, set = 0): RebuildJob {
   return maintenance.rebuild.jobs[set] as RebuildJob;
 }
 

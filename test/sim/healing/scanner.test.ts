@@ -5,7 +5,7 @@ import { recheckRow } from "../../../src/erasure/list/stale-rows.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
 import { restoreQuarantined } from "../../../src/erasure/repair/quarantine-version.ts";
 import { HealQueue } from "../../../src/heal/heal-queue.ts";
-import type { MaintenanceJobs } from "../../../src/heal/maintenance-jobs.ts";
+import type { HealJobs } from "../../../src/heal/heal-jobs.ts";
 import { quarantineText } from "../../../src/heal/quarantine-report.ts";
 import type { ScannerTotals } from "../../../src/heal/scanner.ts";
 import type { Drive, LocalAccess } from "../../../src/storage/drive/drive.ts";
@@ -30,7 +30,7 @@ interface Scanned extends ManagedStore {
   readonly disk: SimulatedDisk;
   readonly tables: MemoryTables;
   readonly queue: HealQueue;
-  readonly scrub: NonNullable<MaintenanceJobs["scrub"]>;
+  readonly scrub: NonNullable<HealJobs["scrub"]>;
   scanner(graceMs?: number, staleUploadMs?: number): Scanner;
   /** One round, and the repairs that it requested. */
   scan(graceMs?: number): Promise<Scanner["totals"]>;

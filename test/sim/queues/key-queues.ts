@@ -2,14 +2,13 @@
 import { spyOn } from "bun:test";
 import { KeyQueue } from "../../../src/core/key-queue.ts";
 import { HealQueue } from "../../../src/heal/heal-queue.ts";
-import type { Job } from "../../../src/jobs/job.ts";
 import { RecentKeys } from "../../../src/lifecycle/recent-keys.ts";
 import { ChangeFeed } from "../../../src/migration/change-feed.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
-import { TIER_SWEEP } from "../../../src/tiers/tier-jobs.ts";
-import { Tiers, type TiersDeps } from "../../../src/tiers/tiers.ts";
+import { Tiers } from "../../../src/tiers/tiers.ts";
 import { seededRng } from "../seeded.ts";
 import { type Queue, type Subject, silentLog, type World } from "./subject.ts";
+import type { PeriodicWork } from "../../../src/jobs/periodic-task.ts";
 
 const HEAL: Subject = {
   name: "heals",
@@ -84,18 +83,20 @@ const CHANGE_FEED: Subject = {
 /** Starts Tiers on a journal in memory, and sweeps that once. */
 export function startTiers(world: World, clock: Clock, journal: Map<string, Uint8Array>, queueBytes: number) {
   const store = {
+    everySet: [],
     readDocument: (path: string) => Promise.resolve(journal.get(path) ?? null),
     writeDocument: (path: string, bytes: Uint8Array) => Promise.resolve(journal.set(path, bytes)),
     listDocuments: (folder: string) => Promise.resolve([...journal.keys()].filter((path) => path.startsWith(folder))),
   };
   const workers: { start(): void; stop(): Promise<void> }[] = [];
-  const sweeps: Job[] = [];
-  const jobs: TiersDeps["jobs"] = {
-    add(kind, jobOf) {
-      if (kind === TIER_SWEEP) sweeps.push(jobOf({ set: null as never }));
+  const sweeps: PeriodicWork[] = [];
+  const jobs = {
+    add: () => ({ wake() {} }),
+    addPeriodic(sweep: PeriodicWork) {
+      sweeps.push(sweep);
       return { wake() {} };
     },
-    addWorker: (worker) => workers.push(worker),
+    addWorker: (worker: (typeof workers)[number]) => workers.push(worker),
   };
 
   const objects = { store, clock, time: clock, rng: seededRng(1 + journal.size) };
@@ -108,11 +109,8 @@ export function startTiers(world: World, clock: Clock, journal: Map<string, Uint
   };
   for (const worker of workers) worker.start();
 
-  const sweep = async (job: Job): Promise<void> => {
-    const pass = { pace: () => Promise.resolve() } as never;
-    for await (const entry of job.entries?.(pass) ?? []) await job.visit(entry, pass);
-  };
-  const swept = Promise.all(sweeps.map(sweep));
+  const pass = { pace: () => Promise.resolve() } as never;
+  const swept = Promise.all(sweeps.map((sweep) => sweep.run(pass)));
   return { tiers, stop: () => Promise.all([swept, ...workers.map((worker) => worker.stop())]) };
 }
 

@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { AdminCall } from "../../../src/admin/call.ts";
 import { replicationStatus } from "../../../src/admin/replication-operations.ts";
-import { JobRunner } from "../../../src/jobs/runner.ts";
 import { expireKey } from "../../../src/object/expire-key.ts";
 import { addComparisons } from "../../../src/replication/comparison/comparison-job.ts";
 import { RANGE_QUERY } from "../../../src/replication/comparison/key-range.ts";
@@ -12,6 +11,7 @@ import { startResync } from "../../../src/replication/resync.ts";
 import { IS_LONG } from "../../long-form.ts";
 import { BUCKET, type RuleOptions, type Site } from "./site.ts";
 import { HOUR_MS, Sites, type SitesPlan } from "./sites.ts";
+import { jobTableOf } from "../managed-store.ts";
 
 const signal = new AbortController().signal;
 const EXPIRED = "<Expiration><Date>2000-01-01T00:00:00Z</Date></Expiration>";
@@ -28,17 +28,9 @@ async function oneWay(rule: RuleOptions = {}, plan: SitesPlan = {}) {
 async function startComparing(sites: Sites, site: Site): Promise<TargetReport> {
   await sites.settle();
   const { replicator, objects } = site.server;
-  const { log, loops, pools } = replicator.deps;
-  const load = { inFlight: 0, begun: 0 };
-  const deps = { log, loops, load, lease: () => signal, clockOf: () => objects.clock, eventLoopLag: () => 0 };
-  addComparisons(replicator, {
-    add(kind, jobOf) {
-      const jobs = pools.allSets.map((set) => jobOf({ set }));
-      const runner = new JobRunner(kind, jobs, deps);
-      runner.start();
-      return runner;
-    },
-  });
+  const jobs = jobTableOf(site.server.process.store.pools, objects.clock, { log: replicator.deps.log });
+  addComparisons(replicator, jobs);
+  jobs.start();
 
   for (;;) {
     const report = await reportAfter(sites, site, 1_000);

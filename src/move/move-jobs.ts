@@ -1,0 +1,34 @@
+/** Adds the jobs that a store of several pools needs: the mover, and the marking of keys. */
+import { Semaphore } from "../core/semaphore.ts";
+import type { JobTable } from "../jobs/job-table.ts";
+import type { MarkingFacts } from "../observe/maintenance-families.ts";
+import { MARKING, MarkJob } from "./mark-job.ts";
+import { KeyTurns, type TurnsDeps } from "./move-pacer.ts";
+import { MOVE, type MoveDeps, MoveJob, STREAMS_MAX } from "./mover.ts";
+
+export type MoveJobsDeps = Omit<MoveDeps, "streams" | "turns"> & Omit<TurnsDeps, "clock">;
+
+export interface MoveJobs {
+  /** For the sets whose jobs this node runs. */
+  markingFacts(): MarkingFacts[];
+}
+
+/** Adds nothing to a store with one pool. */
+export function addMoveJobs(jobs: JobTable, deps: MoveJobsDeps): MoveJobs {
+  const { pools } = deps;
+  if (pools.options.pools.length === 1) return { markingFacts: () => [] };
+
+  const streams = new Semaphore(STREAMS_MAX);
+  const turns = new KeyTurns({ ...deps, clock: deps.clockOf(MOVE.name) });
+  const moveJobs = pools.everySet.map((set) => new MoveJob(set, { ...deps, streams, turns }));
+  const markJobs = pools.everySet.map((set) => new MarkJob(set, deps));
+
+  const mover = jobs.add(MOVE, moveJobs);
+  const marking = jobs.add(MARKING, markJobs);
+  pools.layout.changes.listen(() => {
+    mover.wake();
+    marking.wake();
+  });
+
+  return { markingFacts: () => marking.loops.flatMap(({ job, status }) => (status && job.factsOf(status)) ?? []) };
+}
