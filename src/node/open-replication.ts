@@ -6,6 +6,7 @@ import { SiteReplication } from "../sites/site-replication.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import type { OpenedIdentities } from "./open-identities.ts";
 import type { OpenedStore } from "./store/open-store.ts";
+import type { JobTable } from "../jobs/job-table.ts";
 
 export interface OpenedReplication {
   readonly replicator: Replicator;
@@ -19,9 +20,9 @@ export async function openReplication(
   store: OpenedStore,
   objects: ObjectContext,
   { iam, envelope }: OpenedIdentities,
-  { log, transport }: { readonly log: Log; readonly transport: Transport },
+  { jobs, log, transport }: { readonly jobs: JobTable; readonly log: Log; readonly transport: Transport },
 ): Promise<OpenedReplication> {
-  const replicator = new Replicator({ ...store, objects, log, transport });
+  const replicator = new Replicator({ ...store, objects, jobs, log, transport });
   const sites = new SiteReplication({ id: store.pools.options.deploymentId, iam, envelope, replicator });
   await sites.open();
   return {

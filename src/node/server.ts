@@ -255,7 +255,7 @@ export async function assembleNode(options: ServerOptions, base: NodeBase) {
   const clockOf = (job: string): Clock => namedWaits(clock, work, job);
   const maintenance = new Maintenance({ store, settings: options, clock, clockOf, log, threadCpuMs });
   addLdapReview(maintenance.jobs, identities.iam, identities.providers.ldap, log);
-  const replication = await openReplication(store, objects, identities, { log, transport });
+  const replication = await openReplication(store, objects, identities, { jobs: maintenance.jobs, log, transport });
   await makeInitialBuckets(objects, options.initialBuckets, log);
   addComparisons(replication.replicator, maintenance.jobs);
   const access = openAccess(objects, identities.iam, replication.sites, { options, log });

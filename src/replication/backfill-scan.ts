@@ -11,9 +11,12 @@ import { actualSize, modTimeMs, TAGGING_KEY } from "../object/context/version-in
 import type { Scan } from "./backfill-state.ts";
 import { editMarksOfAll, noteOf, RESYNC_KEY, statusesOf, VERSIONS_A_COMMIT } from "./marks.ts";
 import type { RuleCache } from "./rule-cache.ts";
+import type { TaskPass } from "../jobs/task.ts";
 
 const PAGE_KEYS = 500;
 const KEYS_AT_ONCE = 8;
+/** For the throttle: listing this many keys costs about as much as reading one. */
+const ROWS_AN_OPERATION = 32;
 const RESTART_MS = { first: 60_000, max: 86_400_000 } as const;
 
 export interface ScanContext {
@@ -24,14 +27,16 @@ export interface ScanContext {
 }
 
 /** Returns the scan's progress after the page. Throws if the bucket cannot be listed. */
-export async function scanPage(context: ScanContext, scan: Scan): Promise<Scan> {
+export async function scanPage(context: ScanContext, scan: Scan, pass: Pick<TaskPass, "pace">): Promise<Scan> {
   const { objects, bucket, signal } = context;
   const listing = { bucket: bucket.name, prefix: commonPrefix(context, scan.arn), delimiter: "", allVersions: true };
   const page = await objects.store.list({ ...listing, after: scan.cursor, inclusive: false, limit: PAGE_KEYS, signal });
 
+  const candidates = page.entries.filter((entry) => mayNeedMarks(context, scan, entry));
+  await pass.pace(Math.ceil(page.entries.length / ROWS_AN_OPERATION) + candidates.length);
+
   const queued = { ...scan.queued };
   let { skippedKeys, restartMs } = scan;
-  const candidates = page.entries.filter((entry) => mayNeedMarks(context, scan, entry));
   await forEachLimit(candidates, KEYS_AT_ONCE, async ({ key }) => {
     try {
       await markKey(context, scan, key, queued);

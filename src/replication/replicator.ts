@@ -32,6 +32,7 @@ import { dueBeforeNs, OutboxHandler } from "./queue-handlers.ts";
 import { QueueWorker } from "./queue-worker.ts";
 import { RuleCache, type RuleSource } from "./rule-cache.ts";
 import { ReplicationStatus } from "./status.ts";
+import type { JobTable } from "../jobs/job-table.ts";
 
 const POLL_MS = 10_000;
 /** While key indexes are being built or drives are missing, and at the start. */
@@ -54,6 +55,8 @@ export interface ReplicatorDeps {
   readonly register: ChangeRegister;
   readonly peers: Peers;
   readonly nodeLocks: NodeLocks;
+  /** Starts the backfill. */
+  readonly jobs: Pick<JobTable, "addTasks">;
   readonly transport: Transport;
   readonly log: Log;
   readonly loops: Loops;
@@ -97,7 +100,7 @@ export class Replicator {
     }));
     deps.pools.layout.changes.listen(() => lanes.followNodes());
     const links = (this.links = new Links(book, { transport, clock, log, stopping, share: () => lanes.share }));
-    this.backfill = new Backfill({ ...deps, book, links, lanes, stopping, onQueued: (queue) => this.queued(queue) });
+    this.backfill = new Backfill({ ...deps, book, links, onQueued: (queue) => this.queued(queue) });
     const { backfill, received, proxied } = this;
     this.status = new ReplicationStatus({ ...deps, clock, links, backfill, received, proxied });
     this.failures = new LogLimiter(clock, ONCE_A_MINUTE);
@@ -163,13 +166,13 @@ export class Replicator {
   start(): void {
     this.polling.start();
     this.announcing.start();
-    this.track(this.backfill.run());
   }
 
   /** Aborts the requests in flight. Their versions stay pending. */
   async stop(): Promise<void> {
     this.stopping.abort(new Error("the server stops"));
     for (const loop of [this.polling, this.announcing, ...this.workers.values()]) this.track(loop.stop());
+    this.track(this.backfill.stop());
 
     while (this.running.size > 0) await Promise.all(this.running);
     this.lanes.release();

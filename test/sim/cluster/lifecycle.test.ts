@@ -19,6 +19,7 @@ import { createLog } from "../../../src/observe/log.ts";
 import { Replicator, type ReplicatorDeps } from "../../../src/replication/replicator.ts";
 import { seededRng } from "../seeded.ts";
 import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
+import { jobTableOf } from "../managed-store.ts";
 
 const codec = loadCodec({ isa: -1 });
 const DAY_MS = 86_400_000;
@@ -194,7 +195,8 @@ test.each(["the bucket", "a site"])("a version that the backfill for %s has not 
   const existing = "<ExistingObjectReplication><Status>Enabled</Status></ExistingObjectReplication>";
   const rule = `<Status>Enabled</Status><Prefix>copied/</Prefix>${existing}<Destination><Bucket>arn</Bucket></Destination>`;
   const document = Buffer.from(`<ReplicationConfiguration><Rule>${rule}</Rule></ReplicationConfiguration>`);
-  const replicator = new Replicator({ ...world.cluster.store(1), objects } as unknown as ReplicatorDeps);
+  const jobs = jobTableOf(world.cluster.store(1).pools, objects.clock);
+  const replicator = new Replicator({ ...world.cluster.store(1), objects, jobs } as unknown as ReplicatorDeps);
   const rules = await readStoredReplication(document, () => Promise.resolve());
   if (whose === "the bucket") await world.run(objects.buckets.setDocument({ name: "logs" }, "replication", document));
   else replicator.addRuleSource({ rulesOf: () => ({ rules, sinceNs: 1n }), targetsOf: () => Promise.resolve([]) });

@@ -31,6 +31,8 @@ import type { NodeProcess, SimulatedCluster, SimulatedNode } from "../cluster/si
 import { NodeClock } from "../cluster/simulated-time.ts";
 import { serve, type WireRequest, type WireResponse } from "./exchange.ts";
 import type { SiteNetwork } from "./site-network.ts";
+import { jobTableOf } from "../managed-store.ts";
+import { SetLeases } from "../../../src/jobs/set-leases.ts";
 
 export const BUCKET = "photos";
 export const CREDENTIALS = { accessKey: "root", secretKey: "a-secret-that-no-log-shows", sessionToken: "" };
@@ -63,6 +65,8 @@ export class Site {
   private readonly servers = new Map<SimulatedNode, Server>();
   private readonly rules = new Map<Site, RuleOptions>();
   readonly clock: NodeClock;
+  /** The load of clients that the backfill sees. The requests of tests do not count. */
+  readonly load = { inFlight: 0, begun: 0 };
   private readonly client: RemoteClient;
 
   constructor(
@@ -269,7 +273,11 @@ export class Site {
       transforms: newTransforms({ codec, jobs, rng, lanes, senders, kms }, TRANSFORMS),
     };
     const transport = this.network.from(this, () => node.process === process);
-    const replicator = new Replicator({ ...store, objects, log, transport });
+    const { pools, nodesOf, nodeLocks: locks, peers, loops } = store;
+    const leases = new SetLeases({ sets: pools.everySet, nodesOf, locks, peers, loops });
+    const table = jobTableOf(pools, clock, { log, loops, load: this.load, lease: (set) => leases.of(set) });
+    leases.acquisitions.listen(() => table.leaseAcquired());
+    const replicator = new Replicator({ ...store, objects, jobs: table, log, transport });
     const nowMs = (): number => clock.nowMs();
     const handler = createS3Handler({
       ...{ log, objects, codec, newRequestId: () => "0", elapsedMs: () => clock.elapsedMs(), hostId: this.name },
@@ -280,6 +288,8 @@ export class Site {
       access: new AccessFacts(objects, IDENTITIES, { objectOwnership: "ObjectWriter", versionActions: "either" }, log),
       usableSpace: () => Promise.resolve({ totalBytes: 1e12, freeBytes: 1e12 }),
     });
+    leases.start();
+    table.start();
     replicator.start();
     return { process, objects, replicator, handler };
   }
