@@ -23,9 +23,9 @@ import { VersionWrite } from "../object/write-version.ts";
 import type { Credentials } from "../remote/client.ts";
 import { BatchError, type Filter } from "./definition.ts";
 import type { JobRecord } from "./job-store.ts";
-import { hasLabels, rangesOf } from "./selection.ts";
-
-const PAGE_KEYS = 1000;
+import { hasLabels } from "./selection.ts";
+import { rangesOf } from "../object/context/prefix-ranges.ts";
+import { listKeyPages } from "../object/key-pages.ts";
 
 export interface OwnerDeps {
   readonly objects: ObjectContext;
@@ -84,17 +84,13 @@ export class Owner {
   /** Yields the keys after the cursor from the key index. Throws QuorumError. */
   async *keys(prefixes: readonly string[], cursor: string): AsyncGenerator<ListedKey> {
     const { record, signal } = this;
-    const request = { bucket: record.bucket, delimiter: "", inclusive: false, limit: PAGE_KEYS, allVersions: true };
+    const beforePage = async (prefix: string): Promise<void> => {
+      await this.confirm();
+      this.requireListing([prefix]);
+    };
 
-    for (const range of rangesOf(prefixes, cursor))
-      for (let after: string | null = range.after; after !== null; ) {
-        await this.confirm();
-        this.requireListing([range.prefix]);
-
-        const page = await this.deps.objects.store.list({ ...request, prefix: range.prefix, after, signal });
-        yield* page.entries;
-        after = page.isTruncated ? page.next : null;
-      }
+    const request = { bucket: record.bucket, prefixes, after: cursor, signal, beforePage };
+    for await (const { entries } of listKeyPages(this.deps.objects.store, request)) yield* entries;
   }
 
   /** The versions of a key that `keys` has yielded. */

@@ -16,8 +16,9 @@ import { isRefusal } from "../remote/errors.ts";
 import { bareEtag } from "../remote/replica.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import { BatchError, type Filter, type ReplicateDefinition, type Side } from "./definition.ts";
-import { hasLabels, isInTime, rangesOf } from "./selection.ts";
+import { hasLabels, isInTime } from "./selection.ts";
 import type { Outcome, Task, TaskContext } from "./task.ts";
+import { rangesOf } from "../object/context/prefix-ranges.ts";
 
 const NS_PER_MS = 1_000_000n;
 const NO_EVENTS = { sent: () => undefined, etagIsNoDigest: () => undefined };

@@ -1,17 +1,7 @@
-/** Which keys and versions the prefixes and filters of a batch job select. */
-import { mergedPrefixes } from "../bucket/lifecycle-plan.ts";
+/** Which versions the filters of a batch job select. */
 import type { Glob } from "../core/formats/glob.ts";
-import { compareKeys } from "../core/key-order.ts";
-import { isPrefix } from "../object/context/names.ts";
 import type { Filter } from "./definition.ts";
 import type { JobRecord } from "./job-store.ts";
-
-/** The listings that cover the keys below `prefixes` after `cursor`, in order and without overlap. */
-export function rangesOf(prefixes: readonly string[], cursor: string): { prefix: string; after: string }[] {
-  return mergedPrefixes(prefixes.length === 0 ? [""] : prefixes)
-    .filter((prefix) => isPrefix(prefix) && (cursor.startsWith(prefix) || compareKeys(cursor, prefix) < 0))
-    .map((prefix) => ({ prefix, after: cursor.startsWith(prefix) ? cursor : "" }));
-}
 
 /** Whether a version's time meets the filter. A version that is newer than the job never does. */
 export function isInTime(filter: Partial<Filter>, { startedMs, agesFromMs }: JobRecord, modTimeMs: number): boolean {

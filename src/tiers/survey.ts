@@ -7,6 +7,7 @@ import type { ListedVersion, StoredVersion } from "../erasure/store.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { type KeyName, type RemoteData, remoteDataOf } from "../object/context/remote-data.ts";
 import type { Tiers } from "./tiers.ts";
+import { listKeyPages } from "../object/key-pages.ts";
 
 const VERSIONS_AT_ONCE = 8;
 /** Memory for the name of a remote object. Orphans are searched for only if all names fit. */
@@ -35,23 +36,19 @@ export interface Survey {
 type Listed = KeyName & { readonly version: ListedVersion; readonly isLatest: boolean };
 
 /** Yields all versions with data, a page of keys at a time. The storage class of a tiered one is its tier. */
-export async function* listVersions({
-  objects,
-  bucket: only,
-  signal,
-}: Omit<Survey, "tiers" | "tier">): AsyncGenerator<Listed[]> {
-  const request = { prefix: "", delimiter: "", inclusive: false, limit: 1000, allVersions: true, signal };
-  for (const { name: bucket } of only === "" ? await objects.store.listBuckets() : [{ name: only }])
-    for (let after: string | null = ""; after !== null; ) {
-      await objects.clock.yieldNow();
-      signal.throwIfAborted();
-      const page = await objects.store.list({ ...request, bucket, after });
-      after = page.isTruncated ? page.next : null;
-      const all = page.entries.flatMap(({ key, versions }) =>
+export async function* listVersions(survey: Omit<Survey, "tiers" | "tier">): AsyncGenerator<Listed[]> {
+  const { store, clock } = survey.objects;
+  const buckets = survey.bucket === "" ? await store.listBuckets() : [{ name: survey.bucket }];
+  const request = { prefixes: [], after: "", signal: survey.signal, beforePage: () => clock.yieldNow() };
+
+  for (const { name: bucket } of buckets) {
+    for await (const { entries } of listKeyPages(store, { ...request, bucket })) {
+      const all = entries.flatMap(({ key, versions }) =>
         versions.map((version, at) => ({ bucket, key, version, isLatest: at === 0 })),
       );
       yield all.filter(({ version }) => !version.isDeleteMarker);
     }
+  }
 }
 
 /**
