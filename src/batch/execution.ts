@@ -14,6 +14,7 @@ import type { Clock } from "../sys/clock.ts";
 import type { Definition } from "./definition.ts";
 import type { JobRecord } from "./job-store.ts";
 import { addVersion, type CountedVersion, type Item, type Outcome, type Task } from "./task.ts";
+import { delayAfter } from "../core/backoff.ts";
 
 const PAGE_KEYS = 256;
 const KEYS_AT_ONCE = 16;
@@ -131,7 +132,7 @@ export class Execution {
     const firstMs = retry.delay || RETRY.delayMs;
     this.record.retries++;
 
-    let leftMs = Math.max(firstMs, Math.min(RETRY.delayMsMax, firstMs * 2 ** (attempt - 1)));
+    let leftMs = delayAfter({ firstMs, maxMs: Math.max(firstMs, RETRY.delayMsMax) }, attempt);
     for (; leftMs > CHECK_MS; leftMs -= CHECK_MS) {
       await clock.sleep(CHECK_MS, signal);
       await this.deps.check();

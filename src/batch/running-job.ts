@@ -3,7 +3,6 @@ import { type Destinations, notAllowed } from "../core/formats/destinations.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { TaskPass } from "../jobs/task.ts";
 import type { Log } from "../observe/log.ts";
-import { Wakeup } from "../replication/wakeup.ts";
 import { deliverOnce } from "../sys/targets/deliver-once.ts";
 import { BatchError, type Definition, definitionOf } from "./definition.ts";
 import { Execution, isOutage } from "./execution.ts";
@@ -13,6 +12,7 @@ import { keyrotateTask } from "./keyrotate.ts";
 import { Owner, type OwnerDeps } from "./owner.ts";
 import { type Network, replicateTask } from "./replicate.ts";
 import type { Task, TaskContext } from "./task.ts";
+import type { Loop, Loops } from "../observe/loops.ts";
 
 const SAVE_MS = 1_000;
 const NOTIFY = { retry: { firstMs: 4_000, maxMs: 8_000 }, attemptsMax: 3, timeoutMs: 10_000 };
@@ -21,6 +21,7 @@ export interface RunningJobDeps extends Network, OwnerDeps {
   readonly destinations: Destinations;
   readonly store: JobStore;
   readonly log: Log;
+  readonly loops: Loops;
 }
 
 /** The context in which a job acts with its owner's current permissions. Throws BatchError if its bucket is gone. */
@@ -43,7 +44,7 @@ export async function openTask(context: TaskContext, definition: Definition, dep
 export class RunningJob {
   private readonly stopping = new AbortController();
   private readonly signal: AbortSignal;
-  private readonly saving: Wakeup;
+  private readonly saving: Loop;
   private isCancelled = false;
 
   constructor(
@@ -52,7 +53,13 @@ export class RunningJob {
     private readonly pass: TaskPass,
   ) {
     this.signal = AbortSignal.any([pass.signal, this.stopping.signal]);
-    this.saving = new Wakeup(deps.objects.clock, this.signal);
+    this.saving = deps.loops.add({
+      name: "batch-progress",
+      everyMs: SAVE_MS,
+      round: () => this.saveProgress(),
+      // A job whose document cannot be written stops, because it might have been cancelled.
+      onFailure: (error) => this.stopping.abort(error),
+    });
   }
 
   cancel(): void {
@@ -83,7 +90,7 @@ export class RunningJob {
   /** Returns false if the job was cancelled, or another node has ended it. */
   private async runToEnd(definition: Definition): Promise<boolean> {
     const { record, deps } = this;
-    const saves = this.keepSaving();
+    this.saving.start(SAVE_MS);
     const failure = await this.execute(definition).then(
       () => null,
       (error: unknown) => ({ error }),
@@ -91,7 +98,7 @@ export class RunningJob {
 
     const interruption: unknown = this.signal.reason;
     this.stopping.abort(new Error("the job has ended"));
-    await saves;
+    await this.saving.stop();
     if (this.isCancelled) return false;
     if (interruption !== undefined || isOutage(failure?.error)) throw interruption ?? failure?.error;
 
@@ -125,14 +132,11 @@ export class RunningJob {
     await execution.run(() => openTask(context, definition, deps));
   }
 
-  /** A job whose document cannot be written stops, because it might have been cancelled. */
-  private async keepSaving(): Promise<void> {
-    try {
-      for (await this.saving.wait(0, SAVE_MS); !this.signal.aborted; await this.saving.wait(0, SAVE_MS))
-        if (!(await this.save())) this.cancel();
-    } catch (error) {
-      this.stopping.abort(error);
-    }
+  private async saveProgress(): Promise<void> {
+    if (this.signal.aborted) return;
+
+    const isSaved = await this.save();
+    if (!isSaved) this.cancel();
   }
 
   private save(): Promise<boolean> {

@@ -10,10 +10,13 @@ import { hasStarted, rulesDigest } from "../bucket/lifecycle-start.ts";
 import { documentType } from "../core/formats/document-type.ts";
 import type { Store } from "../erasure/store.ts";
 import { COUNTS } from "./tally.ts";
+import { type Backoff, delayAfter } from "../core/backoff.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
+/** After passes in which a key has failed. */
+const RETRY: Backoff = { firstMs: 15_000, maxMs: HOUR_MS };
 
 export const STATE_FOLDER = "config/sherd-lifecycle/";
 
@@ -74,7 +77,7 @@ export function nextPassMs(bucket: Bucket, { running, last, failedPasses }: Buck
   if (bucket.lifecycle.some((rule) => actsAtOnce(rule, nowMs))) times.push(last.endedMs + HOUR_MS);
   // The queue of transitions may have overflowed, failed, or been lost in a restart.
   if (last.transitions > 0) times.push(last.endedMs + 5 * MINUTE_MS);
-  if (failedPasses > 0) times.push(last.endedMs + Math.min(HOUR_MS, (MINUTE_MS / 4) * 2 ** (failedPasses - 1)));
+  if (failedPasses > 0) times.push(last.endedMs + delayAfter(RETRY, failedPasses));
   return Math.min(...times);
 }
 

@@ -41,6 +41,7 @@ export function openObjectJobs(parts: ObjectJobsOptions) {
   tiers.work.failures.shareWith(store.peers);
   const batch = new BatchJobs({
     ...shared,
+    loops: store.loops,
     documents: iam.options.documents,
     own: {
       origin,

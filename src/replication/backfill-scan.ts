@@ -12,12 +12,14 @@ import type { Scan } from "./backfill-state.ts";
 import { editMarksOfAll, noteOf, RESYNC_KEY, statusesOf, VERSIONS_A_COMMIT } from "./marks.ts";
 import type { RuleCache } from "./rule-cache.ts";
 import type { TaskPass } from "../jobs/task.ts";
+import { type Backoff, delayAfter } from "../core/backoff.ts";
 
 const PAGE_KEYS = 500;
 const KEYS_AT_ONCE = 8;
 /** For the throttle: listing this many keys costs about as much as reading one. */
 const ROWS_AN_OPERATION = 32;
-const RESTART_MS = { first: 60_000, max: 86_400_000 } as const;
+/** After a pass that has skipped keys. */
+const RESTART: Backoff = { firstMs: 60_000, maxMs: 86_400_000 };
 
 export interface ScanContext {
   readonly objects: ObjectContext;
@@ -48,7 +50,7 @@ export async function scanPage(context: ScanContext, scan: Scan, pass: Pick<Task
   if (page.isTruncated) return { ...scan, cursor: page.next, queued, skippedKeys };
 
   const nowMs = objects.clock.nowMs();
-  if (skippedKeys > 0) restartMs ??= nowMs + Math.min(RESTART_MS.max, RESTART_MS.first * 2 ** scan.passes);
+  if (skippedKeys > 0) restartMs ??= nowMs + delayAfter(RESTART, scan.passes + 1);
   const cursor = page.entries.at(-1)?.key ?? scan.cursor;
   return { ...scan, cursor, queued, skippedKeys, restartMs, endedMs: nowMs, passes: scan.passes + 1 };
 }

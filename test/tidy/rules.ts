@@ -52,7 +52,7 @@ export const IMPORT_TABLE: Readonly<Record<string, readonly string[]>> = {
   lifecycle: ["core", "sys", "observe", "erasure", "jobs", "bucket", "object"],
   replication: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
   tiers: ["core", "sys", "observe", "codec", "storage", "erasure", "jobs", "bucket", "object", "remote"],
-  batch: ["core", "sys", "observe", "erasure", "jobs", "bucket", "iam", "object", "remote", "replication"],
+  batch: ["core", "sys", "observe", "erasure", "jobs", "bucket", "iam", "object", "remote"],
   sftp: ["core", "sys", "http", "observe", "iam", "remote"],
   sites: ["core", "sys", "observe", "erasure", "bucket", "iam", "object", "remote", "replication"],
   events: ["core", "sys", "observe", "erasure", "bucket", "object", "settings"],

@@ -140,6 +140,7 @@ const BATCH_NOTIFICATIONS: Subject = {
       const deps = {
         objects: { clock },
         log: silentLog(clock),
+        loops: new Loops(clock, silentLog(clock)),
         destinations: { allows: () => true },
         store,
         transport,
