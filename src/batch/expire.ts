@@ -8,6 +8,7 @@ import { actualSize, modTimeMs } from "../object/context/version-info.ts";
 import type { ExpireDefinition, ExpireRule } from "./definition.ts";
 import { isInTime } from "./selection.ts";
 import type { Outcome, Task, TaskContext } from "./task.ts";
+import { assert } from "../core/assert.ts";
 
 /** Bounds the record in the commit log, which names the data directory of each version. */
 const VERSIONS_A_COMMIT_MAX = 1000;
@@ -69,7 +70,10 @@ async function expire(
       due = dueVersions(context, rules, key, all);
       const candidates = due.length === 1 ? due : due.filter(({ isLatest }) => !isLatest);
       const free = candidates.values().filter((version) => !isLocked(version) && mayDelete(version));
-      return free.take(VERSIONS_A_COMMIT_MAX).toArray();
+
+      const chosen = free.take(VERSIONS_A_COMMIT_MAX).toArray();
+      assert(chosen.length === 1 || !chosen.some(({ isLatest }) => isLatest), "the latest version is removed alone");
+      return chosen;
     });
 
     if (removedIds.length === 0) {

@@ -3,6 +3,7 @@
  * (ADR 0080). Received changes are forwarded only if their sender does not know this site's targets; see `forwards`.
  */
 import type { ReplicationRule } from "../bucket/replication-rules.ts";
+import { assert } from "../core/assert.ts";
 import type { StoredVersion, VersionChange } from "../erasure/store.ts";
 import type { ProposedChange } from "../object/context/commit-hooks.ts";
 import { isExpiryMarker } from "../object/context/marker-origin.ts";
@@ -31,6 +32,8 @@ const SETTING_ENTRIES: readonly string[] = SETTING_NAMES.flatMap((name) => SETTI
 /** Returns the change to commit in place of the proposed one. */
 export function markChange(book: RuleCache, proposed: ProposedChange, nowNs: bigint): VersionChange {
   const { bucket, key, by, origin, change, versionOf } = proposed;
+  assert(proposed.cause !== "lifecycle" || origin === "server", "lifecycle's changes stay on their site");
+
   if (origin === "server" || change.kind === "delete-versions" || change.kind === "patch-versions") return change;
   if (origin === "replica" && isTombstone(change)) {
     // This site may have sent the version to a target after that target's own tombstone was gone.

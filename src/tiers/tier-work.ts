@@ -37,6 +37,7 @@ import { PART_BYTES, type TierClient } from "./tier-client.ts";
 import { isTampered, TierReader } from "./tier-reader.ts";
 import type { TierRegistry } from "./tier-registry.ts";
 import { TransitionFailures } from "./transition-failures.ts";
+import { assert } from "../core/assert.ts";
 
 /** In a version that is being uploaded: the name of the only remote object that its transition may commit. */
 const CLAIM_KEY = "x-minio-internal-sherd-transition";
@@ -375,7 +376,13 @@ export class TierWork {
     data: Rewrite["data"],
     edit: Rewrite["edit"],
   ): Promise<boolean> {
-    return rewriteVersion(this.pools, { bucket, key, versionId, data, edit });
+    const checked: Rewrite["edit"] = (current, metaUsr, metaSys) => {
+      if (!edit(current, metaUsr, metaSys)) return false;
+
+      assert(data !== null || remoteDataOf({ metaSys }) !== null, "a version keeps its data or names them in a tier");
+      return true;
+    };
+    return rewriteVersion(this.pools, { bucket, key, versionId, data, edit: checked });
   }
 }
 
