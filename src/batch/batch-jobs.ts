@@ -7,6 +7,9 @@ import { mapLimit } from "../core/map-limit.ts";
 import { messageOf } from "../core/message-of.ts";
 import { Semaphore } from "../core/semaphore.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
+import type { JobTable } from "../jobs/job-table.ts";
+import { type TaskId, type TaskKind, type TaskPass, type TaskShare, WHOLE_STORE } from "../jobs/task.ts";
+import type { TaskRunner } from "../jobs/task-runner.ts";
 import { newObjectKey } from "../object/context/object-key.ts";
 import type { BatchFacts } from "../observe/batch-families.ts";
 import { BatchError, definitionOf, readYaml } from "./definition.ts";
@@ -15,9 +18,6 @@ import { JOB_FOLDER, type JobRecord, JobStore, newRecord, pathOf } from "./job-s
 import { encryptionOf } from "./keyrotate.ts";
 import { secretDigestOf } from "./owner.ts";
 import { contextOf, openTask, RunningJob, type RunningJobDeps } from "./running-job.ts";
-import type { JobTable } from "../jobs/job-table.ts";
-import { type TaskId, type TaskKind, type TaskPass, type TaskShare, WHOLE_STORE } from "../jobs/task.ts";
-import type { TaskRunner } from "../jobs/task-runner.ts";
 
 /** The documents of older finished jobs are removed. */
 const FINISHED_MAX = 200;

@@ -2,6 +2,8 @@
  * Execution takes one batch job from its cursor to its end: it visits the keys a page at a time, retries those that
  * fail, and keeps the cursor. Two nodes that run the same job only duplicate work.
  */
+
+import { delayAfter } from "../core/backoff.ts";
 import { OperatingError } from "../core/errors.ts";
 import { FormatError } from "../core/format-error.ts";
 import { forEachLimit } from "../core/map-limit.ts";
@@ -14,7 +16,6 @@ import type { Clock } from "../sys/clock.ts";
 import type { Definition } from "./definition.ts";
 import type { JobRecord } from "./job-store.ts";
 import { addVersion, type CountedVersion, type Item, type Outcome, type Task } from "./task.ts";
-import { delayAfter } from "../core/backoff.ts";
 
 const PAGE_KEYS = 256;
 const KEYS_AT_ONCE = 16;

@@ -3,12 +3,12 @@
  * again under the key's lock, so a key that was written, tagged or locked meanwhile is evaluated as it is now.
  */
 import { isProtected } from "../bucket/object-lock.ts";
+import { assert } from "../core/assert.ts";
 import type { StoredVersion } from "../erasure/store.ts";
 import { actualSize, modTimeMs } from "../object/context/version-info.ts";
 import type { ExpireDefinition, ExpireRule } from "./definition.ts";
 import { isInTime } from "./selection.ts";
 import type { Outcome, Task, TaskContext } from "./task.ts";
-import { assert } from "../core/assert.ts";
 
 /** Bounds the record in the commit log, which names the data directory of each version. */
 const VERSIONS_A_COMMIT_MAX = 1000;

@@ -10,6 +10,7 @@ import type { FoundIdentity, Principal, RequestOrigin } from "../iam/principal.t
 import { auditObject } from "../object/audit.ts";
 import type { CommittedChange } from "../object/context/commit-hooks.ts";
 import type { ObjectContext } from "../object/context/context.ts";
+import { rangesOf } from "../object/context/prefix-ranges.ts";
 import type { Caller, Origin } from "../object/context/types.ts";
 import {
   type EqualRequest,
@@ -19,13 +20,12 @@ import {
   type UserRights,
 } from "../object/context/user-rights.ts";
 import { TAGGING_KEY } from "../object/context/version-info.ts";
+import { listKeyPages } from "../object/key-pages.ts";
 import { VersionWrite } from "../object/write-version.ts";
 import type { Credentials } from "../remote/client.ts";
 import { BatchError, type Filter } from "./definition.ts";
 import type { JobRecord } from "./job-store.ts";
 import { hasLabels } from "./selection.ts";
-import { rangesOf } from "../object/context/prefix-ranges.ts";
-import { listKeyPages } from "../object/key-pages.ts";
 
 export interface OwnerDeps {
   readonly objects: ObjectContext;

@@ -7,6 +7,7 @@
 import { trimEndOf } from "../core/formats/trim.ts";
 import { textOf } from "../core/formats/xml.ts";
 import type { RequestOrigin } from "../iam/principal.ts";
+import { rangesOf } from "../object/context/prefix-ranges.ts";
 import { RemoteClient } from "../remote/client.ts";
 import { type ListedVersion, listKeys } from "../remote/copy/listing.ts";
 import { ConnectError, connect, hasBucket, type Place, withRetries } from "../remote/copy/server.ts";
@@ -18,7 +19,6 @@ import type { Transport } from "../sys/net/transport.ts";
 import { BatchError, type Filter, type ReplicateDefinition, type Side } from "./definition.ts";
 import { hasLabels, isInTime } from "./selection.ts";
 import type { Outcome, Task, TaskContext } from "./task.ts";
-import { rangesOf } from "../object/context/prefix-ranges.ts";
 
 const NS_PER_MS = 1_000_000n;
 const NO_EVENTS = { sent: () => undefined, etagIsNoDigest: () => undefined };

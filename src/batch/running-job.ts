@@ -3,6 +3,7 @@ import { type Destinations, notAllowed } from "../core/formats/destinations.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { TaskPass } from "../jobs/task.ts";
 import type { Log } from "../observe/log.ts";
+import type { Loop, Loops } from "../observe/loops.ts";
 import { deliverOnce } from "../sys/targets/deliver-once.ts";
 import { BatchError, type Definition, definitionOf } from "./definition.ts";
 import { Execution, isOutage } from "./execution.ts";
@@ -12,7 +13,6 @@ import { keyrotateTask } from "./keyrotate.ts";
 import { Owner, type OwnerDeps } from "./owner.ts";
 import { type Network, replicateTask } from "./replicate.ts";
 import type { Task, TaskContext } from "./task.ts";
-import type { Loop, Loops } from "../observe/loops.ts";
 
 const SAVE_MS = 1_000;
 const NOTIFY = { retry: { firstMs: 4_000, maxMs: 8_000 }, attemptsMax: 3, timeoutMs: 10_000 };

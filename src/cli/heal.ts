@@ -6,9 +6,9 @@
 import { usageOfBuckets } from "../erasure/list/bucket-usage.ts";
 import { type HealProgress, healDrives, RebuildLog } from "../heal/drives/drive-healer.ts";
 import { HealJobs } from "../heal/heal-jobs.ts";
+import { JobTable } from "../jobs/job-table.ts";
 import { openStore } from "../node/store/open-store.ts";
 import { type RunCommand, refuseNodes } from "./command.ts";
-import { JobTable } from "../jobs/job-table.ts";
 
 export const heal: RunCommand = async ({ options, endpoints }, runtime) => {
   const { clock, log, progress } = runtime;

@@ -11,9 +11,9 @@ import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { ManagedSet } from "./drives/managed-set.ts";
+import type { HealJobs } from "./heal-jobs.ts";
 import type { HealQueue } from "./heal-queue.ts";
 import { type HealWork, NO_WORK } from "./heal-work.ts";
-import type { HealJobs } from "./heal-jobs.ts";
 
 /** Key hashes that all nodes together send per request round, and the maximum number of requests per node. */
 const PART_KEYS = 50_000;

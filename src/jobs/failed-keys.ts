@@ -16,6 +16,7 @@ export function noteFailure(status: JobStatus, key: ObjectPath, message: string,
     status.dropped++;
     return;
   }
+
   const { bucket, path } = key;
   const retryMs = nowMs + delayAfter(JOB_BACKOFF, attempts);
   status.failed.push({ bucket, path, attempts, retryMs, message: message.slice(0, MESSAGE_CHARACTERS_MAX) });

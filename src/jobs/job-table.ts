@@ -1,11 +1,12 @@
 /** JobTable holds the background jobs of a node. Each feature adds its own, and they start and stop together. */
+
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { JobFacts } from "../observe/maintenance-families.ts";
 import type { Job } from "./job.ts";
-import { type JobKind, JobRunner } from "./runner.ts";
 import { PeriodicJob, type PeriodicWork, periodicKind } from "./periodic-task.ts";
+import { type JobKind, JobRunner } from "./runner.ts";
 import type { TaskJob, TaskKind } from "./task.ts";
 import { TaskRunner, type TaskRunnerDeps } from "./task-runner.ts";
-import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 
 /** Background work that schedules itself, such as a KeyQueue. */
 export interface BackgroundWorker {

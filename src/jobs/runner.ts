@@ -9,6 +9,7 @@ import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Log } from "../observe/log.ts";
 import { LogLimiter, ONCE } from "../observe/log-limiter.ts";
 import type { Loop, Loops } from "../observe/loops.ts";
+import type { JobFacts } from "../observe/maintenance-families.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { ClientLoadFacts } from "./client-load.ts";
@@ -17,7 +18,6 @@ import type { Job, Speed } from "./job.ts";
 import { JobRun } from "./job-run.ts";
 import { emptyStatus, type JobStatus, loadStatus, nextPass, noteOf } from "./status.ts";
 import { Throttle } from "./throttle.ts";
-import type { JobFacts } from "../observe/maintenance-families.ts";
 
 /** The parts of a job that all sets share. */
 export interface JobKind {
@@ -64,21 +64,24 @@ export class JobRunner<J extends Job> {
   on(set: ErasureSet): SetLoop<J> | undefined {
     return this.loops.find(({ job }) => job.set === set);
   }
+
   start(): void {
     for (const loop of this.loops) loop.start();
   }
+
   /** See `SetLoop.wake`. */
   wake(how?: "forced"): void {
     for (const loop of this.loops) loop.wake(how);
   }
+
   async stop(): Promise<void> {
     await Promise.all(this.loops.map((loop) => loop.stop()));
   }
 
   /** Does what is due on every set, without the loops. Throws the first error, when all sets have ended. */
   async round(signal: AbortSignal): Promise<void> {
-    for (const outcome of await Promise.allSettled(this.loops.map((loop) => loop.round(signal))))
-      if (outcome.status === "rejected") throw outcome.reason;
+    const outcomes = await Promise.allSettled(this.loops.map((loop) => loop.round(signal)));
+    for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
   }
 
   facts(): JobFacts[] {
@@ -146,11 +149,13 @@ export class SetLoop<J extends Job> {
   start(): void {
     this.loop.start();
   }
+
   /** Checks at once whether a pass is due. "forced": also ends all backoffs, and passes `isForced` to `Job.due`. */
   wake(how?: "forced"): void {
     this.isForced ||= how === "forced";
     this.loop.wake();
   }
+
   stop(): Promise<void> {
     return this.loop.stop();
   }
@@ -161,6 +166,7 @@ export class SetLoop<J extends Job> {
     if (this.lease?.aborted === true) this.status = null; // another node may have moved the cursor
     this.lease = lease;
     if (lease === null || this.deps.isInUse?.(this.job.set) === false) return;
+
     try {
       await this.work(lease === NEVER_ABORTED ? stop : AbortSignal.any([lease, stop]));
     } catch (error) {
@@ -171,12 +177,17 @@ export class SetLoop<J extends Job> {
   private async work(signal: AbortSignal): Promise<void> {
     const { job, note, throttle } = this;
     this.status ??= note === null ? emptyStatus() : await loadStatus(job.set, note);
+
     const { isForced } = this;
     this.isForced = false;
-    if (isForced) for (const failed of this.status.failed) failed.retryMs = 0;
+    if (isForced) {
+      for (const failed of this.status.failed) failed.retryMs = 0;
+    }
+
     const id = await job.due(this.status, isForced);
     const isResumed = this.status.round > 0 && this.status.endedMs === null && this.status.id === id;
     if (id !== null && !isResumed) this.status = nextPass(this.status, id, this.clock.nowMs());
+
     const onFailure = (key: ObjectPath, error: unknown): void => this.failed(key, error);
     const run = new JobRun(job, this.status, { signal, throttle, note, onFailure });
     if (id !== null) {
@@ -185,6 +196,7 @@ export class SetLoop<J extends Job> {
         this.isRunning = false;
       });
     }
+
     await run.retry();
     await job.idle?.(this.status);
   }
@@ -199,6 +211,7 @@ export class SetLoop<J extends Job> {
     const { pollMs } = this.kind;
     // No round retries the failed keys of a drained pool, so they would be due for ever.
     if (this.deps.isInUse?.(this.job.set) === false) return pollMs;
+
     const nowMs = this.clock.nowMs();
     const failed = this.lease?.aborted === false ? (this.status?.failed ?? []) : [];
     return Math.min(pollMs, this.job.takeDelayMs?.() ?? pollMs, ...failed.map((key) => untilRetry(key, nowMs)));
@@ -207,6 +220,7 @@ export class SetLoop<J extends Job> {
   private failed({ bucket, path }: ObjectPath, error: unknown): void {
     // Messages name their key, so all failures count as one cause: a full drive fails every key.
     if (!this.causes.shouldLog()) return;
+
     this.deps.log.warn("background job failed on a key", {
       ...this.place,
       bucket,

@@ -1,5 +1,5 @@
 /**
- * TaskRunner runs a job that belongs to no set (task.ts). Its loop only asks what is due. The tasks run beside the loop,
+ * TaskRunner runs a job that belongs to no set (task.ts). Its loop only asks what is due. The tasks run beside it,
  * and a free slot takes the next one, so a task that is stuck delays no other. Times are elapsed milliseconds.
  */
 import { assert, present } from "../core/assert.ts";

@@ -44,8 +44,8 @@ export interface TaskJob {
 
   /**
    * The tasks that have work now, the most urgent first. Those that run, back off or fall to another node are ignored.
-   * It is called on every node, also while tasks run: at each poll and `wake`, and when a task has ended and none waits.
-   * `signal` aborts when the server stops. An error suspends the job.
+   * It is called on every node, also while tasks run: at each poll and `wake`, and when a task has ended and none
+   * waits. `signal` aborts when the server stops. An error suspends the job.
    */
   due(share: TaskShare, signal: AbortSignal): readonly TaskId[] | Promise<readonly TaskId[]>;
   /**

@@ -8,9 +8,9 @@ import type { Bucket } from "../bucket/catalog.ts";
 import { actsAtOnce } from "../bucket/lifecycle-plan.ts";
 import { hasStarted, rulesDigest } from "../bucket/lifecycle-start.ts";
 import { documentType } from "../core/formats/document-type.ts";
+import { type Backoff, delayAfter } from "../core/backoff.ts";
 import type { Store } from "../erasure/store.ts";
 import { COUNTS } from "./tally.ts";
-import { type Backoff, delayAfter } from "../core/backoff.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;

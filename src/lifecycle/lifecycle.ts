@@ -2,6 +2,8 @@
 import { z } from "zod";
 import { PEER_TOPIC, type Peers } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
+import type { JobTable } from "../jobs/job-table.ts";
+import type { TaskRunner } from "../jobs/task-runner.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { LifecycleFacts } from "../observe/lifecycle-families.ts";
 import type { Log } from "../observe/log.ts";
@@ -9,8 +11,6 @@ import { BucketsWithRules } from "./buckets-with-rules.ts";
 import { KeyActions } from "./key-actions.ts";
 import { LIFECYCLE, LifecycleJob } from "./lifecycle-job.ts";
 import { RecentKeys } from "./recent-keys.ts";
-import type { JobTable } from "../jobs/job-table.ts";
-import type { TaskRunner } from "../jobs/task-runner.ts";
 
 const APPLY_LOGS = new RpcTopic(PEER_TOPIC.applyLogs, { request: z.object({}), response: z.object({}) });
 
@@ -41,6 +41,7 @@ export class Lifecycle {
       return {};
     };
     APPLY_LOGS.handle(peers, applyLogs);
+
     const freeSpace = (): Promise<unknown> => {
       applyLogs();
       return APPLY_LOGS.broadcast(peers.others, {}, objects.clock);

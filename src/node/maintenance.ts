@@ -8,23 +8,23 @@ import { onOtherNodes, PEER_TOPIC } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
 import { DoubtSweep } from "../heal/doubt-sweep.ts";
 import { DriveWatch } from "../heal/drives/drive-watch.ts";
+import { HealJobs, type HealSettings } from "../heal/heal-jobs.ts";
 import { HealReports } from "../heal/heal-report.ts";
 import { HealSequences } from "../heal/heal-sequences.ts";
 import { OrphanedHints } from "../heal/hints/orphaned-hints.ts";
 import { RemovalReplay } from "../heal/hints/removal-replay.ts";
-import { HealJobs, type HealSettings } from "../heal/heal-jobs.ts";
 import { ClientLoad } from "../jobs/client-load.ts";
+import { JobTable } from "../jobs/job-table.ts";
 import { SetLeases } from "../jobs/set-leases.ts";
+import { addMoveJobs, type MoveJobs } from "../move/move-jobs.ts";
+import type { MoveSettings } from "../move/mover.ts";
 import { PoolMoves } from "../move/pool-moves.ts";
 import { EventLoopLag } from "../observe/event-loop-lag.ts";
 import type { Log } from "../observe/log.ts";
+import type { MaintenanceFacts } from "../observe/maintenance-families.ts";
 import type { Clock } from "../sys/clock.ts";
 import { Readiness } from "./readiness/readiness.ts";
 import type { AssembledStore } from "./store/assemble-store.ts";
-import { JobTable } from "../jobs/job-table.ts";
-import { addMoveJobs, type MoveJobs } from "../move/move-jobs.ts";
-import type { MoveSettings } from "../move/mover.ts";
-import type { MaintenanceFacts } from "../observe/maintenance-families.ts";
 
 /**
  * Triggers hint replay on the peers. A drive that missed a delete cannot remove the bucket, and only the node that
@@ -66,6 +66,7 @@ export class Maintenance {
     this.lag = new EventLoopLag(clock);
     this.drives = new DriveWatch({ sets, locks, background, log, loops, rebuild: () => this.healJobs.rebuild.wake() });
     this.leases = new SetLeases({ sets: pools.everySet, nodesOf: store.nodesOf, locks: store.nodeLocks, peers, loops });
+
     const { load } = this;
     const eventLoopLag = (): number => this.lag.lastSeconds;
     this.jobs = new JobTable({
@@ -78,11 +79,30 @@ export class Maintenance {
       eventLoopLag,
     });
     this.healJobs = new HealJobs(this.jobs, { sets, locks, log, settings, left: new OrphanedHints(peers, clock) });
-    this.moveJobs = addMoveJobs(this.jobs, { pools, layoutStore, settings, clockOf, log, load, eventLoopLag, threadCpuMs });
+    this.moveJobs = addMoveJobs(this.jobs, {
+      pools,
+      layoutStore,
+      settings,
+      clockOf,
+      log,
+      load,
+      eventLoopLag,
+      threadCpuMs,
+    });
+
     this.moves = new PoolMoves({ pools, layoutStore, settings, clock, rng: store.resources.rng, log });
     const { jobs, healJobs } = this;
     const readiness = (): Readiness["state"] => this.readiness.state;
-    this.reports = new HealReports({ pools, sets, nodesOf: store.nodesOf, queue, jobs: healJobs, readiness, peers, clock });
+    this.reports = new HealReports({
+      pools,
+      sets,
+      nodesOf: store.nodesOf,
+      queue,
+      jobs: healJobs,
+      readiness,
+      peers,
+      clock,
+    });
     const isShared = pools.isShared && onOtherNodes(peers).length > 0;
     const { reports, lag } = this;
     this.readiness = new Readiness({ sets, pools, reports, isShared, peers, lag, clock, log, loops });

@@ -1,4 +1,6 @@
 /** Builds bucket replication and site replication, which supplies rules to it. */
+
+import type { JobTable } from "../jobs/job-table.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
 import { Replicator } from "../replication/replicator.ts";
@@ -6,7 +8,6 @@ import { SiteReplication } from "../sites/site-replication.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import type { OpenedIdentities } from "./open-identities.ts";
 import type { OpenedStore } from "./store/open-store.ts";
-import type { JobTable } from "../jobs/job-table.ts";
 
 export interface OpenedReplication {
   readonly replicator: Replicator;

@@ -1,9 +1,11 @@
 /** One step of a backfill or resync: lists a page of the bucket and queues the versions that the target needs. */
 import type { Bucket } from "../bucket/catalog.ts";
+import { type Backoff, delayAfter } from "../core/backoff.ts";
 import { OperatingError } from "../core/errors.ts";
 import { FormatError } from "../core/format-error.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import type { ListedKey, StoredVersion } from "../erasure/store.ts";
+import type { TaskPass } from "../jobs/task.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { EXPIRED_KEY, isExpiryMarker, looksLikeExpiry } from "../object/context/marker-origin.ts";
 import { REPLICA_KEY, REPLICA_TIME_KEY, timeEntry, timeOf } from "../object/context/replication-meta.ts";
@@ -11,8 +13,6 @@ import { actualSize, modTimeMs, TAGGING_KEY } from "../object/context/version-in
 import type { Scan } from "./backfill-state.ts";
 import { editMarksOfAll, noteOf, RESYNC_KEY, statusesOf, VERSIONS_A_COMMIT } from "./marks.ts";
 import type { RuleCache } from "./rule-cache.ts";
-import type { TaskPass } from "../jobs/task.ts";
-import { type Backoff, delayAfter } from "../core/backoff.ts";
 
 const PAGE_KEYS = 500;
 const KEYS_AT_ONCE = 8;

@@ -9,17 +9,17 @@ import { messageOf } from "../core/message-of.ts";
 import { listQueues } from "../erasure/list/outbox-queues.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import type { StoredVersion } from "../erasure/store.ts";
+import type { JobTable } from "../jobs/job-table.ts";
+import type { TaskId, TaskJob, TaskKind, TaskPass, TaskShare } from "../jobs/task.ts";
+import type { TaskRunner } from "../jobs/task-runner.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
+import { LogLimiter, ONCE_A_MINUTE } from "../observe/log-limiter.ts";
 import { queueName } from "../storage/xl-meta/outbox-queue.ts";
 import { needsMark, scanPage } from "./backfill-scan.ts";
 import { changeScans, newScan, readScans, type Scan, scansPath } from "./backfill-state.ts";
 import type { Links } from "./links.ts";
 import type { RuleCache } from "./rule-cache.ts";
-import type { JobTable } from "../jobs/job-table.ts";
-import type { TaskId, TaskJob, TaskKind, TaskPass, TaskShare } from "../jobs/task.ts";
-import type { TaskRunner } from "../jobs/task-runner.ts";
-import { LogLimiter, ONCE_A_MINUTE } from "../observe/log-limiter.ts";
 
 /** By then every node marks its commits by a new rule. A pass that began earlier is repeated. */
 const RULES_SETTLED_MS = 30_000;
@@ -147,7 +147,7 @@ export class Backfill implements TaskJob {
     }
   }
 
-  /** Runs `work` and schedules the bucket's next visit. `work` returns the time until then, or null if none is needed. */
+  /** Runs `work` and schedules the bucket's next visit. `work` returns the time until then; null = no visit. */
   private async step(
     name: string,
     signal: AbortSignal,

@@ -13,6 +13,7 @@ import { Semaphore } from "../core/semaphore.ts";
 import { listQueues } from "../erasure/list/outbox-queues.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
+import type { JobTable } from "../jobs/job-table.ts";
 import type { CommittedChange } from "../object/context/commit-hooks.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import type { Log } from "../observe/log.ts";
@@ -32,7 +33,6 @@ import { dueBeforeNs, OutboxHandler } from "./queue-handlers.ts";
 import { QueueWorker } from "./queue-worker.ts";
 import { RuleCache, type RuleSource } from "./rule-cache.ts";
 import { ReplicationStatus } from "./status.ts";
-import type { JobTable } from "../jobs/job-table.ts";
 
 const POLL_MS = 10_000;
 /** While key indexes are being built or drives are missing, and at the start. */

@@ -6,8 +6,8 @@ import { mapLimit } from "../core/map-limit.ts";
 import type { ListedVersion, StoredVersion } from "../erasure/store.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { type KeyName, type RemoteData, remoteDataOf } from "../object/context/remote-data.ts";
-import type { Tiers } from "./tiers.ts";
 import { listKeyPages } from "../object/key-pages.ts";
+import type { Tiers } from "./tiers.ts";
 
 const VERSIONS_AT_ONCE = 8;
 /** Memory for the name of a remote object. Orphans are searched for only if all names fit. */

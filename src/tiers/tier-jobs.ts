@@ -5,16 +5,16 @@ import type { Pools } from "../erasure/pools/pools.ts";
 import { storedVersion } from "../erasure/read/locate.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Entry, Job } from "../jobs/job.ts";
+import type { PeriodicWork } from "../jobs/periodic-task.ts";
 import type { JobKind } from "../jobs/runner.ts";
 import { hasPassed, type JobStatus } from "../jobs/status.ts";
+import type { TaskPass } from "../jobs/task.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { RESTORE_KEY, remoteIn } from "../object/context/remote-data.ts";
 import { decodeKey } from "../storage/drive/key-path.ts";
 import { SYSTEM_BUCKET } from "../storage/drive/paths.ts";
 import { JOURNAL_FOLDERS } from "./journal.ts";
 import type { TierWork } from "./tier-work.ts";
-import type { PeriodicWork } from "../jobs/periodic-task.ts";
-import type { TaskPass } from "../jobs/task.ts";
 
 const SWEEP_MS = 10 * 60_000;
 const WALK_MS = 30 * 24 * 3_600_000;

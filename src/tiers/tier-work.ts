@@ -5,6 +5,7 @@
 
 import { dueAfter } from "../bucket/lifecycle.ts";
 import { hasStarted } from "../bucket/lifecycle-start.ts";
+import { assert } from "../core/assert.ts";
 import { NEVER_ABORTED } from "../core/cancellation.ts";
 import { messageOf } from "../core/message-of.ts";
 import { type Rewrite, rewriteVersion } from "../erasure/move/rewrite-version.ts";
@@ -37,7 +38,6 @@ import { PART_BYTES, type TierClient } from "./tier-client.ts";
 import { isTampered, TierReader } from "./tier-reader.ts";
 import type { TierRegistry } from "./tier-registry.ts";
 import { TransitionFailures } from "./transition-failures.ts";
-import { assert } from "../core/assert.ts";
 
 /** In a version that is being uploaded: the name of the only remote object that its transition may commit. */
 const CLAIM_KEY = "x-minio-internal-sherd-transition";

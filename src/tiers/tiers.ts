@@ -8,6 +8,7 @@ import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
 import type { StoredVersion } from "../erasure/store.ts";
+import type { JobTable } from "../jobs/job-table.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import type { KeyName, RemoteData, TierAccess } from "../object/context/remote-data.ts";
@@ -22,7 +23,6 @@ import { journalSweep, TIER_WALK, WalkJob } from "./tier-jobs.ts";
 import { isTampered, TierReader } from "./tier-reader.ts";
 import { TierRegistry } from "./tier-registry.ts";
 import { type DownloadGate, TierWork } from "./tier-work.ts";
-import type { JobTable } from "../jobs/job-table.ts";
 
 const QUEUE_BYTES_DEFAULT = 32 * 1024 * 1024;
 const SURVEY_BYTES_DEFAULT = 64 * 1024 * 1024;

@@ -7,12 +7,12 @@ import { HealJobs, type HealSettings } from "../../src/heal/heal-jobs.ts";
 import { JobTable } from "../../src/jobs/job-table.ts";
 import type { TaskRunnerDeps } from "../../src/jobs/task-runner.ts";
 import { createLog } from "../../src/observe/log.ts";
+import { Loops } from "../../src/observe/loops.ts";
 import type { IndexOptions } from "../../src/storage/index/drive-index.ts";
 import { type Clock, realClock } from "../../src/sys/clock.ts";
 import { seededRng } from "./seeded.ts";
 import type { SimulatedDisk } from "./simulated-disk.ts";
 import { type SimulatedStore, simulatedStore } from "./simulated-store.ts";
-import { Loops } from "../../src/observe/loops.ts";
 
 export const codec = loadCodec();
 export const clock = realClock();

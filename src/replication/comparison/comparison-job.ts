@@ -5,9 +5,12 @@
 import type { Bucket } from "../../bucket/catalog.ts";
 import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import { OperatingError } from "../../core/errors.ts";
+import type { JobTable } from "../../jobs/job-table.ts";
+import type { TaskId, TaskJob, TaskKind, TaskPass, TaskShare } from "../../jobs/task.ts";
 import { RemoteClient } from "../../remote/client.ts";
 import { RemoteError } from "../../remote/errors.ts";
 import { queueName } from "../../storage/xl-meta/outbox-queue.ts";
+import type { Clock } from "../../sys/clock.ts";
 import { isScanning } from "../backfill.ts";
 import type { Scan } from "../backfill-state.ts";
 import type { Replicator } from "../replicator.ts";
@@ -30,9 +33,6 @@ import {
 } from "./comparison-state.ts";
 import { RangeComparer } from "./range-comparer.ts";
 import { TargetServers } from "./target-servers.ts";
-import type { JobTable } from "../../jobs/job-table.ts";
-import type { TaskId, TaskJob, TaskKind, TaskPass, TaskShare } from "../../jobs/task.ts";
-import type { Clock } from "../../sys/clock.ts";
 
 const SLICE_MS = 5_000;
 /** It begins short, because a new bucket reaches the other sites a moment after its first comparison is due. */
@@ -140,7 +140,12 @@ class ComparisonJob implements TaskJob {
   }
 
   /** Advances `comparison` if a pass is due. Returns why that failed, or "". */
-  private async attemptSlice(bucket: Bucket, link: TargetLink, comparison: Comparison, pass: TaskPass): Promise<string> {
+  private async attemptSlice(
+    bucket: Bucket,
+    link: TargetLink,
+    comparison: Comparison,
+    pass: TaskPass,
+  ): Promise<string> {
     const { clock } = this;
     const scans = this.finishedScans(link);
     if (scans === null || !this.isPassDue(link, comparison, scans)) return "";

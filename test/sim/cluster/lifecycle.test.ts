@@ -17,9 +17,9 @@ import { listObjects } from "../../../src/object/list-objects.ts";
 import { patchVersion } from "../../../src/object/patch-version.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import { Replicator, type ReplicatorDeps } from "../../../src/replication/replicator.ts";
+import { jobTableOf } from "../managed-store.ts";
 import { seededRng } from "../seeded.ts";
 import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
-import { jobTableOf } from "../managed-store.ts";
 
 const codec = loadCodec({ isa: -1 });
 const DAY_MS = 86_400_000;

@@ -2,13 +2,13 @@
 import { spyOn } from "bun:test";
 import { KeyQueue } from "../../../src/core/key-queue.ts";
 import { HealQueue } from "../../../src/heal/heal-queue.ts";
+import type { PeriodicWork } from "../../../src/jobs/periodic-task.ts";
 import { RecentKeys } from "../../../src/lifecycle/recent-keys.ts";
 import { ChangeFeed } from "../../../src/migration/change-feed.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 import { Tiers } from "../../../src/tiers/tiers.ts";
 import { seededRng } from "../seeded.ts";
 import { type Queue, type Subject, silentLog, type World } from "./subject.ts";
-import type { PeriodicWork } from "../../../src/jobs/periodic-task.ts";
 
 const HEAL: Subject = {
   name: "heals",

@@ -73,10 +73,9 @@ test("a task that hangs and one that fails delay no other, and the latter is ret
   expect(attempts.filter((bucket) => bucket === "b0" || bucket === "b1").sort()).toEqual(["b0", "b1", "b1", "b1"]);
 
   const facts = table.facts();
-  expect([facts.filter(({ isRunning }) => isRunning).length, facts.map(({ failedKeys }) => failedKeys).sort()]).toEqual([
-    1,
-    [0, 1],
-  ]);
+  expect([facts.filter(({ isRunning }) => isRunning).length, facts.map(({ failedKeys }) => failedKeys).sort()]).toEqual(
+    [1, [0, 1]],
+  );
   await world.time.finish(table.stop());
 });
 

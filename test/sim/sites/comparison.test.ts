@@ -9,9 +9,9 @@ import { type TargetReport, targetReports } from "../../../src/replication/compa
 import { editMarks } from "../../../src/replication/marks.ts";
 import { startResync } from "../../../src/replication/resync.ts";
 import { IS_LONG } from "../../long-form.ts";
+import { jobTableOf } from "../managed-store.ts";
 import { BUCKET, type RuleOptions, type Site } from "./site.ts";
 import { HOUR_MS, Sites, type SitesPlan } from "./sites.ts";
-import { jobTableOf } from "../managed-store.ts";
 
 const signal = new AbortController().signal;
 const EXPIRED = "<Expiration><Date>2000-01-01T00:00:00Z</Date></Expiration>";
