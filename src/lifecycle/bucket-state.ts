@@ -7,8 +7,8 @@ import { z } from "zod";
 import type { Bucket } from "../bucket/catalog.ts";
 import { actsAtOnce } from "../bucket/lifecycle-plan.ts";
 import { hasStarted, rulesDigest } from "../bucket/lifecycle-start.ts";
-import { documentType } from "../core/formats/document-type.ts";
 import { type Backoff, delayAfter } from "../core/backoff.ts";
+import { documentType } from "../core/formats/document-type.ts";
 import type { Store } from "../erasure/store.ts";
 import { COUNTS } from "./tally.ts";
 

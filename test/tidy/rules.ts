@@ -217,9 +217,6 @@ const BANNED_CALLS: readonly Ban[] = [
   },
 ];
 
-/** They still have mechanisms of their own, until they run as tasks of the job runner. */
-const NOT_YET_TASKS = ["src/replication/backfill", "src/lifecycle/bucket-state.ts", "src/batch/"];
-
 const WHILE_NOT_STOPPED = /\b(?:while \(|for \([^;\n]*; )![\w.]*(?:aborted|isStopped)\b/;
 /** A method that arms a timer, and calls itself from there on. */
 const REARMING_METHOD =
@@ -249,7 +246,6 @@ const PRIVATE_MECHANISMS: readonly Ban[] = [
       "src/sftp/service.ts",
       // It measures its own timer.
       "src/observe/event-loop-lag.ts",
-      ...NOT_YET_TASKS,
       WEB,
     ],
     instead: "add a loop to Loops (src/observe/loops.ts), which shows it in the metrics and the status",
@@ -261,7 +257,6 @@ const PRIVATE_MECHANISMS: readonly Ban[] = [
     allowed: [
       "src/core/backoff.ts",
       "src/erasure/protocol/contention.ts", // a random pause within a request
-      ...NOT_YET_TASKS,
       WEB,
     ],
     instead: "count the failures, and ask delayAfter (src/core/backoff.ts)",
@@ -281,7 +276,6 @@ const PRIVATE_MECHANISMS: readonly Ban[] = [
     pattern: /\bnext\w*LogMs\b|\bprivate (?:isLogged|hasLogged|hasWarned|isDropping)\b/g,
     allowed: [
       "src/cluster/clock-difference.ts", // the state of a hysteresis, without a clock
-      ...NOT_YET_TASKS,
     ],
     instead: "ask a LogLimiter (src/observe/log-limiter.ts)",
   },
