@@ -79,6 +79,7 @@ export interface Staged extends AsyncDisposable {
   readonly sizeBytes: number;
   readonly digests: StagedDigests;
 }
+
 export type StagedDigests = DigestResult;
 
 export interface StageRequest {
@@ -204,11 +205,13 @@ export interface CompleteRequest extends Pick<CommitRequest, "reads" | "signal">
 
 /** A version as a listing shows it. Sizes are those that the client sent. */
 export type ListedVersion = VersionSummary;
+
 export interface ListedKey {
   readonly key: string;
   /** Newest first. Only the latest one if `allVersions` is false. */
   readonly versions: readonly ListedVersion[];
 }
+
 export interface ListPage {
   /** In byte order. */
   readonly entries: readonly ListedKey[];
@@ -217,6 +220,7 @@ export interface ListPage {
   /** The last key or common prefix that was examined. The next page starts strictly after it. */
   readonly next: string;
 }
+
 export interface ListRequest {
   readonly bucket: string;
   readonly prefix: string;
@@ -245,6 +249,7 @@ export interface UploadRef {
   readonly uploadId: string;
   readonly handle: unknown;
 }
+
 export interface UploadState {
   readonly ref: UploadRef;
   readonly initiatedNs: bigint;
@@ -253,6 +258,7 @@ export interface UploadState {
   readonly metaUsr: ReadonlyMap<string, string>;
   readonly metaSys: ReadonlyMap<string, Uint8Array>;
 }
+
 /** One uploaded part, from part.N.meta (docs/format.md §6.2). */
 export interface UploadPart {
   readonly number: number;

@@ -28,11 +28,13 @@ export async function addParity(host: UploadHost, set: ErasureSet, key: ObjectPa
     const located = await host.locate(key);
     const found = located.versions.find((placed) => placed.set === set && placed.merged.header.writeStamp === stamp);
     if (found === undefined) return;
+
     const version = storedVersion(found.reading, found.merged, { isLatest: false, versionCount: 1 });
     const { versionId, dataShards, parityShards, sizeBytes, metaUsr } = version;
     const classParity = set.classParity(key.bucket, metaUsr.get("x-amz-storage-class") ?? "STANDARD");
     const isShort = countAvailable(set) < dataShards + spareMin(set.size, classParity);
     if (sizeBytes === 0 || !isShort || parityFor(set, classParity) <= parityShards) return;
+
     await using staged = await ensureRedundancy(stagedFrom(found, version, classParity));
     const decide: CommitRequest["decide"] = (_latest, versionOf) => {
       const now = versionOf(versionId);
@@ -55,6 +57,7 @@ function stagedFrom(
   const { layout, inline } = shardSources(reading, merged);
   const isInline = inline.some((shard) => shard !== undefined);
   const digests = new Digest(set.resources.codec, 0).final();
+
   return new StagedShards(
     set,
     { classParity, dist: set.distribution(reading.key), parts, digests },

@@ -13,8 +13,12 @@ import { readQuorum } from "../set/quorum.ts";
 /** The buckets, sorted by name. Throws QuorumError if no set has a read quorum. */
 export async function listBucketDirectories(sets: readonly ErasureSet[]): Promise<readonly { name: string }[]> {
   const { responses, needed } = await queryOneSet(sets, (drive) => drive.listBuckets());
+
   const votes = new Map<string, number>();
-  for (const buckets of responses) for (const { name } of buckets) votes.set(name, (votes.get(name) ?? 0) + 1);
+  for (const buckets of responses) {
+    for (const { name } of buckets) votes.set(name, (votes.get(name) ?? 0) + 1);
+  }
+
   const names = [...votes.keys()].filter((name) => (votes.get(name) as number) >= needed);
   return names.sort().map((name) => ({ name }));
 }
@@ -35,12 +39,15 @@ async function queryOneSet<T>(
   call: (drive: Drive) => Promise<DriveOutcome<T>>,
 ): Promise<{ readonly responses: readonly T[]; readonly needed: number }> {
   const needed = readQuorum((sets[0] as ErasureSet).size);
+  const healthiestFirst = sets.toSorted((a, b) => usableDrives(b) - usableDrives(a));
+
   let most = 0;
-  for (const set of [...sets].sort((a, b) => usableDrives(b) - usableDrives(a))) {
+  for (const set of healthiestFirst) {
     const responses = await queryDrives(set, { needed, ofAll: true, call, extract: (one) => (one.ok ? one : null) });
     if (responses.length >= needed) return { responses: responses.map(({ value }) => value), needed };
     most = Math.max(most, responses.length);
   }
+
   throw new QuorumError("ReadQuorum", `${most} of ${needed} needed drives list the buckets`, {
     responses: most,
     needed,

@@ -82,9 +82,13 @@ export function registerPools({ options, layout }: Pick<Pools, "options" | "layo
   return options.pools.map((pool) => {
     const documents = singlePoolStore(options, pool);
     const setOf = (path: string) => documents.setsOf({ bucket: SYSTEM_BUCKET, path })[0];
+
     const paths = [PATH];
-    for (let n = 1; paths.length < Math.min(COPIES_MAX, pool.sets.length); n++)
-      if (!paths.some((path) => setOf(path) === setOf(`${PATH}-${n}`))) paths.push(`${PATH}-${n}`);
+    for (let n = 1; paths.length < Math.min(COPIES_MAX, pool.sets.length); n++) {
+      const candidate = `${PATH}-${n}`;
+      if (!paths.some((path) => setOf(path) === setOf(candidate))) paths.push(candidate);
+    }
+
     return { id: pool.id, documents, paths, isUsed: () => mayHoldKeys(layout.stateOf(pool)) };
   });
 }
@@ -151,12 +155,14 @@ export class ChangeRegister {
   /** Starts polling. Resolves after the first poll, whether or not it succeeded. */
   async start(): Promise<void> {
     if (this.isSingleNode) return;
+
     // The request names copies, one on each line. The response has a byte for each: 1 = all that it records is applied.
     this.options.peers.handle(PEER_TOPIC.changes, async (request) => {
       const { takenIn } = await this.polls.join();
       const names = request.length === 0 ? this.copies.map(nameOf) : Buffer.from(request).toString().split("\n", 256);
       return Uint8Array.from(names, (name) => Number(takenIn.some((copy) => nameOf(copy) === name)));
     });
+
     await this.loop.runRound();
   }
 
@@ -185,20 +191,26 @@ export class ChangeRegister {
     if (this.isSingleNode && this.usedCopies.length < 2) return;
     const changed = [...paths];
     if (changed.length === 0) return;
+
     // More than PATHS_MAX changes make every node read all documents again, so the rest need not be remembered.
-    for (const { unnoted } of this.usedCopies)
+    for (const { unnoted } of this.usedCopies) {
       for (const path of changed) if (unnoted.size <= PATHS_MAX) unnoted.add(path);
+    }
+
     const { visits } = await this.polls.join();
     const written = [...visits.keys()].filter((i) => visits[i]?.added !== null);
     const failure = visits.find(({ added }) => added === null)?.error;
     if (written.length === 0) throw failure;
+
     this.announced.emit();
     const notedMs = this.options.clock.elapsedMs();
+
     // A peer that does not respond finds the change at its next poll, if a majority of the copies has it.
     const request = Buffer.from(visits.map(({ copy }) => nameOf(copy)).join("\n"));
     const responses = await Promise.all(
       this.options.peers.others.map((peer) => peer.request(PEER_TOPIC.changes, request)),
     );
+
     const allKnow = responses.every((response) => response.ok && written.some((copy) => response.value[copy] === 1));
     if (!hasQuorum(visits, ({ added }) => added !== null, isMajority) && !allKnow) throw failure;
     if (revokes && !allKnow) this.revokedFromMs = Math.max(this.revokedFromMs, notedMs + LEASE_MS);
@@ -223,12 +235,14 @@ export class ChangeRegister {
     const beganMs = this.options.clock.elapsedMs();
     const visits = await Promise.all(this.usedCopies.map((copy) => this.visit(copy)));
     const missed = visits.map(({ found, copy }) => missedIn(found, copy.taken));
+
     // Caches are filled from now on. What a copy records when it is first read may be newer than they are.
     for (const copy of this.copies) copy.taken ??= 0;
-    if (!hasQuorum(visits, ({ found }) => found !== null, isHalf))
-      throw visits.find(({ found }) => found === null)?.error;
+    requireReadQuorum(visits);
+
     const changed = missed.includes(null) ? null : [...new Set(missed.flatMap((paths) => paths ?? []))];
     if (changed?.length !== 0 && !(await this.applyChanges(changed))) return { visits, takenIn: [] };
+
     for (const { copy, found, added } of visits) if (found !== null) copy.taken = found.count + (added ?? 0);
     this.goodUntilMs = beganMs + LEASE_MS;
     this.failures.reset();
@@ -242,8 +256,8 @@ export class ChangeRegister {
 
   private async readHistory(): Promise<History> {
     const visits = await Promise.all(this.usedCopies.map((copy) => this.visit({ ...copy, unnoted: new Set() })));
-    if (!hasQuorum(visits, ({ found }) => found !== null, isHalf))
-      throw visits.find(({ found }) => found === null)?.error;
+    requireReadQuorum(visits);
+
     const read = visits.flatMap(({ copy, found }) => (found === null ? [] : [[nameOf(copy), found] as const]));
     return {
       positions: Object.fromEntries(read.map(([name, { count }]) => [name, count])),
@@ -262,6 +276,7 @@ export class ChangeRegister {
     const { pool, path, unnoted } = copy;
     const added = [...unnoted];
     unnoted.clear();
+
     let found: Changes | null = null;
     try {
       await pool.documents.changeDocument(path, (bytes) => {
@@ -303,9 +318,16 @@ function hasQuorum(visits: readonly Visit[], succeeded: (visit: Visit) => boolea
   return isEnough(pools.filter((own) => isEnough(own.filter(succeeded).length, own.length)).length, pools.length);
 }
 
+/** Throws the error of a copy that could not be read, unless the others are enough to show every change. */
+function requireReadQuorum(visits: readonly Visit[]): void {
+  if (hasQuorum(visits, ({ found }) => found !== null, isHalf)) return;
+  throw visits.find(({ found }) => found === null)?.error;
+}
+
 /** The documents that have changed since `taken` changes; null = any may have. */
 function missedIn(found: Changes | null, taken: number | null): readonly string[] | null {
   if (found === null || taken === null) return [];
+
   const missed = found.count - taken;
   // There are fewer than before if the register was removed or damaged.
   return missed < 0 || missed > found.paths.length ? null : found.paths.slice(found.paths.length - missed);
@@ -320,6 +342,7 @@ class SharedRuns<T> {
 
   join(): Promise<T> {
     if (this.next !== null) return this.next;
+
     const begin = (): Promise<T> => {
       this.next = null;
       return this.work();

@@ -22,6 +22,7 @@ export async function decideOn<T>(
     const again = await whenDecided(host, nameOf(path), () => readPools(sets, path, true));
     if (!isSameReading(located, again)) throw changed(path);
   };
+
   let decision: T | null;
   try {
     decision = decide();
@@ -29,6 +30,7 @@ export async function decideOn<T>(
     if (error instanceof OperatingError) await confirm();
     throw error;
   }
+
   if (decision === null) await confirm();
   return decision;
 }

@@ -58,6 +58,7 @@ interface Found {
   readonly dataDir: string | null;
   readonly modTimeNs: bigint;
 }
+
 const NOTHING: Found = { bytes: null, dataDir: null, modTimeNs: 0n };
 
 /** The document has changed since it was read. */
@@ -76,9 +77,11 @@ export class Documents {
   private async find(path: string): Promise<Found> {
     await using reader = await this.host.openVersion(SYSTEM_BUCKET, path);
     if (reader === null) return NOTHING;
+
     const { dataDir, modTimeNs, sizeBytes, isDeleteMarker } = reader.version;
     if (isDeleteMarker || sizeBytes === 0) return { bytes: null, dataDir, modTimeNs };
     if (reader.inline !== null) return { bytes: reader.inline, dataDir, modTimeNs };
+
     const bytes = new Uint8Array(sizeBytes);
     let at = 0;
     const write = (some: Uint8Array): Promise<void> => {
@@ -95,6 +98,7 @@ export class Documents {
     const key = { bucket: SYSTEM_BUCKET, path };
     const readings = await Promise.all(this.host.setsOf(key).map((set) => readKeyInTime(set, key)));
     if (readings.some(({ merged }) => merged.versions.length > 0)) return false;
+
     // An in-doubt copy does not count: it may belong to a first write that is in flight or has failed.
     return readings.some(({ states }) => states.some((state) => state?.prev === null && state.meta !== null));
   }
@@ -114,6 +118,7 @@ export class Documents {
       if (isCorruptMetaError(error)) return null;
       throw error;
     });
+
     return async () => {
       await this.host.clearDamage(SYSTEM_BUCKET, path, "quarantine");
       await this.commit(path, "latest", (now) => (now?.modTimeNs === seen?.modTimeNs ? removalOf(now) : null));
@@ -123,18 +128,21 @@ export class Documents {
   /** Changes a document; see Store.changeDocument. */
   async change(path: string, change: DocumentChange): Promise<Committed | null> {
     using _ = await this.changing.acquire(path);
-    for (let tries = 1; ; tries++)
+
+    for (let tries = 1; ; tries++) {
       try {
         return await this.tryToChange(path, change);
       } catch (error) {
         if (!(error instanceof Changed) || tries === TRIES) throw error;
       }
+    }
   }
 
   private async tryToChange(path: string, change: DocumentChange): Promise<Committed | null> {
     const { bytes, dataDir, modTimeNs } = await this.find(path);
     const next = await change(bytes, modTimeNs);
     if (next === bytes) return null;
+
     await using staged = next === null ? null : await this.stage(path, next);
     return await this.commit(path, "latest", (current) => {
       if ((current?.dataDir ?? null) !== dataDir) throw new Changed("WriteQuorum", `${path} changes too fast`);
@@ -169,6 +177,7 @@ export class Documents {
     const where = { bucket: SYSTEM_BUCKET, prefix, signal: NEVER_ABORTED };
     const options = { ...where, setsOf: (key: ObjectPath) => host.setsOf(key), allSets: host.allSets };
     if (isLeaf !== undefined) return await candidateKeys(options, isLeaf);
+
     const page = { ...where, delimiter: "", inclusive: false, limit: DOCUMENTS_A_PAGE, allVersions: false };
     const found: string[] = [];
     for (let after = ""; ; ) {

@@ -31,6 +31,7 @@ export async function findListedUpload(set: ErasureSet, key: ObjectPath): Promis
   } catch (error) {
     if (!(error instanceof QuorumError)) throw error;
     if (isCorruptMetaError(error) && (await isUnrecoverable([set], key))) return undefined;
+
     const copy = await anyCopy(set, key);
     if (copy === undefined) throw error;
     return copy;

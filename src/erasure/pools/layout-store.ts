@@ -42,6 +42,7 @@ export class LayoutStore {
     const { options } = deps.pools;
     this.singlePoolStores = new Map(options.pools.map((pool) => [pool, singlePoolStore(options, pool)]));
     this.loop = deps.loops.add({ name: "layout", everyMs: POLL_MS, round: () => this.poll() });
+
     deps.register.listen(async (paths) => {
       if (paths === null || paths.includes(LAYOUT_PATH)) await this.refresh();
     });
@@ -58,12 +59,16 @@ export class LayoutStore {
   async open(reports: Reports): Promise<void> {
     const { pools, clock } = this.deps;
     const named = pools.options.pools;
+
     // A deployment that has never had a second pool needs no layout.
     if (named.length === 1 && reports.layout === null && reports.pools.length <= 1) return;
+
     const started = (layout: Layout): Layout => {
       const nowMs = clock.nowMs();
-      return withPools(withMinioReport(withPools(layout, named, nowMs), reports, nowMs), named, nowMs);
+      const imported = withMinioReport(withPools(layout, named, nowMs), reports, nowMs);
+      return withPools(imported, named, nowMs);
     };
+
     await this.refresh();
     const wanted = started(this.current);
     try {
@@ -72,6 +77,7 @@ export class LayoutStore {
       // A new spelling of an argument can be recorded later, and must not stop a start while a pool is offline.
       if (!(error instanceof QuorumError) || statesOf(wanted) !== statesOf(this.current)) throw error;
     }
+
     if (reports.minioHash !== "") await this.stopMinioRebalance();
     await this.beginEra().catch(ignoreUnavailable);
     await this.publish().catch((error: unknown) => this.logUnreported(error));
@@ -80,6 +86,7 @@ export class LayoutStore {
   private async stopMinioRebalance(): Promise<void> {
     const { clock, log } = this.deps;
     const stop = (bytes: Uint8Array | null) => (bytes === null ? null : withRebalanceStopped(bytes, clock.nowNs()));
+
     for (const pool of this.readablePools()) {
       const stopped = await pool.changeDocument(REBALANCE_PATH, stop).catch((error: unknown) => {
         if (!(error instanceof FormatError)) ignoreUnavailable(error); // sherd itself does not need the file
@@ -92,6 +99,7 @@ export class LayoutStore {
   private async beginEra(): Promise<void> {
     const { pools, clock } = this.deps;
     if (!pools.layout.needsNewEra) return;
+
     await this.commitAndAnnounce((layout) => withNewEra(layout, clock.nowMs()));
     await this.publish(); // a node that starts while a pool is offline takes the era from there
     pools.layout.needsNewEra = false;
@@ -100,8 +108,8 @@ export class LayoutStore {
   /** Does not wait for the other nodes, which may be starting too. */
   private async commitAndAnnounce(change: (current: Layout) => Layout): Promise<void> {
     const { pools, register } = this.deps;
-    if ((await this.commit(change)).isChanged)
-      pools.background.track(register.announce([LAYOUT_PATH]).catch(ignoreUnavailable));
+    const { isChanged } = await this.commit(change);
+    if (isChanged) pools.background.track(register.announce([LAYOUT_PATH]).catch(ignoreUnavailable));
   }
 
   /** Starts to poll for changes that the ChangeRegister cannot deliver. */
@@ -118,6 +126,7 @@ export class LayoutStore {
     const { pools, register } = this.deps;
     const isBusy = this.current.pools.some(({ state }) => isMoving(state));
     if (pools.isShared && (isBusy || !register.isGood)) await this.refresh();
+
     await this.beginEra().catch(ignoreUnavailable);
     await this.publish().catch(ignoreUnavailable);
   }
@@ -142,6 +151,7 @@ export class LayoutStore {
   async change(change: (current: Layout) => Layout): Promise<Layout> {
     const { isChanged, layout } = await this.commit(change);
     if (!isChanged) return layout;
+
     // The change is made. The ChangeRegister retries the announcement, and `poll` retries the reports.
     await this.deps.register.announce([LAYOUT_PATH]).catch(ignoreUnavailable);
     await this.publish().catch((error: unknown) => this.logUnreported(error));
@@ -155,34 +165,39 @@ export class LayoutStore {
       // If the document is damaged, or MinIO's mover has put an older copy in its place, the known layout is newer.
       const stored = storedLayout(bytes);
       if (stored !== null) pools.layout.adopt(stored);
+
       const base = this.current;
       const next = change(base);
       layout = Bun.deepEquals(next, base) ? base : { ...next, revision: base.revision + 1 };
       return layout === base ? bytes : LAYOUT_DOCUMENT.encode(layout);
     });
+
     pools.layout.adopt(layout);
     return { layout, isChanged: committed !== null };
   }
 
   /** Makes sure that every pool that is not drained has a report of the current layout. Throws QuorumError. */
   async publish(): Promise<void> {
+    const { pools } = this.deps;
     const layout = this.current;
     if (layout.revision <= this.reported) return;
+
     // MinIO reads the report of the first pool, also of a drained one. Its nodes may be gone, so that write is not
     // awaited.
-    for (const [pool, singlePoolStores] of this.singlePoolStores)
-      if (this.deps.pools.layout.stateOf(pool) === "drained")
-        this.deps.pools.background.track(writeReport(singlePoolStores, layout).catch(ignoreUnavailable));
-    for (const outcome of await Promise.allSettled(this.readablePools().map((pool) => writeReport(pool, layout))))
-      if (outcome.status === "rejected") throw outcome.reason;
+    for (const [pool, store] of this.singlePoolStores) {
+      if (pools.layout.stateOf(pool) !== "drained") continue;
+      pools.background.track(writeReport(store, layout).catch(ignoreUnavailable));
+    }
+
+    const outcomes = await Promise.allSettled(this.readablePools().map((pool) => writeReport(pool, layout)));
+    for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
+
     this.reported = Math.max(this.reported, layout.revision);
   }
 
   private readablePools(): Pools[] {
     const { layout } = this.deps.pools;
-    return [...this.singlePoolStores].flatMap(([pool, singlePoolStores]) =>
-      mayHoldKeys(layout.stateOf(pool)) ? [singlePoolStores] : [],
-    );
+    return [...this.singlePoolStores].flatMap(([pool, store]) => (mayHoldKeys(layout.stateOf(pool)) ? [store] : []));
   }
 
   private logUnreported(error: unknown): void {

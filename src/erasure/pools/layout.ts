@@ -137,9 +137,11 @@ export function withPools(layout: Layout, named: readonly PoolName[], nowMs: num
   const kept = layout.pools.flatMap((entry) => {
     const pool = named.find(({ id }) => id === entry.id);
     if (pool !== undefined) return [{ ...entry, ...recordOf(pool) }];
+
     const isReplaced = named.some(({ argument }) => argument === entry.argument);
     return entry.state === "drained" ? [{ ...entry, isRemoved: entry.isRemoved || isReplaced }] : [];
   });
+
   const added = named.filter((pool) => entryOf(layout, pool) === undefined && pool.isNew !== true);
   const all = added.reduce((next, pool) => withNewPool(next, pool, "open", nowMs), { ...layout, pools: kept });
   return withOneOpen(all, nowMs);
@@ -160,18 +162,15 @@ export function withNewEra(layout: Layout, nowMs: number): Layout {
   return { ...layout, era: Math.max(layout.era + 1, Math.floor(nowMs / 1000)) };
 }
 
-function recordOf({
-  id,
-  argument,
-  nodes = [],
-  format = null,
-}: PoolName): Pick<PoolEntry, "id" | "argument" | "nodes" | "format"> {
+function recordOf(pool: PoolName): Pick<PoolEntry, "id" | "argument" | "nodes" | "format"> {
+  const { id, argument, nodes = [], format = null } = pool;
   return { id, argument, nodes, format };
 }
 
 /** If the open pools were abandoned as lost, the others must take new keys again. */
 function withOneOpen(layout: Layout, nowMs: number): Layout {
   if (layout.pools.some(({ state }) => state === "open")) return layout;
+
   const canOpen = ({ state }: PoolEntry): boolean => state !== "sealed" && state !== "drained";
   const opened = { state: "open", changedMs: nowMs, drain: null } as const;
   return { ...layout, pools: layout.pools.map((entry) => (canOpen(entry) ? { ...entry, ...opened } : entry)) };

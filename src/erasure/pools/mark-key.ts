@@ -30,6 +30,7 @@ export function withMark<T extends NewEntry>(entry: T, located: LocatedKey, set:
       pool.set === set ? markedVersion(pool.reading, era, entry.versionId) === undefined : holdsNothing(pool),
     );
   if (!isMarked && entry.metaSys?.has(MARK_KEY) !== true) return entry;
+
   const metaSys = new Map(entry.metaSys);
   if (isMarked) metaSys.set(MARK_KEY, markEntry(era));
   else metaSys.delete(MARK_KEY);
@@ -56,21 +57,26 @@ export type Marking = "marked" | "unchanged" | "spread";
 export async function markKey(host: MarkHost, key: ObjectPath, dropsShadowed: boolean): Promise<Marking> {
   const name = nameOf(key);
   using _ = await host.locks.acquire(name);
+
   return await writeOnRead([], name, async () => {
     const { markEra, background } = host;
     const located = await host.locateLocked(key);
     const [home, other] = located.pools.filter((pool) => !holdsNothing(pool));
     if (home === undefined || located.pools.length === 1) return "unchanged";
+
     const above = highestOf(located);
     if (other !== undefined) {
       const ids = placedEntries(located).map(({ merged }) => merged.header.versionId);
-      if (!dropsShadowed || !(await dropShadowed({ key, located, above, background }, ids))) return "spread";
+      const isDropped = dropsShadowed && (await dropShadowed({ key, located, above, background }, ids));
+      if (!isDropped) return "spread";
       throw changed(key);
     }
+
     if (markEra === null) return "unchanged";
     // A patch would postpone the removal of a tombstone.
     const version = located.versions.find(({ merged }) => merged.header.type !== LEGACY_VERSION);
     if (version === undefined) return located.versions.length === 0 ? "unchanged" : "spread";
+
     const plan = markPlan(home, version.merged, markEntry(markEra));
     await commitChange(home.set, { ...plan, above, elsewhere: otherPools(located, home.set) }, background);
     return "marked";

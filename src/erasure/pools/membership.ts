@@ -33,6 +33,7 @@ const NODE_STATUS = z.object({ named: IDS, writable: IDS, read: IDS });
 const STATUS = new RpcTopic(PEER_TOPIC.poolMembership, { request: z.object({}), response: NODE_STATUS });
 
 type NodeStatus = z.infer<typeof NODE_STATUS>;
+
 interface Surveyed {
   readonly name: string;
   readonly number: number;
@@ -126,15 +127,20 @@ export class PoolMembership {
   private async round(): Promise<void> {
     const { pools, layoutStore, peers } = this.deps;
     await layoutStore.refresh();
+
     const joining = this.newPools.filter((pool) => pools.layout.stateOf(pool) === "joining");
     if (joining.length > 0) {
       await pools.earlierRequests();
       await layoutStore.publish();
     }
+
     // The status RPC follows those requests on the same connections, so even a commit that timed out has arrived by
     // then.
     const others = await this.survey();
-    if (others.every(({ status }) => status !== null)) for (const { id } of joining) this.read.add(id);
+    if (others.every(({ status }) => status !== null)) {
+      for (const { id } of joining) this.read.add(id);
+    }
+
     const nodes = [...others, { name: "this node", number: peers.place.number, status: this.status() }];
     // Any node could change the layout. Only one does, to avoid conflicts.
     const acts = nodes.every(({ number }) => number >= peers.place.number);
@@ -144,9 +150,10 @@ export class PoolMembership {
       this.wait(pool, obstacle ?? "the layout is being changed");
       if (obstacle === null && acts) await this.advance(pool, state);
     }
+
+    if (!acts) return;
     const removed = this.leaving.filter((id) => nodes.every(({ status }) => status?.named.includes(id) === false));
-    if (acts)
-      for (const id of removed) await layoutStore.change((layout) => withEntry(layout, id, { isRemoved: true }));
+    for (const id of removed) await layoutStore.change((layout) => withEntry(layout, id, { isRemoved: true }));
   }
 
   /** Queries the nodes that may serve requests. Those of a drained pool may be permanently gone. */
@@ -154,6 +161,7 @@ export class PoolMembership {
     const { pools, peers, nodesOf, clock } = this.deps;
     const needed = new Set(pools.everySet.filter((set) => pools.stateOf(set) !== "drained").flatMap(nodesOf));
     const queried = peers.others.filter(({ number, isConnected }) => isConnected || needed.has(nodeOfPeer(number)));
+
     const responses = await STATUS.broadcast(queried, {}, clock);
     return queried.map(({ name, number }, i) => ({ name, number, status: responses[i] ?? null }));
   }
@@ -162,11 +170,13 @@ export class PoolMembership {
     const { pools, layoutStore, clock, log } = this.deps;
     // A pool with a pool.bin has been in use before, for example one that was abandoned as lost.
     const startsEmpty = (await singlePoolStore(pools.options, pool).readDocument(POOL_META_PATH)) === null;
+
     const next = (layout: Layout): Layout => {
       if ((entryOf(layout, pool)?.state ?? "unlisted") !== from) return layout;
       if (from === "unlisted") return withNewPool(layout, { ...pool, startsEmpty }, "joining", clock.nowMs());
       return withEntry(layout, pool.id, { state: "open", changedMs: clock.nowMs() });
     };
+
     await layoutStore.change(next);
     if (from === "joining") log.info("pool joined", { pool: pool.argument });
   }
@@ -174,10 +184,12 @@ export class PoolMembership {
   private wait({ argument }: Pool, reason: string): void {
     const { clock, log } = this.deps;
     this.waitsFor.set(argument, reason);
+
     const last = this.logged.get(argument);
-    if (last?.reason !== reason) this.logged.set(argument, { reason, sinceMs: clock.elapsedMs() });
-    else if (clock.elapsedMs() - last.sinceMs >= STALLED_MS) {
-      last.sinceMs = Number.POSITIVE_INFINITY;
+    if (last?.reason !== reason) {
+      this.logged.set(argument, { reason, sinceMs: clock.elapsedMs() });
+    } else if (clock.elapsedMs() - last.sinceMs >= STALLED_MS) {
+      last.sinceMs = Number.POSITIVE_INFINITY; // each reason is logged once
       log.info("new pool is waiting", { pool: argument, message: reason });
     }
   }
@@ -194,6 +206,7 @@ function obstacleTo({ id }: Pool, state: PoolState, nodes: readonly Surveyed[]):
     ["cannot reach enough of its drives", (status) => status?.writable.includes(id) === true],
     ["finishing earlier requests", (status) => state !== "joining" || status?.read.includes(id) === true],
   ];
+
   for (const [reason, passes] of checks) {
     const failing = nodes.filter(({ status }) => !passes(status));
     if (failing.length > 0) return `${[...new Set(failing.map(({ name }) => name))].join(", ")}: ${reason}`;

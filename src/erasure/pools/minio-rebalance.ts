@@ -14,12 +14,14 @@ export function withRebalanceStopped(bytes: Uint8Array, nowNs: bigint): Uint8Arr
   const reader = new MsgpackReader(bytes, HEADER_BYTES);
   const writer = new MsgpackWriter();
   let wasRunning = false;
+
   /** Copies a map, or nil. `rewrite` reads and writes a value itself, or returns false. */
   const copyMap = (rewrite: (key: string) => boolean): void => {
     if (reader.takeNil()) {
       writer.nil();
       return;
     }
+
     const count = reader.mapHeader();
     writer.mapHeader(count);
     for (let i = 0; i < count; i++) {
@@ -28,6 +30,7 @@ export function withRebalanceStopped(bytes: Uint8Array, nowNs: bigint): Uint8Arr
       if (!rewrite(key)) writer.raw(reader.skip());
     }
   };
+
   const inInfo = (key: string): boolean => {
     if (key !== "status") return false;
     const status = reader.int();
@@ -35,21 +38,27 @@ export function withRebalanceStopped(bytes: Uint8Array, nowNs: bigint): Uint8Arr
     writer.uint(status === STATUS.started ? STATUS.stopped : status);
     return true;
   };
+
   const inPool = (key: string): boolean => {
     if (key === "inf") copyMap(inInfo);
     return key === "inf";
   };
-  writer.raw(bytes.subarray(0, HEADER_BYTES));
-  copyMap((key) => {
+
+  const inFile = (key: string): boolean => {
     if (key === "stopTs") {
       reader.skip();
       writer.time(nowNs);
-    } else if (key === "rss") {
-      const count = reader.takeNil() ? 0 : reader.arrayHeader();
-      writer.arrayHeader(count);
-      for (let i = 0; i < count; i++) copyMap(inPool);
-    } else return false;
+      return true;
+    }
+    if (key !== "rss") return false;
+
+    const count = reader.takeNil() ? 0 : reader.arrayHeader();
+    writer.arrayHeader(count);
+    for (let i = 0; i < count; i++) copyMap(inPool);
     return true;
-  });
+  };
+
+  writer.raw(bytes.subarray(0, HEADER_BYTES));
+  copyMap(inFile);
   return wasRunning ? writer.finish() : bytes;
 }

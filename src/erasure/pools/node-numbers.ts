@@ -22,13 +22,20 @@ export function numberHosts(layout: Layout, pools: readonly PoolHosts[]): Readon
     numbers.set(host, number);
     used.add(number);
   };
-  for (const pool of pools)
+
+  for (const pool of pools) {
     for (const [i, host] of pool.hosts.entries()) {
       const recorded = entryOf(layout, pool)?.nodes[i];
       if (recorded !== undefined && !numbers.has(host) && !used.has(recorded)) assign(host, recorded);
     }
+  }
+
   let next = numberLimit(layout, []);
-  for (const host of pools.flatMap(({ hosts }) => hosts)) if (!numbers.has(host)) assign(host, next++);
+  for (const host of pools.flatMap(({ hosts }) => hosts)) {
+    if (numbers.has(host)) continue;
+    assign(host, next);
+    next++;
+  }
   return numbers;
 }
 

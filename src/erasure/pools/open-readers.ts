@@ -39,10 +39,12 @@ export async function openVersion(pools: KeySource, request: VersionRequest, tri
   const place = placeOf(pools, bucket, key);
   const path = place instanceof Promise ? await place : place;
   const sets = pools.setsOf(path);
+
   const tried =
     sets.length === 1 ? quickRead(sets, path, versionId, true) : pools.locator.quickRead(sets, path, versionId, true);
   const quick = tried instanceof Promise ? await tried : tried;
   if (quick !== null) return new PinnedVersion(quick.version, quick.data, quick.pin ?? NOTHING_TO_KEEP);
+
   const pin = new ReadPin(sets, path); // before reading, so that what is found stays
   let reader: VersionReader | null = null;
   try {
@@ -52,11 +54,13 @@ export async function openVersion(pools: KeySource, request: VersionRequest, tri
       if (located.versions.length === 0) await recheckAfterMiss(sets, bucket, key);
       return null;
     }
+
     reader = await openFound(located, found, pin, tries === REPLACED_MAX);
     if (reader !== null) return reader;
   } finally {
     if (reader === null) pin[Symbol.dispose]();
   }
+
   const again = (): Promise<VersionReader | null> => openVersion(pools, request, tries + 1);
   return await (tries + 1 === REPLACED_UNLOCKED ? readLocked(pools, path, null, again) : again());
 }
@@ -65,6 +69,7 @@ export async function openVersion(pools: KeySource, request: VersionRequest, tri
 export async function openKey(pools: KeySource, bucket: string, key: string): Promise<KeyReader> {
   const path = await placeOf(pools, bucket, key);
   const sets = pools.setsOf(path);
+
   const keyPin = new ReadPin(sets, path);
   let located: LocatedKey;
   let versions: KeyReader["versions"];
@@ -75,6 +80,7 @@ export async function openKey(pools: KeySource, bucket: string, key: string): Pr
     keyPin[Symbol.dispose]();
     throw error;
   }
+
   const open = async (versionId: string): Promise<VersionReader | null> => {
     const found = findVersion(located, versionId);
     const pin = new ReadPin(sets, path);
@@ -86,6 +92,7 @@ export async function openKey(pools: KeySource, bucket: string, key: string): Pr
     }
     return reader ?? (await openVersion(pools, { bucket, key, versionId }));
   };
+
   return { versions, open, [Symbol.dispose]: () => keyPin[Symbol.dispose]() };
 }
 
@@ -101,6 +108,7 @@ async function openFound(
   const opening = version.isDeleteMarker || isRemote ? NO_DATA : openData(found.set, found.reading, found.merged);
   const data = opening instanceof Promise ? await opening : opening;
   if (data === null) return null;
+
   const held = data.files === null || pin.reach(found.set, data.files);
   const isHeld = held instanceof Promise ? await held : held;
   return isHeld || isLastTry ? new PinnedVersion(version, data, pin) : null;

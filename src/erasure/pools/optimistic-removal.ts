@@ -22,32 +22,32 @@ export async function removeWithoutRead(
   set: ErasureSet,
   key: ObjectPath,
   request: CommitRequest,
-  ways: RemovalPaths,
+  paths: RemovalPaths,
 ): Promise<Committed | null> {
   const guess = guessKey(set, key);
   const [only, other] = guess?.merged.versions ?? [];
   const named = typeof request.reads === "string" ? null : request.reads.versionId;
-  if (guess === null || only?.header.versionId !== named || other !== undefined) return await ways.onReading(request);
+  if (guess === null || only?.header.versionId !== named || other !== undefined) return await paths.onReading(request);
+
   try {
-    const removed = await ways.onGuess(request, guess);
+    const removed = await paths.onGuess(request, guess);
     if (removed !== null) return removed;
   } catch (error) {
     if (!(error instanceof OperatingError)) throw error;
-    const version = {
-      versionId: only.header.versionId,
-      modTimeNs: only.header.modTime,
-      writeStamp: only.header.writeStamp,
-    };
-    if (error instanceof QuorumError && error.code === "OutcomeUnknown")
-      return await finish(request, version, error, ways);
+    if (error instanceof QuorumError && error.code === "OutcomeUnknown") {
+      const { versionId, modTime, writeStamp } = only.header;
+      return await finish(request, { versionId, modTimeNs: modTime, writeStamp }, error, paths);
+    }
   }
-  return await ways.onReading(request);
+
+  return await paths.onReading(request);
 }
 
 /** Null if the key is contended or being settled, a drive is impaired, or the local drive has no cached state. */
 function guessKey(set: ErasureSet, key: ObjectPath): KeyReading | null {
   const name = nameOf(key);
   if (set.contended?.wantsLock(name) === true || set.unsettled.has(name) || !isWhole(set, key)) return null;
+
   const state = set.drives[set.byNode[0] as number]?.local?.readNow(key) ?? null;
   const reading = state === null ? null : agreeing(set, key, new Array<KeyState>(set.size).fill(state), set.size);
   return reading === null ? null : { ...reading, isGuess: true };
@@ -61,14 +61,15 @@ async function finish(
   request: CommitRequest,
   { writeStamp, ...version }: Pick<StoredVersion, "versionId" | "modTimeNs" | "writeStamp">,
   unknown: QuorumError,
-  ways: RemovalPaths,
+  paths: RemovalPaths,
 ): Promise<Committed> {
   const decide: CommitRequest["decide"] = (current, versionOf) => {
     if (current !== null && current.writeStamp !== writeStamp) throw unknown;
     return request.decide(current, versionOf);
   };
+
   try {
-    return (await ways.onReading({ ...request, decide })) ?? { ...version, stamp: writeStamp + 1n };
+    return (await paths.onReading({ ...request, decide })) ?? { ...version, stamp: writeStamp + 1n };
   } catch (error) {
     throw error instanceof OperatingError ? unknown : error;
   }

@@ -67,19 +67,23 @@ export class PoolChooser {
     const isOpen = (set: ErasureSet): boolean => this.poolOf(set).state === "open" && excludes?.(set) !== true;
     const openHome = home !== undefined && (isOpen(home) || this.poolOf(home).state === "giving") ? home : undefined;
     if (openHome !== undefined && hasRoomFor(await this.spaceOf(openHome), sizeBytes)) return openHome;
+
     const measured = await Promise.all(sets.map(async (set) => (isOpen(set) ? await this.spaceOf(set) : EXCLUDED)));
     const spaces = measured.map((space, i) => ({ ...space, ownFraction: this.ownFractionOf(sets[i] as ErasureSet) }));
     const chance = Bun.hash.xxHash32(nameOf(key)) / HASH_RANGE;
     const drawn = (ignoresRoom: boolean): ErasureSet | undefined =>
       sets[drawPool(poolWeights(spaces, sizeBytes, ignoresRoom), chance)];
+
     // If no pool has space to spare, the drives still decide on overwrites, documents and delete markers.
     const mayTry = sizeBytes === 0 || key.bucket === SYSTEM_BUCKET;
     const set = drawn(false) ?? openHome ?? (mayTry ? (drawn(true) ?? sets.find(isOpen)) : undefined);
     if (set !== undefined) return set;
+
     // Clients retry a 503, but not a 507.
     const offline = sets.find((_, i) => spaces[i]?.isExcluded === false && !isMeasured(spaces[i]));
-    if (offline !== undefined)
+    if (offline !== undefined) {
       throw new QuorumError("WriteQuorum", `waiting for pool ${offline.poolIndex + 1}: too few drives are online`);
+    }
     throw new QuorumError("StorageFull", "no pool has room for a new object");
   }
 
@@ -87,10 +91,12 @@ export class PoolChooser {
     let known = this.measured.get(set);
     if (known === undefined || set.clock.elapsedMs() - known.atMs > FRESH_MS) known = this.measure(set);
     let drives = await known.drives;
+
     // A set that is nearly full fills within FRESH_MS.
     const { placedBytes } = known;
-    if (placedBytes > 0 && drives.some((drive) => drive !== null && drive.freeBytes < 4 * placedBytes))
-      drives = await this.measure(set).drives;
+    const mayBeFull = placedBytes > 0 && drives.some((drive) => drive !== null && drive.freeBytes < 4 * placedBytes);
+    if (mayBeFull) drives = await this.measure(set).drives;
+
     const space = { drives, setCount: this.poolOf(set).setCount, isExcluded: false };
     // A measurement from a partition or from startup must not exclude the set after its drives have returned.
     if (!isMeasured(space) && this.measured.get(set) === known) this.measured.delete(set);

@@ -12,6 +12,7 @@ export interface Pool extends PoolName {
   readonly sets: readonly ErasureSet[];
   readonly placement: PlacementAlgorithm;
 }
+
 export interface PoolsOptions {
   readonly pools: readonly Pool[];
   /** Default: all pools are open. */

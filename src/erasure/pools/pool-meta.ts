@@ -51,6 +51,7 @@ export function decodePoolMeta(bytes: Uint8Array): PoolStatus[] {
   if (bytes.length <= FORMAT_BYTES || format0 !== 1 || format1 !== 0 || version0 !== 1 || version1 !== 0) {
     throw new FormatError("pool.bin: unknown format or version");
   }
+
   const reader = new MsgpackReader(bytes, FORMAT_BYTES);
   const count = reader.mapHeader();
   let pools: PoolStatus[] = [];
@@ -59,8 +60,11 @@ export function decodePoolMeta(bytes: Uint8Array): PoolStatus[] {
     if (key === "v") {
       const version = reader.int();
       if (version !== META_VERSION) throw new FormatError(`pool.bin: version ${version} is not known`);
-    } else if (key === "pls") pools = readList(reader, readPool);
-    else reader.skip();
+    } else if (key === "pls") {
+      pools = readList(reader, readPool);
+    } else {
+      reader.skip();
+    }
   }
   return pools;
 }
@@ -142,6 +146,7 @@ function readDecommission(reader: MsgpackReader): Decommission {
     bytesDone: 0,
     bytesFailed: 0,
   };
+
   const count = reader.mapHeader();
   for (let index = 0; index < count; index++) {
     const key = reader.str();
@@ -172,6 +177,7 @@ export function encodePoolMeta(pools: readonly PoolStatus[], layout?: Uint8Array
   writer.mapHeader(layout === undefined ? 2 : 3);
   writer.str("v");
   writer.int(META_VERSION);
+
   writer.str("pls");
   writer.arrayHeader(pools.length);
   for (const pool of pools) {
@@ -186,6 +192,7 @@ export function encodePoolMeta(pools: readonly PoolStatus[], layout?: Uint8Array
     if (pool.decommission === null) writer.nil();
     else writeDecommission(writer, pool.decommission);
   }
+
   if (layout !== undefined) {
     writer.str(LAYOUT_KEY);
     writer.bin(layout);

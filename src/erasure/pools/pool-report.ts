@@ -36,13 +36,17 @@ export async function readReports(each: readonly PoolDocuments[]): Promise<Repor
   const copies: { bytes: Uint8Array; layout: Layout | null }[] = [];
   let failure: QuorumError | null = null;
   for (const outcome of await Promise.allSettled(each.map((pool) => pool.readDocument(POOL_META_PATH)))) {
-    if (outcome.status === "fulfilled") {
-      if (outcome.value !== null) copies.push({ bytes: outcome.value, layout: layoutIn(outcome.value) });
-    } else if (outcome.reason instanceof QuorumError) failure = outcome.reason;
-    else throw outcome.reason;
+    if (outcome.status === "rejected") {
+      if (!(outcome.reason instanceof QuorumError)) throw outcome.reason;
+      failure = outcome.reason;
+    } else if (outcome.value !== null) {
+      copies.push({ bytes: outcome.value, layout: layoutIn(outcome.value) });
+    }
   }
+
   const [newest] = copies.sort((a, b) => (b.layout?.revision ?? 0) - (a.layout?.revision ?? 0));
   if (newest === undefined) return { pools: [], layout: null, minioHash: "", failure };
+
   const minioHash = newest.layout === null ? Bun.hash.xxHash64(newest.bytes).toString(16) : "";
   return { pools: decodePoolMeta(newest.bytes), layout: newest.layout, minioHash, failure };
 }
@@ -53,14 +57,12 @@ function layoutIn(report: Uint8Array): Layout | null {
 
 /** Writes the report to one pool, unless that has one of this revision or a newer one. Throws QuorumError. */
 export async function writeReport(pool: PoolDocuments, layout: Layout): Promise<void> {
-  await pool.changeDocument(POOL_META_PATH, (current) =>
-    current !== null && (layoutIn(current)?.revision ?? 0) >= layout.revision
-      ? current
-      : encodePoolMeta(
-          layout.pools.filter(({ isRemoved }) => !isRemoved).map(statusOf),
-          LAYOUT_DOCUMENT.encode(layout),
-        ),
-  );
+  await pool.changeDocument(POOL_META_PATH, (current) => {
+    if (current !== null && (layoutIn(current)?.revision ?? 0) >= layout.revision) return current;
+
+    const statuses = layout.pools.filter(({ isRemoved }) => !isRemoved).map(statusOf);
+    return encodePoolMeta(statuses, LAYOUT_DOCUMENT.encode(layout));
+  });
 }
 
 function statusOf(entry: PoolEntry, id: number): PoolStatus {
@@ -71,6 +73,7 @@ function statusOf(entry: PoolEntry, id: number): PoolStatus {
 /** MinIO writes nothing to a pool that has this record, whatever its flags say. So an open pool has none. */
 function decommissionOf({ state, drain }: PoolEntry): Decommission | null {
   if (drain === null || state === "open" || state === "giving" || state === "joining") return null;
+
   const isComplete = state === "drained" || (state === "closed" && drain.isCompleteInMinio);
   const isCanceled = state === "closed" && !isComplete;
   return {
@@ -100,6 +103,7 @@ function decommissionOf({ state, drain }: PoolEntry): Decommission | null {
  */
 export function withMinioReport(layout: Layout, { pools, minioHash }: Reports, nowMs: number): Layout {
   if (minioHash === "" || minioHash === layout.imported) return layout;
+
   const imported = layout.pools.map((entry): PoolEntry => {
     if (entry.state === "sealed" || entry.state === "drained" || entry.state === "joining") return entry;
     const status = pools.find(({ argument }) => argument === entry.argument)?.decommission ?? null;

@@ -168,11 +168,10 @@ export class Pools implements Store {
   }
 
   poolOf(set: ErasureSet): Pool {
-    return present(
-      this.options.pools.find(({ sets }) => sets.includes(set)),
-      "the pool of a set",
-    );
+    const pool = this.options.pools.find(({ sets }) => sets.includes(set));
+    return present(pool, "the pool of a set");
   }
+
   /** The state of the set's pool, as far as this node knows. */
   stateOf(set: ErasureSet): PoolState {
     return this.layout.stateOf(this.poolOf(set));
@@ -196,9 +195,11 @@ export class Pools implements Store {
   get markEra(): number | null {
     return this.layout.needsNewEra ? null : this.layout.current.era;
   }
+
   get isShared(): boolean {
     return (this.allSets[0] as ErasureSet).isShared;
   }
+
   get background(): BackgroundWork {
     return this.options.background;
   }
@@ -228,20 +229,24 @@ export class Pools implements Store {
 
   async removeBucket(bucket: string, stamp?: Stamp): Promise<"gone" | "not-empty" | "in-use"> {
     if (await this.hasKeys(bucket)) return "not-empty";
+
     // Data of deleted versions are removed when the delete is settled. Readers do not keep an empty bucket alive.
     await this.background.finished(bucket, SETTLED_MS, (this.allSets[0] as ErasureSet).clock);
+
     for (const set of this.allSets) {
       const needed = deleteQuorum(set.size);
       const call = (drive: Drive): Promise<DriveOutcome<void>> => drive.removeBucket(bucket, stamp);
       const outcomes = await writeToDrives(set, { positions: set.present(), needed, call, fine: DONE });
       // The others hold nothing committed.
       if (outcomes.filter((outcome) => hasSucceeded(outcome, DONE)).length >= needed) continue;
+
       if (outcomes.some((outcome) => !outcome.ok && outcome.error.code === "NotEmpty")) {
         await this.makeBucket(bucket, stamp === undefined ? undefined : stamp + 1n);
         await removeLeftoversBelow(set, bucket);
         this.leftovers.emit();
         return "in-use";
       }
+
       const reasons = reasonsOf(outcomes.flatMap((o) => (o.ok ? [] : [o.error])));
       const explanation = `remove bucket: too few of ${needed} needed drives${reasons.explanation}`;
       throw new QuorumError("WriteQuorum", explanation, { needed, ...reasons.detail });
@@ -255,9 +260,10 @@ export class Pools implements Store {
     for (;;) {
       const [first] = (await this.list({ ...request, after: "", signal: NEVER_ABORTED })).entries;
       if (first === undefined) return false;
+
       const sets = this.setsOf(await placeOf(this, bucket, first.key));
-      if (!(await Promise.all(sets.map((set) => recheckUnlessLost(set, bucket, first.key)))).includes(true))
-        return true;
+      const corrected = await Promise.all(sets.map((set) => recheckUnlessLost(set, bucket, first.key)));
+      if (!corrected.includes(true)) return true;
     }
   }
 
@@ -274,24 +280,31 @@ export class Pools implements Store {
   useFallback(fallback: DocumentFallback): void {
     this.fallback = fallback;
   }
+
   readDocument(path: string): Promise<Uint8Array | null> {
     return this.documents.read(path).catch((error: unknown) => fallBack(error, () => this.fallback?.read(path)));
   }
+
   hasStrayCopy(path: string): Promise<boolean> {
     return whenDecided(this, null, () => this.documents.hasStrayCopy(path));
   }
+
   writeDocument(path: string, bytes: Uint8Array): Promise<void> {
     return this.documents.write(path, bytes);
   }
+
   removeDocument(path: string): Promise<void> {
     return this.documents.remove(path);
   }
+
   prepareDiscard(path: string): Promise<() => Promise<void>> {
     return this.documents.prepareDiscard(path);
   }
+
   changeDocument(path: string, change: DocumentChange): Promise<Committed | null> {
     return this.documents.change(path, change);
   }
+
   listDocuments(prefix: string, isLeaf?: (path: string) => boolean): Promise<readonly string[]> {
     const listing = this.tracked(whenDecided(this, null, () => this.documents.list(prefix, isLeaf)));
     return listing.catch((error: unknown) => fallBack(error, () => this.fallback?.list(prefix)));
@@ -303,6 +316,7 @@ export class Pools implements Store {
   async locate(path: ObjectPath, isLocked = false): Promise<LocatedKey> {
     const located = await this.locateOnce(path, isLocked);
     if (isLocked || !hasUndecided(located)) return located;
+
     await this.replayRemovals(path);
     return await this.locateOnce(path, false);
   }
@@ -318,12 +332,14 @@ export class Pools implements Store {
     const place = placeOf(this, bucket, key);
     const path = place instanceof Promise ? await place : place;
     const sets = this.setsOf(path);
+
     const tried =
       sets.length === 1
         ? quickRead(sets, path, versionId, false)
         : this.locator.quickRead(sets, path, versionId, false);
     const quick = tried instanceof Promise ? await tried : tried;
     if (quick !== null) return quick.version;
+
     const located = await this.locate(path);
     const version = versionIn(located, versionId);
     if (located.versions.length === 0) await recheckAfterMiss(sets, bucket, key);
@@ -345,12 +361,20 @@ export class Pools implements Store {
   async stage(request: StageRequest): Promise<Staged> {
     const place = placeOf(this, request.bucket, request.key);
     const path = place instanceof Promise ? await place : place;
+
     const pinned = request.upload === undefined ? null : (request.upload.handle as UploadPlace);
     const clientBytes = request.clientBytes?.() ?? request.sizeBytes ?? 0;
     const set = pinned?.set ?? (await this.setForWrite(path, clientBytes));
     const classParity = pinned?.parity ?? set.classParity(request.bucket, request.storageClass);
     const parity = pinned === null ? parityFor(set, classParity) : partParityFor(pinned);
     const dist = pinned?.dist ?? set.distribution(path);
+
+    const inlineAllowed =
+      request.inline !== "never" &&
+      request.sizeIsMax !== true &&
+      !(request.inline === "versioned" && hasLargeMeta(set, path)) &&
+      inlineFits(set, request.inline, clientBytes, parity);
+
     const staging = stageShards(set, {
       body: request.body,
       sizeBytes: request.sizeBytes,
@@ -360,15 +384,12 @@ export class Pools implements Store {
       classParity,
       dist,
       dataDir: pinned?.dataDir ?? dataDirectoryName(set.resources.rng.uuid()),
-      inlineAllowed:
-        request.inline !== "never" &&
-        request.sizeIsMax !== true &&
-        !(request.inline === "versioned" && hasLargeMeta(set, path)) &&
-        inlineFits(set, request.inline, clientBytes, parity),
+      inlineAllowed,
       isPart: pinned !== null,
       signal: request.signal,
     });
     const body = await (this.hasSeveralPools ? this.chooser.watch(set, staging) : staging);
+
     const parts = [{ number: 1, sizeBytes: body.sizeBytes, actualBytes: request.clientBytes?.() ?? body.sizeBytes }];
     const content = { classParity, dist, parts, digests: body.digest.final(), keepsDataDir: pinned !== null };
     const staged = new StagedShards(set, content, body);
@@ -380,6 +401,7 @@ export class Pools implements Store {
     const path = await placeOf(this, bucket, key);
     const found = findVersion(await this.locate(path), version.versionId);
     if (found?.merged.header.writeStamp !== version.writeStamp) return null;
+
     const data = { inline, files: null, stream: source.stream.bind(source) };
     return await stageCopy(found, data, await this.setForWrite(path, version.sizeBytes), () => Promise.resolve());
   }
@@ -423,14 +445,18 @@ export class Pools implements Store {
     const path = place instanceof Promise ? await place : place;
     const name = nameOf(path);
     using _ = this.locks.take(name) ?? (await this.locks.acquire(name));
+
     const sets = this.setsOf(path);
-    const onReading = (readable: CommitRequest): Promise<Committed | null> =>
-      writeOnRead(sets, name, () => this.commitLocked(readable, path, null));
-    if (request.isPlainRemoval === true && sets.length === 1)
+    const onReading = (attempt: CommitRequest): Promise<Committed | null> =>
+      writeOnRead(sets, name, () => this.commitLocked(attempt, path, null));
+
+    if (request.isPlainRemoval === true && sets.length === 1) {
       return await removeWithoutRead(sets[0] as ErasureSet, path, request, {
         onReading,
-        onGuess: (readable, guess) => this.commitLocked(readable, path, combine(sets, [guess])),
+        onGuess: (attempt, guess) => this.commitLocked(attempt, path, combine(sets, [guess])),
       });
+    }
+
     try {
       return await onReading(request);
     } catch (error) {
@@ -446,6 +472,7 @@ export class Pools implements Store {
     guess: LocatedKey | null,
   ): Promise<Committed | null> {
     request.signal.throwIfAborted();
+
     const { hasSeveralPools } = this;
     const isBlind = request.reads === "none";
     const located = isBlind && !hasSeveralPools ? null : (guess ?? (await this.locateLocked(path)));
@@ -453,29 +480,34 @@ export class Pools implements Store {
       ? await decideOn(this, path, located, () => decisionOf(request, isBlind ? null : located))
       : decisionOf(request, located);
     if (change === null) return null;
+
     const at = { key: path, located, above: located === null ? 0n : highestOf(located), background: this.background };
     if (change.kind === "put" || change.kind === "delete-marker") {
       const sets = this.setsOf(path);
-      const set =
-        change.kind === "put"
-          ? (change.staged as StagedShards).set
-          : hasSeveralPools
-            ? await this.chooser.choose(sets, path, { sizeBytes: 0, home: located?.versions[0]?.set })
-            : (sets[0] as ErasureSet);
-      if (!this.allSets.includes(set))
+      let set = sets[0] as ErasureSet;
+      if (change.kind === "put") {
+        set = (change.staged as StagedShards).set;
+      } else if (hasSeveralPools) {
+        set = await this.chooser.choose(sets, path, { sizeBytes: 0, home: located?.versions[0]?.set });
+      }
+      if (!this.allSets.includes(set)) {
         throw new QuorumError("WriteQuorum", `pool ${set.poolIndex + 1} was drained during the request`);
-      if (located === null || !hasSeveralPools)
+      }
+
+      if (located === null || !hasSeveralPools) {
         return await (change.kind === "put" ? putVersion(at, change) : putDeleteMarker(at, set, change));
+      }
+
       // The version leaves the pool that has the mark.
-      if (!located.pools.some((pool) => pool.set === set))
-        return await this.commitLocked(
-          request,
-          path,
-          await whenDecided(this, nameOf(path), () => readPools(sets, path, true)),
-        );
+      if (!located.pools.some((pool) => pool.set === set)) {
+        const inAllPools = await whenDecided(this, nameOf(path), () => readPools(sets, path, true));
+        return await this.commitLocked(request, path, inAllPools);
+      }
       return await this.putAmongPools({ ...at, located }, set, change);
     }
+
     if (change.kind === "patch-versions") return await patchVersions(at, change.patches);
+
     if (hasSeveralPools && change.kind !== "patch") {
       const versionIds = change.kind === "delete-versions" ? change.versionIds : [change.versionId];
       if (await dropShadowed(at, versionIds)) throw changed(path);
@@ -494,12 +526,12 @@ export class Pools implements Store {
     const marked = withMark(change, located, set, this.markEra);
     const committing = marked.kind === "put" ? putVersion(at, marked) : putDeleteMarker(at, set, marked);
     const committed = await this.chooser.watch(set, committing);
+
     if (marked.metaSys?.has(MARK_KEY) === true) this.locator.remember(key, set);
-    if (located.pools.some((pool) => pool.set !== set && mayHold(pool, change.versionId)))
-      this.background.track(
-        markKey(this, key, true).then(() => undefined, leaveToNextWrite),
-        key.bucket,
-      );
+    if (located.pools.some((pool) => pool.set !== set && mayHold(pool, change.versionId))) {
+      const dropping = markKey(this, key, true).then(() => undefined, leaveToNextWrite);
+      this.background.track(dropping, key.bucket);
+    }
     return committed;
   }
 
@@ -513,8 +545,8 @@ export class Pools implements Store {
 
   usage(bucket: string): Promise<StoredUsage | null> {
     const where = { bucket, prefix: "", delimiter: "", after: "", inclusive: false };
-    const readable = { ...where, limit: USAGE_KEYS_MAX, allVersions: true, signal: NEVER_ABORTED };
-    return bucketUsage(this.allSets, bucket, () => this.list(readable));
+    const request = { ...where, limit: USAGE_KEYS_MAX, allVersions: true, signal: NEVER_ABORTED };
+    return bucketUsage(this.allSets, bucket, () => this.list(request));
   }
 
   // ---- uploads: uploads.ts
@@ -522,12 +554,15 @@ export class Pools implements Store {
   createUpload(request: Parameters<Store["createUpload"]>[0]): Promise<UploadState> {
     return this.uploads.create(request);
   }
+
   openUpload(bucket: string, key: string, uploadId: string): Promise<UploadState | null> {
     return this.uploads.open(bucket, key, uploadId);
   }
+
   completedVersion(bucket: string, key: string, uploadId: string): Promise<StoredVersion | null> {
     return this.uploads.completed(bucket, key, uploadId);
   }
+
   listUploads(
     bucket: string,
     prefix: string,
@@ -536,18 +571,23 @@ export class Pools implements Store {
   ): AsyncIterable<UploadState> {
     return this.uploads.list(bucket, prefix, pause, skips);
   }
+
   putPart(ref: UploadRef, staged: Staged, part: Omit<UploadPart, "modTimeNs">): Promise<UploadPart> {
     return this.uploads.putPart(ref, staged, part);
   }
+
   listParts(ref: UploadRef, only?: PartNumbers): Promise<readonly UploadPart[]> {
     return this.uploads.listParts(ref, only);
   }
+
   completeUpload(request: CompleteRequest): Promise<Committed> {
     return this.uploads.complete(request);
   }
+
   abortUpload(ref: UploadRef): Promise<void> {
     return this.uploads.abort(ref);
   }
+
   abortUploads(bucket: string, shouldAbort: (upload: UploadState) => boolean): Promise<void> {
     return this.uploads.abortAll(bucket, shouldAbort);
   }
@@ -556,6 +596,7 @@ export class Pools implements Store {
   placeNew(path: ObjectPath): Promise<ErasureSet> {
     return this.setForWrite(path, 0);
   }
+
   /** Reads a key for a writer that holds its lock: in all pools, or in the one that has its mark. */
   locateLocked(path: ObjectPath): Promise<LocatedKey> {
     const sets = this.setsOf(path);

@@ -26,11 +26,13 @@ export async function recommit(
     const own = versionOf(committed.versionId);
     // Replaced or removed: nothing is left to protect.
     if (own?.writeStamp !== later(committed.stamp, committed.modTimeNs)) return null;
+
     // A put without a given time takes a new one, and must not supersede a later version with it.
     const wouldSupersede = put.modTimeNs === undefined && latest?.versionId !== own.versionId;
     if (wouldSupersede || patchStamp(own) !== patchStamp(put)) throw first;
     return put;
   };
+
   try {
     // The shards cannot be read if the version has been replaced since, which is no failure.
     const failure = await (put.staged as StagedShards).makeRedundant().then(() => null, asQuorumError);
@@ -41,8 +43,9 @@ export async function recommit(
     };
     return (await commit({ bucket, key, reads: "latest", decide: decideNow, signal: NEVER_ABORTED })) ?? committed;
   } catch (error) {
-    if (error instanceof Underreplicated && error !== first && attempts > 1)
+    if (error instanceof Underreplicated && error !== first && attempts > 1) {
       return await recommit({ bucket, key }, error, commit, attempts - 1);
+    }
     if (!(error instanceof QuorumError) || error instanceof Underreplicated) throw error;
     throw new QuorumError("OutcomeUnknown", `${first.message}: ${error.message}`, error.detail);
   }

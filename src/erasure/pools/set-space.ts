@@ -110,10 +110,12 @@ export class StoreSpace {
    */
   roomIn(targets: readonly ErasureSet[], sources: ReadonlyMap<ErasureSet, number>): (set: ErasureSet) => number {
     const freed = new Map<string | undefined, number>();
-    for (const [set, storedBytes] of sources)
-      for (const { fileSystem } of known(this.fileSystemsOf(set)))
-        if (fileSystem !== undefined)
-          freed.set(fileSystem, (freed.get(fileSystem) ?? 0) + storedBytes / set.dataShards);
+    for (const [set, storedBytes] of sources) {
+      for (const { fileSystem } of known(this.fileSystemsOf(set))) {
+        if (fileSystem === undefined) continue;
+        freed.set(fileSystem, (freed.get(fileSystem) ?? 0) + storedBytes / set.dataShards);
+      }
+    }
 
     const sharers = countSharers(targets.map((set) => this.fileSystemsOf(set)));
     const shareAfter = (space: DriveSpace): Space =>
@@ -126,6 +128,7 @@ export class StoreSpace {
     const { poolIndex, setIndex } = set;
     const shares = this.sharesOf(set);
     const disks = this.sharedDisksOf(set);
+
     return set.drives.map((drive, driveIndex) => ({
       endpoint: drive?.endpoint ?? `pool ${poolIndex} set ${setIndex} drive ${driveIndex}`,
       poolIndex,

@@ -28,6 +28,7 @@ export function mayHold({ reading: { merged } }: PoolReading, versionId: string)
 export async function dropShadowed(at: LockedKey, versionIds: readonly string[]): Promise<boolean> {
   const hidden = at.located === null ? null : firstHidden(at.located, new Set(versionIds));
   if (hidden === null) return false;
+
   try {
     await removeIn(at, hidden.pool, hidden.versionIds, true);
   } catch (error) {
@@ -45,11 +46,13 @@ function firstHidden(located: LocatedKey, ids: ReadonlySet<string>): Hidden | nu
       const other = ids.has(versionId) ? shown.get(versionId) : undefined;
       return other !== undefined && other.set !== pool.set && writeStamp <= other.merged.header.writeStamp;
     };
+
     const { versions: held, undecided } = pool.reading.merged;
     const shadowed = held.filter((version) => isHidden(version.header));
     const holders = shadowed[0]?.copies.join();
     const sameCopies = shadowed.filter(({ copies }) => copies.join() === holders);
     if (sameCopies.length > 0) return { pool, versionIds: sameCopies.map(({ header }) => header.versionId) };
+
     const unknown = undecided.find(isHidden);
     if (unknown !== undefined) return { pool, versionIds: [unknown.versionId] };
   }

@@ -35,10 +35,12 @@ export async function stageUpload(place: UploadPlace, parts: readonly UploadPart
     const inline = new Array<Uint8Array>(set.size).fill(EMPTY);
     return new StagedShards(set, content, { op: "", dataDir, parity: place.parity, holders: set.positions, inline });
   }
+
   const [parity = place.parity, ...others] = new Set(parts.map((part) => parityOf(place, part)));
   const held = await readHeld(place, parts);
   const responding = [...set.positions].filter((position) => held[position] !== null);
   const holders = new Set(others.length > 0 ? responding : await completeHolders(place, parts, held));
+
   const byNumber = new Map(parts.map((part) => [part.number, part]));
   // Another node may upload a part until the drive commits the upload.
   const attempts = parts.map((part) => part.modTimeNs);
@@ -56,9 +58,9 @@ export async function stageUpload(place: UploadPlace, parts: readonly UploadPart
     verify: () => verifyUnchanged(place, parts, ({ number }) => readFrom.get(number) ?? []),
     ...(others.length > 0 ? {} : { source: { kind: "upload", path, keepParts: [...byNumber.keys()], attempts } }),
   };
-  return await ensureRedundancy(
-    new StagedShards(set, content, { op: "", dataDir, parity, holders, inline: null }, elsewhere),
-  );
+
+  const staged = new StagedShards(set, content, { op: "", dataDir, parity, holders, inline: null }, elsewhere);
+  return await ensureRedundancy(staged);
 }
 
 /** The parts that each drive has, by position. */
@@ -67,11 +69,14 @@ async function readHeld(place: UploadPlace, parts: readonly UploadPart[]): Promi
   const wanted = new Map(parts.map((part) => [part.number, part]));
   const only = { first: Math.min(...wanted.keys()), last: Math.max(...wanted.keys()) };
   const needed = writeQuorum(place.k, place.parity);
+
   // A hung drive is queried only if the others are too few.
   const available = set.present().filter((position) => isAvailable(set, position));
   const positions = available.length >= needed ? available : set.present();
+
   const call = (drive: Drive): ReturnType<Drive["readParts"]> => drive.readParts(place.path, place.dataDir, only);
   const responses = await writeToDrives(set, { positions, needed, wanted: place.k + spareOf(set, place.parity), call });
+
   const held = new Array<Held | null>(set.size).fill(null);
   for (const [i, read] of responses.entries()) held[positions[i] as number] = heldOf(read, wanted);
   return held;
@@ -85,8 +90,10 @@ async function completeHolders(
 ): Promise<readonly number[]> {
   const lackingOn = (has: Held): readonly UploadPart[] => parts.filter((part) => !has.has(part.number));
   const whole = held.flatMap((has, position) => (has !== null && lackingOn(has).length === 0 ? [position] : []));
+
   for (const [position, has] of held.entries()) {
     if (has === null || whole.includes(position)) continue;
+
     // A drive that lacks a part has often missed it because it hangs, which this node may not have noticed yet.
     const { promise: abandoned, resolve } = Promise.withResolvers<false>();
     const isNeeded = whole.length < ackFloor(place.set, place.parity);

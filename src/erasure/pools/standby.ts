@@ -147,6 +147,7 @@ export class Standby implements DocumentFallback {
     if (!this.isTrusted) return null;
     const history = await this.deps.register.history().catch(nullIfUnavailable);
     if (history === null) return null;
+
     const checked = this.checks.get(history) ?? this.check(history);
     this.checks.set(history, checked);
     return await checked;
@@ -157,14 +158,17 @@ export class Standby implements DocumentFallback {
     let best: Checked | null = null;
     for (const snapshot of await this.stored()) {
       const paths = history.since(snapshot.positions);
-      const changed = new Set(paths?.filter((path) => scope.covers(path)).flatMap((path) => scope.changedWith(path)));
-      if (paths !== null && (best === null || changed.size < best.changed.size)) best = { ...snapshot, changed };
+      if (paths === null) continue;
+
+      const changed = new Set(paths.filter((path) => scope.covers(path)).flatMap((path) => scope.changedWith(path)));
+      if (best === null || changed.size < best.changed.size) best = { ...snapshot, changed };
     }
     return best;
   }
 
   private stored(): Promise<readonly Snapshot[]> {
     if (this.cached !== null) return this.cached;
+
     this.cancelExpiry();
     this.cancelExpiry = this.deps.clock.after(CACHED_MS, () => {
       this.cached = null;
@@ -179,11 +183,13 @@ export class Standby implements DocumentFallback {
     for (const { pool, path } of this.places()) {
       const bytes = await pool.readDocument(path).catch(nullIfUnavailable);
       if (bytes === null || (last !== null && Buffer.compare(bytes, last) === 0)) continue;
+
       last = bytes;
       const snapshot = decodeMessage(bytes, SNAPSHOT);
-      if (snapshot?.pools === this.poolIds())
-        found.push({ positions: snapshot.positions, documents: new Map(snapshot.documents) });
+      if (snapshot?.pools !== this.poolIds()) continue;
+      found.push({ positions: snapshot.positions, documents: new Map(snapshot.documents) });
     }
+
     if (found.length === 0) this.cached = null;
     return found;
   }
@@ -205,12 +211,15 @@ export class Standby implements DocumentFallback {
 
     const places = this.places();
     if (places.length < 2) return;
+
     this.cached = null;
     try {
       if (!this.isTrusted) await onAll(places, ({ pool, path }) => pool.removeDocument(path)).catch(nullIfUnavailable);
+
       const { positions, documents } = await this.collect();
       this.documentCount = documents.size;
       const bytes = encodeMessage({ pools: this.poolIds(), positions, documents: [...documents] });
+
       await onAll(places, ({ pool, path }) => pool.writeDocument(path, bytes));
       this.isTrusted = true;
       this.failures.reset();
@@ -229,10 +238,12 @@ export class Standby implements DocumentFallback {
     const { pools, register, scope } = this.deps;
     const { positions } = await register.history();
     const before = await this.checked();
+
     const known = this.needsRescan ? null : before;
     const documents = new Map(known?.documents);
     const unread = [...documents].flatMap(([path, bytes]) => (bytes === null ? [path] : []));
     const paths = known === null ? await scope.list() : [...known.changed, ...unread];
+
     let totalBytes = [...documents.values()].reduce((sum, bytes) => sum + (bytes?.length ?? 0), 0);
     await forEachLimit(paths, READS_AT_ONCE, async (path) => {
       const bytes = await pools.readDocument(path).catch((error: unknown) => nullIfUnavailable(error) ?? undefined);
@@ -241,6 +252,7 @@ export class Standby implements DocumentFallback {
       if (bytes === null) documents.delete(path);
       else documents.set(path, bytes?.slice() ?? null);
     });
+
     this.needsRescan = false;
     return { positions: { ...before?.positions, ...positions }, documents };
   }
@@ -279,8 +291,8 @@ interface Place {
 
 /** Tries all locations, and then throws the first failure. */
 async function onAll(places: readonly Place[], work: (place: Place) => Promise<void>): Promise<void> {
-  for (const outcome of await Promise.allSettled(places.map(work)))
-    if (outcome.status === "rejected") throw outcome.reason;
+  const outcomes = await Promise.allSettled(places.map(work));
+  for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
 }
 
 function nullIfUnavailable(error: unknown): null {

@@ -99,6 +99,7 @@ export class Uploads {
     const initiatedNs = stamps.above(0n);
     const uuid = rng.uuid();
     const uploadDir = uploadDirName(uuid, initiatedNs);
+
     const m = parityFor(set, set.classParity(request.bucket, request.storageClass));
     const place: UploadPlace = {
       set,
@@ -108,6 +109,7 @@ export class Uploads {
       parity: m,
       dist: set.distribution(object),
     };
+
     const metaSys = new Map([
       ...request.metaSys,
       [BUCKET_KEY, TEXT.encode(request.bucket)] as const,
@@ -125,10 +127,12 @@ export class Uploads {
       metaSys,
     };
     const changesAt = putChanges(version, () => ({ kind: "inline", bytes: new Uint8Array(0) }));
+
     const quorums = quorumsOf({ kind: "shardless", k: place.k, available: countAvailable(set) }, set);
     const missedBy = requireSpareCopy(set, quorums);
     const plan = { key: systemKey(place.path), quorums, changesAt, reading: null, wantsAll: true, missedBy };
     await commitChange(set, plan, this.pools.background);
+
     const uploadId = encodeUploadId(this.options.deploymentId, uploadDir);
     return {
       ref: { bucket: request.bucket, key: request.key, uploadId, handle: place },
@@ -142,10 +146,12 @@ export class Uploads {
   async open(bucket: string, key: string, uploadId: string): Promise<UploadState | null> {
     const uploadDir = decodeUploadId(uploadId);
     if (uploadDir === null) return null;
+
     const path = uploadPath(bucket, key, uploadDir);
     const sets = this.pools.setsOf(await placeOf(this.pools, bucket, key));
+
     let failure: unknown = null;
-    for (const set of sets)
+    for (const set of sets) {
       try {
         const found = this.ended.has(path) ? undefined : await findUpload(this.pools, set, systemKey(path));
         if (found !== undefined) return stateOf(found, { bucket, key, uploadId, path });
@@ -153,6 +159,8 @@ export class Uploads {
         if (!(error instanceof QuorumError) || sets.length === 1) throw error;
         failure = inPool(error, set); // an upload lies in one pool, which may be a later one
       }
+    }
+
     if (failure !== null) throw failure;
     return null;
   }
@@ -161,6 +169,7 @@ export class Uploads {
   async completed(bucket: string, key: string, uploadId: string): Promise<StoredVersion | null> {
     const uploadDir = decodeUploadId(uploadId);
     if (uploadDir === null) return null;
+
     const dataDir = dataDirectoryName(uploadDir.slice(0, UUID_LENGTH));
     const object = await placeOf(this.pools, bucket, key);
     const { versions } = await this.pools.locate(object);
@@ -180,8 +189,9 @@ export class Uploads {
   ): AsyncGenerator<UploadState> {
     const isWanted = (found: Named): boolean => found.bucket === bucket && found.key.startsWith(prefix);
     const folders = await this.folders(isWanted, { bucket, key: prefix }, pause);
-    for (const folder of folders.sort((a, b) => compareKeys(a.key, b.key)))
+    for (const folder of folders.sort((a, b) => compareKeys(a.key, b.key))) {
       if (!skips(folder.key)) yield* this.uploadsIn(folder, pause);
+    }
   }
 
   /**
@@ -199,12 +209,14 @@ export class Uploads {
       const add = (parent: string, named: Named | null): void => {
         if (named !== null && isWanted(named)) folders.push({ ...named, set, parent });
       };
+
       const unknown: string[] = [];
       for (const parent of await namesInTime(set, SYSTEM_BUCKET, "multipart")) {
         const named = parent === exact ? guess : (this.names.get(parent) ?? null);
         if (named === null) unknown.push(parent);
         else add(parent, named);
       }
+
       for (let at = 0; at < unknown.length; at += READS_AT_ONCE) {
         await pause();
         const some = unknown.slice(at, at + READS_AT_ONCE);
@@ -231,6 +243,7 @@ export class Uploads {
     const { set, bucket, key, parent } = folder;
     for (const uploadDir of await namesInTime(set, SYSTEM_BUCKET, `multipart/${parent}`)) {
       await pause();
+
       const uploadId = encodeUploadId(this.options.deploymentId, uploadDir);
       const path = `multipart/${parent}/${uploadDir}`;
       const found = this.ended.has(path) ? undefined : await findListedUpload(set, systemKey(path));
@@ -244,8 +257,10 @@ export class Uploads {
     if (this.ended.has(path)) return null;
     const found = await findListedUpload(set, systemKey(path));
     if (found === undefined) return null;
+
     const { metaSys } = storedVersion(found.reading, found.merged, { isLatest: true, versionCount: 1 });
-    const [bucket, key] = [metaSys.get(BUCKET_KEY), metaSys.get(KEY_KEY)];
+    const bucket = metaSys.get(BUCKET_KEY);
+    const key = metaSys.get(KEY_KEY);
     if (bucket === undefined || key === undefined) return null;
     return { bucket: Buffer.from(bucket).toString(), key: Buffer.from(key).toString() };
   }
@@ -265,12 +280,15 @@ export class Uploads {
       while (this.pendingAborts.size > 0) {
         const batch = this.pendingAborts;
         this.pendingAborts = new Map();
+
         const isWanted = ({ bucket }: Named): boolean => batch.has(bucket);
         const pause = (): Promise<void> => clock.yieldNow();
         const abortIn = async (folder: Folder): Promise<void> => {
-          for await (const upload of this.uploadsIn(folder, pause))
+          for await (const upload of this.uploadsIn(folder, pause)) {
             if (batch.get(folder.bucket)?.some((shouldAbort) => shouldAbort(upload))) await this.abort(upload.ref);
+          }
         };
+
         for (const folder of await this.folders(isWanted, null, pause)) await abortIn(folder).catch(skipUnavailable);
       }
     } finally {
@@ -282,18 +300,22 @@ export class Uploads {
     const place = ref.handle as UploadPlace;
     const shards = staged as StagedShards;
     using _ = await this.pools.locks.acquire(`${SYSTEM_BUCKET}/${place.path}`);
-    this.demandOpen(place);
+    this.requireOpen(place);
+
     for (;;) {
       const { fastQuorum: wanted } = await shards.makeRedundant();
       const { record, holders } = await sendPart(place, shards, part, wanted);
       noteMissed(place, holders, []);
       if (holders.length >= wanted) return record;
+
       // Drives dropped out after the part was staged. It is re-encoded with more parity, if that gains a spare shard.
       shards.exclude([...place.set.positions].filter((position) => !holders.includes(position)));
       const left = shards.drivesWanted();
-      if (left !== null && holders.length >= left) return record;
-      if (left !== null)
+      if (left !== null) {
+        if (holders.length >= left) return record;
         throw new QuorumError("WriteQuorum", `part ${part.number}: ${holders.length} of ${left} needed drives`);
+      }
+
       const verify = (): Promise<void> => verifyUnchanged(place, [record], () => holders);
       shards.movedTo({ layoutOf: () => layoutOf(place, record, holders), verify });
     }
@@ -306,12 +328,16 @@ export class Uploads {
   async listParts(ref: UploadRef, only?: PartNumbers): Promise<readonly UploadPart[]> {
     const first = await this.readParts(ref, only);
     if (first.isPlain) return first.parts;
+
     // Drives with an in-doubt Complete show no parts. They get them back if it is rolled back.
     const { set } = ref.handle as UploadPlace;
     const object = await placeOf(this.pools, ref.bucket, ref.key);
     using _ = await this.pools.locks.acquire(nameOf(object));
-    if (!(await new Contention(set, object).clear(this.pools.background)))
+    const isResolved = await new Contention(set, object).clear(this.pools.background);
+    if (!isResolved) {
       throw new QuorumError("ReadQuorum", `a write of ${nameOf(object)} is in doubt and cannot be resolved yet`);
+    }
+
     return (await this.readParts(ref, only)).parts;
   }
 
@@ -326,6 +352,7 @@ export class Uploads {
     const take = (_: number, outcome: DriveOutcome<DriveParts>): void => {
       if (outcome.ok) responses.push(outcome.value);
     };
+
     const slow = await pollDrives(set, (drive) => drive.readParts(path, dataDir, only), take);
     let agreed = agreedParts(place, responses);
     if (!agreed.isCertain) {
@@ -334,8 +361,9 @@ export class Uploads {
     }
 
     const { parts, isCertain } = agreed;
-    if (!isCertain)
+    if (!isCertain) {
       throw new QuorumError("ReadQuorum", `too few drives can confirm the parts of ${ref.bucket}/${ref.key}`);
+    }
     return { parts, isPlain: responses.every(({ size }) => size <= parts.length) };
   }
 
@@ -346,7 +374,8 @@ export class Uploads {
   async complete(request: CompleteRequest): Promise<Committed> {
     const place = request.ref.handle as UploadPlace;
     using _ = await this.pools.locks.acquire(`${SYSTEM_BUCKET}/${place.path}`);
-    this.demandOpen(place);
+    this.requireOpen(place);
+
     const committed = await this.commitParts(request, place);
     this.markEnded(place.path);
     try {
@@ -355,12 +384,13 @@ export class Uploads {
       if (!(error instanceof QuorumError)) throw error;
       this.pools.background.track(this.remove(place)); // the object is committed already
     }
+
     if (committed === null) throw new QuorumError("WriteQuorum", "the upload has ended");
     return committed;
   }
 
   /** Called under the upload's lock. */
-  private demandOpen({ path }: UploadPlace): void {
+  private requireOpen({ path }: UploadPlace): void {
     if (this.ended.has(path)) throw new QuorumError("WriteQuorum", "the upload has ended");
   }
 
@@ -409,10 +439,10 @@ function stateOf(found: PlacedVersion, upload: Named & { uploadId: string; path:
   const { set } = found;
   const version = storedVersion(found.reading, found.merged, { isLatest: true, versionCount: 1 });
   const holder = present(found.merged.holders[0], "a holder");
-  const body = decodeVersion(
-    present(found.reading.metas[holder]?.find(version.versionId), "the upload's version").body,
-  );
+  const stored = present(found.reading.metas[holder]?.find(version.versionId), "the upload's version");
+  const body = decodeVersion(stored.body);
   if (body.type !== 1) return null;
+
   const metaSys = new Map(
     [...version.metaSys].filter(([name]) => name !== BUCKET_KEY && name !== KEY_KEY && name !== INLINE_DATA_KEY),
   );
@@ -424,6 +454,7 @@ function stateOf(found: PlacedVersion, upload: Named & { uploadId: string; path:
     parity: body.parityShards,
     dist: (body as ObjectVersion).distribution,
   };
+
   const uploadDir = upload.path.slice(upload.path.lastIndexOf("/") + 1);
   return {
     ref: { bucket: upload.bucket, key: upload.key, uploadId: upload.uploadId, handle: place },
@@ -447,6 +478,7 @@ async function sendPart(
   const coding = shards.parity === parity ? {} : { parity: shards.parity };
   const { etag, number, sizeBytes, actualBytes, checksums } = part;
   const meta = encodePartMeta({ etag, number, sizeBytes, actualBytes, modTime, index: null, checksums, ...coding });
+
   const holders = await writeToQuorum(set, `part ${number}`, {
     positions: [...shards.holders],
     needed: writeQuorum(k, shards.parity),
