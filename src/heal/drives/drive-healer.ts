@@ -66,15 +66,19 @@ export class DriveHeal implements PassJob {
       progress.bytes += repaired.bytes;
       return repaired;
     } finally {
-      Object.assign(progress, { keys: progress.keys + 1, bucket: key.bucket, key: key.path });
+      progress.keys++;
+      progress.bucket = key.bucket;
+      progress.key = key.path;
     }
   }
 
   private async makeBucket(bucket: string): Promise<void> {
     const outcomes = await this.set.each((drive) => drive.makeBucket(bucket));
     this.progress.bucketsMade += outcomes.filter(({ ok }) => ok).length;
-    for (const [position, made] of outcomes.entries())
+
+    for (const [position, made] of outcomes.entries()) {
       if (!made.ok && made.error.code !== "Exists" && this.needsBuckets(position)) throw made.error;
+    }
   }
 
   /** Whether failing to create a bucket on the drive at this position is an error. */
@@ -94,7 +98,8 @@ export class RebuildLog {
     private readonly clock: Clock,
     private readonly fields: Readonly<Record<string, string | number>>,
   ) {
-    this.startedMs = this.loggedMs = clock.elapsedMs();
+    this.startedMs = clock.elapsedMs();
+    this.loggedMs = this.startedMs;
     log.info("rebuild started", fields);
   }
 
@@ -132,27 +137,32 @@ export interface HealDrivesOptions {
 export async function healDrives(store: HealStore, options: HealDrivesOptions): Promise<HealProgress> {
   const { deep, signal } = options;
   const progress = new HealProgress();
+
   const onFailure = ({ bucket, path }: ObjectPath, error: unknown): void => {
     progress.failed++;
     options.log?.warn("rebuild of a key failed", { bucket, key: path, message: messageOf(error) });
     options.onFailure?.(bucket, path, error);
   };
+
   const healSet = async (set: ErasureSet): Promise<void> => {
     const log = options.log ?? createLog({ json: true, quiet: true, clock: set.clock, write: () => undefined });
     const heal = new DriveHeal(set, { locks: store.locks, log, deep }, options.keysAtOnce);
     heal.progress = progress;
+
     const job: PassJob = {
       set,
       concurrency: heal.concurrency,
       entries: (pass) => heal.entries(pass),
       visit: (entry) => heal.visit(entry).finally(() => options.onProgress?.({ ...progress })),
     };
+
     try {
       await runOnce(job, { signal, onFailure });
     } catch (error) {
       if (!signal.aborted) onFailure({ bucket: "", path: "" }, error);
     }
   };
+
   await Promise.all(store.allSets.map(healSet));
   signal.throwIfAborted();
   return progress;

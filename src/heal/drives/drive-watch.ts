@@ -52,11 +52,13 @@ export class DriveWatch {
 
   /** Checks all slots at once, so that a hung drive delays no other. */
   poll(): void {
-    for (const { slots } of this.options.sets)
-      for (const slot of slots)
+    for (const { slots } of this.options.sets) {
+      for (const slot of slots) {
         slot.poll().then(undefined, (error: unknown) => {
           this.options.log.warn("drive", { message: `${slot.endpoint} cannot be checked: ${messageOf(error)}` });
         });
+      }
+    }
   }
 
   private saveRecords(): void {

@@ -47,6 +47,7 @@ export class ManagedSet implements SetOfSlot {
     this.slots = slots.map((one) => new DriveSlot({ ...one, set: this }));
     const drives = this.slots.map(({ guard, remote }) => remote ?? guard);
     const seen = drives.map((drive, i) => (shape.seenAs === undefined ? drive : shape.seenAs(drive, i)));
+
     const { poolIndex, setIndex, standardParity, reducedParity } = shape;
     const hintsOf = (set: ErasureSet): HintStore => new HintStore(set, background, shape.hintBytesMax);
     this.set = new ErasureSet(poolIndex, setIndex, seen, standardParity, reducedParity, resources, {
@@ -55,6 +56,7 @@ export class ManagedSet implements SetOfSlot {
     });
     this.hintStore = this.set.hints as HintStore;
     this.records = new DriveRecords(this.set, this.slots);
+
     // Before any operation is resolved: a drive that lacks keys must not vote on them.
     for (const [position, slot] of this.slots.entries()) if (slot.isIncomplete) this.set.rebuilding.add(position);
   }
@@ -78,6 +80,7 @@ export class ManagedSet implements SetOfSlot {
     const position = this.slots.indexOf(place);
     const isIncomplete = isReplaced || drive.hasGap;
     if (isIncomplete) this.set.rebuilding.add(position);
+
     await this.hintStore.joins(position, drive, isReplaced);
     if (!isIncomplete) this.set.rebuilding.delete(position); // the original drive is back in place of its replacement
   }
@@ -92,6 +95,7 @@ export class ManagedSet implements SetOfSlot {
   async markRebuilt(whole: readonly DriveSlot[] = this.slots): Promise<void> {
     for (const slot of whole) {
       if (!slot.isReplaced || slot.drive === null || (await slot.drive.missing()) !== null) continue;
+
       await unmarkRebuild(slot.disk, slot.path);
       slot.isReplaced = false;
       if (!slot.isIncomplete) this.set.rebuilding.delete(this.slots.indexOf(slot));
@@ -107,6 +111,7 @@ export class ManagedSet implements SetOfSlot {
     const { set, slots } = this;
     const marked = [...slots.keys()].filter((position) => slots[position]?.isReplaced === true);
     if (marked.length <= Math.floor(set.size / 2) || marked.every((position) => !set.rebuilding.has(position))) return;
+
     const message = `${marked.length} of ${set.size} drives of a set need a rebuild: objects that no drive has count as deleted`;
     this.log.warn("drives counted in quorum before rebuild", { message });
     for (const position of marked) if (slots[position]?.drive?.hasGap !== true) set.rebuilding.delete(position);

@@ -56,8 +56,10 @@ export class RebuildJob extends DriveHeal implements Job {
   get isActive(): boolean {
     return this.lines !== null;
   }
+
   get work(): HealWork {
     if (!this.isActive) return NO_WORK;
+
     const { keys, failed, bytes, bucket, key } = this.progress;
     const now = keys - this.documents;
     const done = this.doneBefore + now;
@@ -72,9 +74,11 @@ export class RebuildJob extends DriveHeal implements Job {
     const id = this.id;
     if (id === "") return null;
     if (status.id !== id || status.endedMs === null) return id;
+
     const backoffMs = delayAfter(JOB_BACKOFF, this.repeats + 4);
     const mayRepeat = isForced || hasPassed(backoffMs, status.endedMs, this.set.clock.nowMs());
     if (status.dropped === 0 || !mayRepeat) return null;
+
     this.repeats++;
     return id;
   }
@@ -100,12 +104,15 @@ export class RebuildJob extends DriveHeal implements Job {
     const { key } = entry;
     if (key.path === "") return await super.visit(entry);
     if (key.bucket === SYSTEM_BUCKET) this.documents++;
+
     const errorCount = this.errorCount;
     const { lacking, isUndecided } = await this.heal(key);
     // A heal skips an unresponsive drive without reporting an error.
     if (this.errorCount !== errorCount) throw new Error("a call to the drive under rebuild failed");
-    if (isUndecided)
+    if (isUndecided) {
       throw new QuorumError("ReadQuorum", "an offline drive is needed to decide whether a version is committed");
+    }
+
     // The key changed during its heal, and may do so every time. A hint stops the drive from voting on this key only.
     const behind = this.targets.flatMap(({ position }) => (lacking.includes(position) ? [position] : []));
     if (behind.length > 0) this.managed.hintStore.addHint({ key, stamp: this.set.clock.nowNs(), removed: [] }, behind);
@@ -118,10 +125,13 @@ export class RebuildJob extends DriveHeal implements Job {
 
   async idle(status: JobStatus): Promise<void> {
     this.progress.failed = status.failed.length + status.dropped;
-    if (this.id === "" || status.id !== this.id || status.endedMs === null || this.progress.failed > 0) return;
+    const isWalked = this.id !== "" && status.id === this.id && status.endedMs !== null;
+    if (!isWalked || this.progress.failed > 0) return;
+
     await this.managed.hintStore.flush();
     this.requireTargets();
     await this.managed.markRebuilt(this.targets.map(({ slot }) => slot));
+
     (this.lines ?? this.newLines()).end(this.progress); // after a restart only retries may have been left
     this.lines = null;
     this.repeats = 0;
@@ -139,6 +149,7 @@ export class RebuildJob extends DriveHeal implements Job {
   private get id(): string {
     return this.targets.map(({ id }) => id).join();
   }
+
   private get errorCount(): number {
     return this.targets.reduce((sum, { slot }) => sum + slot.guard.errorCount, 0);
   }
@@ -154,11 +165,13 @@ export class RebuildJob extends DriveHeal implements Job {
     for (const [position, slot] of this.managed.slots.entries()) {
       const { drive, guard } = slot;
       if (!slot.isReplaced || drive === null || !isOnline(guard)) continue;
+
       const note = await guard.maintenance.readNote(REBUILD_ID_NOTE);
       const known = note.ok && note.value !== null ? Buffer.from(note.value).toString() : null;
       const id = known ?? this.set.resources.rng.uuid();
-      if (known !== null || (await guard.maintenance.writeNote(REBUILD_ID_NOTE, Buffer.from(id), false)).ok)
-        targets.push({ slot, position, drive, id });
+      const isStored =
+        known !== null || (await guard.maintenance.writeNote(REBUILD_ID_NOTE, Buffer.from(id), false)).ok;
+      if (isStored) targets.push({ slot, position, drive, id });
     }
     return targets;
   }
