@@ -85,6 +85,7 @@ export class ReplayJob implements Job {
       this.backoffs.clear();
       this.cooldowns = new Generations(COOLDOWN.keysMax);
     }
+
     await this.deps.left?.takeOver(this.set, this.hintStore);
     this.targets = this.findTargets();
     return this.targets.length > 0 ? String(round + 1) : null;
@@ -93,25 +94,31 @@ export class ReplayJob implements Job {
   async begin(): Promise<void> {
     this.hasSkipped = false;
     const buckets = (await bucketsOfSet(this.set)).filter(({ isCertain }) => isCertain).map(({ name }) => name);
+
     const ready: Target[] = [];
-    for (const at of this.targets)
-      if (await makeBuckets(at.drive, buckets)) ready.push(at);
-      else this.leave(at);
+    for (const target of this.targets) {
+      if (await makeBuckets(target.drive, buckets)) ready.push(target);
+      else this.leave(target);
+    }
     this.targets = ready;
   }
 
   /** Each hinted key once, so that a failing key does not delay the others. */
   *entries(): Generator<Entry> {
     const seen = new Set<string>();
-    for (const { drive, position } of this.targets)
+    for (const { drive, position } of this.targets) {
       for (const { key } of this.hintStore.hintsFor(position)) {
         if (drive.state === "faulty") break;
+
         const name = nameOf(key);
         if (seen.has(name)) continue;
         seen.add(name);
-        if ((this.cooldowns.peek(name) ?? 0) > this.set.clock.elapsedMs()) this.hasSkipped = true;
+
+        const isCooling = (this.cooldowns.peek(name) ?? 0) > this.set.clock.elapsedMs();
+        if (isCooling) this.hasSkipped = true;
         else yield { key };
       }
+    }
   }
 
   /**
@@ -126,11 +133,13 @@ export class ReplayJob implements Job {
       for (const { position, work } of this.targets) if (hints[position] != null) work.failed++;
       throw error;
     });
+
     const { silent, lacking, isUndecided, healed, bytes } = outcome;
     for (const target of this.targets) {
       const { position, work } = target;
       const hint = hints[position] ?? null;
       if (hint === null || isUndecided || silent.includes(position) || lacking.includes(position)) continue;
+
       this.hintStore.settled(position, hint);
       target.settled++;
       this.totals.settled++;
@@ -149,15 +158,16 @@ export class ReplayJob implements Job {
       return await repairKey(this.set, key, this.deps, { deep: false, suspects });
     } finally {
       const tookMs = clock.elapsedMs() - beganMs;
-      if (tookMs > COOLDOWN.fromMs)
+      if (tookMs > COOLDOWN.fromMs) {
         this.cooldowns.set(nameOf(key), clock.elapsedMs() + Math.min(COOLDOWN.maxMs, COOLDOWN.factor * tookMs));
+      }
     }
   }
 
   async end(): Promise<void> {
-    for (const at of this.targets) {
-      await this.removeBuckets(at.drive);
-      this.leave(at);
+    for (const target of this.targets) {
+      await this.removeBuckets(target.drive);
+      this.leave(target);
     }
     await this.hintStore.flush();
   }
@@ -176,11 +186,15 @@ export class ReplayJob implements Job {
         if (drive !== null) this.backoffs.delete(drive);
         continue;
       }
+
       const startedMs = set.clock.elapsedMs();
       const backoff = this.backoffs.get(drive);
       if (backoff !== undefined && backoff.untilMs > startedMs) continue;
+
       const work = this.work.get(drive) ?? new WorkCounter(startedMs);
-      this.work.set(drive, Object.assign(work, { failed: 0, retries: backoff?.tries ?? 0 }));
+      work.failed = 0;
+      work.retries = backoff?.tries ?? 0;
+      this.work.set(drive, work);
       targets.push({ drive, position, work, startedMs, before: hintStore.facts()[position]?.keys ?? 0, settled: 0 });
     }
     return targets;
@@ -191,12 +205,16 @@ export class ReplayJob implements Job {
     const nowMs = this.set.clock.elapsedMs();
     const left = this.hintStore.facts()[position]?.keys ?? 0;
     if (left === 0) this.work.delete(drive);
+
     const ms = Math.round(nowMs - startedMs);
     if (settled < before && left > 0) {
       const tries = settled > 0 ? 0 : Math.min(work.retries + 1, this.hasSkipped ? COOLING_TRIES_MAX : Infinity);
       const backoffMs = Math.max(Math.min(ms, RETRY.maxMs), delayAfter(RETRY, tries + 1));
       this.backoffs.set(drive, { untilMs: nowMs + backoffMs, tries });
-    } else this.backoffs.delete(drive);
+    } else {
+      this.backoffs.delete(drive);
+    }
+
     if (settled === 0 && left > 0) return;
     this.deps.log.info("missed writes replayed", { endpoint: drive.endpoint, before, settled, left, ms });
   }
@@ -208,6 +226,7 @@ export class ReplayJob implements Job {
   private async removeBuckets(drive: Drive): Promise<void> {
     const own = await drive.listBuckets();
     if (!own.ok) return;
+
     const names = new Set((await bucketsOfSet(this.set)).map(({ name }) => name));
     const before = BigInt(this.set.cautiousTime.nowMs() - STRAY_BUCKET_MS) * 1_000_000n;
     for (const { name } of own.value) {
@@ -233,6 +252,7 @@ interface Target {
 export async function makeBuckets(drive: Drive, buckets: readonly string[]): Promise<boolean> {
   const own = await drive.listBuckets();
   if (!own.ok) return false;
+
   const names = new Set(own.value.map(({ name }) => name));
   for (const name of buckets) {
     if (names.has(name)) continue;

@@ -33,9 +33,11 @@ export class OrphanedHints {
     this.findOfflinePeers();
     for (const [node, { sinceMs, taken }] of this.absences) {
       if (this.clock.elapsedMs() - sinceMs < GONE_MS) continue;
+
       const online = set.present().filter((position) => isOnline(set.drives[position] ?? null));
       const before = taken.get(set) ?? [];
       taken.set(set, online);
+
       // A returning drive may have hints waiting for it, and may store the only copy of hints for others.
       if (online.length < set.dataShards || online.every((position) => before.includes(position))) continue;
       if (!(await hintStore.inherit(node, online))) this.uncompared.add(set);
@@ -45,6 +47,7 @@ export class OrphanedHints {
   needsComparison(set: ErasureSet): boolean {
     return this.uncompared.has(set);
   }
+
   compared(set: ErasureSet): void {
     this.uncompared.delete(set);
   }
@@ -53,6 +56,7 @@ export class OrphanedHints {
   private findOfflinePeers(): void {
     const numbers = nodeNumbers(this.peers);
     const own = numbers.indexOf(this.peers.place.number);
+
     let isSuccessor = true;
     for (let back = 1; back < numbers.length; back++) {
       const node = numbers.at(own - back) as number;

@@ -56,9 +56,12 @@ export class RemovalReplay {
   private replayLocal(key: ObjectPath): Promise<void> {
     const name = nameOf(key);
     const running = this.running.get(name);
-    if (running !== undefined || this.isStopped || this.running.size >= KEYS_MAX) return running ?? Promise.resolve();
+    if (running !== undefined) return running;
+    if (this.isStopped || this.running.size >= KEYS_MAX) return Promise.resolve();
+
     const heals = this.pools.setsOf(key).map((set) => this.heal(set, key));
     for (const heal of heals) this.pools.background.track(heal); // logs what is unexpected
+
     const done = Promise.allSettled(heals).then(() => {
       this.running.delete(name);
     });
@@ -70,6 +73,7 @@ export class RemovalReplay {
   private async heal(set: ErasureSet, key: ObjectPath): Promise<void> {
     const hasMissedRemoval = (position: number): boolean =>
       isOnline(set.drives[position] ?? null) && (set.hints?.removed(position, key)?.size ?? 0) > 0;
+
     try {
       for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
         if (this.isStopped || ![...set.positions].some(hasMissedRemoval)) return;
