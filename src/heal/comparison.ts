@@ -55,6 +55,7 @@ export class ComparisonJob implements Job {
     const isNeeded =
       this.online().some((i) => hintStore.needsComparison(i)) || deps.left?.needsComparison(set) === true;
     if (!isNeeded || deps.isReplaying()) return null;
+
     requireQuorum(set);
     return String(round + 1);
   }
@@ -78,9 +79,11 @@ export class ComparisonJob implements Job {
     const watched = { signal: pass.signal, status: pass.status, pace, report: () => pass.report() };
     const ranges = new RangeComparison(this.set, watched);
     this.ranges = ranges;
+
     const buckets = await bucketsOfSet(this.set);
     const certain = buckets.filter(({ isCertain }) => isCertain).map(({ name }) => name);
     for (const position of this.positions) await makeBuckets(this.set.drives[position] as Drive, certain);
+
     yield* walkBucket(this.set, watched, { bucket: SYSTEM_BUCKET, path: "" });
     for (const { name } of buckets) if (isBucketDirectory(name)) yield* this.entriesOf(name, ranges, watched);
     requireQuorum(this.set);
@@ -88,11 +91,14 @@ export class ComparisonJob implements Job {
 
   private async *entriesOf(bucket: string, ranges: RangeComparison, pass: Pass): AsyncGenerator<Entry> {
     if (yield* ranges.differences(bucket)) return;
+
     let walked = 0;
     for await (const entry of walkBucket(this.set, pass, { bucket, path: "" }, { readAhead: READ_AHEAD })) {
       yield entry;
-      if (++walked % INDEX_CHECK_KEYS === 0 && (await ranges.isIndexed(bucket)) && (yield* ranges.differences(bucket)))
-        return;
+      walked++;
+
+      const isIndexed = walked % INDEX_CHECK_KEYS === 0 && (await ranges.isIndexed(bucket));
+      if (isIndexed && (yield* ranges.differences(bucket))) return;
     }
   }
 
@@ -115,9 +121,11 @@ export class ComparisonJob implements Job {
     const { set, hintStore, deps } = this;
     this.dropOffline();
     this.comparisons++;
+
     hintStore.compared(this.positions);
     deps.left?.compared(set);
     await hintStore.flush();
+
     const isTakeover = hintStore.hasForeignWrites;
     await hintStore.unmarkForeign();
 
@@ -136,9 +144,11 @@ export class ComparisonJob implements Job {
   private addHint(key: ObjectPath, positions: readonly number[]): void {
     if (positions.length > 0) this.hintStore.addHint({ key, stamp: this.set.clock.nowNs(), removed: [] }, positions);
   }
+
   private online(): readonly number[] {
     return this.set.present().filter((position) => isOnline(this.set.drives[position] ?? null));
   }
+
   private dropOffline(): void {
     this.positions = this.positions.filter((position) => isOnline(this.set.drives[position] ?? null));
   }

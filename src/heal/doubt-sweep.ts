@@ -44,6 +44,7 @@ export class DoubtSweep {
   start(): void {
     this.loop.start();
   }
+
   stop(): Promise<void> {
     return this.loop.stop();
   }
@@ -57,11 +58,13 @@ export class DoubtSweep {
   private async round(end: AbortSignal): Promise<void> {
     this.pauseMs = this.hasReturned ? AFTER_RETURN_MS : EVERY_MS;
     this.hasReturned = false;
+
     const { set, locks, background } = this.options;
     const now = new Map<string, Stamp>();
     for (const [name, { key, stamp }] of await doubtsOf(set)) {
       now.set(name, stamp);
       if (this.seen.get(name) !== stamp || end.aborted) continue;
+
       using _ = await locks.acquire(name);
       await new Contention(set, key).clear(background);
     }
@@ -78,8 +81,10 @@ interface Doubtful {
 async function doubtsOf(set: ErasureSet): Promise<ReadonlyMap<string, Doubtful>> {
   const found = new Map<string, Doubtful>();
   for (const drive of set.drives) {
-    const doubts = drive?.local == null ? null : await drive.doubts(null);
-    if (drive === null || doubts?.ok !== true) continue;
+    if (drive?.local == null) continue;
+    const doubts = await drive.doubts(null);
+    if (!doubts.ok) continue;
+
     for (const key of doubts.value) {
       const state = await drive.read(key);
       if (state.ok && state.value.prev !== null) found.set(nameOf(key), { key, stamp: state.value.stamp });

@@ -12,7 +12,7 @@ import type { Entry } from "../jobs/job.ts";
 import { runOnce } from "../jobs/job-run.ts";
 import { bucketsOfSet } from "../jobs/set-buckets.ts";
 import type { Log } from "../observe/log.ts";
-import type { ObjectPath } from "../storage/drive/drive.ts";
+import type { Drive, ObjectPath } from "../storage/drive/drive.ts";
 import { decodeKey, ESCAPED, encodeKey, fromStored, isEscaped, pathOf } from "../storage/drive/key-path.ts";
 import { SYSTEM_BUCKET, SYSTEM_PATHS } from "../storage/drive/paths.ts";
 import type { HealStore } from "./drives/drive-healer.ts";
@@ -56,11 +56,15 @@ const NO_VERSION = { versionId: "", detail: "", dataShards: 0, sizeBytes: 0 };
 export async function healPath(store: HealStore, order: HealPathRequest, deps: PathHealDeps): Promise<void> {
   const known = await bucketNames(store, order.sets);
   const run = new PathHeal(store, order, deps);
+
   if (order.bucket === "" || order.bucket === SYSTEM_BUCKET) {
     await run.keys(SYSTEM_BUCKET, POOL_META_PATH);
     await run.keys(SYSTEM_BUCKET, `${SYSTEM_PATHS.config}/`);
     if (order.bucket === SYSTEM_BUCKET) await run.keys(SYSTEM_BUCKET, `${SYSTEM_PATHS.buckets}/`);
-  } else if (!known.includes(order.bucket)) throw new Error(`the bucket ${order.bucket} does not exist`);
+  } else if (!known.includes(order.bucket)) {
+    throw new Error(`the bucket ${order.bucket} does not exist`);
+  }
+
   for (const bucket of known) {
     if (order.bucket !== "" && order.bucket !== bucket) continue;
     await deps.emit(await run.bucket(bucket));
@@ -97,20 +101,12 @@ class PathHeal {
 
   async bucket(bucket: string): Promise<HealItem> {
     const { sets, isDryRun } = this.order;
-    const states = await Promise.all(
-      sets
-        .flatMap(({ drives }) => drives)
-        .map(async (drive): Promise<readonly [CopyState, CopyState]> => {
-          const found = await drive?.statBucket(bucket);
-          if (drive === null || found?.ok !== true) return ["offline", "offline"];
-          if (found.value !== null) return ["ok", "ok"];
-          const made = isDryRun ? null : await drive.makeBucket(bucket);
-          return ["missing", made !== null && (made.ok || made.error.code === "Exists") ? "ok" : "missing"];
-        }),
-    );
-    const [before, after] = [states.map(([one]) => one), states.map(([, one]) => one)];
-    const numbers = sets.map(({ id }) => id);
-    return { ...NO_VERSION, type: "bucket", bucket, key: "", sets: numbers, before, after };
+    const drives = sets.flatMap((set) => set.drives);
+    const states = await Promise.all(drives.map((drive) => healBucketOn(drive, bucket, isDryRun)));
+
+    const before = states.map((state) => state.before);
+    const after = states.map((state) => state.after);
+    return { ...NO_VERSION, type: "bucket", bucket, key: "", sets: sets.map(({ id }) => id), before, after };
   }
 
   /** Visits one set after the other, each in walk order, so that the operator gets a sorted report. */
@@ -125,6 +121,7 @@ class PathHeal {
         await emitted;
       };
       const job = { set, concurrency: KEYS_AT_ONCE, entries: () => this.find(set, bucket, prefix), visit };
+
       try {
         if (!this.order.isDryRun) await recheckPrefix(set, { bucket, prefix }, signal);
         await runOnce(job, { signal, onFailure: () => undefined }); // `heal` turns failures into items
@@ -141,19 +138,23 @@ class PathHeal {
     const isRecursive = this.order.isRecursive || bucket === SYSTEM_BUCKET;
     const isWanted = (key: string): boolean =>
       key.startsWith(prefix) && (isRecursive || !key.slice(prefix.length, -1).includes("/"));
+
     // The key `a/` is stored beside the directory `a`, so a walk of that directory misses it.
     const own = pathOf(bucket, prefix);
     if (prefix !== "" && (await readViews(set, own)).some((view) => view?.hasMeta === true)) yield { key: own };
+
     const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
     // A folder such as `../` is no path on a drive. All keys in it are escaped.
     const directories = isEscaped(encodeKey(`${folder}x`)) ? [] : [folder.slice(0, -1)];
     if (bucket !== SYSTEM_BUCKET) directories.push(ESCAPED);
+
     for (const directory of directories) {
       const enters = (path: string): boolean =>
         directory === ESCAPED || (!isEscaped(fromStored({ bucket, path }).path) && isWanted(path));
       const walk = { bucket, directory, after: "", pace: this.pace, readsAtOnce: KEYS_AT_ONCE, enters };
-      for await (const { key, isObject } of walkSet(set, walk))
+      for await (const { key, isObject } of walkSet(set, walk)) {
         if (isObject && key.path !== own.path && isWanted(decodeKey(key.path))) yield { key };
+      }
     }
   }
 
@@ -168,28 +169,32 @@ class PathHeal {
     const { pace } = this;
     const type = key.bucket === SYSTEM_BUCKET ? "bucket-metadata" : "object";
     const place = { type, bucket: key.bucket, key: decodeKey(key.path), sets: [set.id] };
+
     let before: readonly VersionCopies[] = [
       { ...NO_VERSION, dataShards: set.dataShards, states: set.drives.map(() => "unknown") },
     ];
     let after: readonly VersionCopies[] | null = null;
     let failure = "";
+
     try {
       if (!isDryRun) await addMissingRow(set, key);
       before = await versionCopies(set, key, { deep: isDeep, pace });
+
       if (!isDryRun && (has(before, "missing") || has(before, "corrupt"))) {
         if (!isDeep) before = await versionCopies(set, key, { deep: true, pace });
+
         // A deep check reports a shard as missing only if a shallow one does.
         const how = { deep: has(before, "corrupt"), pace };
-        failure = await repairKey(set, key, { locks: this.store.locks, log: this.deps.log }, how).then(
-          () => "",
-          messageOf,
-        );
+        const repairing = repairKey(set, key, { locks: this.store.locks, log: this.deps.log }, how);
+        failure = await repairing.then(() => "", messageOf);
         after = await versionCopies(set, key, how);
-      } else if (!isDryRun && isDeep && before.every(({ states }) => states.every((state) => state === "ok")))
+      } else if (!isDryRun && isDeep && before.every(({ states }) => states.every((state) => state === "ok"))) {
         await forgetLost(set, key, this.deps.log);
+      }
     } catch (error) {
       failure = messageOf(error);
     }
+
     const earlier = new Map(before.map(({ versionId, states }) => [versionId, states]));
     return (after ?? before).map(({ states, ...version }) => {
       const good = states.filter((state) => state === "ok").length;
@@ -199,6 +204,21 @@ class PathHeal {
       return { ...place, ...version, detail, before: earlier.get(version.versionId) ?? states, after: states };
     });
   }
+}
+
+/** Makes the bucket's directory on a drive that lacks it. */
+async function healBucketOn(
+  drive: Drive | null,
+  bucket: string,
+  isDryRun: boolean,
+): Promise<{ readonly before: CopyState; readonly after: CopyState }> {
+  const found = await drive?.statBucket(bucket);
+  if (drive === null || found?.ok !== true) return { before: "offline", after: "offline" };
+  if (found.value !== null) return { before: "ok", after: "ok" };
+  if (isDryRun) return { before: "missing", after: "missing" };
+
+  const made = await drive.makeBucket(bucket);
+  return { before: "missing", after: made.ok || made.error.code === "Exists" ? "ok" : "missing" };
 }
 
 function has(versions: readonly VersionCopies[], state: CopyState): boolean {

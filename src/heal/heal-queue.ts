@@ -48,6 +48,7 @@ export class HealQueue implements DamageSink {
   /** When a key was healed last, in ms since 1970. Null if none was. */
   healedMs: number | null = null;
   failed = 0;
+
   private readonly queue: KeyQueue;
   /** By name: what the next heal of a key is about, and what the running one is. */
   private readonly waiting = new Map<string, Report>();
@@ -129,8 +130,9 @@ export class HealQueue implements DamageSink {
   /** Returns all keys known to be damaged: waiting, being healed, or abandoned. */
   names(): ReadonlySet<string> {
     const names = new Set(this.givenUp);
-    for (const reports of [this.waiting, this.running])
+    for (const reports of [this.waiting, this.running]) {
       for (const [name, { isRepeat, damage }] of reports) if (!isRepeat || damage.why !== "differs") names.add(name);
+    }
     return names;
   }
 
@@ -180,6 +182,7 @@ export class HealQueue implements DamageSink {
       if (untilMs > now && this.cooldowns.size <= this.namesMax) break;
       this.cooldowns.delete(old);
     }
+
     this.cooldowns.delete(name);
     this.cooldowns.set(name, now + COOLDOWN_MS);
   }

@@ -61,6 +61,7 @@ const ITEM = z.object({
   before: z.array(TEXT),
   after: z.array(TEXT),
 });
+
 type Sequences = readonly SequenceFacts[];
 const RUNNING = new RpcTopic<object, Sequences>(PEER_TOPIC.runningHeals, {
   request: z.object({}),
@@ -93,8 +94,11 @@ export class HealSequences {
   /** Starts a sequence on this node. Null: too many are running. */
   begin(order: HealPathRequest, request: Pick<SequenceFacts, "path" | "client" | "settings">): SequenceFacts | null {
     const { peers, clock, rng } = this.options;
-    for (const one of this.sequences.values()) if (this.sequences.size >= SEQUENCES_MAX && one.isOver) one.drop();
+    for (const one of this.sequences.values()) {
+      if (this.sequences.size >= SEQUENCES_MAX && one.isOver) one.drop();
+    }
     if (this.sequences.size >= SEQUENCES_MAX) return null;
+
     const facts = { ...request, token: `${rng.uuid()}:${peers.place.number}`, startedMs: clock.nowMs() };
     this.sequences.set(facts.token, new Sequence(facts, order, this.options, () => this.sequences.delete(facts.token)));
     return facts;
@@ -121,6 +125,7 @@ export class HealSequences {
   async poll(token: string): Promise<SequenceStatus | "foreign" | "forgotten" | "silent"> {
     const node = TOKEN.exec(token)?.[1];
     if (node === undefined) return "foreign";
+
     const peer = peerAt(this.options.peers, Number(node));
     const found = peer === null ? this.pollHere(token) : await POLL.call(peer, token);
     return found === null ? "silent" : (found[0] ?? "forgotten");
@@ -135,11 +140,13 @@ export class HealSequences {
   private runningHere(): Sequence[] {
     return [...this.sequences.values()].filter(({ summary }) => summary === "running");
   }
+
   private stopHere(path: string): SequenceFacts[] {
     const found = this.runningHere().filter(({ facts }) => facts.path === path);
     for (const one of found) one.stop("stopped by an administrator");
     return found.map(({ facts }) => facts);
   }
+
   private pollHere(token: string): SequenceStatus[] {
     const found = this.sequences.get(token);
     return found === undefined ? [] : [found.take()];
@@ -174,10 +181,13 @@ class Sequence {
     this.delivered += items.length;
     this.items = [];
     this.bytes = 0;
+
     this.fetched.resolve();
     this.fetched = Promise.withResolvers();
+
     this.stopTimer();
     this.stopTimer = this.options.clock.after(UNREAD_MS, () => this.drop());
+
     return { ...facts, summary, detail, delivered, items };
   }
 
@@ -198,22 +208,26 @@ class Sequence {
   private async run(order: HealPathRequest): Promise<void> {
     const { store, log } = this.options;
     const { signal } = this.stopping;
+
     const counts = { items: 0, healed: 0, failed: 0 };
     const emit = async (item: HealItem): Promise<void> => {
       signal.throwIfAborted();
       counts.items++;
       if (item.detail !== "") counts.failed++;
       else if (item.after.some((state, i) => state === "ok" && item.before[i] !== "ok")) counts.healed++;
+
       this.items.push(item);
       this.bytes += Buffer.byteLength(JSON.stringify(item));
       if (this.bytes >= ITEMS_BYTES_MAX) await this.fetched.promise;
     };
+
     try {
       await healPath(store, order, { signal, log, emit });
       if (!signal.aborted) this.summary = "finished";
     } catch (error) {
       this.stop(messageOf(error));
     }
+
     this.isOver = true;
     log.info("admin heal finished", {
       path: this.facts.path,

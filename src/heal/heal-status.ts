@@ -46,26 +46,27 @@ interface Contents {
 export async function healStatus(pools: Pools, reports: HealReports): Promise<HealStatus> {
   const survey = await reports.survey();
   const sets = pools.allSets.map((set) => {
-    const number = set.id;
-    const behind = survey.drives.filter((drive) => drive.set === number && isBehind(drive));
+    const behind = survey.drives.filter((drive) => drive.set === set.id && isBehind(drive));
     const isShort = !set.drives.every(isOnline) || behind.some(({ needsRebuild }) => needsRebuild);
-    return { set, number, behind, isShort };
+    return { set, behind, isShort };
   });
   const buckets = sets.some(({ isShort }) => isShort) ? await bucketNames(pools) : [];
-  const counts = [
-    await reports.countKeys(
-      survey,
-      sets.flatMap(({ number, isShort }) => (isShort ? [] : [number])),
-    ),
-  ];
+
+  // Where a set has all its drives, only the keys with hints or damage reports lack redundancy.
+  const wholeSets = sets.flatMap(({ set, isShort }) => (isShort ? [] : [set.id]));
+  const counts = [await reports.countKeys(survey, wholeSets)];
+
   const drives: HealingDrive[] = [];
   for (const { set, behind, isShort } of sets) {
     const contents = isShort && buckets !== null ? await contentsOf(set, buckets) : null;
     if (isShort) counts.push(contents === null ? null : await lackingIn(set, behind, contents, buckets ?? []));
     else if (behind.some(({ needsComparison }) => needsComparison)) counts.push(null);
-    for (const [position, reports] of Map.groupBy(behind, (drive) => drive.position))
-      if (isOnline(set.drives[position] ?? null)) drives.push({ set, position, ...progressOf(reports, contents) });
+
+    for (const [position, ofDrive] of Map.groupBy(behind, (drive) => drive.position)) {
+      if (isOnline(set.drives[position] ?? null)) drives.push({ set, position, ...progressOf(ofDrive, contents) });
+    }
   }
+
   const isAllOnline = pools.allSets.every((set) => set.drives.every(isOnline));
   return {
     silentNodes: [...new Set(survey.others.flatMap(({ peer, report }) => (report === null ? [peer.name] : [])))],
@@ -88,6 +89,7 @@ function progressOf(
     const secondsLeft = contents === null ? null : secondsFor(total - rebuild.done, rebuild);
     return { ...rebuild, isRebuilt: true, total, totalBytes: contents?.bytes ?? 0, secondsLeft };
   }
+
   const sum = (of: (report: DriveReport) => number): number => reports.reduce((all, one) => all + of(one), 0);
   return {
     ...reports.reduce((first, { work }) => (work.ms > first.ms ? work : first), NO_WORK),
@@ -113,8 +115,9 @@ async function lackingIn(
   buckets: readonly string[],
 ): Promise<number> {
   if (!set.drives.every(isOnline)) return objects;
+
   const held = set.drives.map(() => 0);
-  for (let at = 0; at < buckets.length; at += SUMMED_AT_ONCE)
+  for (let at = 0; at < buckets.length; at += SUMMED_AT_ONCE) {
     await pollDrives(
       set,
       (drive) => drive.usageSum(buckets.slice(at, at + SUMMED_AT_ONCE)),
@@ -122,6 +125,8 @@ async function lackingIn(
         if (usage.ok) held[position] = (held[position] ?? 0) + (usage.value?.objects ?? 0);
       },
     );
+  }
+
   return Math.max(0, ...behind.map((one) => (one.needsRebuild ? objects - (held[one.position] ?? 0) : one.hintCount)));
 }
 

@@ -46,19 +46,28 @@ export async function recordLost(
   const keyHash = hashOf(nameOf(key));
   const byDrive = await namesByDrive(set, folderOf(keyHash));
   const known = new Set(byDrive.flat());
+
   for (const { versionId, modTimeNs, reason } of lost) {
     const name = `${keyHash}-${hashOf(`${versionId} ${modTimeNs}`)}`;
-    const { bucket, path } = key;
     const record = known.has(name) ? await readRecord(set, name) : null;
-    const version = { versionId, modTimeNs: String(modTimeNs) };
-    const fresh = { bucket, path, key: decodeKey(path), ...version, foundMs: set.clock.nowMs(), reason };
+    const fresh: LostRecord = {
+      bucket: key.bucket,
+      path: key.path,
+      key: decodeKey(key.path),
+      versionId,
+      modTimeNs: String(modTimeNs),
+      foundMs: set.clock.nowMs(),
+      reason,
+    };
+
     if (known.has(name) || known.size < FOLDER_RECORDS_MAX) {
       known.add(name);
       const bytes = DOCUMENT.encode(record ?? fresh);
       const toHeal = set.drives.filter((_, i) => record === null || byDrive[i]?.includes(name) !== true);
       await Promise.all(toHeal.map(async (drive) => await drive?.maintenance.writeNote(pathOf(name), bytes, true)));
     }
-    const place = { bucket, key: fresh.key, version: versionId, ...set.logFields };
+
+    const place = { bucket: key.bucket, key: fresh.key, version: versionId, ...set.logFields };
     if (record === null) log.error("object version lost", { ...place, message: reason });
   }
 }
@@ -111,6 +120,7 @@ export async function versionOf(
     const reading = await readKeyUnreported(set, { bucket, path });
     const isIt = (header: MergedVersion["header"]): boolean =>
       header.versionId === versionId && header.modTime === BigInt(modTimeNs);
+
     const version = reading.merged.versions.find(({ header }) => isIt(header));
     if (version !== undefined) return { reading, version };
     return reading.merged.undecided.some(isIt) ? "unknown" : "gone";
@@ -123,6 +133,7 @@ export async function versionOf(
 async function namesIn(set: ErasureSet, folder: string): Promise<readonly string[]> {
   return [...new Set((await namesByDrive(set, folder)).flat())].sort();
 }
+
 async function namesByDrive(set: ErasureSet, folder: string): Promise<readonly (readonly string[])[]> {
   const listed = await set.each((drive) => drive.maintenance.noteNames(folder));
   return listed.map((outcome) => (outcome.ok ? outcome.value.filter((name) => NAME.test(name)) : []));
@@ -131,9 +142,11 @@ async function namesByDrive(set: ErasureSet, folder: string): Promise<readonly (
 function hashOf(text: string): string {
   return Bun.hash.xxHash64(text).toString(16).padStart(16, "0");
 }
+
 function folderOf(hash: string): string {
   return `${ROOT}/${hash.slice(0, 1)}`;
 }
+
 function pathOf(name: string): string {
   return `${folderOf(name)}/${name}`;
 }

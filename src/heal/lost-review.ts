@@ -23,6 +23,7 @@ interface RecordEntry extends Entry {
   readonly name: string;
   readonly record: LostRecord;
 }
+
 /** The last heal of a record's version: when it was, and how many drives had files of the right size then. */
 interface Attempt {
   readonly atMs: number;
@@ -57,22 +58,26 @@ export class LostReviewJob implements Job {
 
   async visit(entry: Entry | RecordEntry, pass: Pass): Promise<void> {
     if (!("record" in entry)) return; // a retry: the next pass has the record again
+
     const { set } = this;
     const { key, name, record } = entry;
     const found = await versionOf(set, record);
     if (found === "gone") await removeRecord(set, name);
     if (typeof found === "string") return;
+
     const { reading, version } = found;
     const states = version.holders.map((position) =>
       dataState(set, reading, version, { position, how: { deep: false } }),
     );
     const holders = (await Promise.all(states)).filter((state) => state === "ok").length;
+
     // A heal reads all that is left of the key, which is too much for every pass.
     const last = this.attempts.get(name) ?? {
       atMs: record.foundMs,
       holders: (version.header.ecM || set.dataShards) - 1,
     };
     if (holders <= last.holders && !hasPassed(HEAL_AGAIN_MS, last.atMs, set.clock.nowMs())) return;
+
     this.attempts.set(name, { atMs: set.clock.nowMs(), holders });
     await repairKey(set, key, this.deps, { deep: true, pace: (bytes) => pass.pace(0, bytes) });
   }

@@ -16,8 +16,10 @@ export async function quarantineCommand(
   { id, restores }: { readonly id: string; readonly restores: boolean },
 ): Promise<{ readonly text: string; readonly failed: boolean }> {
   let drives = 0;
-  for (const set of allSets)
+  for (const set of allSets) {
     drives += restores ? await restoreQuarantined(set, id, locks) : await dropQuarantined(set, id);
+  }
+
   const done = restores ? "restored" : "dropped";
   const text = drives === 0 ? `no drive has ${id} in quarantine\n` : `${done} on ${drives} drives\n`;
   return { text, failed: drives === 0 };
@@ -44,6 +46,7 @@ export function quarantineText(drives: readonly DriveQuarantine[]): string {
       lines.set(id, `${lines.get(id) ?? begun} ${endpoint}`);
     }
   }
+
   if (lines.size === 0 && unread.length === 0) return "nothing is in quarantine\n";
   return `${[...lines.values(), ...unread].join("\n")}\n`;
 }
@@ -68,11 +71,13 @@ export async function quarantinedIn(set: ErasureSet): Promise<ListedVersion[]> {
   for (const [position, drive] of set.drives.entries()) {
     const count = ids[position]?.ok === true ? ids[position].value.length : 0;
     if (drive === null || count === 0 || count > READ_MAX) continue;
+
     const kept = await drive.maintenance.quarantined();
     for (const { id, bucket, path, versionId, movedNs } of kept.ok ? kept.value : []) {
       const drives = [...(found.get(id)?.drives ?? []), drive.endpoint];
       found.set(id, { id, bucket, key: decodeKey(path), versionId, movedMs: Number(movedNs / 1_000_000n), drives });
     }
   }
+
   return [...found.values()].sort((a, b) => b.movedMs - a.movedMs);
 }

@@ -34,6 +34,7 @@ export class RangeComparison {
       await this.pass.pace(RANGE_OPERATIONS);
       const first = await this.query({ bucket, after, last: null, limit: RANGE_KEYS }, false);
       if (first === null) return false;
+
       // Each drive returns a range of its own length. The shortest one is covered by all drives.
       const ends = first.flatMap(({ last }) => (last === null ? [] : [last])).sort(compareKeys);
       const last = ends[0] ?? null;
@@ -41,10 +42,12 @@ export class RangeComparison {
       const range = { bucket, after, last, limit: Number.MAX_SAFE_INTEGER };
       const keys = await this.differing(range, isSameRange ? first : null);
       if (keys === null) return false;
+
       for (const key of keys) {
         await this.pass.pace(1);
         yield { key: { bucket, path: encodeKey(key) } };
       }
+
       if (last === null) return true;
       after = last;
     }
@@ -57,11 +60,14 @@ export class RangeComparison {
   ): Promise<readonly string[] | null> {
     const hashed = known ?? (await this.query(range, false));
     if (hashed === null) return null;
+
     this.ranges++;
     if (hashed.every(({ hash, keys }) => hash === hashed[0]?.hash && keys === hashed[0].keys)) return [];
+
     this.different++;
     const listed = await this.query(range, true);
     if (listed === null) return null;
+
     const keys = new Set(listed.flatMap(({ rows }) => [...(rows?.keys() ?? [])]));
     const differs = (key: string): boolean => listed.some(({ rows }) => rows?.get(key) !== listed[0]?.rows?.get(key));
     return [...keys].filter(differs).sort(compareKeys);
@@ -73,9 +79,12 @@ export class RangeComparison {
    */
   private async query(request: IndexRangeRequest, withRows: boolean): Promise<readonly IndexRangeResponse[] | null> {
     const outcomes = await this.set.each((drive) => drive.maintenance.indexRange(request, withRows));
-    const responses = outcomes.flatMap((o, i) =>
-      o.ok ? [o.value] : isOnline(this.set.drives[i] ?? null) ? [null] : [],
-    );
-    return responses.every((response) => response !== null) ? responses : null;
+
+    const responses: IndexRangeResponse[] = [];
+    for (const [position, outcome] of outcomes.entries()) {
+      if (outcome.ok && outcome.value !== null) responses.push(outcome.value);
+      else if (outcome.ok || isOnline(this.set.drives[position] ?? null)) return null;
+    }
+    return responses;
   }
 }

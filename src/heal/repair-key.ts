@@ -21,6 +21,7 @@ export interface RepairDeps {
   readonly locks: Locks;
   readonly log: Log;
 }
+
 export interface Repaired extends HealOutcome {
   readonly lost: readonly LostVersion[];
 }
@@ -35,11 +36,14 @@ export async function repairKey(
   const healing = heal(set, key, deps, how);
   const { spans } = set.resources;
   if (spans?.wants("healing") === true) traceHeal(spans, set, key, healing);
+
   const repaired = await healing;
   if (isUploadKey(key)) return repaired;
+
   const { lost, lacking, silent, isUndecided } = repaired;
+  const isVerified = how.deep && lacking.length + silent.length === 0 && !isUndecided;
   if (lost.length > 0) await recordLost(set, key, lost, deps.log);
-  else if (how.deep && lacking.length + silent.length === 0 && !isUndecided) await forgetLost(set, key, deps.log);
+  else if (isVerified) await forgetLost(set, key, deps.log);
   return repaired;
 }
 
@@ -65,6 +69,7 @@ function traceHeal(spans: SpanSink, set: ErasureSet, { bucket, path }: ObjectPat
     const durationMs = set.clock.elapsedMs() - startedMs;
     spans.publish({ type: "healing", name: "heal.Object", path: `${bucket}/${path}`, durationMs, ...outcome });
   };
+
   healing.then(
     ({ healed, bytes, lost }) => {
       const drives = healed.map((position) => set.drives[position]?.endpoint).join(",");
@@ -79,6 +84,7 @@ async function heal(set: ErasureSet, key: ObjectPath, deps: RepairDeps, how: Hea
     return { lost: [], ...(await healKey(set, key, deps.locks, how)) };
   } catch (error) {
     if (error instanceof QuorumError && isUploadKey(key)) return await repairUploadAgain(set, key, deps);
+
     const lost =
       error instanceof QuorumError && "responses" in error.detail ? await lostWithoutVerdict(set, key) : null;
     if (lost === null) throw error;

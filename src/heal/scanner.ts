@@ -87,18 +87,24 @@ export class ScanJob implements Job {
   async begin(pass: Pass): Promise<void> {
     const { set, deps } = this;
     const ranges = new RangeComparison(set, pass);
+
     let keysHealed = 0;
-    for (const { name } of await bucketsOfSet(set))
-      if (isBucketDirectory(name))
-        await forEachLimit(ranges.differences(name), 1, async ({ key }) => {
-          await repairKey(set, key, deps, { deep: false }).then(
-            ({ healed }) => (keysHealed += Math.min(1, healed.length)),
-            () => set.resources.damage.report({ ...key, why: "differs" }), // the heal queue retries and logs
-          );
-        });
+    const repair = async ({ key }: Entry): Promise<void> => {
+      await repairKey(set, key, deps, { deep: false }).then(
+        ({ healed }) => {
+          if (healed.length > 0) keysHealed++;
+        },
+        () => set.resources.damage.report({ ...key, why: "differs" }), // the heal queue retries and logs
+      );
+    };
+    for (const { name } of await bucketsOfSet(set)) {
+      if (isBucketDirectory(name)) await forEachLimit(ranges.differences(name), 1, repair);
+    }
+
     this.totals.damaged += keysHealed;
-    if (keysHealed > 0)
+    if (keysHealed > 0) {
       deps.log.info("inconsistent keys healed", { ...set.logFields, ranges: ranges.different, keysHealed });
+    }
   }
 
   entries(pass: Pass): AsyncIterable<Entry> {
@@ -110,27 +116,33 @@ export class ScanJob implements Job {
     const { key } = entry;
     const views = entry.views ?? (await readViews(set, key));
     const isObject = views.some((view) => view?.hasMeta === true);
+
     if (isUploadKey(key)) {
       if (isObject && (await repairKey(set, key, deps, { deep: false })).healed.length > 0) status.found++;
       return;
     }
+
     totals[isObject ? "objects" : "directories"]++;
     const untouchedSinceNs = this.nsAgo(this.settings.scanGraceMs);
     const orphans = await removeOrphans(set, key, views, { locks: deps.locks, untouchedSinceNs });
     totals.orphans += orphans;
     status.found += orphans;
-    if (orphans > 0)
+    if (orphans > 0) {
       deps.log.info("orphaned data removed", { bucket: key.bucket, key: key.path, directories: orphans });
+    }
     if (!isObject) return;
+
     const startedMs = set.clock.elapsedMs();
     const condition = await inspectOrRepair(set, key, deps, { deep: false });
     const endedMs = set.clock.elapsedMs();
     this.lastMinute.objects.add(endedMs, 1, endedMs - startedMs);
     this.lastMinute.versions.add(endedMs, condition?.versions ?? 0, endedMs - startedMs);
     if (condition === null) return;
+
     const { lacking, dangling, versions } = condition;
     totals.versions += versions;
     if (key.bucket !== SYSTEM_BUCKET) await this.indexSeen({ key, views }, status);
+
     if (lacking.length > 0) {
       totals.damaged++;
       status.found++;
@@ -146,10 +158,12 @@ export class ScanJob implements Job {
     const swept = await set.each((drive) => drive.maintenance.sweepStaging(this.nsAgo(settings.scanGraceMs)));
     const staged = swept.reduce((sum, o) => sum + (o.ok ? o.value : 0), 0);
     const uploads = await this.expireUploads();
+
     totals.staged += staged;
     totals.uploads += uploads;
     totals.rounds++;
     status.found += staged + uploads + damaged;
+
     const { round, keys, found, startedMs } = status;
     const seconds = Math.round((set.clock.nowMs() - startedMs) / 1000);
     const fields = { ...set.logFields, round, keys, found, seconds };
@@ -157,9 +171,7 @@ export class ScanJob implements Job {
     else deps.log.debug("scan finished", fields);
   }
 
-  /**
-   * No client could add a part while the server was down, so after a start clients get time to resume their uploads.
-   */
+  /** No client could add a part while the server was down, so after a start they get time to resume their uploads. */
   private async expireUploads(): Promise<number> {
     const { scanGraceMs, staleUploadMs } = this.settings;
     const uptimeMs = this.set.clock.elapsedMs() - this.createdAtElapsedMs;
@@ -170,24 +182,29 @@ export class ScanJob implements Job {
   /** Records dangling versions, and quarantines those that were first seen more than the grace period ago. */
   private async classifyDangling(key: ObjectPath, dangling: readonly Dangling[], status: JobStatus): Promise<void> {
     if (key.bucket === SYSTEM_BUCKET) return; // system documents are not versioned
+
     const { locks, log } = this.deps;
     const graceMs = this.settings.scanGraceMs;
     const now = this.set.cautiousTime.nowMs();
     const doubtful = new Map(status.firstSeen);
+
     const expired = dangling.filter((version) => {
       const since = doubtful.get(quarantineId(key, version));
       return since !== undefined && now - since >= graceMs && version.modTimeNs < this.nsAgo(graceMs);
     });
+
     for (const version of dangling) {
       const id = quarantineId(key, version);
       if (!doubtful.has(id)) doubtful.set(id, now);
     }
+
     if (expired.length > 0) {
       const moved = await quarantineVersions(this.set, key, expired, locks);
       this.totals.quarantined += moved;
       for (const version of expired) doubtful.delete(quarantineId(key, version));
       if (moved > 0) log.warn("dangling version quarantined", { bucket: key.bucket, key: key.path, parts: moved });
     }
+
     status.firstSeen = [...doubtful].slice(-DOUBTFUL_MAX);
   }
 
@@ -195,6 +212,7 @@ export class ScanJob implements Job {
   private async indexSeen({ key, views }: Pick<Visit, "key" | "views">, status: JobStatus): Promise<void> {
     if (key.bucket !== this.uncheckedBucket) await this.checkAll(status); // a retry may be of another bucket
     this.uncheckedBucket = key.bucket;
+
     for (const [position, paths] of this.unchecked.entries()) {
       if (views[position]?.hasMeta === true) paths.push(key.path);
       if (paths.length >= BATCH_KEYS) await this.check(position, status);
@@ -209,6 +227,7 @@ export class ScanJob implements Job {
     const bucket = this.uncheckedBucket;
     const paths = this.unchecked[position]?.splice(0) ?? [];
     if (paths.length === 0) return;
+
     const added = await this.set.drives[position]?.maintenance.indexMissing(bucket, paths);
     const rows = added?.ok === true ? added.value : 0;
     this.totals.indexRows += rows;
@@ -219,17 +238,20 @@ export class ScanJob implements Job {
   private async endOfBucket(bucket: string, pass: Pass): Promise<void> {
     this.totals.buckets++;
     await this.checkAll(pass.status);
+
     let rows = 0;
     for (const drive of this.set.drives) {
       for (let after: string | null = ""; drive !== null && after !== null; ) {
         const verified = await drive.maintenance.verifyIndex(bucket, after, INDEX_KEYS);
         if (!verified.ok || verified.value === null) break;
+
         await pass.pace(1 + verified.value.keys);
         rows += verified.value.repaired;
         for (const key of verified.value.vanished) if (await recheckUnlessLost(this.set, bucket, key)) rows++;
         after = verified.value.last;
       }
     }
+
     this.totals.indexRows += rows;
     pass.status.found += rows;
     if (rows > 0) this.deps.log.warn("stale key index rows corrected", { bucket, rows });

@@ -63,15 +63,18 @@ export class ScrubJob implements Job {
 
   async visit({ key }: Entry, pass: Pass): Promise<void> {
     if (isUploadKey(key)) return; // its parts are scrubbed when they have become an object
+
     const pace = (bytes: number): Promise<void> => {
       this.totals.bytes += bytes;
       return pass.pace(0, bytes);
     };
     const inspect = async (): Promise<readonly number[]> =>
       (await inspectOrRepair(this.set, key, this.deps, { deep: true, pace }))?.lacking ?? [];
+
     const suspects = await inspect();
     this.totals.objects++;
     if (suspects.length === 0) return;
+
     // A commit that has reached only some drives looks like damage, and would raise a false alarm about the others.
     const lacking = (await inspect()).filter((position) => suspects.includes(position));
     if (lacking.length === 0) return;
@@ -79,6 +82,7 @@ export class ScrubJob implements Job {
 
     const damaged = lacking.filter((position) => !this.hasMissed(position, key));
     if (damaged.length === 0) return;
+
     this.totals.damaged++;
     pass.status.found++;
     const drives = damaged.map((position) => this.set.drives[position]?.endpoint).join(" ");
@@ -94,6 +98,7 @@ export class ScrubJob implements Job {
   end({ status: { round, keys, bytes, found, startedMs } }: Pass): void {
     const { logFields, clock } = this.set;
     this.totals.rounds++;
+
     const hours = Math.round((clock.nowMs() - startedMs) / 36_000) / 100;
     const fields = { ...logFields, round, keys, bytes, damaged: found, hours };
     if (found > 0) this.deps.log.info("scrub finished", fields);
