@@ -54,7 +54,7 @@ export function quarantineText(drives: readonly DriveQuarantine[]): string {
 /** A drive returns its whole quarantine with all metadata, so one that has more than this is only counted. */
 const READ_MAX = 2_000;
 
-export interface ListedVersion {
+export interface QuarantineRow {
   readonly id: string;
   readonly bucket: string;
   readonly key: string;
@@ -65,8 +65,8 @@ export interface ListedVersion {
 }
 
 /** Lists the quarantine of the drives of a set that respond, newest first. */
-export async function quarantinedIn(set: ErasureSet): Promise<ListedVersion[]> {
-  const found = new Map<string, ListedVersion>();
+export async function quarantinedIn(set: ErasureSet): Promise<QuarantineRow[]> {
+  const found = new Map<string, QuarantineRow>();
   const ids = await set.each((drive) => drive.maintenance.quarantinedIds());
   for (const [position, drive] of set.drives.entries()) {
     const count = ids[position]?.ok === true ? ids[position].value.length : 0;

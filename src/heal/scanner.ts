@@ -13,7 +13,7 @@ import type { HintStore } from "../erasure/repair/hint-store.ts";
 import type { Dangling } from "../erasure/repair/inspect-key.ts";
 import { removeOrphans, removeStaleUploads } from "../erasure/repair/orphans.ts";
 import { quarantineId, quarantineVersions } from "../erasure/repair/quarantine-version.ts";
-import { readViews, type Visit } from "../erasure/repair/walk-set.ts";
+import { readViews, type VisitedDirectory } from "../erasure/repair/walk-set.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Entry, Job, Pass } from "../jobs/job.ts";
 import type { JobKind } from "../jobs/runner.ts";
@@ -209,7 +209,7 @@ export class ScanJob implements Job {
   }
 
   /** Collects the objects in the drives' trees, to check that the drives' indexes have them. */
-  private async indexSeen({ key, views }: Pick<Visit, "key" | "views">, status: JobStatus): Promise<void> {
+  private async indexSeen({ key, views }: Pick<VisitedDirectory, "key" | "views">, status: JobStatus): Promise<void> {
     if (key.bucket !== this.uncheckedBucket) await this.checkAll(status); // a retry may be of another bucket
     this.uncheckedBucket = key.bucket;
 

@@ -2,7 +2,7 @@
 
 import { mapLimit } from "../../core/map-limit.ts";
 import { countQuarantine } from "../../erasure/repair/quarantine-version.ts";
-import { type ListedVersion, quarantinedIn } from "../../heal/quarantine-report.ts";
+import { type QuarantineRow, quarantinedIn } from "../../heal/quarantine-report.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
 
 const LISTED_MAX = 250;
@@ -12,7 +12,7 @@ const SETS_AT_ONCE = 4;
 export async function listQuarantine(call: AdminCall): Promise<AdminReply> {
   const sets = call.context.pools.allSets;
   const counts = await mapLimit(sets, SETS_AT_ONCE, countQuarantine);
-  const versions: ListedVersion[] = [];
+  const versions: QuarantineRow[] = [];
   for (const [i, set] of sets.entries())
     if (call.optional("list") === "true" && counts[i] !== 0 && versions.length < LISTED_MAX)
       versions.push(...(await quarantinedIn(set)).slice(0, LISTED_MAX));

@@ -62,11 +62,11 @@ export interface RegisterPool {
 }
 
 /** The register at one time. */
-export interface History {
+export interface RegisterHistory {
   /** For each copy that could be read, how many changes it has recorded. */
   readonly positions: Readonly<Record<string, number>>;
   /** The documents that have changed since earlier positions. Null: any may have. */
-  since(positions: History["positions"]): readonly string[] | null;
+  since(positions: RegisterHistory["positions"]): readonly string[] | null;
 }
 
 export interface RegisterOptions {
@@ -250,11 +250,11 @@ export class ChangeRegister {
   }
 
   /** Reads the register. The result covers every change that was acknowledged before the call. Throws QuorumError. */
-  history(): Promise<History> {
+  history(): Promise<RegisterHistory> {
     return this.histories.join();
   }
 
-  private async readHistory(): Promise<History> {
+  private async readHistory(): Promise<RegisterHistory> {
     const visits = await Promise.all(this.usedCopies.map((copy) => this.visit({ ...copy, unnoted: new Set() })));
     requireReadQuorum(visits);
 

@@ -14,7 +14,7 @@ import { LogLimiter, ONCE } from "../../observe/log-limiter.ts";
 import { type Loop, type Loops, UNTIL_WOKEN } from "../../observe/loops.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import type { Clock } from "../../sys/clock.ts";
-import type { ChangeRegister, History } from "./change-register.ts";
+import type { ChangeRegister, RegisterHistory } from "./change-register.ts";
 import type { DocumentFallback } from "./documents.ts";
 import { mayHoldKeys } from "./layout.ts";
 import { singlePoolStore } from "./layout-store.ts";
@@ -42,7 +42,7 @@ const SNAPSHOT = z.object({
 });
 
 interface Snapshot {
-  readonly positions: History["positions"];
+  readonly positions: RegisterHistory["positions"];
   readonly documents: Map<string, Uint8Array | null>;
 }
 
@@ -77,7 +77,7 @@ export class Standby implements DocumentFallback {
   private isTrusted: boolean;
   private cached: Promise<readonly Snapshot[]> | null = null;
   /** Concurrent reads share one reading of the register, and so its result. */
-  private readonly checks = new WeakMap<History, Promise<Checked | null>>();
+  private readonly checks = new WeakMap<RegisterHistory, Promise<Checked | null>>();
   private cancelExpiry: () => void = () => undefined;
   /** Not null from a change until its save begins. */
   private cancelSave: (() => void) | null = null;
@@ -153,7 +153,7 @@ export class Standby implements DocumentFallback {
     return await checked;
   }
 
-  private async check(history: History): Promise<Checked | null> {
+  private async check(history: RegisterHistory): Promise<Checked | null> {
     const { scope } = this.deps;
     let best: Checked | null = null;
     for (const snapshot of await this.stored()) {

@@ -37,7 +37,7 @@ import { unmarkPlan } from "./pool-mark.ts";
 import type { PoolReading } from "./read-version.ts";
 import type { KeyReading } from "./reconcile-key.ts";
 import { addHintsForMissed, settle, settleInBackground, settleWithLate } from "./settle-write.ts";
-import { type CommitVote, evaluateCommit, mayHold, type RoundResponse, type Verdict, voteOf } from "./tally.ts";
+import { type CommitVote, evaluateCommit, mayHold, type RoundResponse, type RoundVerdict, voteOf } from "./tally.ts";
 import { type Attempt, outcomeOf, prefersPrecommit, type WriteOutcome } from "./write-outcome.ts";
 
 const NO_POSITIONS: ReadonlySet<number> = new Set();
@@ -193,7 +193,7 @@ interface FailedRound {
   readonly outcomes: readonly (RoundResponse | null)[];
   /** An abandoned drive has the vote "unknown". */
   readonly votes: readonly CommitVote[];
-  readonly verdict: Verdict;
+  readonly verdict: RoundVerdict;
   /** Positions of the drives that replaced a damaged xl.meta. */
   readonly replacedDamaged: ReadonlySet<number>;
 }

@@ -16,7 +16,7 @@ import {
   type Stamp,
 } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";
-import type { Committed } from "../set/damage.ts";
+import type { CommittedWrite } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { readQuorum } from "../set/quorum.ts";
 import { callDrives } from "../set/write-to-drives.ts";
@@ -34,8 +34,8 @@ import {
 import { type RollForward, rollForwardDrives } from "./roll-forward.ts";
 import { evaluateTally, needsPrecommit, tallyOf } from "./tally.ts";
 
-export type Resolution = "settled" | "restored" | "clear" | "waiting";
-type Decided = Omit<Committed, "key"> & { readonly kind: Resolution };
+export type DoubtResolution = "settled" | "restored" | "clear" | "waiting";
+type Decided = Omit<CommittedWrite, "key"> & { readonly kind: DoubtResolution };
 
 /** True if a drive of the set has an operation on this key in doubt. */
 export async function isInDoubt(set: ErasureSet, key: ObjectPath): Promise<boolean> {
@@ -44,8 +44,8 @@ export async function isInDoubt(set: ErasureSet, key: ObjectPath): Promise<boole
 }
 
 /** Resolves every in-doubt operation on a key, newest first. */
-export async function resolveDoubt(set: ErasureSet, key: ObjectPath): Promise<Resolution> {
-  let last: Resolution = "clear";
+export async function resolveDoubt(set: ErasureSet, key: ObjectPath): Promise<DoubtResolution> {
+  let last: DoubtResolution = "clear";
   for (let round = 0; round < set.size; round++) {
     const { kind, ...decided } = await decideNewest(set, key);
     if (kind === "waiting") return kind;
@@ -211,7 +211,7 @@ export async function precommit(
 }
 
 /** Settles the operation on every drive. False if a drive failed. */
-async function settleEverywhere(set: ErasureSet, decided: Committed): Promise<boolean> {
+async function settleEverywhere(set: ErasureSet, decided: CommittedWrite): Promise<boolean> {
   const { key, stamp } = decided;
   const done = await callDrives(set, (drive) => drive.settle(key, stamp));
   set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });

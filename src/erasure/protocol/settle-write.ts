@@ -6,7 +6,7 @@ import { assert } from "../../core/assert.ts";
 import { isFulfilled } from "../../core/fan-out.ts";
 import { type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
-import type { Committed } from "../set/damage.ts";
+import type { CommittedWrite } from "../set/damage.ts";
 import { type ErasureSet, groupByNode, type Unsettled } from "../set/erasure-set.ts";
 import { type Changes, type CommitPlan, isRemoval, removedIn } from "./commit-plan.ts";
 import { type CommitRound, LateResponses } from "./commit-round.ts";
@@ -64,7 +64,7 @@ export async function decideDoubt(set: ErasureSet, key: ObjectPath, background: 
 /**
  * Settles a write that was resolved under a fence. Until the drives have the SETTLE, the key's next commit carries it.
  */
-export function settleInBackground(set: ErasureSet, decided: Committed, background: BackgroundWork): void {
+export function settleInBackground(set: ErasureSet, decided: CommittedWrite, background: BackgroundWork): void {
   set.unsettled.set(nameOf(decided.key), withoutLateDrives(decided.stamp));
   background.track(settleDecided(set, decided), decided.key.bucket);
 }
@@ -189,7 +189,7 @@ function sendSettle(set: ErasureSet, { plan, stamp, votes }: Acknowledged): read
 }
 
 /** A drive that does not respond now gets a hint. */
-async function settleDecided(set: ErasureSet, decided: Committed): Promise<void> {
+async function settleDecided(set: ErasureSet, decided: CommittedWrite): Promise<void> {
   const { key, stamp } = decided;
   set.resources.damage.report({ bucket: key.bucket, path: key.path, why: "missed-write" });
   const settled = await set.each((drive) => drive.settle(key, stamp));

@@ -12,10 +12,10 @@ import {
 } from "../../storage/drive/drive.ts";
 
 /** "short": the change never had its quorum and cannot get it, so it may be rolled back. "open": neither is certain. */
-export type Verdict = "committed" | "short" | "open";
+export type RoundVerdict = "committed" | "short" | "open";
 
 /** The verdict on one round. Drives that are neither for nor against the change may turn out to be either. */
-export function evaluateRound(drives: number, quorum: number, accepted: number, against: number): Verdict {
+export function evaluateRound(drives: number, quorum: number, accepted: number, against: number): RoundVerdict {
   assert(2 * quorum > drives, "any two write quorums share a drive");
   if (accepted >= quorum) return "committed";
   return against > drives - quorum ? "short" : "open";
@@ -39,7 +39,7 @@ export interface Tally {
  * A change is short only if it has missed both the fast round and the precommit. Precommits never make it committed
  * here: only the coordinator that collected W of them under its own fence may conclude that.
  */
-export function evaluateTally({ drives, quorum, fastQuorum, accepted, without, notPrecommitted }: Tally): Verdict {
+export function evaluateTally({ drives, quorum, fastQuorum, accepted, without, notPrecommitted }: Tally): RoundVerdict {
   const fast = evaluateRound(drives, fastQuorum, accepted, without);
   return fast === "short" ? evaluateRound(drives, quorum, 0, without + notPrecommitted) : fast;
 }
@@ -89,7 +89,7 @@ export type RoundResponse = DriveOutcome<CommitResponse | null>;
  */
 export type CommitVote = "accepted" | "missing" | "refused" | "untouched" | "unknown" | "late";
 
-export function evaluateCommit(votes: readonly CommitVote[], quorum: number): Verdict {
+export function evaluateCommit(votes: readonly CommitVote[], quorum: number): RoundVerdict {
   let done = 0;
   let never = 0;
   for (const vote of votes) {

@@ -17,7 +17,14 @@ import { type Changes, type CommitPlan, isRemoval, removedIn } from "./commit-pl
 import type { Contention } from "./contention.ts";
 import { hasVersion, keepsVersion, mayRollForward, settledOf, versionIdsOf } from "./doubts.ts";
 import { precommit } from "./resolve-doubt.ts";
-import { type CommitVote, countNotPrecommitted, evaluateRound, evaluateTally, mayHold, type Verdict } from "./tally.ts";
+import {
+  type CommitVote,
+  countNotPrecommitted,
+  evaluateRound,
+  evaluateTally,
+  mayHold,
+  type RoundVerdict,
+} from "./tally.ts";
 
 /** Voting rounds, unless competing writers interfere. */
 const ROUNDS = 5;
@@ -131,7 +138,7 @@ function fencedHolders(voters: readonly DriveVote[]): readonly KeyState[] {
   return voters.flatMap(({ fenced, isInDoubt }) => (isInDoubt && fenced?.promised === true ? [fenced.state] : []));
 }
 
-function evaluateWrite({ plan }: Attempt, voters: readonly DriveVote[]): Verdict {
+function evaluateWrite({ plan }: Attempt, voters: readonly DriveVote[]): RoundVerdict {
   if (isHalf(voters, isHolder) && voters.some(hasSettled)) return "committed";
 
   const { quorum, fastQuorum } = plan.quorums;
@@ -150,7 +157,11 @@ function evaluateWrite({ plan }: Attempt, voters: readonly DriveVote[]): Verdict
  * Drives that lack the version count for every removal of it, so only a quorum of its own proves that this removal
  * removed the version. For a plain removal it suffices that the version is gone.
  */
-function evaluateRemoval(proposal: Attempt, versionIds: ReadonlySet<string>, voters: readonly DriveVote[]): Verdict {
+function evaluateRemoval(
+  proposal: Attempt,
+  versionIds: ReadonlySet<string>,
+  voters: readonly DriveVote[],
+): RoundVerdict {
   const { quorums, isPlainRemoval = false } = proposal.plan;
   if (isPlainRemoval && isVersionGone(quorums.quorum, versionIds, voters)) return "committed";
 

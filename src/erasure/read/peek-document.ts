@@ -10,7 +10,7 @@ import { XlMeta } from "../../storage/xl-meta/xl-meta.ts";
 import { decodedVersion } from "../../storage/xl-meta/xl-meta-container.ts";
 import { type ObjectVersion, WRITER_RELEASE } from "../../storage/xl-meta/xl-meta-version.ts";
 
-export interface DriveFiles {
+export interface ReadOnlyFiles {
   /** null = the file does not exist. */
   read(path: string): Uint8Array | null;
   names(path: string): readonly string[];
@@ -18,7 +18,7 @@ export interface DriveFiles {
 
 /** The latest version in the `xl.meta` of a folder; null = no version, or a delete marker. */
 export function peekVersion(
-  files: DriveFiles,
+  files: ReadOnlyFiles,
   folder: string,
 ): { readonly version: ObjectVersion; readonly inline: Uint8Array | null } | null {
   const bytes = files.read(`${folder}/xl.meta`);
@@ -44,7 +44,7 @@ export interface PeekedObject {
  * Throws FormatError if no drive can show it. `path`: below the bucket.
  */
 export function peekObject(
-  files: DriveFiles,
+  files: ReadOnlyFiles,
   drives: readonly string[],
   { bucket, path }: { readonly bucket: string; readonly path: string },
 ): PeekedObject | null {
@@ -70,7 +70,7 @@ export function peekObject(
  * The content of an object of at most one block. `folders`: the key's folder on each drive of its set. Null: the object
  * is absent, or too few good shards are left.
  */
-export function peekDocument(codec: Codec, files: DriveFiles, folders: readonly string[]): Uint8Array | null {
+export function peekDocument(codec: Codec, files: ReadOnlyFiles, folders: readonly string[]): Uint8Array | null {
   const found = folders.flatMap((folder) => {
     const one = peekVersion(files, folder);
     return one === null ? [] : [{ folder, ...one }];

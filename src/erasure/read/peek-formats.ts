@@ -1,7 +1,7 @@
 /** Validates the format.json files of a pool as startup would, without starting the server or writing anything. */
 import { FormatError } from "../../core/format-error.ts";
 import { classifyFormats, type FormatReading, parseFormat } from "../../storage/slot/format.ts";
-import type { DriveFiles } from "./peek-document.ts";
+import type { ReadOnlyFiles } from "./peek-document.ts";
 
 export interface PoolAssessment {
   /** No drive has a format.json: a start would make a new deployment. */
@@ -14,7 +14,7 @@ export interface PoolAssessment {
 }
 
 /** `drives`: absolute paths in the order of the endpoints. */
-export function peekFormats(files: DriveFiles, drives: readonly string[], setSize: number): PoolAssessment {
+export function peekFormats(files: ReadOnlyFiles, drives: readonly string[], setSize: number): PoolAssessment {
   const readings = drives.map((drive): FormatReading => {
     const bytes = files.read(`${drive}/.minio.sys/format.json`);
     if (bytes === null) return { kind: "unformatted" };

@@ -16,7 +16,7 @@ import { versionName } from "../protocol/merge-versions.ts";
 import type { KeyReading } from "../protocol/reconcile-key.ts";
 import { deleteQuorum, readQuorum } from "../set/quorum.ts";
 
-export interface Missed {
+export interface MissedRemovals {
   /** Version id -> stamp of the missed operation that removed it; null = the drive has no hint. */
   readonly removed: ReadonlyMap<string, Stamp> | null;
   /** Positions of the drives that are being rebuilt. */
@@ -30,7 +30,7 @@ const NO_PROOF: Proof = () => false;
 export function goneVersions(
   reading: KeyReading,
   position: number,
-  { removed, rebuilding }: Missed,
+  { removed, rebuilding }: MissedRemovals,
 ): readonly string[] {
   const { versions, undecided } = reading.merged;
   const own = reading.states[position];

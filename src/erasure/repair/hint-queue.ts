@@ -12,7 +12,7 @@ import { nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.t
 const SEGMENT_BYTES = 64 * 1024;
 
 /** One missed operation. */
-export interface Missed {
+export interface MissedOperation {
   readonly key: ObjectPath;
   readonly stamp: Stamp;
   /** Id of the version that the operation removed or replaced; "" = none, or not known. */
@@ -31,9 +31,9 @@ export interface Hint {
   readonly sinceMs: number;
 }
 
-interface Line extends Missed {
+interface Line extends MissedOperation {
   readonly text: string;
-  readonly segment: Segment;
+  readonly segment: HintSegment;
 }
 
 interface Entry {
@@ -45,7 +45,7 @@ interface Entry {
   isIntact: boolean;
 }
 
-export interface Segment {
+export interface HintSegment {
   readonly number: number;
   /** All lines of the segment, also those that a later line replaced. */
   readonly texts: Set<string>;
@@ -60,8 +60,8 @@ export interface Segment {
 
 export class HintQueue {
   private readonly entries = new Map<string, Entry>();
-  private readonly segments = new Map<number, Segment>();
-  private current: Segment | null = null;
+  private readonly segments = new Map<number, HintSegment>();
+  private current: HintSegment | null = null;
   private nextNumber = 1;
   /** Bytes of all notes. */
   bytes = 0;
@@ -107,7 +107,7 @@ export class HintQueue {
    * Adds a missed operation. False: the queue is full or has overflowed before, and a comparison will find the
    * operation.
    */
-  add(missed: Missed): boolean {
+  add(missed: MissedOperation): boolean {
     const known = this.entries.get(nameOf(missed.key));
     if (known !== undefined) known.isIntact &&= missed.isIntact === true;
     if (this.isIncomplete && !this.isCompared) return false;
@@ -142,7 +142,7 @@ export class HintQueue {
   }
 
   /** Segments whose notes are to be written (`text`) or removed (null). */
-  dirty(): readonly { readonly segment: Segment; readonly text: string | null }[] {
+  dirty(): readonly { readonly segment: HintSegment; readonly text: string | null }[] {
     return [...this.segments.values()]
       .filter(({ isDirty }) => isDirty)
       .map((segment) => ({ segment, text: segment.live === 0 ? null : noteText(segment.texts) }));
@@ -154,7 +154,7 @@ export class HintQueue {
   }
 
   /** Forgets a segment whose notes were removed from the drives. */
-  forget(segment: Segment): void {
+  forget(segment: HintSegment): void {
     if (segment.live > 0) return;
     this.segments.delete(segment.number);
     this.bytes -= segment.bytes;
@@ -215,7 +215,7 @@ export class HintQueue {
     this.entries.clear();
   }
 
-  private isUnseen({ key, stamp, removed }: Missed): boolean {
+  private isUnseen({ key, stamp, removed }: MissedOperation): boolean {
     const entry = this.entries.get(nameOf(key));
     if (entry === undefined) return true;
 
@@ -255,7 +255,7 @@ export class HintQueue {
     if (line.segment.live === 0) line.segment.isDirty = true; // the notes of this segment are removed
   }
 
-  private segmentFor(bytes: number): Segment {
+  private segmentFor(bytes: number): HintSegment {
     const { current } = this;
     if (current !== null && current.bytes + bytes <= SEGMENT_BYTES && current.live > 0) return current;
 
@@ -266,7 +266,7 @@ export class HintQueue {
     return fresh;
   }
 
-  private newSegment(number: number): Segment {
+  private newSegment(number: number): HintSegment {
     return { number, texts: new Set(), bytes: 0, live: 0, isDirty: false, holders: new Set() };
   }
 }
@@ -281,7 +281,7 @@ function hintOf({ key, sinceMs, lines }: Entry): Hint {
   return { key, stamp, removed, sinceMs };
 }
 
-function textOf({ key, stamp, sinceMs, removed }: Missed): string {
+function textOf({ key, stamp, sinceMs, removed }: MissedOperation): string {
   return JSON.stringify([key.bucket, key.path, stamp.toString(), sinceMs, removed]);
 }
 
@@ -302,7 +302,7 @@ function hashOf(body: string): string {
   return `end ${(Bun.hash.xxHash64(body) as bigint).toString(16)}`;
 }
 
-function missedOf(line: string): Missed | null {
+function missedOf(line: string): MissedOperation | null {
   const fields: unknown = JSON.parse(line); // the hash has proved that this process wrote the line
   if (!Array.isArray(fields)) return null;
 

@@ -15,9 +15,9 @@ import { Emitter } from "../../core/emitter.ts";
 import { type Drive, type DriveOutcome, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import { FOREIGN_NOTE } from "../../storage/local/foreign-mark.ts";
 import type { BackgroundWork } from "../set/background-work.ts";
-import type { Committed, HintSink } from "../set/damage.ts";
+import type { CommittedWrite, HintSink } from "../set/damage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
-import { type Hint, HintQueue, type Segment } from "./hint-queue.ts";
+import { type Hint, HintQueue, type HintSegment } from "./hint-queue.ts";
 
 const FLUSH_MS = 500;
 export const HINT_BYTES_MAX = 16 * 1024 * 1024;
@@ -83,7 +83,7 @@ export class HintStore implements HintSink {
     return `${this.folder}/run`;
   }
 
-  addHint({ key, stamp, removed, removedUpTo }: Committed, positions: readonly number[], isIntact = false): void {
+  addHint({ key, stamp, removed, removedUpTo }: CommittedWrite, positions: readonly number[], isIntact = false): void {
     const sinceMs = this.set.resources.clock.nowMs();
     for (const position of positions) {
       if (this.set.drives[position]?.state === "faulty") this.offlineMs[position] = sinceMs;
@@ -437,7 +437,11 @@ export class HintStore implements HintSink {
   }
 
   /** Writes a note to m + 1 drives, so that it survives the loss of m. False: no drive stored it. */
-  private async persist(position: number, segment: Segment, note: { name: string; text: string }): Promise<boolean> {
+  private async persist(
+    position: number,
+    segment: HintSegment,
+    note: { name: string; text: string },
+  ): Promise<boolean> {
     const bytes = new TextEncoder().encode(note.text);
     const wanted = this.set.standardParity + 1;
     let copies = 0;
@@ -453,7 +457,7 @@ export class HintStore implements HintSink {
     return copies > 0;
   }
 
-  private async remove(queue: HintQueue, segment: Segment, name: string): Promise<void> {
+  private async remove(queue: HintQueue, segment: HintSegment, name: string): Promise<void> {
     for (const holder of segment.holders) {
       const gone = await this.set.drives[holder]?.maintenance.writeNote(name, null, false);
       if (gone?.ok === true) segment.holders.delete(holder);

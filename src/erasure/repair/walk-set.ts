@@ -19,7 +19,7 @@ export interface DriveView {
   readonly inDoubt: boolean;
 }
 
-export interface Visit {
+export interface VisitedDirectory {
   readonly key: ObjectPath;
   /** Some drive has an xl.meta here. */
   readonly isObject: boolean;
@@ -27,7 +27,7 @@ export interface Visit {
   readonly views: readonly (DriveView | null)[];
 }
 
-export interface WalkOptions {
+export interface SetWalkOptions {
   readonly bucket: string;
   /** The directory to walk; "" = the whole bucket. */
   readonly directory: string;
@@ -44,7 +44,7 @@ export interface WalkOptions {
 }
 
 /** Yields each directory once. Throws QuorumError when no drive lists a directory. */
-export async function* walkSet(set: ErasureSet, options: WalkOptions): AsyncGenerator<Visit> {
+export async function* walkSet(set: ErasureSet, options: SetWalkOptions): AsyncGenerator<VisitedDirectory> {
   const base = options.directory === "" ? "" : `${options.directory}/`;
   const done = options.after.startsWith(base) ? options.after.slice(base.length).split("/").filter(Boolean) : [];
   yield* below(set, options, { directory: options.directory, done });
@@ -52,9 +52,9 @@ export async function* walkSet(set: ErasureSet, options: WalkOptions): AsyncGene
 
 async function* below(
   set: ErasureSet,
-  options: WalkOptions,
+  options: SetWalkOptions,
   at: { readonly directory: string; readonly done: readonly string[] },
-): AsyncGenerator<Visit> {
+): AsyncGenerator<VisitedDirectory> {
   const base = at.directory === "" ? "" : `${at.directory}/`;
   const { bucket, readsAtOnce = 1 } = options;
   const [first, ...rest] = at.done;
@@ -87,7 +87,7 @@ async function* below(
 }
 
 /** True if the directory has subdirectories other than the versions' data. */
-function hasMoreBelow({ views }: Visit): boolean {
+function hasMoreBelow({ views }: VisitedDirectory): boolean {
   const named = new Set(views.flatMap((view) => [...(view?.named ?? [])]));
   return views.some((view) => view?.directories.some((name) => !named.has(name)) === true);
 }

@@ -17,7 +17,7 @@ export interface DamageSink {
 }
 
 /** A write that is acknowledged, or about to be. */
-export interface Committed {
+export interface CommittedWrite {
   readonly key: ObjectPath;
   readonly stamp: Stamp;
   /** Ids of the versions that the write removed. */
@@ -31,7 +31,7 @@ export interface HintSink {
    * Records that the drives at these positions missed the write. `isIntact`: the caller knows that they have lost
    * nothing that they had before.
    */
-  addHint(committed: Committed, positions: readonly number[], isIntact?: boolean): void;
+  addHint(committed: CommittedWrite, positions: readonly number[], isIntact?: boolean): void;
   /** True if the drive is behind on the key only because it missed writes, and has lost nothing of it. */
   hasOnlyMissed(position: number, key: ObjectPath): boolean;
   /** Positions of the drives that missed a write of the key, so their state of it may be stale. Null = no drive. */

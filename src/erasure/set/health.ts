@@ -8,7 +8,7 @@ import type { ErasureSet } from "./erasure-set.ts";
 import { readQuorum, spareMin, writeQuorum } from "./quorum.ts";
 
 /** The parts of an ErasureSet that the health check needs. */
-export type SetShape = Pick<ErasureSet, "poolIndex" | "setIndex" | "standardParity"> & {
+export type CheckedSet = Pick<ErasureSet, "poolIndex" | "setIndex" | "standardParity"> & {
   readonly drives: readonly (Pick<Drive, "id" | "state"> | null)[];
 };
 
@@ -56,7 +56,7 @@ export function isOnline(drive: Pick<Drive, "state"> | null): boolean {
 }
 
 /** Counts a set's online drives against the read and write quorums of its standard parity. */
-export function setHealth(set: SetShape, query: HealthQuery = {}): SetHealth {
+export function setHealth(set: CheckedSet, query: HealthQuery = {}): SetHealth {
   const drives = set.drives.length;
   const k = drives - set.standardParity;
 
@@ -79,7 +79,7 @@ export function setHealth(set: SetShape, query: HealthQuery = {}): SetHealth {
 }
 
 /** The health of all sets together: readable or writable only if every set is. */
-export function clusterHealth(sets: readonly SetShape[], query: HealthQuery = {}): ClusterHealth {
+export function clusterHealth(sets: readonly CheckedSet[], query: HealthQuery = {}): ClusterHealth {
   const each = sets.map((set) => setHealth(set, query));
   const sum = (of: (set: SetHealth) => number): number => each.reduce((total, set) => total + of(set), 0);
   const largest = (of: (set: SetHealth) => number): number => each.reduce((most, set) => Math.max(most, of(set)), 0);

@@ -13,7 +13,7 @@ import {
   turnBytesOf,
 } from "../../storage/drive/flows.ts";
 import { WAIT_MS } from "../../storage/drive/wait-limits.ts";
-import type { PartRange, ReadState } from "./read-block.ts";
+import type { PartRange, RangeReadState } from "./read-block.ts";
 import type { ShardPlace } from "./shard-layout.ts";
 
 /** A sink that lends no socket gets this many blocks from a turn, while memory is plentiful. */
@@ -33,7 +33,7 @@ const NO_BYTES = new Uint8Array(0);
  * Sends the range, and returns how many bytes were sent. Fewer than all: no flow can start now, or a read has failed or
  * hangs. Throws only the errors of the sink.
  */
-export async function flowRange(state: ReadState, range: PartRange, sink: ByteSink): Promise<number> {
+export async function flowRange(state: RangeReadState, range: PartRange, sink: ByteSink): Promise<number> {
   const { flows, readBlocks } = state.set.resources;
   const plan = planOf(state, range);
   if (plan === null) return 0;
@@ -55,7 +55,7 @@ export async function flowRange(state: ReadState, range: PartRange, sink: ByteSi
 }
 
 /** Chooses the first k usable shards, so that as few as possible have to be rebuilt. Null: there are fewer. */
-function planOf(state: ReadState, { part, from, to }: PartRange): DownloadPlan | null {
+function planOf(state: RangeReadState, { part, from, to }: PartRange): DownloadPlan | null {
   const { k, m, blockBytes, places, key } = state.layout;
   const sources: ShardSource[] = [];
 
@@ -70,23 +70,23 @@ function planOf(state: ReadState, { part, from, to }: PartRange): DownloadPlan |
   return null;
 }
 
-function positionOf({ layout }: ReadState, shard: number): number {
+function positionOf({ layout }: RangeReadState, shard: number): number {
   return (layout.places[shard] as ShardPlace).position;
 }
 
-function isUsable(state: ReadState, shard: number): boolean {
+function isUsable(state: RangeReadState, shard: number): boolean {
   const { set, broken } = state;
   const position = positionOf(state, shard);
   return !broken.has(shard) && set.drives[position]?.state !== "faulty" && !set.readTimeout.isHanging(position);
 }
 
 /** Checked before each turn. A drive that has begun to hang must not pin more memory and threads. */
-function isStillUsable(state: ReadState, plan: DownloadPlan): boolean {
+function isStillUsable(state: RangeReadState, plan: DownloadPlan): boolean {
   return plan.sources.every(({ shard }) => isUsable(state, shard));
 }
 
 /** For `mc admin trace`: a flow passes no drive's guard, which publishes the other calls. */
-function trace({ set, layout }: ReadState, plan: DownloadPlan, startedMs: number): void {
+function trace({ set, layout }: RangeReadState, plan: DownloadPlan, startedMs: number): void {
   const { spans } = set.resources;
   if (spans?.wants("storage") !== true) return;
 
@@ -105,7 +105,7 @@ interface Turn extends TurnResult {
 
 class Turns {
   constructor(
-    private readonly state: ReadState,
+    private readonly state: RangeReadState,
     private readonly plan: DownloadPlan,
     private readonly download: Download,
     private readonly sink: ByteSink,
@@ -195,7 +195,7 @@ class StallWatch {
   private stall: { readonly sinceMs: number; readonly end: () => void } | null = null;
 
   constructor(
-    private readonly state: ReadState,
+    private readonly state: RangeReadState,
     private readonly download: Download,
     private readonly abandoned: (sent: SentOnLoan) => void,
   ) {

@@ -14,10 +14,10 @@ import { step } from "../../sys/disk.ts";
 import type { PendingCall } from "../set/drive-timeouts.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { takeUntil } from "../set/overdue-calls.ts";
-import { isShardGone, type ShardLayout, type ShardPlace, type StoredPart, tooFewShards } from "./shard-layout.ts";
+import { type CodedPart, isShardGone, type ShardLayout, type ShardPlace, tooFewShards } from "./shard-layout.ts";
 
 /** What the reads of one range share. */
-export interface ReadState {
+export interface RangeReadState {
   readonly set: ErasureSet;
   readonly layout: ShardLayout;
   /** Waits for drives that hang if there are no others. False: throws instead, since more shards can be located. */
@@ -28,7 +28,7 @@ export interface ReadState {
 
 /** The bytes [from, to) of a part. */
 export interface PartRange {
-  readonly part: StoredPart;
+  readonly part: CodedPart;
   readonly from: number;
   readonly to: number;
 }
@@ -46,7 +46,7 @@ interface Piece {
  * Sends what the range has of its first block, and returns how many bytes that were. Throws QuorumError if fewer than
  * k shards can be read.
  */
-export async function sendBlock(state: ReadState, range: PartRange, sink: ByteSink): Promise<number> {
+export async function sendBlock(state: RangeReadState, range: PartRange, sink: ByteSink): Promise<number> {
   const { k, m } = state.layout;
   const piece = firstPiece(state.layout, range);
 
@@ -74,7 +74,7 @@ function firstPiece({ k, blockBytes }: ShardLayout, { part, from, to }: PartRang
   };
 }
 
-function lacksDataShard({ set, layout, broken }: ReadState): boolean {
+function lacksDataShard({ set, layout, broken }: RangeReadState): boolean {
   const isUnusable = (place: ShardPlace | null): boolean => place === null || set.readTimeout.isHanging(place.position);
   return broken.size > 0 || layout.places.slice(0, layout.k).some(isUnusable);
 }
@@ -93,7 +93,7 @@ class BlockRead implements Disposable {
   private count = 0;
 
   constructor(
-    private readonly state: ReadState,
+    private readonly state: RangeReadState,
     private readonly piece: Piece,
     private block: Block,
   ) {

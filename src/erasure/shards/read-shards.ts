@@ -8,7 +8,7 @@ import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import { FLOW_BLOCK_BYTES_MAX } from "../../storage/drive/flows.ts";
 import { isOnThisNode } from "../set/erasure-set.ts";
 import { flowRange } from "./flow-range.ts";
-import { type PartRange, type ReadState, sendBlock } from "./read-block.ts";
+import { type PartRange, type RangeReadState, sendBlock } from "./read-block.ts";
 import type { ShardLayout } from "./shard-layout.ts";
 
 const FLOW = {
@@ -24,7 +24,12 @@ const FLOW = {
 const BACKOFF_BLOCKS_MAX = 64;
 
 /** Writes the stored bytes [offset, offset + length) of the concatenated parts. Throws QuorumError. */
-export async function streamShards(state: ReadState, offset: number, length: number, sink: ByteSink): Promise<void> {
+export async function streamShards(
+  state: RangeReadState,
+  offset: number,
+  length: number,
+  sink: ByteSink,
+): Promise<void> {
   const { layout } = state;
   let plainBlocks = localFilesOf(state) > FLOW.coldFilesMax ? 1 : 0;
   let backoffBlocks = 1;
@@ -56,13 +61,13 @@ function* partRanges({ parts }: ShardLayout, offset: number, length: number): Ge
   }
 }
 
-function localFilesOf({ set, layout }: ReadState): number {
+function localFilesOf({ set, layout }: RangeReadState): number {
   const dataPlaces = layout.places.slice(0, layout.k);
   return dataPlaces.filter((place) => place !== null && isOnThisNode(set.drives[place.position])).length;
 }
 
 /** The beginning of the range that one flow is to move. Null: the plain reader is better for its first block. */
-function nextFlow({ set, layout }: ReadState, { part, from, to }: PartRange): PartRange | null {
+function nextFlow({ set, layout }: RangeReadState, { part, from, to }: PartRange): PartRange | null {
   const { blockBytes } = layout;
   if (blockBytes > FLOW_BLOCK_BYTES_MAX) return null;
 

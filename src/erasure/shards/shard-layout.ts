@@ -9,7 +9,7 @@ export interface ShardPlace {
   readonly dataDir: string;
 }
 
-export interface StoredPart {
+export interface CodedPart {
   readonly number: number;
   readonly sizeBytes: number;
 }
@@ -21,7 +21,7 @@ export interface ShardLayout {
   readonly blockBytes: number;
   /** By shard index, 0 to k + m - 1; null = no drive has the shard. */
   readonly places: readonly (ShardPlace | null)[];
-  readonly parts: readonly StoredPart[];
+  readonly parts: readonly CodedPart[];
   /** Positions of the drives that are known to lack the version. Absent: none is. */
   readonly lacking?: readonly number[];
 }

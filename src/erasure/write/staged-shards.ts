@@ -23,7 +23,7 @@ import type { Staged, StoredPart } from "../store.ts";
 const CODING_DIGITS = 10;
 const REFUSALS_MAX = 3;
 
-export interface Content {
+export interface ShardContent {
   /** The parity of the storage class. */
   readonly classParity: number;
   /** dist[i] = 1-based shard number of the drive at position i. */
@@ -62,7 +62,7 @@ export class StagedShards implements Staged {
 
   constructor(
     readonly set: ErasureSet,
-    readonly content: Content,
+    readonly content: ShardContent,
     private current: Shards,
     private elsewhere: Elsewhere | null = null,
   ) {

@@ -3,7 +3,7 @@
  * can be taken over. Writes nothing.
  */
 import type { Codec } from "../../codec/native.ts";
-import type { DriveFiles } from "../../erasure/read/peek-document.ts";
+import type { ReadOnlyFiles } from "../../erasure/read/peek-document.ts";
 import { peekFormats } from "../../erasure/read/peek-formats.ts";
 import { ConfigSeal } from "../../iam/config-seal.ts";
 import { PasswordEnvelope } from "../../iam/password-envelope.ts";
@@ -27,7 +27,7 @@ export interface PlanDeps {
   readonly codec: Codec;
   readonly rng: Rng;
   readonly trust: TrustStore;
-  readonly files: DriveFiles;
+  readonly files: ReadOnlyFiles;
   readonly inspect: (path: string) => FoundDrive;
   /** Returns why startup would not format these unformatted drives, or null if it would. */
   readonly whyNotFormatted: (drives: readonly string[]) => Promise<string | null>;

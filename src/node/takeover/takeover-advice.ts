@@ -8,7 +8,7 @@ import type { Codec } from "../../codec/native.ts";
 import { messageOf } from "../../core/message-of.ts";
 import { REBALANCE_PATH } from "../../erasure/pools/minio-rebalance.ts";
 import { decodePoolMeta, omittedPools, POOL_META_PATH, type PoolStatus } from "../../erasure/pools/pool-meta.ts";
-import { type DriveFiles, peekDocument } from "../../erasure/read/peek-document.ts";
+import { peekDocument, type ReadOnlyFiles } from "../../erasure/read/peek-document.ts";
 import type { ConfigSeal } from "../../iam/config-seal.ts";
 import { SealError } from "../../iam/password-envelope.ts";
 import type { Kms } from "../../kms/kms.ts";
@@ -24,7 +24,7 @@ import { tierObstacles } from "./takeover-tiers.ts";
 
 export interface Takeover {
   readonly codec: Codec;
-  readonly files: DriveFiles;
+  readonly files: ReadOnlyFiles;
   /** Paths of the drives, by erasure set. */
   readonly sets: readonly (readonly string[])[];
   readonly kms: Kms | null;

@@ -3,7 +3,7 @@
  * wrote them, and whether sherd can read them. Writes nothing.
  */
 import { FormatError } from "../../core/format-error.ts";
-import { type DriveFiles, type PeekedObject, peekObject } from "../../erasure/read/peek-document.ts";
+import { type PeekedObject, peekObject, type ReadOnlyFiles } from "../../erasure/read/peek-document.ts";
 import { KMS_KEY_ID, type ObjectPlace } from "../../object/context/object-key.ts";
 
 export interface EncryptedObject {
@@ -28,7 +28,7 @@ const DIRECTORIES_PER_BUCKET = 500;
 
 /** `sets`: paths of the drives, by erasure set. `onProgress` is called after each bucket. */
 export function sampleOf(
-  { files, sets }: { readonly files: DriveFiles; readonly sets: readonly (readonly string[])[] },
+  { files, sets }: { readonly files: ReadOnlyFiles; readonly sets: readonly (readonly string[])[] },
   buckets: readonly string[],
   onProgress: (done: number, total: number) => void,
 ): Sample {
@@ -47,7 +47,7 @@ class Sampler implements Sample {
   releaseMs: number | null = null;
   private visits = 0;
 
-  constructor(private readonly files: DriveFiles) {}
+  constructor(private readonly files: ReadOnlyFiles) {}
 
   examine(bucket: string, drives: readonly string[]): void {
     const drive = drives.find((path) => this.files.names(path).includes(bucket));

@@ -6,7 +6,7 @@
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import type { Committed, HintSink } from "../../../src/erasure/set/damage.ts";
+import type { CommittedWrite, HintSink } from "../../../src/erasure/set/damage.ts";
 import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
 import { Errno, Op } from "../../../src/sys/disk.ts";
 import { IS_DEEP } from "../depth.ts";
@@ -39,7 +39,7 @@ async function hung(seed: number): Promise<Hung> {
   const position = seed % DRIVES.length;
   const hinted: string[] = [];
   const hints: HintSink = {
-    addHint({ key }: Committed, positions): void {
+    addHint({ key }: CommittedWrite, positions): void {
       if (key.bucket === "bucket") for (const of of positions) hinted.push(`${key.path} ${of}`);
     },
     behind: () => null,

@@ -5,7 +5,7 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { healKey } from "../../../src/erasure/repair/heal-version.ts";
-import type { Committed, HintSink } from "../../../src/erasure/set/damage.ts";
+import type { CommittedWrite, HintSink } from "../../../src/erasure/set/damage.ts";
 import type { Drive } from "../../../src/storage/drive/drive.ts";
 import { WAIT_MS } from "../../../src/storage/drive/wait-limits.ts";
 import type { LocalDrive } from "../../../src/storage/local/local-drive.ts";
@@ -51,7 +51,7 @@ async function late(
   const store = await simulatedStore(codec, disk, { clock, rng: seededRng(seed) }, { deadlineMs });
   const hinted: number[] = [];
   const hints: HintSink = {
-    addHint: (_: Committed, positions) => void hinted.push(...positions),
+    addHint: (_: CommittedWrite, positions) => void hinted.push(...positions),
     behind: () => null,
     unaccounted: () => null,
     hasOnlyMissed: () => false,

@@ -1,13 +1,13 @@
 /** Health of erasure sets as a truth table: which drives are online, what may be written and read. */
 import { expect, test } from "bun:test";
-import { clusterHealth, type SetShape, setHealth } from "../../../src/erasure/set/health.ts";
+import { type CheckedSet, clusterHealth, setHealth } from "../../../src/erasure/set/health.ts";
 
 const ok = "ok";
 const slow = "suspect";
 const bad = "faulty";
 const none = null;
 
-function setOf(states: readonly ("ok" | "suspect" | "faulty" | null)[], parity: number): SetShape {
+function setOf(states: readonly ("ok" | "suspect" | "faulty" | null)[], parity: number): CheckedSet {
   const drives = states.map((state, i) => (state === null ? null : { id: `drive-${i}`, state }));
   return { poolIndex: 0, setIndex: 0, standardParity: parity, drives };
 }

@@ -1,8 +1,8 @@
 /** The hints for a drive, in memory and persisted. */
 import { expect, test } from "bun:test";
-import { HintQueue, type Missed } from "../../../src/erasure/repair/hint-queue.ts";
+import { HintQueue, type MissedOperation } from "../../../src/erasure/repair/hint-queue.ts";
 
-const missed = (path: string, stamp: bigint, removed = ""): Missed => ({
+const missed = (path: string, stamp: bigint, removed = ""): MissedOperation => ({
   key: { bucket: "b", path },
   stamp,
   removed,
