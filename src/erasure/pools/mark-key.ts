@@ -2,6 +2,7 @@
  * Sets the pool mark of a key, which proves that no other pool holds it (docs/protocol.md §3.10). It is set with a new
  * version, or by a separate commit.
  */
+import { assert } from "../../core/assert.ts";
 import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
 import { commitChange, writeOnRead } from "../protocol/commit-version.ts";
 import { otherPools } from "../protocol/other-pools.ts";
@@ -24,6 +25,9 @@ interface NewEntry {
  * Otherwise it has none, whatever it was copied from. `era`: null = no mark is set now.
  */
 export function withMark<T extends NewEntry>(entry: T, located: LocatedKey, set: ErasureSet, era: number | null): T {
+  const isCovered = located.pools.length > 1 || located.pools[0]?.set === set;
+  assert(isCovered, "a version leaves the pool that has the mark only after a reading of all pools");
+
   const isMarked =
     era !== null &&
     located.pools.every((pool) =>

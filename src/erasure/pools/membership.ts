@@ -9,6 +9,7 @@
  * A drained pool that is in no node's arguments is marked as removed, after which its argument can name a new pool.
  */
 import { z } from "zod";
+import { assert } from "../../core/assert.ts";
 import { nodeOfPeer, PEER_TOPIC, type Peers } from "../../core/peers.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
 import { RpcTopic } from "../../core/rpc-topic.ts";
@@ -167,6 +168,8 @@ export class PoolMembership {
   }
 
   private async advance(pool: Pool, from: PoolState): Promise<void> {
+    assert(from !== "joining" || this.read.has(pool.id), "a node opens a pool only when all its own requests read it");
+
     const { pools, layoutStore, clock, log } = this.deps;
     // A pool with a pool.bin has been in use before, for example one that was abandoned as lost.
     const startsEmpty = (await singlePoolStore(pools.options, pool).readDocument(POOL_META_PATH)) === null;

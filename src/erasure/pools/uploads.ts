@@ -7,7 +7,7 @@
  * Uploads that sherd creates also carry their bucket and key in MetaSys, so that they can be listed by prefix. Those
  * that MinIO created are found by their exact key only.
  */
-import { present } from "../../core/assert.ts";
+import { assert, present } from "../../core/assert.ts";
 import { Generations } from "../../core/generations.ts";
 import { compareKeys } from "../../core/key-order.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
@@ -305,6 +305,7 @@ export class Uploads {
     for (;;) {
       const { fastQuorum: wanted } = await shards.makeRedundant();
       const { record, holders } = await sendPart(place, shards, part, wanted);
+      assert(!this.ended.has(place.path), "an upload does not end on this node while it stores a part");
       noteMissed(place, holders, []);
       if (holders.length >= wanted) return record;
 
