@@ -105,11 +105,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
   hold: { number: 8, args: [objectPath, name], response: flag },
   release: { number: 9, args: [objectPath], response: nothing },
 
-  space: {
-    number: 10,
-    args: [],
-    response: space,
-  },
+  space: { number: 10, args: [], response: space },
   makeBucket: { number: 11, args: [name, optional(nanoseconds)], response: nothing },
   removeBucket: { number: 12, args: [name, optional(nanoseconds)], response: nothing },
   listBuckets: { number: 14, args: [], response: list(record({ name: text })) },
@@ -117,11 +113,7 @@ export const PLAIN_CALLS: { readonly [K in PlainCallName]: PlainCall<All[K]> } =
 
   leaseSpace: { number: 19, args: [name, name, count], response: flag },
   unstage: { number: 20, args: [name], response: nothing },
-  shardSize: {
-    number: 21,
-    args: [shardFile],
-    response: nullable(count),
-  },
+  shardSize: { number: 21, args: [shardFile], response: nullable(count) },
 
   list: {
     number: 30,

@@ -42,9 +42,11 @@ const CHANGE = {
 
 function writeData(to: MsgpackWriter, data: DataSource): void {
   to.uint(DATA[data.kind]);
-  if (data.kind === "inline") to.bin(data.bytes);
-  else if (data.kind === "staged") to.str(data.op);
-  else if (data.kind === "upload") {
+  if (data.kind === "inline") {
+    to.bin(data.bytes);
+  } else if (data.kind === "staged") {
+    to.str(data.op);
+  } else if (data.kind === "upload") {
     to.str(data.path);
     partNumbers.write(to, data.keepParts);
     attempts.write(to, data.attempts);
@@ -58,10 +60,13 @@ function readData(from: MsgpackReader, bulk: Uint8Array | null): DataSource {
     const bytes = from.bin();
     return { kind: "inline", bytes: bulk ?? bytes };
   }
+
   if (kind === DATA.none) return { kind: "none" };
   if (kind === DATA.staged) return { kind: "staged", op: names.name.read(from) };
   if (kind === DATA.upload) {
-    const [path, keepParts, sent] = [names.uploadPath.read(from), partNumbers.read(from), attempts.read(from)];
+    const path = names.uploadPath.read(from);
+    const keepParts = partNumbers.read(from);
+    const sent = attempts.read(from);
     return { kind: "upload", path, keepParts, ...(sent === undefined ? {} : { attempts: sent }) };
   }
   throw new FormatError(`unknown data kind ${kind}`);
@@ -132,6 +137,7 @@ export function readChange(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8A
   if (kind === CHANGE["delete-versions"]) return { kind: "delete-versions", versionIds: versionIds.read(from) };
   if (kind === CHANGE.patch) return patch.read(from);
   if (kind === CHANGE["patch-versions"]) return { kind: "patch-versions", patches: patches.read(from) };
+
   if (kind !== CHANGE.replace) throw new FormatError(`unknown change kind ${kind}`);
   // A change that stages no data has no operation.
   return { kind: "replace", meta: from.bin(), op: names.nameOrNone.read(from), dataDirs: directories.read(from) };
@@ -142,7 +148,8 @@ export function readChange(from: MsgpackReader, puts: ReceivedPuts, bulk: Uint8A
  * the key throw, on all nodes. The version of a put is already decoded when the put is read.
  */
 export function checkVersions(changed: Change): void {
-  if (changed.kind === "replace") for (const { body } of XlMeta.decode(changed.meta).versions) decodeVersion(body);
+  if (changed.kind !== "replace") return;
+  for (const { body } of XlMeta.decode(changed.meta).versions) decodeVersion(body);
 }
 
 const NO_STAMPS: readonly Stamp[] = [];
@@ -177,6 +184,7 @@ export const terms: Shape<CommitTerms> = shape(
     const overDamage = from.bool();
     const fastQuorum = readFastQuorum(from);
     const basis = readBasis(from);
+
     const settled = from.arrayHeader();
     const settles = settled === 0 ? NO_STAMPS : Array.from({ length: settled }, () => from.int64());
     return { stamp, prior, promised, settles, overDamage, fastQuorum, basis };
@@ -194,11 +202,13 @@ export const commitResponse: Shape<CommitResponse> = shape(
       to.nil();
       return;
     }
+
     to.uint(REASONS.indexOf(response.reason));
     to.int64(response.stamp);
   },
   (from) => {
     if (from.takeNil()) return ACCEPTED;
+
     const reason = REASONS[from.uint()];
     if (reason === undefined) throw new FormatError("a commit was refused for an unknown reason");
     return { accepted: false, reason, stamp: from.int64() };
@@ -214,6 +224,7 @@ export const keyState: Shape<KeyState> = shape(
     to.int64(promised);
     to.bool(isIncomplete);
     to.bool(prev !== null);
+
     if (prev === null) return;
     metaOrNull.write(to, prev.meta);
     to.int64(prev.stamp);
@@ -225,6 +236,7 @@ export const keyState: Shape<KeyState> = shape(
     const stamp = from.int64();
     const promised = from.int64();
     const isIncomplete = from.bool();
+
     const prev = from.bool() ? { meta: metaOrNull.read(from), stamp: from.int64() } : null;
     const state = isIncomplete ? { meta, stamp, prev, promised, isIncomplete } : { meta, stamp, prev, promised };
     return prev === null ? state : withDoubtTerms(state, readFastQuorum(from), readBasis(from));

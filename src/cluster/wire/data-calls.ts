@@ -21,6 +21,7 @@ export interface StagedFile {
   readonly dataDir: string;
   readonly part: number;
 }
+
 export const stagedFile: Shape<StagedFile> = record<StagedFile>({ op: name, dataDir: name, part: count });
 
 export interface FramesRequest {
@@ -29,6 +30,7 @@ export interface FramesRequest {
   readonly lengths: readonly number[];
   readonly offsets: readonly number[];
 }
+
 export const framesRequest: Shape<FramesRequest> = record<FramesRequest>({
   file: shardFile,
   lengths: list(count),

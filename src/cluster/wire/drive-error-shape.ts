@@ -26,6 +26,7 @@ export function errorNumber(error: DriveError): number {
 /** Details other than strings, numbers and booleans are not sent. */
 export function writeError(to: MsgpackWriter, { message, detail }: DriveError): void {
   to.str(message.slice(0, WORDS_MAX));
+
   const plain = Object.entries(detail).filter(([, value]) => ["string", "number", "boolean"].includes(typeof value));
   to.mapHeader(plain.length);
   for (const [name, value] of plain) {
@@ -40,6 +41,7 @@ export function writeError(to: MsgpackWriter, { message, detail }: DriveError): 
 export function readError(number: number, from: MsgpackReader): DriveError {
   const code = CODES.get(number);
   if (code === undefined) throw new FormatError(`unknown error code ${number}`);
+
   const message = from.str();
   const detail: [string, unknown][] = [];
   for (let left = from.mapHeader(); left > 0; left--) detail.push([from.str(), readDetail(from)]);

@@ -57,13 +57,17 @@ export class FrameReader {
   push(received: Uint8Array): void {
     let at = this.bulk === null ? 0 : this.fill(this.bulk, received, 0);
     if (at === received.length) return;
+
     // Sockets deliver a Buffer, whose `slice` does not copy.
     const piece = new Uint8Array(received.buffer, received.byteOffset, received.length);
     const lent = new LentBytes(piece);
+
     while (at < piece.length && !this.isOver) {
-      if (this.bulk !== null) at = this.fill(this.bulk, piece, at);
-      else if (this.partBytes > 0) at = this.assemble(piece, at);
-      else {
+      if (this.bulk !== null) {
+        at = this.fill(this.bulk, piece, at);
+      } else if (this.partBytes > 0) {
+        at = this.assemble(piece, at);
+      } else {
         const bytes = this.wholeBytes(lent.view, at, piece.length - at);
         at = bytes > 0 ? this.begin(lent, at, bytes) : this.assemble(piece, at);
       }
@@ -82,9 +86,11 @@ export class FrameReader {
     const fields = view.getUint32(at + 4);
     const bulk = view.getUint32(at + 8);
     const head = headAt(view, at);
+
     const bound = this.receiver.boundOf(head);
-    if (fields + bulk > bound || bulk > BULK_BYTES_MAX || head.place > PLACE_MAX)
+    if (fields + bulk > bound || bulk > BULK_BYTES_MAX || head.place > PLACE_MAX) {
       throw new FormatError(`frame ${head.kind}/${head.number} of ${fields} and ${bulk} bytes; ${bound} at most`);
+    }
     return HEAD_BYTES + fields;
   }
 
@@ -94,6 +100,7 @@ export class FrameReader {
     this.part.set(piece.subarray(at, at + count), this.partBytes);
     this.partBytes += count;
     if (this.partBytes < this.wanted) return at + count;
+
     const lent = new LentBytes(this.part);
     if (this.wanted === HEAD_BYTES) this.wanted = this.validate(lent.view, 0);
     if (this.partBytes === this.wanted) {
@@ -108,7 +115,9 @@ export class FrameReader {
 
   private reserve(bytes: number): void {
     if (bytes <= this.part.length) return;
-    const grown = new Uint8Array(Math.max(bytes, Math.min(this.wanted, Math.max(TRUSTED_BYTES, 2 * this.part.length))));
+
+    const aheadBytes = Math.min(this.wanted, Math.max(TRUSTED_BYTES, 2 * this.part.length));
+    const grown = new Uint8Array(Math.max(bytes, aheadBytes));
     grown.set(this.part.subarray(0, this.partBytes));
     this.part = grown;
   }
@@ -119,20 +128,25 @@ export class FrameReader {
     const end = at + bytes;
     const bulkBytes = view.getUint32(at + 8);
     const head = headAt(view, at);
-    if (view.getUint32(at) !== checkOf(lent.bytes.subarray(at + 4, end)))
+    if (view.getUint32(at) !== checkOf(lent.bytes.subarray(at + 4, end))) {
       throw new FormatError(`frame ${head.kind}/${head.number}: checksum mismatch`);
+    }
+
     if (bulkBytes === 0) {
       this.deliver(head, new MsgpackReader(lent, at + HEAD_BYTES, end), null, false);
       return end;
     }
+
     // Unless it has all of the bulk, the chunk will be gone by the time the frame is delivered.
     const fields =
       end + bulkBytes <= lent.bytes.length
         ? new MsgpackReader(lent, at + HEAD_BYTES, end)
         : new MsgpackReader(lent.bytes.slice(at + HEAD_BYTES, end));
+
     const buffers = this.receiver.buffersFor?.(head, bulkBytes) ?? null;
-    if (buffers !== null) this.bulk = { head, fields, region: null, buffers, index: 0, filled: 0 };
-    else {
+    if (buffers !== null) {
+      this.bulk = { head, fields, region: null, buffers, index: 0, filled: 0 };
+    } else {
       const region = this.spareBuffers.take(head.place + bulkBytes);
       this.bulk = { head, fields, region, buffers: [region], index: 0, filled: head.place };
     }
@@ -148,10 +162,12 @@ export class FrameReader {
       buffer.set(count === piece.length ? piece : piece.subarray(at, at + count), open.filled);
       at += count;
       open.filled += count;
+
       if (open.filled < buffer.length) break;
       open.index++;
       open.filled = 0;
     }
+
     if (open.index === open.buffers.length) {
       this.bulk = null;
       this.deliver(open.head, open.fields, open.region, open.region === null);

@@ -47,16 +47,19 @@ export class FrameWriter {
     const fieldBytes = fields?.length ?? 0;
     const copied = bulk !== null && bulk.length <= COPIED_MAX ? bulk.length : 0;
     this.makeRoom(HEAD_BYTES + fieldBytes + copied);
+
     const { view, batch, used } = this;
     view.setUint32(used + 4, fieldBytes);
     view.setUint32(used + 8, bulk?.length ?? 0);
     view.setUint32(used + 12, head.id);
     view.setUint32(used + 16, ((head.kind << 24) | (head.number << 16) | head.drive) >>> 0);
     view.setUint32(used + 20, (head.place << 16) >>> 0);
+
     if (fieldBytes > 0) fields?.copyTo(batch, used + HEAD_BYTES);
     this.used = used + HEAD_BYTES + fieldBytes;
     view.setUint32(used, checkOf(batch.subarray(used + 4, this.used)));
     this.frames++;
+
     if (bulk !== null && copied > 0) {
       batch.set(bulk, this.used);
       this.used += copied;
@@ -64,6 +67,7 @@ export class FrameWriter {
       this.cut(this.frames - 1);
       this.enqueue({ bytes: bulk, last: this.frames });
     }
+
     if (onSent !== undefined) this.unsent.push(onSent);
     this.plan();
     return this.frames;
@@ -92,6 +96,7 @@ export class FrameWriter {
 
   private plan(): void {
     if (this.isPlanned || this.isOver || this.connection.isFull) return;
+
     this.isPlanned = true;
     this.later(() => {
       this.isPlanned = false;
@@ -102,18 +107,22 @@ export class FrameWriter {
   private flush(): void {
     if (this.isOver) return;
     this.cut(this.frames);
+
     let done = 0;
     while (done < this.queue.length && !this.connection.isFull) {
       done = this.writeFrom(done);
       if (this.isOver) return;
     }
     this.queue.splice(0, done);
+
     if (this.queue.length === 0 && this.connection.unsentBytes === 0) {
       if (this.batch.length > BATCH_BYTES) this.renew(BATCH_BYTES);
       this.used = 0;
       this.cutAt = 0;
       this.notifySent();
-    } else if (this.used > BATCH_BYTES / 2) this.renew(BATCH_BYTES);
+    } else if (this.used > BATCH_BYTES / 2) {
+      this.renew(BATCH_BYTES);
+    }
   }
 
   /** Writes the queued piece at `at`, with those after it if the connection gathers. Returns the next index. */
@@ -123,10 +132,12 @@ export class FrameWriter {
       connection.write(this.dequeue(at));
       return at + 1;
     }
+
     const pieces: Uint8Array[] = [];
     const before = this.queuedBytes;
-    while (at + pieces.length < queue.length && before - this.queuedBytes < GATHERED_BYTES)
+    while (at + pieces.length < queue.length && before - this.queuedBytes < GATHERED_BYTES) {
       pieces.push(this.dequeue(at + pieces.length));
+    }
     connection.writeAll(pieces);
     return at + pieces.length;
   }
@@ -141,6 +152,7 @@ export class FrameWriter {
 
   private notifySent(): void {
     if (this.unsent.length === 0) return;
+
     const callbacks = this.unsent;
     this.unsent = [];
     for (const onSent of callbacks) onSent();
@@ -151,6 +163,7 @@ export class FrameWriter {
     if (this.used > this.cutAt) this.enqueue({ bytes: this.batch.subarray(this.cutAt, this.used), last });
     this.cutAt = this.used;
   }
+
   private enqueue(piece: Piece): void {
     this.queue.push(piece);
     this.queuedBytes += piece.bytes.length;
@@ -158,9 +171,11 @@ export class FrameWriter {
 
   private makeRoom(bytes: number): void {
     if (this.used + bytes <= this.batch.length) return;
+
     this.cut(this.frames);
     this.renew(Math.max(BATCH_BYTES, bytes));
   }
+
   /** The old buffer lives as long as a queued piece refers to it. */
   private renew(bytes: number): void {
     assert(this.cutAt === this.used, "what was copied is in the queue");

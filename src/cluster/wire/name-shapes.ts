@@ -44,19 +44,23 @@ function isBelow(value: string): boolean {
 /** One folder or file: a bucket, an operation, a data directory. */
 export const name: Shape<string> = checked(isName, "a name");
 export const nameOrNone: Shape<string> = checked((value) => value === "" || isName(value), "a name");
+
 /** A path below the directory that the call refers to; "" = that directory itself. */
 export const pathOrNone: Shape<string> = checked(isBelow, "a path");
 export const path: Shape<string> = checked((value) => value !== "" && isBelow(value), "a path");
+
 /** Below the system bucket. */
 export const uploadPath: Shape<string> = checked(
   (value) => value.startsWith(`${SYSTEM_PATHS.multipart}/`) && isBelow(value),
   "the path of an upload",
 );
+
 /** The path of a small state file ("note") to write, below sherd's directory. */
 export const notePath: Shape<string> = checked(
   (value) => value.length <= PATH_MAX && value.split("/").every(isName) && !OF_THE_OWNER.test(value),
   "the path of a note",
 );
+
 export const versionId: Shape<string> = checked(
   (value) => value === "null" || value === "" || isUuidText(value),
   "a version id",
@@ -77,8 +81,9 @@ export const objectPath: Shape<ObjectPath> = shape(
 /** A key whose files a call changes. sherd's own folder has no keys. */
 export const changedKey: Shape<ObjectPath> = shape(objectPath.write, (from) => {
   const key = objectPath.read(from);
-  if (key.bucket === SYSTEM_BUCKET && key.path.split("/", 1)[0] === SYSTEM_PATHS.sherd)
+  if (key.bucket === SYSTEM_BUCKET && key.path.split("/", 1)[0] === SYSTEM_PATHS.sherd) {
     throw new FormatError("a key in sherd's reserved directory");
+  }
   return key;
 });
 

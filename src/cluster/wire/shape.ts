@@ -18,29 +18,35 @@ export const text: Shape<string> = shape(
   (to, value) => to.str(value),
   (from) => from.str(),
 );
+
 /** A non-negative integer. */
 export const count: Shape<number> = shape(
   (to, value) => to.uint(value),
   (from) => from.uint(),
 );
+
 export const flag: Shape<boolean> = shape(
   (to, value) => to.bool(value),
   (from) => from.bool(),
 );
+
 export const bytes: Shape<Uint8Array> = shape(
   (to, value) => to.bin(value),
   (from) => from.bin(),
 );
+
 /** A stamp or a time: ns since 1970. */
 export const nanoseconds: Shape<bigint> = shape(
   (to, value) => to.int64(value),
   (from) => from.int64(),
 );
+
 /** An unsigned 64-bit integer. */
 export const hash: Shape<bigint> = shape(
   (to, value) => to.int64(BigInt.asIntN(64, value)),
   (from) => BigInt.asUintN(64, from.int64()),
 );
+
 export const nothing: Shape<void> = shape(
   (to) => to.nil(),
   (from) => {
@@ -104,6 +110,7 @@ export function record<T extends object>(
 ): Shape<T> {
   const missingMax = Object.keys(defaults).length;
   const each = Object.entries(members) as [keyof T, Shape<T[keyof T]>][];
+
   return shape(
     (to, value) => {
       to.arrayHeader(each.length);
@@ -112,6 +119,7 @@ export function record<T extends object>(
     (from) => {
       const more = from.arrayHeader() - each.length;
       if (more < -missingMax) throw new FormatError(`${-more} members are missing`);
+
       const value = (more < 0 ? { ...defaults } : {}) as T;
       for (const [name, member] of more < 0 ? each.slice(0, more) : each) value[name] = member.read(from);
       for (let left = more; left > 0; left--) from.skip();
