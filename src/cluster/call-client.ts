@@ -96,9 +96,11 @@ export class CallClient implements LinkUser {
     private readonly options: ClientOptions,
   ) {
     this.link = new FrameLink(connection, this, options);
+
     const after = (ms: number, run: () => void): unknown => options.clock.after(ms, run);
     this.watch = new DeadlineWatch(after, options.deadlineMs ?? DEADLINE_MS);
     this.quickWatch = new DeadlineWatch(after, QUICK_MS);
+
     this.link.start();
     this.scheduleHeartbeat();
   }
@@ -107,9 +109,11 @@ export class CallClient implements LinkUser {
   get hello(): Promise<DriveOutcome<Hello>> {
     return this.greeting.promise;
   }
+
   get isOpen(): boolean {
     return this.link.isOpen;
   }
+
   close(reason = "no longer needed"): void {
     this.link.close(reason);
   }
@@ -135,16 +139,22 @@ export class CallClient implements LinkUser {
       const why = this.link.isOpen ? `${CALLS_MAX} calls are already in flight` : this.reason;
       return Promise.resolve(bad(new DriveError("Faulty", `${nameOfCall(request, endpoint)}: ${why}`)));
     }
+
     const { kind = FRAME.call, number, place = 0, bulk = null } = request;
     const id = this.nextId();
+
     if (this.fields.length > FIELDS_REUSED_MAX) this.fields = new MsgpackWriter(FIELDS_BYTES);
     else this.fields.clear();
     request.write(this.fields);
-    if (this.recentCalls++ === 0 && this.isIdle) this.scheduleHeartbeat();
+
+    this.recentCalls++;
+    if (this.recentCalls === 1 && this.isIdle) this.scheduleHeartbeat();
+
     const { promise, resolve } = Promise.withResolvers<DriveOutcome<T>>();
     const frame = this.link.writer.send({ kind, id, number, drive, place }, this.fields, bulk);
     const call = new PendingCall(this, { id, frame, request: request as Request<unknown>, endpoint, resolve });
     this.calls.set(id, call);
+
     if (request.isQuick === true) this.quickWatch.watch(call);
     else if (request.isTimed) this.watch.watch(call);
     return promise;
@@ -200,11 +210,13 @@ export class CallClient implements LinkUser {
       const call = this.calls.get(frame.id);
       if (call === undefined) throw new FormatError(`response to unknown call ${frame.id}`);
       const outcome = frame.kind === FRAME.refusal ? bad(readError(frame.number, frame.fields)) : call.read(frame);
+
       this.calls.delete(frame.id);
       this.endWatch(call);
       call.end(outcome);
       if (call.keepsRegion) return;
     }
+
     if (frame.region !== null) this.options.spareBuffers.give(frame.region);
   }
 
@@ -216,62 +228,78 @@ export class CallClient implements LinkUser {
     this.reason = reason;
     this.stopHeartbeat();
     this.greeting.resolve(bad(new DriveError("Faulty", reason)));
+
     const open = [...this.calls.values()];
     this.calls.clear();
+
     for (const call of open) {
       this.endWatch(call);
       const code = this.link.writer.isWritten(call.frame) ? "Timeout" : "Faulty";
       call.end(bad(new DriveError(code, `${call.name}: ${reason}`)));
     }
+
     this.options.ended?.(reason);
   }
 
   private endWatch(call: PendingCall): void {
-    (call.isQuick ? this.quickWatch : this.watch).end(call);
+    const watch = call.isQuick ? this.quickWatch : this.watch;
+    watch.end(call);
   }
 
   private onPong(message: Heartbeat): void {
     this.states = message.states;
     this.progress = message.progress;
+
     const sentMs = this.pings.shift();
     if (sentMs !== undefined) this.options.onHeartbeat?.(message, sentMs);
   }
 
   private onHello(message: Hello): void {
     if (message.version !== PROTOCOL_VERSION) throw new FormatError(`unsupported protocol version ${message.version}`);
+
     const refused = this.options.evaluate?.(message) ?? null;
     if (refused !== null) {
       this.link.close(refused);
       return;
     }
+
     this.states = message.drives.map(({ state }) => state);
     this.greeting.resolve(good(message));
   }
 
-  /** Counts missed heartbeats, not time, so that a pause of this process marks no peer as down. */
   private scheduleHeartbeat(): void {
     this.stopHeartbeat();
     this.isIdle = this.recentCalls === 0;
     this.recentCalls = this.calls.size;
+
     const { clock } = this.options;
-    this.stopHeartbeat = clock.after(this.isIdle ? untilNextTick(clock, HEARTBEAT_MS.idle) : HEARTBEAT_MS.busy, () => {
-      const isAlive = this.link.hadTraffic() || this.isDrained;
-      this.missedHeartbeats = isAlive ? 0 : this.missedHeartbeats + 1;
-      if (this.missedHeartbeats >= MISSED.offline) {
-        this.link.close("heartbeat timeout");
-        return;
-      }
-      if (this.missedHeartbeats === MISSED.stalled) this.options.stalled?.();
-      const isRecent = !this.isIdle && clock.elapsedMs() - this.pingedMs < HEARTBEAT_MS.idle;
-      this.isDrained = isAlive && isRecent && this.calls.size === 0;
-      if (this.isDrained) this.recentCalls = 0;
-      else {
-        this.pingedMs = clock.elapsedMs();
-        this.pings.push(clock.nowMs());
-        this.link.writer.send({ ...NO_HEAD, kind: FRAME.ping }, null);
-      }
-      this.scheduleHeartbeat();
-    });
+    const delayMs = this.isIdle ? untilNextTick(clock, HEARTBEAT_MS.idle) : HEARTBEAT_MS.busy;
+    this.stopHeartbeat = clock.after(delayMs, () => this.beat());
+  }
+
+  /** Counts missed heartbeats, not time, so that a pause of this process marks no peer as down. */
+  private beat(): void {
+    const isAlive = this.link.takeTraffic() || this.isDrained;
+    this.missedHeartbeats = isAlive ? 0 : this.missedHeartbeats + 1;
+    if (this.missedHeartbeats >= MISSED.offline) {
+      this.link.close("heartbeat timeout");
+      return;
+    }
+    if (this.missedHeartbeats === MISSED.stalled) this.options.stalled?.();
+
+    const isRecent = !this.isIdle && this.options.clock.elapsedMs() - this.pingedMs < HEARTBEAT_MS.idle;
+    this.isDrained = isAlive && isRecent && this.calls.size === 0;
+    if (this.isDrained) this.recentCalls = 0;
+    else this.ping();
+
+    this.scheduleHeartbeat();
+  }
+
+  private ping(): void {
+    const { clock } = this.options;
+    this.pingedMs = clock.elapsedMs();
+    this.pings.push(clock.nowMs());
+    this.link.writer.send({ ...NO_HEAD, kind: FRAME.ping }, null);
   }
 }
 
@@ -300,15 +328,19 @@ class PendingCall implements Watched {
   get frame(): number {
     return this.sent.frame;
   }
+
   get name(): string {
     return nameOfCall(this.sent.request, this.sent.endpoint);
   }
+
   get isQuick(): boolean {
     return this.sent.request.isQuick === true;
   }
+
   get into(): readonly Uint8Array[] | undefined {
     return this.sent.request.into;
   }
+
   get keepsRegion(): boolean {
     return this.sent.request.keepsRegion === true && this.free === null;
   }
@@ -327,6 +359,7 @@ class PendingCall implements Watched {
     const { promise, resolve } = Promise.withResolvers<void>();
     const error = new DriveError("Timeout", `${this.name} timed out`);
     error.buffersFreed = promise;
+
     this.free = resolve;
     this.client.cancel(this.sent.id);
     this.sent.resolve(bad(error));

@@ -66,10 +66,13 @@ export class CommonTime {
 
   /** Adds a sample of a node's wall-clock time. A delayed response understates it, so the largest sample counts. */
   sample(node: string, nowMs: number): void {
-    this.offsets.set(node, [...(this.offsets.get(node) ?? []), nowMs - this.clock.elapsedMs()].slice(-SAMPLES));
+    const earlier = this.offsets.get(node) ?? [];
+    this.offsets.set(node, [...earlier, nowMs - this.clock.elapsedMs()].slice(-SAMPLES));
+
     const sorted = Array.from(this.offsets.values(), (samples) => Math.max(...samples)).sort((a, b) => a - b);
     this.offsetMs = sorted[Math.floor(sorted.length / 2)] as number;
   }
+
   forget(node: string): void {
     this.offsets.delete(node);
   }
@@ -78,6 +81,7 @@ export class CommonTime {
   refusal(): string | null {
     const aheadMs = this.clock.nowMs() - this.clock.elapsedMs() - this.offsetMs;
     if (aheadMs <= REFUSED_MS) return null;
+
     const seconds = Math.round(aheadMs / 1000);
     return `this node's clock is ${seconds} s ahead of most peers: writes are rejected until it is corrected`;
   }
@@ -85,6 +89,7 @@ export class CommonTime {
   nowMs(): number {
     return Number(this.nowNs() / 1_000_000n);
   }
+
   /** The time for a stamp, in ns since 1970: this node's own, or that of the others if it is too far ahead. */
   nowNs(): bigint {
     const own = this.clock.nowNs();

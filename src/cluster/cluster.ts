@@ -102,10 +102,12 @@ export class Cluster implements Peers {
       handlers: this.handlers,
       facts: { ...NO_FACTS, ...facts, ...group, start: rng.uuid(), startedMs: options.clock.nowMs() },
     };
+
     this.refusals = new RefusalLog(clock, log);
     this.dialBack = new DialBack(options.processKey.id, clock, () => {
       for (const node of this.everyPeer) node.dialNow();
     });
+
     const listening = {
       ...options,
       process: this.process,
@@ -117,18 +119,21 @@ export class Cluster implements Peers {
     this.listener = new NodeListener(this.self, { ...listening, openHost, demandsTls: options.trust !== null });
     this.localListener =
       processes === undefined ? null : new NodeListener(this.self, { ...listening, ...localLink(processes, options) });
-    this.handlers.set(PEER_TOPIC.reaches, (name) =>
-      Promise.resolve(Uint8Array.of(this.directLinkTo(new TextDecoder().decode(name)) === undefined ? 0 : 1)),
-    );
+
+    this.handlers.set(PEER_TOPIC.reaches, (request) => {
+      const isReached = this.directLinkTo(new TextDecoder().decode(request)) !== undefined;
+      return Promise.resolve(Uint8Array.of(isReached ? 1 : 0));
+    });
+
     this.time = new CommonTime(options.clock);
     this.nodes = hosts.map((host, index) => new PeerNode(this.peerOptions(host, index, 0)));
+
     if (ownName === null) return;
     const own = this.nodes.find(({ name }) => name === ownName);
-    if (own === undefined)
-      throw new ClusterError(
-        "NoSuchNode",
-        `--node ${ownName} is not one of the hosts in the arguments: ${hosts.map(({ name }) => name).join(", ")}`,
-      );
+    if (own === undefined) {
+      const names = hosts.map(({ name }) => name).join(", ");
+      throw new ClusterError("NoSuchNode", `--node ${ownName} is not one of the hosts in the arguments: ${names}`);
+    }
     own.isSelf = true;
   }
 
@@ -138,9 +143,13 @@ export class Cluster implements Peers {
     const { options } = this;
     const drives = this.hosts.get(name) ?? new RemoteHost(name);
     this.hosts.set(name, drives);
+
     return {
       ...options,
-      ...{ name, process, number: peerNumber(node, process), host: drives },
+      name,
+      process,
+      number: peerNumber(node, process),
+      host: drives,
       processes: 1 + process,
       log: process === 0 && this.process === 0 ? options.log : furtherLog(options.log, process, () => this.node(name)),
       time: this.time,
@@ -161,6 +170,7 @@ export class Cluster implements Peers {
     const further = this.further.get(name) ?? [];
     this.further.set(name, further);
     for (const gone of further.splice(Math.max(0, processes - 1))) gone.stop();
+
     const host = this.options.hosts.find((one) => one.name === name) as ClusterHost;
     while (further.length + 1 < Math.min(processes, PROCESSES_MAX) && !this.isStopped) {
       const peer = new PeerNode({ ...this.peerOptions(host, this.node(name).number, further.length + 1), processes });
@@ -173,18 +183,21 @@ export class Cluster implements Peers {
     const { name, number } = this.nodes[this.index] as PeerNode;
     const { clock, log } = this.options;
     const host = new RemoteHost("");
+
     for (const [process, port] of own.ports.entries()) {
       if (process === this.process) continue;
       const sibling = new PeerNode({
         ...this.peerOptions({ name, host: "127.0.0.1", port }, number, process),
         ...localLink(own, this.options),
-        ...{ host, target: { host: "127.0.0.1", port, trust: null } },
+        host,
+        target: { host: "127.0.0.1", port, trust: null },
         log: furtherLog(log, process, () => null), // the supervisor logs why a process has ended
         time: new CommonTime(clock), // its clock is this one, and must not outvote other nodes
         reached: (id) => this.dialBack.reached(`${process}`, id),
         evaluate: () => ({ isSelf: false, refusal: null }),
         findRelay: () => Promise.resolve(null),
       });
+
       this.siblings.set(process, sibling);
       sibling.start();
     }
@@ -193,9 +206,11 @@ export class Cluster implements Peers {
   private get process(): number {
     return this.options.own?.index ?? 0;
   }
+
   private get everyPeer(): readonly PeerNode[] {
     return [...this.nodes, ...this.siblings.values(), ...[...this.further.values()].flat()];
   }
+
   private greet(): void {
     this.listener.greet();
     this.localListener?.greet();
@@ -208,6 +223,7 @@ export class Cluster implements Peers {
   async start(canBeOneNode: (names: readonly string[]) => boolean = () => true): Promise<void> {
     const { clock, log } = this.options;
     for (const node of this.nodes) if (!node.isSelf) node.start();
+
     const own = (): readonly PeerNode[] => this.nodes.filter(({ isSelf }) => isSelf);
     const isSettled = (): boolean => own().length > 0 && canBeOneNode(own().map(({ name }) => name));
     do {
@@ -215,14 +231,17 @@ export class Cluster implements Peers {
       const others = this.nodes.filter(({ isSelf }) => !isSelf);
       await withTimeout(clock, NAMES_MS, Promise.all(others.map(({ tried }) => tried)));
     } while (!isSettled());
+
     this.found = own();
     this.index = this.nodes.indexOf(this.found[0] as PeerNode);
     this.self.facts = { ...this.self.facts, hosts: this.found.map((node) => this.nodes.indexOf(node)) };
     this.greet();
+
     const names = this.found.map(({ name }) => name).join(" ");
     if (this.options.own !== undefined) this.connectSiblings(this.options.own);
-    if (this.process === 0 && (this.nodes.length > 1 || this.options.own === undefined))
-      log.info("local node identified", { names });
+
+    const isWorthLogging = this.process === 0 && (this.nodes.length > 1 || this.options.own === undefined);
+    if (isWorthLogging) log.info("local node identified", { names });
   }
 
   /** Tells the peers that this node is about to stop. From now on it reports no lost connection either. */
@@ -256,22 +275,27 @@ export class Cluster implements Peers {
   get name(): string {
     return this.nodes[this.index]?.name ?? "";
   }
+
   /** The number of this node; -1 = it has not found itself yet. */
   get nodeNumber(): number {
     return this.nodes[this.index]?.number ?? -1;
   }
+
   get place(): { readonly number: number; readonly count: number; readonly processes: number } {
     const number = this.index < 0 ? -1 : peerNumber(this.nodeNumber, this.process);
     return { number, count: this.everyPeer.length, processes: this.self.facts.processes };
   }
+
   /** Gives each host the number that the layout has for it. */
   renumber(numberOf: (name: string) => number): void {
     for (const peer of this.everyPeer) peer.number = peerNumber(numberOf(peer.name), processOfPeer(peer.number));
   }
+
   /** The index that another node's arguments give to a pool of this node's arguments; -1 = they do not name it. */
   poolIndexAt({ remote }: PeerNode, pool: number): number {
     return matchPools(this.self.facts.pools, remote.facts.pools)[pool] ?? -1;
   }
+
   /**
    * Announces which pools the other nodes must have in their arguments, by index. Nodes that lack one will close their
    * connections.
@@ -282,15 +306,19 @@ export class Cluster implements Peers {
       (pool, i): PoolFacts => ({ ...pool, need: areRequired[i] ? "required" : "optional" }),
     );
     if (Bun.deepEquals(pools, facts.pools)) return;
+
     this.self.facts = { ...facts, pools };
     this.greet();
   }
+
   isSelf(name: string): boolean {
     return this.found.some((node) => node.name === name);
   }
+
   node(name: string): PeerNode {
     return this.nodes.find((node) => node.name === name) as PeerNode;
   }
+
   /** Another process of this node. */
   sibling(process: number): PeerNode {
     return this.siblings.get(process) as PeerNode;
@@ -301,9 +329,11 @@ export class Cluster implements Peers {
     this.drives.push(...drives);
     this.greet();
   }
+
   belongsTo(deployment: string): void {
     this.self.facts = { ...this.self.facts, deployment };
     this.greet();
+
     // Nodes that connected before the drives were read could not be compared with them.
     for (const { remote } of this.everyPeer) {
       const refusal = refusalOf(this.self.facts, remote.facts);
@@ -317,6 +347,7 @@ export class Cluster implements Peers {
     // A further name of this node stays in the list, as a peer that never responds.
     return this.everyPeer.filter((_, index) => index !== this.index);
   }
+
   handle(...[topic, handler]: Parameters<Peers["handle"]>): void {
     this.handlers.set(topic, handler);
   }
@@ -336,9 +367,11 @@ export class Cluster implements Peers {
   /** The candidates are drawn at random, so that repeated attempts reach all nodes. */
   private async findRelay(name: string): Promise<PeerNode | null> {
     if (this.index < 0 || this.isSelf(name)) return null;
+
     const linked = this.nodes.filter((node) => node.name !== name && node.isDirect);
     const from = Math.floor(this.options.rng.next() * linked.length);
     const candidates = [...linked.slice(from), ...linked.slice(0, from)].slice(0, RELAY_CANDIDATES);
+
     const { promise, resolve } = Promise.withResolvers<PeerNode | null>();
     const requests = candidates.map(async (node) => {
       const response = await node.request(PEER_TOPIC.reaches, new TextEncoder().encode(name));
@@ -349,8 +382,9 @@ export class Cluster implements Peers {
 
   private evaluate({ facts }: Hello, name: string): HostVerdict {
     const own = this.self.facts;
-    if (facts.start === own.start || (own.group !== "" && facts.group === own.group))
-      return { isSelf: true, refusal: null };
+    const isSelf = facts.start === own.start || (own.group !== "" && facts.group === own.group);
+    if (isSelf) return { isSelf, refusal: null };
+
     const refusal = refusalOf(own, facts) ?? this.wrongHost(facts, name);
     if (refusal === null) {
       this.compare(facts, name);
@@ -362,14 +396,18 @@ export class Cluster implements Peers {
   /** A stale name or a relay can lead to a genuine node other than the one that was dialled. */
   private wrongHost(facts: NodeFacts, name: string): string | null {
     if (this.isSelf(name)) {
-      if (!this.isConfirmed(name))
+      if (!this.isConfirmed(name)) {
         this.identityMismatch.resolve(`this node identified itself as ${name}, but another node now responds there`);
+      }
       return "another node responds under this node's name";
     }
+
     const there = hostIndexAt(this.self.facts, facts, this.nodes.indexOf(this.node(name)));
     if (facts.hosts.length === 0 || (there !== null && facts.hosts.includes(there))) return null;
+
     const taken = this.nodes.filter((_, host) => facts.hosts.includes(hostIndexAt(this.self.facts, facts, host) ?? -1));
-    return `the node at this address identifies itself as ${taken.map((node) => node.name).join(", ") || "another host"}`;
+    const names = taken.map((node) => node.name).join(", ");
+    return `the node at this address identifies itself as ${names || "another host"}`;
   }
 
   /** A drive is used only at the position that its format names, so a drive in use confirms which host this is. */
@@ -380,11 +418,15 @@ export class Cluster implements Peers {
   private reconsider(): void {
     this.dialled.resolve();
     this.dialled = Promise.withResolvers();
+
     const reached = this.nodes.filter(({ isSelf }) => isSelf).map(({ name }) => name);
     if (this.found.length === 0 || reached.length === 0) return;
+
     const lost = this.found.find(({ name, isSelf }) => !isSelf && !this.isConfirmed(name));
-    if (lost !== undefined)
+    if (lost !== undefined) {
       this.identityMismatch.resolve(`this node identified itself as ${lost.name}, but is now reached as ${reached[0]}`);
+    }
+
     for (const name of reached.filter((one) => !this.isSelf(one) && !this.furtherNames.has(one))) {
       this.furtherNames.add(name);
       const message = `${name} also resolves to this node: if that is intended, restart to use its drives`;
@@ -395,14 +437,19 @@ export class Cluster implements Peers {
   private compare(facts: NodeFacts, name: string): void {
     const found = differences(this.self.facts, facts);
     const text = found.map(({ setting, own, other }) => `${setting}: ${own} here, ${other} there`).join("; ");
-    if (text !== "" && text !== this.reported.get(name) && this.process === 0)
+
+    const isNews = text !== "" && text !== this.reported.get(name);
+    if (isNews && this.process === 0) {
       this.options.log.warn("node configuration mismatch", { node: name, message: text });
+    }
     this.reported.set(name, text);
   }
+
   /** Why this node must not write now; null = it may. */
   refusesWrites(): string | null {
     return this.time.refusal();
   }
+
   otherNodes(): readonly (OtherNodeFacts & Pick<NodeFacts, "version" | "startedMs">)[] {
     const others = this.nodes.filter(({ isSelf }, index) => !isSelf && index !== this.index);
     return others.map(({ name, clock, remote }) => {
@@ -432,6 +479,7 @@ function furtherLog(log: Log, process: number, first: () => PeerNode | null): Lo
     (level: () => keyof Log): Log["warn"] =>
     (event, fields) =>
       log[level()](event, { ...fields, peerProcess: process });
+
   const debug = at(() => "debug");
   const isNews = (): boolean => process > 0 && first()?.isConnected === true;
   return { debug, info: debug, warn: at(() => (isNews() ? "warn" : "debug")), error: at(() => "error") };

@@ -28,6 +28,7 @@ export class DialBack {
   /** Resolves to false if no host responds with this key within a few seconds. */
   isHost(id: string): Promise<boolean> {
     if (this.knows(id)) return Promise.resolve(true);
+
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const check = (): void => {
       if (this.knows(id)) resolve(true);
@@ -35,6 +36,7 @@ export class DialBack {
     const cancel = this.clock.after(WAIT_MS, () => resolve(false));
     this.waiting.add(check);
     this.dialNow();
+
     return promise.finally(() => {
       cancel();
       this.waiting.delete(check);

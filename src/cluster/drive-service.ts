@@ -70,25 +70,28 @@ interface Row {
   readonly response: Shape<unknown>;
   readonly bytesMax: number;
 }
-const ROWS: readonly (Row | undefined)[] = Object.entries(PLAIN_CALLS).reduce<(Row | undefined)[]>(
-  (rows, [key, { number, args, response }]) => {
+
+/** The plain calls, by their numbers. */
+const ROWS: readonly (Row | undefined)[] = rowsByNumber();
+const { read, commit } = PLAIN_CALLS;
+
+function rowsByNumber(): (Row | undefined)[] {
+  const rows: (Row | undefined)[] = [];
+  for (const [key, { number, args, response }] of Object.entries(PLAIN_CALLS)) {
     // Otherwise one call would silently run in place of the other.
     assert(rows[number] === undefined, "every drive call has a unique number");
+
     const name = key as PlainCallName;
-    const bytesMax = LARGE_CALLS.has(name) ? LARGE_CALL_BYTES : CALL_BYTES;
-    const isMaintenance = !(name in DRIVE_CALLS);
     rows[number] = {
       name,
-      isMaintenance,
+      isMaintenance: !(name in DRIVE_CALLS),
       args: args as readonly Shape<unknown>[],
       response: response as Shape<unknown>,
-      bytesMax,
+      bytesMax: LARGE_CALLS.has(name) ? LARGE_CALL_BYTES : CALL_BYTES,
     };
-    return rows;
-  },
-  [],
-);
-const { read, commit } = PLAIN_CALLS;
+  }
+  return rows;
+}
 
 /** The state that this node advertises to its peers. When it changes, a new hello is sent. */
 export interface ServedSelf {
@@ -125,8 +128,10 @@ export class DriveService implements LinkUser, Responder {
   ) {
     this.link = new FrameLink(connection, this, options);
     this.files = new ServedFiles(options.spareBuffers, this.failed);
+
     const { clock, spareBuffers } = options;
     this.nodeDeps = { clock, spareBuffers, holds: this.holds, copier: new MetaCopier(spareBuffers, clock) };
+
     this.link.start();
     this.greet();
     this.checkHeartbeats();
@@ -143,6 +148,7 @@ export class DriveService implements LinkUser, Responder {
   get isOpen(): boolean {
     return this.link.isOpen;
   }
+
   close(): void {
     this.link.close("this node is shutting down");
   }
@@ -154,6 +160,7 @@ export class DriveService implements LinkUser, Responder {
     if (kind === FRAME.request) return REQUEST_BYTES;
     if (kind !== FRAME.call) return -1;
     if (isNodeCall(number)) return NODE_CALL_BYTES;
+
     return ROWS[number]?.bytesMax ?? (this.files.has(number) ? BULK_BYTES_MAX : -1);
   }
 
@@ -183,8 +190,10 @@ export class DriveService implements LinkUser, Responder {
     if (drive === undefined) throw new FormatError(`unknown drive ${frame.drive}`);
     if (this.calls.has(frame.id)) throw new FormatError(`call ${frame.id} is already in flight`);
     const row = ROWS[frame.number];
-    if (row !== undefined && row.name !== "commit" && frame.region !== null)
+    if (row !== undefined && row.name !== "commit" && frame.region !== null) {
       throw new FormatError(`unexpected payload in ${row.name}`);
+    }
+
     const held = frame.fields.remaining + (frame.region?.length ?? 0);
     const call = new ServedCall(this, frame.id, row?.response ?? nothing, held);
     try {
@@ -196,26 +205,37 @@ export class DriveService implements LinkUser, Responder {
   }
 
   private dispatch(drive: Drive, frame: Frame, call: ServedCall, row: Row | undefined): void {
-    if (frame.number === read.number) this.read(drive, frame, call);
-    else if (frame.number === commit.number) this.commit(drive, frame, call);
-    else if (isNodeCall(frame.number))
+    if (frame.number === read.number) {
+      this.read(drive, frame, call);
+    } else if (frame.number === commit.number) {
+      this.commit(drive, frame, call);
+    } else if (isNodeCall(frame.number)) {
       serveNodeCall(this.options.self.drives, frame, call, this.nodeDeps, () => this.begin(call));
-    else if (row !== undefined) {
-      const args = row.args.map((shape) => shape.read(frame.fields));
-      this.begin(call);
-      if (args.some((arg) => typeof arg === "bigint" && !isInRange(arg, this.options.clock))) refuseStamp(call);
-      else call.follow(this.pass(drive, row, args));
+    } else if (row !== undefined) {
+      this.servePlain(drive, frame, call, row);
     } else if (frame.number === DATA_CALL.readFrames && this.heldBytes > REFUSED_AT * this.heldMax) {
       // Pausing does not stop the calls that are already buffered, and each of them would allocate its memory at once.
       this.begin(call);
       call.onResponded(bad(new DriveError("Timeout", "the drives' flow-control windows are exceeded")));
-    } else this.files.serve(drive, frame, call, () => this.begin(call));
+    } else {
+      this.files.serve(drive, frame, call, () => this.begin(call));
+    }
+  }
+
+  private servePlain(drive: Drive, frame: Frame, call: ServedCall, row: Row): void {
+    const args = row.args.map((shape) => shape.read(frame.fields));
+    this.begin(call);
+
+    const hasBadStamp = args.some((arg) => typeof arg === "bigint" && !isInRange(arg, this.options.clock));
+    if (hasBadStamp) refuseStamp(call);
+    else call.follow(this.pass(drive, row, args));
   }
 
   private pass(drive: Drive, { name, isMaintenance }: Row, args: readonly unknown[]): Promise<DriveOutcome<unknown>> {
     if (name === "hold") return this.holds.hold(drive, args[0] as ObjectPath, args[1] as string);
     if (name === "release") return this.holds.release(drive, args[0] as ObjectPath);
     if (name === "rollForward") checkVersions(args[3] as Change);
+
     const calls = (isMaintenance ? drive.maintenance : drive) as unknown as AnyCalls;
     return calls[name as CallName](args[0], args[1], args[2], args[3]);
   }
@@ -223,10 +243,12 @@ export class DriveService implements LinkUser, Responder {
   private serveRequest(frame: Frame): void {
     if (this.calls.has(frame.id)) throw new FormatError(`call ${frame.id} is already in flight`);
     if (frame.region !== null) throw new FormatError("unexpected payload in a request");
+
     const call = new ServedCall(this, frame.id, bytes, frame.fields.remaining);
     const from = text.read(frame.fields);
     const request = bytes.read(frame.fields);
     this.begin(call);
+
     const { handlers } = this.options.self;
     if (handlers === undefined) call.onResponded(bad(new DriveError("Faulty", "this node has no request handlers")));
     else call.follow(handlers.handle(frame.number, request, from));
@@ -235,6 +257,7 @@ export class DriveService implements LinkUser, Responder {
   private read(drive: Drive, frame: Frame, call: ServedCall): void {
     const key = objectPath.read(frame.fields);
     this.begin(call);
+
     const state = drive.local?.readNow(key) ?? null;
     if (state === null) call.follow(drive.read(key));
     else call.onResponded(good(state));
@@ -246,11 +269,18 @@ export class DriveService implements LinkUser, Responder {
     const changed = readChange(frame.fields, this.puts, region);
     const isInline = changed.kind === "put" && changed.data.kind === "inline";
     if (region !== null && (!isInline || frame.place !== 0)) throw new FormatError("unexpected payload in a commit");
+
     const at = terms.read(frame.fields);
     this.begin(call);
+
     checkVersions(changed);
-    if (!isInRange(at.stamp, this.options.clock)) refuseStamp(call);
-    else if (drive.local?.commitNow(key, changed, at, call) !== true) call.follow(drive.commit(key, changed, at));
+    if (!isInRange(at.stamp, this.options.clock)) {
+      refuseStamp(call);
+      return;
+    }
+
+    const isTaken = drive.local?.commitNow(key, changed, at, call) === true;
+    if (!isTaken) call.follow(drive.commit(key, changed, at));
     else if (region !== null) this.options.spareBuffers.give(region);
   }
 
@@ -261,7 +291,9 @@ export class DriveService implements LinkUser, Responder {
   private begin(call: ServedCall): void {
     this.calls.set(call.id, call);
     this.heldBytes += call.heldBytes;
-    if (this.isPaused || (this.heldBytes <= this.heldMax && this.calls.size <= HELD_CALLS && !this.isBehind())) return;
+    if (this.isPaused) return;
+    if (this.heldBytes <= this.heldMax && this.calls.size <= HELD_CALLS && !this.isBehind()) return;
+
     this.isPaused = true;
     this.link.pause();
   }
@@ -276,8 +308,9 @@ export class DriveService implements LinkUser, Responder {
   }
 
   private mayResume(): void {
-    if (!this.isPaused || this.heldBytes > this.heldMax / 2 || this.calls.size > HELD_CALLS / 2 || this.isBehind())
-      return;
+    if (!this.isPaused) return;
+    if (this.heldBytes > this.heldMax / 2 || this.calls.size > HELD_CALLS / 2 || this.isBehind()) return;
+
     this.isPaused = false;
     this.link.resume();
   }
@@ -297,14 +330,15 @@ export class DriveService implements LinkUser, Responder {
       this.refuse(call, new DriveError("Timeout", NOT_READ));
       return;
     }
+
     this.send(FRAME.response, call.id, 0);
-    if (this.isPaused) this.mayResume();
+    this.mayResume();
   }
 
   refuse(call: ServedCall, error: DriveError): void {
     writeError(this.fields, error);
     this.send(FRAME.refusal, call.id, errorNumber(error));
-    if (this.isPaused) this.mayResume();
+    this.mayResume();
   }
 
   respondWithBulk(call: ServedCall, bulk: Uint8Array): void {
@@ -313,9 +347,10 @@ export class DriveService implements LinkUser, Responder {
       this.refuse(call, new DriveError("Timeout", NOT_READ));
       return;
     }
+
     const head = { kind: FRAME.response, id: call.id, number: 0, drive: 0, place: 0 };
     this.link.writer.send(head, null, bulk, () => this.options.spareBuffers.give(bulk));
-    if (this.isPaused) this.mayResume();
+    this.mayResume();
   }
 
   private send(kind: number, id: number, number: number): void {
@@ -328,14 +363,16 @@ export class DriveService implements LinkUser, Responder {
     const { drives } = this.options.self;
     const states = drives.map(({ state }) => state);
     const progress = drives.map((drive) => drive.progress ?? "ok");
+
     heartbeat.write(this.fields, { states, nowMs: this.options.clock.nowMs(), progress });
     this.send(FRAME.pong, 0, 0);
   }
 
   /** Closes the link if the peer, which pings every second, misses too many heartbeats. */
   private checkHeartbeats(): void {
-    this.stopHeartbeatCheck = this.options.clock.after(untilNextTick(this.options.clock, HEARTBEAT_CHECK_MS), () => {
-      this.missedChecks = this.link.hadTraffic() ? 0 : this.missedChecks + 1;
+    const { clock } = this.options;
+    this.stopHeartbeatCheck = clock.after(untilNextTick(clock, HEARTBEAT_CHECK_MS), () => {
+      this.missedChecks = this.link.takeTraffic() ? 0 : this.missedChecks + 1;
       if (this.missedChecks >= MISSED_CHECKS_MAX) this.link.close("heartbeat timeout");
       else this.checkHeartbeats();
     });

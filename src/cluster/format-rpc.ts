@@ -16,6 +16,7 @@ export interface DrivePlace {
   readonly pool: number;
   readonly position: number;
 }
+
 interface ReadResponse {
   readonly kind: FormatReading["kind"];
   /** The format.json; empty unless the drive is formatted. */
@@ -23,6 +24,7 @@ interface ReadResponse {
   /** Why it cannot be used; "" unless it is damaged. */
   readonly reason: string;
 }
+
 interface PrepareRequest {
   readonly place: DrivePlace;
   readonly format: Uint8Array;
@@ -42,6 +44,7 @@ function written<T>(shape: Shape<T>, value: T): Uint8Array {
   shape.write(to, value);
   return to.finish().slice();
 }
+
 function readFrom<T>(shape: Shape<T>, from: Uint8Array): T {
   return shape.read(new MsgpackReader(new LentBytes(from)));
 }
@@ -65,8 +68,10 @@ export class RemotePosition implements RemoteSlot {
   async readFormat(): Promise<FormatReading> {
     const pool = this.poolThere();
     if (pool < 0) return { kind: "offline" };
+
     const response = await this.node.request(PEER_TOPIC.readFormat, written(place, { ...this.at, pool }));
     if (!response.ok) return { kind: "offline" };
+
     try {
       const { kind, format, reason } = readFrom(readResponse, response.value);
       if (kind === "format") return { kind, format: parseFormat(format).format };
@@ -80,9 +85,11 @@ export class RemotePosition implements RemoteSlot {
   async prepareFormat(format: DriveFormat): Promise<string | null> {
     const pool = this.poolThere();
     if (pool < 0) return "its node does not name this pool";
+
     const request = written(prepareRequest, { place: { ...this.at, pool }, format: serializeFormat(format) });
     const response = await this.node.request(PEER_TOPIC.prepareFormat, request, false);
     if (!response.ok) return response.error.message;
+
     const why = new TextDecoder().decode(response.value);
     return why === "" ? null : why;
   }
@@ -104,8 +111,10 @@ export function serveFormatRpcs(peers: Peers, own: OwnPlaces): void {
       reason: reading.kind === "corrupt" ? reading.reason : "",
     });
   });
+
   peers.handle(PEER_TOPIC.prepareFormat, async (request) => {
     const { place: at, format } = readFrom(prepareRequest, request);
-    return new TextEncoder().encode((await own.prepareFormat(at, parseFormat(format).format)) ?? "");
+    const refusal = await own.prepareFormat(at, parseFormat(format).format);
+    return new TextEncoder().encode(refusal ?? "");
   });
 }

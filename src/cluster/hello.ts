@@ -46,8 +46,10 @@ export interface NodeFacts {
   /** The node is shutting down in order, so the loss of its connections is no fault. */
   readonly isStopping: boolean;
 }
+
 /** For the facts that older releases do not send. */
 const DEFAULT_FACTS = { processes: 1, group: "", isStopping: false };
+
 export const NO_FACTS: NodeFacts = {
   start: "",
   deployment: "",
@@ -85,6 +87,7 @@ export interface Heartbeat {
 }
 
 const driveState: Shape<DriveState> = oneOf(DRIVE_STATES);
+
 const poolFacts = record<PoolFacts>(
   {
     drives: count,
@@ -95,11 +98,13 @@ const poolFacts = record<PoolFacts>(
   },
   { argument: "", hosts: [], need: "unknown" },
 );
+
 export const heartbeat: Shape<Heartbeat> = record<Heartbeat>({
   states: list(driveState),
   nowMs: count,
   progress: list(oneOf(WRITE_PROGRESS)),
 });
+
 const nodeFacts = record<NodeFacts>(
   {
     start: text,
@@ -115,6 +120,7 @@ const nodeFacts = record<NodeFacts>(
   },
   DEFAULT_FACTS,
 );
+
 export const hello: Shape<Hello> = record<Hello>(
   {
     version: count,

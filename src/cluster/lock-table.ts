@@ -25,6 +25,7 @@ interface Entry {
   request: LockRequest;
   stopTimer: () => void;
 }
+
 interface Queue {
   /** By the id of the claim. */
   readonly entries: Map<string, Entry>;
@@ -47,8 +48,10 @@ export class LockTable {
   request({ name, purpose, id, node, quorum, ticket, round, isHeld }: LockRequest): boolean {
     const queue: Queue = this.queues.get(name) ?? { entries: new Map(), granted: null, grantedMs: 0 };
     const known = queue.entries.get(id);
-    if (known === undefined ? this.size >= CLAIMS_MAX : known.request.round >= round) return false;
+    if (known === undefined && this.size >= CLAIMS_MAX) return false;
+    if (known !== undefined && known.request.round >= round) return false;
     if (name.length + id.length + purpose.length > TEXT_MAX) return false;
+
     if (known === undefined) this.size++;
     else known.stopTimer();
     const entry: Entry = Object.assign(known ?? {}, {
@@ -57,6 +60,7 @@ export class LockTable {
     });
     queue.entries.set(id, entry);
     this.queues.set(name, queue);
+
     const { granted } = queue;
     if (granted === null || (granted === entry && !isHeld)) this.grantFirst(queue, entry);
     else if (!granted.request.isHeld && comesBefore(entry, granted)) this.call(granted.request, false);
@@ -67,9 +71,11 @@ export class LockTable {
     const queue = this.queues.get(name);
     const entry = queue?.entries.get(id);
     if (queue === undefined || entry === undefined) return;
+
     entry.stopTimer();
     queue.entries.delete(id);
     this.size--;
+
     if (queue.entries.size === 0) this.queues.delete(name);
     else if (queue.granted === entry) this.grantFirst(queue, null);
   }
@@ -96,7 +102,9 @@ export class LockTable {
   }
 
   clear(): void {
-    for (const { entries } of this.queues.values()) for (const { stopTimer } of entries.values()) stopTimer();
+    for (const { entries } of this.queues.values()) {
+      for (const { stopTimer } of entries.values()) stopTimer();
+    }
     this.queues.clear();
     this.size = 0;
   }

@@ -65,6 +65,7 @@ export class NodeCalls implements DriveNode {
   copyMetas(drives: readonly Drive[], key: ObjectPath, fileBytes: number): Promise<DriveOutcome<MetaCopies | null>> {
     const numbers = drives.map(({ id }) => this.lanes.numberOf(id));
     if (numbers.includes(-1) || fileBytes > COPY_BYTES_MAX) return Promise.resolve(good(null));
+
     return this.send(drives, {
       number: NODE_CALL.copyMetas,
       name: "copyMetas",
@@ -76,9 +77,11 @@ export class NodeCalls implements DriveNode {
       },
       read: ({ region }) => {
         if (region === null) return null;
+
         const bytes = fileBytes > 0 ? fileBytes : Math.min(Math.floor(region.length / drives.length), COPY_BYTES_MAX);
-        if (region.length !== drives.length * bytes)
+        if (region.length !== drives.length * bytes) {
           throw new FormatError("the response does not match the requested files");
+        }
         return { files: region, [Symbol.dispose]: () => this.spareBuffers.give(region) };
       },
     });
@@ -97,6 +100,7 @@ export class NodeCalls implements DriveNode {
         },
         read: () => undefined,
       });
+
     return {
       granted: call("hold", this.numbersOf(drives)),
       release: () => call("release", []).then(() => undefined),
@@ -143,8 +147,10 @@ export function serveNodeCall(
   begin: () => void,
 ): void {
   const count = fields.arrayHeader();
-  if (count > DRIVES_MAX || region !== null)
+  if (count > DRIVES_MAX || region !== null) {
     throw new FormatError(`call ${number} has too many drives or an unexpected payload`);
+  }
+
   const drives: Drive[] = [];
   while (drives.length < count) {
     const drive = own[fields.uint()];
@@ -152,6 +158,7 @@ export function serveNodeCall(
     drives.push(drive);
   }
   const key = objectPath.read(fields);
+
   if (number === NODE_CALL.settle) {
     const stamp = fields.int64();
     begin();
@@ -159,19 +166,23 @@ export function serveNodeCall(
     else refuseStamp(call);
     return;
   }
+
   if (number !== NODE_CALL.copyMetas) {
     const id = fields.uint();
     begin();
-    if (number === NODE_CALL.release) call.follow(holds.releaseNumber(id));
-    else {
+    if (number === NODE_CALL.release) {
+      call.follow(holds.releaseNumber(id));
+    } else {
       holds.holdNow(id, drives, key);
       call.onResponded(DONE);
     }
     return;
   }
+
   const fileBytes = fields.uint();
   if (count === 0 || fileBytes > COPY_BYTES_MAX) throw new FormatError("invalid drive count or file size");
   begin();
+
   const respond = (files: Copied): void => {
     if (files === null) call.onResponded(DONE);
     else if (!call.completeWithBulk(files)) spareBuffers.give(files);
@@ -184,7 +195,10 @@ export function serveNodeCall(
 function settleAll(drives: readonly Drive[], key: ObjectPath, stamp: Stamp, call: ServedCall): void {
   const responses = drives.map((drive) => drive.settle(key, stamp));
   const worst = (all: readonly DriveOutcome<void>[]): DriveOutcome<void> => all.find(({ ok }) => !ok) ?? DONE;
-  if (responses.every(isFulfilled))
+
+  if (responses.every(isFulfilled)) {
     call.onResponded(worst(responses.map((response) => Bun.peek(response) as DriveOutcome<void>)));
-  else call.follow(Promise.all(responses).then(worst));
+  } else {
+    call.follow(Promise.all(responses).then(worst));
+  }
 }

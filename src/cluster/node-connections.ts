@@ -121,7 +121,9 @@ export class NodeListener implements Upgrade {
   private async admit(socket: SocketConnection): Promise<Outcome<ProvedPeer>> {
     const linkKey = this.links?.hasRoom === true ? { bytes: this.links.offer.key, isOfRoot: false } : undefined;
     const peer = await handshake(socket, "acceptor", { ...this.options, linkKey });
-    if (!peer.ok || !peer.value.key.isOfRoot || (await this.options.isHost(peer.value.id))) return peer;
+    if (!peer.ok || !peer.value.key.isOfRoot) return peer;
+    if (await this.options.isHost(peer.value.id)) return peer;
+
     socket.close();
     return bad(new Error(NO_HOST));
   }
@@ -135,6 +137,7 @@ export class NodeListener implements Upgrade {
   get connections(): number {
     return this.services.size;
   }
+
   close(): void {
     for (const service of this.services) service.close();
     for (const tunnel of this.tunnels) tunnel.close();
@@ -175,16 +178,20 @@ export async function dialPair(
     if (peer.ok) options.reached?.(peer.value.id);
     return peer.ok ? good(peer.value.connection) : peer;
   };
+
   const [calls, data] = await Promise.all([dialOne(), dialOne()]);
   if (calls.ok && data.ok) return good([calls.value, data.value]);
+
   for (const dialled of [calls, data]) if (dialled.ok) dialled.value.close();
   return (calls.ok ? data : calls) as Outcome<never>;
 }
 
 /** Dials again while another process of the node responds. */
 async function dialProcess<T>(dial: () => Promise<Outcome<T>>, { processes = 1 }: PeerOptions): Promise<Outcome<T>> {
+  const dialsMax = DIALS_PER_PROCESS * Math.max(PROCESSES_ASSUMED, processes);
+
   let outcome = await dial();
-  for (let dials = 1; dials < DIALS_PER_PROCESS * Math.max(PROCESSES_ASSUMED, processes); dials++) {
+  for (let dials = 1; dials < dialsMax; dials++) {
     if (outcome.ok || outcome.error.message !== OTHER_PROCESS) break;
     outcome = await dial();
   }
@@ -229,6 +236,7 @@ export function dialHost(target: UpgradeTarget, { clock }: LinkOptions): Promise
 async function dialProved(target: UpgradeTarget, route: Route, options: PeerOptions): Promise<Outcome<ProvedPeer>> {
   const socket = await dialHost(target, options);
   if (!socket.ok) return socket;
+
   const peer = await handshake(socket.value, "dialler", options, route);
   return peer.ok ? peer : bad(new DriveError("Denied", peer.error.message));
 }
@@ -236,8 +244,10 @@ async function dialProved(target: UpgradeTarget, route: Route, options: PeerOpti
 async function dialThrough(relay: UpgradeTarget, name: string, options: PeerOptions): Promise<Outcome<ProvedPeer>> {
   const tunnel = await dialProved(relay, "tunnel", options);
   if (!tunnel.ok) return tunnel;
+
   const { connection } = tunnel.value;
   connection.write(tunnelRequest(name));
+
   const forged = (): void => options.refused(relay.host, FORGED);
   return await proved(connection, {
     ...options,

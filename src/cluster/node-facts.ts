@@ -7,16 +7,20 @@ import type { NodeFacts, PoolFacts } from "./hello.ts";
  * keys, so it must not use the drives of a node that knows this.
  */
 export function refusalOf(own: NodeFacts, other: NodeFacts): string | null {
-  if (own.deployment !== "" && other.deployment !== "" && own.deployment !== other.deployment)
+  if (own.deployment !== "" && other.deployment !== "" && own.deployment !== other.deployment) {
     return `its drives belong to deployment ${other.deployment}, the local drives to ${own.deployment}`;
+  }
   if (own.pools.length + other.pools.length === 0) return null;
+
   const matches = matchPools(own.pools, other.pools);
   const both = `it is configured with ${describe(other.pools)}, this node with ${describe(own.pools)}`;
   const differs = (pool: PoolFacts, i: number): boolean =>
     matches[i] !== -1 && !isSameShape(pool, other.pools[matches[i] as number]);
   if (matches.every((index) => index === -1) || own.pools.some(differs)) return both;
+
   const lacking = other.pools.find(({ need }, index) => need === "required" && !matches.includes(index));
   if (lacking !== undefined) return `the pool ${lacking.argument} is in use and is missing here: ${both}`;
+
   // A node that is the only host takes no precautions against other writers.
   const isAlone = (pools: readonly PoolFacts[]): boolean => new Set(pools.flatMap(({ hosts }) => hosts)).size === 1;
   return isAlone(other.pools) && !isAlone(own.pools) ? `it runs without other nodes: ${both}` : null;
@@ -29,6 +33,7 @@ export function refusalOf(own: NodeFacts, other: NodeFacts): string | null {
 export function matchPools(own: readonly PoolFacts[], other: readonly PoolFacts[]): number[] {
   const byArgument = own.map((pool) => other.findIndex(({ argument }) => argument === pool.argument));
   if (own.length !== other.length || byArgument.some((index, i) => index !== -1 && index !== i)) return byArgument;
+
   return own.map((pool, i) => {
     const isEquivalent = isSameShape(pool, other[i]) && pool.need !== "optional" && other[i]?.need !== "optional";
     return isEquivalent ? i : (byArgument[i] as number);
@@ -40,8 +45,10 @@ export function matchPools(own: readonly PoolFacts[], other: readonly PoolFacts[
  */
 export function hostIndexAt(own: NodeFacts, other: NodeFacts, host: number): number | null {
   if (other.pools.every(({ hosts }) => hosts.length === 0)) return host; // an older release, with the same arguments
+
   for (const [i, index] of matchPools(own.pools, other.pools).entries()) {
-    const there = other.pools[index]?.hosts[own.pools[i]?.hosts.indexOf(host) ?? -1];
+    const position = own.pools[i]?.hosts.indexOf(host) ?? -1;
+    const there = other.pools[index]?.hosts[position];
     if (there !== undefined) return there;
   }
   return null;

@@ -22,14 +22,14 @@ export class PeerHandlers {
     const handler = this.handlers.get(topic);
     if (handler === undefined) return refused(`no handler for topic ${topic} yet`);
     if (this.open >= OPEN_MAX) return refused(`${OPEN_MAX} requests are already in flight`);
+
     this.open++;
     try {
       const pending = handler(request, from);
       // A synchronous response frees its slot at once, however many such requests arrive in one event-loop tick.
       const response = isFulfilled(pending) ? (Bun.peek(pending) as Uint8Array) : await pending;
-      return response.length > REQUEST_BYTES_MAX
-        ? refused(`response too large: ${response.length} bytes`)
-        : good(response);
+      if (response.length > REQUEST_BYTES_MAX) return refused(`response too large: ${response.length} bytes`);
+      return good(response);
     } catch (error) {
       return refused(messageOf(error));
     } finally {

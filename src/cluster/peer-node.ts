@@ -87,13 +87,16 @@ export class PeerNode implements Peer {
   constructor(private readonly options: PeerNodeOptions) {
     this.number = options.number;
     this.linkLog = new LinkLog(options);
+
     const evaluate = (hello: Hello): string | null => {
       const { isSelf, refusal } = options.evaluate(hello, options.name);
       this.metSelf ||= isSelf;
+
       const hasMoreDrives = hello.drives.length > this.remote.drives.length;
       if (!isSelf && refusal === null && this.isConnected && hasMoreDrives) queueMicrotask(options.connected);
       return isSelf ? "it is this node" : refusal;
     };
+
     const onHeartbeat = (heartbeat: Heartbeat, sentMs: number): void => this.compareClocks(heartbeat, sentMs);
     const client = { ...options, evaluate, onHeartbeat, stalled: () => this.onStall() };
     this.remote = new RemoteNode(client, options.host, options.links && this.shardLinks(options.links));
@@ -117,22 +120,27 @@ export class PeerNode implements Peer {
   get name(): string {
     return this.options.name;
   }
+
   get isConnected(): boolean {
     return this.remote.calls?.isOpen === true;
   }
+
   get target(): UpgradeTarget {
     return this.options.target;
   }
+
   /** Whether the host responds over a direct link. */
   get isDirect(): boolean {
     return this.via === null && this.remote.calls?.isUnresponsive === false;
   }
+
   /** Whether the host is starting or stopping, or has not been away for long enough to be reported. */
   get isSettling(): boolean {
     if (this.isSelf) return false;
     if (!this.isConnected) return !this.linkLog.isReported;
     return this.remote.isStopping || this.remote.drives.length === 0;
   }
+
   /** Resolves when the host was dialled once. */
   get tried(): Promise<void> {
     return this.first.promise;
@@ -147,6 +155,7 @@ export class PeerNode implements Peer {
   start(): void {
     this.keepConnected().catch(broken);
   }
+
   stop(): void {
     this.isStopped = true;
     this.remote.close();
@@ -159,33 +168,41 @@ export class PeerNode implements Peer {
   }
 
   private async keepConnected(): Promise<void> {
-    const { connected } = this.options;
     let failures = 0;
     while (!this.isStopped) {
       this.metSelf = false;
       const path = await this.dial();
       const dialled = path.ok ? await this.use(path.value) : path;
+
       this.isSelf = this.metSelf;
       this.first.resolve();
       if (this.isStopped) return;
       this.options.dialled();
+
       if (this.isSelf) {
         do await this.pause(RECHECK_MS);
         while (!this.isStopped && !this.options.isInDoubt());
         continue;
       }
+
       if (dialled.ok) {
         failures = 0;
-        connected();
-        const reason = await this.followRoutes();
-        this.remote.close(reason); // the other connection, too
-        this.clock.forget();
-        this.options.time.forget(this.name);
-        if (!this.isStopped) this.linkLog.lost(reason, this.remote.isStopping);
-      } else this.linkLog.dialFailed(dialled.error);
+        this.options.connected();
+        this.onLost(await this.followRoutes());
+      } else {
+        this.linkLog.dialFailed(dialled.error);
+      }
+
       failures++;
       await this.pause(delayAfter(REDIAL, failures));
     }
+  }
+
+  private onLost(reason: string): void {
+    this.remote.close(reason); // the other connection, too
+    this.clock.forget();
+    this.options.time.forget(this.name);
+    if (!this.isStopped) this.linkLog.lost(reason, this.remote.isStopping);
   }
 
   /** Dials directly, and through a relay too if that fails or is slow. The first to succeed is taken. */
@@ -194,10 +211,19 @@ export class PeerNode implements Peer {
     const headStartMs = HEAD_START_MS * Math.max(this.options.processes ?? 1, this.remote.facts.processes);
     const early = await withTimeout(this.options.clock, headStartMs, direct);
     if (early?.ok === true) return early;
+
     const relayed = this.dialRelayed();
-    const first = await Promise.race([direct, relayed]);
-    const chosen = first.ok ? first : ((await Promise.all([direct, relayed])).find(({ ok }) => ok) ?? (await direct));
-    for (const dialling of [direct, relayed]) dialling.then((path) => path === chosen || discard(path), broken);
+    let chosen = await Promise.race([direct, relayed]);
+    if (!chosen.ok) {
+      const both = await Promise.all([direct, relayed]);
+      chosen = both.find(({ ok }) => ok) ?? (await direct);
+    }
+
+    for (const dialling of [direct, relayed]) {
+      dialling.then((path) => {
+        if (path !== chosen) discard(path);
+      }, broken);
+    }
     return chosen;
   }
 
@@ -209,6 +235,7 @@ export class PeerNode implements Peer {
   private async dialRelayed(): Promise<Outcome<Path>> {
     const relay = this.isStopped ? null : await this.options.findRelay();
     if (relay === null) return bad(new DriveError("Faulty", `no other node reaches ${this.name}`));
+
     const pair = await dialPair(relay.target, this.options, this.name);
     return pair.ok ? good({ pair: pair.value, via: relay.name }) : pair;
   }
@@ -218,6 +245,7 @@ export class PeerNode implements Peer {
     const attached = await this.remote.attach(...pair);
     if (this.isStopped) this.remote.close();
     if (!attached.ok || this.isStopped) return attached;
+
     this.via = via;
     this.linkLog.connected(via);
     return attached;
@@ -234,15 +262,20 @@ export class PeerNode implements Peer {
       const lost = loss.then(() => {
         isLost = true;
       });
+
       const dialling = this.dialOtherRoute(() => isLost);
       const path = await Promise.race([dialling, lost]);
       if (path == null || isLost) {
         this.wake();
         this.onStall();
-        dialling.then((late) => late === null || discard(good(late)), broken);
+        dialling.then((late) => {
+          if (late !== null) discard(good(late));
+        }, broken);
         return await loss;
       }
-      if ((await this.use(path)).ok) this.options.connected();
+
+      const attached = await this.use(path);
+      if (attached.ok) this.options.connected();
     }
   }
 
@@ -250,20 +283,28 @@ export class PeerNode implements Peer {
   private async dialOtherRoute(isLost: () => boolean): Promise<Path | null> {
     const isRelayed = this.via !== null;
     while (!isLost() && !this.isStopped) {
-      if (isRelayed) await this.pause(DIRECT_RETRY_MS);
-      else await new Promise<void>((resolve) => (this.onStall = resolve));
+      await (isRelayed ? this.pause(DIRECT_RETRY_MS) : this.nextStall());
       if (isLost() || this.isStopped) break;
+
       const path = await (isRelayed ? this.dialDirectly() : this.dialRelayed());
       // A host that merely paused responds on the direct link again before a new handshake completes.
       if (path.ok && (isRelayed || !this.isDirect)) return path.value;
+
       if (this.via !== null && !isLost() && !this.remote.isStopping) this.linkLog.directDialFailed(this.via);
       discard(path);
     }
     return null;
   }
 
+  private nextStall(): Promise<void> {
+    return new Promise((resolve) => {
+      this.onStall = resolve;
+    });
+  }
+
   private pause(ms: number): Promise<void> {
     if (this.isStopped) return Promise.resolve();
+
     return new Promise((resolve) => {
       const cancel = this.options.clock.after(ms, resolve);
       this.wake = () => {

@@ -151,6 +151,7 @@ export async function proved(connection: Connection, options: ProofOptions): Pro
     connection.close();
     return bad(new Error(wire.isAborted ? NO_RESPONSE : agreed));
   }
+
   const id = Buffer.from(publicKeyIn(agreed.offer)).toString("hex");
   const { key, route } = agreed;
   if (route === "link") return good({ connection: wire, id, key, route, linkKeys: recordKeys(agreed, options) });
@@ -176,10 +177,12 @@ async function dial(wire: HandshakeWire, options: ProofOptions): Promise<Agreeme
   const purpose = ROUTES.indexOf(route) | (process << ROUTE_BITS);
   const opening = Buffer.concat([greetingOf(purpose), options.rng.fill(new Uint8Array(BYTES))]);
   wire.write(opening);
+
   const greeting = await wire.read(GREETING.length);
   if (greeting === null) return NO_RESPONSE;
   if (isSame(greeting, DIAL_AGAIN)) return OTHER_PROCESS;
   if (isSame(greeting, DO_NOT_DIAL_AGAIN)) return NO_SUCH_PROCESS;
+
   const response = isSame(greeting, GREETING) ? await wire.read(BYTES + OFFER_BYTES) : null;
   if (response === null) return OTHER_PROTOCOL;
   const offer = response.subarray(BYTES);
@@ -191,6 +194,7 @@ async function dial(wire: HandshakeWire, options: ProofOptions): Promise<Agreeme
   const [first, second = first] = options.keys;
   const proofs = [first.bytes, second.bytes, shared].map((key) => mac(key, "dialler", transcript));
   wire.write(Buffer.concat([own, ...proofs]));
+
   const proof = await wire.read(BYTES);
   const key = [first, second].find(({ bytes }) => isSame(proof, mac(bytes, "acceptor", transcript, shared)));
   return key === undefined ? OTHER_SECRET : { route, key, offer, transcript, shared };
@@ -205,11 +209,14 @@ async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agree
   if (opening === null || wire.hasMore || route === undefined) return OTHER_PROTOCOL;
   if (!isSame(opening.subarray(0, GREETING.length), greetingOf(purpose))) return OTHER_PROTOCOL;
   if (route !== "link" && options.demandsTls === true && options.binding.length === 0) return NO_TLS;
-  if (route !== "tunnel" && purpose >> ROUTE_BITS !== (options.process ?? 0)) {
-    wire.write(purpose >> ROUTE_BITS < (options.processes ?? 1) ? DIAL_AGAIN : DO_NOT_DIAL_AGAIN);
+
+  const wantedProcess = purpose >> ROUTE_BITS;
+  if (route !== "tunnel" && wantedProcess !== (options.process ?? 0)) {
+    wire.write(wantedProcess < (options.processes ?? 1) ? DIAL_AGAIN : DO_NOT_DIAL_AGAIN);
     await wire.read(1); // closing first could discard the greeting on its way through a tunnel
     return OTHER_PROCESS;
   }
+
   if (route === "link" && options.linkKey === undefined) return NO_RESPONSE;
   const secrets = route === "link" ? [options.linkKey] : options.keys;
 
@@ -222,15 +229,19 @@ async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agree
   const offer = message.subarray(0, OFFER_BYTES);
   const proofAt = (i: number): Uint8Array => message.subarray(OFFER_BYTES + i * BYTES, OFFER_BYTES + (i + 1) * BYTES);
   const transcript = Buffer.concat([opening, response, offer, bindingOf(route, options)]);
+
   // The dialler's order of secrets decides, as it does on the dialler's side.
   const [key] = [proofAt(0), proofAt(1)].flatMap((proof) =>
     secrets.filter((known) => known !== undefined && isSame(proof, mac(known.bytes, "dialler", transcript))),
   );
   if (key === undefined) return OTHER_SECRET;
+
   // Only now, so that an unauthenticated peer cannot make this node do curve arithmetic.
   const shared = options.processKey.secretWith(publicKeyIn(offer));
-  if (shared === null || !isSame(proofAt(SECRETS_MAX), mac(shared, "dialler", transcript)))
+  if (shared === null || !isSame(proofAt(SECRETS_MAX), mac(shared, "dialler", transcript))) {
     return "it presented the public key of another process";
+  }
+
   wire.write(mac(key.bytes, "acceptor", transcript, shared));
   return { route, key, offer, transcript, shared };
 }
@@ -282,19 +293,23 @@ export class HandshakeWire implements Connection, ConnectionEnd {
 
   /** Returns null if the connection ends before that many bytes have arrived. */
   async read(bytes: number): Promise<Uint8Array | null> {
-    while (this.gathered.length < bytes && !this.isClosed)
+    while (this.gathered.length < bytes && !this.isClosed) {
       await new Promise<void>((resolve) => {
         this.wake = resolve;
         this.connection.resume();
       });
+    }
     if (this.gathered.length < bytes) return null;
+
     const message = this.gathered.subarray(0, bytes);
     this.gathered = this.gathered.subarray(bytes);
     return message;
   }
+
   get hasMore(): boolean {
     return this.gathered.length > 0;
   }
+
   abort(): void {
     this.isAborted = true;
     this.connection.close();
@@ -308,13 +323,16 @@ export class HandshakeWire implements Connection, ConnectionEnd {
       this.end.received(bytes);
       return;
     }
+
     this.gathered = Buffer.concat([this.gathered, bytes]);
     this.connection.pause();
     this.wake();
   }
+
   drained(): void {
     this.end?.drained();
   }
+
   closed(): void {
     this.isClosed = true;
     this.wake();
@@ -330,25 +348,32 @@ export class HandshakeWire implements Connection, ConnectionEnd {
         end.closed();
         return;
       }
+
       this.connection.resume();
       if (this.hasMore) end.received(this.gathered);
     });
   }
+
   get unsentBytes(): number {
     return this.connection.unsentBytes;
   }
+
   get isFull(): boolean {
     return this.connection.isFull;
   }
+
   write(bytes: Uint8Array): void {
     this.connection.write(bytes);
   }
+
   pause(): void {
     this.connection.pause();
   }
+
   resume(): void {
     this.connection.resume();
   }
+
   close(): void {
     this.connection.close();
   }

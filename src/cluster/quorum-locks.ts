@@ -46,6 +46,7 @@ export class QuorumLocks implements NodeLocks {
     private readonly rng: Rng,
   ) {
     this.table = new LockTable(clock, (request, isGranted) => this.call(request, isGranted));
+
     ACQUIRE.handle(peers, (request) => this.vote(request));
     NOTIFY.handle(peers, ({ id, round, voter, isGranted }) => {
       this.claims.get(id)?.onNotify(voter, round, isGranted);
@@ -66,8 +67,10 @@ export class QuorumLocks implements NodeLocks {
   claim({ name, purpose, voters, isAnnounced }: LockSpec): LockClaim {
     const id = this.rng.uuid();
     const quorum = Math.floor(voters.length / 2) + 1;
-    const fixed = { name, purpose, id, node: this.peers.place.number, quorum, ticket: ++this.ticket };
+    this.ticket++;
+    const fixed = { name, purpose, id, node: this.peers.place.number, quorum, ticket: this.ticket };
     const informed = isAnnounced === true ? this.withFurtherProcesses(voters) : voters;
+
     const claim = new Claim(this.clock, {
       voters,
       informed,
@@ -82,6 +85,7 @@ export class QuorumLocks implements NodeLocks {
         }
       },
     });
+
     this.claims.set(id, claim);
     claim.send();
     return claim;
@@ -102,12 +106,17 @@ export class QuorumLocks implements NodeLocks {
     const responses = await LIST.broadcast(others, {}, this.clock);
     const lists = others.map(({ number }, i) => ({ voter: number, grants: responses[i] }));
     lists.push({ voter: place.number, grants: this.table.grants() });
+
     const found = new Map<string, GrantedLock>();
-    for (const { voter, grants } of lists.sort((a, b) => a.voter - b.voter))
-      for (const grant of processOfPeer(voter) === 0 ? (grants ?? []) : []) {
+    for (const { voter, grants } of lists.sort((a, b) => a.voter - b.voter)) {
+      if (processOfPeer(voter) !== 0) continue;
+
+      for (const grant of grants ?? []) {
         const { ageMs = 0, grantedBy = [] } = found.get(grant.id) ?? {};
         found.set(grant.id, { ...grant, ageMs: Math.max(ageMs, grant.ageMs), grantedBy: [...grantedBy, voter] });
       }
+    }
+
     return [...found.values()].sort((a, b) => b.ageMs - a.ageMs);
   }
 
@@ -169,14 +178,16 @@ class Claim implements LockClaim {
     const round = ++this.round;
     this.sentMs = this.clock.elapsedMs();
     this.grants.clear();
+
     this.stopRenewal?.();
-    this.stopRenewal = this.clock.after(this.stopLease === null ? RENEW_MS : untilNextTick(this.clock, RENEW_MS), () =>
-      this.send(),
-    );
-    for (const voter of new Set(this.voting.informed))
+    const renewalMs = this.stopLease === null ? RENEW_MS : untilNextTick(this.clock, RENEW_MS);
+    this.stopRenewal = this.clock.after(renewalMs, () => this.send());
+
+    for (const voter of new Set(this.voting.informed)) {
       this.voting.send(voter, round, this.stopLease !== null).then((isGranted) => {
         if (isGranted) this.onNotify(voter, round, true);
       }, broken);
+    }
   }
 
   /** A voter grants a round, or revokes its grant in favour of an earlier claim. A holder ignores a revocation. */
@@ -189,8 +200,10 @@ class Claim implements LockClaim {
   private count(voter: number): void {
     const { voters, quorum } = this.voting;
     this.grants.add(voter);
+
     const leftMs = this.sentMs + LEASE_MS - EARLY_MS - this.clock.elapsedMs();
     if (leftMs <= 0 || voters.filter((one) => this.grants.has(one)).length < quorum) return;
+
     this.stopLease?.();
     this.stopLease = this.clock.after(leftMs, () => this[Symbol.dispose]());
     this.outcome.resolve(true);
@@ -198,8 +211,10 @@ class Claim implements LockClaim {
 
   [Symbol.dispose](): void {
     if (this.lost.aborted) return;
+
     this.stopRenewal?.();
     this.stopLease?.();
+
     this.outcome.resolve(false);
     this.ending.abort();
     this.voting.release();

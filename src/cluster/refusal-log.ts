@@ -30,6 +30,7 @@ export class RefusalLog {
   private flush(): void {
     this.cancel = null;
     if (this.total === this.logged) return;
+
     this.log.warn("node connection refused", { ...this.last, count: this.total - this.logged });
     this.logged = this.total;
     this.cancel = this.clock.after(QUIET_MS, () => this.flush());

@@ -45,6 +45,7 @@ export class Tunnel {
   close(): void {
     if (this.isClosed) return;
     this.isClosed = true;
+
     this.cancelTimer();
     for (const connection of this.ends) connection.close();
     this.end.resolve();
@@ -58,6 +59,7 @@ export class Tunnel {
       this.close();
       return;
     }
+
     this.ends.push(host);
     this.forward(origin, host);
     this.forward(host, origin);

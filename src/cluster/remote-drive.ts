@@ -94,19 +94,25 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   get id(): string {
     return this.place.id;
   }
+
   get endpoint(): string {
     return this.place.endpoint;
   }
+
   private get number(): number {
     return this.lanes.numberOf(this.place.id);
   }
+
   /** As last reported by its node. */
   get state(): DriveState {
-    return this.lanes.data?.isOpen === true ? (this.lanes.calls?.stateOf(this.number) ?? "faulty") : "faulty";
+    if (this.lanes.data?.isOpen !== true) return "faulty";
+    return this.lanes.calls?.stateOf(this.number) ?? "faulty";
   }
+
   get isUnresponsive(): boolean {
     return this.lanes.calls?.isUnresponsive !== false || this.lanes.data?.isUnresponsive !== false;
   }
+
   get progress(): WriteProgress {
     return this.lanes.calls?.progressOf(this.number) ?? "ok";
   }
@@ -122,6 +128,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): Result {
     const { number, args, response } = PLAIN_CALLS[name as PlainCallName] as unknown as AnyRow;
     const given = [a, b, c, d];
+
     return this.send(this.lanes.calls, {
       number,
       name,
@@ -142,6 +149,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
       sent = { kind, body, versionId, dataDir, data: NO_BYTES };
       bulk = changed.data.bytes;
     }
+
     return this.send(this.lanes.calls, {
       number: PLAIN_CALLS.commit.number,
       name: "commit",
@@ -159,9 +167,11 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   // ---- data
 
   override async stage(op: string, dataDir: string, part: number): Promise<DriveOutcome<ShardWriter>> {
-    const id = ++this.lastWriter * DRIVES_END + Math.max(this.number, 0); // unique among all drives of the node
+    this.lastWriter++;
+    const id = this.lastWriter * DRIVES_END + Math.max(this.number, 0); // unique among all drives of the node
     const lane = this.lanes.data;
     const linked = this.linkWriter({ op, dataDir, part }, "append");
+
     const opened = await this.send(lane, {
       ...done("stage", DATA_CALL.stage),
       write: (to) => {
@@ -224,6 +234,7 @@ class RemoteMaintenance extends forwarding<DriveMaintenance>(MAINTENANCE_CALLS) 
   constructor(private readonly drive: RemoteDrive) {
     super();
   }
+
   override forward(name: CallName, policy: CallPolicy, a: unknown, b: unknown, c: unknown, d: unknown): Result {
     return this.drive.forward(name, policy, a, b, c, d);
   }
@@ -266,6 +277,7 @@ class RemoteWriter implements ShardWriter {
   close(): Promise<DriveOutcome<void>> {
     return this.finish("close");
   }
+
   async abort(): Promise<void> {
     await this.finish("abort");
   }

@@ -16,6 +16,7 @@ export class RemoteHost {
   readonly drives = new Map<string, RemoteDrive>();
   /** By the id of the drive. */
   readonly owners = new Map<string, RemoteNode>();
+
   /** See `Drive.host`. */
   constructor(readonly name?: string) {}
 }
@@ -47,18 +48,22 @@ export class RemoteNode implements Lanes {
     const { drives, name } = this.host;
     const drive = drives.get(id) ?? new RemoteDrive({ id, endpoint }, this, this.together, name);
     drives.set(id, drive);
+
     const owner = this.host.owners.get(id) ?? this;
     drive.moveTo(owner, owner.together);
     return drive;
   }
+
   /** All drives that the node has reported, by their numbers. */
   get drives(): readonly RemoteDrive[] {
     return (this.hello?.drives ?? []).map(({ id, endpoint }) => this.drive(id, endpoint));
   }
+
   /** The node's last reported state. */
   get facts(): NodeFacts {
     return this.hello?.facts ?? NO_FACTS;
   }
+
   /** -1 = the node has no such drive. */
   numberOf(id: string): number {
     return this.numbers.get(id) ?? -1;
@@ -83,6 +88,7 @@ export class RemoteNode implements Lanes {
       if (refused === null) this.learn(hello);
       return refused;
     };
+
     const lanes = [
       new CallClient(calls, { ...this.options, evaluate, ended }),
       new CallClient(data, { ...this.options, evaluate: noteStop, ended }),
@@ -94,8 +100,10 @@ export class RemoteNode implements Lanes {
       const refused = [own, other].find((response) => response?.ok === false);
       return refused?.ok === false ? refused : bad(new DriveError("Faulty", "two nodes respond at the same address"));
     }
+
     this.close();
-    [this.calls, this.data] = lanes;
+    this.calls = lanes[0];
+    this.data = lanes[1];
     this.lost = lost;
     return good(undefined);
   }

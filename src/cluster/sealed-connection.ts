@@ -59,7 +59,9 @@ class KeySchedule {
 
   forNextRecord(): RecordCipher {
     const { ciphers, isAes, recordsPerKey = RECORDS_PER_KEY } = this.options;
-    if (this.records++ < recordsPerKey) return this.cipher;
+    this.records++;
+    if (this.records <= recordsPerKey) return this.cipher;
+
     this.key = createHmac("sha256", this.key).update("next key").digest();
     this.cipher = ciphers.create(this.key, isAes);
     this.records = 1;
@@ -96,26 +98,33 @@ export class SealedConnection implements Connection, ConnectionEnd {
     this.end = end;
     this.wire.start(this);
   }
+
   write(bytes: Uint8Array): void {
     this.enqueue(bytes);
     this.flush();
   }
+
   writeAll(pieces: readonly Uint8Array[]): void {
     for (const bytes of pieces) this.enqueue(bytes);
     this.flush();
   }
+
   get unsentBytes(): number {
     return this.queuedBytes + this.wire.unsentBytes;
   }
+
   get isFull(): boolean {
     return this.unsentBytes > 0;
   }
+
   pause(): void {
     this.wire.pause();
   }
+
   resume(): void {
     this.wire.resume();
   }
+
   close(): void {
     this.discard();
     this.wire.close();
@@ -151,6 +160,7 @@ export class SealedConnection implements Connection, ConnectionEnd {
     const plain = this.queue[0] as Uint8Array;
     const bytes = this.nextBytes;
     this.sending.forNextRecord().seal(plain, this.sealedBytes, bytes, this.out, at);
+
     this.queuedBytes -= bytes;
     this.sealedBytes += bytes;
     if (this.sealedBytes === plain.length) {
@@ -169,15 +179,20 @@ export class SealedConnection implements Connection, ConnectionEnd {
       if (size !== null && size <= Math.min(piece.length - at, this.partial.length)) {
         this.deliver(piece, at, size);
         at += size;
-      } else at += this.gather(piece, at);
+      } else {
+        at += this.gather(piece, at);
+      }
     }
+
     // On a slow link a record takes a while. Its pieces show that the peer is alive.
     if (this.partialBytes >= piece.length && !this.isClosed) this.end?.received(NO_BYTES);
   }
+
   drained(): void {
     this.flush();
     if (this.unsentBytes === 0) this.end?.drained();
   }
+
   closed(): void {
     this.discard();
     this.end?.closed();
@@ -190,9 +205,11 @@ export class SealedConnection implements Connection, ConnectionEnd {
     const count = Math.min(wanted - this.partialBytes, piece.length - at);
     partial.set(piece.subarray(at, at + count), this.partialBytes);
     this.partialBytes += count;
+
     const size = recordSize(partial, 0, this.partialBytes);
-    if (size !== null && size > partial.length) this.refuse();
-    else if (size === this.partialBytes) {
+    if (size !== null && size > partial.length) {
+      this.refuse();
+    } else if (size === this.partialBytes) {
       this.partialBytes = 0;
       this.deliver(partial, 0, size);
     }
@@ -202,8 +219,8 @@ export class SealedConnection implements Connection, ConnectionEnd {
   private deliver(source: Uint8Array, at: number, size: number): void {
     const start = at + LENGTH_BYTES;
     const bytes = size - OVERHEAD;
-    if (this.receiving.forNextRecord().open(source, start, bytes))
-      this.end?.received(source.subarray(start, start + bytes));
+    const isAuthentic = this.receiving.forNextRecord().open(source, start, bytes);
+    if (isAuthentic) this.end?.received(source.subarray(start, start + bytes));
     else this.refuse();
   }
 

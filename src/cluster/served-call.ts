@@ -38,6 +38,7 @@ export class ServedCall implements CommitWaiter {
 
   onResponded(outcome: DriveOutcome<unknown>): void {
     if (!this.responder.finish(this)) return;
+
     if (!outcome.ok) this.responder.refuse(this, outcome.error);
     else if (this.isCancelled) this.responder.respond(this, nothing, undefined);
     else this.responder.respond(this, this.shape, outcome.value);
@@ -49,6 +50,7 @@ export class ServedCall implements CommitWaiter {
       this.onResponded({ ok: true, value: undefined });
       return false;
     }
+
     if (!this.responder.finish(this)) return false;
     this.responder.respondWithBulk(this, bulk);
     return true;

@@ -54,6 +54,7 @@ export class ServedFiles {
     const { number } = frame;
     const isAsCalled = number === DATA_CALL.stageWhole || (number === DATA_CALL.write) === (frame.region !== null);
     if (!isAsCalled) throw new FormatError(`call ${number} has a missing or unexpected payload`);
+
     if (number === DATA_CALL.readFrames) this.readFrames(drive, frame, call, begin);
     else if (number === DATA_CALL.stageWhole) this.stageWhole(drive, frame, call, begin);
     else if (number === DATA_CALL.stage) this.stage(drive, frame, call, begin);
@@ -74,12 +75,13 @@ export class ServedFiles {
     const { op, dataDir, part } = stagedFile.read(fields);
     if (this.writers.has(id)) throw new FormatError(`writer ${id} already exists`);
     begin();
+
     if (this.writers.size >= WRITERS_MAX) {
-      call.onResponded(
-        bad(new DriveError("Faulty", `${drive.endpoint}: ${WRITERS_MAX} files are already open for writing`)),
-      );
+      const why = `${drive.endpoint}: ${WRITERS_MAX} files are already open for writing`;
+      call.onResponded(bad(new DriveError("Faulty", why)));
       return;
     }
+
     const writer: ServedWriter = { drive, op, file: null };
     this.writers.set(id, writer);
     const opened = drive.stage(op, dataDir, part).then((outcome): DriveOutcome<void> => {
@@ -95,11 +97,13 @@ export class ServedFiles {
     const id = frame.fields.uint();
     const writer = this.writers.get(id);
     if (writer === undefined || writer.file === null) throw new FormatError(`unknown writer ${id}`);
+
     const { file } = writer;
     if (frame.number === DATA_CALL.write) {
       this.write(file, frame, call, begin);
       return;
     }
+
     this.writers.delete(id);
     begin();
     call.follow(frame.number === DATA_CALL.close ? file.close() : file.abort().then(() => good(undefined)));
@@ -122,6 +126,7 @@ export class ServedFiles {
     const { op, dataDir, part } = stagedFile.read(fields);
     const bytes = region ?? new Uint8Array(0);
     begin();
+
     const staged = drive.stageWhole(op, dataDir, part, bytes).then((outcome) => {
       this.giveWhenFree(bytes, outcome);
       return outcome;
@@ -136,8 +141,10 @@ export class ServedFiles {
     const total = lengths.reduce((sum, length) => sum + length, 0);
     const isValid = lengths.length === offsets.length && lengths.every((length) => length > HASH_BYTES);
     if (!isValid || total === 0 || total > BULK_BYTES_MAX) throw new FormatError("invalid frame lengths or offsets");
+
     call.heldBytes += total;
     begin();
+
     const region = this.spareBuffers.take(total);
     let end = 0;
     const frames = lengths.map((length, i) => {

@@ -27,7 +27,7 @@ export class FrameLink implements ConnectionEnd {
   readonly writer: FrameWriter;
   private readonly reader: FrameReader;
   private isOver = false;
-  /** Something was received or drained since the last `hadTraffic`. */
+  /** Something was received or drained since the last `takeTraffic`. */
   private hasTraffic = true;
 
   constructor(
@@ -46,11 +46,13 @@ export class FrameLink implements ConnectionEnd {
   start(): void {
     this.connection.start(this);
   }
+
   get isOpen(): boolean {
     return !this.isOver;
   }
 
-  hadTraffic(): boolean {
+  /** Returns whether there was traffic since the last call. */
+  takeTraffic(): boolean {
     const was = this.hasTraffic;
     this.hasTraffic = false;
     return was;
@@ -59,6 +61,7 @@ export class FrameLink implements ConnectionEnd {
   pause(): void {
     this.connection.pause();
   }
+
   resume(): void {
     if (!this.isOver) this.connection.resume();
   }
@@ -66,6 +69,7 @@ export class FrameLink implements ConnectionEnd {
   close(reason: string): void {
     if (this.isOver) return;
     this.isOver = true;
+
     this.connection.close();
     this.reader.end();
     this.writer.end();
@@ -77,6 +81,7 @@ export class FrameLink implements ConnectionEnd {
   received(bytes: Uint8Array): void {
     this.hasTraffic = true;
     if (this.options.traffic !== undefined) this.options.traffic.receivedBytes += bytes.length;
+
     try {
       this.reader.push(bytes);
     } catch (error) {
@@ -85,11 +90,13 @@ export class FrameLink implements ConnectionEnd {
       this.close(messageOf(error));
     }
   }
+
   drained(): void {
     this.hasTraffic = true;
     this.writer.drained();
     this.user.drained();
   }
+
   closed(): void {
     this.close("the connection was closed");
   }
