@@ -36,8 +36,9 @@ export function fetchJson(limits: Omit<HttpLimits, "redirect">, trust: TrustStor
 }
 
 function failureOf(shownUrl: string, error: unknown): FetchError {
-  if (error instanceof HttpClientError && error.code === "AnswerTooLarge")
+  if (error instanceof HttpClientError && error.code === "AnswerTooLarge") {
     return new FetchError("BadAnswer", `${shownUrl} returned too large a response`);
+  }
 
   const cause = error instanceof HttpClientError ? error.cause : error;
   const why = redactUrls(messageOf(cause));

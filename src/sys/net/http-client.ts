@@ -66,10 +66,9 @@ export async function openHttpClient(
     path === null ? undefined : await readFile(path, "utf8");
   const [cert, keyText] = await Promise.all([read(files.certFile), read(files.keyFile)]);
   if (files.caFile !== null) await access(files.caFile, constants.R_OK);
-  const key =
-    keyText === undefined
-      ? undefined
-      : openedPrivateKey(keyText, files.keyPassword ?? null, "MINIO_KMS_KES_KEY_PASSWORD");
+
+  const password = files.keyPassword ?? null;
+  const key = keyText === undefined ? undefined : openedPrivateKey(keyText, password, "MINIO_KMS_KES_KEY_PASSWORD");
   const tls = {
     ...(cert === undefined ? {} : { cert }),
     ...(key === undefined ? {} : { key }),
@@ -85,7 +84,8 @@ function callWith(trust: TrustStore, tls: object, limits: HttpLimits): HttpCall 
     const signal = AbortSignal.timeout(limits.timeoutMs);
     await slots.acquire(1);
     try {
-      return await request(method, url, { ...options, signal }, { ...tls, ca: (await trust.current()).pem }, limits);
+      const { pem } = await trust.current();
+      return await request(method, url, { ...options, signal }, { ...tls, ca: pem }, limits);
     } finally {
       slots.release(1);
     }
@@ -115,6 +115,7 @@ async function request(
     const reason = messageOf(cause);
     throw new HttpClientError("Unreachable", `${new URL(url).host} is unreachable: ${reason}`, {}, { cause });
   }
+
   if (body === null) throw tooLarge(url, bytesMax);
   return { status: response.status, body };
 }

@@ -61,9 +61,8 @@ export function ldapDirectory(options: LdapOptions, trust: TrustStore): LdapDire
         const [user, namesake] = await entriesNamed(client, options, name);
         const found = namesake === undefined ? user : undefined;
         // A password is checked for unknown names, too. Otherwise the response time would reveal which users exist.
-        if (!(await isPasswordOf(client, found?.dn ?? `cn=nobody,${options.userBases[0] ?? ""}`, password)))
-          return null;
-        if (found === undefined) return null;
+        const isRight = await isPasswordOf(client, found?.dn ?? `cn=nobody,${options.userBases[0] ?? ""}`, password);
+        if (!isRight || found === undefined) return null;
 
         await client.bind(options.lookupDn, options.lookupPassword);
         return { dn: found.dn, groups: await groupsOf(client, options, found) };
@@ -103,6 +102,7 @@ async function withConnection<T>(
     strictDN: false,
     ...(options.transport === "tls" ? { tlsOptions } : {}),
   });
+
   try {
     if (options.transport === "starttls") await client.startTLS(tlsOptions);
     await client.bind(options.lookupDn, options.lookupPassword);
@@ -128,8 +128,9 @@ async function isPasswordOf(client: Client, dn: string, password: string): Promi
 
 async function findUser(client: Client, options: LdapOptions, name: string): Promise<LdapUser | null> {
   const [user, namesake] = await entriesNamed(client, options, name);
-  if (namesake !== undefined)
+  if (namesake !== undefined) {
     throw new LdapError("Ambiguous", `Several users of the LDAP server have the name ${name}.`);
+  }
   return user === undefined ? null : { dn: user.dn, groups: await groupsOf(client, options, user) };
 }
 
@@ -144,14 +145,13 @@ async function entriesNamed(client: Client, options: LdapOptions, name: string):
   const attributes = [...options.userFilter.matchAll(NAME_ATTRIBUTE)].map(([, attribute = ""]) => attribute);
 
   const found = new Map<string, UserEntry>();
-  for (const base of options.userBases)
+  for (const base of options.userBases) {
     for (const { dn, ...values } of await search(client, base, filter, attributes)) {
       const stored = Object.values(values).flat().map(String);
-      found.set(dn, {
-        dn,
-        names: new Set([name, ...stored.filter((one) => one.toLowerCase() === name.toLowerCase())]),
-      });
+      const spellings = stored.filter((one) => one.toLowerCase() === name.toLowerCase());
+      found.set(dn, { dn, names: new Set([name, ...spellings]) });
     }
+  }
   return [...found.values()];
 }
 
@@ -164,8 +164,11 @@ async function groupsOf(client: Client, options: LdapOptions, { dn, names }: Use
   const filters = new Set([...names].map((name) => filterOf(options.groupFilter, name, dn)));
 
   const groups = new Set<string>();
-  for (const filter of filters)
-    for (const base of options.groupBases) for (const group of await search(client, base, filter)) groups.add(group.dn);
+  for (const filter of filters) {
+    for (const base of options.groupBases) {
+      for (const group of await search(client, base, filter)) groups.add(group.dn);
+    }
+  }
   return [...groups];
 }
 

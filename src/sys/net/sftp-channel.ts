@@ -74,8 +74,9 @@ export class SftpChannel {
       return false;
     };
 
-    for (const name of REQUESTS.split(" "))
+    for (const name of REQUESTS.split(" ")) {
       raw.on(name, (id: number, ...fields: unknown[]) => this.requests.push({ name, id, fields }));
+    }
   }
 
   /** The memory of the requests that wait. */
@@ -92,14 +93,19 @@ export class SftpChannel {
     while (this.owner.isConnected()) {
       const request = this.requests[0];
 
-      if (this.isBlocked()) await this.waitForClient();
-      else if (request !== undefined) {
+      if (this.isBlocked()) {
+        await this.waitForClient();
+      } else if (request !== undefined) {
         // The rest of an abandoned download is not fetched.
         if (request.name !== "READ" || canRespond(this.raw)) await this.owner.answer(request);
         this.requests.shift();
-      } else if (this.inbox.length > 0) await this.parsePiece();
-      else if (this.hasInputEnded) return this.finish();
-      else await this.nextWake();
+      } else if (this.inbox.length > 0) {
+        await this.parsePiece();
+      } else if (this.hasInputEnded) {
+        return this.finish();
+      } else {
+        await this.nextWake();
+      }
     }
   }
 

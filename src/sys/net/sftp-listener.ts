@@ -36,11 +36,13 @@ export const STATUS = { ok: 0, eof: 1, noSuchFile: 2, permissionDenied: 3, failu
 
 /** Times are in seconds since 1970. */
 export type Attributes = Readonly<Record<"mode" | "size" | "uid" | "gid" | "atime" | "mtime", number>>;
+
 export interface Name {
   readonly filename: string;
   readonly longname: string;
   readonly attrs: Partial<Attributes>;
 }
+
 export type SftpResponse =
   | { readonly status: number; readonly message?: string }
   | { readonly handle: Buffer }
@@ -106,7 +108,10 @@ export async function listenSftp(options: ListenerOptions): Promise<{ port: numb
   const connections = new Map<string, Connection>();
   const admission = new SftpAdmission(options.clock);
   const config = {
-    ...{ hostKeys: [options.hostKey], ident: "sherd", keepaliveInterval: 60_000, keepaliveCountMax: 10 },
+    hostKeys: [options.hostKey],
+    ident: "sherd",
+    keepaliveInterval: 60_000,
+    keepaliveCountMax: 10,
     algorithms: {
       kex: chosen(algorithms.kex, SUPPORTED_KEX, DEFAULT_KEX),
       cipher: chosen(algorithms.cipher, known.SUPPORTED_CIPHER, known.DEFAULT_CIPHER),
@@ -114,15 +119,19 @@ export async function listenSftp(options: ListenerOptions): Promise<{ port: numb
       compress: ["none"], // a small packet could inflate to any size
     },
   };
+
   const ssh = new Server(config, (client, { ip, port }) => {
     const connection = connections.get(`${ip} ${port}`);
     client.on("error", () => connection?.socket.destroy());
     connection?.serve(client);
   });
+
   const server = createServer({ noDelay: true }, (socket) => {
     const name = `${socket.remoteAddress} ${socket.remotePort}`;
     const connection = new Connection(socket, ssh, admission, options);
-    options.onConnections(connections.set(name, connection).size);
+    connections.set(name, connection);
+    options.onConnections(connections.size);
+
     socket.on("close", () => {
       connections.delete(name);
       admission.remove(connection);
@@ -130,11 +139,12 @@ export async function listenSftp(options: ListenerOptions): Promise<{ port: numb
     });
     admission.add(connection);
   });
+
+  const host = address.host === "" ? {} : { host: address.host };
   await new Promise<void>((resolve, reject) => {
-    server
-      .on("error", reject)
-      .listen({ port: address.port, ...(address.host === "" ? {} : { host: address.host }) }, resolve);
+    server.on("error", reject).listen({ port: address.port, ...host }, resolve);
   });
+
   return {
     port: (server.address() as AddressInfo).port,
     async stop() {
@@ -147,6 +157,7 @@ export async function listenSftp(options: ListenerOptions): Promise<{ port: numb
 /** Names that this build lacks, such as ChaCha20, are left out, so that MinIO's flags keep working. */
 function chosen(wanted: readonly string[], supported: readonly string[], defaults: readonly string[]): string[] {
   if (wanted.length === 0) return [...defaults];
+
   const usable = wanted.filter((name) => supported.includes(name));
   if (usable.length === 0) throw new Error(`none of ${wanted.join(",")} is supported; use ${supported.join(",")}`);
   return usable;
@@ -175,6 +186,7 @@ class Connection implements Applicant {
     this.address = (socket.remoteAddress ?? "").replace(/^::ffff:/, "");
     this.network = networkOf(this.address);
     this.openedMs = options.clock.elapsedMs();
+
     this.loginTimer = setTimeout(() => socket.destroy(), LOGIN_MS);
     socket.on("error", () => socket.destroy()).on("close", () => this.enqueue(() => this.release()));
     for (const event of ["drain", "close"]) socket.on(event, () => this.wakeChannels());
@@ -223,7 +235,9 @@ class Connection implements Applicant {
     const { socket, options } = this;
     const byTraffic = (socket.bytesRead + socket.bytesWritten) / REKEYS.bytesForOne;
     const byAge = (options.clock.elapsedMs() - this.openedMs) / REKEYS.msForOne;
-    if (this.handler === null || ++this.rekeys > REKEYS.free + byTraffic + byAge) this.disconnect();
+
+    this.rekeys++;
+    if (this.handler === null || this.rekeys > REKEYS.free + byTraffic + byAge) this.disconnect();
   }
 
   /** Reports to the handler what is buffered, and returns whether the unread part is within the limits. */
@@ -275,7 +289,9 @@ class Connection implements Applicant {
   private async authenticate(attempt: LoginAttempt): Promise<void> {
     const { methods, algorithms } = this.options;
     const { username, password, key, blob, signature } = attempt;
-    if (++this.attempts > LOGIN_ATTEMPTS_MAX) throw new Error("too many attempts");
+    this.attempts++;
+    if (this.attempts > LOGIN_ATTEMPTS_MAX) throw new Error("too many attempts");
+
     let proof: Proof | null = typeof password === "string" ? { password } : null;
     const plain = key?.algo.replace("-cert-v01@openssh.com", "");
     const isAllowed =
@@ -285,8 +301,10 @@ class Connection implements Applicant {
       if (signature === undefined || blob === undefined) return attempt.accept();
       proof = { certificate: key.data.toBase64(), signed: blob.toBase64(), signature: signature.toBase64() };
     }
-    if (proof !== null && methods.includes(attempt.method))
+
+    if (proof !== null && methods.includes(attempt.method)) {
       this.handler = await this.options.login(username, proof, this.address, () => this.disconnect());
+    }
     if (this.handler === null) return attempt.reject(methods);
     if (!this.admission.logIn(this, this.handler.user)) throw new Error("too many connections");
 

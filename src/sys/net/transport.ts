@@ -46,6 +46,7 @@ export type Transport = (request: TransportRequest) => Promise<TransportResponse
  */
 export function fetchTransport(trust: TrustStore | "own port"): Transport {
   const tls = async () => (trust === "own port" ? { rejectUnauthorized: false } : { ca: (await trust.current()).pem });
+
   return async ({ method, origin, target, headers, body, signal }) => {
     const options = {
       method,
@@ -56,8 +57,10 @@ export function fetchTransport(trust: TrustStore | "own port"): Transport {
       timeout: false,
       ...(origin.startsWith("https:") ? { tls: await tls() } : {}),
     } as const;
-    if (body === null || body instanceof Uint8Array)
+
+    if (body === null || body instanceof Uint8Array) {
       return responseOf(await fetch(origin + target, { ...options, headers, body }));
+    }
 
     await using upload = uploadOf(body, signal);
     const withLength = { ...headers, "content-length": String(body.length) };
@@ -73,6 +76,7 @@ function uploadOf(body: StreamedBody, signal: AbortSignal): AsyncDisposable & { 
   const ended = Promise.withResolvers<void>();
   let isEnded = false;
   let writing: Promise<void> | undefined;
+
   const pull = async (controller: ReadableStreamDirectController): Promise<void> => {
     const send = async (bytes: Uint8Array): Promise<void> => {
       await controller.write(bytes);
@@ -84,6 +88,7 @@ function uploadOf(body: StreamedBody, signal: AbortSignal): AsyncDisposable & { 
       signal.throwIfAborted();
       if (isEnded) throw new Error("the request has ended");
     };
+
     if (isEnded) return;
     writing = body.writeTo({ write });
     try {
@@ -93,6 +98,7 @@ function uploadOf(body: StreamedBody, signal: AbortSignal): AsyncDisposable & { 
     }
     if (!isEnded) await controller.end();
   };
+
   return {
     stream: new ReadableStream({ type: "direct", pull }),
     async [Symbol.asyncDispose]() {

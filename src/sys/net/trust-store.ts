@@ -85,6 +85,7 @@ export class TrustStore {
     const named = await filesIn(folders.split(":").filter((folder) => folder !== ""));
     const usual = folders === "" ? SYSTEM_FOLDERS : [];
     const own = await filesIn(this.paths);
+
     // The usual directories have hundreds of links. Whatever updates them changes the directory or the bundle, too.
     const stamp = (await Promise.all([...bundle, ...named, ...usual, ...own].map(stampOf))).join("\n");
     if (this.loaded?.stamp === stamp) return this.loaded.authorities;
@@ -97,7 +98,9 @@ export class TrustStore {
 }
 
 async function firstExisting(paths: readonly string[]): Promise<string[]> {
-  for (const path of paths) if ((await stampOf(path)) !== "") return [path];
+  for (const path of paths) {
+    if ((await stampOf(path)) !== "") return [path];
+  }
   return [];
 }
 
@@ -123,11 +126,13 @@ function stampOf(path: string): Promise<string> {
 async function certificatesIn(files: readonly string[]): Promise<string[]> {
   const seen = new Set<string>();
   const valid: string[] = [];
-  for (const file of files)
-    for (const pem of (await readFile(file, "latin1").catch(() => "")).match(PEM) ?? []) {
+  for (const file of files) {
+    const text = await readFile(file, "latin1").catch(() => "");
+    for (const pem of text.match(PEM) ?? []) {
       if (!seen.has(pem) && isCertificate(pem)) valid.push(pem);
       seen.add(pem);
     }
+  }
   return valid;
 }
 
