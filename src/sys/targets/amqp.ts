@@ -10,19 +10,27 @@ export const connectAmqp: Connect = async ({ setting, trust, signal, onBroken })
   const connection = await connect(setting("url"), socket);
   connection.on("error", onBroken).on("close", () => onBroken(new Error("the broker closed the connection")));
   closeOnAbort(signal, () => connection.close());
+
   const channel = await connection.createConfirmChannel();
   channel.on("error", onBroken);
+
   const exchange = setting("exchange");
-  if (exchange !== "" && setting("exchange_type") === "") await channel.checkExchange(exchange);
-  else if (exchange !== "")
+  if (exchange !== "" && setting("exchange_type") === "") {
+    await channel.checkExchange(exchange);
+  } else if (exchange !== "") {
     await channel.assertExchange(exchange, setting("exchange_type"), {
       durable: isOn("durable"),
       autoDelete: isOn("auto_deleted"),
       internal: isOn("internal"),
     });
+  }
+
   // A mandatory message without a queue is returned, and then confirmed nonetheless.
   let isReturned = false;
-  channel.on("return", () => (isReturned = true));
+  channel.on("return", () => {
+    isReturned = true;
+  });
+
   const properties = {
     contentType: "application/json",
     mandatory: isOn("mandatory"),

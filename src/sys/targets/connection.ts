@@ -86,7 +86,8 @@ export function splitAddress(address: string, defaultPort: number): { host: stri
 export function splitCredentials(text: string): { url: URL; authorization: string } {
   const url = new URL(text);
   const pair = `${decodeURIComponent(url.username)}:${decodeURIComponent(url.password)}`;
-  [url.username, url.password] = ["", ""];
+  url.username = "";
+  url.password = "";
   return { url, authorization: pair === ":" ? "" : `Basic ${Buffer.from(pair).toString("base64")}` };
 }
 
@@ -97,17 +98,19 @@ export interface TlsOptions {
   readonly rejectUnauthorized: boolean;
 }
 
-/** Returns the options for a TLS client. `files` are paths of PEM files; `ca` is trusted besides the trust store. */
-export async function tlsOptions(
-  trust: TrustStore,
-  {
-    ca = "",
-    cert = "",
-    key = "",
-    skipVerify = false,
-  }: { ca?: string; cert?: string; key?: string; skipVerify?: boolean },
-): Promise<TlsOptions> {
+/** `ca`, `cert` and `key` are paths of PEM files. `ca` is trusted besides the trust store. */
+interface TlsFiles {
+  readonly ca?: string;
+  readonly cert?: string;
+  readonly key?: string;
+  readonly skipVerify?: boolean;
+}
+
+/** Returns the options for a TLS client. */
+export async function tlsOptions(trust: TrustStore, files: TlsFiles): Promise<TlsOptions> {
+  const { ca = "", cert = "", key = "", skipVerify = false } = files;
   if ((cert === "") !== (key === "")) throw new Error("a client certificate and its key must be set together");
+
   const { pem } = await trust.current();
   return {
     ca: ca === "" ? pem : `${pem}\n${await readFile(ca, "latin1")}`,

@@ -171,6 +171,7 @@ export class Delivery<E, T> {
 
   private async sleepUntil(dueMs: number): Promise<void> {
     if (this.isWoken) return;
+
     const { clock } = this.options;
     const { promise, resolve } = Promise.withResolvers<void>();
     const cancel = dueMs === NEVER ? null : clock.after(Math.max(0, Math.ceil(dueMs - clock.elapsedMs())), resolve);
@@ -185,6 +186,7 @@ export class Delivery<E, T> {
     const { link } = this;
     const nowMs = this.options.clock.elapsedMs();
     if (link === null) return NEVER;
+
     const { channel } = link;
     if (channel === null) return this.connects.notBeforeMs > nowMs ? this.connects.notBeforeMs : this.connect(link);
 
@@ -195,9 +197,11 @@ export class Delivery<E, T> {
     const laneMs = this.laneDueMs(channel);
     const mayTryNew = this.brakes.first.untilMs <= nowMs;
     const isLanesTurn = laneMs <= nowMs && this.prefersLanes;
-    if (mayTryNew && !isLanesTurn && (await this.fetch(channel))) this.sendNew(link);
-    else if (laneMs <= nowMs) await this.sendFromLane(link, channel);
-    else {
+    if (mayTryNew && !isLanesTurn && (await this.fetch(channel))) {
+      this.sendNew(link);
+    } else if (laneMs <= nowMs) {
+      await this.sendFromLane(link, channel);
+    } else {
       const isEmpty = mayTryNew && this.requests.size + this.waiting.length === 0;
       if (isEmpty && !this.isWoken) this.onEmpty?.();
       return Math.min(laneMs, mayTryNew ? NEVER : this.brakes.first.untilMs);
@@ -219,6 +223,7 @@ export class Delivery<E, T> {
       this.setFailure(failure);
       connects.failures++;
     }
+
     const pauseMs = failure === null ? RECONNECT_MS : delayAfter(TARGET_BACKOFF, connects.failures);
     connects.notBeforeMs = this.options.clock.elapsedMs() + pauseMs;
     return 0;
@@ -257,6 +262,7 @@ export class Delivery<E, T> {
   private sendNew(link: TargetLink<E>): void {
     const { channel } = link;
     if (channel === null || this.isStopped) return; // it was closed during the fetch
+
     const items: Item<E, T>[] = [];
     const opened = new Set<Lane<T>>();
 
@@ -372,6 +378,7 @@ export class Delivery<E, T> {
       this.brakes.retry.failed(entries, nowMs, TARGET_BACKOFF.maxMs);
       return;
     }
+
     // A target that responds may accept the next entry, however many it has rejected. It gets the shortest pause.
     if (mayBlameEntry(error)) this.brakes.first.failed(1, nowMs, PAUSE_MIN_MS);
     else this.brakes.first.failed(entries, nowMs, TARGET_BACKOFF.maxMs);
@@ -381,7 +388,8 @@ export class Delivery<E, T> {
   /** Counts a failed attempt. Returns false if the entry is dropped, or the backlog has taken it back. */
   private keepsFailed({ entry, lane }: Item<E, T>, error: unknown): boolean {
     const { sent } = this.totals;
-    if (lane.failures++ === 0) this.failingLanes++;
+    if (lane.failures === 0) this.failingLanes++;
+    lane.failures++;
     lane.refusals = error instanceof MessageRejected && error.isPermanent ? lane.refusals + 1 : 0;
     if (lane.refusals === 1) lane.sentBefore = sent;
 

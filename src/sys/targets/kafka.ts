@@ -28,10 +28,12 @@ export async function openProducer({
 }: Pick<ConnectOptions, "setting" | "trust" | "signal">): Promise<Produce> {
   const topic = setting("topic");
   if (topic === "") throw new Error("the topic is not set");
+
   const skipVerify = setting("tls_skip_verify") === "on";
   const files = { cert: setting("client_tls_cert"), key: setting("client_tls_key"), skipVerify };
   const mechanism = MECHANISMS[setting("sasl_mechanism") as keyof typeof MECHANISMS] ?? "PLAIN";
   const sasl = { mechanism, username: setting("sasl_username"), password: setting("sasl_password") } as const;
+
   const producer = new Producer({
     clientId: "sherd",
     bootstrapBrokers: setting("brokers")
@@ -49,6 +51,7 @@ export async function openProducer({
   });
   producer.on("error", ignoreError);
   closeOnAbort(signal, () => producer.close(true));
+
   await producer.metadata({ topics: [topic], autocreateTopics: true }).catch(explain);
   return async (messages) => {
     await producer.send({ acks: -1, messages: messages.map((message) => ({ topic, ...message })) }).catch(explain);
@@ -66,8 +69,8 @@ function partitionHash(key: string): number {
 function explain(error: Error): never {
   const inner: unknown = error instanceof AggregateError ? error.errors.at(-1) : error.cause;
   if (inner instanceof Error) explain(inner);
+
   const { apiId } = error as { readonly apiId?: string };
-  throw apiId === "MESSAGE_TOO_LARGE" || apiId === "RECORD_LIST_TOO_LARGE"
-    ? new MessageRejected(error.message, true)
-    : error;
+  const isTooLarge = apiId === "MESSAGE_TOO_LARGE" || apiId === "RECORD_LIST_TOO_LARGE";
+  throw isTooLarge ? new MessageRejected(error.message, true) : error;
 }

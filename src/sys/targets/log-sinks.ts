@@ -18,16 +18,21 @@ export const openWebhookSink: OpenSink = async ({ setting, trust, signal, header
   const authorization = setting("auth_token") || basic;
   // The error of `fetch` for an invalid header would quote the token.
   if (/[^ -~]/.test(authorization)) throw new Error("auth_token has characters that a header cannot carry");
+
   const options = {
-    ...({ method: "POST", signal, redirect: "manual" } as const),
+    method: "POST",
+    signal,
+    redirect: "manual",
     ...(url.protocol === "https:" ? { tls: await tlsOptions(trust, files) } : {}),
     ...(setting("proxy") === "" ? {} : { proxy: setting("proxy") }),
-  };
+  } as const;
   const fixed = { ...common, "Content-Type": "application/json", ...(authorization === "" ? {} : { authorization }) };
+
   return async (entries) => {
     const headers = { ...fixed, "X-Minio-Webhook-Payload-Count": String(entries.length) };
     const response = await fetch(url.href, { ...options, headers, body: `${entries.join("\n")}\n` }).catch(withoutUrl);
     await discardBody(response);
+
     const { ok, status } = response;
     // A receiver that is set up wrongly often answers 400 to everything, so only the size makes a rejection final.
     if (!ok) throw rejection(status, [413]);
@@ -41,11 +46,14 @@ function withoutUrl(cause: Error): never {
 
 /** Produces one message for each entry. The client is loaded on first use. */
 export const openKafkaSink: OpenSink = async (options) => {
-  const produce = await (await import("./kafka.ts")).openProducer(options);
+  const { openProducer } = await import("./kafka.ts");
+  const produce = await openProducer(options);
+
   let batches = 0;
   return (entries) => {
     // The key only spreads the batches over the partitions.
-    const key = String(batches++);
+    const key = String(batches);
+    batches++;
     return produce(entries.map((value) => ({ key, value })));
   };
 };

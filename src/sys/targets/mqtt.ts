@@ -16,10 +16,13 @@ export const connectMqtt: Connect = async ({ setting, trust, signal, onBroken })
     ...(setting("username") === "" ? {} : { username: setting("username"), password: setting("password") }),
     ...(protocol === "mqtts" || protocol === "wss" ? await tlsOptions(trust, {}) : {}),
   });
+
   closeOnAbort(signal, () => client.end(true));
   client.on("error", onBroken).on("close", () => onBroken(new Error("the broker closed the connection")));
   await new Promise((resolve) => client.once("connect", resolve));
-  const [topic, qos] = [setting("topic"), setting("qos") === "2" ? 2 : 1] as const;
+
+  const topic = setting("topic");
+  const qos = setting("qos") === "2" ? 2 : 1;
   return {
     send: (messages) => Promise.all(messages.map((one) => client.publishAsync(topic, envelopeOf(one), { qos }))),
   };

@@ -28,14 +28,17 @@ const DSN = /^(?:([^:]*)(?::(.*))?@)?(?:(tcp|unix)(?:\(([^)]*)\))?)?\/([^/?]*)(?
 export const connectMysql: Connect = async (options) => {
   const match = DSN.exec(options.setting("dsn_string"));
   if (match === null) throw new Error("dsn_string must have the form user:password@tcp(host:port)/database");
+
   const [, username = "root", password = "", protocol, address = "", database = "", query] = match;
   const { host, port } = splitAddress(address, 3306);
   const place = protocol === "unix" ? { path: address } : { hostname: host, port };
   const server = { adapter: "mysql", ...place, username, password, database } as const;
+
   // MySQL 8 encrypts the password with the server's RSA key if there is no TLS.
   const connectPlain = () => connectTable({ ...server, tls: false, allowPublicKeyRetrieval: true }, DIALECT, options);
   const mode = new URLSearchParams(query).get("tls") ?? "false";
   if (mode === "false") return await connectPlain();
+
   const skipVerify = mode === "skip-verify" || mode === "preferred";
   const tls = { ...(await tlsOptions(options.trust, { skipVerify })), serverName: host };
   const encrypted = connectTable({ ...server, tls }, DIALECT, options);

@@ -5,6 +5,7 @@ import { type Connect, closeOnAbort, envelopeOf, MessageRejected, tlsOptions } f
 
 export const connectNats: Connect = async ({ setting, trust, signal, onBroken }) => {
   if (setting("streaming") === "on") throw new Error("NATS Streaming is not supported: use jetstream=on");
+
   const tls = await tlsOptions(trust, {
     ca: setting("cert_authority"),
     cert: setting("client_cert"),
@@ -20,8 +21,10 @@ export const connectNats: Connect = async ({ setting, trust, signal, onBroken })
     ...(setting("tls") === "on" || setting("cert_authority") !== "" ? { tls } : {}),
   });
   closeOnAbort(signal, () => client.close());
+
   const subject = setting("subject");
   const stream = setting("jetstream") === "on" ? jetstream(client, { timeout: 30_000 }) : null;
+
   // The server reports a denied publication with an error of its own, which precedes the response to the flush.
   const firstError = async (): Promise<Error> => {
     for await (const status of client.status()) if (status.type === "error") return status.error;
@@ -29,11 +32,14 @@ export const connectNats: Connect = async ({ setting, trust, signal, onBroken })
   };
   firstError().then(onBroken, onBroken);
   client.closed().then((error) => onBroken(error ?? new Error("the server closed the connection")), onBroken);
+
   return {
     async send(messages) {
       const bodies = messages.map((message) => Buffer.from(envelopeOf(message)));
-      if (bodies.some(({ length }) => length > (client.info?.max_payload ?? length)))
+      if (bodies.some(({ length }) => length > (client.info?.max_payload ?? length))) {
         throw new MessageRejected("the event is larger than the server's max_payload", true);
+      }
+
       if (stream !== null) return await Promise.all(bodies.map((body) => stream.publish(subject, body)));
       for (const body of bodies) client.publish(subject, body);
       await client.flush();

@@ -36,6 +36,7 @@ export class PostClient {
   ) {
     const lines = Object.entries({ Host: url.host, ...headers }).map(([name, value]) => `${name}: ${value}`);
     if (lines.some((line) => /[\r\n]/.test(line))) throw new Error("a header contains a line break");
+
     this.head = `POST ${url.pathname}${url.search} HTTP/1.1\r\n${lines.join("\r\n")}\r\nContent-Length: `;
     this.secureContext = tls === null ? null : createSecureContext(tls);
     closeOnAbort(signal, () => {
@@ -47,7 +48,7 @@ export class PostClient {
   async post(body: string): Promise<number> {
     const request = `${this.head}${Buffer.byteLength(body)}\r\n\r\n${body}`;
     const [reused] = this.idle;
-    if (reused !== undefined)
+    if (reused !== undefined) {
       try {
         this.idle.delete(reused);
         return await this.exchange(reused, request);
@@ -55,22 +56,28 @@ export class PostClient {
         // The server may have closed the idle connection while the request was on its way.
         if (!(error instanceof ClosedEarly)) throw error;
       }
+    }
+
     return await this.exchange(this.open(), request);
   }
 
   private open(): Socket {
     this.signal.throwIfAborted();
     for (const socket of this.draining) socket.destroy(); // bounds the sockets of a server that never ends its bodies
+
     const { secureContext, tls } = this;
     const address = splitAddress(this.url.host, tls === null ? 80 : 443);
     const name = isIP(address.host) === 0 ? { servername: address.host } : {};
     const socket = secureContext === null ? connect(address) : connectTls({ ...address, ...name, secureContext });
     this.sockets.add(socket);
+
     const forget = (): void => {
       for (const set of [this.sockets, this.idle, this.draining]) set.delete(socket);
     };
     // Bytes on an idle connection would be taken for the response to the next request.
-    socket.on("data", () => this.idle.delete(socket) && socket.destroy());
+    socket.on("data", () => {
+      if (this.idle.delete(socket)) socket.destroy();
+    });
     return socket
       .setNoDelay()
       .on("error", ignoreError)
@@ -81,26 +88,33 @@ export class PostClient {
   private exchange(socket: Socket, request: string): Promise<number> {
     const { promise, resolve, reject } = Promise.withResolvers<number>();
     let text = "";
+
     const onClose = (error?: Error | boolean): void => {
       const message = error instanceof Error ? error.message : "the server closed the connection";
       reject(text === "" ? new ClosedEarly(message) : new Error(message));
     };
+
     const onData = (bytes: Buffer): void => {
       text += bytes.toString("latin1");
       const response = parseResponse(text);
       const isTooLong = text.length > RESPONSE_BYTES_MAX;
-      if (response === "invalid" || (response === null && isTooLong))
-        socket.destroy(new Error("the response is not HTTP"));
-      if (response === "invalid" || response === null) return;
+      if (response === "invalid" || response === null) {
+        if (response === "invalid" || isTooLong) socket.destroy(new Error("the response is not HTTP"));
+        return;
+      }
+
       resolve(response.status);
-      if (response.end === "unknown" || isTooLong) socket.destroy();
-      else if (response.end === "open") this.draining.add(socket);
-      else {
+      if (response.end === "unknown" || isTooLong) {
+        socket.destroy();
+      } else if (response.end === "open") {
+        this.draining.add(socket);
+      } else {
         socket.off("data", onData).off("error", onClose).off("close", onClose);
         this.draining.delete(socket);
         this.idle.add(socket);
       }
     };
+
     socket.on("data", onData).on("error", onClose).on("close", onClose).write(request);
     return promise;
   }
@@ -111,7 +125,9 @@ export function parseResponse(received: string): ParsedResponse | "invalid" | nu
   for (let text = received; ; ) {
     const blank = /\r?\n\r?\n/.exec(text);
     if (blank === null) return "HTTP/1.".startsWith(text.slice(0, 7)) ? null : "invalid";
-    const [head, body] = [text.slice(0, blank.index), text.slice(blank.index + blank[0].length)];
+
+    const head = text.slice(0, blank.index);
+    const body = text.slice(blank.index + blank[0].length);
     const status = Number(/^HTTP\/1\.[01] (\d{3})\b/.exec(head)?.[1] ?? Number.NaN);
     if (Number.isNaN(status)) return "invalid";
     if (status >= 200) return { status, end: endOf(status, head, body) };
@@ -121,12 +137,17 @@ export function parseResponse(received: string): ParsedResponse | "invalid" | nu
 
 function endOf(status: number, head: string, body: string): ParsedResponse["end"] {
   if (head.startsWith("HTTP/1.0") || /^connection:.*close/im.test(head)) return "unknown";
-  const compare = (length: number) => (body.length === length ? "reached" : body.length < length ? "open" : "unknown");
+
+  const compare = (length: number): ParsedResponse["end"] => {
+    if (body.length === length) return "reached";
+    return body.length < length ? "open" : "unknown";
+  };
   if (status === 204 || status === 304) return compare(0);
   if (!/^transfer-encoding:/im.test(head)) {
     const length = /^content-length:[ \t]*(\d+)/im.exec(head)?.[1];
     return length === undefined ? "unknown" : compare(Number(length));
   }
+
   for (let at = 0; at < body.length; ) {
     const line = /^([0-9a-f]{1,8})\r\n/i.exec(body.slice(at, at + 10));
     if (line === null) return "unknown";

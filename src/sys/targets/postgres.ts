@@ -29,16 +29,23 @@ export const connectPostgres: Connect = async (options) => {
   const value = (name: string): string => values.get(name) ?? "";
   const mode = value("sslmode") || "require"; // MinIO's default
   if (!SSL_MODES.includes(mode)) throw new Error(`sslmode must be one of ${SSL_MODES.join(", ")}`);
-  const [host, port] = [value("host") || "localhost", Number(value("port") || 5432)];
+
+  const host = value("host") || "localhost";
+  const port = Number(value("port") || 5432);
   const username = value("user") || "postgres";
   const server = {
     adapter: "postgres",
     ...(host.startsWith("/") ? { path: `${host}/.s.PGSQL.${port}` } : { hostname: host }),
-    ...{ port, username, password: value("password"), database: value("dbname") || username },
+    port,
+    username,
+    password: value("password"),
+    database: value("dbname") || username,
     connection: value("search_path") === "" ? {} : { search_path: value("search_path") },
   } as const;
+
   const connectPlain = () => connectTable({ ...server, tls: false }, DIALECT, options);
   if (mode === "disable" || host.startsWith("/")) return await connectPlain();
+
   const skipVerify = !mode.startsWith("verify") && value("sslrootcert") === "";
   const files = { ca: value("sslrootcert"), cert: value("sslcert"), key: value("sslkey"), skipVerify };
   const tls = { ...(await tlsOptions(options.trust, files)), serverName: host };
@@ -52,6 +59,7 @@ export function parseConnectionString(text: string): Map<string, string> {
   if (/^postgres(?:ql)?:\/\//.test(text)) {
     const url = URL.parse(text);
     if (url === null) throw invalid;
+
     const { host, port } = splitAddress(url.host, 5432);
     const parts = {
       host,
@@ -63,6 +71,7 @@ export function parseConnectionString(text: string): Map<string, string> {
     const decoded = Object.entries(parts).map(([name, value]) => [name, decodeURIComponent(value)] as const);
     return new Map([...decoded, ...url.searchParams]);
   }
+
   const values = new Map<string, string>();
   const pair = /\s*(\w+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|((?:[^\s\\]|\\.)*))\s*/y;
   while (pair.lastIndex < text.length) {

@@ -11,6 +11,7 @@ export async function probe(
 ): Promise<void> {
   const name = isIP(host) === 0 ? { servername: host } : {};
   const socket = tls === null ? connect({ host, port }) : connectTls({ host, port, ...name, ...tls });
+
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   socket.on("error", reject).once(tls === null ? "connect" : "secureConnect", resolve);
   socket.once("close", () => reject(new Error(`${host}:${port} closed the connection`)));

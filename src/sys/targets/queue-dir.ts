@@ -16,6 +16,7 @@ export const REAL_QUEUE_DIRS: QueueDirs = {
       if (error.code === "ENOENT" || error.code === "ENOTDIR") return [];
       throw error;
     });
+
     const paths = names.filter((name) => /\.event(?:\.snappy)?$/.test(name)).map((name) => join(directory, name));
     const files = await mapLimit(paths, 16, async (path) => ({ path, writtenMs: (await stat(path)).mtimeMs }));
     return files.sort((a, b) => a.writtenMs - b.writtenMs).map(({ path }) => path);

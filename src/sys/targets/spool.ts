@@ -37,21 +37,27 @@ export class Spool {
     const { directory, minioDirectory } = options;
     const spool = new Spool(options);
     await mkdir(directory, { recursive: true });
+
     for (const name of await readdir(minioDirectory).catch(noneIfAbsent)) {
       const match = MINIO_FILE.exec(name);
       if (match !== null) await spool.addExisting(join(minioDirectory, name), Number(match[1] ?? 1));
     }
-    for (const other of options.retired ?? [])
-      for (const name of (await readdir(other).catch(noneIfAbsent)).sort()) {
+
+    for (const other of options.retired ?? []) {
+      const names = await readdir(other).catch(noneIfAbsent);
+      for (const name of names.sort()) {
         const match = OWN_FILE.exec(name);
         if (match !== null) await spool.addExisting(join(other, name), Number(match[2]));
       }
+    }
+
     for (const name of (await readdir(directory)).sort()) {
       const match = OWN_FILE.exec(name);
       if (match === null) continue;
       await spool.addExisting(join(directory, name), Number(match[2]));
       spool.sequence = Number(match[1]);
     }
+
     return spool;
   }
 
@@ -59,13 +65,17 @@ export class Spool {
   async append(lines: readonly string[], timeMs: number): Promise<void> {
     const { directory } = this.options;
     const temporary = join(directory, "next.tmp");
-    const path = join(directory, `${String(++this.sequence).padStart(15, "0")}-${lines.length}.jsonl`);
+    this.sequence++;
+    const path = join(directory, `${String(this.sequence).padStart(15, "0")}-${lines.length}.jsonl`);
+
     await using file = await open(temporary, "w");
     await file.writeFile(`${lines.join("\n")}\n`);
     await file.datasync();
+
     await rename(temporary, path);
     await using folder = await open(directory, "r");
     await folder.sync();
+
     this.add(path, lines.length, timeMs);
   }
 
@@ -81,10 +91,8 @@ export class Spool {
     const file = this.files[0] as SpoolFile;
     try {
       const bytes = await readFile(file.path);
-      return {
-        file,
-        lines: linesOf(file.path.endsWith(".snappy") ? Buffer.from(this.options.decompress(bytes)) : bytes),
-      };
+      const plain = file.path.endsWith(".snappy") ? Buffer.from(this.options.decompress(bytes)) : bytes;
+      return { file, lines: linesOf(plain) };
     } finally {
       this.files.shift();
       this.length -= file.lines;

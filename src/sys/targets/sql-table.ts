@@ -36,28 +36,31 @@ export async function connectTable(
 ): Promise<Connection> {
   const table = setting("table");
   if (!TABLE_NAME.test(table)) throw new Error("the name of the table is not a valid SQL identifier");
+
   const sql = new SQL({ ...server, max: 1 });
   closeOnAbort(signal, () => sql.close({ timeout: 0.001 }));
   await sql.connect();
+
   const format = setting("format") === "access" ? "access" : "namespace";
   // CREATE TABLE IF NOT EXISTS needs the privilege to create tables even if the table exists.
   await sql
     .unsafe(`SELECT 1 FROM ${table} LIMIT 0`)
     .catch(() => sql.unsafe(`CREATE TABLE IF NOT EXISTS ${table} (${dialect.columns[format]})`));
+
   const statementOf = (given: Message): [text: string, parameters: string[]] => {
     const message = dialect.storable?.(given) ?? given;
     if (format === "access") return [dialect.append, [dialect.time(message.time), recordsOf(message)]];
     return message.isRemoval ? [dialect.remove, [message.key]] : [dialect.upsert, [message.key, recordsOf(message)]];
   };
+
   return {
     async send(messages) {
       try {
         await sql.begin(async (transaction) => {
-          for (const [text, parameters] of messages.map(statementOf))
-            await transaction.unsafe(
-              text.replace("TABLE", () => table),
-              parameters,
-            );
+          for (const [template, parameters] of messages.map(statementOf)) {
+            const text = template.replace("TABLE", () => table);
+            await transaction.unsafe(text, parameters);
+          }
         });
       } catch (error) {
         throw dialect.isDataError(error as object) ? new MessageRejected(messageOf(error), true) : error;

@@ -10,7 +10,11 @@ export interface TargetType {
 }
 
 function lazy(name: string, load: () => Promise<Connect>, subSystem = `notify_${name}`): TargetType {
-  return { name, subSystem, connect: async (options) => await (await load())(options) };
+  const connect: Connect = async (options) => {
+    const loaded = await load();
+    return await loaded(options);
+  };
+  return { name, subSystem, connect };
 }
 
 export const TARGET_TYPES: readonly TargetType[] = [

@@ -37,8 +37,10 @@ export async function openWebhook({
   const files = { cert: setting("client_cert"), key: setting("client_key") };
   const tls = url.protocol === "https:" ? await tlsOptions(trust, files) : null;
   await probe(splitAddress(url.host, tls === null ? 80 : 443), tls, signal);
+
   const token = setting("auth_token").trim();
-  const authorization = token === "" ? basic : token.includes(" ") ? token : `Bearer ${token}`;
+  const ofToken = token.includes(" ") ? token : `Bearer ${token}`;
+  const authorization = token === "" ? basic : ofToken;
   const headers = {
     "User-Agent": "sherd",
     "Content-Type": "application/json",
@@ -56,6 +58,7 @@ export function rejection(status: number, permanent = PERMANENT_STATUSES): Messa
 /** Reads a short body, so that the connection can be reused, and cancels any other. */
 export async function discardBody(response: Response): Promise<void> {
   const length = response.headers.get("content-length");
-  if (length !== null && Number(length) <= 65_536 && !response.headers.has("content-encoding")) await response.bytes();
+  const isShort = length !== null && Number(length) <= 65_536 && !response.headers.has("content-encoding");
+  if (isShort) await response.bytes();
   else await response.body?.cancel();
 }
