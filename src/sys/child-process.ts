@@ -44,6 +44,7 @@ function spawn(
   const isReplaced = existsSync(OWN_EXECUTABLE) && readlinkSync(OWN_EXECUTABLE) !== process.execPath;
   const executable = isReplaced ? OWN_EXECUTABLE : process.execPath;
   const program = isCompiled ? [executable] : [executable, "--no-env-file", Bun.main];
+
   const child = Bun.spawn([...program, ...args, parentFlag(process.pid)], {
     ...options,
     argv0: process.execPath,
@@ -51,6 +52,7 @@ function spawn(
     ipc: onMessage,
   });
   const exited = child.exited.then((code) => String(child.signalCode ?? `exit code ${code}`));
+
   let isConnected = true;
   return {
     pid: child.pid,

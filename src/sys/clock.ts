@@ -47,6 +47,7 @@ export function realClock(): Clock {
           stop();
           reject(signal?.reason as Error);
         };
+
         if (signal?.aborted === true) abort();
         else signal?.addEventListener("abort", abort, { once: true });
       });

@@ -83,12 +83,14 @@ export const Errno = {
 } as const;
 
 export type StepArgument = string | number | Uint8Array;
+
 export interface Step {
   readonly op: number;
   /** The descriptor's register (0 to 3), combined with Ignore bits. */
   readonly flags: number;
   readonly a: readonly StepArgument[];
 }
+
 export interface DiskResult {
   /** The errno of the step that failed, or 0. */
   readonly error: number;
@@ -96,6 +98,7 @@ export interface DiskResult {
   /** One value per step: bytes, a size or a descriptor. */
   readonly results: readonly number[];
 }
+
 export interface Disk {
   /**
    * Runs a task. `light` says that it takes microseconds, because it reads cached metadata only. Light tasks are passed
@@ -116,11 +119,13 @@ export interface Disk {
    */
   readonly keptFiles?: Pick<Semaphore, "tryAcquire" | "release">;
 }
+
 /** The Disk of one drive. Its tasks occupy a limited number of threads, even if all of them hang. */
 export interface DriveDisk extends Disk {
   /** How many tasks of the drive have ended. */
   readonly ended: number;
 }
+
 export interface SharedDisk extends Disk {
   /** Returns the Disk for another drive. */
   lane(): DriveDisk;
@@ -391,6 +396,7 @@ export function inPieces(
   { totalBytes, pieceBytes, stride }: { totalBytes: number; pieceBytes: number; stride: number },
 ): Uint8Array {
   if (totalBytes === 0) return bytes;
+
   const whole = Math.ceil(totalBytes / pieceBytes) - 1;
   assert(whole >= 0 && whole < 16, "memory has at most 16 pieces");
   return withCapacity(bytes, whole * stride + totalBytes - whole * pieceBytes);

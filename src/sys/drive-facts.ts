@@ -31,43 +31,44 @@ export interface FoundDrive {
 export function inspectDrive(path: string): FoundDrive {
   let existing = path;
   while (codeOf(() => statSync(existing)) !== null && existing !== "/") existing = dirname(existing);
+
   const { bsize, blocks, bfree, bavail } = statfsSync(existing);
   const { uid, gid, dev } = statSync(existing);
-  const isOnRoot = dev === statSync("/").dev;
-  const space = { device: dev, isOnRoot, totalBytes: (blocks - (bfree - bavail)) * bsize, freeBytes: bavail * bsize };
-  const modes = { hasOpenKeys: isOpenToAny(modeOf(join(path, ".minio.sys"))), hasOpenBuckets: hasOpenBuckets(path) };
-  const owner = existing === path ? `${uid}:${gid}` : null;
+  const exists = existing === path;
   const problem = driveProblem(path);
-  if (problem !== null)
-    return {
-      state: isFileSystemMode(path) ? "in file system mode" : "not accessible",
-      problem,
-      owner,
-      ...modes,
-      ...space,
-    };
-  const isFormatted = codeOf(() => statSync(join(path, FORMAT))) === null;
+
   return {
-    state: isFormatted ? "formatted" : owner === null ? "not there" : "empty",
+    state: stateOf(path, problem, exists),
     problem,
-    owner,
-    ...modes,
-    ...space,
+    owner: exists ? `${uid}:${gid}` : null,
+    hasOpenKeys: isOpenToAny(modeOf(join(path, ".minio.sys"))),
+    hasOpenBuckets: hasOpenBuckets(path),
+    device: dev,
+    isOnRoot: dev === statSync("/").dev,
+    totalBytes: (blocks - (bfree - bavail)) * bsize,
+    freeBytes: bavail * bsize,
   };
+}
+
+function stateOf(path: string, problem: string | null, exists: boolean): FoundDrive["state"] {
+  if (problem !== null) return isFileSystemMode(path) ? "in file system mode" : "not accessible";
+  if (codeOf(() => statSync(join(path, FORMAT))) === null) return "formatted";
+  return exists ? "empty" : "not there";
 }
 
 /** Returns the mode, or 0 if the file does not exist or cannot be seen. */
 function modeOf(path: string): number {
-  let mode = 0;
-  codeOf(() => {
-    ({ mode } = statSync(path));
-  });
-  return mode;
+  try {
+    return statSync(path).mode;
+  } catch {
+    return 0;
+  }
 }
 
 function hasOpenBuckets(path: string): boolean {
   const mode = modeOf(path);
   if (!isOpenToOthers(mode) || isChangedByOthers(mode)) return isOpenToOthers(mode);
+
   const buckets = driveFiles.names(path).filter((name) => !name.startsWith("."));
   return buckets.slice(0, BUCKETS_CHECKED).some((name) => isOpenToOthers(modeOf(join(path, name))));
 }
@@ -76,20 +77,24 @@ const FORMAT = ".minio.sys/format.json";
 
 /** Returns why this process cannot use the directory as a drive, or null if it can. */
 export function driveProblem(path: string): string | null {
-  const isFolder = codeOf(() => {
+  const statCode = codeOf(() => {
     if (!statSync(path).isDirectory()) throw Object.assign(new Error("a file"), { code: "ENOTDIR" });
   });
-  if (isFolder === "ENOENT") return null;
+  if (statCode === "ENOENT") return null;
+
   const readAndWrite = constants.R_OK | constants.W_OK | constants.X_OK;
-  const folder = isFolder ?? codeOf(() => accessSync(path, readAndWrite));
-  if (folder !== null) return problemOf(folder, path, "it");
-  for (const [name, probe] of [
+  const folderCode = statCode ?? codeOf(() => accessSync(path, readAndWrite));
+  if (folderCode !== null) return problemOf(folderCode, path, "it");
+
+  const probes = [
     [".minio.sys", (place: string) => accessSync(place, readAndWrite)],
     [FORMAT, (place: string) => readFileSync(place)],
-  ] as const) {
+  ] as const;
+  for (const [name, probe] of probes) {
     const code = codeOf(() => probe(join(path, name)));
     if (code !== null && code !== "ENOENT") return problemOf(code, join(path, name), `its ${name}`);
   }
+
   return isFileSystemMode(path) ? FILE_SYSTEM_MODE : null;
 }
 
@@ -99,11 +104,10 @@ export const FILE_SYSTEM_MODE =
   "since October 2022: start a MinIO from before that, and copy its buckets to a new directory with `mc mirror`";
 
 function problemOf(code: string, path: string, subject: string): string {
-  if (code === "EACCES" || code === "EPERM")
-    return (
-      `${subject} is not readable and writable: ${describeOwnerOf(path)}; ` +
-      "run sherd as the owner, or give the drive to this user with chown -R"
-    );
+  if (code === "EACCES" || code === "EPERM") {
+    const remedy = "run sherd as the owner, or give the drive to this user with chown -R";
+    return `${subject} is not readable and writable: ${describeOwnerOf(path)}; ${remedy}`;
+  }
   return PROBLEMS[code] ?? `${subject} cannot be used: ${code}`;
 }
 
@@ -118,9 +122,8 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 
 function isFileSystemMode(path: string): boolean {
   try {
-    return (
-      (JSON.parse(readFileSync(join(path, FORMAT), "utf8")) as { readonly format?: unknown } | null)?.format === "fs"
-    );
+    const found = JSON.parse(readFileSync(join(path, FORMAT), "utf8")) as { readonly format?: unknown } | null;
+    return found?.format === "fs";
   } catch (error) {
     return !(error instanceof Error); // opening the drive reports a damaged file
   }

@@ -24,8 +24,10 @@ export async function measureDrive(
     await rm(path, { force: true });
     throw error;
   });
+
   // Unlinked at once, so that not even a crash leaves the data behind.
   await rm(path);
+
   const rateOf = async (transfer: (offset: number) => Promise<number>): Promise<number> => {
     const startedMs = clock.elapsedMs();
     let bytes = 0;
@@ -36,6 +38,7 @@ export async function measureDrive(
     await file.datasync();
     return Math.round((1000 * bytes) / Math.max(0.001, clock.elapsedMs() - startedMs));
   };
+
   const write = await rateOf(async (offset) => (await file.write(block, 0, block.length, offset)).bytesWritten);
   const read = await rateOf(async (offset) => (await file.read(block, 0, block.length, offset)).bytesRead);
   return { write, read };

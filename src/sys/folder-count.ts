@@ -15,11 +15,12 @@ export interface FolderKind {
 export function countFolders(folder: string, { below, ending, most }: FolderKind): number {
   let count = 0;
   const left = foldersIn(folder).map((name) => join(folder, name, below));
-  for (let next = left.pop(); next !== undefined && count < most; next = left.pop())
+  for (let next = left.pop(); next !== undefined && count < most; next = left.pop()) {
     for (const name of foldersIn(next)) {
       if (name.endsWith(ending)) count++;
       else left.push(join(next, name));
     }
+  }
   return Math.min(count, most);
 }
 

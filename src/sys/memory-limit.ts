@@ -10,9 +10,10 @@ const UNLIMITED_FROM = 2 ** 60;
  * cgroup may not exist, because its own group is mounted as the root. `read` returns "" for a missing file.
  */
 export function cgroupMemoryLimit(read: (path: string) => string = textOf): number {
-  const limits = cgroupFolders("memory", read).flatMap(({ folder, isV2 }) =>
-    (isV2 ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"]).map((file) => Number(read(`${folder}/${file}`))),
-  );
+  const limits = cgroupFolders("memory", read).flatMap(({ folder, isV2 }) => {
+    const files = isV2 ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"];
+    return files.map((file) => Number(read(`${folder}/${file}`)));
+  });
   return Math.min(...limits.filter((bytes) => bytes > 0 && bytes < UNLIMITED_FROM));
 }
 
@@ -35,6 +36,7 @@ function cgroupFolders(controller: string, read: (path: string) => string): { fo
       const [, controllers, path] = /^\d+:([^:]*):(.*)$/.exec(line) ?? [];
       const isV2 = controllers === "";
       if (path === undefined || !(isV2 || controllers?.split(",").includes(controller))) return [];
+
       const names = [isV2 ? ROOT : `${ROOT}/${controller}`, ...path.split("/").filter(Boolean)];
       return names.map((_, depth) => ({ folder: names.slice(0, depth + 1).join("/"), isV2 }));
     });

@@ -22,7 +22,8 @@ export function isOpenToOthers(mode: number): boolean {
  * Whether all users can rename directories in this one. In the top directory of a drive they could replace a bucket.
  */
 export function isChangedByOthers(mode: number): boolean {
-  const [write, sticky] = [0o002, 0o1000];
+  const write = 0o002;
+  const sticky = 0o1000;
   return (mode & write) !== 0 && (mode & sticky) === 0;
 }
 
@@ -42,11 +43,9 @@ export function openDrivesText(drives: readonly string[]): string {
 export function shortPaths(paths: readonly string[]): string {
   const parts = paths.map((path) => /^(.*?)([1-9]\d*)(\D*)$/.exec(path));
   const [first] = parts;
-  const isRange =
-    paths.length > 1 &&
-    parts.every(
-      (part, i) => part?.[1] === first?.[1] && part?.[3] === first?.[3] && Number(part?.[2]) === Number(first?.[2]) + i,
-    );
-  if (!isRange) return paths.join(" ");
+  const isInSequence = (part: RegExpExecArray | null, i: number): boolean =>
+    part?.[1] === first?.[1] && part?.[3] === first?.[3] && Number(part?.[2]) === Number(first?.[2]) + i;
+
+  if (paths.length <= 1 || !parts.every(isInSequence)) return paths.join(" ");
   return `${first?.[1]}{${first?.[2]}..${parts.at(-1)?.[2]}}${first?.[3]}`;
 }

@@ -15,6 +15,7 @@ export interface TableRow {
   /** Null if there is none, or if it was not requested. */
   readonly extra: string | null;
 }
+
 export interface TableChange {
   readonly group: string;
   readonly key: string;
@@ -28,6 +29,7 @@ export interface TableChange {
   /** Replaces the row's secondary rows, in the same transaction. */
   readonly secondary?: readonly SecondaryRow[] | undefined;
 }
+
 /** A row of a secondary index. It lives as long as the primary row lists it, and only one primary row may. */
 export interface SecondaryRow {
   /** Must start with the group of the primary row and a slash. */
@@ -35,6 +37,7 @@ export interface SecondaryRow {
   readonly key: string;
   readonly amount: number;
 }
+
 export interface SecondaryGroup {
   readonly group: string;
   readonly rows: number;
@@ -42,6 +45,7 @@ export interface SecondaryGroup {
   readonly amount: number;
   readonly firstKey: string;
 }
+
 export interface TableBatch {
   /** Groups that are deleted before the changes are applied. */
   readonly dropped: readonly string[];
@@ -50,6 +54,7 @@ export interface TableBatch {
   /** Texts by name, stored with the changes. */
   readonly notes: Readonly<Record<string, string>>;
 }
+
 export interface TableRange {
   readonly group: string;
   readonly from: string;

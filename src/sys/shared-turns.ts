@@ -12,19 +12,24 @@ export function withSharedTurns(clock: Clock): Clock {
   /** Slots that are scheduled. The work of one slot runs before the next slot begins. */
   let slots = 0;
   let beganMs: number | null = null;
+
   const schedule = (): void => {
     beganMs = null;
     for (; slots < Math.min(waiting.length, TURN.slicesMax); slots++) setImmediate(slot);
   };
+
   const slot = (): void => {
     beganMs ??= clock.elapsedMs();
     if (clock.elapsedMs() - beganMs < TURN.ms) waiting.shift()?.();
-    if (--slots === 0) schedule();
+    slots--;
+    if (slots === 0) schedule();
   };
+
   const yieldNow = (): Promise<void> =>
     new Promise((resolve) => {
       waiting.push(resolve);
       if (beganMs === null) schedule();
     });
+
   return { ...clock, yieldNow };
 }

@@ -10,16 +10,19 @@ export type Request =
   | { readonly op: "write"; readonly batch: string }
   | { readonly op: "fetch"; readonly missed: Missed }
   | { readonly op: "sync" | "check" | "close" };
+
 /** A part of an open file that a read needs and the page cache does not have. Offset and size are in bytes. */
 export interface Missed {
   readonly descriptor: number;
   readonly offset: number;
   readonly bytes: number;
 }
+
 export interface WriterRequest {
   readonly id: number;
   readonly request: Request;
 }
+
 export interface Reply {
   readonly id: number;
   /** "opened", "absent" or "damaged" for open; "fine" or "damaged" for check; "done" for the rest. */

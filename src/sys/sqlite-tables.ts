@@ -62,6 +62,7 @@ export class SqliteTables implements Tables {
     this.cacheKib = Math.min(CACHE_KIB, Math.ceil(cacheBytes / 1024));
     this.cached = process.platform === "linux" ? cached : null;
     if (this.cached === null) return;
+
     const any = new Database(":memory:");
     any.loadExtension(this.cached.extension.library, this.cached.extension.entryPoint);
     any.close();
@@ -84,10 +85,12 @@ export class SqliteTables implements Tables {
   }
 
   private async start(path: string, fresh: boolean): Promise<OrderedTable | "absent" | "damaged"> {
-    let writer = this.writers.get(path);
-    if (writer === undefined) this.writers.set(path, (writer = new TableWriter(path)));
+    const writer = this.writers.get(path) ?? new TableWriter(path);
+    this.writers.set(path, writer);
+
     const { result } = await writer.send({ op: "open", path, fresh });
     if (result === "absent" || result === "damaged") return result;
+
     try {
       return new SqliteTable(path, writer, this.cached, this.cacheKib);
     } catch (error) {
@@ -110,12 +113,16 @@ class TableWriter {
   constructor(private readonly path: string) {}
 
   async send(request: Request): Promise<Reply> {
-    const worker = (this.worker ??= this.begin());
+    this.worker ??= this.begin();
+    const { worker } = this;
+
     const { promise, resolve, reject } = Promise.withResolvers<Reply>();
     const id = ++this.lastId;
     this.waiting.set(id, { resolve, reject });
+
     worker.ref(); // keeps the process alive until the worker has responded
     worker.postMessage({ id, request } satisfies WriterRequest);
+
     const reply = await promise;
     if (reply.result === "failed") throw new TableError("Io", `${this.path}: ${reply.message}`);
     return reply;
@@ -130,12 +137,14 @@ class TableWriter {
   private begin(): Worker {
     // Without `smol` the heap of each worker gathers tens of megabytes of garbage before its first collection.
     const worker = new Worker(WORKER.href, { ref: false, smol: true });
+
     worker.onmessage = ({ data }: { data: Reply }): void => {
       const waiting = this.waiting.get(data.id);
       this.waiting.delete(data.id);
       if (this.waiting.size === 0) worker.unref();
       waiting?.resolve(data);
     };
+
     worker.onerror = ({ message }): void => {
       this.worker = null;
       this.fail(`the worker ended: ${message}`);
@@ -150,10 +159,12 @@ class TableWriter {
   }
 }
 
+/** Its parameters: the group, the first key, the end and the limit. */
+type RangeStatement = Statement<TableRow, [string, string, string | null, number]>;
+
 class SqliteTable implements OrderedTable {
   private readonly db: Database;
-  private readonly ranges: readonly Statement<TableRow, [string, string, string | null, number]>[];
-
+  private readonly ranges: readonly RangeStatement[];
   private readonly begin: Statement;
   private readonly commit: Statement;
 
@@ -165,13 +176,11 @@ class SqliteTable implements OrderedTable {
   ) {
     this.db = openDatabase(path, "read", cached?.layer);
     this.db.run(`pragma cache_size = -${cacheKib}`);
+
     this.begin = this.db.prepare("begin");
     this.commit = this.db.prepare("commit");
-    const prepared = (
-      columns: string,
-      from: string,
-      end: string,
-    ): Statement<TableRow, [string, string, string | null, number]> =>
+
+    const prepared = (columns: string, from: string, end: string): RangeStatement =>
       this.db.prepare(`select ${columns} from rows where grp = ?1 and key ${from} ?2 and ${end} order by key limit ?4`);
     this.ranges = ["key, value, null as extra", "key, value, extra"].flatMap((columns) =>
       [">", ">="].flatMap((from) => [prepared(columns, from, "?3 is null"), prepared(columns, from, "key < ?3")]),
@@ -217,12 +226,10 @@ class SqliteTable implements OrderedTable {
   }
 
   sums(...groups: readonly string[]): ReadonlyMap<number, number> {
+    const sql = `select id, sum(amount) as amount from sums where grp in (select value from json_each(?1))
+      group by id having sum(amount) <> 0`;
     return this.guarded(() => {
-      const rows = this.db
-        .query(
-          "select id, sum(amount) as amount from sums where grp in (select value from json_each(?1)) group by id having sum(amount) <> 0",
-        )
-        .all(JSON.stringify(groups));
+      const rows = this.db.query(sql).all(JSON.stringify(groups));
       return new Map((rows as { id: number; amount: number }[]).map(({ id, amount }) => [id, amount]));
     });
   }
@@ -250,12 +257,16 @@ class SqliteTable implements OrderedTable {
   async write(batch: TableBatch): Promise<void> {
     this.demand(await this.writer.send({ op: "write", batch: JSON.stringify(batch) }));
   }
+
   async sync(): Promise<void> {
     this.demand(await this.writer.send({ op: "sync" }));
   }
+
   async check(): Promise<boolean> {
-    return (await this.writer.send({ op: "check" })).result === "fine";
+    const { result } = await this.writer.send({ op: "check" });
+    return result === "fine";
   }
+
   async close(): Promise<void> {
     for (const statement of [...this.ranges, this.begin, this.commit]) statement.finalize();
     this.db.close();

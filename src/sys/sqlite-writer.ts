@@ -4,7 +4,7 @@
  */
 import type { Database, Statement } from "bun:sqlite";
 import { existsSync, readSync, rmSync } from "node:fs";
-import type { SecondaryRow, TableBatch } from "./ordered-table.ts";
+import type { SecondaryRow, TableBatch, TableChange } from "./ordered-table.ts";
 import {
   isCorruption,
   LAYOUT,
@@ -27,12 +27,15 @@ class SecondaryIndex {
   /** Both lists are JSON; null means none. Rows in both are not touched. */
   replace(before: string | null, after: string | null): void {
     if (before === after) return;
-    const [old, fresh] = [byIdentity(before), byIdentity(after)];
+    const old = byIdentity(before);
+    const fresh = byIdentity(after);
+
     for (const [identity, row] of old) {
       if (fresh.delete(identity)) continue;
       const remove = this.db.query("delete from secondary_rows where grp = ?1 and key = ?2");
       this.count(row, -remove.run(row.group, row.key).changes);
     }
+
     for (const row of fresh.values()) {
       const insert = this.db.query("insert into secondary_rows values (?1, ?2, ?3) on conflict do nothing");
       this.count(row, insert.run(row.group, row.key, row.amount).changes);
@@ -40,8 +43,9 @@ class SecondaryIndex {
   }
 
   dropBelow(group: string): void {
-    for (const table of ["secondary_rows", "secondary_sums"])
+    for (const table of ["secondary_rows", "secondary_sums"]) {
       this.db.run(`delete from ${table} where grp >= ? and grp < ?`, [`${group}/`, `${group}0`]);
+    }
   }
 
   writeSums(): void {
@@ -95,8 +99,8 @@ class Writer {
 
   /** Closes the database. Statements that are not finalized would keep the file open. */
   abandon(): void {
-    for (const statement of [this.counts, this.insert, this.replace, this.remove, this.add, this.note])
-      statement.finalize();
+    const statements = [this.counts, this.insert, this.replace, this.remove, this.add, this.note];
+    for (const statement of statements) statement.finalize();
     this.db.close();
   }
 
@@ -107,26 +111,38 @@ class Writer {
       this.db.run("delete from sums where grp = ?", [group]);
       index.dropBelow(group);
     }
+
     const sums = new Map<string, Map<number, number>>();
-    for (const { group, key, value, own, extra, counts, secondary } of batch.changes) {
-      let sum = sums.get(group);
-      if (sum === undefined) sums.set(group, (sum = new Map()));
-      const listed = secondary === undefined ? null : JSON.stringify(secondary);
-      const row: RowValues | null =
-        value === null ? null : [group, key, value, own, JSON.stringify(counts), extra, listed];
-      // Insert first: for a new key, that is the only statement.
-      const isNew = row !== null && this.insert.run(...row).changes === 1;
-      const old = isNew ? null : this.counts.get(group, key);
-      if (row !== null) tally(sum, counts, 1);
-      index.replace(old?.secondary ?? null, listed);
-      if (old === null) continue;
-      tally(sum, JSON.parse(old.counts) as number[], -1);
-      if (row === null) this.remove.run(group, key);
-      else this.replace.run(...row);
+    for (const change of batch.changes) {
+      const sum = sums.get(change.group) ?? new Map<number, number>();
+      sums.set(change.group, sum);
+      this.apply(change, sum, index);
     }
+
     index.writeSums();
-    for (const [group, sum] of sums) for (const [id, amount] of sum) if (amount !== 0) this.add.run(group, id, amount);
+    for (const [group, sum] of sums) {
+      for (const [id, amount] of sum) if (amount !== 0) this.add.run(group, id, amount);
+    }
     for (const [name, value] of Object.entries(batch.notes)) this.note.run(name, value);
+  }
+
+  /** Writes one row, and adds the change of its counts to `sum`. */
+  private apply(change: TableChange, sum: Map<number, number>, index: SecondaryIndex): void {
+    const { group, key, value, own, extra, counts, secondary } = change;
+    const listed = secondary === undefined ? null : JSON.stringify(secondary);
+    const row: RowValues | null =
+      value === null ? null : [group, key, value, own, JSON.stringify(counts), extra, listed];
+
+    // Insert first: for a new key, that is the only statement.
+    const isNew = row !== null && this.insert.run(...row).changes === 1;
+    const old = isNew ? null : this.counts.get(group, key);
+    if (row !== null) tally(sum, counts, 1);
+    index.replace(old?.secondary ?? null, listed);
+    if (old === null) return;
+
+    tally(sum, JSON.parse(old.counts) as number[], -1);
+    if (row === null) this.remove.run(group, key);
+    else this.replace.run(...row);
   }
 }
 
@@ -138,13 +154,18 @@ function tally(sum: Map<number, number>, counts: readonly number[], sign: number
 }
 
 function open(path: string, fresh: boolean): Writer | "absent" | "damaged" {
-  if (fresh) for (const suffix of ["", "-wal", "-shm"]) rmSync(path + suffix, { force: true });
-  else if (!existsSync(path)) return "absent";
+  if (fresh) {
+    for (const suffix of ["", "-wal", "-shm"]) rmSync(path + suffix, { force: true });
+  } else if (!existsSync(path)) {
+    return "absent";
+  }
+
   const db = openDatabase(path, fresh ? "create" : "write");
   try {
     db.run("pragma journal_mode = wal");
     db.run("pragma synchronous = normal");
     if (fresh) db.run(LAYOUT);
+
     const { user_version: found } = db.query("pragma user_version").get() as { user_version: number };
     if (found === LAYOUT_VERSION) return new Writer(db);
     db.close();
@@ -163,7 +184,8 @@ const fetched = new Uint8Array(2 * FETCHED_BYTES);
 /** Reads a missed part of the file, so that the page cache has it. */
 function fetchMissed({ descriptor, offset, bytes }: Missed): void {
   const from = offset - (offset % FETCHED_BYTES);
-  readSync(descriptor, fetched, 0, offset + bytes > from + FETCHED_BYTES ? 2 * FETCHED_BYTES : FETCHED_BYTES, from);
+  const units = offset + bytes > from + FETCHED_BYTES ? 2 : 1;
+  readSync(descriptor, fetched, 0, units * FETCHED_BYTES, from);
 }
 
 /** Returns a function that handles the requests for one table. */
@@ -178,19 +200,27 @@ function server(): (request: Request) => Reply["result"] {
       writer = opened;
       return "opened";
     }
+
     if (request.op === "fetch") {
       fetchMissed(request.missed);
       return "done";
     }
+
     const table = writer;
     if (table === null) return "failed";
     const { db } = table;
-    if (request.op === "write") db.transaction((batch: TableBatch) => table.write(batch))(JSON.parse(request.batch));
-    else if (request.op === "check") {
+
+    if (request.op === "check") {
       const { quick_check: verdict } = db.query("pragma quick_check(1)").get() as { quick_check: string };
       return verdict === "ok" ? "fine" : "damaged";
-    } else if (request.op === "sync") db.run("pragma wal_checkpoint(truncate)");
-    else {
+    }
+
+    if (request.op === "write") {
+      const writeAtomically = db.transaction((batch: TableBatch) => table.write(batch));
+      writeAtomically(JSON.parse(request.batch));
+    } else if (request.op === "sync") {
+      db.run("pragma wal_checkpoint(truncate)");
+    } else {
       writer = null;
       table.close();
     }
@@ -202,6 +232,7 @@ declare const self: {
   onmessage: ((event: { readonly data: WriterRequest }) => void) | null;
   postMessage(reply: Reply): void;
 };
+
 const answer = server();
 self.onmessage = ({ data: { id, request } }): void => {
   try {
