@@ -40,6 +40,7 @@ export class Assets {
     const name = request.rawPath.slice(1) || PAGE;
     const packed = this.files.get(name);
     if (packed === undefined) throw new ConsoleError("NotFound", "The console has no such page.");
+
     const accepted = (request.headers.get("accept-encoding") ?? "").split(",").map((one) => one.trim());
     const encoding = ["br", "gzip"].find((one) => accepted.includes(one));
     const headers: HeaderList = [
@@ -49,6 +50,7 @@ export class Assets {
       ...(name === PAGE ? await this.pageHeaders() : [...COMMON_HEADERS, ...FILE_HEADERS]),
       ...(name.endsWith(".js") ? SCRIPT_HEADERS : []),
     ];
+
     await response.send(200, headers, encoding === "br" ? packed : await this.recode(name, packed, encoding));
   }
 
@@ -59,9 +61,11 @@ export class Assets {
 
   private recode(name: string, packed: Uint8Array, encoding: string | undefined): Promise<Uint8Array> {
     const key = `${name} ${encoding}`;
-    const made =
-      this.recoded.get(key) ??
-      promisify(brotliDecompress)(packed).then((plain) => (encoding === undefined ? plain : promisify(gzip)(plain)));
+    const known = this.recoded.get(key);
+    if (known !== undefined) return known;
+
+    const unpacked = promisify(brotliDecompress)(packed);
+    const made = unpacked.then((plain) => (encoding === undefined ? plain : promisify(gzip)(plain)));
     this.recoded.set(key, made);
     return made;
   }

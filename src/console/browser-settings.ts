@@ -33,12 +33,14 @@ export function customPolicyOf(settings: BrowserSettings): string | null {
 export function pageHeadersOf(settings: BrowserSettings): (readonly [name: string, value: string])[] {
   const referrer = settings.get("referrer_policy") ?? "";
   const isOwnReferrer = /^[a-z-]+$/.test(referrer) && referrer !== MINIO_DEFAULT_REFERRER;
+
   const seconds = settings.get("hsts_seconds") ?? "";
   const hsts = [
     `max-age=${seconds}`,
     ...(settings.get("hsts_include_subdomains") === "on" ? ["includeSubDomains"] : []),
     ...(settings.get("hsts_preload") === "on" ? ["preload"] : []),
   ];
+
   return [
     ["Content-Security-Policy", customPolicyOf(settings) ?? PAGE_POLICY],
     ["Referrer-Policy", isOwnReferrer ? referrer : "no-referrer"],

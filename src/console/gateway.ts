@@ -24,12 +24,14 @@ export async function serveGateway(exchange: HttpExchange, api: HttpHandler, lim
   const authorization = request.headers.get("authorization") ?? "";
   const isSts = isStsForm(request);
   const isSigned = authorization.startsWith("AWS4-HMAC-SHA256 ") || /(?:^|&)X-Amz-Signature=/.test(request.rawQuery);
-  if (!isSigned && !isSts && !isUploadForm(request))
+  if (!isSigned && !isSts && !isUploadForm(request)) {
     throw new ConsoleError("AccessDenied", "The console passes on signed requests only.");
+  }
 
   const signingIn = isSts ? /Credential=([^/]{1,256})/.exec(authorization)?.[1] : undefined;
   const attempt = signingIn === undefined ? undefined : limiter.beginWithKey(signingIn, request.remoteAddress);
   if (attempt === null) throw new ConsoleError("Throttling", "Too many failed attempts. Try again in a minute.");
+
   const response = new InertResponder(exchange.response);
   await api({
     request,
@@ -58,11 +60,13 @@ function innerRequest(outer: HttpRequest): HttpRequest {
   const target = Buffer.from(new URLSearchParams(outer.rawQuery).get("t") ?? "", "base64url").toString("latin1");
   if (!TARGET.test(target)) throw new ConsoleError("InvalidRequest", "The parameter t is not a request target.");
   const question = target.indexOf("?");
+
   const headers = new Map(outer.headers).set("host", SIGNED_HOST);
   for (const name of DROPPED_HEADERS) headers.delete(name);
   // Browsers add Cache-Control to conditional requests. An upload must not store that as the object's metadata.
-  if (!/SignedHeaders=(?:[^,]*;)?cache-control;/.test(headers.get("authorization") ?? ""))
-    headers.delete("cache-control");
+  const signsCacheControl = /SignedHeaders=(?:[^,]*;)?cache-control;/.test(headers.get("authorization") ?? "");
+  if (!signsCacheControl) headers.delete("cache-control");
+
   return {
     method: outer.method,
     rawPath: question < 0 ? target : target.slice(0, question),
@@ -87,6 +91,7 @@ class InertResponder extends ForwardingResponder {
     this.status = status;
     return this.inner.send(status, inert(headers), body);
   }
+
   start(status: number, headers: HeaderList, length: number | null) {
     this.status = status;
     return this.inner.start(status, inert(headers), length);
@@ -101,6 +106,7 @@ function inert(headers: HeaderList): HeaderList {
   const kept = headers.flatMap(([name, value]): HeaderList => {
     const original = [ORIGINAL_HEADER_PREFIX + name, value] as const;
     if (REPLACED_HEADERS.has(name.toLowerCase())) return [original];
+
     const isCode = name.toLowerCase() === "content-type" && /script|css/i.test(value);
     return isCode ? [[name, "text/plain"], original] : [[name, value]];
   });

@@ -38,27 +38,33 @@ export function consoleHandler(options: ConsoleOptions): HttpHandler {
   const assets = new Assets(options.archive, options.settings);
   const limiter = new LoginLimiter(() => options.clock.elapsedMs());
   const endpoints = endpointsOf(options);
+
   const route: HttpHandler = (exchange) => {
     const { method, rawPath, headers } = exchange.request;
     if (rawPath === "/-/s3") return serveGateway(exchange, options.api, limiter);
     if (rawPath.startsWith(LINK_PATH)) return options.api(derivedExchange(exchange, { frontEnd: "console" }));
     if (rawPath === "/oauth_callback") return returnFromProvider(exchange);
+
     const endpoint = endpoints.get(`${method} ${rawPath}`);
     if (endpoint !== undefined) {
       if (!headers.has(CONSOLE_HEADER)) throw new ConsoleError("AccessDenied", `${CONSOLE_HEADER} is missing.`);
       return endpoint(exchange);
     }
+
     if (method === "GET" || method === "HEAD") return assets.serve(exchange);
     throw new ConsoleError("NotFound", "This is the port of the web console. S3 clients must use the S3 port.");
   };
+
   return async (exchange) => {
     try {
       await route(exchange);
     } catch (cause) {
       const error = cause instanceof IamError ? new ConsoleError("ServiceUnavailable", cause.message) : cause;
-      if (error instanceof ConsoleError)
+      if (error instanceof ConsoleError) {
         await sendJson(exchange, ERROR_STATUS[error.code], { Code: error.code, Message: error.message });
-      else if (!exchange.response.clientLeft) throw error;
+      } else if (!exchange.response.clientLeft) {
+        throw error;
+      }
     }
   };
 }
@@ -69,6 +75,7 @@ function endpointsOf(options: ConsoleOptions): ReadonlyMap<string, HttpHandler> 
   const refreshCookie = new Cookie("refresh", deploymentId);
   const sessions = new Sessions(identities, sessionCookie);
   const openId = new OpenIdLogin(providers.openId, refreshCookie, new LoginLimiter(() => clock.elapsedMs()));
+
   const hello: Hello = {
     ...site,
     providers: [
@@ -80,10 +87,12 @@ function endpointsOf(options: ConsoleOptions): ReadonlyMap<string, HttpHandler> 
       ...(providers.ldap === null ? [] : [{ id: "ldap", name: "LDAP", kind: "ldap" as const }]),
     ],
   };
+
   const forget: HttpHandler = (exchange) => {
     const deletions = [sessionCookie, refreshCookie].map((cookie) => cookie.header(exchange.request, ""));
     return sendJson(exchange, 200, null, deletions);
   };
+
   return new Map<string, HttpHandler>([
     ["GET /-/hello", (exchange) => sendJson(exchange, 200, hello)],
     ["GET /-/session", (exchange) => sessions.read(exchange)],

@@ -35,8 +35,10 @@ export class OpenIdLogin {
     const { provider, callback, state, challenge } = await readJson(exchange.request, START);
     const config = this.configOf(provider);
     const url = URL.parse(await translated(this.providers.authorizationEndpoint(provider)));
-    if (url === null || !/^https?:$/.test(url.protocol))
+    if (url === null || !/^https?:$/.test(url.protocol)) {
       throw new ConsoleError("ProviderUnavailable", "The provider names no authorization endpoint.");
+    }
+
     const parameters = {
       response_type: "code",
       client_id: config.clientId,
@@ -61,9 +63,12 @@ export class OpenIdLogin {
       code_verifier: verifier,
       redirect_uri: config.login.redirectUri || callback,
     });
+
     const { claims } = await translated(this.providers.verify(granted.id_token, config.role?.arn ?? "", ""));
-    if (claims["nonce"] !== createHash("sha256").update(verifier).digest("base64url"))
+    if (claims["nonce"] !== createHash("sha256").update(verifier).digest("base64url")) {
       throw new ConsoleError("AccessDenied", "The provider's token belongs to another sign-in.");
+    }
+
     await this.respond(exchange, config, granted);
   }
 
@@ -72,6 +77,7 @@ export class OpenIdLogin {
     const kept = new URLSearchParams(this.cookie.read(exchange.request));
     const token = kept.get("token");
     if (token === null) return await sendJson(exchange, 200, null);
+
     const config = this.configOf(kept.get("provider") ?? "");
     const granted = await this.grant(exchange, config, { grant_type: "refresh_token", refresh_token: token });
     await this.respond(exchange, config, { ...granted, refresh_token: granted.refresh_token || token });

@@ -43,6 +43,7 @@ export function sendJson({ response }: HttpExchange, status: number, value: unkn
 export async function readJson<T>(request: HttpRequest, schema: z.ZodType<T>): Promise<T> {
   const body = await readText(request.body, BODY_BYTES_MAX, request.signal);
   if (body === null) throw new ConsoleError("InvalidRequest", "The request is too large.");
+
   try {
     return schema.parse(JSON.parse(Buffer.from(body).toString()));
   } catch (cause) {

@@ -36,9 +36,11 @@ export class Sessions {
   private keysOf(ticket: string): SessionKeys | null {
     const [, accessKeyId, proof] = TICKET.exec(ticket) ?? [];
     if (accessKeyId === undefined || proof === undefined) return null;
+
     const found = this.identities.find(accessKeyId);
     // Only temporary keys: a permanent secret is never sent to a browser, and cannot be guessed here.
     if (found === null || found.sessionToken === null) return null;
+
     const expected = createHmac("sha256", found.secretKey).update(SESSION_PROOF_TEXT).digest();
     if (!timingSafeEqual(expected, Buffer.from(proof, "hex"))) return null;
     return { accessKeyId, secretAccessKey: found.secretKey, sessionToken: found.sessionToken };

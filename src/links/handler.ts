@@ -42,6 +42,7 @@ export async function serveLink(exchange: HttpExchange, options: LinkOptions): P
   const { method, rawPath, rawQuery } = exchange.request;
   const address = addressOf(rawPath, rawQuery);
   const accessKey = accessKeyOfLink(address.id);
+
   const refuse = (refused: Refused): Promise<void> => sendRefusal(exchange, accessKey, refused, options);
   if (method !== "GET" && method !== "HEAD") return await refuse({ notice: READ_ONLY, code: "MethodNotAllowed" });
 
