@@ -15,7 +15,7 @@ import type { Connection } from "../sys/connection.ts";
 import { type Heartbeat, type Hello, heartbeat, hello, PROTOCOL_VERSION } from "./hello.ts";
 import { readError } from "./wire/drive-error-shape.ts";
 import { FRAME, type Frame, type FrameHead } from "./wire/frame.ts";
-import { FrameLink, type LinkOptions, type LinkUser } from "./wire/frame-link.ts";
+import { FrameLink, type FrameLinkOptions, type LinkUser } from "./wire/frame-link.ts";
 import { bytes, text } from "./wire/shape.ts";
 
 const CALLS_MAX = 4_096;
@@ -34,7 +34,7 @@ const HEARTBEAT_MS = { busy: 100, idle: 1_000 } as const;
 /** Missed heartbeats after which the peer's drives count as hung, a relay is tried, and the peer is offline. */
 const MISSED = { hanging: 2, stalled: 5, offline: 20 } as const;
 
-export interface Request<T> {
+export interface CallRequest<T> {
   /** Default: a call to a drive. */
   readonly kind?: typeof FRAME.request;
   readonly number: number;
@@ -54,7 +54,7 @@ export interface Request<T> {
   readonly bulk?: Uint8Array | null;
 }
 
-export interface ClientOptions extends LinkOptions {
+export interface ClientOptions extends FrameLinkOptions {
   readonly deadlineMs?: number;
   /** Called for each hello from the peer. Returns why the peer is refused, or null. */
   readonly evaluate?: (message: Hello) => string | null;
@@ -134,7 +134,7 @@ export class CallClient implements LinkUser {
   }
 
   /** Sends a call. `drive`: the peer's number for the drive. `endpoint`: its name in errors; "" = none. */
-  call<T>(request: Request<T>, drive = 0, endpoint = ""): Promise<DriveOutcome<T>> {
+  call<T>(request: CallRequest<T>, drive = 0, endpoint = ""): Promise<DriveOutcome<T>> {
     if (!this.link.isOpen || this.calls.size >= CALLS_MAX) {
       const why = this.link.isOpen ? `${CALLS_MAX} calls are already in flight` : this.reason;
       return Promise.resolve(bad(new DriveError("Faulty", `${nameOfCall(request, endpoint)}: ${why}`)));
@@ -152,7 +152,7 @@ export class CallClient implements LinkUser {
 
     const { promise, resolve } = Promise.withResolvers<DriveOutcome<T>>();
     const frame = this.link.writer.send({ kind, id, number, drive, place }, this.fields, bulk);
-    const call = new PendingCall(this, { id, frame, request: request as Request<unknown>, endpoint, resolve });
+    const call = new PendingCall(this, { id, frame, request: request as CallRequest<unknown>, endpoint, resolve });
     this.calls.set(id, call);
 
     if (request.isQuick === true) this.quickWatch.watch(call);
@@ -303,14 +303,14 @@ export class CallClient implements LinkUser {
   }
 }
 
-function nameOfCall({ name }: Pick<Request<unknown>, "name">, endpoint: string): string {
+function nameOfCall({ name }: Pick<CallRequest<unknown>, "name">, endpoint: string): string {
   return endpoint === "" ? name : `${endpoint}: ${name}`;
 }
 
 interface SentCall {
   readonly id: number;
   readonly frame: number;
-  readonly request: Request<unknown>;
+  readonly request: CallRequest<unknown>;
   readonly endpoint: string;
   readonly resolve: (outcome: DriveOutcome<never>) => void;
 }

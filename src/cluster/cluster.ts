@@ -116,7 +116,7 @@ export class Cluster implements Peers {
       isHost: (id: string) => this.dialBack.isHost(id),
     };
     const openHost: OpenHost = (name) => this.openHost(name);
-    this.listener = new NodeListener(this.self, { ...listening, openHost, demandsTls: options.trust !== null });
+    this.listener = new NodeListener(this.self, { ...listening, openHost, requiresTls: options.trust !== null });
     this.localListener =
       processes === undefined ? null : new NodeListener(this.self, { ...listening, ...localLink(processes, options) });
 

@@ -28,7 +28,7 @@ import { checkVersions, readChange, terms } from "./wire/commit-shapes.ts";
 import { BULK_BYTES_MAX, DATA_CALL, WINDOW_BYTES } from "./wire/data-calls.ts";
 import { errorNumber, writeError } from "./wire/drive-error-shape.ts";
 import { FRAME, type Frame, type FrameHead } from "./wire/frame.ts";
-import { FrameLink, type LinkOptions, type LinkUser } from "./wire/frame-link.ts";
+import { FrameLink, type FrameLinkOptions, type LinkUser } from "./wire/frame-link.ts";
 import { changedKey, objectPath } from "./wire/name-shapes.ts";
 import { bytes, nothing, type Shape, text } from "./wire/shape.ts";
 
@@ -101,7 +101,7 @@ export interface ServedSelf {
   readonly handlers?: PeerHandlers;
 }
 
-export interface ServiceOptions extends LinkOptions {
+export interface ServiceOptions extends FrameLinkOptions {
   readonly self: ServedSelf;
   readonly linkOffer?: LinkOffer | undefined;
   readonly ended?: () => void;

@@ -15,11 +15,11 @@ import {
 } from "../storage/drive/drive.ts";
 import { isInRange } from "../storage/drive/stamp-range.ts";
 import { COPY_BYTES_MAX, type Copied, type MetaCopier } from "../storage/local/meta-copier.ts";
-import type { CallClient, Request } from "./call-client.ts";
+import type { CallClient, CallRequest } from "./call-client.ts";
 import type { ShardLinks } from "./flows/shard-links.ts";
 import { refuseStamp, type ServedCall } from "./served-call.ts";
 import type { Frame } from "./wire/frame.ts";
-import type { LinkOptions } from "./wire/frame-link.ts";
+import type { FrameLinkOptions } from "./wire/frame-link.ts";
 import { objectPath } from "./wire/name-shapes.ts";
 
 /** Distinct from the numbers of PLAIN_CALLS and DATA_CALL; never reused. */
@@ -31,7 +31,7 @@ const DRIVES_MAX = 16;
 const DONE = good(undefined);
 
 /** The connections to a node; null = there is none now. */
-export interface Lanes {
+export interface PeerLanes {
   readonly calls: CallClient | null;
   readonly data: CallClient | null;
   /** Absent: shard files travel by RPC. */
@@ -44,8 +44,8 @@ export class NodeCalls implements DriveNode {
   private lastHold = 0;
 
   constructor(
-    private readonly lanes: Lanes,
-    private readonly spareBuffers: LinkOptions["spareBuffers"],
+    private readonly lanes: PeerLanes,
+    private readonly spareBuffers: FrameLinkOptions["spareBuffers"],
   ) {}
 
   settle(drives: readonly Drive[], key: ObjectPath, stamp: Stamp): Promise<DriveOutcome<void>> {
@@ -111,7 +111,7 @@ export class NodeCalls implements DriveNode {
     return drives.map(({ id }) => this.lanes.numberOf(id)).filter((number) => number >= 0);
   }
 
-  private send<T>(drives: readonly Drive[], request: Request<T>): Promise<DriveOutcome<T>> {
+  private send<T>(drives: readonly Drive[], request: CallRequest<T>): Promise<DriveOutcome<T>> {
     const endpoint = drives[0]?.endpoint ?? "";
     const { calls } = this.lanes;
     if (calls !== null) return calls.call(request, 0, endpoint);
@@ -130,7 +130,7 @@ export function isNodeCall(number: number): boolean {
 }
 
 /** The handler for the calls of one connection. */
-export interface NodeDeps extends Pick<LinkOptions, "clock" | "spareBuffers"> {
+export interface NodeDeps extends Pick<FrameLinkOptions, "clock" | "spareBuffers"> {
   readonly copier: MetaCopier;
   readonly holds: CallerHolds;
 }

@@ -16,18 +16,18 @@ import { DriveService, type ServedSelf } from "./drive-service.ts";
 import { type LinkSetup, ServedLinks } from "./flows/served-links.ts";
 import type { LinkOffer } from "./hello.ts";
 import {
-  type Credentials,
+  type ConnectionRoute,
   FIRST_BYTE,
   NO_RESPONSE,
+  type NodeCredentials,
   OTHER_PROCESS,
   type ProofOptions,
   type ProvedPeer,
   proved,
-  type Route,
 } from "./proof.ts";
 import { type OpenHost, Tunnel, tunnelRequest } from "./relay.ts";
 import type { RemoteNode } from "./remote-node.ts";
-import type { LinkOptions } from "./wire/frame-link.ts";
+import type { FrameLinkOptions } from "./wire/frame-link.ts";
 
 const DIAL_MS = 5_000;
 /** Attempts to reach one process through a shared port, for each process of the node. They fail once in 3,000. */
@@ -41,7 +41,7 @@ const NO_HOST =
   "it has the root credentials, but is not reachable at any of the drives' hosts. " +
   "If it is a node, check its name and the firewall";
 
-export interface PeerOptions extends LinkOptions, Credentials {
+export interface PeerOptions extends FrameLinkOptions, NodeCredentials {
   readonly rng: Rng;
   /** Called for each connection that is closed because its other end is not, or is no longer, a node. */
   readonly refused: (address: string, why: string) => void;
@@ -54,13 +54,13 @@ export interface PeerOptions extends LinkOptions, Credentials {
   readonly links?: LinkSetup | undefined;
 }
 
-export interface ListenerOptions extends PeerOptions {
+export interface NodeListenerOptions extends PeerOptions {
   /** Resolves to whether the process with this key is reachable at one of the drives' hosts. */
   readonly isHost: (id: string) => Promise<boolean>;
   /** Absent: this node relays nothing. */
   readonly openHost?: OpenHost;
   /** The port has TLS. */
-  readonly demandsTls?: boolean;
+  readonly requiresTls?: boolean;
 }
 
 /** Accepts the connections of peers on a node's server. */
@@ -72,7 +72,7 @@ export class NodeListener implements Upgrade {
 
   constructor(
     private readonly self: ServedSelf,
-    private readonly options: ListenerOptions,
+    private readonly options: NodeListenerOptions,
   ) {
     const { links, clock, rng, traffic } = options;
     this.links = links === undefined ? null : new ServedLinks({ ...links, clock, rng, traffic });
@@ -229,11 +229,15 @@ export function dialLink(
 }
 
 /** Connects to a host without a handshake. */
-export function dialHost(target: UpgradeTarget, { clock }: LinkOptions): Promise<Outcome<SocketConnection>> {
+export function dialHost(target: UpgradeTarget, { clock }: FrameLinkOptions): Promise<Outcome<SocketConnection>> {
   return dialUpgrade(target, (giveUp) => clock.after(DIAL_MS, giveUp));
 }
 
-async function dialProved(target: UpgradeTarget, route: Route, options: PeerOptions): Promise<Outcome<ProvedPeer>> {
+async function dialProved(
+  target: UpgradeTarget,
+  route: ConnectionRoute,
+  options: PeerOptions,
+): Promise<Outcome<ProvedPeer>> {
   const socket = await dialHost(target, options);
   if (!socket.ok) return socket;
 
@@ -261,8 +265,8 @@ async function dialThrough(relay: UpgradeTarget, name: string, options: PeerOpti
 function handshake(
   socket: SocketConnection,
   role: "dialler" | "acceptor",
-  options: PeerOptions & Pick<ProofOptions, "linkKey" | "demandsTls">,
-  route: Route = "direct",
+  options: PeerOptions & Pick<ProofOptions, "linkKey" | "requiresTls">,
+  route: ConnectionRoute = "direct",
 ): Promise<Outcome<ProvedPeer>> {
   const forged = (): void => options.refused(socket.remoteAddress, FORGED);
   const binding = options.isLocal === true ? LOCAL_BINDING : socket.binding;

@@ -66,7 +66,7 @@ function describe(pools: readonly PoolFacts[]): string {
   return each.length === 0 ? "no drives" : each.join(" and ");
 }
 
-export interface Difference {
+export interface SettingDifference {
   readonly setting: string;
   readonly own: string;
   readonly other: string;
@@ -75,7 +75,7 @@ export interface Difference {
 /**
  * The settings that differ. One that only one node knows is ignored: two versions run side by side during an update.
  */
-export function differences(own: NodeFacts, other: NodeFacts): readonly Difference[] {
+export function differences(own: NodeFacts, other: NodeFacts): readonly SettingDifference[] {
   return [...own.settings].flatMap(([setting, value]) => {
     const there = other.settings.get(setting);
     return there === undefined || there === value ? [] : [{ setting, own: value, other: there }];

@@ -26,7 +26,7 @@ export const FIRST_BYTE = 0xf5;
  * such a tunnel, so its ends share no TLS session. "link": it is to carry shard files (shard-links.ts), never uses TLS,
  * and its secret is the acceptor's link key.
  */
-export type Route = (typeof ROUTES)[number];
+export type ConnectionRoute = (typeof ROUTES)[number];
 const ROUTES = ["direct", "tunnel", "relayed", "link"] as const;
 const HANDSHAKE_VERSION = 2;
 const GREETING = greetingOf(0);
@@ -95,16 +95,16 @@ export class ProcessKey {
   }
 }
 
-export interface Credentials {
+export interface NodeCredentials {
   readonly keys: ClusterKeys;
   readonly processKey: ProcessKey;
   readonly ciphers: RecordCiphers;
 }
 
-export interface ProofOptions extends Credentials {
+export interface ProofOptions extends NodeCredentials {
   readonly role: "dialler" | "acceptor";
   /** Chosen by the dialler. Default: "direct". */
-  readonly route?: Route;
+  readonly route?: ConnectionRoute;
   /** The index of the process that the dialler wants, or that the acceptor is. Default: 0. */
   readonly process?: number | undefined;
   /** How many processes the acceptor's node runs. Default: 1. */
@@ -112,7 +112,7 @@ export interface ProofOptions extends Credentials {
   /** Known to both ends of this connection alone; empty without TLS. */
   readonly binding: Uint8Array;
   /** For an acceptor: its port has TLS, so only a link may come without. */
-  readonly demandsTls?: boolean | undefined;
+  readonly requiresTls?: boolean | undefined;
   /** For an acceptor: the secret of links. Absent: it takes none now. */
   readonly linkKey?: ClusterKey | undefined;
   readonly clock: Clock;
@@ -128,7 +128,7 @@ export interface ProvedPeer {
   readonly id: string;
   /** The secret that both know. */
   readonly key: ClusterKey;
-  readonly route: Route;
+  readonly route: ConnectionRoute;
   /** For a link, whose records the codec seals. `connection` is then not encrypted. Otherwise null. */
   readonly linkKeys: LinkKeys | null;
 }
@@ -137,7 +137,7 @@ function greetingOf(purpose: number): Uint8Array {
   return new Uint8Array([FIRST_BYTE, ...new TextEncoder().encode("sherd"), purpose, HANDSHAKE_VERSION]);
 }
 
-function bindingOf(route: Route, { binding }: ProofOptions): Uint8Array {
+function bindingOf(route: ConnectionRoute, { binding }: ProofOptions): Uint8Array {
   return route === "relayed" ? new Uint8Array(0) : binding;
 }
 
@@ -161,7 +161,7 @@ export async function proved(connection: Connection, options: ProofOptions): Pro
 }
 
 interface Agreement {
-  readonly route: Route;
+  readonly route: ConnectionRoute;
   readonly key: ClusterKey;
   /** The keys and nonce that the peer offered. */
   readonly offer: Uint8Array;
@@ -208,7 +208,7 @@ async function accept(wire: HandshakeWire, options: ProofOptions): Promise<Agree
   if (opening === null && !wire.hasMore) return NO_RESPONSE;
   if (opening === null || wire.hasMore || route === undefined) return OTHER_PROTOCOL;
   if (!isSame(opening.subarray(0, GREETING.length), greetingOf(purpose))) return OTHER_PROTOCOL;
-  if (route !== "link" && options.demandsTls === true && options.binding.length === 0) return NO_TLS;
+  if (route !== "link" && options.requiresTls === true && options.binding.length === 0) return NO_TLS;
 
   const wantedProcess = purpose >> ROUTE_BITS;
   if (route !== "tunnel" && wantedProcess !== (options.process ?? 0)) {
@@ -260,7 +260,7 @@ function recordKeys({ key, offer, transcript, shared }: Agreement, { role, ciphe
   };
 }
 
-function offerOf({ processKey, ciphers }: Credentials): Uint8Array {
+function offerOf({ processKey, ciphers }: NodeCredentials): Uint8Array {
   return new Uint8Array([...processKey.publicKey, Number(ciphers.hasAes)]);
 }
 

@@ -32,9 +32,9 @@ import {
 } from "../storage/drive/drive-calls.ts";
 import type { ShardAccess } from "../storage/drive/shard-access.ts";
 import type { WriteProgress } from "../storage/drive/stall-detector.ts";
-import type { CallClient, Request } from "./call-client.ts";
+import type { CallClient, CallRequest } from "./call-client.ts";
 import { LINK_WRITES_MAX, LinkWriter } from "./flows/link-writer.ts";
-import type { Lanes } from "./node-calls.ts";
+import type { PeerLanes } from "./node-calls.ts";
 import { PLAIN_CALLS, type PlainCallName } from "./wire/call-shapes.ts";
 import { change, commitResponse, terms } from "./wire/commit-shapes.ts";
 import {
@@ -78,7 +78,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
 
   constructor(
     private readonly place: RemotePlace,
-    private lanes: Lanes,
+    private lanes: PeerLanes,
     public node: DriveNode,
     readonly host?: string,
   ) {
@@ -86,7 +86,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   }
 
   /** Directs later calls to another process of the drive's node. */
-  moveTo(lanes: Lanes, node: DriveNode): void {
+  moveTo(lanes: PeerLanes, node: DriveNode): void {
     this.lanes = lanes;
     this.node = node;
   }
@@ -208,7 +208,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
 
   // ---- for RemoteWriter and RemoteMaintenance
 
-  send<T>(lane: CallClient | null, request: Request<T>): Promise<DriveOutcome<T>> {
+  send<T>(lane: CallClient | null, request: CallRequest<T>): Promise<DriveOutcome<T>> {
     const { id, endpoint } = this.place;
     const { number } = this;
     if (lane === null || number < 0) {
@@ -219,7 +219,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
   }
 
   /** Sends a call with `bytes` of object data, once the drive's flow-control window has room for them. */
-  async sendInWindow<T>(lane: CallClient | null, bytes: number, request: Request<T>): Promise<DriveOutcome<T>> {
+  async sendInWindow<T>(lane: CallClient | null, bytes: number, request: CallRequest<T>): Promise<DriveOutcome<T>> {
     if (!this.window.tryAcquire(bytes)) await this.window.acquire(bytes);
 
     const outcome = await this.send(lane, request);
@@ -304,7 +304,7 @@ function readCommitResponse({ fields }: Frame): CommitResponse {
   return commitResponse.read(fields);
 }
 
-function readRequest(file: ShardFile, frames: readonly ShardFrame[]): Request<void> {
+function readRequest(file: ShardFile, frames: readonly ShardFrame[]): CallRequest<void> {
   const lengths = frames.map(({ slot, withoutHash }) => slot.length + (withoutHash === true ? HASH_BYTES : 0));
   const offsets = frames.map(({ offset }) => offset);
   return {

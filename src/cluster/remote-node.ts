@@ -5,7 +5,7 @@ import type { Connection } from "../sys/connection.ts";
 import { CallClient, type ClientOptions } from "./call-client.ts";
 import type { ShardLinks } from "./flows/shard-links.ts";
 import { type Hello, type LinkOffer, NO_FACTS, type NodeFacts } from "./hello.ts";
-import { type Lanes, NodeCalls } from "./node-calls.ts";
+import { NodeCalls, type PeerLanes } from "./node-calls.ts";
 import { RemoteDrive } from "./remote-drive.ts";
 
 /**
@@ -21,7 +21,7 @@ export class RemoteHost {
   constructor(readonly name?: string) {}
 }
 
-export class RemoteNode implements Lanes {
+export class RemoteNode implements PeerLanes {
   calls: CallClient | null = null;
   data: CallClient | null = null;
   /** The node has announced its shutdown. Either connection may close before the other has delivered that. */

@@ -15,7 +15,7 @@ import type { BrowserSettings } from "./browser-settings.ts";
 import { Cookie } from "./cookies.ts";
 import { serveGateway } from "./gateway.ts";
 import { OpenIdLogin } from "./openid-login.ts";
-import { CONSOLE_HEADER, type Hello } from "./protocol.ts";
+import { CONSOLE_HEADER, type ConsoleHello } from "./protocol.ts";
 import { ConsoleError, ERROR_STATUS, INERT_HEADERS, sendJson } from "./reply.ts";
 import { Sessions } from "./sessions.ts";
 
@@ -29,7 +29,7 @@ export interface ConsoleOptions {
   readonly identities: Identities;
   readonly providers: StsProviders;
   readonly deploymentId: string;
-  readonly site: Omit<Hello, "providers">;
+  readonly site: Omit<ConsoleHello, "providers">;
   readonly clock: Pick<Clock, "elapsedMs">;
 }
 
@@ -76,7 +76,7 @@ function endpointsOf(options: ConsoleOptions): ReadonlyMap<string, HttpHandler> 
   const sessions = new Sessions(identities, sessionCookie);
   const openId = new OpenIdLogin(providers.openId, refreshCookie, new LoginLimiter(() => clock.elapsedMs()));
 
-  const hello: Hello = {
+  const hello: ConsoleHello = {
     ...site,
     providers: [
       ...providers.openId.configs.map(({ name, login }) => ({

@@ -19,7 +19,7 @@ export const ORIGINAL_HEADER_PREFIX = "x-sherd-original-";
 export const SESSION_PROOF_TEXT = "sherd console session";
 
 /** The response of `-/hello`. It needs no authentication, so it has neither a version nor a secret. */
-export interface Hello {
+export interface ConsoleHello {
   /** The site's name, or "". */
   readonly name: string;
   /** The configured region, or "". */

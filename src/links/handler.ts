@@ -15,7 +15,7 @@ import { addressOf } from "./address.ts";
 import { clientHeaders, type Signer } from "./equal-request.ts";
 import type { Notice } from "./pages.ts";
 import { ENDED, noticeFor, UNAVAILABLE } from "./responses.ts";
-import { Visit } from "./visit.ts";
+import { LinkVisit } from "./visit.ts";
 
 const READ_ONLY: Notice = { status: 405, title: "This link is for reading", text: "It takes only GET and HEAD." };
 
@@ -58,7 +58,7 @@ export async function serveLink(exchange: HttpExchange, options: LinkOptions): P
     options.counts.rejected.auth++;
     return await refuse({ notice: ENDED, code: "AccessDenied" });
   }
-  await new Visit(exchange, address, signer, options.s3).serve();
+  await new LinkVisit(exchange, address, signer, options.s3).serve();
 }
 
 /** Null if there is no such link, or it has ended. Throws if the identities or the bucket cannot be read. */

@@ -45,14 +45,14 @@ export interface Anchor {
 }
 
 /** What the pages of files and folders have in common. */
-export interface Place {
+export interface PagePlace {
   readonly name: string;
   /** The folders above it, from the shared one down. */
   readonly parents: readonly Anchor[];
   readonly expiresMs: number;
 }
 
-export type Preview =
+export type FilePreview =
   | { readonly kind: "image" | "video" | "audio" | "pdf"; readonly href: string }
   | { readonly kind: "text"; readonly text: string; readonly isWhole: boolean }
   | { readonly kind: "none" };
@@ -63,7 +63,7 @@ export interface FileFacts {
   readonly downloadHref: string;
 }
 
-export interface Listing {
+export interface FolderListing {
   readonly folders: readonly Anchor[];
   readonly files: readonly (Anchor & FileFacts)[];
   /** Null on the last page. */
@@ -74,7 +74,7 @@ export function noticePage({ title, text }: Notice): string {
   return page(title, `<div class="card notice"><h1>${title}</h1><p>${text}</p></div>`);
 }
 
-export function filePage(place: Place, file: FileFacts, preview: Preview): string {
+export function filePage(place: PagePlace, file: FileFacts, preview: FilePreview): string {
   const facts = `<p>${bytesText(file.sizeBytes)}, changed on ${dayOf(file.changedMs)}</p>`;
   const button = `<a class="button" href="${escapeXml(file.downloadHref)}">Download</a>`;
   const header = `<header><div>${headingOf(place)}${facts}</div>${button}</header>`;
@@ -82,7 +82,7 @@ export function filePage(place: Place, file: FileFacts, preview: Preview): strin
   return page(place.name, header + previewOf(place.name, preview) + footerOf(place));
 }
 
-export function folderPage(place: Place, { folders, files, nextHref }: Listing): string {
+export function folderPage(place: PagePlace, { folders, files, nextHref }: FolderListing): string {
   const titles = `<th>Name</th><th>Size</th><th class="optional">Changed</th><td></td>`;
   const rows = [...folders.map(folderRow), ...files.map(fileRow)].join("\n");
   const table = `<div class="card"><table><thead><tr>${titles}</tr></thead><tbody>${rows}</tbody></table></div>`;
@@ -104,7 +104,7 @@ function fileRow(file: Anchor & FileFacts): string {
   return `<tr><td>${anchorOf(file)}</td>${size}${changed}<td>${download}</td></tr>`;
 }
 
-function previewOf(name: string, preview: Preview): string {
+function previewOf(name: string, preview: FilePreview): string {
   switch (preview.kind) {
     case "none":
       return `<p class="card notice">There is no preview of this file.</p>`;
@@ -124,12 +124,12 @@ function previewOf(name: string, preview: Preview): string {
   }
 }
 
-function headingOf({ name, parents }: Place): string {
+function headingOf({ name, parents }: PagePlace): string {
   const path = parents.map((parent) => `${anchorOf(parent)} / `).join("");
   return `${path === "" ? "" : `<nav aria-label="Folders">${path}</nav>`}<h1>${shown(name)}</h1>`;
 }
 
-function footerOf({ expiresMs }: Place): string {
+function footerOf({ expiresMs }: PagePlace): string {
   const time = new Date(expiresMs).toISOString().slice(11, 16);
   return `<footer>This link works until ${dayOf(expiresMs)}, ${time} UTC.</footer>`;
 }

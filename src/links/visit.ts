@@ -1,4 +1,4 @@
-/** Visit serves one request to a link that exists. It learns everything that it shows from the S3 API. */
+/** LinkVisit serves one request to a link that exists. It learns everything that it shows from the S3 API. */
 import { allChildren, parseXmlDocument, textOf, type XmlElement } from "../core/formats/xml.ts";
 import { derivedExchange, KeptResponse } from "../http/derived-exchange.ts";
 import type { HttpResponder } from "../http/response.ts";
@@ -7,7 +7,15 @@ import { sharedName } from "../iam/shared-link.ts";
 import { type Address, hrefOf } from "./address.ts";
 import { equalRequest, headersNamed, type Signer, type Wanted } from "./equal-request.ts";
 import { fileTypeOf, textIn } from "./file-types.ts";
-import { filePage, folderPage, type Listing, type Notice, PAGE_HEADERS, type Place, type Preview } from "./pages.ts";
+import {
+  type FilePreview,
+  type FolderListing,
+  filePage,
+  folderPage,
+  type Notice,
+  PAGE_HEADERS,
+  type PagePlace,
+} from "./pages.ts";
 import { ENDED, FileResponder, headerIn, NOT_THERE, sendNotice, UNAVAILABLE, wantsPage } from "./responses.ts";
 
 const PREVIEW_BYTES_MAX = 64 * 1024;
@@ -20,7 +28,7 @@ const PARENTS_MAX = 16;
 /** With these, downloads can be resumed and players can seek. */
 const RANGE_HEADERS = ["range", "if-range", "if-match", "if-none-match", "if-modified-since", "if-unmodified-since"];
 
-export class Visit {
+export class LinkVisit {
   /** Below the shared folder. "" is the folder itself, or the shared file. */
   private path = "";
 
@@ -78,7 +86,7 @@ export class Visit {
     await this.exchange.response.send(200, PAGE_HEADERS, filePage(this.place(), file, preview));
   }
 
-  private async previewOf(sizeBytes: number, storedType: string): Promise<Preview> {
+  private async previewOf(sizeBytes: number, storedType: string): Promise<FilePreview> {
     if (sizeBytes === 0) return { kind: "none" };
 
     const kind = fileTypeOf(this.name, storedType)?.preview ?? "text";
@@ -109,7 +117,7 @@ export class Visit {
     await this.exchange.response.send(200, PAGE_HEADERS, folderPage(this.place(), listing));
   }
 
-  private listingOf(result: XmlElement): Listing {
+  private listingOf(result: XmlElement): FolderListing {
     const nameIn = (entry: XmlElement, field: string): string =>
       decodeURIComponent(textOf(entry, field) ?? "").slice(this.key.length);
 
@@ -135,7 +143,7 @@ export class Visit {
     return { folders, files, nextHref: token === undefined ? null : this.href(this.path, `after=${token}`) };
   }
 
-  private place(): Place {
+  private place(): PagePlace {
     const { link } = this.signer;
     const folders = this.path.replace(/\/$/, "").split("/").slice(0, -1);
     const below = folders.slice(0, PARENTS_MAX).map((name, depth) => {

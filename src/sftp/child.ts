@@ -5,7 +5,7 @@ import { MemoryShares } from "../http/memory-shares.ts";
 import { RemoteClient } from "../remote/client.ts";
 import { connectToParent } from "../sys/child-process.ts";
 import type { Clock } from "../sys/clock.ts";
-import { type ListenerOptions, listenSftp } from "../sys/net/sftp-listener.ts";
+import { listenSftp, type SftpListenerOptions } from "../sys/net/sftp-listener.ts";
 import { fetchTransport } from "../sys/net/transport.ts";
 import { FROM_CHILD, type FromChild, type Grant, type ToChild } from "./messages.ts";
 import { Session } from "./session.ts";
@@ -32,7 +32,7 @@ export async function runSftpChild(clock: Clock): Promise<void> {
   const transport = fetchTransport("own port");
   const shares = new MemoryShares(SFTP_MEMORY_BYTES);
   let lastId = 0;
-  const login: ListenerOptions["login"] = async (user, proof, address, disconnect) => {
+  const login: SftpListenerOptions["login"] = async (user, proof, address, disconnect) => {
     lastId++;
     const request = { kind: "login", id: lastId, user, proof, address } as const;
     if (!FROM_CHILD.safeParse(request).success) return null;

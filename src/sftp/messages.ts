@@ -1,7 +1,7 @@
 /** The messages between the server and its SFTP process. The server validates what it receives. */
 import { z } from "zod";
 import type { RemoteEndpoint } from "../remote/client.ts";
-import type { ListenerOptions } from "../sys/net/sftp-listener.ts";
+import type { SftpListenerOptions } from "../sys/net/sftp-listener.ts";
 
 /** The command that runs the SFTP process. It is not for users. */
 export const CHILD_COMMAND = "sftp-child";
@@ -41,7 +41,7 @@ export interface Grant {
 }
 
 export type ToChild =
-  | ({ readonly kind: "listen" } & Pick<ListenerOptions, "address" | "hostKey" | "methods" | "algorithms">)
+  | ({ readonly kind: "listen" } & Pick<SftpListenerOptions, "address" | "hostKey" | "methods" | "algorithms">)
   | { readonly kind: "login"; readonly id: number; readonly grant: Grant | null }
   /** The keys of this login no longer work. */
   | { readonly kind: "revoke"; readonly id: number };

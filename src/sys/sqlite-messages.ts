@@ -5,14 +5,14 @@
 import { constants, Database } from "bun:sqlite";
 import { pathToFileURL } from "node:url";
 
-export type Request =
+export type WriterCommand =
   | { readonly op: "open"; readonly path: string; readonly fresh: boolean }
   | { readonly op: "write"; readonly batch: string }
-  | { readonly op: "fetch"; readonly missed: Missed }
+  | { readonly op: "fetch"; readonly missed: MissedRead }
   | { readonly op: "sync" | "check" | "close" };
 
 /** A part of an open file that a read needs and the page cache does not have. Offset and size are in bytes. */
-export interface Missed {
+export interface MissedRead {
   readonly descriptor: number;
   readonly offset: number;
   readonly bytes: number;
@@ -20,7 +20,7 @@ export interface Missed {
 
 export interface WriterRequest {
   readonly id: number;
-  readonly request: Request;
+  readonly request: WriterCommand;
 }
 
 export interface Reply {

@@ -18,10 +18,10 @@ import {
 } from "./ordered-table.ts";
 import {
   isCorruption,
-  type Missed,
+  type MissedRead,
   openDatabase,
   type Reply,
-  type Request,
+  type WriterCommand,
   type WriterRequest,
 } from "./sqlite-messages.ts";
 
@@ -35,7 +35,7 @@ const CACHE_KIB = 4096;
 const TRIES_MAX = 1_000;
 
 /** Makes SQLite on this thread read from the page cache only (`codec/cached-reads.ts`). */
-export interface CachedReads {
+export interface CachedReadLayer {
   /** The SQLite extension that must be loaded first. */
   readonly extension: { readonly library: string; readonly entryPoint: string };
   readonly layer: string;
@@ -43,7 +43,7 @@ export interface CachedReads {
   start(): void;
   stop(): void;
   /** Returns the part of the file whose read failed, or null. */
-  missed(): Missed | null;
+  missed(): MissedRead | null;
 }
 
 interface Waiting {
@@ -55,10 +55,10 @@ export class SqliteTables implements Tables {
   /** The page cache of each table. */
   private readonly cacheKib: number;
   private readonly writers = new Map<string, TableWriter>();
-  private readonly cached: CachedReads | null;
+  private readonly cached: CachedReadLayer | null;
 
   /** Without `cached`, reads block the thread until the drive responds. `cached` has an effect on Linux only. */
-  constructor(cached: CachedReads | null = null, cacheBytes = Number.POSITIVE_INFINITY) {
+  constructor(cached: CachedReadLayer | null = null, cacheBytes = Number.POSITIVE_INFINITY) {
     this.cacheKib = Math.min(CACHE_KIB, Math.ceil(cacheBytes / 1024));
     this.cached = process.platform === "linux" ? cached : null;
     if (this.cached === null) return;
@@ -112,7 +112,7 @@ class TableWriter {
 
   constructor(private readonly path: string) {}
 
-  async send(request: Request): Promise<Reply> {
+  async send(request: WriterCommand): Promise<Reply> {
     this.worker ??= this.begin();
     const { worker } = this;
 
@@ -171,7 +171,7 @@ class SqliteTable implements OrderedTable {
   constructor(
     private readonly path: string,
     private readonly writer: TableWriter,
-    private readonly cached: CachedReads | null,
+    private readonly cached: CachedReadLayer | null,
     cacheKib: number,
   ) {
     this.db = openDatabase(path, "read", cached?.layer);
@@ -191,11 +191,14 @@ class SqliteTable implements OrderedTable {
     for (let tries = 1; ; tries++) {
       const tried = this.tryRead(work, tries > TRIES_MAX ? null : this.cached);
       if ("value" in tried) return tried.value;
-      this.demand(await this.writer.send({ op: "fetch", missed: tried.missed }));
+      this.requireDone(await this.writer.send({ op: "fetch", missed: tried.missed }));
     }
   }
 
-  private tryRead<T>(work: () => T, cached: CachedReads | null): { readonly value: T } | { readonly missed: Missed } {
+  private tryRead<T>(
+    work: () => T,
+    cached: CachedReadLayer | null,
+  ): { readonly value: T } | { readonly missed: MissedRead } {
     cached?.start();
     try {
       this.guarded(() => this.begin.run());
@@ -255,11 +258,11 @@ class SqliteTable implements OrderedTable {
   }
 
   async write(batch: TableBatch): Promise<void> {
-    this.demand(await this.writer.send({ op: "write", batch: JSON.stringify(batch) }));
+    this.requireDone(await this.writer.send({ op: "write", batch: JSON.stringify(batch) }));
   }
 
   async sync(): Promise<void> {
-    this.demand(await this.writer.send({ op: "sync" }));
+    this.requireDone(await this.writer.send({ op: "sync" }));
   }
 
   async check(): Promise<boolean> {
@@ -270,10 +273,10 @@ class SqliteTable implements OrderedTable {
   async close(): Promise<void> {
     for (const statement of [...this.ranges, this.begin, this.commit]) statement.finalize();
     this.db.close();
-    this.demand(await this.writer.send({ op: "close" }));
+    this.requireDone(await this.writer.send({ op: "close" }));
   }
 
-  private demand({ result, message }: Reply): void {
+  private requireDone({ result, message }: Reply): void {
     if (result !== "done") throw new TableError("Damaged", `${this.path}: ${message}`);
   }
 

@@ -9,10 +9,10 @@ import {
   isCorruption,
   LAYOUT,
   LAYOUT_VERSION,
-  type Missed,
+  type MissedRead,
   openDatabase,
   type Reply,
-  type Request,
+  type WriterCommand,
   type WriterRequest,
 } from "./sqlite-messages.ts";
 
@@ -182,14 +182,14 @@ const FETCHED_BYTES = 256 * 1024;
 const fetched = new Uint8Array(2 * FETCHED_BYTES);
 
 /** Reads a missed part of the file, so that the page cache has it. */
-function fetchMissed({ descriptor, offset, bytes }: Missed): void {
+function fetchMissed({ descriptor, offset, bytes }: MissedRead): void {
   const from = offset - (offset % FETCHED_BYTES);
   const units = offset + bytes > from + FETCHED_BYTES ? 2 : 1;
   readSync(descriptor, fetched, 0, units * FETCHED_BYTES, from);
 }
 
 /** Returns a function that handles the requests for one table. */
-function server(): (request: Request) => Reply["result"] {
+function server(): (request: WriterCommand) => Reply["result"] {
   let writer: Writer | null = null;
   return (request) => {
     if (request.op === "open") {

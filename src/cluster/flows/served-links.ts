@@ -3,7 +3,7 @@ import type { LinkKeys, NativeLink, NativeLinks } from "../../storage/files/nati
 import type { Clock } from "../../sys/clock.ts";
 import type { Rng } from "../../sys/rng.ts";
 import type { LinkOffer } from "../hello.ts";
-import type { LinkOptions } from "../wire/frame-link.ts";
+import type { FrameLinkOptions } from "../wire/frame-link.ts";
 
 const KEY_BYTES = 32;
 /** A link ends if its peer has sent or read nothing for this long. Peers close idle links sooner. */
@@ -22,7 +22,7 @@ export interface LinkSetup {
 export interface ServedLinksDeps extends LinkSetup {
   readonly clock: Clock;
   readonly rng: Rng;
-  readonly traffic?: LinkOptions["traffic"];
+  readonly traffic?: FrameLinkOptions["traffic"];
 }
 
 export class ServedLinks {

@@ -9,7 +9,7 @@ import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import type { LinkPool, ShardLink } from "../../storage/drive/shard-access.ts";
 import type { NativeLink, NativeLinks } from "../../storage/files/native-link.ts";
 import type { Clock } from "../../sys/clock.ts";
-import type { LinkOptions } from "../wire/frame-link.ts";
+import type { FrameLinkOptions } from "../wire/frame-link.ts";
 
 const LINKS_MAX = 64;
 const DIALS_MAX = 8;
@@ -24,7 +24,7 @@ export interface ShardLinksDeps {
   readonly dial: () => Promise<NativeLink | null>;
   readonly native: NativeLinks;
   readonly clock: Clock;
-  readonly traffic?: LinkOptions["traffic"];
+  readonly traffic?: FrameLinkOptions["traffic"];
 }
 
 export class ShardLinks implements LinkPool {

@@ -14,7 +14,7 @@ export interface LinkUser extends FrameReceiver {
   ended(reason: string): void;
 }
 
-export interface LinkOptions {
+export interface FrameLinkOptions {
   /** Counts the bytes of all links, for the metrics. */
   readonly traffic?: { sentBytes: number; receivedBytes: number };
   readonly clock: Clock;
@@ -33,7 +33,7 @@ export class FrameLink implements ConnectionEnd {
   constructor(
     private readonly connection: Connection,
     private readonly user: LinkUser,
-    private readonly options: LinkOptions,
+    private readonly options: FrameLinkOptions,
   ) {
     const { clock, spareBuffers } = options;
     const later = (run: () => void): void => {

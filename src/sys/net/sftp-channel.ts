@@ -35,7 +35,7 @@ export interface RawChannel extends EventEmitter {
   end(): void;
 }
 
-export interface Request {
+export interface SftpRequest {
   readonly name: string;
   readonly id: number;
   readonly fields: readonly unknown[];
@@ -53,13 +53,13 @@ export interface ChannelOwner {
   /** What has left the channels, and waits for the socket or for a key exchange. */
   unsent(): Unread;
   /** Resolves when the response has been given to the channel, or the connection has ended. */
-  answer(request: Request): Promise<void>;
+  answer(request: SftpRequest): Promise<void>;
 }
 
 export class SftpChannel {
   private readonly inbox: Buffer[] = [];
   private inboxBytes = 0;
-  private readonly requests: Request[] = [];
+  private readonly requests: SftpRequest[] = [];
   private hasInputEnded = false;
   private readonly parse: RawChannel["push"];
   private resume: (() => void) | null = null;

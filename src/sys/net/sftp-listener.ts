@@ -9,7 +9,7 @@ import * as known from "ssh2/lib/protocol/constants.js";
 import { networkOf } from "../../core/formats/network-of.ts";
 import type { Clock } from "../clock.ts";
 import { type Applicant, SftpAdmission } from "./sftp-admission.ts";
-import { canRespond, type RawChannel, type Request, SftpChannel, type Unread, unreadOf } from "./sftp-channel.ts";
+import { canRespond, type RawChannel, SftpChannel, type SftpRequest, type Unread, unreadOf } from "./sftp-channel.ts";
 
 /** Elliptic curves. Each takes a few milliseconds. */
 const DEFAULT_KEX = known.DEFAULT_KEX.filter((name) => !name.startsWith("diffie-hellman-"));
@@ -66,7 +66,7 @@ export type Proof =
   /** The client has signed `signed` with the key of its certificate. All three are in base64. */
   | { readonly certificate: string; readonly signed: string; readonly signature: string };
 
-export interface ListenerOptions {
+export interface SftpListenerOptions {
   readonly address: { readonly host: string; readonly port: number };
   readonly hostKey: string;
   readonly methods: readonly ("password" | "publickey")[];
@@ -103,9 +103,9 @@ interface Channel extends RawChannel {
 }
 
 /** Resolves once it listens. Throws if the host key, the algorithms or the address cannot be used. */
-export async function listenSftp(options: ListenerOptions): Promise<{ port: number; stop(): Promise<void> }> {
+export async function listenSftp(options: SftpListenerOptions): Promise<{ port: number; stop(): Promise<void> }> {
   const { algorithms, address } = options;
-  const connections = new Map<string, Connection>();
+  const connections = new Map<string, SshConnection>();
   const admission = new SftpAdmission(options.clock);
   const config = {
     hostKeys: [options.hostKey],
@@ -128,7 +128,7 @@ export async function listenSftp(options: ListenerOptions): Promise<{ port: numb
 
   const server = createServer({ noDelay: true }, (socket) => {
     const name = `${socket.remoteAddress} ${socket.remotePort}`;
-    const connection = new Connection(socket, ssh, admission, options);
+    const connection = new SshConnection(socket, ssh, admission, options);
     connections.set(name, connection);
     options.onConnections(connections.size);
 
@@ -163,7 +163,7 @@ function chosen(wanted: readonly string[], supported: readonly string[], default
   return usable;
 }
 
-class Connection implements Applicant {
+class SshConnection implements Applicant {
   readonly network: string;
   private readonly address: string;
   private readonly openedMs: number;
@@ -181,7 +181,7 @@ class Connection implements Applicant {
     readonly socket: Socket,
     private readonly ssh: Server,
     private readonly admission: SftpAdmission,
-    private readonly options: ListenerOptions,
+    private readonly options: SftpListenerOptions,
   ) {
     this.address = (socket.remoteAddress ?? "").replace(/^::ffff:/, "");
     this.network = networkOf(this.address);
@@ -336,7 +336,7 @@ class Connection implements Applicant {
     this.attached.set(channel, served);
   }
 
-  private answer(channel: Channel, { name, id, fields }: Request): Promise<void> {
+  private answer(channel: Channel, { name, id, fields }: SftpRequest): Promise<void> {
     this.enqueue(async () => {
       if (this.socket.destroyed || !this.isReading()) throw new Error("the client does not read");
       const response = await (this.handler as SftpHandler).handle(name, fields);

@@ -33,7 +33,7 @@ export interface SystemTrust {
 }
 
 /** A snapshot of the trusted CAs. */
-export class Authorities {
+export class TrustedCas {
   private made: SecureContext | null = null;
 
   /** `pem`: all certificates in one text. */
@@ -49,12 +49,12 @@ export class Authorities {
 interface Loaded {
   /** Changes when one of the files does. */
   readonly stamp: string;
-  readonly authorities: Authorities;
+  readonly authorities: TrustedCas;
 }
 
 export class TrustStore {
   private loaded: Loaded | null = null;
-  private latest: Promise<Authorities> | null = null;
+  private latest: Promise<TrustedCas> | null = null;
   private checkedMs = 0;
 
   /** `paths` lists files and directories with additional CA certificates in PEM format. They need not exist. */
@@ -70,7 +70,7 @@ export class TrustStore {
   }
 
   /** Never rejects: what cannot be read or parsed is left out, so that one bad file does not void the others. */
-  current(): Promise<Authorities> {
+  current(): Promise<TrustedCas> {
     const nowMs = this.clock.elapsedMs();
     if (this.latest === null || nowMs - this.checkedMs >= FRESH_MS) {
       this.checkedMs = nowMs;
@@ -79,7 +79,7 @@ export class TrustStore {
     return this.latest;
   }
 
-  private async load(): Promise<Authorities> {
+  private async load(): Promise<TrustedCas> {
     const { file = "", folders = "" } = this.system;
     const bundle = file === "" ? await firstExisting(BUNDLES) : [file];
     const named = await filesIn(folders.split(":").filter((folder) => folder !== ""));
@@ -92,7 +92,7 @@ export class TrustStore {
 
     const ofSystem = await certificatesIn([...bundle, ...named, ...(await filesIn(usual))]);
     const all = [...(ofSystem.length > 0 ? ofSystem : rootCertificates), ...(await certificatesIn(own))];
-    this.loaded = { stamp, authorities: new Authorities(all.join("\n")) };
+    this.loaded = { stamp, authorities: new TrustedCas(all.join("\n")) };
     return this.loaded.authorities;
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Connection is the interface to one event target: a webhook, a message broker or a database. A connection never
+ * TargetConnection is the interface to one event target: a webhook, a message broker or a database. A connection never
  * reconnects, queues or times out by itself. After an error or a timeout its owner closes it and opens a new one.
  */
 import { readFile } from "node:fs/promises";
@@ -19,7 +19,7 @@ export interface Message {
   readonly isRemoval: boolean;
 }
 
-export interface Connection {
+export interface TargetConnection {
   /** True if every message is a request of its own. `send` then gets one message, and is called concurrently. */
   readonly sendsSingly?: boolean;
   /** Resolves when the target has acknowledged all messages. Throws MessageRejected, or any error of the connection. */
@@ -54,7 +54,7 @@ export interface ConnectOptions {
 }
 
 /** Connects, authenticates, and creates the table, index or exchange. Error messages contain no secrets. */
-export type Connect = (options: ConnectOptions) => Promise<Connection>;
+export type Connect = (options: ConnectOptions) => Promise<TargetConnection>;
 
 /** The body that webhooks and brokers receive. */
 export function envelopeOf({ eventName, key, record }: Message): string {

@@ -67,7 +67,7 @@ interface Item<E, T> {
   readonly lane: Lane<T>;
 }
 
-interface Request {
+interface RunningRequest {
   readonly startedMs: number;
   readonly isRetry: boolean;
 }
@@ -92,7 +92,7 @@ export class Delivery<E, T> {
   private laneBytes = 0;
   private failingLanes = 0;
   private lastError = "";
-  private readonly requests = new Map<Promise<void>, Request>();
+  private readonly requests = new Map<Promise<void>, RunningRequest>();
   /** Separate, so that entries that always fail never slow down new ones. */
   private readonly brakes = { first: new Brake(), retry: new Brake() };
   private prefersLanes = false;
@@ -235,7 +235,7 @@ export class Delivery<E, T> {
     const width = Math.max(WIDTH.min, Math.ceil((this.fetched + this.waiting.length) / WIDTH.entriesEach));
     if (this.requests.size < width) return 0;
 
-    const oldestCounted = [...this.requests.values()].at(-width) as Request;
+    const oldestCounted = [...this.requests.values()].at(-width) as RunningRequest;
     return oldestCounted.startedMs + WIDTH.slowMs;
   }
 

@@ -20,7 +20,7 @@ export const connectKafka: Connect = async (options) => {
   return { send: (messages) => produce(messages.map((message) => ({ key: message.key, value: envelopeOf(message) }))) };
 };
 
-/** Connects with the settings of `notify_kafka` or `audit_kafka`. The result behaves like `Connection.send`. */
+/** Connects with the settings of `notify_kafka` or `audit_kafka`. The result behaves like `TargetConnection.send`. */
 export async function openProducer({
   setting,
   trust,

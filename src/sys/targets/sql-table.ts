@@ -2,12 +2,12 @@
 import { SQL } from "bun";
 import { messageOf } from "../../core/message-of.ts";
 import {
-  type Connection,
   type ConnectOptions,
   closeOnAbort,
   type Message,
   MessageRejected,
   recordsOf,
+  type TargetConnection,
 } from "./connection.ts";
 
 export interface Dialect {
@@ -33,7 +33,7 @@ export async function connectTable(
   server: SQL.PostgresOrMySQLOptions,
   dialect: Dialect,
   { setting, signal }: ConnectOptions,
-): Promise<Connection> {
+): Promise<TargetConnection> {
   const table = setting("table");
   if (!TABLE_NAME.test(table)) throw new Error("the name of the table is not a valid SQL identifier");
 

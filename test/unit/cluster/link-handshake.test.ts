@@ -45,7 +45,7 @@ function linkSetup(allowsClear: boolean, linksMax = 4): LinkSetup {
 async function startNode(isTls: boolean, links = linkSetup(false)) {
   const refusals: string[] = [];
   const refused = (_address: string, why: string): unknown => refusals.push(why);
-  const options = { ...peerOptions(KEYS), links, refused, demandsTls: isTls };
+  const options = { ...peerOptions(KEYS), links, refused, requiresTls: isTls };
   const listener = new NodeListener({ drives: [DRIVE] }, options);
   const tls = isTls ? ((await CertificateFolder.open(folder))?.folder ?? null) : null;
   const server = bareServer(({ response }) => response.send(200, [], ""), { tls, upgrade: listener });

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { dialNode, type ListenerOptions, NodeListener } from "../../../src/cluster/node-connections.ts";
+import { dialNode, NodeListener, type NodeListenerOptions } from "../../../src/cluster/node-connections.ts";
 import { type ClusterKeys, clusterKey, FIRST_BYTE, proved } from "../../../src/cluster/proof.ts";
 import { RemoteNode } from "../../../src/cluster/remote-node.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
@@ -54,7 +54,7 @@ interface Served {
   readonly target: { readonly host: string; readonly port: number; readonly trust: TrustStore | null };
 }
 
-async function served(isTls: boolean, options: ListenerOptions): Promise<Served> {
+async function served(isTls: boolean, options: NodeListenerOptions): Promise<Served> {
   const listener = new NodeListener({ drives: [drive] }, options);
   const tls = isTls ? ((await CertificateFolder.open(folder))?.folder ?? null) : null;
   const server = startHttpServer({

@@ -1,5 +1,5 @@
 /** What a test needs to dial a node, or to be one. */
-import type { ListenerOptions } from "../../../src/cluster/node-connections.ts";
+import type { NodeListenerOptions } from "../../../src/cluster/node-connections.ts";
 import { type ClusterKeys, ProcessKey } from "../../../src/cluster/proof.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { NativeRecordCiphers } from "../../../src/codec/record-cipher.ts";
@@ -10,7 +10,7 @@ import { realRng } from "../../../src/sys/rng.ts";
 export const CIPHERS: NativeRecordCiphers = new NativeRecordCiphers(loadCodec());
 
 /** Each call stands for another process. */
-export function peerOptions(keys: ClusterKeys, clock: Clock = realClock()): ListenerOptions {
+export function peerOptions(keys: ClusterKeys, clock: Clock = realClock()): NodeListenerOptions {
   const rng = realRng();
   return {
     keys,

@@ -1,10 +1,10 @@
 /** The connection to the server: what it has said about itself, its clock, and whether it responds. */
-import { CONSOLE_HEADER, type Hello } from "../../protocol.ts";
+import { CONSOLE_HEADER, type ConsoleHello } from "../../protocol.ts";
 import { errorOf, networkError } from "./errors.ts";
 import { Store } from "./store.ts";
 
 /** Filled in before anything else runs. */
-export const hello = new Store<Hello>({
+export const hello = new Store<ConsoleHello>({
   name: "",
   region: "",
   s3Address: null,

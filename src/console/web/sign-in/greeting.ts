@@ -1,5 +1,5 @@
 /** The first request of the page. */
-import type { Hello } from "../../protocol.ts";
+import type { ConsoleHello } from "../../protocol.ts";
 import { sleep } from "../api/background.ts";
 import { ApiError } from "../api/errors.ts";
 import { consoleCall, hello } from "../api/server.ts";
@@ -9,7 +9,7 @@ export async function greetServer(): Promise<void> {
   const app = document.getElementById("app") as HTMLElement;
   for (;;) {
     try {
-      hello.set(await consoleCall<Hello>("GET", "hello"));
+      hello.set(await consoleCall<ConsoleHello>("GET", "hello"));
       app.replaceChildren();
       return;
     } catch (error) {
