@@ -23,7 +23,7 @@ import { StorageClassError } from "./config/storage-class.ts";
 import { VERSION } from "./config/version.ts";
 import { OperatingError } from "./core/errors.ts";
 import { KmsError } from "./kms/kms.ts";
-import { bannerText, hasBanner } from "./node/banner.ts";
+import { bannerText, hasBanner } from "./node/banner/banner.ts";
 import { type Assignment, WORKER_COMMAND } from "./node/processes/messages.ts";
 import { memoryShare, processCount } from "./node/processes/process-count.ts";
 import { runWorker } from "./node/processes/run-worker.ts";

@@ -3,7 +3,7 @@
 import type { Command } from "../config/command-line.ts";
 import { EndpointsError } from "../config/endpoints.ts";
 import { isUrl } from "../config/node-endpoints.ts";
-import type { Runtime } from "../node/store/open-store.ts";
+import type { Runtime } from "../node/runtime.ts";
 import type { Progress } from "../observe/progress.ts";
 
 export type OnDrives = Extract<

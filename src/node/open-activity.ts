@@ -3,7 +3,8 @@ import { Activity } from "../observe/history/activity.ts";
 import { requestTotals } from "../observe/history/request-totals.ts";
 import type { Observers } from "../observe/live/observers.ts";
 import type { RequestCounters } from "../observe/metrics/request-counters.ts";
-import type { OpenedStore, Runtime } from "./store/open-store.ts";
+import type { Runtime } from "./runtime.ts";
+import type { OpenedStore } from "./store/open-store.ts";
 
 /** Returns an Activity that has started to record. */
 export function openActivity(

@@ -5,7 +5,8 @@ import type { ServerOptions } from "../config/options.ts";
 import type { Observers } from "../observe/live/observers.ts";
 import type { ConfigStore } from "../settings/config-store.ts";
 import type { TrustStore } from "../sys/net/trust-store.ts";
-import type { OpenedStore, Runtime } from "./store/open-store.ts";
+import type { Runtime } from "./runtime.ts";
+import type { OpenedStore } from "./store/open-store.ts";
 
 export interface AlertParts {
   readonly store: OpenedStore;

@@ -8,7 +8,8 @@ import { MetricHistory } from "../observe/history/metric-history.ts";
 import { requestTotals } from "../observe/history/request-totals.ts";
 import type { RequestCounters } from "../observe/metrics/request-counters.ts";
 import { processCpuSeconds, residentBytes } from "../sys/machine.ts";
-import type { OpenedStore, Runtime } from "./store/open-store.ts";
+import type { Runtime } from "./runtime.ts";
+import type { OpenedStore } from "./store/open-store.ts";
 
 /** Returns a history that has started to record. */
 export function openHistory(

@@ -5,7 +5,7 @@ import { Authorities } from "../sftp/certificates.ts";
 import { SftpService, SftpStartError } from "../sftp/service.ts";
 import { readSettingFile } from "../sys/setting-files.ts";
 import { groupSecret } from "./processes/supervisor-link.ts";
-import type { Runtime } from "./store/open-store.ts";
+import type { Runtime } from "./runtime.ts";
 
 /** Throws SftpStartError if a key or the address cannot be used. */
 export async function openSftp(

@@ -11,7 +11,7 @@ import { HttpError } from "../../http/error.ts";
 import type { HttpHandler, HttpRequest, RunningServer } from "../../http/server.ts";
 import { DEFAULT_TARGET } from "../../settings/config-table.ts";
 import type { OpenedIdentities } from "../open-identities.ts";
-import type { Runtime } from "../store/open-store.ts";
+import type { Runtime } from "../runtime.ts";
 
 const S3_PORT = 9000;
 const CONSOLE_PORT = 9001;

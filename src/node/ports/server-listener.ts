@@ -15,7 +15,7 @@ import type { NativeLinks } from "../../storage/files/native-link.ts";
 import type { TrustStore } from "../../sys/net/trust-store.ts";
 import { INHERITED } from "../processes/messages.ts";
 import { peerNodesOf } from "../store/find-peers.ts";
-import type { Runtime } from "../store/open-store.ts";
+import type { Runtime } from "../runtime.ts";
 import type { PeerNodes } from "../store/peer-nodes.ts";
 import { StartupGate } from "./startup-gate.ts";
 

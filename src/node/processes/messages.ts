@@ -1,6 +1,6 @@
 /** The messages between the supervisor of a node and its workers (ADR 0113). */
 import { z } from "zod";
-import { SERVED_STORE } from "../served-store.ts";
+import { SERVED_STORE } from "../banner/served-store.ts";
 
 /** The first argument of a worker. It is no command for users. */
 export const WORKER_COMMAND = "worker";

@@ -1,9 +1,9 @@
 /** The life of one worker: it starts a server on its share of the node, and stops it when the supervisor says so. */
 import { once } from "node:events";
 import type { Command } from "../../config/command-line.ts";
-import { hasBanner } from "../banner.ts";
+import { hasBanner } from "../banner/banner.ts";
 import { checkStore, startServer } from "../server.ts";
-import type { Runtime } from "../store/open-store.ts";
+import type { Runtime } from "../runtime.ts";
 import type { Assignment } from "./messages.ts";
 import { memoryShare, workerOptions } from "./process-count.ts";
 import type { SupervisorLink } from "./supervisor-link.ts";

@@ -15,7 +15,7 @@ import { MetricTotals, RECORDED_FAMILIES, supervisorFamilies } from "../../obser
 import type { Clock } from "../../sys/clock.ts";
 import { residentBytes } from "../../sys/machine.ts";
 import type { Rng } from "../../sys/rng.ts";
-import type { ServedStore } from "../served-store.ts";
+import type { ServedStore } from "../banner/served-store.ts";
 import type { RunningSherd } from "../server.ts";
 import { freePort } from "./free-port.ts";
 import type { Assignment, FromWorker, Query, StopReason, WorkerPlace } from "./messages.ts";

@@ -35,7 +35,7 @@ import { closeSlots, stopSlots } from "../../storage/slot/drive-slot.ts";
 import { flushDrives } from "../../storage/slot/flush-drives.ts";
 import type { DriveDeps, OtherNodes } from "../../storage/slot/use-drive.ts";
 import type { Clock } from "../../sys/clock.ts";
-import { memoryBudget, type QueueBudget } from "../memory-budget.ts";
+import { memoryBudget, type QueueBudget } from "../limits/memory-budget.ts";
 import { openPools, whenPossible } from "./open-pools.ts";
 import type { StoreDeps, StoreSettings } from "./store-deps.ts";
 

@@ -17,7 +17,7 @@ import type { NativeLinks } from "../../storage/files/native-link.ts";
 import type { TrustStore } from "../../sys/net/trust-store.ts";
 import type { WorkerPlace } from "../processes/messages.ts";
 import { groupSecret } from "../processes/supervisor-link.ts";
-import type { Runtime } from "./open-store.ts";
+import type { Runtime } from "../runtime.ts";
 import { PeerNodes } from "./peer-nodes.ts";
 
 export interface PeerNodesDeps extends Runtime {

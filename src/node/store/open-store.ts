@@ -10,9 +10,6 @@ import { layoutPools, type PoolLayout } from "../../config/endpoints.ts";
 import type { ServerOptions } from "../../config/options.ts";
 import { storageClassesOf } from "../../config/storage-class.ts";
 import type { CautiousTime } from "../../core/cautious-time.ts";
-import type { TurnWatch } from "../../core/turn-watch.ts";
-import type { SpanSink } from "../../observe/live/trace.ts";
-import type { Log } from "../../observe/log.ts";
 import { namedWaits } from "../../observe/long-turns.ts";
 import { Loops } from "../../observe/loops.ts";
 import { LOG_DEFAULTS } from "../../storage/commit/drive-log.ts";
@@ -20,15 +17,12 @@ import { NativeFlows } from "../../storage/files/native-flows.ts";
 import { NativeLinks } from "../../storage/files/native-link.ts";
 import { RowCache } from "../../storage/index/row-cache.ts";
 import { identifyDrive } from "../../storage/slot/drive-identity.ts";
-import { DriveOwners, type OwnerIdentity } from "../../storage/slot/drive-owners.ts";
-import type { Clock } from "../../sys/clock.ts";
+import { DriveOwners } from "../../storage/slot/drive-owners.ts";
 import { FlowThreads } from "../../sys/flow-threads.ts";
-import type { SystemTrust } from "../../sys/net/trust-store.ts";
-import type { Rng } from "../../sys/rng.ts";
 import { SqliteTables } from "../../sys/sqlite-tables.ts";
-import { keptFilesMaxOf } from "../descriptors.ts";
-import { cachedMetaOfDrive, checkMemoryLimit, loggedKeysOfDrive, memoryBudget } from "../memory-budget.ts";
-import type { WorkerRole } from "../processes/supervisor-link.ts";
+import { keptFilesMaxOf } from "../limits/descriptors.ts";
+import { cachedMetaOfDrive, checkMemoryLimit, loggedKeysOfDrive, memoryBudget } from "../limits/memory-budget.ts";
+import type { Runtime } from "../runtime.ts";
 import { type AssembledStore, assembleStore } from "./assemble-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
 import type { StoreDeps } from "./store-deps.ts";
@@ -40,37 +34,6 @@ const INLINE_BYTES_DEFAULT = 128 * 1024;
  */
 const THREADS_MAX = 256;
 const ISAS = { auto: -1, portable: 0, neon: 1, avx2: 3, avx512: 4 } as const;
-
-export interface Runtime {
-  readonly clock: Clock;
-  readonly rng: Rng;
-  readonly log: Log;
-  readonly cores: number;
-  /** Default: no limit. */
-  readonly memoryLimitBytes?: number;
-  /** Makes a path argument absolute. */
-  readonly absolute: (path: string) => string;
-  /** The process user's home directory. Certificates are loaded from there if no option names a directory. */
-  readonly homeFolder?: string;
-  /** The location of the system trust store according to the environment. Default: the usual paths. */
-  readonly systemTrust?: SystemTrust;
-  /** Written to the drives' lock files, so that a waiting process can report who holds them. */
-  readonly owner: OwnerIdentity;
-  /** How long to wait for drives that another process has locked. */
-  readonly driveWaitMs: number;
-  /** Whether drives without a deployment are refused, and not formatted. Only the server formats drives. */
-  readonly refusesNew: boolean;
-  /** Called when the drives are locked, before any is read or formatted. It is awaited, and may throw. */
-  readonly onLocked?: () => unknown;
-  /** Ends the wait for locked drives. */
-  readonly stop?: AbortSignal;
-  /** Measures event loop stalls. Set only in the server. */
-  readonly work?: TurnWatch | undefined;
-  /** Receives traces of this work. Default: none are made. */
-  readonly spans?: SpanSink | undefined;
-  /** Set if the node runs several processes. `memoryLimitBytes` is then the share of this one. */
-  readonly worker?: WorkerRole | undefined;
-}
 
 /** The codec and its threads. */
 export interface RunningCodec {

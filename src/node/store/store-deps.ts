@@ -6,11 +6,13 @@ import type { DamageSink } from "../../erasure/set/damage.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import type { NodePlace } from "../../erasure/set/stamps.ts";
 import type { Log } from "../../observe/log.ts";
+import type { Loops } from "../../observe/loops.ts";
 import type { Drive } from "../../storage/drive/drive.ts";
 import type { Flows } from "../../storage/drive/flows.ts";
 import type { DriveDeps } from "../../storage/slot/use-drive.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { SharedDisk } from "../../sys/disk.ts";
+import type { QueueBudget } from "../limits/memory-budget.ts";
 
 /** The store's dependencies. */
 export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
@@ -45,9 +47,6 @@ export interface StoreDeps extends Omit<DriveDeps, "syncs" | "warn"> {
   /** Wraps the drive at a position of its set. Simulations inject faults here. */
   readonly seenAs?: (drive: Drive, position: number) => Drive | null;
 }
-
-import type { Loops } from "../../observe/loops.ts";
-import type { QueueBudget } from "../memory-budget.ts";
 
 export interface StoreSettings {
   readonly standardParity: number;

@@ -1,7 +1,7 @@
 /** The banner says what is served, and gives advice only where it applies. */
 import { expect, test } from "bun:test";
-import { bannerText } from "../../../src/node/banner.ts";
-import type { ServedStore } from "../../../src/node/served-store.ts";
+import { bannerText } from "../../../src/node/banner/banner.ts";
+import type { ServedStore } from "../../../src/node/banner/served-store.ts";
 
 const GIB = 2 ** 30;
 const ADDRESSES = { url: "http://127.0.0.1:9000", consoleUrl: "http://127.0.0.1:9001" };

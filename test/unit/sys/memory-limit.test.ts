@@ -5,7 +5,7 @@ import {
   checkMemoryLimit,
   loggedKeysOfDrive,
   memoryBudget,
-} from "../../../src/node/memory-budget.ts";
+} from "../../../src/node/limits/memory-budget.ts";
 import type { Log } from "../../../src/observe/log.ts";
 import { RowCache } from "../../../src/storage/index/row-cache.ts";
 import { cgroupMemoryLimit } from "../../../src/sys/memory-limit.ts";

@@ -2,9 +2,9 @@
  * Budgets the process's file descriptors. Whatever connections and cached shard files leave over is for drive I/O,
  * peers and TLS handshakes.
  */
-import type { ServerOptions } from "../config/options.ts";
-import type { Log } from "../observe/log.ts";
-import { descriptorsMax } from "../sys/machine.ts";
+import type { ServerOptions } from "../../config/options.ts";
+import type { Log } from "../../observe/log.ts";
+import { descriptorsMax } from "../../sys/machine.ts";
 
 /** Descriptors that connections may not use, capped at half of the limit. */
 const RESERVED = 8_192;

@@ -1,14 +1,14 @@
 /** Connects the speed tests to this node's drives, peers and objects. */
-import { NetworkLoad } from "../admin/speed/network-load.ts";
-import { measureObjects } from "../admin/speed/object-load.ts";
-import { type SpeedResult, type SpeedSpec, SpeedTests } from "../admin/speed/speed-tests.ts";
-import { bytesText } from "../core/formats/bytes-text.ts";
-import { mapLimit } from "../core/map-limit.ts";
-import { messageOf } from "../core/message-of.ts";
-import type { ObjectContext } from "../object/context/context.ts";
-import { SYSTEM_BUCKET } from "../storage/drive/paths.ts";
-import { measureDrive } from "../sys/drive-speed.ts";
-import type { OpenedStore } from "./store/open-store.ts";
+import { NetworkLoad } from "../../admin/speed/network-load.ts";
+import { measureObjects } from "../../admin/speed/object-load.ts";
+import { type SpeedResult, type SpeedSpec, SpeedTests } from "../../admin/speed/speed-tests.ts";
+import { bytesText } from "../../core/formats/bytes-text.ts";
+import { mapLimit } from "../../core/map-limit.ts";
+import { messageOf } from "../../core/message-of.ts";
+import type { ObjectContext } from "../../object/context/context.ts";
+import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
+import { measureDrive } from "../../sys/drive-speed.ts";
+import type { OpenedStore } from "../store/open-store.ts";
 
 /** The share of a drive's free space that the test may fill. */
 const FREE_SHARE_MAX = 0.5;

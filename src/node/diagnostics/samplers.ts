@@ -1,17 +1,17 @@
 /** Builds what the diagnostic operations of the admin API need of this node, and registers their RPC handlers. */
-import type { AdminContext } from "../admin/context.ts";
-import { type NodeSample, NodeSamples, type Samplers } from "../admin/diagnostics/node-samples.ts";
-import { ObjectBytes } from "../admin/diagnostics/object-bytes.ts";
-import { isStuck } from "../core/queue-state.ts";
-import { SharedResult } from "../core/shared-result.ts";
-import type { HealJobs } from "../heal/heal-jobs.ts";
-import { busiestInterface, deviceCounters, readProcFile } from "../observe/metrics/kernel-counters.ts";
-import type { TimedCount } from "../observe/metrics/last-minute.ts";
-import type { QueueFacts } from "../observe/queue-families.ts";
-import type { Disk } from "../observe/status/status-summary.ts";
-import type { DriveSlot } from "../storage/slot/drive-slot.ts";
-import type { Clock } from "../sys/clock.ts";
-import type { OpenedStore } from "./store/open-store.ts";
+import type { AdminContext } from "../../admin/context.ts";
+import { type NodeSample, NodeSamples, type Samplers } from "../../admin/diagnostics/node-samples.ts";
+import { ObjectBytes } from "../../admin/diagnostics/object-bytes.ts";
+import { isStuck } from "../../core/queue-state.ts";
+import { SharedResult } from "../../core/shared-result.ts";
+import type { HealJobs } from "../../heal/heal-jobs.ts";
+import { busiestInterface, deviceCounters, readProcFile } from "../../observe/metrics/kernel-counters.ts";
+import type { TimedCount } from "../../observe/metrics/last-minute.ts";
+import type { QueueFacts } from "../../observe/queue-families.ts";
+import type { Disk } from "../../observe/status/status-summary.ts";
+import type { DriveSlot } from "../../storage/slot/drive-slot.ts";
+import type { Clock } from "../../sys/clock.ts";
+import type { OpenedStore } from "../store/open-store.ts";
 
 export interface DiagnosticsParts {
   readonly store: OpenedStore;

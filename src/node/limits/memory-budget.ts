@@ -2,7 +2,7 @@
  * Divides a memory limit among a node's buffer pools and caches (ADR 0071). Each gets a fraction of the limit, capped
  * at its default size. Work waits when its pool is exhausted.
  */
-import type { Log } from "../observe/log.ts";
+import type { Log } from "../../observe/log.ts";
 
 const MIB = 1024 * 1024;
 /**

@@ -1,19 +1,19 @@
 /** The banner that a server prints once it serves: what is served, where to go, and what a newcomer must know. */
-import type { ServerOptions } from "../config/options.ts";
-import { VERSION } from "../config/version.ts";
-import { bytesText } from "../core/formats/bytes-text.ts";
-import { QuorumError } from "../core/quorum-error.ts";
-import { usableSpaceOf } from "../erasure/pools/set-space.ts";
-import { isOnline } from "../erasure/set/health.ts";
-import { counted } from "../observe/status/status-verdict.ts";
-import { whileResponsive } from "../storage/files/while-responsive.ts";
-import { mountKindOf } from "../storage/slot/drive-root.ts";
-import type { DriveSlot } from "../storage/slot/drive-slot.ts";
-import type { Clock } from "../sys/clock.ts";
-import { shortPaths } from "../sys/open-folders.ts";
+import type { ServerOptions } from "../../config/options.ts";
+import { VERSION } from "../../config/version.ts";
+import { bytesText } from "../../core/formats/bytes-text.ts";
+import { QuorumError } from "../../core/quorum-error.ts";
+import { usableSpaceOf } from "../../erasure/pools/set-space.ts";
+import { isOnline } from "../../erasure/set/health.ts";
+import { counted } from "../../observe/status/status-verdict.ts";
+import { whileResponsive } from "../../storage/files/while-responsive.ts";
+import { mountKindOf } from "../../storage/slot/drive-root.ts";
+import type { DriveSlot } from "../../storage/slot/drive-slot.ts";
+import type { Clock } from "../../sys/clock.ts";
+import { shortPaths } from "../../sys/open-folders.ts";
+import type { OpenedStore } from "../store/open-store.ts";
+import type { PeerNodes } from "../store/peer-nodes.ts";
 import type { ServedStore } from "./served-store.ts";
-import type { OpenedStore } from "./store/open-store.ts";
-import type { PeerNodes } from "./store/peer-nodes.ts";
 
 type BannerOptions = Pick<ServerOptions, "rootUser" | "rootPassword" | "rootIsDefault">;
 

@@ -1,0 +1,40 @@
+/** Runtime is what the process gives to a server or a command. `main.ts` builds it, and tests pass their own. */
+import type { TurnWatch } from "../core/turn-watch.ts";
+import type { SpanSink } from "../observe/live/trace.ts";
+import type { Log } from "../observe/log.ts";
+import type { OwnerIdentity } from "../storage/slot/drive-owners.ts";
+import type { Clock } from "../sys/clock.ts";
+import type { SystemTrust } from "../sys/net/trust-store.ts";
+import type { Rng } from "../sys/rng.ts";
+import type { WorkerRole } from "./processes/supervisor-link.ts";
+
+export interface Runtime {
+  readonly clock: Clock;
+  readonly rng: Rng;
+  readonly log: Log;
+  readonly cores: number;
+  /** Default: no limit. */
+  readonly memoryLimitBytes?: number;
+  /** Makes a path argument absolute. */
+  readonly absolute: (path: string) => string;
+  /** The process user's home directory. Certificates are loaded from there if no option names a directory. */
+  readonly homeFolder?: string;
+  /** The location of the system trust store according to the environment. Default: the usual paths. */
+  readonly systemTrust?: SystemTrust;
+  /** Written to the drives' lock files, so that a waiting process can report who holds them. */
+  readonly owner: OwnerIdentity;
+  /** How long to wait for drives that another process has locked. */
+  readonly driveWaitMs: number;
+  /** Whether drives without a deployment are refused, and not formatted. Only the server formats drives. */
+  readonly refusesNew: boolean;
+  /** Called when the drives are locked, before any is read or formatted. It is awaited, and may throw. */
+  readonly onLocked?: () => unknown;
+  /** Ends the wait for locked drives. */
+  readonly stop?: AbortSignal;
+  /** Measures event loop stalls. Set only in the server. */
+  readonly work?: TurnWatch | undefined;
+  /** Receives traces of this work. Default: none are made. */
+  readonly spans?: SpanSink | undefined;
+  /** Set if the node runs several processes. `memoryLimitBytes` is then the share of this one. */
+  readonly worker?: WorkerRole | undefined;
+}
