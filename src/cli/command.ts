@@ -32,6 +32,7 @@ const ON_A_NODE = {
 export function refuseNodes(name: keyof typeof ON_A_NODE, endpoints: readonly string[]): void {
   const url = endpoints.find(isUrl);
   if (url === undefined) return;
+
   throw new EndpointsError(
     "BadEndpoints",
     `sherd ${name} works on local directories, not on ${url}: ${ON_A_NODE[name]}`,

@@ -56,8 +56,11 @@ function explaining(transport: Transport, expected: Expected): Transport {
     // A proxy may have removed the request id, and other S3 servers need not send one.
     isRecognized = expected !== "sherd" || /json|xml|octet-stream/.test(response.headers.get("content-type") ?? "");
     if (isRecognized) return response;
-    if (response.status === 400 && protocol === "http:")
+
+    if (response.status === 400 && protocol === "http:") {
       throw new RemoteError("BadResponse", `${host} refuses plain HTTP; if it uses TLS, give https://${host}`);
+    }
+
     const text = `no ${expected} at ${host}: another program responds there, with status ${response.status}`;
     throw new RemoteError("BadResponse", text);
   };
@@ -70,8 +73,10 @@ function unreachableText(origin: string, cause: unknown, expected: Expected): st
   if (kind === "refused") return `no ${expected} at ${host}: ${text}; start it, or give its URL`;
   if (kind === "untrusted") return `cannot trust ${host}: ${text}; authorities are read from CAs in --certs-dir`;
   if (kind === "tls") return `cannot reach ${host}: ${text}; if it has no certificate, give http://${host}`;
-  if (kind === "closed" && protocol === "http:")
+  if (kind === "closed" && protocol === "http:") {
     return `cannot reach ${host}: ${text}; if it uses TLS, give https://${host}`;
+  }
+
   return `cannot reach ${host}: ${text}`;
 }
 
@@ -89,13 +94,17 @@ async function consoleAt(transport: Transport, request: TransportRequest): Promi
 /** Returns a rejection handler that rewords the failures that an operator can fix, and rethrows. */
 export function explainRefusal({ name, credentialsFrom }: RemoteOperand): (error: unknown) => never {
   return (error) => {
-    if (error instanceof SyntaxError || error instanceof z.ZodError)
+    if (error instanceof SyntaxError || error instanceof z.ZodError) {
       throw new RemoteError("BadResponse", `cannot read the response of ${name}: it is no sherd, or another version`);
+    }
     if (!(error instanceof RemoteError)) throw error;
-    if (error.status === 403)
+
+    if (error.status === 403) {
       throw new RemoteError("BadResponse", `${error.message} (the credentials are from ${credentialsFrom})`);
-    if (error.status === 426 || error.s3Code === "NoSuchAdminOperation")
+    }
+    if (error.status === 426 || error.s3Code === "NoSuchAdminOperation") {
       throw new RemoteError("BadResponse", `${name} does not know this command: it is MinIO, or an older sherd`);
+    }
     throw error;
   };
 }

@@ -8,9 +8,11 @@ import { type RunCommand, refuseNodes } from "./command.ts";
 export const flush: RunCommand = async ({ options, endpoints }, runtime) => {
   const { log } = runtime;
   refuseNodes("drive flush", endpoints);
+
   const store = await openStore(options, endpoints, runtime);
   const left = await store.flush();
   for (const message of left) log.error("not flushed", { message });
+
   const drives = store.drives().length;
   await store.close();
   if (left.length === 0) log.info("flushed", { drives });

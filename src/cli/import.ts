@@ -8,6 +8,7 @@ import { Import } from "../migration/import-run.ts";
 import { type Counts, type Finding, Tally, type TallyListener } from "../migration/report.ts";
 import { verify } from "../migration/verify.ts";
 import { onOneLine } from "../observe/log.ts";
+import { counted } from "../observe/status/status-verdict.ts";
 import { connect, type Place, serverTimeMs } from "../remote/copy/server.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { CommandRuntime } from "./command.ts";
@@ -34,16 +35,16 @@ export async function importOrVerify(
   const output = new Output(command, runtime, print);
   const open = async (operand: RemoteOperand): Promise<Place> => {
     const { bucket, prefix } = operand;
-    return {
-      ...(await connect({ ...operand, client: clientOf(operand, options, runtime, "S3 server"), signal: stop })),
-      bucket,
-      prefix,
-    };
+    const client = clientOf(operand, options, runtime, "S3 server");
+    const server = await connect({ ...operand, client, signal: stop });
+    return { ...server, bucket, prefix };
   };
+
   try {
     const from = await open(command.from);
     const to = await open(command.to);
     if (command.name === "replicate verify") return await runVerify(from, to, command, output);
+
     const run = new Import(from, to, { ...options, removes: options.follow || options.final });
     output.total = await run.estimateVersions();
     return await (options.follow ? follow(run, from, output) : runPasses(run, from, command, output));
@@ -59,14 +60,18 @@ export async function importOrVerify(
 async function runVerify(a: Place, b: Place, { options }: TwoServers, output: Output): Promise<number> {
   const tally = output.newTally();
   await verify(a, b, options, tally);
+
   const { buckets, versions, equal, problems, bytes } = tally.counts;
   const unit = a.kind === "s3" || b.kind === "s3" ? "current object" : "version";
   const read = options.deep ? `, with ${bytesText(bytes)} of content` : "";
+  const verdict =
+    problems === 0 ? "no difference" : `${counted(problems, "difference")}; ${counted(equal, unit)} equal`;
+
   for (const place of [a, b]) adviseOnUnlisted(place, "compared", output);
-  const verdict = problems === 0 ? "no difference" : `${count(problems, "difference")}; ${count(equal, unit)} equal`;
   output.line(
     "summary",
-    `Compared ${count(versions, unit)} in ${count(buckets, "bucket")}${read}: ${verdict}.`,
+
+    `Compared ${counted(versions, unit)} in ${counted(buckets, "bucket")}${read}: ${verdict}.`,
     tally.counts,
   );
   return problems === 0 ? 0 : 1;
@@ -79,30 +84,37 @@ async function runPasses(run: Import, from: Place, { options, to }: TwoServers, 
   do {
     tally = output.newTally();
     await run.pass(tally);
+
     const { copied, updated, removed } = tally.counts;
     hasChanged = copied + updated + removed > 0;
     if (options.final && !hasChanged) await run.finish(tally);
     output.line("summary", summaryOf(tally.counts, to.name), tally.counts);
-  } while (options.final && hasChanged && ++passes < FINAL_PASSES_MAX);
+    passes++;
+  } while (options.final && hasChanged && passes < FINAL_PASSES_MAX);
 
   const { problems, skipped, onlyAtTarget } = tally.counts;
   if (options.final && hasChanged) {
     output.line("verdict", `Not finished: clients still write to ${from.name}. Stop them and run --final again.`);
     return 1;
   }
-  if (from.bucket === "" && from.kind !== "s3")
+
+  if (from.bucket === "" && from.kind !== "s3") {
     output.line("advice", "Never copied: server configuration, KMS keys, temporary credentials, incomplete uploads.");
+  }
   adviseOnUnlisted(from, "copied", output);
+
   if (problems > 0) {
     output.line(
       "verdict",
-      `Not finished: ${count(problems, "item")} could not be moved. The lines "not moved" name them.`,
+      `Not finished: ${counted(problems, "item")} could not be moved. The lines "not moved" name them.`,
     );
     return 1;
   }
-  const except = skipped > 0 ? `, except for the ${count(skipped, "version")} skipped` : "";
+
+  const except = skipped > 0 ? `, except for the ${counted(skipped, "version")} skipped` : "";
+  const nothingElse = skipped + onlyAtTarget === 0 ? ", and no other version" : "";
   const verdict = options.final
-    ? `Done: ${to.name} has everything that ${from.name} lists${except}${skipped + onlyAtTarget === 0 ? ", and no other version" : ""}.`
+    ? `Done: ${to.name} has everything that ${from.name} lists${except}${nothingElse}.`
     : `Copied everything that was listed${except}. Run --final to also apply deletes, lifecycle rules and quotas.`;
   output.line("verdict", verdict);
   return 0;
@@ -123,6 +135,7 @@ function adviseOnUnlisted({ kind, name }: Place, verb: "copied" | "compared", ou
 async function follow(run: Import, from: Place, output: Output): Promise<number> {
   const { clock } = from.client;
   let since: string | null = null;
+
   const passes = async (): Promise<void> => {
     for (;;) {
       const startedMs = clock.elapsedMs();
@@ -131,14 +144,17 @@ async function follow(run: Import, from: Place, output: Output): Promise<number>
         const time = new Date((await serverTimeMs(from)) - COMMIT_SLACK_MS).toISOString().replace(".000", "");
         await run.pass(tally);
         output.total = tally.counts.versions;
+
         output.line("summary", summaryOf(tally.counts, output.command.to.name), tally.counts);
-        if (tally.counts.problems === 0) since = time;
-        if (tally.counts.problems === 0)
+        if (tally.counts.problems === 0) {
+          since = time;
           output.line("verdict", `Up to date: everything listed and written before ${time} is copied.`, { since });
+        }
       } catch (error) {
         if (!(error instanceof RemoteError || error instanceof MigrationError)) throw error;
         output.line("failure", `The pass failed and will be repeated: ${error.message}`);
       }
+
       // With events a pass is only a safety net, and may keep the source busy for half of the time at most.
       const pauseMs = run.hasEvents
         ? Math.max(PAUSE_MS.withEvents, clock.elapsedMs() - startedMs)
@@ -146,11 +162,13 @@ async function follow(run: Import, from: Place, output: Output): Promise<number>
       await clock.sleep(pauseMs, from.signal);
     }
   };
+
   const ofEvents = new Tally({ found: (finding) => output.found(finding), progressed: () => undefined });
   const tasks = [run.followEvents(ofEvents), passes()];
   await Promise.all(tasks).catch((error: unknown) =>
     from.signal.aborted ? Promise.allSettled(tasks) : Promise.reject(error),
   );
+
   const switched = since === null ? "" : ` If clients have switched already, add --since ${since}.`;
   output.line("interrupted", `Stopped. To finish the move, stop the writers and run --final.${switched}`, { since });
   return 0;
@@ -167,12 +185,9 @@ function summaryOf(counts: Counts, target: string): string {
     counts.onlyAtTarget > 0 && `${number(counts.onlyAtTarget)} only at ${target}`,
     counts.problems > 0 && `${number(counts.problems)} not moved`,
   ].filter((part) => part !== false);
-  const identities = counts.identities > 0 ? `${number(counts.identities)} users, groups, policies and keys; ` : "";
-  return `${identities}${count(counts.versions, "version")} in ${count(counts.buckets, "bucket")}: ${parts.join(", ")}.`;
-}
 
-function count(value: number, noun: string): string {
-  return `${value.toLocaleString("en-US")} ${noun}${value === 1 ? "" : "s"}`;
+  const identities = counts.identities > 0 ? `${number(counts.identities)} users, groups, policies and keys; ` : "";
+  return `${identities}${counted(counts.versions, "version")} in ${counted(counts.buckets, "bucket")}: ${parts.join(", ")}.`;
 }
 
 /** Writes findings and results as text or as JSON lines, around the progress bar. */
@@ -200,12 +215,16 @@ class Output implements TallyListener {
 
   found(finding: Finding): void {
     const { level, subject, versionId, reason } = finding;
-    const label = level === "note" ? "note" : this.command.name === "import" ? "not moved" : "differs";
+    const problem = this.command.name === "import" ? "not moved" : "differs";
+    const label = level === "note" ? "note" : problem;
     const version = versionId === undefined || versionId === "null" ? "" : ` version ${versionId}`;
+
     // Keys, version ids and reasons come from the other server, and must not control the terminal.
     const text = onOneLine(`${label}: ${JSON.stringify(subject)}${version}: ${reason}`);
+
     if (this.shown.get(text) !== undefined) return;
     this.shown.set(text, true);
+
     const line = this.command.options.json ? JSON.stringify({ event: level, subject, versionId, reason }) : text;
     this.runtime.progress.aside(() => this.print(`${line}\n`));
   }

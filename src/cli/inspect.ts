@@ -25,11 +25,13 @@ export async function inspect(
   const client = clientOf(object, options, runtime);
   const { body } = await client.call({ method: "GET", path: "/minio/admin/v3/sherd/inspect", query });
   const report = KEY_REPORT.parse(JSON.parse(body.toString()));
+
   const versions = report.sets.flatMap((set) => set.versions);
   const isIntact =
     versions.length > 0 &&
     report.sets.every(({ hasQuorum }) => hasQuorum) &&
     versions.every(({ verdict, copies }) => verdict === "committed" && copies.every(({ state }) => state === "ok"));
+
   // The path is quoted, because a key may have control characters.
   const lines = [`${JSON.stringify(report.path)} on each drive`, ...report.sets.flatMap(setLines)];
   if (isIntact && !options.deep) lines.push("", "Shard files were checked by size. --deep verifies their checksums.");
@@ -45,6 +47,7 @@ function setLines(set: SetReport): string[] {
     ...(isInDoubt ? [`${endpoint} has a write that is not settled yet`] : []),
   ]);
   const more = versionCount - versions.length;
+
   return [
     "",
     `${setName(set)}: ${counted(versionCount, "version")}${set.hasQuorum ? "" : ", NO READ QUORUM"}`,
@@ -59,6 +62,7 @@ function versionLines(version: VersionReport, drives: SetReport["drives"]): stri
   const width = Math.max(...drives.map(({ endpoint }) => endpoint.length));
   const shardText = (shard: number | null): string =>
     shard === null || version.data === "none" ? "" : `shard ${shard} (${shard <= dataShards ? "data" : "parity"})`;
+
   return [
     "",
     `  version ${versionId}, written ${modTime}, ${verdict}`,
@@ -70,18 +74,11 @@ function versionLines(version: VersionReport, drives: SetReport["drives"]): stri
   ];
 }
 
-function contentText({
-  kind,
-  data,
-  sizeBytes,
-  parts,
-  dataShards,
-  parityShards,
-  dataDir,
-  copies,
-}: VersionReport): string {
+function contentText(version: VersionReport): string {
+  const { kind, data, sizeBytes, parts, dataShards, parityShards, dataDir, copies } = version;
   if (kind === "delete-marker") return "delete marker";
   if (data === "none") return `${bytesText(sizeBytes)}, no shards on these drives`;
+
   const intact = copies.filter(({ state }) => state === "ok" || state === "outdated").length;
   const where = data === "inline" ? "inside xl.meta" : `in ${counted(parts, "part")} under ${dataDir}`;
   return `${bytesText(sizeBytes)} ${where}; ${intact} of ${dataShards + parityShards} shards intact, ${dataShards} needed`;

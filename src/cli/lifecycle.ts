@@ -6,6 +6,7 @@ import { PREVIEW, type Preview } from "../lifecycle/preview.ts";
 import { BUCKET_STATUS } from "../lifecycle/status.ts";
 import type { Counts } from "../lifecycle/tally.ts";
 import { durationText } from "../observe/progress.ts";
+import { counted } from "../observe/status/status-verdict.ts";
 import type { RemoteClient } from "../remote/client.ts";
 import { RemoteError } from "../remote/errors.ts";
 import { FAILING_TRANSITIONS } from "../tiers/transition-failures.ts";
@@ -34,19 +35,23 @@ export async function lifecycle(
   const client = clientOf(server, options, runtime);
   const show = (value: unknown, lines: readonly string[]): void =>
     print(`${options.json ? JSON.stringify(value) : lines.join("\n")}\n`);
+
   if (verb === "preview") {
     const result = await preview(client, command, runtime);
     show(result, previewLines(server.bucket, result));
     return 0;
   }
+
   const query = { bucket: server.bucket || undefined };
   const { body } = await client.call({ method: verb === "start" ? "POST" : "GET", path: `${PATH}/${verb}`, query });
   const none = [server.bucket === "" ? "No bucket has lifecycle rules." : `${server.bucket} has no lifecycle rules.`];
+
   if (verb === "start") {
     const names = z.array(z.string()).parse(JSON.parse(body.toString()));
     show(names, names.length === 0 ? none : names.map((name) => `${name}: the rules are active`));
     return 0;
   }
+
   const buckets = z.array(STATUS).parse(JSON.parse(body.toString()));
   show(buckets, buckets.length === 0 ? none : buckets.flatMap(statusLines));
   return buckets.some(needsAttention) ? 1 : 0;
@@ -63,6 +68,7 @@ async function preview(client: RemoteClient, command: LifecycleCommand, runtime:
   const body = Buffer.from(command.rules ?? "");
   using response = await client.send({ method: "POST", path: `${PATH}/preview`, query, body });
   using _ = { [Symbol.dispose]: () => runtime.progress.end() };
+
   for await (const line of jsonLines(response.body, PREVIEW)) {
     runtime.progress.show({ done: line.keys, total: null, unit: "keys" });
     if (line.rules !== undefined) return line;
@@ -90,7 +96,9 @@ function statusLines(status: Status): string[] {
   const next = nextMs === null ? due : `next pass at ${timeText(nextMs)}`;
   const start = nextMs === null ? "a day after their dry run" : `at ${timeText(nextMs)}`;
   const waiting = `found on the drives; they start ${start}, or with "sherd lifecycle start"`;
-  const state = rules === 0 ? "nothing to do" : hasStarted ? next : waiting;
+  const schedule = hasStarted ? next : waiting;
+  const state = rules === 0 ? "nothing to do" : schedule;
+
   const lines = [`${bucket}: ${counted(rules, "enabled rule")}, ${state}`];
   for (const pass of [running, last]) {
     if (pass === null) continue;
@@ -99,11 +107,13 @@ function statusLines(status: Status): string[] {
       pass.endedMs === null
         ? `${kind} since ${timeText(pass.startedMs)}`
         : `last ${kind} ended ${timeText(pass.endedMs)}`;
+
     lines.push(
       `  ${when}: ${counted(pass.keys, "key")} searched, ${countsText(pass, pass.isDryRun ? "would be " : "")}`,
     );
-    if (pass.failed > 0)
+    if (pass.failed > 0) {
       lines.push(`  ${counted(pass.failed, "key")} failed; the last was ${JSON.stringify(pass.failure)}`);
+    }
   }
 
   if (failingTransitions !== null) {
@@ -126,8 +136,4 @@ function countsText(counts: Counts, would: string): string {
     [counts.held, `${counted(counts.held, "version")} due but locked or not replicated yet`],
   ];
   return parts.flatMap(([count, text]) => (count === 0 ? [] : [text])).join(", ") || "nothing due";
-}
-
-function counted(count: number, noun: string): string {
-  return `${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`;
 }

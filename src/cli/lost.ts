@@ -18,6 +18,7 @@ const PAGE = z.object({
   nextMarker: text,
 });
 type Page = z.infer<typeof PAGE>;
+
 type LostCommand = Extract<Command, { name: "lost" }>;
 
 /** Runs `sherd lost`, and returns its exit code. */
@@ -29,13 +30,16 @@ export async function lost(
   const { json } = command.options;
   const warnings = new Set<string>();
   let count = 0;
+
   for await (const { pool, set, readable, overflowed, versions } of pages(command, runtime)) {
     const name = setName({ pool, set });
     if (!readable) warnings.add(`${name} has no read quorum: its lost versions are unknown`);
     if (overflowed) warnings.add(`${name} has more lost versions than can be listed: see the log for the rest`);
+
     count += versions.length;
     for (const version of versions) print(`${json ? JSON.stringify({ ...version, pool, set }) : lineOf(version)}\n`);
   }
+
   for (const warning of warnings) print(`${json ? JSON.stringify({ warning }) : warning}\n`);
   if (count + warnings.size > 0) return 1;
   if (!json) print("no version is known to be lost\n");
@@ -50,6 +54,7 @@ function lineOf({ bucket, key, versionId, modTime, found }: Page["versions"][num
 
 async function* pages({ server, options }: LostCommand, runtime: CommandRuntime): AsyncGenerator<Page> {
   const client = clientOf(server, options, runtime);
+
   for (let marker = "0/"; marker !== ""; ) {
     const { body } = await client.call({ method: "GET", path: PATH, query: { marker } });
     const page = PAGE.parse(JSON.parse(body.toString()));

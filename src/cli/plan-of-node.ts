@@ -23,17 +23,21 @@ export function planOfNode(
   const stateOf = (endpoint: string): string | null =>
     isOwn(endpoint) ? inspectDrive(nodes.pathOf(endpoint)).state : null;
   const text = `${clusterPlanText(layouts, classes, nodes, stateOf)}\n`;
+
   const names = nodes.hosts.map(({ name }) => name);
   if (ownName === null || !names.includes(ownName)) {
     const advice = `No drives were checked. Pass --node HOST:PORT to check the drives of one node: ${names.join(", ")}`;
     return { text: `${text}${advice}\n`, isPossible: ownName === null };
   }
+
   const obstacles = layouts.flatMap((layout) => obstaclesIn(layout, nodes, isOwn));
   const verdict = obstacles.length === 0 ? `the drives of ${ownName} can be served` : obstacles.join("\n");
+
   // The states of the pools are erasure-coded over all nodes, so one node's drives cannot tell.
   const note = layouts.length > 1 ? "`sherd pool status` says whether the pools allow a return to MinIO\n" : "";
   const ownPaths = layouts.flatMap(({ endpoints }) => endpoints.filter(isOwn)).map(nodes.pathOf);
   const onRoot = onRootOf(ownPaths.map((path) => ({ path, ...inspectDrive(path) })));
+
   return { text: `${text}${note}${[...onRoot, verdict].join("\n")}\n`, isPossible: obstacles.length === 0 };
 }
 
@@ -47,6 +51,7 @@ function obstaclesIn(
     const { problem } = inspectDrive(pathOf(endpoint));
     return problem === null ? readFormat(pathOf(endpoint)) : { kind: "corrupt", reason: problem };
   });
+
   const reference = readings.find((reading) => reading.kind === "format");
   // Assume that all remote drives have matching formats.
   const assessed = classifyFormats(
@@ -54,10 +59,13 @@ function obstaclesIn(
     setSize,
   );
   if (assessed.kind === "fatal") return [assessed.reason];
+
   const verdicts = assessed.kind === "ready" ? assessed.drives : [];
   return endpoints.flatMap((endpoint, i) => {
-    const [reading, verdict] = [readings[i], verdicts[i]];
+    const reading = readings[i];
     if (reading?.kind === "corrupt") return [`${endpoint}: ${reading.reason}`];
+
+    const verdict = verdicts[i];
     if (!isOwn(endpoint) || verdict?.kind !== "refused") return [];
     const belongs = verdict.belongsAt === null ? "" : `, ${endpoints[verdict.belongsAt]}`;
     return [`${endpoint}: ${verdict.reason}${belongs}`];
@@ -67,6 +75,7 @@ function obstaclesIn(
 function readFormat(path: string): FormatReading {
   const bytes = driveFiles.read(`${path}/${FORMAT}`);
   if (bytes === null) return { kind: "unformatted" };
+
   try {
     return { kind: "format", format: parseFormat(bytes).format };
   } catch (error) {

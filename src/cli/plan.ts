@@ -30,15 +30,17 @@ export const plan: RunCommand = async ({ options, endpoints }, runtime, print) =
     options.address.port,
   );
   const classes = storageClassesOf(
-    layouts.map((l) => l.setSize),
+    layouts.map(({ setSize }) => setSize),
     { standard: options.standardClass, reduced: options.reducedClass },
   );
+
   if (nodes !== null) {
     const reducedCoversNode = options.reducedClass === "";
     const { text, isPossible } = planOfNode(layouts, { ...classes, reducedCoversNode }, nodes, options.node);
     print(text);
     return isPossible ? 0 : 1;
   }
+
   const kind = { ...ESCAPED_KEYS, most: ESCAPED_COUNTED_MAX };
   const factsOf = (endpoint: string): PlannedDrive => {
     const path = absolute(endpoint);
@@ -46,11 +48,13 @@ export const plan: RunCommand = async ({ options, endpoints }, runtime, print) =
     return { ...inspectDrive(path), escapedKeys: countFolders(`${path}/.minio.sys/buckets`, kind), tombstones };
   };
   print(`${planText(layouts, classes, factsOf)}\n`);
+
   const pools = layouts.map(({ argument, endpoints: own, setSize }) => ({
     argument,
     drives: own.map((path) => absolute(path)),
     setSize,
   }));
+
   const codec = loadCodec();
   const whyNotFormatted = async (drives: readonly string[]): Promise<string | null> => {
     if (options.allowRootDrive) return null;
@@ -58,10 +62,12 @@ export const plan: RunCommand = async ({ options, endpoints }, runtime, print) =
     const inspections = drives.map((path) => inspectRoot({ endpoint: path, path, disk: shared.lane() }));
     return await whyNotMounted(await Promise.all(inspections));
   };
+
   const onProgress = (done: number, total: number): void => progress.show({ done, total, unit: "buckets" });
   const trust = trustStoreOf(options, runtime);
   const deps = { codec, rng, trust, files: driveFiles, inspect: inspectDrive, whyNotFormatted, options, onProgress };
   const { text, isPossible } = await planAdvice(pools, deps);
+
   progress.end();
   print(text);
   return isPossible ? 0 : 1;

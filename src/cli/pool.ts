@@ -10,25 +10,47 @@ import type { RemoteClient } from "../remote/client.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { CommandRuntime } from "./command.ts";
 import { clientOf } from "./endpoint.ts";
+import { counted } from "../observe/status/status-verdict.ts";
 
 const POLL_MS = 500;
 /** A node that is followed may restart. The command gives up when it has not responded for this long. */
 const SILENCE_MS_MAX = 120_000;
 
-const [count, text] = [z.number(), z.string()];
+const count = z.number();
+const text = z.string();
+
 const MOVE = z.object({
   outcome: z.enum(["running", "complete", "canceled"]),
-  ...{ startedMs: count, endedMs: count.nullable(), versions: count, bytes: count },
-  ...{ versionsLeft: count.nullable(), bytesLeft: count.nullable(), secondsLeft: count.nullable() },
-  ...{ versionsPerSecond: count, bytesPerSecond: count, bucket: text, key: text },
-  ...{ uploads: count, uploadKeys: z.array(text), failedKeys: count, isStuck: z.boolean(), obstacle: text },
+  startedMs: count,
+  endedMs: count.nullable(),
+  versions: count,
+  bytes: count,
+  versionsLeft: count.nullable(),
+  bytesLeft: count.nullable(),
+  secondsLeft: count.nullable(),
+  versionsPerSecond: count,
+  bytesPerSecond: count,
+  bucket: text,
+  key: text,
+  uploads: count,
+  uploadKeys: z.array(text),
+  failedKeys: count,
+  isStuck: z.boolean(),
+  obstacle: text,
   failures: z.array(z.object({ bucket: text, key: text, message: text })),
 });
 const POOL = z.object({
-  ...{ index: count, argument: text, state: text, changedMs: count, totalBytes: count, freeBytes: count },
-  ...{ drain: MOVE.nullable(), rebalance: MOVE.nullable() },
+  index: count,
+  argument: text,
+  state: text,
+  changedMs: count,
+  totalBytes: count,
+  freeBytes: count,
+  drain: MOVE.nullable(),
+  rebalance: MOVE.nullable(),
 });
 const STATUS = z.object({ pools: z.array(POOL), bandwidth: count });
+
 type Status = z.infer<typeof STATUS>;
 type Kind = "drain" | "rebalance";
 
@@ -64,10 +86,14 @@ class Session {
   }
 
   async rebalance(): Promise<number> {
-    if (!(await this.read()).pools.some(({ state }) => state === "giving")) await this.post("rebalance/start");
-    const givers = (await this.read()).pools.filter(({ rebalance }) => rebalance !== null).map(({ index }) => index);
-    if (givers.length === 0 && !this.command.options.json)
+    const before = await this.read();
+    if (!before.pools.some(({ state }) => state === "giving")) await this.post("rebalance/start");
+
+    const { pools } = await this.read();
+    const givers = pools.filter(({ rebalance }) => rebalance !== null).map(({ index }) => index);
+    if (givers.length === 0 && !this.command.options.json) {
       this.print("nothing to move: no pool is more than five percentage points above the average utilization\n");
+    }
     return await this.follow("rebalance", givers);
   }
 
@@ -76,6 +102,7 @@ class Session {
     const status = await this.read();
     const isAll = this.command.operands.length === 0;
     const chosen = isAll ? status.pools : this.named(status).map((index) => status.pools[index] as PoolMoveFacts);
+
     if (chosen.some(({ state }) => state === "giving")) await this.post("rebalance/stop");
     const indices = chosen.filter(({ state }) => !isAll || state === "draining").map(({ index }) => index);
     if (indices.length > 0) await this.post("pools/cancel", { pool: indices.join(), "by-id": "true" });
@@ -91,24 +118,28 @@ class Session {
   private async follow(kind: Kind, indices: readonly number[]): Promise<number> {
     const { clock, progress } = this.runtime;
     if (this.command.options.detaches) return await this.status();
+
     const printed = new Set<string>();
     for (let lastResponseMs = clock.elapsedMs(); ; await clock.sleep(POLL_MS)) {
       const status = await this.read().catch((error: unknown) => {
-        if (error instanceof RemoteError && error.isRetryable && clock.elapsedMs() - lastResponseMs < SILENCE_MS_MAX)
-          return null;
+        const mayReturn = clock.elapsedMs() - lastResponseMs < SILENCE_MS_MAX;
+        if (error instanceof RemoteError && error.isRetryable && mayReturn) return null;
         throw error;
       });
       if (status === null) continue;
       lastResponseMs = clock.elapsedMs();
+
       const moves = indices.flatMap((index) => status.pools[index]?.[kind] ?? []);
       if (moves.every(({ outcome, isStuck }) => outcome !== "running" || isStuck)) {
         progress.end();
         this.show(status);
         return moves.every(({ outcome }) => outcome === "complete") ? 0 : 1;
       }
-      for (const line of this.command.options.json ? [] : moves.flatMap(obstacleLines))
-        if (!printed.has(line)) progress.aside(() => this.print(`${line}\n`));
-      for (const line of moves.flatMap(obstacleLines)) printed.add(line);
+
+      const obstacles = this.command.options.json ? [] : moves.flatMap(obstacleLines);
+      for (const line of obstacles) if (!printed.has(line)) progress.aside(() => this.print(`${line}\n`));
+      for (const line of obstacles) printed.add(line);
+
       const all = sumOf(moves);
       progress.show({ done: 1000 * shareOf(all), total: 1000, unit: "", text: progressLine(all) });
     }
@@ -146,31 +177,42 @@ function statusLines({ pools, bandwidth }: Status): string[] {
   return [...pools.flatMap(poolLines), ...(pools.length > 1 ? [limit, returnAdvice(pools)] : [])];
 }
 
-function poolLines({ index, argument, state, totalBytes, freeBytes, drain, rebalance }: PoolMoveFacts): string[] {
-  const usedBytes = totalBytes - freeBytes;
-  const used = `${bytesText(usedBytes)} of ${bytesText(totalBytes)} used (${Math.round((100 * usedBytes) / totalBytes)} %)`;
-  const space = state === "drained" ? "it can be removed" : totalBytes === 0 ? "offline" : used;
+function poolLines(facts: PoolMoveFacts): string[] {
+  const { index, argument, state, drain, rebalance } = facts;
+  const head = `pool ${index + 1}  ${argument}  ${state}, ${spaceText(facts)}`;
+
   const last = Object.entries({ drain, rebalance }).flatMap(([kind, move]) => (move === null ? [] : [{ kind, move }]));
   const [newest] = last.sort((a, b) => b.move.startedMs - a.move.startedMs);
-  const head = `pool ${index + 1}  ${argument}  ${state}, ${space}`;
   if (newest === undefined) return [head];
+
   const { kind, move } = newest;
   const ended = `${move.outcome}, ${numberText(move.versions)} versions and ${bytesText(move.bytes)} moved`;
   const how = move.outcome === "running" ? progressLine(move) : ended;
   return [head, ...[`${kind}: ${how}`, ...obstacleLines(move)].map((line) => `  ${line}`)];
 }
 
+function spaceText({ state, totalBytes, freeBytes }: PoolMoveFacts): string {
+  if (state === "drained") return "it can be removed";
+  if (totalBytes === 0) return "offline";
+
+  const usedBytes = totalBytes - freeBytes;
+  return `${bytesText(usedBytes)} of ${bytesText(totalBytes)} used (${Math.round((100 * usedBytes) / totalBytes)} %)`;
+}
+
 /** Names are quoted, because a key may have control characters. */
 function obstacleLines({ uploads, uploadKeys, failedKeys, failures, obstacle }: MoveFacts): string[] {
-  const names = uploadKeys.map((name) => JSON.stringify(name)).join(", ");
-  return [
-    ...(uploads === 0
-      ? []
-      : [`waits for ${numberText(uploads)} open upload${uploads === 1 ? "" : "s"}${names === "" ? "" : `: ${names}`}`]),
-    ...failures.map(({ bucket, key, message }) => `cannot move ${JSON.stringify(`${bucket}/${key}`)}: ${message}`),
-    ...(failedKeys > failures.length ? ["more keys cannot be moved than are listed"] : []),
-    ...(obstacle === "" ? [] : [`waits: ${obstacle}`]),
-  ];
+  const lines: string[] = [];
+  if (uploads > 0) {
+    const names = uploadKeys.map((name) => JSON.stringify(name)).join(", ");
+    lines.push(`waits for ${counted(uploads, "open upload")}${names === "" ? "" : `: ${names}`}`);
+  }
+
+  for (const { bucket, key, message } of failures) {
+    lines.push(`cannot move ${JSON.stringify(`${bucket}/${key}`)}: ${message}`);
+  }
+  if (failedKeys > failures.length) lines.push("more keys cannot be moved than are listed");
+  if (obstacle !== "") lines.push(`waits: ${obstacle}`);
+  return lines;
 }
 
 const SUMMED = ["versions", "bytes", "versionsPerSecond", "bytesPerSecond"] as const;
@@ -181,9 +223,12 @@ function sumOf(moves: readonly MoveFacts[]): Counts {
   const sum = (field: (typeof SUMMED)[number]): number => moves.reduce((all, move) => all + move[field], 0);
   const left = (field: "versionsLeft" | "bytesLeft" | "secondsLeft", join: (a: number, b: number) => number) =>
     running.reduce<number | null>((all, { [field]: one }) => (all === null || one === null ? null : join(all, one)), 0);
+
   return {
-    ...{ versions: sum("versions"), bytes: sum("bytes") },
-    ...{ versionsPerSecond: sum("versionsPerSecond"), bytesPerSecond: sum("bytesPerSecond") },
+    versions: sum("versions"),
+    bytes: sum("bytes"),
+    versionsPerSecond: sum("versionsPerSecond"),
+    bytesPerSecond: sum("bytesPerSecond"),
     versionsLeft: left("versionsLeft", (a, b) => a + b),
     bytesLeft: left("bytesLeft", (a, b) => a + b),
     secondsLeft: left("secondsLeft", Math.max),

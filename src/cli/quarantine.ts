@@ -16,12 +16,14 @@ import { type OnDrives, type RunCommand, refuseNodes, STAT_THREADS_MAX } from ".
 export const quarantine: RunCommand = async (command, runtime, print) => {
   const { options, endpoints } = command;
   refuseNodes("quarantine", endpoints);
+
   const id = options.restore ?? options.drop;
   if (id === null) {
     const drives = await listed(command, runtime);
     print(quarantineText(drives));
     return drives.every(({ found }) => found.ok) ? 0 : 1;
   }
+
   const store = await openStore(options, endpoints, runtime);
   const { text, failed } = await quarantineCommand(store.pools, { id, restores: options.restore !== null });
   print(text);

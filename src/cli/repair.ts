@@ -18,30 +18,41 @@ export const repair: RunCommand = async ({ options, endpoints }, runtime, print)
   const { clock, rng, cores, owner, driveWaitMs, absolute, progress } = runtime;
   const disk = new NativePool(loadCodec(), { threads: cores, threadsMax: STAT_THREADS_MAX });
   const owners = new DriveOwners({ disk, clock, rng, identity: owner });
+
+  /** Returns whether the drive's log is intact now. */
+  const repairDrive = async (root: string): Promise<boolean> => {
+    progress.restart();
+    const onProgress = (done: number, total: number): void => progress.show({ done, total, unit: "records" });
+    const deps = { disk, clock, rng, root, size: LOG_DEFAULTS, onProgress };
+
+    // Check without the lock first, so that a healthy drive is reported as such even while a server uses it.
+    let report = await repairLog({ ...deps, dryRun: true });
+    if (report.damage !== null && !options.dryRun) {
+      await owners.takeAll([root], driveWaitMs, (message) => print(`${message}\n`));
+      report = await repairLog({ ...deps, dryRun: false });
+    }
+
+    progress.end();
+    print(repairText(report));
+    return report.damage === null || report.movedTo !== null;
+  };
+
   let code = 0;
-  for (const argument of endpoints)
+  for (const argument of endpoints) {
     for (const endpoint of hasEllipses(argument) ? expandArgument(argument).endpoints : [argument]) {
-      const root = absolute(endpoint);
       try {
-        progress.restart();
-        const onProgress = (done: number, total: number): void => progress.show({ done, total, unit: "records" });
-        const deps = { disk, clock, rng, root, size: LOG_DEFAULTS, onProgress };
-        // Check without the lock first, so that a healthy drive is reported as such even while a server uses it.
-        let report = await repairLog({ ...deps, dryRun: true });
-        if (report.damage !== null && !options.dryRun) {
-          await owners.takeAll([root], driveWaitMs, (message) => print(`${message}\n`));
-          report = await repairLog({ ...deps, dryRun: false });
-        }
-        progress.end();
-        print(repairText(report));
-        if (report.damage !== null && report.movedTo === null) code = 1;
+        if (!(await repairDrive(absolute(endpoint)))) code = 1;
       } catch (error) {
-        const isExpected = [RepairError, RebuildMarkError, OwnerError].some((kind) => error instanceof kind);
-        if (!(error instanceof Error) || !isExpected) throw error;
+        if (!isExpected(error)) throw error;
         progress.end();
         print(`${error.message}\n`);
         code = error instanceof OwnerError ? 3 : 1;
       }
     }
+  }
   return code;
 };
+
+function isExpected(error: unknown): error is Error {
+  return [RepairError, RebuildMarkError, OwnerError].some((kind) => error instanceof kind);
+}

@@ -44,6 +44,7 @@ export async function replicateStatus(
       if (lines === 0 && !options.json) print("Nothing is replicated.\n");
       return isConfirmed ? 0 : 1;
     }
+
     lines++;
     isConfirmed &&= !("error" in line) && isHealthy(line);
     const text = "error" in line ? [`${line.bucket}: cannot be read: ${line.error}`] : reportLines(line);
@@ -83,8 +84,9 @@ function passLines(title: string, pass: ComparisonPass): string[] {
   const { versions, expired, found, examples } = pass;
   const parts = [counted(versions, "version")];
   if (expired > 0) parts.push(`${expired.toLocaleString("en-US")} expired at the target`);
-  for (const kind of Object.keys(KINDS) as Difference["kind"][])
+  for (const kind of Object.keys(KINDS) as Difference["kind"][]) {
     if (found[kind] > 0) parts.push(`${found[kind].toLocaleString("en-US")} ${KINDS[kind]}`);
+  }
   if (differencesIn(pass) === 0) parts.push("no difference");
 
   // Quoted, because a key may have control characters.

@@ -24,6 +24,7 @@ export async function failedOrRetry(
 ): Promise<number> {
   const client = clientOf(operand, options, runtime);
   const query = { bucket: operand.bucket, prefix: operand.prefix };
+
   if (name === "replicate retry") {
     const path = "/minio/admin/v3/replication/retry";
     const { body } = await client.call({ method: "POST", path, query, timeoutMs: RETRY_TIMEOUT_MS });
@@ -31,6 +32,7 @@ export async function failedOrRetry(
     print(options.json ? `${JSON.stringify({ queued })}\n` : `Failed versions queued again: ${queued}\n`);
     return 0;
   }
+
   using response = await client.send({ method: "GET", path: "/minio/admin/v3/replication/failed", query });
   let count = 0;
   for await (const line of linesOf(response.body)) {
@@ -38,6 +40,7 @@ export async function failedOrRetry(
     print(options.json ? `${line}\n` : `${JSON.stringify(key)}, ${kind} ${versionId}, to ${arn}\n  ${reason}\n`);
     count++;
   }
+
   if (!options.json) print(`Failed versions: ${count}\n`);
   return count === 0 ? 0 : 1;
 }

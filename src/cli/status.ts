@@ -32,15 +32,18 @@ export async function status(
     );
   };
   const textOf = (summary: StatusSummary): string => (options.json ? JSON.stringify(summary) : statusText(summary));
+
   if (!options.watch) {
     const summary = await read();
     print(`${textOf(summary)}\n`);
     return exitCodeOf(summary);
   }
+
   const whileOffline = (error: unknown): string => {
     if (!(error instanceof RemoteError) || !error.isRetryable) throw error;
     return options.json ? JSON.stringify({ error: error.message }) : `No status: ${error.message}`;
   };
+
   for (let shown = ""; ; await runtime.clock.sleep(WATCH_MS)) {
     const text = await read().then(textOf, whileOffline);
     const head = `${server.name} at ${new Date(runtime.clock.nowMs()).toISOString().slice(0, 19)}Z`;
@@ -68,15 +71,15 @@ export function statusText(summary: StatusSummary): string {
     ["Pools", summary.moves.map(moveLine)],
     ["Replication", summary.replication.map(targetLine)],
   ];
+
   const table = rows.flatMap(([label, lines]) => cut(lines).map((line, i) => (i === 0 ? label : "").padEnd(13) + line));
   const todo = cut(problems.map(({ text, action }) => `* ${text}\n  ${action}`));
   return [headline, ...notes, "", ...table, ...(todo.length === 0 ? [] : ["", ...todo])].join("\n");
 }
 
 function cut(lines: readonly string[]): readonly string[] {
-  return lines.length <= LIST_MAX
-    ? lines
-    : [...lines.slice(0, LIST_MAX - 1), `and ${lines.length - LIST_MAX + 1} more`];
+  if (lines.length <= LIST_MAX) return lines;
+  return [...lines.slice(0, LIST_MAX - 1), `and ${lines.length - LIST_MAX + 1} more`];
 }
 
 /** One line for each set that lacks a drive, worst first, and one for the weakest of the others. */
@@ -86,14 +89,17 @@ function toleranceLines(sets: StatusSummary["sets"]): string[] {
     const writes = write < 0 ? `writes need ${counted(-write, "more drive")}` : `${counted(write, "drive")} for writes`;
     return `${writes}, ${counted(read, "drive")} for reads`;
   };
+
   const short = sets.filter((set) => set.online - set.rebuilding < set.drives);
   const lines = short
     .sort((a, b) => a.readTolerance - b.readTolerance)
     .map((set) => `${setName(set)}: ${text(set.writeTolerance, set.readTolerance)}`);
+
   const others = sets.filter((set) => !short.includes(set));
   if (others.length === 0) return lines;
   const least = (field: "writeTolerance" | "readTolerance"): number => Math.min(...others.map((set) => set[field]));
-  const where = sets.length === 1 ? "" : short.length === 0 ? "each set: " : "each other set: ";
+  const each = short.length === 0 ? "each set: " : "each other set: ";
+  const where = sets.length === 1 ? "" : each;
   return [...lines, `${where}${text(least("writeTolerance"), least("readTolerance"))}`];
 }
 
@@ -129,19 +135,14 @@ function healingLines({ drives, belowFullRedundancy: below, secondsLeft }: Statu
     const what = state === "rebuilding" ? "is being rebuilt" : "is catching up";
     return [`${endpoint} ${what}: ${keys}, ${bytesText(bytesPerSecond)}/s${left(progress.secondsLeft)}`];
   });
+
   if (below === 0) return lines;
   if (below === null) return ["it is not known yet how many objects are below full redundancy", ...lines];
   return [`${counted(below, "object")} below full redundancy${left(secondsLeft)}`, ...lines];
 }
 
-function moveLine({
-  pool,
-  kind,
-  bytes,
-  bytesLeft,
-  bytesPerSecond,
-  secondsLeft,
-}: StatusSummary["moves"][number]): string {
+function moveLine(move: StatusSummary["moves"][number]): string {
+  const { pool, kind, bytes, bytesLeft, bytesPerSecond, secondsLeft } = move;
   const moved = `${bytesText(bytes)}${bytesLeft === null ? "" : ` of ${bytesText(bytes + bytesLeft)}`}`;
   return `${kind} of pool ${pool + 1}: ${moved}, ${bytesText(bytesPerSecond)}/s${left(secondsLeft)}`;
 }
@@ -150,6 +151,7 @@ function targetLine(target: StatusSummary["replication"][number]): string {
   const { host, buckets, pending, pendingBytes, lagSeconds, secondsLeft } = target;
   const backlog = `${counted(pending, "version")} (${bytesText(pendingBytes)}) pending, ${durationText(lagSeconds)} behind`;
   const idle = target.isBacklogComplete ? "nothing pending" : "backlog not known yet";
+
   const state = pending === 0 ? idle : backlog + left(secondsLeft);
   return `${counted(buckets, "bucket")} to ${host}: ${state}; ${comparisonText(target.comparison)}`;
 }

@@ -18,15 +18,17 @@ export async function tier(
   const { progress } = runtime;
   const query = { bucket: server.bucket || undefined, content: options.tierContent ? "true" : undefined };
   const request = { path: `/minio/admin/v3/tier/${tierName}/${verb}`, query };
-  const verified = options.tierContent ? "are intact" : "are there, with the right size";
   using response = await clientOf(server, options, runtime).send({ ...request, method: "POST", timeoutMs: TIMEOUT_MS });
+
   let failed = 0;
   for await (const { versions, problems, notes, isDone } of jsonLines(response.body, SURVEY_LINE)) {
     failed += problems.length;
     for (const text of [...problems, ...notes]) progress.aside(() => print(`${JSON.stringify(text).slice(1, -1)}\n`));
     progress.show({ done: versions, total: null, unit: "versions" });
     if (!isDone) continue;
+
     progress.end();
+    const verified = options.tierContent ? "are intact" : "are there, with the right size";
     print(`${tierName}: ${versions - failed} of ${versions} versions ${verb === "verify" ? verified : "recalled"}\n`);
     return failed === 0 ? 0 : 1;
   }

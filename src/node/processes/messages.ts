@@ -80,7 +80,8 @@ export class PendingRequests {
   /** `send` gets the id of the request. Resolves with the response. */
   open(send: (id: number) => void): Promise<unknown> {
     const { promise, resolve } = Promise.withResolvers<unknown>();
-    this.waiting.set(++this.lastId, resolve);
+    this.lastId++;
+    this.waiting.set(this.lastId, resolve);
     send(this.lastId);
     return promise;
   }

@@ -27,9 +27,11 @@ export function processCount(
 ): number {
   const affordable = Math.floor(Math.min(cores / DEFAULT_NEEDS.cores, memoryBytes / DEFAULT_NEEDS.memoryBytes));
   if ((options.processes || affordable) <= 1) return 1;
+
   const drives = layoutPools(endpoints, options.setDriveCount).flatMap((layout) => layout.endpoints);
   const nodes = nodeEndpoints(drives, options.address.port);
   const byHost = [...Map.groupBy(drives, (drive) => nodes?.hostOf(drive)).values()];
+
   const byDefault = Math.min(affordable, DEFAULT_MAX.node, Math.floor(DEFAULT_MAX.cluster / byHost.length));
   return Math.max(1, Math.min(options.processes || byDefault, ...byHost.map(({ length }) => length)));
 }

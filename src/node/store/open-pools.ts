@@ -82,6 +82,7 @@ export async function openPools(layouts: readonly PoolLayout[], opening: Opening
   const opener = new PoolOpener(layouts, opening);
   const opened = others === undefined ? await opener.onSingleNode() : await opener.inCluster(others);
   const { pools, sets, reports } = opened;
+
   // MinIO puts versions into other pools whatever their marks say.
   const hasMinioRun = reports.layout === null || sets.some(({ hintStore }) => hintStore.hasForeignWrites);
   pools.layout.needsNewEra = hasMinioRun && pools.hasSeveralPools;
@@ -116,6 +117,7 @@ class PoolOpener {
   private get deploymentId(): string | null {
     return this.opened[0]?.format.deploymentId ?? null;
   }
+
   private get inspectDeps(): Parameters<typeof placesOf>[1] {
     const { deps, driveDeps } = this.opening;
     return { native: deps.disk, deps: driveDeps, absolute: deps.absolute };
@@ -129,12 +131,15 @@ class PoolOpener {
       const opened: Opened[] = [];
       for (const one of some) opened.push(await this.open(one, one.pool));
       await this.awaitQuorum(opened);
+
       // pool.bin itself may be in doubt, so writes are resolved before the layout is known.
       this.store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools: this.pools });
       for (const one of opened) await this.recover(one);
     };
+
     const formatted = seen.filter(({ pool }) => pool.verdict.kind === "ready");
     await open(formatted);
+
     const reports = await this.readReports();
     if (deps.acceptLoss !== true) refuseWithout(missingPools(reports, this.pools), reports, this.layouts);
     await open(seen.slice(formatted.length));
@@ -143,7 +148,11 @@ class PoolOpener {
 
   async inCluster(others: OtherNodes): Promise<OpenedPools> {
     let reports = await this.tryToOpenAll();
-    for (; typeof reports === "string"; reports = await this.tryToOpenAll()) await others.wait(reports);
+    while (typeof reports === "string") {
+      await others.wait(reports);
+      reports = await this.tryToOpenAll();
+    }
+
     const pools = this.numbered(this.withNewOnes(reports), reports);
     // Without a layout every pool would count as open.
     const seed = pools.some(({ isNew }) => isNew)
@@ -151,6 +160,7 @@ class PoolOpener {
       : NO_LAYOUT;
     const layout = new KnownLayout(reports.layout ?? seed);
     await this.awaitQuorum(this.opened.filter(({ pool }) => mayHoldKeys(layout.stateOf(pool))));
+
     const result = this.result(pools, layout, reports);
     for (const opened of this.opened) await this.recover(opened);
     return result;
@@ -163,6 +173,7 @@ class PoolOpener {
   private async tryToOpenAll(): Promise<Reports | string> {
     const pending = await this.openFormatted();
     const why = pending.flatMap(({ seen }) => ("why" in seen ? [seen.why] : []))[0];
+
     if (this.opened.length === 0) {
       if (why !== undefined) return why;
       refuseNested(pending);
@@ -170,6 +181,7 @@ class PoolOpener {
       const first = pending.shift() as Pending;
       await this.open(first, first.seen as SeenPool);
     }
+
     if (this.layouts.length === 1) await this.awaitQuorum(this.opened);
     try {
       const reports = await this.readReports();
@@ -190,6 +202,7 @@ class PoolOpener {
       const places = placesOf(layout, this.inspectDeps);
       const seen = await inspectOnce(places);
       const format = formatOf(seen);
+
       // Only the layout determines whether an empty drive belongs to a new pool, or replaces one and needs a rebuild.
       const mayBeNew = format !== null && isDerived(format) && ownEmptyDrives(seen.roots).length > 0;
       if (format === null || (mayBeNew && this.opened.length > 0)) pending.push({ layout, places, seen });
@@ -202,6 +215,7 @@ class PoolOpener {
   private async openRest(pending: readonly Pending[], reports: Reports): Promise<string | null> {
     const { acceptLoss } = this.opening.deps;
     const fresh: { readonly one: Pending; readonly format: DriveFormat }[] = [];
+
     for (const one of pending) {
       const { layout, seen } = one;
       const recorded = this.recordedFormat(one, reports);
@@ -210,11 +224,13 @@ class PoolOpener {
       const hasOtherFormat = seen.roots.some(
         ({ reading }) => reading.kind === "format" && idOf(reading.format) !== idOf(format),
       );
+
       if (recorded !== null) await this.open(one, classifiedBy(seen.roots, recorded));
       else if (!hasOtherFormat && (!isListed || isEmpty(seen))) fresh.push({ one, format });
       else if ("why" in seen) return seen.why;
       else await this.open(one, seen);
     }
+
     const missing = acceptLoss === true ? [] : missingPools(reports, this.withNewOnes(reports));
     for (const { one } of fresh) {
       const { layout, seen } = one;
@@ -224,6 +240,7 @@ class PoolOpener {
       if (later !== undefined) throw newBeforeFormatted(layout, later.layout);
     }
     refuseWithout(missing, reports, this.layouts);
+
     if (fresh.length > 0) refuseNested(this.layouts.map((layout) => ({ places: placesOf(layout, this.inspectDeps) })));
     for (const { one, format } of fresh) {
       await formatOwnDrives(one.places, one.seen.roots, format);
@@ -265,11 +282,13 @@ class PoolOpener {
   private numbered(pools: readonly Pool[], reports: Reports): readonly Pool[] {
     const { deps, resources } = this.opening;
     if (deps.hosts === undefined || deps.peers === undefined || deps.hosts.isSingleNode === true) return pools;
+
     const hosts = this.layouts.map(({ endpoints }) => deps.hosts?.hostsOf(endpoints) ?? []);
     const numbers = numberHosts(
       reports.layout ?? NO_LAYOUT,
       pools.map(({ id }, i) => ({ id, hosts: hosts[i] ?? [] })),
     );
+
     deps.hosts.renumber(numbers);
     const limit = numberLimit(reports.layout ?? NO_LAYOUT, numbers.values());
     resources.stamps.renumber(deps.peers.place.number, limit, deps.node?.processes);
@@ -289,6 +308,7 @@ class PoolOpener {
       ...this.opening,
       otherPoolsOf: (set, key) => this.store?.otherPoolsOf(set, key) ?? [],
     });
+
     const pool: Pool = {
       id: idOf(format),
       argument: layout.argument,
@@ -297,11 +317,11 @@ class PoolOpener {
       sets: managed.map(({ set }) => set),
       placement: format.distribution,
     };
+
     const own = managed.flatMap(({ slots }) => slots).filter(({ remote }) => remote === null);
-    this.opening.deps.hosts?.serve(
-      format.deploymentId,
-      own.map(({ guard }) => guard),
-    );
+    const guards = own.map(({ guard }) => guard);
+    this.opening.deps.hosts?.serve(format.deploymentId, guards);
+
     const opened = { layout, format, pool, managed };
     this.opened = [...this.opened, opened].sort(
       (a, b) => this.layouts.indexOf(a.layout) - this.layouts.indexOf(b.layout),
@@ -318,11 +338,14 @@ class PoolOpener {
   /** Loads the hinted-handoff records, and resolves the writes that a crash left in doubt. */
   private async recover({ managed }: Opened): Promise<void> {
     for (const { hintStore } of managed) await hintStore.open();
+
     for (const { set } of managed) {
       const { decided, waiting } = await resolveAll(set);
-      if (decided > 0 || waiting.length > 0)
+      if (decided > 0 || waiting.length > 0) {
         this.opening.deps.log.info("in-doubt writes recovered", { decided, waiting: waiting.length });
+      }
     }
+
     for (const one of managed) one.trustReplacedDrives();
   }
 
@@ -331,6 +354,7 @@ class PoolOpener {
     const { background, deps } = this.opening;
     const read = (some: readonly Opened[]): Promise<Reports> =>
       readReports(some.map(({ pool }) => singlePoolStore({ deploymentId: this.deploymentId ?? "", background }, pool)));
+
     const reports = await read(this.opened);
     if (reports.failure === null || reports.pools.length > 0) return reports;
     if (this.layouts.length === 1) {
@@ -338,6 +362,7 @@ class PoolOpener {
       deps.log.warn("pool.bin cannot be read", { message: reports.failure.message });
       return reports;
     }
+
     // A pool that is being added may have too few drives so far.
     const older = this.opened.filter(({ format }) => !isDerived(format));
     const again = older.length > 0 && older.length < this.opened.length ? await read(older) : reports;
@@ -347,13 +372,15 @@ class PoolOpener {
 
   private result(pools: readonly Pool[], layout: KnownLayout, reports: Reports): OpenedPools {
     const { background, deps } = this.opening;
-    if (pools.every((pool) => layout.stateOf(pool) === "drained"))
+    const drained = pools.filter((pool) => layout.stateOf(pool) === "drained");
+    if (drained.length === pools.length) {
       throw new StartError(
         "PoolAway",
         "every pool of the command line is drained: name the pools that took their objects",
       );
-    for (const { argument } of pools.filter((pool) => layout.stateOf(pool) === "drained"))
-      deps.log.info("drained pool is still in the arguments", { pool: argument });
+    }
+    for (const { argument } of drained) deps.log.info("drained pool is still in the arguments", { pool: argument });
+
     const store = new Pools({ deploymentId: this.deploymentId ?? "", background, pools, layout });
     this.store = store;
     store.addParityAfterRollForward();
@@ -370,9 +397,11 @@ class PoolOpener {
 function idOf({ sets }: DriveFormat): string {
   return sets[0]?.[0] ?? "";
 }
+
 function formatOf(seen: SeenPool | UnseenPool): DriveFormat | null {
   return "verdict" in seen && seen.verdict.kind === "ready" ? seen.verdict.reference : null;
 }
+
 function isEmpty(seen: SeenPool | UnseenPool): boolean {
   return "verdict" in seen && seen.verdict.kind === "fresh";
 }
@@ -385,12 +414,14 @@ function setsOf(
 ): ManagedSet[] {
   const { endpoints, setSize, setCount } = layout;
   const { driveDeps, resources, background, reconnects, settings, deps, contendedOf, otherPoolsOf } = opening;
+
   const { format, replaced } = pool;
   const onOnline = (): void => reconnects.emit();
   const places = pool.places.map((place, position) => {
     const isReplaced = replaced.includes(position);
     return { place, position, endpoints, format, isReplaced, deps: driveDeps, log: deps.log, onOnline };
   });
+
   const { standardParity, reducedParity, hintBytesMax } = settings;
   const { log, seenAs } = deps;
   return Array.from({ length: setCount }, (_, setIndex) => {

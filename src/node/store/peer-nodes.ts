@@ -48,6 +48,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   private owners: ReadonlyMap<string, number> = new Map();
   /** For the drives of this node's other processes. */
   private readonly shardReaders = new Map<string, SiblingShards>();
+
   private logged = "";
   private waitsFor = "";
   private sinceMs = 0;
@@ -78,6 +79,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
       if (twice !== null) why = `${names.join(" and ")} both resolve to this node and use the same directory ${twice}`;
       return twice === null;
     };
+
     const finding = this.cluster.start(canBeOneNode).then(() => {
       isFound = true;
     });
@@ -85,6 +87,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
       this.logWait(why);
       await this.unlessStopped(withTimeout(this.options.clock, POLL_MS.format, finding));
     }
+
     // In turn, so that a process that crashes takes as few drives as possible from each set.
     const here = [...this.places.keys()].filter((endpoint) => this.isOnThisNode(endpoint));
     this.owners = new Map(here.map((endpoint, i) => [endpoint, i % this.cluster.place.processes]));
@@ -126,6 +129,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   others(): ReturnType<NodesSeen["others"]> {
     return this.cluster.otherNodes();
   }
+
   get traffic(): PeerNodesOptions["traffic"] {
     return this.options.traffic;
   }
@@ -143,6 +147,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     const owner = this.owners.get(endpoint);
     const node =
       owner === undefined ? cluster.node(this.options.endpoints.hostOf(endpoint).name) : cluster.sibling(owner);
+
     const place = this.places.get(endpoint) as DrivePlace;
     const poolThere = (): number => cluster.poolIndexAt(node, place.pool);
     return new RemotePosition(node, { ...place, endpoint }, poolThere, this.shardReaders.get(endpoint));
@@ -155,9 +160,10 @@ export class PeerNodes implements OtherNodes, NodesSeen {
 
   /** Lets this process read shard files from the drives of the node's other processes. Call before they are opened. */
   readSiblingsWith(disk: SharedDisk): void {
-    for (const endpoint of this.owners.keys())
-      if (!this.isOwn(endpoint))
-        this.shardReaders.set(endpoint, new SiblingShards(disk.lane(), this.pathOf(endpoint), this.options.clock));
+    for (const endpoint of this.owners.keys()) {
+      if (this.isOwn(endpoint)) continue;
+      this.shardReaders.set(endpoint, new SiblingShards(disk.lane(), this.pathOf(endpoint), this.options.clock));
+    }
   }
 
   /** Registers handlers for peers' requests to read or prepare the format of a drive. They go on to its owner. */
@@ -165,21 +171,26 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     const own = this.options.layouts.map(({ endpoints }) => endpoints.filter((endpoint) => this.owners.has(endpoint)));
     const inspect = async (endpoint: string): Promise<Root> =>
       await inspectRoot({ endpoint, path: this.pathOf(endpoint), disk: disk.lane() });
+
     const at = ({ pool, position }: DrivePlace): string => {
       const endpoint = this.options.layouts[pool]?.endpoints[position];
-      if (endpoint === undefined || !this.owners.has(endpoint))
+      if (endpoint === undefined || !this.owners.has(endpoint)) {
         throw new Error(`drive ${position + 1} is not on this node`);
+      }
       return endpoint;
     };
+
     serveFormatRpcs(this.cluster, {
       readFormat: async (place) => (await this.remote(at(place))?.readFormat()) ?? (await inspect(at(place))).reading,
       prepareFormat: async (place, format) => {
         const endpoint = at(place);
         const sibling = this.remote(endpoint);
         if (sibling !== null) return await sibling.prepareFormat(format);
+
         const roots = await Promise.all((own[place.pool] ?? []).map(inspect));
         const refusal = await formatRefusal(deps, roots);
         if (refusal !== null) return refusal[1];
+
         const root = roots.find((one) => one.endpoint === endpoint) as Root;
         if (root.reading.kind !== "unformatted") return "it is not empty";
         return await prepare(deps, { root, format, tmp: tmpFormat(deps.rng, root.path) });
@@ -192,13 +203,16 @@ export class PeerNodes implements OtherNodes, NodesSeen {
   get isSingleNode(): boolean {
     return ![...this.places.keys()].some(isUrl);
   }
+
   serve(deploymentId: string, own: readonly Drive[]): void {
     this.cluster.belongsTo(deploymentId);
     this.cluster.serve(own);
   }
+
   renumber(numbers: ReadonlyMap<string, number>): void {
     this.cluster.renumber((name) => numbers.get(name) as number);
   }
+
   requirePools(areRequired: readonly boolean[]): void {
     this.cluster.requirePools(areRequired);
   }
@@ -211,6 +225,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     const { clock } = this.options;
     let readableMs: number | null = null;
     let partlyReadableMs: number | null = null;
+
     for (;;) {
       const lacking = sets.find((set) => !setHealth(set).readable);
       if (lacking === undefined) {
@@ -276,6 +291,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
     const { stop } = this.options;
     const stopped = Promise.withResolvers<never>();
     const end = (): void => stopped.reject(new OwnerError("Stopped", "stopped while waiting for other nodes"));
+
     if (stop?.aborted === true) end();
     stop?.addEventListener("abort", end, { once: true });
     try {

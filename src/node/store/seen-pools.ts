@@ -40,15 +40,18 @@ export async function inspectPools(
     const places = placesOf(layout, by);
     seen.push({ layout, places, pool: await inspectPool(places) });
   }
+
   const isNew = ({ pool }: SeenLayout): boolean => pool.verdict.kind === "fresh";
   const first = seen.find(isNew);
   if (first === undefined) return seen;
-  if (by.refusesNew)
+  if (by.refusesNew) {
     throw new StartError(
       "NotMounted",
       `there is no deployment in ${first.layout.argument}: is the path right, and are the drives mounted? ` +
         "Nothing was written",
     );
+  }
+
   refuseNested(seen);
   const later = seen.slice(seen.indexOf(first)).find((one) => !isNew(one));
   if (later !== undefined) throw newBeforeFormatted(first.layout, later.layout);
@@ -61,8 +64,8 @@ export function refuseNested(pools: readonly Pick<SeenLayout, "places">[]): void
     paths.filter((_, i) => (others?.remote(endpoints[i] as string) ?? null) === null),
   );
   const nested = nestedPaths(own);
-  if (nested !== null)
-    throw new StartError("SameDriveTwice", `${nested[1]} is inside ${nested[0]}: a drive must not contain another`);
+  if (nested === null) return;
+  throw new StartError("SameDriveTwice", `${nested[1]} is inside ${nested[0]}: a drive must not contain another`);
 }
 
 export function newBeforeFormatted(empty: PoolLayout, later: PoolLayout): StartError {
@@ -76,11 +79,11 @@ export function newBeforeFormatted(empty: PoolLayout, later: PoolLayout): StartE
 
 /** The arguments of the pools that may hold objects and are not among `found`. */
 export function missingPools({ layout, pools }: Reports, found: readonly PoolName[]): readonly string[] {
-  if (layout === null)
-    return omittedPools(
-      pools,
-      found.filter(({ isNew }) => isNew !== true).map(({ argument }) => argument),
-    );
+  if (layout === null) {
+    const formatted = found.filter(({ isNew }) => isNew !== true).map(({ argument }) => argument);
+    return omittedPools(pools, formatted);
+  }
+
   const missing = layout.pools.filter((entry) => isRequired(entry) && !found.some(({ id }) => id === entry.id));
   return missing.map(({ argument }) => argument);
 }
@@ -88,6 +91,7 @@ export function missingPools({ layout, pools }: Reports, found: readonly PoolNam
 /** Throws StartError if any pool is `missing`. The message shows what the drives say, and what the arguments say. */
 export function refuseWithout(missing: readonly string[], reports: Reports, named: readonly PoolLayout[]): void {
   if (missing.length === 0) return;
+
   const list = (pools: readonly { readonly argument: string }[]): string =>
     pools.map(({ argument }) => argument).join(" ");
   const recorded = reports.pools.filter(({ decommission }) => decommission?.isComplete !== true);

@@ -13,7 +13,7 @@ import { processOwner } from "../../sys/file-errors.ts";
 import type { TrustStore } from "../../sys/net/trust-store.ts";
 import { openDrivesText, shortPaths } from "../../sys/open-folders.ts";
 import type { Rng } from "../../sys/rng.ts";
-import { adviseTakeover } from "./takeover-advice.ts";
+import { type Advice, adviseTakeover } from "./takeover-advice.ts";
 
 export interface PlannedPool {
   /** The argument of the command line. */
@@ -45,6 +45,7 @@ export async function planAdvice(pools: readonly PlannedPool[], deps: PlanDeps):
   const notes = [...ownersOf(found), ...openOf(found)];
   const obstacles = problemsOf(found);
   if (obstacles.length > 0) return advice(notes, obstacles, false);
+
   const assessed = pools.map(({ drives, setSize }) => peekFormats(deps.files, drives, setSize));
   for (const { notes: more, obstacle } of assessed) {
     notes.push(...more);
@@ -52,24 +53,31 @@ export async function planAdvice(pools: readonly PlannedPool[], deps: PlanDeps):
   }
   const deployments = new Set(assessed.flatMap(({ deploymentId }) => (deploymentId === null ? [] : [deploymentId])));
   if (deployments.size > 1) obstacles.push("the pools belong to different deployments");
+
   const isNew = assessed.every((pool) => pool.isNew);
   const refused = isNew ? await deps.whyNotFormatted(found.map(({ path }) => path)) : null;
   if (refused !== null) obstacles.push(refused);
+
   const ofNewPools = pools.flatMap(({ drives }, i) => (assessed[i]?.isNew === true ? drives : []));
   if (obstacles.length === 0) notes.push(...onRootOf(found.filter(({ path }) => ofNewPools.includes(path))));
   if (obstacles.length > 0 || isNew) return advice(notes, obstacles, isNew);
+
+  const takeover = await adviseOnDeployment(pools, deps);
+  return advice([...notes, ...takeover.notes], takeover.obstacles, false);
+}
+
+/** Opens the keys that the settings name, and reads the deployment with them. */
+async function adviseOnDeployment(pools: readonly PlannedPool[], deps: PlanDeps): Promise<Advice> {
   const { codec, rng, trust, files, options, onProgress = () => undefined } = deps;
   const { rootUser, rootPassword } = options;
   const kms = await openKms(options, { codec, rng, trust });
   const seal = new ConfigSeal({ codec, rng, kms, envelope: new PasswordEnvelope(codec, rng), rootUser, rootPassword });
+
   const sets = pools.flatMap(({ drives, setSize }) =>
     Array.from({ length: drives.length / setSize }, (_, i) => drives.slice(i * setSize, (i + 1) * setSize)),
   );
-  const takeover = await adviseTakeover({
-    ...{ codec, files, sets, kms, seal, rootUser, onProgress },
-    poolArguments: pools.map(({ argument }) => argument),
-  });
-  return advice([...notes, ...takeover.notes], takeover.obstacles, false);
+  const poolArguments = pools.map(({ argument }) => argument);
+  return await adviseTakeover({ codec, files, sets, kms, seal, rootUser, poolArguments, onProgress });
 }
 
 /** Returns a note on the drives that startup would create on the root file system, where a mount may be missing. */
@@ -108,9 +116,8 @@ function openOf(drives: readonly (FoundDrive & { readonly path: string })[]): st
 
 function advice(notes: readonly string[], obstacles: readonly string[], isNew: boolean): PlanAdvice {
   const isPossible = obstacles.length === 0;
-  const [good, bad] = isNew
-    ? ["new drives: they will be formatted at startup", "startup would reject these drives:"]
-    : ["can be taken over", "cannot be taken over as it is:"];
-  const last = isPossible ? [good] : [bad, ...obstacles.map((why) => `  ${why}`)];
+  const approval = isNew ? "new drives: they will be formatted at startup" : "can be taken over";
+  const refusal = isNew ? "startup would reject these drives:" : "cannot be taken over as it is:";
+  const last = isPossible ? [approval] : [refusal, ...obstacles.map((why) => `  ${why}`)];
   return { text: `${[...notes, ...last].join("\n")}\n`, isPossible };
 }

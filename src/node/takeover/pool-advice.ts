@@ -12,6 +12,7 @@ export function advisePools(reports: readonly Uint8Array[]): string[] {
     const leaving = newest.pools.filter(({ state }) => state !== "open");
     return [...leaving.map(({ argument, state }) => `pool ${argument} is ${state}`), returnAdvice(newest.pools)];
   }
+
   return (reports[0] === undefined ? [] : decodePoolMeta(reports[0])).flatMap(({ argument, decommission }) => {
     if (decommission === null) return [];
     const how = decommission.isComplete ? "has decommissioned" : "began to decommission";
@@ -29,8 +30,12 @@ export function adviseRebalance(stored: Uint8Array | null): string[] {
 export function returnAdvice(pools: readonly { readonly argument: string; readonly state: string }[]): string {
   const named = (...states: readonly string[]): string =>
     pools.flatMap(({ argument, state }) => (states.includes(state) ? [argument] : [])).join(" and ");
-  const [moving, drained] = [named("draining", "sealed", "giving"), named("drained")];
-  if (moving !== "")
+
+  const moving = named("draining", "sealed", "giving");
+  if (moving !== "") {
     return `a return to MinIO is not safe while objects move out of ${moving}: let that finish, or cancel it`;
+  }
+
+  const drained = named("drained");
   return `the pools allow a return to MinIO${drained === "" ? "" : `, with ${drained} left out of its arguments`}`;
 }

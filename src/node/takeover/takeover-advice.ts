@@ -56,17 +56,21 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
   const notes: string[] = [];
   const obstacles: string[] = [];
   const { files, sets, seal, rootUser, poolArguments } = takeover;
+
   const config = await configurationOf(takeover, obstacles);
   obstacles.push(...(await tierObstacles(takeover)));
   if (config.length > 0) notes.push(`stored but not applied by sherd: ${config.join(", ")}`);
   notes.push(...adviseSites(takeover));
+
   const reports = sets.flatMap((drives) => documentOf({ ...takeover, sets: [drives] }, POOL_META_PATH) ?? []);
   notes.push(...advisePools(reports), ...adviseRebalance(documentOf(takeover, REBALANCE_PATH)));
   const missing = omittedPools(poolsOf(takeover), poolArguments);
-  if (missing.length > 0)
+  if (missing.length > 0) {
     obstacles.push(
       `this deployment also has objects in ${missing.join(" and ")}: name every pool, as MinIO's arguments do`,
     );
+  }
+
   if (obstacles.length === 0) {
     const names = (folder: string): string[] => [
       ...new Set(sets.flat().flatMap((drive) => files.names(`${drive}/.minio.sys/${folder}`))),
@@ -76,16 +80,16 @@ export async function adviseTakeover(takeover: Takeover): Promise<Advice> {
     notes.push(...identities.notes);
     if (identities.obstacle !== null) obstacles.push(identities.obstacle);
   }
+
   const buckets = bucketsOf(takeover);
   notes.push(`${buckets.length} bucket${buckets.length === 1 ? "" : "s"}`);
   for (const bucket of buckets) {
     const unused = unusedSettings(takeover, bucket);
     if (unused.length > 0) notes.push(`bucket ${bucket}: ${unused.join(", ")} stored but not applied by sherd`);
   }
-  await adviseObjects(takeover, sampleOf(takeover, buckets, takeover.onProgress ?? (() => undefined)), {
-    notes,
-    obstacles,
-  });
+
+  const sample = sampleOf(takeover, buckets, takeover.onProgress ?? (() => undefined));
+  await adviseObjects(takeover, sample, { notes, obstacles });
   return { notes, obstacles };
 }
 
@@ -106,8 +110,10 @@ async function adviseObjects(
   { encrypted, moved, unreadable, releaseMs }: Sample,
   { notes, obstacles }: { readonly notes: string[]; readonly obstacles: string[] },
 ): Promise<void> {
-  if (encrypted.size === 0)
+  if (encrypted.size === 0) {
     notes.push(`no object encrypted by a KMS was found; a KMS is ${kms === null ? "not " : ""}configured`);
+  }
+
   for (const [keyId, { place, metaSys }] of encrypted) {
     const example = `such as ${place.bucket}/${place.key}`;
     if (kms === null) {
@@ -115,6 +121,7 @@ async function adviseObjects(
       if (obstacles.length === 0) obstacles.push(`objects are encrypted by a KMS (${example}), ${more}`);
       continue;
     }
+
     try {
       (await openObjectKey({ kms, codec }, place, metaSys, null)).fill(0);
       notes.push(`objects are encrypted with the master key ${keyId}, which is available`);
@@ -123,9 +130,11 @@ async function adviseObjects(
       obstacles.push(`objects are encrypted with the master key ${keyId} (${example}): ${error.message}`);
     }
   }
+
   if (moved !== null) notes.push(`objects were moved to a tier (such as ${moved}): check it with sherd tier verify`);
-  if (unreadable !== null)
+  if (unreadable !== null) {
     obstacles.push(`some objects are in a form that this release cannot read, or are damaged (such as ${unreadable})`);
+  }
   if (releaseMs !== null) {
     const date = new Date(releaseMs).toISOString().slice(0, 10);
     const untried = releaseMs > TRIED_MS ? ": newer than any tested release, so compare an inventory" : "";
@@ -147,6 +156,7 @@ async function configurationOf({ codec, files, sets, seal }: Takeover, obstacles
   const path = "config/config.json";
   const stored = documentOf({ codec, files, sets }, path);
   if (stored === null) return [];
+
   let config: unknown;
   try {
     config = JSON.parse(new TextDecoder().decode(await seal.open(path, stored)));
@@ -159,6 +169,7 @@ async function configurationOf({ codec, files, sets, seal }: Takeover, obstacles
     obstacles.push(`users and settings cannot be read: ${why}${more}`);
     return [];
   }
+
   const ignored = ignoredConfiguration(config);
   for (const [name, why] of OBSTACLES) if (ignored.includes(name)) obstacles.push(why);
   return ignored.filter((name) => !OBSTACLES.has(name));
@@ -169,11 +180,8 @@ function documentOf(
   path: string,
 ): Uint8Array | null {
   for (const drives of sets) {
-    const document = peekDocument(
-      codec,
-      files,
-      drives.map((drive) => `${drive}/.minio.sys/${path}`),
-    );
+    const folders = drives.map((drive) => `${drive}/.minio.sys/${path}`);
+    const document = peekDocument(codec, files, folders);
     if (document !== null) return document;
   }
   return null;

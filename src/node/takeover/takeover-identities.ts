@@ -30,15 +30,14 @@ export async function adviseIdentities(
     `${counted(users.length, "user")}, ${counted(groups, "group")}, ${counted(policies, "policy", "policies")}, ` +
       counted(keys.length, "access key"),
   ];
+
   const parents = new Map<string, number>();
-  for (const [kind, names] of [
-    ["users", users],
-    ["service-accounts", keys],
-  ] as const)
+  for (const [kind, names] of Object.entries({ users, "service-accounts": keys })) {
     for (const name of names.slice(0, OPENED_MAX)) {
       const path = `${FOLDER}/${kind}/${name}/identity.json`;
       const stored = by.document(path);
       if (stored === null) continue;
+
       try {
         const { parentUser } = decodeIdentity(await by.seal.open(path, stored));
         if (kind !== "users") parents.set(parentUser, (parents.get(parentUser) ?? 0) + 1);
@@ -46,6 +45,8 @@ export async function adviseIdentities(
         return { notes, obstacle: `users and access keys cannot be read (such as ${name}): ${messageOf(error)}` };
       }
     }
+  }
+
   for (const [parent, count] of parents) {
     // Users of LDAP have names with an equals sign.
     if (parent === "" || parent === by.rootUser || users.includes(parent) || parent.includes("=")) continue;

@@ -52,15 +52,15 @@ class Sampler implements Sample {
   examine(bucket: string, drives: readonly string[]): void {
     const drive = drives.find((path) => this.files.names(path).includes(bucket));
     const waiting = drive === undefined ? [] : [bucket];
-    for (
-      let i = 0;
-      waiting.length > 0 && i < DIRECTORIES_PER_BUCKET && this.visits < DIRECTORIES_MAX;
-      i++, this.visits++
-    ) {
-      const folder = waiting.shift() as string;
+
+    for (let examined = 0; examined < DIRECTORIES_PER_BUCKET && this.visits < DIRECTORIES_MAX; examined++) {
+      const folder = waiting.shift();
+      if (folder === undefined) return;
+      this.visits++;
+
       const names = this.files.names(`${drive}/${folder}`);
-      if (names.includes("xl.meta") || names.includes("xl.json"))
-        this.note(bucket, folder.slice(bucket.length + 1), drives);
+      const isObject = names.includes("xl.meta") || names.includes("xl.json");
+      if (isObject) this.note(bucket, folder.slice(bucket.length + 1), drives);
       else waiting.push(...names.slice(0, DIRECTORIES_PER_BUCKET).map((name) => `${folder}/${name}`));
     }
   }
@@ -68,11 +68,14 @@ class Sampler implements Sample {
   private note(bucket: string, path: string, drives: readonly string[]): void {
     const found = this.latestOn(bucket, path, drives);
     if (found === null) return;
+
     const { key, metaSys, releaseMs } = found;
     const kept = new Map([...metaSys].map(([name, value]) => [name.toLowerCase(), text(value)]));
     const keyId = kept.get(KMS_KEY_ID.toLowerCase());
-    if (keyId !== undefined && !this.encrypted.has(keyId))
+    if (keyId !== undefined && !this.encrypted.has(keyId)) {
       this.encrypted.set(keyId, { place: { bucket, key }, metaSys });
+    }
+
     if (kept.get("x-minio-internal-transition-status") === "complete") this.moved ??= `${bucket}/${key}`;
     if (releaseMs !== null) this.releaseMs = Math.max(this.releaseMs ?? 0, releaseMs);
   }

@@ -19,18 +19,16 @@ export async function tierObstacles({ codec, kms, files, sets }: Drives): Promis
   try {
     for (const drives of sets) {
       const metaSys = peekObject(files, drives, { bucket, path })?.metaSys;
-      const stored = peekDocument(
-        codec,
-        files,
-        drives.map((drive) => `${drive}/${bucket}/${path}`),
-      );
+      const folders = drives.map((drive) => `${drive}/${bucket}/${path}`);
+      const stored = peekDocument(codec, files, folders);
       if (metaSys === undefined || stored === null) continue;
-      return [...(await decodeTiers({ codec, kms }, stored, metaSys)).values()]
-        .filter((tier) => !backendOf(tier)?.AccessKey)
-        .map(
-          ({ Name, Type }) =>
-            `objects in the tier ${Name} (${TIER_TYPES[Type]}) cannot be read: only s3 and minio with an access key are supported`,
-        );
+
+      const tiers = await decodeTiers({ codec, kms }, stored, metaSys);
+      const unsupported = [...tiers.values()].filter((tier) => !backendOf(tier)?.AccessKey);
+      return unsupported.map(
+        ({ Name, Type }) =>
+          `objects in the tier ${Name} (${TIER_TYPES[Type]}) cannot be read: only s3 and minio with an access key are supported`,
+      );
     }
     return [];
   } catch (error) {
