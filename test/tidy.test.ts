@@ -193,7 +193,7 @@ describe("imports", () => {
   test("a failure names file, line and the allowed alternative", () => {
     const [violation] = evaluate({ path: "src/s3/a.ts", text: '/** A. */\n\nimport { x } from "../erasure/x.ts";\n' });
     expect(violation && formatViolation(violation)).toBe(
-      "src/s3/a.ts:3: [import table] s3 must not import erasure (src/erasure/x.ts); s3 may import core, sys, http, observe, codec, bucket, object, select, iam, replication, events",
+      "src/s3/a.ts:3: [import table] s3 must not import erasure (src/erasure/x.ts); s3 may import core, sys, http, observe, codec, bucket, object, select, iam, replication, events, feature",
     );
   });
 

@@ -59,7 +59,7 @@ export async function listJobs(call: AdminCall): Promise<AdminReply> {
   const jobs = records
     .sort((a, b) => a.type.localeCompare(b.type))
     .map((record) => {
-      const endMs = record.state === "running" ? call.context.clock.nowMs() : record.updatedMs;
+      const endMs = record.state === "running" ? call.node.clock.nowMs() : record.updatedMs;
       return { ...resultOf(record), elapsed: Math.max(0, endMs - record.startedMs) * 1_000_000 };
     });
   return jsonReply({ jobs: jobs.length === 0 ? null : jobs }, TEXT);
@@ -83,7 +83,8 @@ export async function cancelJob(call: AdminCall): Promise<AdminReply> {
 
 /** Streams the progress of one job every second until it has ended. */
 export async function batchMetrics(call: AdminCall): Promise<AdminReply> {
-  const { clock, server, batch } = call.context;
+  const { clock } = call.node;
+  const { server, batch } = call.context;
   const id = call.optional("by-jobID");
   const limit = Number(call.optional("n")) || Number.POSITIVE_INFINITY;
   let records = id === "" ? await batch.list() : [await jobOf(call, "by-jobID")];

@@ -21,7 +21,7 @@ const FILES: readonly (readonly [file: string, document: BucketDocument])[] = [
 
 /** Exports the documents. Unlike in MinIO, the archive lacks the secret keys of remote targets. */
 export async function exportBucketMetadata(call: AdminCall): Promise<AdminReply> {
-  const buckets = call.optional("bucket") === "" ? call.context.buckets.list() : [await namedBucket(call)];
+  const buckets = call.optional("bucket") === "" ? call.node.objects.buckets.list() : [await namedBucket(call)];
   const files = new Map<string, Uint8Array>();
   for await (const { name, settings } of buckets) {
     if (settings === null) {
@@ -34,7 +34,7 @@ export async function exportBucketMetadata(call: AdminCall): Promise<AdminReply>
       if (content !== undefined && content.length > 0) files.set(`${name}/${file}`, content);
     };
     for (const [file, document] of FILES) add(file, documents[document]);
-    add("bucket-targets.json", withoutSecrets(await openTargets(call.context.objects.transforms, name, documents)));
+    add("bucket-targets.json", withoutSecrets(await openTargets(call.node.objects.transforms, name, documents)));
     add("cors.xml", own.get("cors"));
     if (documents.policy.length === 0) add("policy.json", own.get("ownPolicy"));
     add("tagging.xml", taggingOf(metadata));

@@ -165,7 +165,7 @@ export async function importBucketMetadata(call: AdminCall): Promise<AdminReply>
     if (only !== "" && name !== only) continue;
     const results: Record<string, Status | string> = {};
     buckets[name] = results;
-    const existing = isBucketName(name) ? await call.context.buckets.get(name) : null;
+    const existing = isBucketName(name) ? await call.node.objects.buckets.get(name) : null;
     for (const [file, , , action] of IMPORTS) if (files.has(file)) demandOnBucket(call, existing ?? name, action);
 
     const refused = await failureOf(() => demandBucket(call, name, files.has("object-lock.xml")));
@@ -210,10 +210,10 @@ function isS3Action(action: Action): action is EqualRequest["action"] {
 /** Creates the bucket if it does not exist. Object lock can only be turned on at that time. */
 async function demandBucket(call: AdminCall, name: string, objectLock: boolean): Promise<void> {
   const { context } = call;
-  if ((await context.buckets.get(name)) !== null) return;
+  if ((await context.node.objects.buckets.get(name)) !== null) return;
   call.confirm();
   demandOnBucket(call, name, "s3:CreateBucket");
-  await createBucket(context.objects, name, { objectLock, own: new Map() });
+  await createBucket(context.node.objects, name, { objectLock, own: new Map() });
 }
 
 /** Returns null if `work` succeeds, otherwise the error's message. */

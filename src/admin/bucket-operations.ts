@@ -7,7 +7,7 @@ import { AdminError } from "./errors.ts";
 
 export async function bucketNamed(call: AdminCall): Promise<Bucket> {
   const name = call.parameter("bucket");
-  const bucket = await call.context.buckets.get(name);
+  const bucket = await call.node.objects.buckets.get(name);
   if (bucket === null) throw new AdminError("NoSuchBucket", "The specified bucket does not exist");
   return bucket;
 }

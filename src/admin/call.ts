@@ -8,6 +8,7 @@ import type { Bucket } from "../bucket/catalog.ts";
 import type { Cancellation } from "../core/cancellation.ts";
 import { OperatingError } from "../core/errors.ts";
 import { notAllowed } from "../core/formats/destinations.ts";
+import type { Node } from "../feature/node.ts";
 import type { HeaderList } from "../http/response.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
 import type { IamChange, IamWriter } from "../iam/iam-change.ts";
@@ -85,6 +86,10 @@ export class AdminCall {
     readonly isKmsApi = false,
     private readonly scope: AdminScope = "all",
   ) {}
+
+  get node(): Node {
+    return this.context.node;
+  }
 
   /** The caller's current identity. Throws AccessDenied if its key has been revoked or its secret has changed. */
   get principal(): Principal {
@@ -165,7 +170,7 @@ export class AdminCall {
 
   /** Throws unless the operator lets callers name this server. */
   demandDestination(url: string): void {
-    if (!this.context.destinations.allows(url)) throw new AdminError("AccessDenied", notAllowed(url));
+    if (!this.node.destinations.allows(url)) throw new AdminError("AccessDenied", notAllowed(url));
   }
 
   // ---- permission on buckets and objects
@@ -194,7 +199,7 @@ export class AdminCall {
   async mayList(name: string, prefix: string): Promise<boolean> {
     if (this.rights.mayEverything) return true;
     try {
-      const bucket = isBucketName(name) ? await this.context.buckets.get(name) : null;
+      const bucket = isBucketName(name) ? await this.node.objects.buckets.get(name) : null;
       return mayListVersions(this.rights, bucket ?? name, prefix);
     } catch (error) {
       if (error instanceof OperatingError) return false;
@@ -226,7 +231,7 @@ export class AdminCall {
   async mayListAll(): Promise<boolean> {
     if (this.rights.mayEverything) return true;
     try {
-      for await (const { name } of this.context.buckets.list()) if (!(await this.mayList(name, ""))) return false;
+      for await (const { name } of this.node.objects.buckets.list()) if (!(await this.mayList(name, ""))) return false;
       return true;
     } catch (error) {
       if (error instanceof OperatingError) return false;
@@ -263,7 +268,7 @@ export class AdminCall {
       this.confirm();
       demand?.(current);
     };
-    return { ...this.context.objects, confirm, rights: () => this.rights };
+    return { ...this.node.objects, confirm, rights: () => this.rights };
   }
 
   // ---- request and response bodies
@@ -281,7 +286,7 @@ export class AdminCall {
   async opened(): Promise<Uint8Array> {
     const body = await this.body(SEALED_BYTES_MAX);
     try {
-      return await this.context.envelope.open(this.request.signer.secretKey, body, this.request.signal);
+      return await this.node.envelope.open(this.request.signer.secretKey, body, this.request.signal);
     } catch (cause) {
       if (!(cause instanceof SealError)) throw cause;
       throw new AdminError("XMinioAdminConfigBadJSON", `The body cannot be decrypted: ${cause.message}`, {}, { cause });
@@ -299,7 +304,7 @@ export class AdminCall {
   async sealedText(text: string): Promise<AdminReply> {
     const { signer, signal, wantsPbkdf2 } = this.request;
     const method = wantsPbkdf2 === true ? "sealFast" : "seal";
-    const body = await this.context.envelope[method](signer.secretKey, new TextEncoder().encode(text), signal);
+    const body = await this.node.envelope[method](signer.secretKey, new TextEncoder().encode(text), signal);
     return { status: 200, headers: [["Content-Type", "application/json"]], body };
   }
 }

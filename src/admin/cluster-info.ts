@@ -12,6 +12,7 @@ import { type Spaces, StoreSpace } from "../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { isOnline } from "../erasure/set/health.ts";
 import type { StoredUsage } from "../erasure/store.ts";
+import type { Node } from "../feature/node.ts";
 import { type HealStatus, healStatus } from "../heal/heal-status.ts";
 import { CANNED_POLICIES, CONSOLE_ADMIN } from "../iam/canned-policies.ts";
 import { type JsonObject, tokenClaims } from "../iam/documents.ts";
@@ -21,7 +22,7 @@ import { PolicyError } from "../iam/policy/policy-error.ts";
 import { isPublicPolicy } from "../iam/policy/public-policy.ts";
 import { ROOT_ACCOUNT_ID } from "../iam/principal.ts";
 import { type EqualRequest, isAllowed } from "../object/context/user-rights.ts";
-import { type LogTargetFacts, targetName } from "../observe/observer-families.ts";
+import { type LogTargetFacts, targetName } from "../observe/targets/metrics.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
 import type { AdminContext } from "./context.ts";
 import { withHealInfo } from "./heal-info.ts";
@@ -32,7 +33,7 @@ interface Shape {
   readonly drivesPerSet: readonly number[];
 }
 
-function shapeOf({ pools }: AdminContext): Shape {
+function shapeOf({ pools }: Node): Shape {
   const perPool = pools.options.pools;
   return {
     totalSets: perPool.map(({ sets }) => sets.length),
@@ -41,11 +42,12 @@ function shapeOf({ pools }: AdminContext): Shape {
 }
 
 /** Returns an entry for every position of every set. */
-async function drivesOf({ pools, nodes }: AdminContext): Promise<JsonObject[]> {
+async function drivesOf({ node, nodes }: AdminContext): Promise<JsonObject[]> {
+  const { pools } = node;
   const sets = pools.allSets;
   const space = await StoreSpace.measure(sets);
   const drives = sets.flatMap((set) => drivesOfSet(set, space.sharesOf(set)));
-  return nodes === undefined
+  return nodes === null
     ? drives
     : drives.map((drive) => ({ ...drive, path: nodes.placeOf(String(drive["endpoint"])).path }));
 }
@@ -56,17 +58,18 @@ async function drivesWithProgress(call: AdminCall): Promise<JsonObject[]> {
   const drives = await drivesOf(context);
   if (!drives.some(({ healing }) => healing === true)) return drives;
   const status = await shownHealStatus(call);
-  return drives.map((drive) => withHealInfo(drive, status, context.clock.nowMs()));
+  return drives.map((drive) => withHealInfo(drive, status, context.node.clock.nowMs()));
 }
 
 async function shownHealStatus(call: AdminCall): Promise<HealStatus> {
-  const status = await healStatus(call.context.pools, call.context.healReports);
+  const status = await healStatus(call.node.pools, call.context.healReports);
   return { ...status, drives: await call.withShownKeys(status.drives) };
 }
 
 /** The status that `mc admin heal ALIAS` shows. Source: docs/admin.md §3.6. */
 export async function backgroundHealStatus(call: AdminCall): Promise<AdminReply> {
-  const { pools, server, clock } = call.context;
+  const { pools, clock } = call.node;
+  const { server } = call.context;
   const [plain, status] = await Promise.all([drivesOf(call.context), shownHealStatus(call)]);
   const drives = plain.map((drive) => withHealInfo(drive, status, clock.nowMs()));
   const healing = drives.filter((drive) => drive["healing"] === true);
@@ -134,15 +137,15 @@ interface Usage {
 }
 
 /** Without a quorum it reports no buckets, because the list of nodes and drives is needed most then. */
-async function usageOfAll({ pools }: AdminContext): Promise<Usage> {
+async function usageOfAll({ pools }: Node): Promise<Usage> {
   const listed = await bucketNames(pools);
   const names = listed ?? [];
   return { total: (await totalUsage(pools, names)).total, bucketCount: listed?.length ?? null };
 }
 
 /** The states of this node's audit and log targets. As in MinIO, one that has not been tried yet is offline. */
-function logTargetsOf({ observers }: AdminContext): JsonObject {
-  const streams = Map.groupBy(observers.facts().targets, ({ stream }) => stream);
+function logTargetsOf({ observers }: Node): JsonObject {
+  const streams = Map.groupBy(observers.targets?.facts() ?? [], ({ stream }) => stream);
   const stateOf = (target: LogTargetFacts) => ({
     [targetName(target)]: { status: target.isOnline === true ? "online" : "offline" },
   });
@@ -152,9 +155,9 @@ function logTargetsOf({ observers }: AdminContext): JsonObject {
 export async function serverInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
   const { server } = context;
-  const [drives, usage] = [await drivesWithProgress(call), await usageOfAll(context)];
+  const [drives, usage] = [await drivesWithProgress(call), await usageOfAll(context.node)];
   const online = drives.filter(({ state }) => state === "ok").length;
-  const { totalSets, drivesPerSet } = shapeOf(context);
+  const { totalSets, drivesPerSet } = shapeOf(context.node);
   const poolNumbers = totalSets.map((_, i) => i + 1);
   const targets = await context.notifier.status();
   const notifications = [...Map.groupBy(targets, ({ type }) => type)].map(([type, ofType]) => ({
@@ -172,7 +175,7 @@ export async function serverInfo(call: AdminCall): Promise<AdminReply> {
     versions: { count: usage.total.versions },
     deletemarkers: { count: usage.total.deleteMarkers },
     usage: { size: usage.total.bytes },
-    services: { kms: {}, ldap: {}, ...logTargetsOf(context), ...(targets.length === 0 ? {} : { notifications }) },
+    services: { kms: {}, ldap: {}, ...logTargetsOf(context.node), ...(targets.length === 0 ? {} : { notifications }) },
     backend: {
       backendType: "Erasure",
       onlineDisks: online,
@@ -183,12 +186,12 @@ export async function serverInfo(call: AdminCall): Promise<AdminReply> {
       totalDrivesPerSet: drivesPerSet,
     },
     servers: serverList(context, drives, poolNumbers),
-    pools: setsOf(context, drives, usage.total),
+    pools: setsOf(context.node, drives, usage.total),
   });
 }
 
 /** Returns pool → set → space and usage. Usage is not counted by set, so the first set shows the total. */
-function setsOf({ pools }: AdminContext, drives: readonly JsonObject[], total: Usage["total"]): JsonObject {
+function setsOf({ pools }: Node, drives: readonly JsonObject[], total: Usage["total"]): JsonObject {
   const found: Record<string, Record<string, JsonObject>> = {};
   for (const set of pools.allSets) {
     const own = drives.filter((d) => d["pool_index"] === set.poolIndex && d["set_index"] === set.setIndex);
@@ -211,7 +214,7 @@ function setsOf({ pools }: AdminContext, drives: readonly JsonObject[], total: U
 
 function backendInfo(context: AdminContext): JsonObject {
   const { server } = context;
-  const { totalSets, drivesPerSet } = shapeOf(context);
+  const { totalSets, drivesPerSet } = shapeOf(context.node);
   return {
     StandardSCData: drivesPerSet.map((size) => size - server.standardParity),
     StandardSCParities: null,
@@ -235,7 +238,7 @@ export async function storageInfo(call: AdminCall): Promise<AdminReply> {
     }
     return found;
   };
-  const sets = shapeOf(context).totalSets.length;
+  const sets = shapeOf(context.node).totalSets.length;
   return jsonReply({
     Disks: drives,
     Backend: {
@@ -283,11 +286,11 @@ function sizesOf(usage: StoredUsage): JsonObject {
 
 export async function dataUsageInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
-  const names = (await context.pools.listBuckets()).map(({ name }) => name);
-  const { buckets, total, isComplete } = await usageOfEach(context.pools, names);
+  const names = (await context.node.pools.listBuckets()).map(({ name }) => name);
+  const { buckets, total, isComplete } = await usageOfEach(context.node.pools, names);
   return jsonReply({
     // The sums are always up to date. The zero time says that some buckets are missing.
-    lastUpdate: formatRfc3339(isComplete ? context.clock.nowNs() : GO_ZERO_TIME),
+    lastUpdate: formatRfc3339(isComplete ? context.node.clock.nowNs() : GO_ZERO_TIME),
     objectsCount: total.objects,
     versionsCount: total.versions,
     deleteMarkersCount: total.deleteMarkers,
@@ -309,7 +312,7 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
   const isExtended = call.optional("extended") === "true";
   // Counting costs time for each bucket. With `bucket=NAME` the console asks for one, and with `bucket=` for none.
   const [only] = call.all("bucket");
-  for await (const bucket of only === "" ? [] : context.buckets.list((name) => name === (only ?? name))) {
+  for await (const bucket of only === "" ? [] : context.node.objects.buckets.list((name) => name === (only ?? name))) {
     const { rights } = call;
     if (bucket.settings === null && !rights.mayEverything) continue; // its policy is unknown
 
@@ -318,7 +321,7 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
     const read = mayBucket("s3:ListBucket") || mayBucket("s3:GetBucketLocation");
     const write = isAllowed(rights, { action: "s3:PutObject", bucket: settings, object: NEW_OBJECT });
     if (!read && !write) continue;
-    const usage = await context.pools.usage(bucket.name);
+    const usage = await context.node.pools.usage(bucket.name);
     buckets.push({
       name: bucket.name,
       size: usage?.bytes ?? 0,
@@ -339,7 +342,7 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
     Server: { Type: 2, GatewayOnline: false, OnlineDisks: null, OfflineDisks: null, ...backendInfo(context) },
     Policy: effectivePolicy(call),
     Buckets: buckets.length === 0 ? null : buckets,
-    HasMasterKey: isExtended ? context.objects.transforms.kms !== null : undefined,
+    HasMasterKey: isExtended ? context.node.objects.transforms.kms !== null : undefined,
   });
 }
 

@@ -39,7 +39,7 @@ export async function getConfig(call: AdminCall): Promise<AdminReply> {
 export async function setConfig(call: AdminCall): Promise<AdminReply> {
   const isApplied = await call.context.config.set(...(await openedChange(call)));
   // A new audit target must get this request and all that follow it on this node.
-  await call.context.observers.targets?.reloaded;
+  await call.node.observers.targets?.reloaded;
   return applied(isApplied);
 }
 export async function deleteConfig(call: AdminCall): Promise<AdminReply> {

@@ -1,11 +1,11 @@
 /** Admin API: `mc admin heal` of a path starts, polls and stops a sequence. Source: docs/admin.md §3.6. */
 
 import { formatRfc3339, GO_ZERO_TIME } from "../core/formats/go-time.ts";
+import type { Node } from "../feature/node.ts";
 import type { HealItem } from "../heal/heal-path.ts";
 import type { SequenceFacts } from "../heal/heal-sequences.ts";
 import type { JsonObject } from "../iam/documents.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "./call.ts";
-import type { AdminContext } from "./context.ts";
 import { AdminError } from "./errors.ts";
 
 const DEEP_SCAN = 2;
@@ -21,7 +21,8 @@ interface Settings extends JsonObject {
 }
 
 export async function heal(call: AdminCall): Promise<AdminReply> {
-  const { heals, clock } = call.context;
+  const { clock } = call.node;
+  const { heals } = call.context;
   const [bucket = "", ...rest] = (call.names[0] ?? "").split("/");
   const prefix = rest.join("/");
   if (bucket === "" && prefix !== "") throw new AdminError("XMinioHealMissingBucket", "A prefix needs a bucket.");
@@ -40,7 +41,8 @@ async function start(
   { bucket, prefix, path }: Readonly<Record<"bucket" | "prefix" | "path", string>>,
   isForced: boolean,
 ): Promise<SequenceFacts> {
-  const { heals, pools } = call.context;
+  const { pools } = call.node;
+  const { heals } = call.context;
   const settings = settingsOf(await call.json());
   const sets = pools.allSets.filter(
     ({ poolIndex, setIndex }) => poolIndex === (settings.pool ?? poolIndex) && setIndex === (settings.set ?? setIndex),
@@ -122,11 +124,11 @@ async function poll(call: AdminCall, path: string, token: string): Promise<Admin
     ...(detail === "" ? {} : { Detail: detail }),
     StartTime: new Date(startedMs),
     Settings: settings,
-    Items: items.length === 0 ? null : items.map((item, i) => resultOf(context, item, delivered + i + 1)),
+    Items: items.length === 0 ? null : items.map((item, i) => resultOf(context.node, item, delivered + i + 1)),
   });
 }
 
-function resultOf({ pools }: AdminContext, item: HealItem, resultId: number): JsonObject {
+function resultOf({ pools }: Node, item: HealItem, resultId: number): JsonObject {
   const { type, bucket, key, versionId, detail, dataShards, sizeBytes } = item;
   const drives = item.sets.flatMap((set) => pools.allSets.find(({ id }) => id === set)?.drives ?? []);
   const shown = (states: readonly string[]): JsonObject => ({

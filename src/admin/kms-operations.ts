@@ -14,7 +14,7 @@ const NAMES = { builtin: "SecretKey", kes: "MinIO KES", vault: "Vault" } as cons
 const NEVER = "0001-01-01T00:00:00Z";
 
 function kmsOf({ context }: AdminCall): Kms {
-  const { kms } = context.objects.transforms;
+  const { kms } = context.node.objects.transforms;
   if (kms === null)
     throw new AdminError("NotImplemented", "Server side encryption specified but KMS is not configured.");
   return kms;

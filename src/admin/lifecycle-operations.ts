@@ -20,7 +20,7 @@ const READS_AT_ONCE = 16;
 
 /** Streams a line of JSON for each page searched. The body, if any, has rules to use instead of the bucket's. */
 export async function previewRules(call: AdminCall): Promise<AdminReply> {
-  const { objects } = call.context;
+  const { objects } = call.node;
   const name = call.parameter("bucket");
   const body = await call.body(RULES_BYTES_MAX);
   const stored = await bucketOf(objects, name);
@@ -41,7 +41,8 @@ export async function previewRules(call: AdminCall): Promise<AdminReply> {
 
 /** Reports the named bucket, or all that have rules or may have: one that cannot be read has only an `error`. */
 export async function lifecycleStatus(call: AdminCall): Promise<AdminReply> {
-  const { objects, tiers } = call.context;
+  const { objects } = call.node;
+  const { tiers } = call.context;
   const unreadable: object[] = [];
   const buckets = await bucketsOf(call, (bucket) => unreadable.push({ bucket, error: "its settings cannot be read" }));
   const failing = await tiers.work.failures.ofAllNodes(call.optional("bucket") || null);
@@ -80,7 +81,7 @@ function demandToSeeTags(call: AdminCall, bucket: Bucket): void {
 }
 
 async function bucketsOf(call: AdminCall, onUnreadable?: (bucket: string) => void): Promise<Bucket[]> {
-  const { objects } = call.context;
+  const { objects } = call.node;
   const name = call.optional("bucket");
   const buckets = name === "" ? [] : [await bucketOf(objects, name)];
   if (name === "")
@@ -91,7 +92,7 @@ async function bucketsOf(call: AdminCall, onUnreadable?: (bucket: string) => voi
 }
 
 async function withRules({ context }: AdminCall, bucket: Bucket, body: Uint8Array): Promise<Bucket> {
-  const pause = (): Promise<void> => context.clock.yieldNow();
+  const pause = (): Promise<void> => context.node.clock.yieldNow();
   try {
     const root = await parseLongXmlDocument(body, "LifecycleConfiguration", pause);
     let unnamed = 0;

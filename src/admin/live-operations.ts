@@ -20,7 +20,7 @@ export function trace(call: AdminCall): Promise<AdminReply> {
   if (types === 0)
     throw new AdminError("InvalidArgument", `sherd traces only these calls: ${Object.keys(TRACE_TYPES).join(", ")}.`);
   const filter = { types, onlyErrors: isSet("err"), thresholdMs: durationMsOf(call, "threshold", 0) };
-  return Promise.resolve(streamReply(follow(call, call.context.observers.trace, filter)));
+  return Promise.resolve(streamReply(follow(call, call.node.observers.trace, filter)));
 }
 
 /** Streams the last `limit` log entries of each node, or all that are kept, and then the new ones. */
@@ -30,7 +30,7 @@ export function followLog(call: AdminCall): Promise<AdminReply> {
     node: call.optional("node"),
     last: limit >= 1 ? Math.min(limit, KEPT_ENTRIES_MAX) : KEPT_ENTRIES_MAX,
   };
-  return Promise.resolve(streamReply(follow(call, call.context.observers.serverLog.feed, filter)));
+  return Promise.resolve(streamReply(follow(call, call.node.observers.serverLog.feed, filter)));
 }
 
 /** Reads a parameter in Go's notation, such as `1.5s`. Throws InvalidArgument. */
@@ -76,7 +76,7 @@ export async function* withKeepAlive(
 ): AsyncGenerator<string> {
   const lines = work.then((values) => values.map((value) => `${JSON.stringify(value)}\n`).join(""));
   for (;;) {
-    const text = await withTimeout(context.clock, KEEP_ALIVE.everyMs, lines);
+    const text = await withTimeout(context.node.clock, KEEP_ALIVE.everyMs, lines);
     yield text ?? KEEP_ALIVE.text;
     if (text !== null) return;
   }

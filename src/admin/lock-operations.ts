@@ -8,7 +8,8 @@ import { AdminError } from "./errors.ts";
 const COUNT_DEFAULT = "10";
 
 export async function topLocks(call: AdminCall): Promise<AdminReply> {
-  const { nodeLocks, peers, server, clock } = call.context;
+  const { nodeLocks, peers, clock } = call.node;
+  const { server } = call.context;
   const count = call.optional("count") || COUNT_DEFAULT;
   if (!/^\d{1,9}$/.test(count)) throw new AdminError("InvalidArgument", "count is not a number.");
   const withStale = call.optional("stale") === "true";

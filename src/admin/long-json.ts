@@ -27,7 +27,7 @@ export async function jsonArrayOf<T>(
 }
 
 async function joined<T>(call: AdminCall, items: readonly T[], textOf: (item: T) => string | null): Promise<string> {
-  const pace = new Pace(call.context.clock);
+  const pace = new Pace(call.node.clock);
   const texts: string[] = [];
   for (const [i, item] of items.entries()) {
     if (i % ENTRIES_BETWEEN_PAUSES === 0) await pace.pause();
@@ -35,6 +35,6 @@ async function joined<T>(call: AdminCall, items: readonly T[], textOf: (item: T)
     if (text !== null) texts.push(text);
   }
   // Start the next step, such as encryption or the next list, in a new event loop turn.
-  if (items.length > ENTRIES_BETWEEN_PAUSES) await call.context.clock.yieldNow();
+  if (items.length > ENTRIES_BETWEEN_PAUSES) await call.node.clock.yieldNow();
   return texts.join(",");
 }

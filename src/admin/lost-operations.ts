@@ -16,7 +16,7 @@ const MARKER = /^(\d{1,6})\/([0-9a-f-]{0,40})$/;
 /** Lists one page of lost versions. A page covers one set, and may be empty even if more pages follow. */
 export async function listLostVersions(call: AdminCall): Promise<AdminReply> {
   const [, from, after = ""] = MARKER.exec(call.optional("marker") || "0/") ?? [];
-  const { allSets } = call.context.pools;
+  const { allSets } = call.node.pools;
   const number = Number(from);
   const set = allSets[number];
   if (set === undefined) throw new AdminError("InvalidArgument", "marker is not from an earlier response.");

@@ -38,7 +38,7 @@ import { bucketTraffic, metricHistory, storeEvents } from "./diagnostics/history
 import { inspectKey } from "./diagnostics/inspect-operation.ts";
 import { listQuarantine } from "./diagnostics/quarantine-operation.ts";
 import { realtimeMetrics } from "./diagnostics/realtime-metrics.ts";
-import { statusSummary } from "./diagnostics/status-collector.ts";
+import { statusSummary } from "./diagnostics/status-operation.ts";
 import { targetBuckets, testConfig } from "./diagnostics/target-operations.ts";
 import { AdminError } from "./errors.ts";
 import { heal } from "./heal-operations.ts";

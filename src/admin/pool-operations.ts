@@ -5,7 +5,7 @@ import { LayoutChangeError } from "../erasure/move/layout-changes.ts";
 import { entryOf } from "../erasure/pools/layout.ts";
 import type { Pool } from "../erasure/pools/pool-layout.ts";
 import type { Operator } from "../move/pool-moves.ts";
-import type { MoveFacts, PoolMoveFacts } from "../observe/pool-families.ts";
+import type { MoveFacts, PoolMoveFacts } from "../observe/status/pool-facts.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
 
@@ -26,7 +26,7 @@ export async function listPools(call: AdminCall): Promise<AdminReply> {
 
 export async function poolStatus(call: AdminCall): Promise<AdminReply> {
   demandToSee(call, "Decommission");
-  const index = call.context.pools.options.pools.indexOf(poolNamed(call, call.parameter("pool")));
+  const index = call.node.pools.options.pools.indexOf(poolNamed(call, call.parameter("pool")));
   return jsonReply(poolStatusOf(call, (await call.context.moves.status())[index] as PoolMoveFacts));
 }
 
@@ -101,7 +101,7 @@ export function stopRebalance(call: AdminCall): Promise<AdminReply> {
 
 export async function rebalanceStatus(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
-  const { rebalance } = context.pools.layout.current;
+  const { rebalance } = context.node.pools.layout.current;
   if (rebalance === null) throw new AdminError("XMinioAdminRebalanceNotStarted", "No rebalance has been started.");
   const pools = (await shownMoves(call)).map(({ index, totalBytes, freeBytes, rebalance: move }) => ({
     id: index,
@@ -113,7 +113,7 @@ export async function rebalanceStatus(call: AdminCall): Promise<AdminReply> {
       bytes: move?.bytes ?? 0,
       bucket: move?.bucket ?? "",
       object: move?.key ?? "",
-      elapsed: move === null ? 0 : nanoseconds((move.endedMs ?? context.clock.nowMs()) - move.startedMs),
+      elapsed: move === null ? 0 : nanoseconds((move.endedMs ?? context.node.clock.nowMs()) - move.startedMs),
       eta: nanoseconds((move?.secondsLeft ?? 0) * 1000),
     },
   }));
@@ -126,7 +126,7 @@ function nanoseconds(ms: number): number {
 }
 
 async function order(call: AdminCall, give: (operator: Operator) => Promise<unknown>): Promise<AdminReply> {
-  if (call.context.pools.options.pools.length === 1)
+  if (call.node.pools.options.pools.length === 1)
     throw new AdminError("NotImplemented", "This deployment has a single pool: add another one first.");
   try {
     const result = await give({ user: call.ownUser, confirm: () => call.confirm() });
@@ -143,12 +143,12 @@ function demandToSee(call: AdminCall, ...others: readonly string[]): void {
 /** An argument may itself contain commas, so the whole parameter is tried first. */
 function poolsNamed(call: AdminCall): Pool[] {
   const names = call.parameter("pool");
-  const isOne = call.context.pools.options.pools.some(({ argument }) => argument === names);
+  const isOne = call.node.pools.options.pools.some(({ argument }) => argument === names);
   return (isOne ? [names] : names.split(",")).map((name) => poolNamed(call, name));
 }
 
 function poolNamed(call: AdminCall, name: string): Pool {
-  const { pools } = call.context.pools.options;
+  const { pools } = call.node.pools.options;
   const isById = call.optional("by-id") === "true";
   const pool = pools.find(({ argument }, index) => name === (isById ? String(index) : argument));
   if (pool !== undefined) return pool;
@@ -159,14 +159,16 @@ function poolNamed(call: AdminCall, name: string): Pool {
 /** `mc` computes the rate of a drain from `startSize` and `currentSize`, which are free bytes. */
 function poolStatusOf({ context }: AdminCall, facts: PoolMoveFacts): Record<string, unknown> {
   const { index, argument, changedMs, totalBytes, freeBytes, drain } = facts;
-  const started = entryOf(context.pools.layout.current, context.pools.options.pools[index] as Pool)?.drain;
+  const started = entryOf(context.node.pools.layout.current, context.node.pools.options.pools[index] as Pool)?.drain;
   // Other programs may fill the same file systems, and `mc` shows no progress until the pool is emptier than it was.
   const freedTo = drain?.outcome === "running" ? (started?.startFreeBytes ?? 0) + drain.bytes : 0;
   const isCanceled = drain?.outcome === "canceled";
   return {
     id: index,
     cmdline: argument,
-    lastUpdate: timeText(drain?.outcome === "running" ? context.clock.nowMs() : changedMs || context.server.startedMs),
+    lastUpdate: timeText(
+      drain?.outcome === "running" ? context.node.clock.nowMs() : changedMs || context.server.startedMs,
+    ),
     decommissionInfo: {
       startTime: timeText(drain === null || isCanceled ? null : drain.startedMs),
       startSize: started?.startFreeBytes ?? 0,

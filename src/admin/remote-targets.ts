@@ -34,7 +34,7 @@ const ENDPOINT = /^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9.-]+)(:\d{1,5})?$/;
 type Target = JsonObject;
 
 async function targetsOf(call: AdminCall, bucket: Bucket): Promise<readonly Target[]> {
-  const document = await openTargets(call.context.objects.transforms, bucket.name, bucket.metadata.documents);
+  const document = await openTargets(call.node.objects.transforms, bucket.name, bucket.metadata.documents);
   return document.length === 0 ? [] : parsed(document);
 }
 
@@ -53,14 +53,14 @@ async function changeTargets(
   bucket: Bucket,
   change: (targets: readonly Target[], current: Bucket) => readonly Target[],
 ): Promise<void> {
-  await call.context.buckets.changeDocuments(bucket, async (current) => {
+  await call.node.objects.buckets.changeDocuments(bucket, async (current) => {
     call.confirm(); // a remote server can delay its response to the probe
     const before = await targetsOf(call, current);
     const targets = change(before, current);
     for (const target of targets) await demandDestination(call, current, before, target);
 
     const json = new TextEncoder().encode(targets.length === 0 ? "" : JSON.stringify({ targets }));
-    return await sealTargets(call.context.objects.transforms, bucket.name, json);
+    return await sealTargets(call.node.objects.transforms, bucket.name, json);
   });
 }
 
@@ -95,7 +95,7 @@ function shown(target: Target): JsonObject {
 export async function listRemoteTargets(call: AdminCall): Promise<AdminReply> {
   const type = call.optional("type");
   const isOne = call.optional("bucket") !== "";
-  const buckets = isOne ? [{ settings: await bucketNamed(call) }] : call.context.buckets.list();
+  const buckets = isOne ? [{ settings: await bucketNamed(call) }] : call.node.objects.buckets.list();
   const found: Target[] = [];
   for await (const { settings } of buckets) {
     if (settings === null) continue;
@@ -139,7 +139,7 @@ export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
   demandOther(call, bucket, target);
   await demandDestination(call, bucket, [], target);
   const kind = await probe(call, bucket, target, []);
-  const id = call.context.rng.uuid();
+  const id = call.node.rng.uuid();
   const fresh = `arn:minio:${TYPE}:${target["region"] ?? ""}:${id}:${textField(target, "targetbucket")}`;
   const arn = same === undefined ? fresh : textField(same, "arn");
   await changeTargets(call, bucket, (targets, current) => {
@@ -221,14 +221,14 @@ export async function setWayBack(call: AdminCall): Promise<AdminReply> {
   call.demandDestination(there.endpoint.origin);
 
   const { secretKey } = there.endpoint.credentials;
-  const sealedTarget = await call.context.envelope.seal(
+  const sealedTarget = await call.node.envelope.seal(
     secretKey,
     Buffer.from(JSON.stringify(here)),
     call.request.signal,
   );
   call.confirm();
 
-  await replicateBack(call.context, there, { sealedTarget, rule: way.rule }).catch(throwAsAdminError);
+  await replicateBack(call.node, there, { sealedTarget, rule: way.rule }).catch(throwAsAdminError);
   return emptyReply();
 }
 
@@ -252,7 +252,7 @@ export async function removeRemoteTarget(call: AdminCall): Promise<AdminReply> {
  * are.
  */
 export async function importTargets(call: AdminCall, name: string, content: Uint8Array): Promise<void> {
-  const bucket = await call.context.buckets.get(name);
+  const bucket = await call.node.objects.buckets.get(name);
   if (bucket === null) throw new AdminError("NoSuchBucket", "The specified bucket does not exist");
   const fresh = parsed(content).map((target) => inOrder(newTarget(name, target)));
   if (fresh.some((target) => !ARN.test(textField(target, "arn"))))
@@ -422,12 +422,12 @@ async function probe(
       "The replication source does not have versioning enabled",
     );
 
-  const { context } = call;
+  const { node } = call;
   const remote = targetFrom(target);
   if (call.optional("prepare") === "true")
-    await prepareTarget(context, remote, hasObjectLock(bucket)).catch(throwAsAdminError);
+    await prepareTarget(node, remote, hasObjectLock(bucket)).catch(throwAsAdminError);
 
-  const check = rules.length === 0 ? checkTarget(context, remote) : checkRules(context, bucket, remote, rules);
+  const check = rules.length === 0 ? checkTarget(node, remote) : checkRules(node, bucket, remote, rules);
   return (await check.catch(throwAsAdminError)).kind;
 }
 

@@ -61,7 +61,8 @@ export async function retryFailedVersions(call: AdminCall): Promise<AdminReply> 
 
 /** `sherd replicate status`: a line for each target of the named bucket, or of all. The last line has `isDone`. */
 export async function replicationStatus(call: AdminCall): Promise<AdminReply> {
-  const { buckets, replicator } = call.context;
+  const { buckets } = call.node.objects;
+  const { replicator } = call.context;
   const named = call.optional("bucket") === "" ? null : await bucketNamed(call);
 
   async function linesOf(bucket: string, settings: Bucket | null): Promise<object[]> {
@@ -112,7 +113,7 @@ async function lines(
 
   async function* body(): AsyncGenerator<string> {
     for await (const entry of listBacklog(call.context.replicator, filter)) {
-      call.demandListing(call.context.buckets.known(bucket.name) ?? bucket, prefix);
+      call.demandListing(call.node.objects.buckets.known(bucket.name) ?? bucket, prefix);
       yield `${JSON.stringify(lineOf(entry, bucket.name))}\n`;
     }
   }

@@ -100,11 +100,11 @@ export type BucketStatements = readonly (readonly Statement[])[] | null;
 /** Reads the policies of all buckets. That takes long with many, so it is done before the change that needs them. */
 export async function bucketStatements(call: AdminCall): Promise<BucketStatements> {
   if (mayGrant(call.principal, ALL)) return null;
-  const pace = new Pace(call.context.clock);
+  const pace = new Pace(call.node.clock);
   const found: (readonly Statement[])[] = [];
-  for await (const { name } of call.context.buckets.list()) {
+  for await (const { name } of call.node.objects.buckets.list()) {
     // Throws if the settings cannot be read: an unknown policy may give anything.
-    const metadata = (await call.context.buckets.get(name))?.metadata;
+    const metadata = (await call.node.objects.buckets.get(name))?.metadata;
     if (metadata === undefined) continue;
     const document = metadata.own.get("ownPolicy") ?? metadata.documents.policy;
     if (document.length > 0) found.push(statementsOf(document));

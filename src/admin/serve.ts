@@ -78,7 +78,7 @@ class AdminSurface implements Surface {
     if (typeof body === "string" || body instanceof Uint8Array) await response.send(status, allHeaders, body);
     else {
       const sink = response.start(status, allHeaders, null);
-      const { feeds } = this.options.context.observers;
+      const { feeds } = this.options.context.node.observers;
       for await (const piece of body) {
         const write = sink.write(typeof piece === "string" ? Buffer.from(piece) : piece);
         await (isLive === true ? feeds.awaitWrite(write, () => response.destroy()) : write);

@@ -5,7 +5,7 @@ import type { AdminContext } from "./context.ts";
 
 /** Returns one entry per node. `drives` lists the drives of all nodes. */
 export function serverList(
-  { server, clock, nodes }: AdminContext,
+  { server, node: { clock }, nodes }: AdminContext,
   drives: readonly JsonObject[],
   poolNumbers: readonly number[],
 ): JsonObject[] {
@@ -15,8 +15,7 @@ export function serverList(
   const network = Object.fromEntries(all.map(({ name, isConnected }) => [name, isConnected ? "online" : "offline"]));
   return all.map((node): JsonObject => {
     const { name, isConnected, version, startedMs } = node;
-    const has = ({ endpoint }: JsonObject): boolean =>
-      nodes === undefined || nodes.placeOf(String(endpoint)).node === name;
+    const has = ({ endpoint }: JsonObject): boolean => nodes === null || nodes.placeOf(String(endpoint)).node === name;
     return {
       state: isConnected ? "online" : "offline",
       endpoint: name,

@@ -31,7 +31,8 @@ export async function service(call: AdminCall): Promise<AdminReply> {
     throw new AdminError("MalformedPOSTRequest", `Unrecognized service action ${action} requested`);
   call.demand(ACTIONS[action]);
   const dryRun = call.optional("dry-run") === "true";
-  const { peers, control, server } = call.context;
+  const { peers } = call.node;
+  const { control, server } = call.context;
   // Each process passes the request on to the supervisor of its node, so one confirmation for a node is enough.
   const nodes = Map.groupBy(onOtherNodes(peers), ({ name }) => name);
   const requests = Array.from(nodes, async ([host, processes]) => {

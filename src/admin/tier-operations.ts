@@ -90,7 +90,8 @@ export async function removeTier(call: AdminCall): Promise<AdminReply> {
 
 /** Counts the versions of each tier and storage class in the key index. There are no daily figures. */
 export async function tierStats(call: AdminCall): Promise<AdminReply> {
-  const { objects, tiers, clock } = call.context;
+  const { objects, clock } = call.node;
+  const { tiers } = call.context;
   const configs = await tiers.registry.all();
   if (configs.size === 0) return jsonReply(null);
   const none = () => ({ totalSize: 0, numVersions: 0, numObjects: 0 });
@@ -110,7 +111,8 @@ export async function tierStats(call: AdminCall): Promise<AdminReply> {
 /** Streams the progress and the problems of `sherd tier verify` or `recall`, as lines of JSON. */
 export function surveyTier(verb: "verify" | "recall"): (call: AdminCall) => Promise<AdminReply> {
   return async (call) => {
-    const { objects, tiers } = call.context;
+    const { objects } = call.node;
+    const { tiers } = call.context;
     const survey = {
       objects,
       tiers,
@@ -149,7 +151,7 @@ function namedIn(call: AdminCall, tiers: ReadonlyMap<string, TierConfig>): Backe
 /** Rules can name a tier before it exists, for example after a takeover. The new tier would get their objects. */
 async function demandToFill(call: AdminCall, name: string): Promise<void> {
   if (call.rights.mayEverything) return;
-  for await (const { settings } of call.context.buckets.list())
+  for await (const { settings } of call.node.objects.buckets.list())
     if (settings !== null)
       await requireRightsToSend(call.objects(), settings, tieredPrefixes(settings.lifecycle, name));
 }
@@ -157,7 +159,7 @@ async function demandToFill(call: AdminCall, name: string): Promise<void> {
 async function demandUnused(call: AdminCall, name: string, only: string): Promise<void> {
   const uses = ({ lifecycle }: Bucket): boolean =>
     lifecycle.some(({ isEnabled, transitions }) => isEnabled && transitions.some(({ tier }) => tier === name));
-  for await (const { settings } of call.context.buckets.list((bucket) => only === "" || bucket === only))
+  for await (const { settings } of call.node.objects.buckets.list((bucket) => only === "" || bucket === only))
     if (settings !== null && uses(settings))
       throw new AdminError(
         "XMinioAdminTierBackendInUse",
@@ -172,7 +174,7 @@ function isEmpty(call: AdminCall, backend: Backend): Promise<boolean> {
 function probe({ context }: AdminCall, backend: Backend): Promise<void> {
   return reaching(async () => {
     const client = context.tiers.registry.connect(backend);
-    const name = `probe-${context.rng.uuid()}`;
+    const name = `probe-${context.node.rng.uuid()}`;
     const source = { stream: (sink: ByteSink) => sink.write(Uint8Array.of(0)) };
     const remote = { name, versionId: await client.write(name, source, 1) };
     try {

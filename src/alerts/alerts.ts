@@ -6,7 +6,6 @@ import type { Destinations } from "../core/formats/destinations.ts";
 import type { DocumentStore } from "../core/formats/document-type.ts";
 import { messageOf } from "../core/message-of.ts";
 import type { Peers } from "../core/peers.ts";
-import type { AlertFacts } from "../observe/alert-families.ts";
 import type { Log } from "../observe/log.ts";
 import type { Loop, Loops } from "../observe/loops.ts";
 import type { StoreState } from "../observe/status/status-summary.ts";
@@ -18,6 +17,7 @@ import { attempt, Courier } from "./courier.ts";
 import { Damper, type Sample } from "./damper.ts";
 import { Election } from "./election.ts";
 import { Ledger } from "./ledger.ts";
+import type { AlertFacts } from "./metrics.ts";
 import { demandAllowed, type Receiver, receiversIn, type Send } from "./receivers.ts";
 
 /** The verdict is sampled six times within the shortest delay, within these bounds. */
@@ -33,7 +33,9 @@ export interface AlertsDeps {
   readonly documents: DocumentStore;
   readonly peers: Peers;
   readonly send: Send;
-  readonly origin: () => Pick<Alert, "site" | "deploymentId" | "node">;
+  /** Gathers the verdict from all nodes. */
+  readonly verdict: () => Promise<Verdict>;
+  readonly origin: Pick<Alert, "site" | "deploymentId" | "node">;
   readonly clock: Clock;
   readonly rng: Pick<Rng, "uuid">;
   readonly log: Log;
@@ -41,8 +43,6 @@ export interface AlertsDeps {
 }
 
 export class Alerts {
-  /** Gathers the verdict from all nodes. It must be set before `start`. */
-  verdict: () => Promise<Verdict> = () => Promise.reject(new Error("the node does not serve yet"));
   readonly ledger: Ledger;
   private readonly election: Election;
   private readonly loop: Loop;
@@ -102,7 +102,7 @@ export class Alerts {
 
   /** Sends the present verdict as a test, in one attempt from this process. Returns null, or why it failed. */
   async test(receiver: Receiver): Promise<string | null> {
-    const verdict = await this.verdict();
+    const verdict = await this.deps.verdict();
     return await attempt(this.deps, receiver, this.alertOf("test", verdict, verdict.state), this.stopping.signal);
   }
 
@@ -164,7 +164,7 @@ export class Alerts {
 
   private async sample(): Promise<Sample> {
     const { clock } = this.deps;
-    const verdict = await this.verdict();
+    const verdict = await this.deps.verdict();
 
     // A round that came late does not know what has happened meanwhile.
     const spanMs = Math.min(this.roundMs, clock.elapsedMs() - this.sampledMs);
@@ -203,7 +203,7 @@ export class Alerts {
   private alertOf(type: Alert["type"], verdict: Verdict, previousState: StoreState): Alert {
     const { rng, clock, origin } = this.deps;
     const time = new Date(clock.nowMs()).toISOString();
-    return { id: rng.uuid(), type, time, previousState, ...describedVerdict(verdict), ...origin() };
+    return { id: rng.uuid(), type, time, previousState, ...describedVerdict(verdict), ...origin };
   }
 
   private async attempted(name: string, isSent: boolean): Promise<void> {

@@ -11,11 +11,11 @@ import type { JobTable } from "../jobs/job-table.ts";
 import { type TaskId, type TaskKind, type TaskPass, type TaskShare, WHOLE_STORE } from "../jobs/task.ts";
 import type { TaskRunner } from "../jobs/task-runner.ts";
 import { newObjectKey } from "../object/context/object-key.ts";
-import type { BatchFacts } from "../observe/batch-families.ts";
 import { BatchError, definitionOf, readYaml } from "./definition.ts";
 import { nextJob, RUNNING_MAX, requireRoom } from "./job-shares.ts";
 import { JOB_FOLDER, type JobRecord, JobStore, newRecord, pathOf } from "./job-store.ts";
 import { encryptionOf } from "./keyrotate.ts";
+import type { BatchFacts } from "./metrics.ts";
 import { secretDigestOf } from "./owner.ts";
 import { contextOf, openTask, RunningJob, type RunningJobDeps } from "./running-job.ts";
 

@@ -28,7 +28,7 @@ export interface Network {
   /** This node's own S3 port. */
   readonly own: {
     readonly transport: Transport;
-    origin(): string;
+    readonly origin: string;
     /** The headers with which a request counts as one from this client. */
     headersFor(client: RequestOrigin): Readonly<Record<string, string>>;
   };
@@ -97,7 +97,7 @@ async function placeOf(
 function ownClientOf({ objects, owner, record }: TaskContext, own: Network["own"]): RemoteClient {
   const { clock, region } = objects;
   const { userAgent } = record.origin;
-  const endpoint = { origin: own.origin(), region, credentials: owner.credentials() };
+  const endpoint = { origin: own.origin, region, credentials: owner.credentials() };
   const headers = { ...own.headersFor(record.origin), "user-agent": userAgent || "sherd" };
   return new RemoteClient(endpoint, { transport: own.transport, clock }, headers);
 }

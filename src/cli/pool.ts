@@ -4,13 +4,13 @@ import type { PoolCommand } from "../config/operands/pool-command.ts";
 import { OperatingError } from "../core/errors.ts";
 import { bytesText } from "../core/formats/bytes-text.ts";
 import { returnAdvice } from "../node/takeover/pool-advice.ts";
-import type { MoveFacts, PoolMoveFacts } from "../observe/pool-families.ts";
 import { durationText } from "../observe/progress.ts";
+import type { MoveFacts, PoolMoveFacts } from "../observe/status/pool-facts.ts";
+import { counted } from "../observe/status/status-verdict.ts";
 import type { RemoteClient } from "../remote/client.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { CommandRuntime } from "./command.ts";
 import { clientOf } from "./endpoint.ts";
-import { counted } from "../observe/status/status-verdict.ts";
 
 const POLL_MS = 500;
 /** A node that is followed may restart. The command gives up when it has not responded for this long. */

@@ -7,10 +7,11 @@ import { matchesEvent, targetsOf } from "../bucket/notification.ts";
 import type { Store } from "../erasure/store.ts";
 import type { EventSink, Intent, ObjectEvent } from "../object/context/events.ts";
 import { remoteDataOf, restoredUntilMs } from "../object/context/remote-data.ts";
-import type { TargetFacts } from "../observe/event-families.ts";
 import type { Feed, Feeds } from "../observe/live/feed.ts";
+import type { QueueFacts } from "../observe/status/queues.ts";
 import { type BucketEvent, bucketEventOf, type Deployment, messageOfEvent, recordOf } from "./event.ts";
 import { type Entry, entryOf } from "./journal.ts";
+import type { TargetFacts } from "./metrics.ts";
 import type { TargetQueue } from "./target-queue.ts";
 import { Targets, type TargetsDeps } from "./targets.ts";
 
@@ -27,16 +28,18 @@ export interface NotifierDeps extends Omit<TargetsDeps, "messageOf" | "hasHappen
   readonly store: Store;
   readonly feeds: Feeds;
   readonly deployment: Deployment;
+  /** This node's URL. */
+  readonly origin: string;
 }
 
 export class Notifier implements EventSink {
   readonly targets: Targets;
   readonly listeners: Feed<BucketEvent, Listener>;
-  /** This node's URL. Set once the server listens. */
-  origin = "";
+  readonly origin: string;
 
   constructor(private readonly deps: NotifierDeps) {
     const { store, deployment } = deps;
+    this.origin = deps.origin;
     this.targets = new Targets({
       ...deps,
       messageOf: (event) => messageOfEvent(event, deployment),
@@ -123,6 +126,10 @@ export class Notifier implements EventSink {
 
   facts(): TargetFacts[] {
     return this.targets.active.map((queue) => queue.facts());
+  }
+
+  queueFacts(): QueueFacts[] {
+    return this.facts().map(({ id, type, state }) => ({ kind: "events", target: `${id}:${type}`, ...state }));
   }
 }
 

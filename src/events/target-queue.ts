@@ -1,7 +1,6 @@
 /** TargetQueue puts together what one node has for one target: journal, adoption and delivery. */
 import { messageOf } from "../core/message-of.ts";
 import type { Peers } from "../core/peers.ts";
-import type { TargetFacts } from "../observe/event-families.ts";
 import type { Log } from "../observe/log.ts";
 import { LogLimiter } from "../observe/log-limiter.ts";
 import type { Loop, Loops } from "../observe/loops.ts";
@@ -11,6 +10,7 @@ import { Adoption } from "./adoption.ts";
 import type { BucketEvent } from "./event.ts";
 import { type Entry, entryOf, Journal, type JournalStore, summaryOf } from "./journal.ts";
 import { JournalBacklog, type JournalBacklogDeps, type Ticket } from "./journal-backlog.ts";
+import type { TargetFacts } from "./metrics.ts";
 
 const TICK_MS = 1_000;
 /** Segments from before a restart that are counted per tick, for the metrics. */

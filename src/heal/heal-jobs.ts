@@ -6,7 +6,6 @@ import type { Job } from "../jobs/job.ts";
 import type { JobTable } from "../jobs/job-table.ts";
 import type { JobKind, JobRunner } from "../jobs/runner.ts";
 import { estimatedEndMs } from "../jobs/status.ts";
-import type { MaintenanceFacts, RoundFacts } from "../observe/maintenance-families.ts";
 import { COMPARISON, ComparisonJob } from "./comparison.ts";
 import type { ManagedSet } from "./drives/managed-set.ts";
 import { REBUILD, RebuildJob } from "./drives/rebuild.ts";
@@ -14,6 +13,7 @@ import { REPLAY, ReplayJob } from "./hints/hint-replay.ts";
 import type { OrphanedHints } from "./hints/orphaned-hints.ts";
 import { recordNames } from "./lost-records.ts";
 import { LOST_REVIEW, LostReviewJob } from "./lost-review.ts";
+import type { HealFacts, RoundFacts } from "./metrics.ts";
 import type { RepairDeps } from "./repair-key.ts";
 import { noScannerTotals, ScanJob, type ScannerTotals, type ScanSettings, scanKind } from "./scanner.ts";
 import { ScrubJob, type ScrubSettings, scrubKind } from "./scrub.ts";
@@ -75,10 +75,7 @@ export class HealJobs {
   }
 
   /** Collects the facts for the metrics. The argument has those that only all nodes together know. */
-  async facts({
-    belowFull,
-    secondsLeft,
-  }: Pick<MaintenanceFacts, "belowFull" | "secondsLeft">): Promise<Omit<MaintenanceFacts, "jobs" | "marking">> {
+  async facts({ belowFull, secondsLeft }: Pick<HealFacts, "belowFull" | "secondsLeft">): Promise<HealFacts> {
     const { sets } = this.options;
     const { replay, comparison, scanner, scrub } = this;
     const quarantined = await Promise.all(sets.map(({ set }) => countQuarantine(set)));
@@ -109,7 +106,7 @@ function sumOf<K extends string>(
   return sum;
 }
 
-function hintFactsOf(set: ErasureSet, facts: HintFacts): MaintenanceFacts["hints"][number] {
+function hintFactsOf(set: ErasureSet, facts: HintFacts): HealFacts["hints"][number] {
   const { position, bytes, keys, oldestMs, isIncomplete } = facts;
   const endpoint = set.drives[position]?.endpoint ?? `pool ${set.poolIndex} set ${set.setIndex} drive ${position}`;
   return { endpoint, bytes, keys, oldestMs, isIncomplete, lateBytes: set.lateness.of(position) };

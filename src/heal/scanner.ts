@@ -20,10 +20,10 @@ import type { JobKind } from "../jobs/runner.ts";
 import { bucketsOfSet } from "../jobs/set-buckets.ts";
 import { hasPassed, type JobStatus } from "../jobs/status.ts";
 import { walkKeys } from "../jobs/walk-keys.ts";
-import type { MaintenanceFacts } from "../observe/maintenance-families.ts";
 import { LastMinute } from "../observe/metrics/last-minute.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import { isBucketDirectory, isUploadKey, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
+import type { HealFacts } from "./metrics.ts";
 import { RangeComparison } from "./range-compare.ts";
 import { inspectOrRepair, type RepairDeps, repairKey } from "./repair-key.ts";
 
@@ -43,7 +43,7 @@ export interface ScanSettings {
   readonly scanGraceMs: number;
   readonly staleUploadMs: number;
 }
-export type ScannerTotals = { -readonly [K in Exclude<keyof MaintenanceFacts["scan"], "sets">]: number };
+export type ScannerTotals = { -readonly [K in Exclude<keyof HealFacts["scan"], "sets">]: number };
 
 export function scanKind({ scanSpeed, scanIntervalMs }: ScanSettings): JobKind {
   const speed = { operationsPerSecond: SPEEDS[scanSpeed], bytesPerSecond: 2 ** 40 };

@@ -1,8 +1,8 @@
 /** JobTable holds the background jobs of a node. Each feature adds its own, and they start and stop together. */
 
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";
-import type { JobFacts } from "../observe/maintenance-families.ts";
 import type { Job } from "./job.ts";
+import type { JobFacts } from "./metrics.ts";
 import { PeriodicJob, type PeriodicWork, periodicKind } from "./periodic-task.ts";
 import { type JobKind, JobRunner } from "./runner.ts";
 import type { TaskJob, TaskKind } from "./task.ts";

@@ -9,13 +9,13 @@ import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import type { Log } from "../observe/log.ts";
 import { LogLimiter, ONCE } from "../observe/log-limiter.ts";
 import type { Loop, Loops } from "../observe/loops.ts";
-import type { JobFacts } from "../observe/maintenance-families.ts";
 import type { ObjectPath } from "../storage/drive/drive.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { ClientLoadFacts } from "./client-load.ts";
 import { JOB_BACKOFF, untilRetry } from "./failed-keys.ts";
 import type { Job, Speed } from "./job.ts";
 import { JobRun } from "./job-run.ts";
+import type { JobFacts } from "./metrics.ts";
 import { emptyStatus, type JobStatus, loadStatus, nextPass, noteOf } from "./status.ts";
 import { Throttle } from "./throttle.ts";
 

@@ -2,8 +2,8 @@
 import type { LifecycleStep } from "../bucket/lifecycle-plan.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { expireKey, type LifecycleTarget, type StepSink } from "../object/expire-key.ts";
-import type { LifecycleTotals } from "../observe/lifecycle-families.ts";
 import type { Span } from "../observe/live/trace.ts";
+import type { LifecycleTotals } from "./metrics.ts";
 
 const ACTION_NAMES = {
   expire: "delete_action",
@@ -33,7 +33,7 @@ export class KeyActions {
       },
       held: (key, step) => sink?.held(key, step),
       moving: (key, move) => {
-        this.objects.tiers.queueTransitions(target);
+        this.objects.hooks.tiers.queueTransitions(target);
         sink?.moving?.(key, move);
       },
     };

@@ -5,11 +5,11 @@ import { RpcTopic } from "../core/rpc-topic.ts";
 import type { JobTable } from "../jobs/job-table.ts";
 import type { TaskRunner } from "../jobs/task-runner.ts";
 import type { ObjectContext } from "../object/context/context.ts";
-import type { LifecycleFacts } from "../observe/lifecycle-families.ts";
 import type { Log } from "../observe/log.ts";
 import { BucketsWithRules } from "./buckets-with-rules.ts";
 import { KeyActions } from "./key-actions.ts";
 import { LIFECYCLE, LifecycleJob } from "./lifecycle-job.ts";
+import type { LifecycleFacts } from "./metrics.ts";
 import { RecentKeys } from "./recent-keys.ts";
 
 const APPLY_LOGS = new RpcTopic(PEER_TOPIC.applyLogs, { request: z.object({}), response: z.object({}) });

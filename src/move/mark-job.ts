@@ -11,8 +11,8 @@ import type { Entry, Job, Pass } from "../jobs/job.ts";
 import type { JobKind } from "../jobs/runner.ts";
 import { hasPassed, type JobStatus } from "../jobs/status.ts";
 import type { Log } from "../observe/log.ts";
-import type { MarkingFacts } from "../observe/maintenance-families.ts";
 import { isPoolLocal, isUploadKey, SYSTEM_BUCKET } from "../storage/drive/paths.ts";
+import type { MarkingFacts } from "./metrics.ts";
 
 /** A key loses its mark when the marked version is deleted, and gets it back with the next version or pass. */
 const REPEAT_MS = 7 * 24 * 60 * 60_000;

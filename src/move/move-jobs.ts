@@ -1,8 +1,8 @@
 /** Adds the jobs that a store of several pools needs: the mover, and the marking of keys. */
 import { Semaphore } from "../core/semaphore.ts";
 import type { JobTable } from "../jobs/job-table.ts";
-import type { MarkingFacts } from "../observe/maintenance-families.ts";
 import { MARKING, MarkJob } from "./mark-job.ts";
+import type { MarkingFacts } from "./metrics.ts";
 import { KeyTurns, type TurnsDeps } from "./move-pacer.ts";
 import { MOVE, type MoveDeps, MoveJob, STREAMS_MAX } from "./mover.ts";
 

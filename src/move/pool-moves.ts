@@ -23,7 +23,7 @@ import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { bucketsOfSet } from "../jobs/set-buckets.ts";
 import { hasPassed, type JobStatus } from "../jobs/status.ts";
 import type { Log } from "../observe/log.ts";
-import type { MoveFacts, PoolMoveFacts } from "../observe/pool-families.ts";
+import type { MoveFacts, PoolMoveFacts } from "../observe/status/pool-facts.ts";
 import { decodeKey } from "../storage/drive/key-path.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Rng } from "../sys/rng.ts";

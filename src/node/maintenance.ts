@@ -21,7 +21,7 @@ import type { MoveSettings } from "../move/mover.ts";
 import { PoolMoves } from "../move/pool-moves.ts";
 import { EventLoopLag } from "../observe/event-loop-lag.ts";
 import type { Log } from "../observe/log.ts";
-import type { MaintenanceFacts } from "../observe/maintenance-families.ts";
+import type { MaintenanceFacts } from "../heal/metrics.ts";
 import type { Clock } from "../sys/clock.ts";
 import { Readiness } from "./readiness/readiness.ts";
 import type { AssembledStore } from "./store/assemble-store.ts";
@@ -54,7 +54,7 @@ export class Maintenance {
   readonly readiness: Readiness;
   readonly heals: HealSequences;
   readonly moves: PoolMoves;
-  private readonly moveJobs: MoveJobs;
+  readonly moveJobs: MoveJobs;
   private readonly drives: DriveWatch;
   private readonly removals: RemovalReplay;
   /** Empty if no other node writes to the drives. */
@@ -126,16 +126,10 @@ export class Maintenance {
       background.track(REPLAY_HINTS.broadcast(peers.others, {}, clock).then(() => undefined));
     });
     this.removals = new RemovalReplay(pools, peers, clock);
-    pools.replayRemovals = (key) => this.removals.replay(key);
+    pools.useRemovalReplay(this.removals);
     const shared = pools.isShared ? pools.everySet : [];
     this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), loops }));
     for (const sweep of this.doubts) reconnects.listen(() => sweep.driveReturned());
-  }
-
-  /** Collects the facts for the metrics. The argument has those that only all nodes together know. */
-  async facts(ofAllNodes: Pick<MaintenanceFacts, "belowFull" | "secondsLeft">): Promise<MaintenanceFacts> {
-    const healing = await this.healJobs.facts(ofAllNodes);
-    return { ...healing, jobs: this.jobs.facts(), marking: this.moveJobs.markingFacts() };
   }
 
   start(): void {

@@ -27,8 +27,6 @@ export interface Runtime {
   readonly driveWaitMs: number;
   /** Whether drives without a deployment are refused, and not formatted. Only the server formats drives. */
   readonly refusesNew: boolean;
-  /** Called when the drives are locked, before any is read or formatted. It is awaited, and may throw. */
-  readonly onLocked?: () => unknown;
   /** Ends the wait for locked drives. */
   readonly stop?: AbortSignal;
   /** Measures event loop stalls. Set only in the server. */
@@ -37,4 +35,9 @@ export interface Runtime {
   readonly spans?: SpanSink | undefined;
   /** Set if the node runs several processes. `memoryLimitBytes` is then the share of this one. */
   readonly worker?: WorkerRole | undefined;
+}
+
+/** True also if the node has only one process. The first one logs what concerns the whole node. */
+export function isFirstProcess({ worker }: Pick<Runtime, "worker">): boolean {
+  return (worker?.place.index ?? 0) === 0;
 }

@@ -196,7 +196,7 @@ export async function putLifecycle(
   const bucket = await bucketOf(ctx, name);
   const document = evaluate({
     hasObjectLock: bucket.metadata.documents.objectLock.length > 0,
-    tiers: ctx.hasTiers ? await ctx.tiers.names() : new Set(),
+    tiers: ctx.hooks.tiers.mayExist ? await ctx.hooks.tiers.names() : new Set(),
   });
   const own = new Map<OwnDocument, Uint8Array>([
     ["transitionMinimum", new TextEncoder().encode(transitionMinimum)],

@@ -25,7 +25,7 @@ export async function requestRestore(ctx: ObjectContext, request: TaggingRequest
     "The operation is not valid for the current state of the object.",
   );
   if (remoteDataOf(found) === null) throw notInTier;
-  const start = await ctx.tiers.journalRestore(request, found.versionId);
+  const start = await ctx.hooks.tiers.journalRestore(request, found.versionId);
   let isThere = false;
   try {
     await patchVersion(ctx, { ...request, versionId: found.versionId }, (current) => {

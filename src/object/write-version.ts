@@ -145,7 +145,8 @@ export class VersionWrite implements Disposable {
     send: Send<Extra>,
   ): Promise<CommittedChange | null> {
     const { key, by, cause, origin = "client" } = this.target;
-    const { buckets, hooks, hasTiers, store } = this.ctx;
+    const { buckets, hooks, store } = this.ctx;
+    const hasTiers = hooks.tiers.mayExist;
     let kind: VersionChange["kind"] = "put";
     let before: CommittedChange["before"];
     let final: VersionChange | undefined;
@@ -224,7 +225,7 @@ export class VersionWrite implements Disposable {
   private requireReleased(change: VersionChange, current: StoredVersion | null, versionOf: VersionLookup): void {
     if (change.kind === "patch" || change.kind === "patch-versions") return;
     const remotes = (change.kind === "delete-versions" ? change.versionIds : [change.versionId]).flatMap((id) => {
-      const version = current?.versionId === id ? current : this.ctx.hasTiers ? versionOf(id, true) : null;
+      const version = current?.versionId === id ? current : this.ctx.hooks.tiers.mayExist ? versionOf(id, true) : null;
       const remote = version === null ? null : remoteDataOf(version);
       return remote === null || this.released?.has(remote.name) === true ? [] : [remote];
     });
@@ -236,7 +237,7 @@ export class VersionWrite implements Disposable {
     const attempt = (): Promise<T> =>
       commit().catch(async (error: unknown) => {
         if (!(error instanceof Unreleased)) throw error;
-        const settle = await this.ctx.tiers.release(this.target, error.remotes);
+        const settle = await this.ctx.hooks.tiers.release(this.target, error.remotes);
         this.released = new Set([...(this.released ?? []), ...error.remotes.map(({ name }) => name)]);
         return await attempt().finally(settle);
       });

@@ -2,6 +2,8 @@
  * RetryLog keeps work that is retried by itself from filling the log with warnings (ADR 0136). Such work fails whenever
  * the quorum is gone, also for the seconds in which the nodes of a healthy cluster start or stop one after the other.
  */
+
+import { assert } from "../core/assert.ts";
 import type { Clock } from "../sys/clock.ts";
 import { entryText, type Log, type LogFields } from "./log.ts";
 
@@ -34,8 +36,7 @@ const FORGOTTEN_MS = 15 * 60_000;
 const REMEMBERED_MAX = 256;
 
 export class RetryLog implements Log {
-  /** Whether nodes are starting or stopping. A node that stays away has a warning of its own, and ends this. */
-  isSettling: () => boolean = () => false;
+  private isSettling: (() => boolean) | null = null;
   /** By the text of a warning: when it last occurred. */
   private readonly lastMs = new Map<string, number>();
 
@@ -44,12 +45,21 @@ export class RetryLog implements Log {
     private readonly clock: Pick<Clock, "elapsedMs">,
   ) {}
 
+  /**
+   * `isSettling`: whether nodes are starting or stopping. A node that stays away has a warning of its own, and ends
+   * this. The cluster knows that, but is built with this log.
+   */
+  quietWhile(isSettling: () => boolean): void {
+    assert(this.isSettling === null, "a log follows one cluster");
+    this.isSettling = isSettling;
+  }
+
   readonly debug: Log["debug"] = (event, fields) => this.output.debug(event, fields);
   readonly info: Log["info"] = (event, fields) => this.output.info(event, fields);
   readonly error: Log["error"] = (event, fields) => this.output.error(event, fields);
 
   readonly warn: Log["warn"] = (event, fields = {}) => {
-    const isExplained = RETRIED_EVENTS.has(event) && (this.isSettling() || this.recurs(event, fields));
+    const isExplained = RETRIED_EVENTS.has(event) && (this.isSettling?.() === true || this.recurs(event, fields));
     if (isExplained) this.output.debug(event, fields);
     else this.output.warn(event, fields);
   };

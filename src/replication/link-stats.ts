@@ -1,7 +1,7 @@
 /** Counters of one node's transfers to one target since the node started. */
 import { z } from "zod";
-import { SIZE_CLASSES } from "../observe/replication-families.ts";
 import type { Clock } from "../sys/clock.ts";
+import { SIZE_CLASSES } from "./metrics.ts";
 
 export const Amount = z.object({ count: z.number(), bytes: z.number() });
 export type Amount = z.infer<typeof Amount>;

@@ -2,18 +2,19 @@
 
 import { z } from "zod";
 import type { Bucket } from "../bucket/catalog.ts";
+import { assert } from "../core/assert.ts";
 import { onOtherNodes, PEER_TOPIC, type Peers } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
 import { withTimeout } from "../core/timeout.ts";
 import { listQueues } from "../erasure/list/outbox-queues.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
-import type { ReplicationFacts } from "../observe/replication-families.ts";
 import { parseQueueName, parseQueuePosition } from "../storage/xl-meta/outbox-queue.ts";
 import type { Clock } from "../sys/clock.ts";
 import { type Backfill, isScanning } from "./backfill.ts";
 import { TARGET_VERDICT, type TargetVerdict, verdictOf } from "./comparison/comparison-state.ts";
 import { Amount, addAmounts, addProxiedReads, addTraffic, GaugeHistory, ProxiedReads, Traffic } from "./link-stats.ts";
 import type { Links } from "./links.ts";
+import type { ReplicationFacts } from "./metrics.ts";
 import type { LinkHealth } from "./target-link.ts";
 
 /** Bounds the size of a response between nodes. */
@@ -80,8 +81,7 @@ export interface StatusDeps {
 }
 
 export class ReplicationStatus {
-  /** The results of the comparisons that this process runs. Set once, by their job. */
-  verdicts: () => readonly TargetVerdict[] = () => [];
+  private verdicts: (() => readonly TargetVerdict[]) | null = null;
   private readonly startedMs: number;
   /** As of the last sample. */
   private hasQueues = false;
@@ -90,6 +90,12 @@ export class ReplicationStatus {
   constructor(private readonly deps: StatusDeps) {
     this.startedMs = deps.clock.elapsedMs();
     TRAFFIC.handle(deps.peers, ({ bucket }) => this.ownTraffic(bucket));
+  }
+
+  /** `verdicts` returns the results of the comparisons that this process runs. Their job is built on the replicator. */
+  useVerdicts(verdicts: () => readonly TargetVerdict[]): void {
+    assert(this.verdicts === null, "one job compares the targets");
+    this.verdicts = verdicts;
   }
 
   get uptimeMs(): number {
@@ -234,7 +240,7 @@ export class ReplicationStatus {
       received: wanted(received).map(([name, amount]) => ({ bucket: name, amount })),
       proxied: wanted(proxied).map(([name, reads]) => ({ bucket: name, reads })),
       // Differences first, so that the limit can only hide that a target is equal.
-      verdicts: this.verdicts()
+      verdicts: (this.verdicts?.() ?? [])
         .filter((verdict) => bucket === null || verdict.bucket === bucket)
         .sort((a, b) => b.differences - a.differences)
         .slice(0, REPORTED_MAX),

@@ -19,8 +19,6 @@ import { parsePolicy } from "../iam/policy/policy.ts";
 import { PolicyError } from "../iam/policy/policy-error.ts";
 import { isOwnSubSystem, SUB_SYSTEMS } from "./config-table.ts";
 
-export const TIER_CONFIG_PATH = "config/tier-config.bin";
-
 /** Keys that change durability, access or what clients see. They are named unless they have their default. */
 const SIGNIFICANT_KEYS: Readonly<Record<string, readonly string[]>> = {
   storage_class: ["standard", "rrs", "optimize"],

@@ -9,12 +9,12 @@ import type { StsDeps } from "../iam/sts.ts";
 import type { Log } from "../observe/log.ts";
 import { LogLimiter } from "../observe/log-limiter.ts";
 import { type Loop, type Loops, UNTIL_WOKEN } from "../observe/loops.ts";
-import type { SftpFacts } from "../observe/sftp-families.ts";
 import { type ChildProcess, spawnSelf } from "../sys/child-process.ts";
 import type { Clock } from "../sys/clock.ts";
 import type { Authorities } from "./certificates.ts";
 import { logIn } from "./logins.ts";
 import { CHILD_COMMAND, FROM_CHILD, type Grant, type Login, type ToChild } from "./messages.ts";
+import type { SftpFacts } from "./metrics.ts";
 
 const RESTART_MS = 1_000;
 /** How often the keys of open connections are looked up again. Each request is authorized by itself anyway. */

@@ -7,7 +7,7 @@ import { messageOf } from "../core/message-of.ts";
 import { processLocks } from "../core/process-locks.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { Loop } from "../observe/loops.ts";
-import type { SiteFacts } from "../observe/site-families.ts";
+import type { SiteFacts } from "./metrics.ts";
 import type { RuleSet, RuleSource } from "../replication/rule-cache.ts";
 import type { RemoteTarget } from "../replication/targets.ts";
 import { SiteError } from "./errors.ts";

@@ -39,7 +39,7 @@ export function journalSweep({ objects, pools }: Omit<TierJobDeps, "work">, reco
       }
     }
   };
-  return { name: "tier-sweep", everyMs: SWEEP_MS, speed, isWanted: () => objects.hasTiers, run };
+  return { name: "tier-sweep", everyMs: SWEEP_MS, speed, isWanted: () => objects.hooks.tiers.mayExist, run };
 }
 
 /** Finds MinIO's free versions and restored copies, which no listing shows and the journal does not know. */
@@ -53,7 +53,7 @@ export class WalkJob implements Job {
 
   due({ endedMs }: JobStatus): string | null {
     const { objects, pools } = this.deps;
-    if (!objects.hasTiers || !pools.allSets.includes(this.set)) return null;
+    if (!objects.hooks.tiers.mayExist || !pools.allSets.includes(this.set)) return null;
     return endedMs === null || hasPassed(WALK_MS, endedMs, this.set.clock.nowMs()) ? "" : null;
   }
 
@@ -72,7 +72,7 @@ export class WalkJob implements Job {
         await work.deleteUnnamed(place, [remoteIn(metaSys)]);
         await removeFreeVersion(pools, this.set, key, versionId);
       } else if (metaUsr.has(RESTORE_KEY)) {
-        const settleSoon = await objects.tiers.journalRestore(place, versionId);
+        const settleSoon = await objects.hooks.tiers.journalRestore(place, versionId);
         settleSoon();
       }
     }

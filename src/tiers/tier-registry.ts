@@ -1,5 +1,6 @@
 /** TierRegistry caches the configured tiers, and makes their clients. */
 import { Emitter } from "../core/emitter.ts";
+import { QuorumError } from "../core/quorum-error.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
@@ -8,11 +9,14 @@ import { TierClient } from "./tier-client.ts";
 import { type Backend, backendOf, CONFIG_PLACE, readTiers, type TierConfig, writeTiers } from "./tier-config.ts";
 
 type Configs = ReadonlyMap<string, TierConfig>;
+/** Of the stored configuration. "unknown": it has not been read, or too few drives have responded to rule it out. */
+type Presence = "present" | "absent" | "unknown";
 
 export class TierRegistry {
   /** Emits when any node may have changed the tiers. */
   readonly changes = new Emitter();
   private cached: Promise<Configs> | null = null;
+  private presence: Presence = "unknown";
 
   /** `signal` ends all requests to tiers. */
   constructor(
@@ -24,9 +28,22 @@ export class TierRegistry {
     register.listen(async (paths) => {
       if (paths !== null && !paths.includes(CONFIG_PLACE.key)) return;
       this.cached = null;
-      objects.hasTiers ||= await mayHaveTiers(objects);
+      if (this.presence !== "present") await this.followChange();
       this.changes.emit();
     });
+  }
+
+  get mayExist(): boolean {
+    return this.presence !== "absent";
+  }
+
+  /** Finds out whether there is a configuration, unless that is known. Without a quorum it stays unknown. */
+  async detect(): Promise<void> {
+    if (this.presence !== "unknown") return;
+
+    const found = await presenceIn(this.objects);
+    // A tier may have been added during the read.
+    if (this.presence === "unknown") this.presence = found;
   }
 
   /** Throws as `readTiers`. */
@@ -46,7 +63,7 @@ export class TierRegistry {
     const changed = new Map(tiers);
     await edit(changed);
 
-    this.objects.hasTiers = true;
+    this.presence = "present";
     await writeTiers(this.objects, { tiers: changed, writeStamp }, confirm).finally(() => {
       this.cached = null;
     });
@@ -70,15 +87,23 @@ export class TierRegistry {
   connect(backend: Backend): TierClient {
     return new TierClient(backend, { transport: this.transport, clock: this.objects.clock }, this.signal);
   }
+
+  /**
+   * An unreadable configuration counts as one with tiers, which only costs a read before each overwrite. An error must
+   * not reach the ChangeRegister: it would stop renewing the lease of all caches, on which every sign-in depends.
+   */
+  private async followChange(): Promise<void> {
+    const found = await presenceIn(this.objects).catch((): Presence => "unknown");
+    if (found !== "absent" && this.presence !== "present") this.presence = found;
+  }
 }
 
-/**
- * An unreadable configuration counts as one with tiers, which only costs a read before each overwrite. An error must
- * not reach the ChangeRegister: it would stop renewing the lease of all caches, on which every sign-in depends.
- */
-function mayHaveTiers({ store }: ObjectContext): Promise<boolean> {
-  return store.readVersion(CONFIG_PLACE.bucket, CONFIG_PLACE.key).then(
-    (version) => version !== null,
-    () => true,
-  );
+async function presenceIn({ store }: ObjectContext): Promise<Presence> {
+  try {
+    const version = await store.readVersion(CONFIG_PLACE.bucket, CONFIG_PLACE.key);
+    return version === null ? "absent" : "present";
+  } catch (error) {
+    if (error instanceof QuorumError) return "unknown";
+    throw error;
+  }
 }

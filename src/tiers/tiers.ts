@@ -3,7 +3,6 @@ import { KeyQueue, type KeyQueueOptions, placeOf } from "../core/key-queue.ts";
 import type { NodeLocks } from "../core/locks.ts";
 import { messageOf } from "../core/message-of.ts";
 import { nodeNumbers, nodeOfPeer, type Peers } from "../core/peers.ts";
-import type { QueueState } from "../core/queue-state.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";
 import type { ChangeRegister } from "../erasure/pools/change-register.ts";
 import type { Pools } from "../erasure/pools/pools.ts";
@@ -12,12 +11,13 @@ import type { JobTable } from "../jobs/job-table.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
 import type { KeyName, RemoteData, TierAccess } from "../object/context/remote-data.ts";
-import type { TierFacts } from "../observe/lifecycle-families.ts";
 import type { Log } from "../observe/log.ts";
 import { LogLimiter } from "../observe/log-limiter.ts";
+import type { QueueFacts } from "../observe/status/queues.ts";
 import { RemoteError } from "../remote/errors.ts";
 import type { Transport } from "../sys/net/transport.ts";
 import { readRecord, writeRecord } from "./journal.ts";
+import type { TierFacts } from "./metrics.ts";
 import type { TierClient } from "./tier-client.ts";
 import { journalSweep, TIER_WALK, WalkJob } from "./tier-jobs.ts";
 import { isTampered, TierReader } from "./tier-reader.ts";
@@ -114,11 +114,14 @@ export class Tiers implements TierAccess {
       start: () => undefined,
       stop: () => Promise.resolve(stopping.abort(new Error("the server stops"))),
     });
-    objects.tiers = this;
+  }
+
+  get mayExist(): boolean {
+    return this.registry.mayExist;
   }
 
   async names(): Promise<ReadonlySet<string>> {
-    return new Set(this.objects.hasTiers ? (await this.registry.all()).keys() : []);
+    return new Set(this.mayExist ? (await this.registry.all()).keys() : []);
   }
 
   async stream(
@@ -160,12 +163,12 @@ export class Tiers implements TierAccess {
     return { ...this.work.totals, queued: this.transitions.length };
   }
 
-  queueStates(): Record<"transitions" | "restores" | "journal", QueueState> {
-    return {
-      transitions: this.transitions.state(),
-      restores: this.restores.state(),
-      journal: this.records.state(),
-    };
+  queueFacts(): QueueFacts[] {
+    return [
+      { kind: "transitions", target: "", ...this.transitions.state() },
+      { kind: "restores", target: "", ...this.restores.state() },
+      { kind: "tier-journal", target: "", ...this.records.state() },
+    ];
   }
 
   /** All tiers share the memory for reads. Reads of a frozen one fail at once, or their timeouts would hold it all. */

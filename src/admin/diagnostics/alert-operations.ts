@@ -1,19 +1,10 @@
 /** Admin API: the receivers of alerts. They are set as configuration. Source: docs/admin.md §3.11. */
-import type { Verdict } from "../../alerts/alert.ts";
 import type { Receiver } from "../../alerts/receivers.ts";
-import { evaluateStatus } from "../../observe/status/status-verdict.ts";
 import { isSecret } from "../../settings/config-table.ts";
 import { variableOf } from "../../settings/config-text.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "../call.ts";
 import type { AdminContext } from "../context.ts";
 import { AdminError } from "../errors.ts";
-import { summarize } from "./status-collector.ts";
-
-/** Returns the verdict for alerts. Stuck queues and loops do not affect the state, and their errors may name keys. */
-export async function verdictForAlerts(context: AdminContext): Promise<Verdict> {
-  const summary = await context.status.get(0, () => summarize(context));
-  return { ...evaluateStatus({ ...summary, stuckQueues: [], stuckLoops: [] }), drives: summary.drives };
-}
 
 export async function listAlertReceivers({ context }: AdminCall): Promise<AdminReply> {
   const receivers = await context.alerts.receivers();

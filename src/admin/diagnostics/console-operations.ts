@@ -5,7 +5,7 @@ import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
 
 /** Bucket → its daily sizes, for the buckets whose current size `accountinfo` shows to the caller. */
 export async function bucketSizes(call: AdminCall): Promise<AdminReply> {
-  const { pools, clock } = call.context;
+  const { pools, clock } = call.node;
   const all = await readBucketSizes(pools, clock.nowMs());
 
   const shown = [];
@@ -15,7 +15,8 @@ export async function bucketSizes(call: AdminCall): Promise<AdminReply> {
 
 /** The last uses of the service accounts of the parameter `user`, by default of the caller's own. */
 export async function keyUses(call: AdminCall): Promise<AdminReply> {
-  const { iam, clock } = call.context;
+  const { clock } = call.node;
+  const { iam } = call.context;
   const user = call.optional("user") || call.ownUser;
   if (user !== call.ownUser) call.demand("ListServiceAccounts");
   const uses = await iam.keyUse.read(clock.nowMs());

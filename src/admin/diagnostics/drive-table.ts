@@ -4,7 +4,9 @@ import type { DriveDetails } from "../../observe/status/status-summary.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
 
 export async function driveTable({ context }: AdminCall): Promise<AdminReply> {
-  const { pools, samples, nodes, server } = context;
+  const { pools } = context.node;
+  const { nodes, server } = context;
+  const { samples } = context.status;
   const sets = pools.allSets;
   const [space, sampled] = await Promise.all([StoreSpace.measure(sets), samples.collect(server.endpoint, ["details"])]);
   const reported = [...sampled.values()].flatMap((sample) => sample?.details ?? []);

@@ -10,16 +10,18 @@ const EVENTS_MAX = 1_000;
 export async function metricHistory(call: AdminCall): Promise<AdminReply> {
   if (!call.may("Prometheus")) call.demand("ServerInfo");
   const { history, server } = call.context;
-  return jsonReply(await history.query(spanOf(call, SPAN_MS_MAX), server.endpoint, call.optional("node")));
+  return jsonReply(await history.metrics.query(spanOf(call, SPAN_MS_MAX), server.endpoint, call.optional("node")));
 }
 
 /** Parameters: as for `metricHistory`, and `bucket`, whose series are returned. */
 export async function bucketTraffic(call: AdminCall): Promise<AdminReply> {
   // Like the Prometheus endpoint, it shows the names of all buckets.
   if (!call.may("Prometheus")) call.demand("DataUsageInfo");
-  const { activity, server } = call.context;
+  const { history, server } = call.context;
   const [node, bucket] = [call.optional("node"), call.optional("bucket")];
-  return jsonReply(await activity.traffic.query(spanOf(call, BUCKET_SPAN_MS_MAX), server.endpoint, node, bucket));
+  return jsonReply(
+    await history.activity.traffic.query(spanOf(call, BUCKET_SPAN_MS_MAX), server.endpoint, node, bucket),
+  );
 }
 
 /** Parameters: `before` (milliseconds since 1970, by default no bound) and `limit` (by default 100). */
@@ -28,7 +30,7 @@ export async function storeEvents(call: AdminCall): Promise<AdminReply> {
   const limit = Number(call.optional("limit") || 100);
   if (Number.isNaN(beforeMs) || !Number.isInteger(limit) || limit < 1 || limit > EVENTS_MAX)
     throw new AdminError("InvalidArgument", `before must be a number, and limit one from 1 to ${EVENTS_MAX}.`);
-  return jsonReply(await call.context.activity.events.query(beforeMs, limit));
+  return jsonReply(await call.context.history.activity.events.query(beforeMs, limit));
 }
 
 function spanOf(call: AdminCall, maxMs: number): number {

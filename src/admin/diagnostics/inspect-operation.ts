@@ -10,13 +10,13 @@ export async function inspectKey(call: AdminCall): Promise<AdminReply> {
   checkKey(key);
   // The report has the metadata of every version, like a HEAD of each.
   if (!call.rights.mayEverything) {
-    const settings = (await call.context.buckets.get(bucket)) ?? bucket;
+    const settings = (await call.node.objects.buckets.get(bucket)) ?? bucket;
     call.demandRequest({ action: "s3:GetObject", bucket: settings, object: { kind: "any version", key } });
   }
 
   const pace = (): Promise<void> => Promise.resolve(call.request.signal.throwIfAborted());
   const how = { deep: call.optional("deep") === "true", pace };
-  const report = reportKey(call.context.pools, { bucket, key, versionId: call.optional("versionId") }, how);
+  const report = reportKey(call.node.pools, { bucket, key, versionId: call.optional("versionId") }, how);
   const body = withKeepAlive(
     call,
     report.then((value) => [value]),

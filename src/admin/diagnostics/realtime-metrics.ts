@@ -4,11 +4,11 @@
  */
 import { formatRfc3339, GO_ZERO_TIME } from "../../core/formats/go-time.ts";
 import { isOnline } from "../../erasure/set/health.ts";
+import type { Node } from "../../feature/node.ts";
 import { nanoseconds } from "../../observe/live/trace.ts";
 import type { Counters } from "../../observe/metrics/kernel-counters.ts";
 import type { TimedCount } from "../../observe/metrics/last-minute.ts";
 import { type AdminCall, type AdminReply, jsonReply } from "../call.ts";
-import type { AdminContext } from "../context.ts";
 import { durationMsOf, streamReply } from "../live-operations.ts";
 import type { NodeSample, SamplePart } from "./node-samples.ts";
 
@@ -29,7 +29,7 @@ export function realtimeMetrics(call: AdminCall): Promise<AdminReply> {
 }
 
 async function* lines(call: AdminCall, parts: readonly SamplePart[], intervalMs: number): AsyncGenerator<string> {
-  const { clock, observers } = call.context;
+  const { clock, observers } = call.node;
   const limit = Number(call.optional("n")) || Number.POSITIVE_INFINITY;
   for (let count = 1; ; count++) {
     const nextMs = clock.elapsedMs() + intervalMs;
@@ -49,16 +49,16 @@ async function snapshot(call: AdminCall, parts: readonly SamplePart[]): Promise<
   const { context } = call;
   const selects = (parameter: string, name: string): boolean =>
     call.optional(parameter) === "" || call.optional(parameter).split(",").includes(name);
-  const all = [...(await context.samples.collect(context.server.endpoint, parts))].filter(([host]) =>
+  const all = [...(await context.status.samples.collect(context.server.endpoint, parts))].filter(([host]) =>
     selects("hosts", host),
   );
   const samples: { host: string; sample: NodeSample }[] = [];
   for (const [host, sample] of all)
     if (sample !== null) samples.push({ host, sample: await shownSample(call, sample) });
 
-  const collected = new Date(context.clock.nowMs()).toISOString();
+  const collected = new Date(context.node.clock.nowMs()).toISOString();
   const drivesIn = (of: readonly NodeSample[]): DriveSample[] =>
-    drivesOf(context, of).filter(({ endpoint }) => selects("disks", endpoint));
+    drivesOf(context.node, of).filter(({ endpoint }) => selects("disks", endpoint));
   const metricsOf = (of: readonly NodeSample[]): object => ({
     scanner: parts.includes("scanner")
       ? { collected, ...scannerOf(of.flatMap(({ scanner }) => scanner ?? [])) }
@@ -105,7 +105,7 @@ interface DriveSample {
 }
 
 /** Matches by id, because each node may spell the endpoints differently. */
-function drivesOf({ pools }: AdminContext, samples: readonly NodeSample[]): DriveSample[] {
+function drivesOf({ pools }: Node, samples: readonly NodeSample[]): DriveSample[] {
   const byId = new Map(samples.flatMap(({ drives = [] }) => drives).map(({ driveId, iostats }) => [driveId, iostats]));
   return pools.allSets.flatMap((set) =>
     set.drives.flatMap((drive, position) => {

@@ -3,65 +3,84 @@
  * that needs a lost quorum is left out instead of failing the call. Source: docs/admin.md §3.11.
  */
 
+import type { Verdict } from "../../alerts/alert.ts";
 import { isStuck } from "../../core/queue-state.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
+import { SharedResult } from "../../core/shared-result.ts";
+import type { Pools } from "../../erasure/pools/pools.ts";
 import { type Spaces, StoreSpace } from "../../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { isOnline, setHealth } from "../../erasure/set/health.ts";
+import type { HealReports } from "../../heal/heal-report.ts";
 import { type HealingDrive, type HealStatus, healStatus } from "../../heal/heal-status.ts";
 import { recordNames } from "../../heal/lost-records.ts";
-import type { PoolMoveFacts } from "../../observe/pool-families.ts";
-import { outboxFacts, partsOfQueues, type QueueFacts } from "../../observe/queue-families.ts";
-import type { TargetFacts } from "../../observe/replication-families.ts";
+import type { PoolMoves } from "../../move/pool-moves.ts";
+import { runningMoves } from "../../move/status-rows.ts";
+import { partsOfQueues, type QueueFacts } from "../../observe/status/queues.ts";
 import type { StatusFacts, StatusSummary } from "../../observe/status/status-summary.ts";
 import { evaluateStatus } from "../../observe/status/status-verdict.ts";
-import { sumOfVerdicts } from "../../replication/comparison/comparison-state.ts";
-import { type AdminCall, type AdminReply, HIDDEN_KEY, jsonReply } from "../call.ts";
-import type { AdminContext } from "../context.ts";
-import type { NodeSample } from "./node-samples.ts";
+import type { Replicator } from "../../replication/replicator.ts";
+import { outboxFacts, targetRows } from "../../replication/status-rows.ts";
+import type { Clock } from "../../sys/clock.ts";
+import type { NodesSeen } from "../nodes-seen.ts";
+import type { NodeSample, NodeSamples } from "./node-samples.ts";
+import { ObjectBytes } from "./object-bytes.ts";
 import { contentsOf, diskToleranceOf, sharedDisksOf } from "./space-facts.ts";
-
-/** Callers who see only the state get a summary of up to this age, so that any user cannot keep the nodes busy. */
-const SHARED_MS = 5_000;
 
 type Fault = NonNullable<NodeSample["faults"]>[number];
 type DriveRow = StatusFacts["drives"][number];
 
-export async function statusSummary(call: AdminCall): Promise<AdminReply> {
-  const { context } = call;
-  const seesAll = call.may("ServerInfo");
-  const summary = await context.status.get(seesAll ? 0 : SHARED_MS, () => summarize(context));
-  return jsonReply(seesAll ? await shownSummary(call, summary) : { state: summary.state });
+export interface StatusSources {
+  readonly pools: Pools;
+  readonly healReports: HealReports;
+  readonly moves: PoolMoves;
+  readonly replicator: Replicator;
+  /** Null on a single node. */
+  readonly nodes: NodesSeen | null;
+  /** host:port of this node. */
+  readonly endpoint: string;
+  readonly samples: NodeSamples;
+  readonly clock: Clock;
 }
 
-/** The last error of a queue or a loop may name a key of any bucket, and `problems` quotes it. */
-async function shownSummary(call: AdminCall, summary: StatusSummary): Promise<StatusSummary> {
-  const { stuckQueues, stuckLoops } = summary;
-  const hasErrors = [...stuckQueues, ...stuckLoops].some(({ failure }) => failure !== null);
-  if (!hasErrors || (await call.mayListAll())) return summary;
+export class StatusCollector {
+  readonly samples: NodeSamples;
+  private readonly objectBytes: ObjectBytes;
+  private readonly shared: SharedResult<StatusSummary>;
 
-  const facts = { ...summary, stuckQueues: stuckQueues.map(withoutError), stuckLoops: stuckLoops.map(withoutError) };
-  return { ...facts, ...evaluateStatus(facts) };
+  constructor(private readonly sources: StatusSources) {
+    const { pools, clock } = sources;
+    this.samples = sources.samples;
+    this.objectBytes = new ObjectBytes(pools, clock);
+    this.shared = new SharedResult(() => clock.elapsedMs());
+  }
+
+  /** Returns a summary that is younger than `ageMsMax`, or the one that is being gathered. */
+  summary(ageMsMax: number): Promise<StatusSummary> {
+    return this.shared.get(ageMsMax, () => summarize(this.sources, this.objectBytes));
+  }
+
+  /** Returns the verdict for alerts. Stuck queues and loops do not affect the state, and their errors may name keys. */
+  async verdict(): Promise<Verdict> {
+    const summary = await this.summary(0);
+    return { ...evaluateStatus({ ...summary, stuckQueues: [], stuckLoops: [] }), drives: summary.drives };
+  }
 }
 
-function withoutError<Stuck extends { readonly failure: string | null }>(stuck: Stuck): Stuck {
-  return { ...stuck, failure: stuck.failure && HIDDEN_KEY };
-}
-
-export async function summarize(context: AdminContext): Promise<StatusSummary> {
-  const { pools, healReports, moves, replicator, nodes } = context;
+async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<StatusSummary> {
+  const { pools, healReports, moves, replicator, nodes } = sources;
   const sets = pools.allSets;
   const [heal, { space, sampled }, objectBytes, lost, poolFacts, replication] = await Promise.all([
     unlessNoQuorum(healStatus(pools, healReports)),
-    measureDrives(context, sets),
-    context.objectBytes.get(),
+    measureDrives(sources, sets),
+    counter.get(),
     Promise.all(sets.map((set) => unlessNoQuorum(recordNames(set)))),
     pools.options.pools.length === 1 ? null : unlessNoQuorum(moves.status()),
     unlessNoQuorum(replicator.status.facts(true)),
   ]);
   const reported = [...sampled.values()].flatMap((sample) => sample?.faults ?? []);
   const faults = new Map(reported.map((fault) => [fault.driveId, fault]));
-  const drives = sets.map((set) => troubledDrives(context, set, { spaces: space.sharesOf(set), heal, faults }));
+  const drives = sets.map((set) => troubledDrives(sources, set, { spaces: space.sharesOf(set), heal, faults }));
   const others = nodes?.others() ?? [];
   const offline = others.filter(({ name, isConnected }) => !isConnected && heal?.silentNodes.includes(name) !== false);
   const online = 1 + others.filter(({ isConnected }) => isConnected).length;
@@ -80,9 +99,7 @@ export async function summarize(context: AdminContext): Promise<StatusSummary> {
     space: objectBytes === null ? undefined : contentsOf(space, objectBytes),
     sharedDisks: sharedDisksOf(sets, space),
     moves: (poolFacts ?? []).flatMap(runningMoves),
-    replication: [...Map.groupBy(replication?.targets ?? [], ({ host }) => host)].map(([host, targets]) =>
-      targetRow(host, targets, replication?.isComplete === true),
-    ),
+    replication: replication === null ? [] : targetRows(replication),
     stuckQueues: partsOfQueues([...ofNodes, ...outboxes]).map(queueRow),
     stuckLoops: loopRows(sampled),
   };
@@ -90,9 +107,9 @@ export async function summarize(context: AdminContext): Promise<StatusSummary> {
 }
 
 /** Measuring finds the drives that have just gone, so the nodes are asked for the causes after it. */
-async function measureDrives({ samples, server }: AdminContext, sets: readonly ErasureSet[]) {
+async function measureDrives({ samples, endpoint }: StatusSources, sets: readonly ErasureSet[]) {
   const space = await StoreSpace.measure(sets);
-  return { space, sampled: await samples.collect(server.endpoint, ["faults", "stuckQueues", "stuckLoops"]) };
+  return { space, sampled: await samples.collect(endpoint, ["faults", "stuckQueues", "stuckLoops"]) };
 }
 
 function unlessNoQuorum<T>(work: Promise<T>): Promise<T | null> {
@@ -107,13 +124,13 @@ function sum<T>(items: readonly T[], of: (item: T) => number): number {
 }
 
 function troubledDrives(
-  { nodes, server }: AdminContext,
+  { nodes, endpoint: ownName }: StatusSources,
   set: ErasureSet,
   known: { readonly spaces: Spaces; readonly heal: HealStatus | null; readonly faults: ReadonlyMap<string, Fault> },
 ): DriveRow[] {
   return set.drives.flatMap((drive, position): DriveRow[] => {
     const endpoint = drive?.endpoint ?? "";
-    const place = nodes?.placeOf(endpoint) ?? { node: server.endpoint, path: endpoint };
+    const place = nodes?.placeOf(endpoint) ?? { node: ownName, path: endpoint };
     // After a crash all drives are compared. That alone does not mean that any of them is behind.
     const healing = known.heal?.drives.find(
       (one) => one.set === set && one.position === position && (one.isRebuilt || one.total > 0),
@@ -159,15 +176,6 @@ function setRow(set: ErasureSet, troubled: readonly DriveRow[], space: StoreSpac
   };
 }
 
-function runningMoves(pool: PoolMoveFacts): StatusFacts["moves"] {
-  return (["drain", "rebalance"] as const).flatMap((kind) => {
-    const move = pool[kind];
-    if (move?.outcome !== "running") return [];
-    const { bytes, bytesLeft, bytesPerSecond, secondsLeft } = move;
-    return [{ pool: pool.index, kind, bytes, bytesLeft, bytesPerSecond, secondsLeft, isStuck: move.isStuck }];
-  });
-}
-
 function queueRow(parts: readonly [QueueFacts, ...QueueFacts[]]): StatusFacts["stuckQueues"][number] {
   const [{ kind, target, ageMs, failure }] = parts;
   return { kind, target, length: sum(parts, ({ length }) => length), oldestSeconds: Math.round(ageMs / 1000), failure };
@@ -184,23 +192,4 @@ function loopRows(sampled: ReadonlyMap<string, NodeSample | null>): StatusFacts[
     rows.set(name, row);
   }
   return [...rows.values()];
-}
-
-function targetRow(
-  host: string,
-  targets: readonly TargetFacts[],
-  isComplete: boolean,
-): StatusFacts["replication"][number] {
-  const pendingBytes = sum(targets, ({ pending }) => pending.bytes);
-  const bytesPerSecond = sum(targets, (target) => target.bytesPerSecond);
-  const isOnline = targets.every((target) => target.isOnline !== false);
-  return {
-    ...{ host, isOnline, pendingBytes, buckets: new Set(targets.map(({ bucket }) => bucket)).size },
-    pending: sum(targets, ({ pending }) => pending.count),
-    failed: sum(targets, ({ failed }) => failed.count),
-    lagSeconds: Math.round(targets.reduce((most, { ageMs }) => Math.max(most, ageMs), 0) / 1000),
-    secondsLeft: isOnline && bytesPerSecond > 0 ? Math.ceil(pendingBytes / bytesPerSecond) : null,
-    isBacklogComplete: isComplete && !targets.some(({ isScanning }) => isScanning),
-    comparison: sumOfVerdicts(targets.map(({ comparison }) => comparison)),
-  };
 }

@@ -35,7 +35,8 @@ export async function testConfig(call: AdminCall): Promise<AdminReply> {
   }
 }
 
-function testSenderOf({ notifier, observers, clock }: AdminContext, subSystem: string): Send {
+function testSenderOf({ notifier, node }: AdminContext, subSystem: string): Send {
+  const { observers, clock } = node;
   if (notifier.targets.typeNameOf(subSystem) !== undefined)
     return (values) => notifier.targets.sendOnce(subSystem, values, testEventOf(notifier.origin, clock));
 
@@ -54,7 +55,8 @@ function testSenderOf({ notifier, observers, clock }: AdminContext, subSystem: s
 
 /** The buckets whose rules name the parameter `target`, such as `notify_webhook:hook`. */
 export async function targetBuckets(call: AdminCall): Promise<AdminReply> {
-  const { buckets, notifier } = call.context;
+  const { buckets } = call.node.objects;
+  const { notifier } = call.context;
   const { subSystem, target } = parseTarget(call.parameter("target"));
   const type = notifier.targets.typeNameOf(subSystem);
   if (type === undefined) throw new AdminError("InvalidRequest", `${subSystem} has no event targets.`);

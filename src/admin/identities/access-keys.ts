@@ -100,7 +100,7 @@ export function providerClaims(own: StoredIdentity | undefined): JsonObject {
 export function withDuration(call: AdminCall, expiresNs: bigint | null): ConditionValues {
   const { values } = call;
   if (expiresNs === null) return values;
-  const seconds = Math.max(0, Math.floor((Number(expiresNs / 1_000_000n) - call.context.clock.nowMs()) / 1000));
+  const seconds = Math.max(0, Math.floor((Number(expiresNs / 1_000_000n) - call.node.clock.nowMs()) / 1000));
   return { get: (key) => (key === "svc:durationseconds" ? [String(seconds)] : values.get(key)) };
 }
 

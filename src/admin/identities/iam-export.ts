@@ -114,7 +114,7 @@ export async function importIamV2(call: AdminCall): Promise<AdminReply> {
 async function imported(call: AdminCall): Promise<Outcome> {
   const files = unzipped(await call.body(ARCHIVE_BYTES_MAX));
   const outcome: Outcome = { added: {}, failed: {} };
-  const pace = new Pace(call.context.clock);
+  const pace = new Pace(call.node.clock);
   const each = async (
     file: string,
     result: string,

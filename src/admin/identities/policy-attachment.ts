@@ -40,7 +40,7 @@ export async function storePolicy(call: AdminCall, name: string, document: JsonO
     return before;
   });
   if (replaced === undefined || Bun.deepEquals(replaced, document)) return;
-  const revision = { document: replaced, replacedMs: call.context.clock.nowMs(), replacedBy: call.ownUser };
+  const revision = { document: replaced, replacedMs: call.node.clock.nowMs(), replacedBy: call.ownUser };
   await changeHistory(call, (documents) => addRevision(documents, name, revision));
 }
 
@@ -52,7 +52,7 @@ async function changeHistory(
   try {
     await work(context.iam.options.documents);
   } catch (error) {
-    context.log.debug("policy history not saved", { message: messageOf(error) });
+    context.node.log.debug("policy history not saved", { message: messageOf(error) });
   }
 }
 
@@ -148,7 +148,7 @@ async function change(call: AdminCall, how: "attach" | "detach", whose: "builtin
     demandPoliciesNamed(call, policies);
     return await changeAttached(writer, target, [...new Set(policies)], how);
   });
-  const updatedAt = formatRfc3339(call.context.clock.nowNs());
+  const updatedAt = formatRfc3339(call.node.clock.nowNs());
   return await call.sealed({ [how === "attach" ? "policiesAttached" : "policiesDetached"]: changed, updatedAt });
 }
 
@@ -171,7 +171,7 @@ export async function policyEntities(call: AdminCall): Promise<AdminReply> {
   const { state } = call.context.iam;
   const wantsAll = users.length + groups.length + policies.length === 0;
   return await call.sealed({
-    timestamp: formatRfc3339(call.context.clock.nowNs()),
+    timestamp: formatRfc3339(call.node.clock.nowNs()),
     ...(users.length > 0
       ? listed(
           "userMappings",
@@ -214,7 +214,7 @@ function ofGroups(state: IamState, groups: readonly string[]): readonly unknown[
 /** Returns the holders of the wanted policies, or of all policies if none is named. */
 async function ofPolicies(call: AdminCall, wanted: readonly string[]): Promise<readonly unknown[]> {
   const { state } = call.context.iam;
-  const pace = new Pace(call.context.clock);
+  const pace = new Pace(call.node.clock);
   const found: unknown[] = [];
   for (const policy of [...new Set(wanted.length > 0 ? wanted : state.attachedPolicies())].sort()) {
     await pace.pause();

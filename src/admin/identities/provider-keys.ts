@@ -105,7 +105,7 @@ export async function listOpenIdAccessKeys(call: AdminCall): Promise<AdminReply>
   if (configs.length === 0) throw new AdminError("XMinioAdminNoSuchConfigTarget", "There is no such OpenID provider.");
   const holders: { arn: unknown; entry: object }[] = [];
   for (const [at, [user, key]] of [...oneKeyOfEachUser(call)].entries()) {
-    if (at % 256 === 0) await call.context.clock.yieldNow();
+    if (at % 256 === 0) await call.node.clock.yieldNow();
     const { sub, roleArn, name, email } = { ...tokenClaims(key.sessionToken), ...key.claims };
     const isMeant =
       isAll || (users.length === 0 ? user === call.ownUser : users.includes(user) || users.includes(String(sub)));

@@ -33,7 +33,7 @@ export async function createShortLink(call: AdminCall): Promise<AdminReply> {
   demand();
   const shared = await sharedAt(call, textField(body, "bucket"), textField(body, "key"));
 
-  const { rng } = call.context;
+  const { rng } = call.node;
   const id = newLinkId(rng);
   const accessKey = accessKeyOfLink(id);
   await call.change(async (change) => {
@@ -60,14 +60,14 @@ async function sharedAt({ context }: AdminCall, name: string, key: string): Prom
   if (!key.isWellFormed() || Buffer.byteLength(key) > KEY_BYTES_MAX)
     throw new AdminError("InvalidArgument", `A key is Unicode text of at most ${KEY_BYTES_MAX} bytes.`);
 
-  const bucket = isBucketName(name) ? await context.buckets.get(name) : null;
+  const bucket = isBucketName(name) ? await context.node.objects.buckets.get(name) : null;
   if (bucket === null) throw new AdminError("NoSuchBucket", "The specified bucket does not exist");
 
   return {
     bucket: name,
     key,
     isFolder: key === "" || key.endsWith("/"),
-    createdMs: context.clock.nowMs(),
+    createdMs: context.node.clock.nowMs(),
     deploymentId: context.server.deploymentId,
     bucketCreated: `${bucket.createdNs}`,
     bucketGeneration: generationOf(bucket.metadata),

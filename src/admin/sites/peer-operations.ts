@@ -57,7 +57,7 @@ export async function servePeer(call: AdminCall): Promise<AdminReply> {
   if (!isPeer && !isUnrestricted(call.principal)) throw new AdminError("AccessDenied", "Access Denied.");
   const response = Buffer.from(JSON.stringify(await dispatch(call, name as PeerCall)));
   const { signer, signal } = call.request;
-  const { envelope } = call.context;
+  const { envelope } = call.node;
   const body = await (isPeer
     ? envelope.sealFast(signer.secretKey, response, signal)
     : envelope.seal(signer.secretKey, response, signal));

@@ -91,7 +91,8 @@ export async function removeSiteReplication(call: AdminCall): Promise<AdminReply
 }
 
 export async function resyncSite(call: AdminCall): Promise<AdminReply> {
-  const { sites, rng } = call.context;
+  const { rng } = call.node;
+  const { sites } = call.context;
   const op = call.parameter("operation");
   if (op !== "start" && op !== "cancel") throw new AdminError("InvalidArgument", "The operation is start or cancel.");
   const peer = parsed(PeerInfo, await call.body(64 * 1024)).deploymentID;
@@ -107,7 +108,8 @@ export async function resyncSite(call: AdminCall): Promise<AdminReply> {
 /** Streams the progress of a site's resync until it ends. */
 export async function resyncMetrics(call: AdminCall): Promise<AdminReply> {
   const first = await resyncProgress(call);
-  const { clock, server } = call.context;
+  const { clock } = call.node;
+  const { server } = call.context;
   const limit = Number(call.optional("n")) || Number.POSITIVE_INFINITY;
   async function* lines(): AsyncGenerator<string> {
     for (let [siteResync, count] = [first, 1]; ; count++) {
@@ -135,7 +137,7 @@ async function resyncProgress(call: AdminCall) {
     ...[...buckets].flatMap(([name, one]) => (one.state === "Failed" ? [name] : [])),
   ];
   const [bucket, ongoing] = [...buckets].find(([, one]) => one.state === "Ongoing") ?? [];
-  const now = new Date(call.context.clock.nowMs()).toISOString();
+  const now = new Date(call.node.clock.nowMs()).toISOString();
   return {
     collected: now,
     resyncStatus: ongoing !== undefined ? "Ongoing" : failedBuckets.length > 0 ? "Failed" : "Completed",

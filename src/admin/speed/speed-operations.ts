@@ -37,7 +37,7 @@ export function driveSpeed(call: AdminCall): Promise<AdminReply> {
 }
 
 export function netSpeed(call: AdminCall): Promise<AdminReply> {
-  if (onOtherNodes(call.context.peers).length === 0)
+  if (onOtherNodes(call.node.peers).length === 0)
     throw new AdminError(
       "NotImplemented",
       "The network test measures the links between nodes, and this is the only node.",
@@ -57,7 +57,8 @@ export function netSpeed(call: AdminCall): Promise<AdminReply> {
 
 /** Runs in a new bucket, which is deleted afterwards. The concurrency is not tuned. */
 export async function objectSpeed(call: AdminCall): Promise<AdminReply> {
-  const { pools, peers, objects, rng, server } = call.context;
+  const { pools, peers, objects, rng } = call.node;
+  const { server } = call.context;
   const sizeBytes = numberOf(call, "size", { min: 1, max: 5 * GIB });
   const workers = numberOf(call, "concurrent", { fallback: 32, min: 1, max: 256 });
   const durationMs = durationOf(call);
@@ -82,7 +83,7 @@ export async function objectSpeed(call: AdminCall): Promise<AdminReply> {
   await createBucket(call.objects(), bucket);
   // `run` does not throw: a node that fails has a result with an error.
   const lines = run(call, { kind: "object", bucket, sizeBytes, workers, keysEach, durationMs }).then(async (nodes) => {
-    await deleteBucket(objects, bucket).catch(() => call.context.log.warn("speed test left its bucket", { bucket }));
+    await deleteBucket(objects, bucket).catch(() => call.node.log.warn("speed test left its bucket", { bucket }));
     const disks = pools.allSets.reduce((sum, set) => sum + set.size, 0);
     const shape = { version: server.version, servers: nodes.length, disks, size: sizeBytes, concurrent: workers };
     return [{ ...shape, PUTStats: statsOf(nodes, "put", sizeBytes), GETStats: statsOf(nodes, "get", sizeBytes) }];
@@ -92,7 +93,7 @@ export async function objectSpeed(call: AdminCall): Promise<AdminReply> {
 
 /** Discards an endless body, so that `mc` can measure its link to this node. */
 export async function discardUpload(call: AdminCall): Promise<AdminReply> {
-  const { clock, observers } = call.context;
+  const { clock, observers } = call.node;
   const endMs = clock.elapsedMs() + DURATION_MS.max;
   await call.request.discardBody(() => clock.elapsedMs() < endMs && !observers.feeds.isStopped);
   call.confirm();
@@ -107,7 +108,8 @@ export function uploadOverhead(): Promise<AdminReply> {
 type NodeResult = SpeedResult & { readonly endpoint: string };
 
 async function run(call: AdminCall, spec: SpeedSpec): Promise<NodeResult[]> {
-  const { speedTests, server, rng } = call.context;
+  const { rng } = call.node;
+  const { speedTests, server } = call.context;
   const hasLeft = (): boolean => {
     try {
       call.request.signal.throwIfAborted();

@@ -6,13 +6,13 @@
 
 import { Pace } from "../../core/pace.ts";
 import { QuorumError } from "../../core/quorum-error.ts";
-import type { BucketUsageFacts } from "../../observe/usage-families.ts";
 import type { Drive, DriveOutcome } from "../../storage/drive/drive.ts";
 import { addUsage, type BucketUsage, countsOf, usageOf } from "../../storage/drive/usage.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
 import { queryDrives } from "../set/query-drives.ts";
 import { readQuorum } from "../set/quorum.ts";
 import type { ListedKey, ListPage, Store } from "../store.ts";
+import type { BucketUsageFacts } from "./metrics.ts";
 
 /** Lists the first keys of the bucket with all their versions. */
 type FirstPage = () => Promise<ListPage>;

@@ -4,7 +4,7 @@
  * pool.
  */
 
-import { present } from "../../core/assert.ts";
+import { assert, present } from "../../core/assert.ts";
 import { NEVER_ABORTED } from "../../core/cancellation.ts";
 import { Emitter } from "../../core/emitter.ts";
 import { processLocks } from "../../core/process-locks.ts";
@@ -118,8 +118,9 @@ export class Pools implements Store {
   allSets: readonly ErasureSet[] = NO_SETS;
   /** Emits when drives refuse to remove a bucket in which no listing shows anything. */
   readonly leftovers = new Emitter();
-  /** See `Deciding`. The background maintenance sets it. */
-  replayRemovals: (key: ObjectPath) => Promise<void> = () => Promise.resolve();
+  /** See `Deciding`. It does nothing until `useRemovalReplay`. */
+  readonly replayRemovals = (key: ObjectPath): Promise<void> => this.removalReplay?.replay(key) ?? Promise.resolve();
+  private removalReplay: { replay(key: ObjectPath): Promise<void> } | null = null;
   hasSeveralPools = false;
   readonly chooser: PoolChooser;
   private readonly documents = new Documents(this);
@@ -140,6 +141,12 @@ export class Pools implements Store {
     this.chooser = new PoolChooser((set) => ({ state: this.stateOf(set), setCount: this.poolOf(set).sets.length }));
     this.followLayout();
     this.layout.changes.listen(() => this.followLayout());
+  }
+
+  /** The replay heals keys of these pools, so it is built after them. */
+  useRemovalReplay(replay: NonNullable<Pools["removalReplay"]>): void {
+    assert(this.removalReplay === null, "one replay serves the pools");
+    this.removalReplay = replay;
   }
 
   /** A drained pool is permanently empty, so requests that still read it and those that do not see the same. */

@@ -12,10 +12,10 @@ import {
   sharersOf,
   usableSpace,
 } from "../../core/shared-space.ts";
-import type { DriveFacts } from "../../observe/metrics/metrics.ts";
 import type { DriveOutcome } from "../../storage/drive/drive.ts";
 import type { DriveSpace } from "../../storage/drive/drive-space.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
+import type { DriveFacts } from "../set/metrics.ts";
 import { pollDrives } from "../set/query-drives.ts";
 
 /** By position; null = no drive, or it timed out. */

@@ -5,32 +5,33 @@ import { type SpeedResult, type SpeedSpec, SpeedTests } from "../../admin/speed/
 import { bytesText } from "../../core/formats/bytes-text.ts";
 import { mapLimit } from "../../core/map-limit.ts";
 import { messageOf } from "../../core/message-of.ts";
-import type { ObjectContext } from "../../object/context/context.ts";
 import { SYSTEM_BUCKET } from "../../storage/drive/paths.ts";
 import { measureDrive } from "../../sys/drive-speed.ts";
-import type { OpenedStore } from "../store/open-store.ts";
+import type { BuiltNode } from "../build-node.ts";
 
 /** The share of a drive's free space that the test may fill. */
 const FREE_SHARE_MAX = 0.5;
 
-export function speedTestsOf(store: OpenedStore, objects: ObjectContext, isStopping: () => boolean): SpeedTests {
-  const { peers, background } = store;
+export function speedTestsOf(node: BuiltNode): SpeedTests {
+  const { peers, objects, observers, store } = node;
   const { clock } = objects;
   const network = new NetworkLoad(peers, clock);
   const measure = (spec: SpeedSpec, signal: AbortSignal): Promise<SpeedResult> => {
-    if (spec.kind === "drive") return measureDrives(store, spec, signal);
+    if (spec.kind === "drive") return measureDrives(node, spec, signal);
     if (spec.kind === "net") return network.measure(spec.durationMs, signal);
     return measureObjects(objects, spec, peers.place.number, signal);
   };
-  return new SpeedTests({ peers, clock, measure, isStopping, track: (work) => background.track(work) });
+
+  const isStopping = (): boolean => observers.feeds.isStopped;
+  return new SpeedTests({ peers, clock, measure, isStopping, track: (work) => store.background.track(work) });
 }
 
 async function measureDrives(
-  { sets, codec, resources: { clock, rng } }: OpenedStore,
+  { store, codec, clock, rng }: BuiltNode,
   { blockBytes, fileBytes, isSerial }: Extract<SpeedSpec, { kind: "drive" }>,
   signal: AbortSignal,
 ): Promise<SpeedResult> {
-  const own = sets.flatMap(({ slots }) => slots).filter(({ remote }) => remote === null);
+  const own = store.localSlots;
   // Random bytes, because file systems compress. All drives share the block, since its content does not matter.
   const block = codec.diskMemory(blockBytes);
   rng.fill(block);

@@ -10,8 +10,9 @@ import { withTimeout } from "../../core/timeout.ts";
 import { HttpError } from "../../http/error.ts";
 import type { HttpHandler, HttpRequest, RunningServer } from "../../http/server.ts";
 import { DEFAULT_TARGET } from "../../settings/config-table.ts";
-import type { OpenedIdentities } from "../open-identities.ts";
-import type { Runtime } from "../runtime.ts";
+import type { OpenedIdentities } from "../../iam/open.ts";
+import { isFirstProcess, type Runtime } from "../runtime.ts";
+import type { ConfigStore } from "../../settings/config-store.ts";
 
 const S3_PORT = 9000;
 const CONSOLE_PORT = 9001;
@@ -21,6 +22,7 @@ export interface ConsoleListenerDeps extends Pick<Runtime, "clock" | "log" | "wo
   readonly options: ServerOptions;
   readonly endpoints: readonly string[];
   readonly identities: OpenedIdentities;
+  readonly config: ConfigStore;
   readonly deploymentId: string;
   readonly scheme: "http" | "https";
   /** Starts an HTTP server like that of the S3 port. Throws HttpError CannotListen. */
@@ -52,7 +54,7 @@ export class ConsoleListener {
   /** Starts listening. `s3` is the server of the S3 port, whose handler the console uses. */
   start(s3: RunningServer): void {
     const { options, endpoints, scheme, listen, log, worker } = this.deps;
-    if (worker !== undefined && worker.place.index > 0) return;
+    if (!isFirstProcess(this.deps)) return;
     const handle: HttpHandler = async (exchange) => (await (this.handler ??= this.load(s3)))(exchange);
     for (const address of consoleAddresses(options, endpoints)) {
       try {
@@ -76,15 +78,6 @@ export class ConsoleListener {
       return response.send(307, [["Location", location]], "");
     };
     return (exchange) => (this.isBrowserAtRoot(exchange.request) ? redirect(exchange) : handler(exchange));
-  }
-
-  certificatesRenewed(): void {
-    this.http?.certificatesRenewed();
-  }
-
-  /** Waits up to `timeoutMs` for requests in flight. Returns whether all of them finished. */
-  async stop(timeoutMs: number): Promise<boolean> {
-    return (await this.http?.stop(timeoutMs)) ?? true;
   }
 
   /** Null if no process of the node serves the console. */
@@ -127,8 +120,7 @@ export class ConsoleListener {
 
   /** Returns a reader of the `browser` settings. While the drives fail or hang, it gives the last known ones. */
   private settingsReader(): () => Promise<BrowserSettings> {
-    const { identities, clock, log } = this.deps;
-    const { config } = identities;
+    const { config, clock, log } = this.deps;
     let known = config.effectiveOfEnvironment()("browser");
     let reading: Promise<typeof known> | null = null;
     config.changes.listen(() => {

@@ -1,147 +1,194 @@
 /** Builds the HTTP handler of a server: S3, STS, the admin API, short links, metrics and health checks. */
-import { verdictForAlerts } from "../../admin/diagnostics/alert-operations.ts";
+import { mayDo } from "../../admin/call.ts";
+import type { AdminContext } from "../../admin/context.ts";
 import { type AdminOptions, adminApiOf, isAdminPath, serveAdmin } from "../../admin/serve.ts";
 import { handleServiceRequests } from "../../admin/service-operations.ts";
-import type { Alerts } from "../../alerts/alerts.ts";
-import type { BatchJobs } from "../../batch/batch-jobs.ts";
-import { reachableHost } from "../../config/option-values.ts";
-import type { ServerOptions } from "../../config/options.ts";
-import { VERSION } from "../../config/version.ts";
 import { usableSpaceOf } from "../../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
-import type { Notifier } from "../../events/notifier.ts";
 import type { HttpHandler, HttpRequest } from "../../http/server.ts";
+import type { IamStore } from "../../iam/iam-store.ts";
 import { LoginLimiter } from "../../iam/login-limiter.ts";
 import { LINK_PATH } from "../../iam/shared-link.ts";
 import { type LinkOptions, serveLink } from "../../links/handler.ts";
-import type { ObjectContext } from "../../object/context/context.ts";
-import type { Activity } from "../../observe/history/activity.ts";
-import type { MetricHistory } from "../../observe/history/metric-history.ts";
-import type { Observers } from "../../observe/live/observers.ts";
-import type { Metrics } from "../../observe/metrics/metrics.ts";
 import { requestIds } from "../../observe/request-ids.ts";
 import type { ServingDeps } from "../../observe/served-request.ts";
 import { BucketReplicationApi } from "../../replication/bucket-api.ts";
-import type { Replicator } from "../../replication/replicator.ts";
 import type { AuthOptions } from "../../s3/auth/authenticate.ts";
 import { signedCall } from "../../s3/auth/signed-call.ts";
 import { SigningKeys } from "../../s3/auth/sigv4.ts";
 import { globalCors } from "../../s3/operations/cors.ts";
 import { createS3Handler } from "../../s3/pipeline.ts";
-import { isStsRequest, serveSts } from "../../s3/sts.ts";
+import { isStsRequest, type StsOptions, serveSts } from "../../s3/sts.ts";
 import { siteOf } from "../../s3/website.ts";
 import { errorCodeOf, errorMessageOf, errorStatusOf } from "../../s3/wire/error-reply.ts";
-import type { TakeoverReport } from "../../settings/takeover-report.ts";
-import type { SiteReplication } from "../../sites/site-replication.ts";
-import type { Transport } from "../../sys/net/transport.ts";
-import type { Tiers } from "../../tiers/tiers.ts";
-import { diagnosticsOf } from "../diagnostics/samplers.ts";
-import type { Maintenance } from "../maintenance.ts";
-import type { OpenedAccess } from "../open-access.ts";
-import { hostIdOf } from "../open-events.ts";
-import type { OpenedIdentities } from "../open-identities.ts";
-import { queueFacts } from "../queue-facts.ts";
+import type { BuiltNode } from "../build-node.ts";
 import { speedTestsOf } from "../diagnostics/speed-tests.ts";
-import type { Runtime } from "../runtime.ts";
-import type { OpenedStore } from "../store/open-store.ts";
-import type { PeerNodes } from "../store/peer-nodes.ts";
+import type { Features } from "../features.ts";
 import { healthRoute, metricsRoute } from "./probe-routes.ts";
 import { type Route, routerOf } from "./router.ts";
 
-export interface FrontOptions {
-  readonly options: ServerOptions;
-  readonly store: OpenedStore;
-  readonly maintenance: Maintenance;
-  readonly peerNodes: PeerNodes | null;
-  readonly objects: ObjectContext;
-  readonly tiers: Tiers;
-  readonly batch: BatchJobs;
-  readonly notifier: Notifier;
-  readonly identities: OpenedIdentities;
-  readonly access: OpenedAccess;
-  readonly metrics: Metrics;
-  readonly history: MetricHistory;
-  readonly takeover: TakeoverReport;
-  readonly observers: Observers;
-  readonly activity: Activity;
-  readonly alerts: Alerts;
-  readonly replicator: Replicator;
-  readonly sites: SiteReplication;
-  readonly runtime: Runtime;
-  readonly transport: Transport;
-  readonly scheme: "http" | "https";
-  /** Called when an administrator asks for a restart or a stop through the admin API. */
-  readonly serviceRequested: (action: "restart" | "stop") => void;
+/** What the admin API needs besides the node and its features. */
+export type AdminExtras = Pick<AdminContext, "history" | "takeover" | "control">;
+
+/** How an API authenticates, counts and observes its requests. */
+interface Intake {
+  readonly auth: AuthOptions;
+  readonly serving: ServingDeps;
 }
 
-/** `port` is the port that the server listens on. */
-export function frontOf(parts: FrontOptions, port: number): HttpHandler {
-  const { options, store, identities, runtime } = parts;
+export function frontOf(node: BuiltNode, features: Features, extras: AdminExtras): HttpHandler {
+  const { options, clock, log, metrics } = node;
+  const { iam } = features.identities;
+
   const auth: AuthOptions = {
-    identities: identities.iam,
+    identities: iam,
     region: options.region,
-    nowMs: () => runtime.clock.nowMs(),
+    nowMs: () => clock.nowMs(),
     signingKeys: new SigningKeys(),
     signatureV2: options.signatureV2,
   };
-  const hostId = hostIdOf(store.pools.options.deploymentId);
-  const { clock, log, rng } = runtime;
-  const serving = { log, newRequestId: requestIds(rng), elapsedMs: () => clock.elapsedMs(), observer: parts.observers };
-  const shared: Shared = { ...parts, auth, hostId, serving };
-  parts.observers.node = endpointOf(shared, port);
-  parts.notifier.origin = `${parts.scheme}://${endpointOf(shared, port)}`;
-  handleServiceRequests(store.peers, clock, parts.serviceRequested);
+  const newRequestId = requestIds(node.rng);
+  const countedIn = (counts: ServingDeps["counts"]): Intake => ({
+    auth,
+    serving: { log, newRequestId, elapsedMs: () => clock.elapsedMs(), counts, observer: node.observers },
+  });
 
-  const { consoleAdmin, websiteDomains } = options;
-  const isWebsite = ({ headers }: HttpRequest): boolean => siteOf(headers.get("host") ?? "", websiteDomains) !== "";
-  const s3 = s3Handler(shared, port);
-  return routerOf([...routesOf(shared, port), linksRoute(shared, s3)], s3, { consoleAdmin, isWebsite });
-}
-
-interface Shared extends FrontOptions {
-  readonly auth: AuthOptions;
-  readonly hostId: string;
-  readonly serving: Omit<ServingDeps, "counts">;
-}
-
-/** The APIs that share the port with S3. */
-function routesOf(shared: Shared, port: number): Route[] {
-  const { options, store, objects, auth, serving, metrics, identities, maintenance } = shared;
-  const { clock, worker } = shared.runtime;
-  const { readiness } = maintenance;
-  const isCaughtUp = async (): Promise<boolean> =>
-    worker === undefined ? await readiness.isCaughtUp() : (await worker.link.askAll("ready")) === true;
-  const admin = adminOptions(shared, port);
-  shared.alerts.verdict = () => verdictForAlerts(admin.context);
-  const loginLimiter = new LoginLimiter(() => clock.elapsedMs());
-  const sts = { ...identities, ...serving, counts: metrics.adminRequests, loginLimiter, auth };
-  return [
-    healthRoute({ pools: store.pools, readiness, kms: objects.transforms.kms, isCaughtUp }),
+  const s3 = s3Handler(node, features, countedIn(metrics.requests));
+  const routes = [
+    healthRouteOf(node),
     metricsRoute({
       metrics,
       isPublic: options.metricsAuth === "public",
-      secretOf: identities.metricsSecretOf,
+      secretOf: (accessKey) => metricsSecretOf(iam, accessKey),
       nowMs: () => clock.nowMs(),
     }),
-    {
-      matches: ({ rawPath }) => isAdminPath(rawPath),
-      apiOf: adminApiOf,
-      handle: (exchange, reached) => serveAdmin(exchange, admin, reached.includes("admin") ? "all" : "own account"),
-    },
-    { matches: isStsRequest, apiOf: () => "sts", handle: (exchange) => serveSts(exchange, sts) },
+    adminRoute(node, adminContextOf(node, features, extras), countedIn(metrics.adminRequests)),
+    stsRoute(node, features, countedIn(metrics.adminRequests)),
+    linksRoute(node, features, s3, countedIn(metrics.requests)),
   ];
+
+  const { consoleAdmin, websiteDomains } = options;
+  const isWebsite = ({ headers }: HttpRequest): boolean => siteOf(headers.get("host") ?? "", websiteDomains) !== "";
+  return routerOf(routes, s3, { consoleAdmin, isWebsite });
 }
 
-function linksRoute(shared: Shared, s3: HttpHandler): Route {
-  const { options, store, objects, identities, sites, serving, metrics } = shared;
+function s3Handler(node: BuiltNode, features: Features, { auth, serving }: Intake): HttpHandler {
+  const { options } = node;
+  return createS3Handler({
+    ...serving,
+    auth,
+    objects: node.objects,
+    codec: node.codec,
+    hostId: node.hostId,
+    notifier: features.notifier,
+    replication: new BucketReplicationApi(features.replicator, node.endpoint),
+    access: features.access.facts,
+    usableSpace: () => usableSpaceOf(node.pools.allSets),
+    dropsLeadingSlashes: options.leadingSlashes === "drop",
+    domains: options.domains,
+    websiteDomains: options.websiteDomains,
+    cors: globalCors(options.corsOrigins),
+  });
+}
+
+function healthRouteOf({ pools, objects, maintenance, facilities }: BuiltNode): Route {
+  const { readiness } = maintenance;
+  const { worker } = facilities.runtime;
+  const isCaughtUp = async (): Promise<boolean> =>
+    worker === undefined ? await readiness.isCaughtUp() : (await worker.link.askAll("ready")) === true;
+
+  return healthRoute({ pools, readiness, kms: objects.transforms.kms, isCaughtUp });
+}
+
+/** Returns the secret key of a user who may read the metrics. */
+function metricsSecretOf(iam: IamStore, accessKey: string): string | undefined {
+  const canBeFound = iam.isLoaded || accessKey === iam.options.root.accessKey;
+  const found = canBeFound ? iam.find(accessKey) : null;
+  if (found === null || found.sessionToken !== null) return undefined;
+
+  const values = { get: () => undefined };
+  return mayDo(found.principal, { action: "admin:Prometheus", resource: "", values }) ? found.secretKey : undefined;
+}
+
+function adminRoute(node: BuiltNode, context: AdminContext, { auth, serving }: Intake): Route {
+  handleServiceRequests(node.peers, node.clock, context.control);
+
+  const admin: AdminOptions = {
+    ...serving,
+    context,
+    hostId: node.hostId,
+    authenticate: (request) => signedCall(request, auth),
+    describe(error) {
+      const code = errorCodeOf(error);
+      return { code, status: errorStatusOf(code), message: errorMessageOf(error) };
+    },
+  };
+  return {
+    matches: ({ rawPath }) => isAdminPath(rawPath),
+    apiOf: adminApiOf,
+    handle: (exchange, reached) => serveAdmin(exchange, admin, reached.includes("admin") ? "all" : "own account"),
+  };
+}
+
+function adminContextOf(node: BuiltNode, features: Features, extras: AdminExtras): AdminContext {
+  const { standardParity, reducedParity } = node.pools.allSets[0] as ErasureSet;
+  return {
+    node,
+    server: {
+      deploymentId: node.deploymentId,
+      region: node.options.region,
+      endpoint: node.endpoint,
+      scheme: node.scheme,
+      version: node.version,
+      startedMs: node.clock.nowMs(),
+      cores: node.facilities.runtime.cores,
+      standardParity,
+      reducedParity,
+    },
+    nodes: node.peerNodes,
+    control: extras.control,
+
+    iam: features.identities.iam,
+    providers: features.identities.providers,
+    testProvider: features.identities.testProvider,
+    rightsOf: features.access.rightsOf,
+    config: features.config,
+
+    tiers: features.tiers,
+    batch: features.batch,
+    notifier: features.notifier,
+    replicator: features.replicator,
+    sites: features.sites,
+    alerts: features.alerts,
+
+    heals: node.maintenance.heals,
+    healReports: node.maintenance.reports,
+    moves: node.maintenance.moves,
+
+    status: features.status,
+    history: extras.history,
+    takeover: extras.takeover,
+    speedTests: speedTestsOf(node),
+  };
+}
+
+function stsRoute({ clock }: BuiltNode, { identities }: Features, { auth, serving }: Intake): Route {
+  const { iam, providers } = identities;
+  const loginLimiter = new LoginLimiter(() => clock.elapsedMs());
+  const sts: StsOptions = { ...serving, auth, iam, providers, loginLimiter };
+
+  return { matches: isStsRequest, apiOf: () => "sts", handle: (exchange) => serveSts(exchange, sts) };
+}
+
+function linksRoute(node: BuiltNode, { identities, sites }: Features, s3: HttpHandler, { serving }: Intake): Route {
+  const { options } = node;
   const links: LinkOptions = {
     ...serving,
-    counts: metrics.requests,
     s3,
     identities: identities.iam,
-    buckets: objects.buckets,
+    buckets: node.objects.buckets,
     region: options.region,
-    deploymentId: store.pools.options.deploymentId,
+    deploymentId: node.deploymentId,
     hasSites: () => sites.group !== null,
   };
 
@@ -152,94 +199,5 @@ function linksRoute(shared: Shared, s3: HttpHandler): Route {
     matches: (request) => request.rawPath.startsWith(LINK_PATH) && !isAtBucket(request),
     apiOf: () => "links",
     handle: (exchange) => serveLink(exchange, links),
-  };
-}
-
-function endpointOf({ options, peerNodes }: Shared, port: number): string {
-  return peerNodes?.cluster.name ?? `${reachableHost(options.address)}:${port}`;
-}
-
-function s3Handler(shared: Shared, port: number): HttpHandler {
-  const { options, store, objects, auth, hostId, serving, metrics } = shared;
-  return createS3Handler({
-    ...serving,
-    counts: metrics.requests,
-    objects,
-    notifier: shared.notifier,
-    replication: new BucketReplicationApi(shared.replicator, endpointOf(shared, port)),
-    codec: objects.codec,
-    auth,
-    access: shared.access.facts,
-    dropsLeadingSlashes: options.leadingSlashes === "drop",
-    usableSpace: () => usableSpaceOf(store.pools.allSets),
-    domains: options.domains,
-    websiteDomains: options.websiteDomains,
-    cors: globalCors(options.corsOrigins),
-    hostId,
-  });
-}
-
-function adminOptions(shared: Shared, port: number): AdminOptions {
-  const { options, store, peerNodes, objects, identities, auth, runtime, serviceRequested, metrics, scheme, hostId } =
-    shared;
-  const { clock, rng } = runtime;
-  const set = store.pools.allSets[0] as ErasureSet;
-  return {
-    ...shared.serving,
-    counts: metrics.adminRequests,
-    context: {
-      ...identities,
-      rightsOf: shared.access.rightsOf,
-      destinations: shared.access.destinations,
-      buckets: objects.buckets,
-      tiers: shared.tiers,
-      batch: shared.batch,
-      notifier: shared.notifier,
-      pools: store.pools,
-      objects,
-      clock,
-      rng,
-      control: serviceRequested,
-      ...(peerNodes === null ? {} : { nodes: peerNodes }),
-      peers: store.peers,
-      history: shared.history,
-      takeover: shared.takeover,
-      observers: shared.observers,
-      activity: shared.activity,
-      alerts: shared.alerts,
-      log: runtime.log,
-      speedTests: speedTestsOf(store, objects, () => shared.observers.feeds.isStopped),
-      ...diagnosticsOf({
-        store,
-        jobs: shared.maintenance.healJobs,
-        host: options.address.host,
-        clock,
-        queues: () => queueFacts(shared),
-      }),
-      nodeLocks: store.nodeLocks,
-      replicator: shared.replicator,
-      sites: shared.sites,
-      heals: shared.maintenance.heals,
-      moves: shared.maintenance.moves,
-      healReports: shared.maintenance.reports,
-      transport: shared.transport,
-      server: {
-        deploymentId: store.pools.options.deploymentId,
-        region: options.region,
-        endpoint: endpointOf(shared, port),
-        scheme,
-        version: VERSION,
-        startedMs: clock.nowMs(),
-        cores: runtime.cores,
-        standardParity: set.standardParity,
-        reducedParity: set.reducedParity,
-      },
-    },
-    hostId,
-    authenticate: (request) => signedCall(request, auth),
-    describe: (error) => {
-      const code = errorCodeOf(error);
-      return { code, status: errorStatusOf(code), message: errorMessageOf(error) };
-    },
   };
 }

@@ -5,90 +5,98 @@
  */
 import type { NodeListener } from "../../cluster/node-connections.ts";
 import type { Codec } from "../../codec/native.ts";
+import type { ListenAddress } from "../../config/option-values.ts";
 import type { ServerOptions } from "../../config/options.ts";
-import type { Emitter } from "../../core/emitter.ts";
-import { type ListeningSocket, listeningSocket, PortListener } from "../../http/listener.ts";
-import type { HttpHandler, HttpServerOptions, RunningServer } from "../../http/server.ts";
+import { present } from "../../core/assert.ts";
+import { closeSocket, type ListeningSocket, listeningSocket, PortListener } from "../../http/listener.ts";
+import type { HttpHandler, RunningServer } from "../../http/server.ts";
 import { SocketConnection } from "../../http/socket-connection.ts";
-import type { CertificateFolder } from "../../http/tls.ts";
-import type { NativeLinks } from "../../storage/files/native-link.ts";
-import type { TrustStore } from "../../sys/net/trust-store.ts";
+import type { Facilities } from "../facilities.ts";
 import { INHERITED } from "../processes/messages.ts";
-import { peerNodesOf } from "../store/find-peers.ts";
-import type { Runtime } from "../runtime.ts";
 import type { PeerNodes } from "../store/peer-nodes.ts";
+import type { HttpServers } from "./http-servers.ts";
 import { StartupGate } from "./startup-gate.ts";
 
-type Listening = Pick<HttpServerOptions, "handlerAt" | "requestsCertificates" | "upgrade" | "descriptor"> & {
-  /** The port of `descriptor`. Default: that of `--address`. */
-  readonly port?: number;
-};
-
-export interface ServerListenerDeps extends Runtime {
-  readonly certificates: CertificateFolder | null;
-  readonly trust: TrustStore;
-  readonly codec: Codec;
-  readonly links: NativeLinks;
-  readonly listen: (by: Listening) => RunningServer;
-  /** Emits when remote drives may be reachable again. */
-  readonly reconnects: Emitter;
-}
-
 export interface ServerListener {
-  /** Null if this process owns all drives. */
-  readonly peerNodes: PeerNodes | null;
   /**
-   * Binds the port unless that is done. Call it once the drives are locked: a predecessor has then freed the port, and
-   * a start that fails here has formatted nothing. Throws HttpError CannotListen.
+   * Binds the port unless that is done, and returns it. Call it once the drives are locked: a predecessor has then
+   * freed the port, and a start that fails here has formatted nothing. Throws HttpError CannotListen.
    */
-  readonly bind: () => void;
-  /** Starts serving clients. `knowsCertificates`: whether to request TLS client certificates. */
-  open(handlerAt: (port: number) => HttpHandler, knowsCertificates: boolean): RunningServer;
+  bind(): number;
+  /** Starts serving clients. `requestsCertificates`: whether to ask them for TLS certificates. */
+  open(handler: HttpHandler, requestsCertificates: boolean): RunningServer;
 }
 
-export async function serverListenerOf(
-  options: ServerOptions,
-  endpoints: readonly string[],
-  deps: ServerListenerDeps,
-): Promise<ServerListener> {
-  const isWorker = deps.worker !== undefined;
-  const gate = new StartupGate(() => peerNodes?.cluster.refusesWrites() ?? null, isWorker ? deps.clock : null);
-  const peerNodes = await peerNodesOf(options, endpoints, { ...deps, connected: () => deps.reconnects.emit() });
-  if (peerNodes === null) return soleListener(options, deps);
+/** From now on peers are accepted. Throws HttpError CannotListen. */
+export function serverListenerOf(
+  { address }: ServerOptions,
+  facilities: Facilities,
+  peerNodes: PeerNodes | null,
+  servers: HttpServers,
+): ServerListener {
+  if (peerNodes === null) return soleListener(address, facilities, servers);
 
-  const { listener: upgrade, localListener } = peerNodes.cluster;
-  if (localListener !== null) acceptSiblings(localListener, deps.codec);
-  const descriptor = isWorker ? INHERITED.s3 : undefined;
-  if (peerNodes.isSingleNode) {
-    await peerNodes.find();
-    // Clients wait in the queue of the socket until then.
-    return {
-      peerNodes,
-      bind: () => undefined,
-      open: (handlerAt, requestsCertificates) => deps.listen({ handlerAt, requestsCertificates, descriptor }),
-    };
-  }
-  const http = deps.listen({ upgrade, descriptor, requestsCertificates: true, handlerAt: () => gate.handle });
-  await peerNodes.find();
+  const { localListener } = peerNodes.cluster;
+  if (localListener !== null) acceptSiblings(localListener, facilities.threads.codec);
+
+  if (peerNodes.isSingleNode) return workerListener(address, servers);
+  return clusterListener(address, facilities, peerNodes, servers);
+}
+
+/** For a process that owns all drives. Clients wait in the queue of the socket until the store is open. */
+function soleListener(address: ListenAddress, { threads, stops }: Facilities, servers: HttpServers): ServerListener {
+  /** Null again once a server has taken it over. */
+  let unserved: ListeningSocket | null = null;
+  stops.add("drain", () => {
+    if (unserved !== null) closeSocket(unserved);
+  });
+
   return {
-    peerNodes,
-    bind: () => undefined,
-    open: (handlerAt) => {
-      gate.open(handlerAt(http.port));
-      return http;
+    bind() {
+      unserved = listeningSocket(address, threads.codec);
+      return unserved.port;
+    },
+    open(handler, requestsCertificates) {
+      const { port, descriptor } = present(unserved, "the bound socket");
+      unserved = null;
+      return servers.listen({ host: address.host, port, descriptor, handler, requestsCertificates });
     },
   };
 }
 
-/** For a process that owns all drives. Clients wait in the queue of the socket until the store is open. */
-function soleListener({ address }: ServerOptions, deps: ServerListenerDeps): ServerListener {
-  let socket: ListeningSocket | null = null;
+/** For a worker of a single node. Its clients wait in the queue of the inherited socket. */
+function workerListener({ host, port }: ListenAddress, servers: HttpServers): ServerListener {
   return {
-    peerNodes: null,
-    bind() {
-      socket = listeningSocket(address, deps.codec);
+    bind: () => port,
+    open: (handler, requestsCertificates) =>
+      servers.listen({ host, port, descriptor: INHERITED.s3, handler, requestsCertificates }),
+  };
+}
+
+/** For a process of a cluster. It listens at once, and refuses clients until the store is open. */
+function clusterListener(
+  { host, port }: ListenAddress,
+  { runtime, clock }: Facilities,
+  { cluster }: PeerNodes,
+  servers: HttpServers,
+): ServerListener {
+  const isWorker = runtime.worker !== undefined;
+  const gate = new StartupGate(() => cluster.refusesWrites(), isWorker ? clock : null);
+  const server = servers.listen({
+    host,
+    port,
+    descriptor: isWorker ? INHERITED.s3 : undefined,
+    upgrade: cluster.listener,
+    requestsCertificates: true,
+    handler: gate.handle,
+  });
+
+  return {
+    bind: () => server.port,
+    open(handler) {
+      gate.open(handler);
+      return server;
     },
-    open: (handlerAt, requestsCertificates) => deps.listen({ ...socket, handlerAt, requestsCertificates }),
   };
 }
 

@@ -2,7 +2,8 @@
 import { once } from "node:events";
 import type { Command } from "../../config/command-line.ts";
 import { hasBanner } from "../banner/banner.ts";
-import { checkStore, startServer } from "../server.ts";
+import { startServer } from "../server.ts";
+import { checkStore } from "../store/join-store.ts";
 import type { Runtime } from "../runtime.ts";
 import type { Assignment } from "./messages.ts";
 import { memoryShare, workerOptions } from "./process-count.ts";

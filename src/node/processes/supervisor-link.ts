@@ -10,6 +10,7 @@ import {
   TO_WORKER,
   type WorkerPlace,
 } from "./messages.ts";
+import { assert } from "../../core/assert.ts";
 
 /** What a server needs to know when it is one of several processes of a node. */
 export interface WorkerRole {
@@ -22,6 +23,8 @@ export function groupSecret({ secret }: WorkerPlace, purpose: string): Uint8Arra
   return createHmac("sha256", secret).update(purpose).digest();
 }
 
+type Respond = (query: Exclude<Query, "ping">) => Promise<unknown>;
+
 export class SupervisorLink {
   private readonly assigned = Promise.withResolvers<Assignment>();
   readonly assignment = this.assigned.promise;
@@ -32,8 +35,7 @@ export class SupervisorLink {
   readonly hangups = new Emitter();
   /** The port on which the first worker serves the console; null = it does not. */
   consolePort: number | null = null;
-  /** Responds to queries for all workers. It is set once this worker serves. */
-  respond: (query: Exclude<Query, "ping">) => Promise<unknown> = () => Promise.resolve(null);
+  private respond: Respond | null = null;
   private readonly requests = new PendingRequests();
   private readonly parent: ParentProcess;
 
@@ -56,6 +58,12 @@ export class SupervisorLink {
     this.parent.send(message);
   }
 
+  /** `respond` gives this worker's part of the queries for all workers. Until then its part is null. */
+  respondWith(respond: Respond): void {
+    assert(this.respond === null, "a worker runs one server");
+    this.respond = respond;
+  }
+
   /** Returns the combined response of all workers. */
   askAll(query: Query): Promise<unknown> {
     return this.requests.open((id) => this.send({ kind: "query", id, query }));
@@ -69,6 +77,7 @@ export class SupervisorLink {
   private onQuery(id: number, query: Query): void {
     const send = (value: unknown): void => this.send({ kind: "response", id, value });
     if (query === "ping") send(true);
+    else if (this.respond === null) send(null);
     else this.respond(query).then(send, () => send(null));
   }
 }

@@ -32,12 +32,12 @@ export interface ReadinessOptions extends OutageRecoveryOptions {
 export class Readiness {
   isReady: boolean;
   private readonly loop: Loop;
-  private readonly startedMs: number;
+  private startedMs = 0;
   /** When some node last considered a local drive offline. Later hints are due to load, and are not waited for. */
-  private offlineMs: number;
+  private offlineMs = 0;
   /** When all connected nodes last reported, and when the drives last made progress. */
-  private reportedMs: number;
-  private progressMs: number;
+  private reportedMs = 0;
+  private progressMs = 0;
   private lastHintCount = Number.POSITIVE_INFINITY;
   private readonly notices: LogLimiter;
   private readonly recovery: OutageRecovery;
@@ -45,7 +45,6 @@ export class Readiness {
   constructor(private readonly options: ReadinessOptions) {
     const { clock, loops, isShared } = options;
     this.isReady = !isShared;
-    this.startedMs = this.offlineMs = this.reportedMs = this.progressMs = clock.elapsedMs();
     this.notices = new LogLimiter(clock, ONCE);
     this.recovery = new OutageRecovery(options);
     this.loop = loops.add({
@@ -56,7 +55,14 @@ export class Readiness {
     });
   }
 
+  /** The waits count from here, so that a slow load of the identities does not use them up. */
   start(): void {
+    const nowMs = this.options.clock.elapsedMs();
+    this.startedMs = nowMs;
+    this.offlineMs = nowMs;
+    this.reportedMs = nowMs;
+    this.progressMs = nowMs;
+
     this.loop.start();
     this.recovery.start();
   }

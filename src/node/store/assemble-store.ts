@@ -31,7 +31,7 @@ import type { Loops } from "../../observe/loops.ts";
 import { GroupSyncs } from "../../storage/files/group-syncs.ts";
 import type { LocalDrive } from "../../storage/local/local-drive.ts";
 import { MetaCopier } from "../../storage/local/meta-copier.ts";
-import { closeSlots, stopSlots } from "../../storage/slot/drive-slot.ts";
+import { closeSlots, type DriveSlot, stopSlots } from "../../storage/slot/drive-slot.ts";
 import { flushDrives } from "../../storage/slot/flush-drives.ts";
 import type { DriveDeps, OtherNodes } from "../../storage/slot/use-drive.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -44,6 +44,8 @@ export interface AssembledStore {
   readonly pools: Pools;
   readonly layouts: readonly PoolLayout[];
   readonly sets: readonly ManagedSet[];
+  /** The slots of the drives that this process owns. */
+  readonly localSlots: readonly DriveSlot[];
   readonly resources: SetResources;
   readonly syncs: GroupSyncs;
   readonly background: BackgroundWork;
@@ -105,6 +107,7 @@ export async function assembleStore(
     pools,
     layouts,
     sets,
+    localSlots: slots.filter(({ remote }) => remote === null),
     resources,
     syncs,
     background,

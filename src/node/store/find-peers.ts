@@ -3,7 +3,6 @@
 import type { OwnProcesses } from "../../cluster/cluster.ts";
 import type { NodeFacts } from "../../cluster/hello.ts";
 import { type ClusterKeys, clusterKey, ProcessKey } from "../../cluster/proof.ts";
-import type { Codec } from "../../codec/native.ts";
 import { NativeRecordCiphers } from "../../codec/record-cipher.ts";
 import { EndpointsError, layoutPools, type PoolLayout } from "../../config/endpoints.ts";
 import { type NodeEndpoints, nodeEndpoints } from "../../config/node-endpoints.ts";
@@ -12,38 +11,30 @@ import type { ServerOptions } from "../../config/options.ts";
 import { storageClassesOf } from "../../config/storage-class.ts";
 import { VERSION } from "../../config/version.ts";
 import { SpareBuffers } from "../../core/memory/spare-buffers.ts";
-import type { CertificateFolder } from "../../http/tls.ts";
-import type { NativeLinks } from "../../storage/files/native-link.ts";
-import type { TrustStore } from "../../sys/net/trust-store.ts";
 import type { WorkerPlace } from "../processes/messages.ts";
 import { groupSecret } from "../processes/supervisor-link.ts";
-import type { Runtime } from "../runtime.ts";
 import { PeerNodes } from "./peer-nodes.ts";
+import type { Facilities } from "../facilities.ts";
 
-export interface PeerNodesDeps extends Runtime {
-  readonly certificates: CertificateFolder | null;
-  readonly trust: TrustStore;
-  readonly codec: Codec;
-  readonly links: NativeLinks;
-  /** Called when a peer connects or starts serving more drives. */
-  readonly connected: () => void;
-}
-
-/** Returns null if this process owns all drives. Throws EndpointsError if the URL scheme and the TLS setup differ. */
+/**
+ * Returns null if this process owns all drives. `connected` is called when a peer connects or starts serving more
+ * drives. Throws EndpointsError if the URL scheme and the TLS setup differ.
+ */
 export async function peerNodesOf(
   options: ServerOptions,
   endpoints: readonly string[],
-  deps: PeerNodesDeps,
+  facilities: Facilities,
+  connected: () => void,
 ): Promise<PeerNodes | null> {
   const layouts = layoutPools(endpoints, options.setDriveCount);
   const cluster = nodeEndpoints(
     layouts.flatMap((layout) => layout.endpoints),
     options.address.port,
   );
-  const { certificates, worker } = deps;
-  const own = worker && ownProcesses(worker.place);
+  const { clock, rng, log, certificates, threads, runtime } = facilities;
+  const own = runtime.worker && ownProcesses(runtime.worker.place);
   if (cluster === null && own === undefined) return null;
-  const nodes = cluster ?? singleNode(options, deps);
+  const nodes = cluster ?? singleNode(options, facilities);
   if (nodes.isTls !== (certificates !== null))
     throw new EndpointsError(
       "BadEndpoints",
@@ -52,21 +43,25 @@ export async function peerNodesOf(
         : "the endpoints use http, but this node has a certificate: use https, or remove it from --certs-dir",
     );
   return new PeerNodes({
-    ...deps,
+    clock,
+    rng,
+    log,
+    connected,
+    stop: runtime.stop,
     layouts,
     endpoints: nodes,
     hosts: nodes.hosts,
     own,
     ownName: cluster === null ? (nodes.hosts[0]?.name ?? null) : options.node,
     keys: cluster === null && own !== undefined ? own.keys : await keysOf(options),
-    processKey: new ProcessKey(deps.rng),
-    ciphers: new NativeRecordCiphers(deps.codec),
-    links: { native: deps.links, allowsClear: options.trustedNetwork, rootOf: nodes.pathOf },
+    processKey: new ProcessKey(rng),
+    ciphers: new NativeRecordCiphers(threads.codec),
+    links: { native: threads.links, allowsClear: options.trustedNetwork, rootOf: nodes.pathOf },
     hostOfDrive: (endpoint) => nodes.hostOf(endpoint).name,
     spareBuffers: new SpareBuffers(),
     traffic: { sentBytes: 0, receivedBytes: 0 },
     facts: factsOf(options, layouts, nodes),
-    trust: nodes.isTls ? deps.trust : null,
+    trust: nodes.isTls ? facilities.trust : null,
   });
 }
 
@@ -76,9 +71,9 @@ function ownProcesses(place: WorkerPlace): OwnProcesses {
 }
 
 /** A single node with several processes is a cluster of one host. */
-function singleNode({ address }: ServerOptions, { absolute, certificates }: PeerNodesDeps): NodeEndpoints {
+function singleNode({ address }: ServerOptions, { runtime, certificates }: Facilities): NodeEndpoints {
   const host = { name: `${reachableHost(address)}:${address.port}`, ...address };
-  return { isTls: certificates !== null, hosts: [host], hostOf: () => host, pathOf: absolute };
+  return { isTls: certificates !== null, hosts: [host], hostOf: () => host, pathOf: runtime.absolute };
 }
 
 async function keysOf({ clusterSecret, rootUser, rootPassword }: ServerOptions): Promise<ClusterKeys> {

@@ -22,7 +22,7 @@ import { FlowThreads } from "../../sys/flow-threads.ts";
 import { SqliteTables } from "../../sys/sqlite-tables.ts";
 import { keptFilesMaxOf } from "../limits/descriptors.ts";
 import { cachedMetaOfDrive, checkMemoryLimit, loggedKeysOfDrive, memoryBudget } from "../limits/memory-budget.ts";
-import type { Runtime } from "../runtime.ts";
+import { isFirstProcess, type Runtime } from "../runtime.ts";
 import { type AssembledStore, assembleStore } from "./assemble-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
 import type { StoreDeps } from "./store-deps.ts";
@@ -43,8 +43,8 @@ export interface RunningCodec {
   readonly links: NativeLinks;
 }
 
-/** An AssembledStore with the codec and the drive locks that it uses. */
-export interface OpenedStore extends AssembledStore, RunningCodec {
+/** An AssembledStore with the locks of its drives and the time that they record. */
+export interface OpenedStore extends AssembledStore {
   readonly owners: DriveOwners;
   readonly time: CautiousTime;
 }
@@ -81,58 +81,58 @@ export function codecOf(options: Pick<ServerOptions, "codecIsa">): Codec {
   return loadCodec({ isa: ISAS[options.codecIsa] });
 }
 
-/**
- * Locks and opens the drives. Throws OwnerError if another process keeps a drive locked, and StartError if the drives
- * cannot be opened.
- */
+/** Locks and opens the drives of a single node, for a command. Throws as `lockDrives` and `openLocked`. */
 export async function openStore(
   options: ServerOptions,
   endpoints: readonly string[],
   runtime: Runtime,
-  running: RunningCodec = startCodec(options, runtime),
-  peerNodes: PeerNodes | null = null,
 ): Promise<OpenedStore> {
-  const { clock, rng, log, owner, driveWaitMs } = runtime;
-  const layouts = layoutPools(endpoints, options.setDriveCount);
-  const all = layouts.flatMap((layout) => layout.endpoints);
-  const drives = peerNodes === null ? all : all.filter((endpoint) => peerNodes.isOwn(endpoint));
-  const owners = new DriveOwners({ disk: running.native, clock, rng, identity: owner });
-  const print = (message: string): void => log.warn("drives in use", { message });
-  await owners.takeAll(
-    drives.map((endpoint) => peerNodes?.pathOf(endpoint) ?? runtime.absolute(endpoint)),
-    driveWaitMs,
-    print,
-    runtime.stop,
-  );
+  const threads = startCodec(options, runtime);
+  const drives = await lockDrives(options, endpoints, runtime, { threads, peerNodes: null });
   try {
-    await runtime.onLocked?.();
-    return await openOwned(options, layouts, { running, owners, peerNodes }, runtime);
+    return await openLocked(options, drives, runtime);
   } catch (error) {
-    await owners.releaseAll();
+    await drives.owners.releaseAll();
     throw error;
   }
 }
 
-interface OwnedDrives {
-  readonly running: RunningCodec;
+/** The drives of the command line, of which this process has locked its own. */
+export interface LockedDrives {
+  readonly layouts: readonly PoolLayout[];
+  readonly ownCount: number;
   readonly owners: DriveOwners;
+  readonly threads: RunningCodec;
   readonly peerNodes: PeerNodes | null;
 }
 
-async function openOwned(
+/** Throws OwnerError if another process keeps a drive locked. */
+export async function lockDrives(
   options: ServerOptions,
-  layouts: readonly PoolLayout[],
-  { running, owners, peerNodes }: OwnedDrives,
-  { clock, rng, log, spans, absolute, work, worker, refusesNew, memoryLimitBytes = Number.POSITIVE_INFINITY }: Runtime,
-): Promise<OpenedStore> {
-  const { codec, native, flowThreads } = running;
+  endpoints: readonly string[],
+  runtime: Runtime,
+  { threads, peerNodes }: Pick<LockedDrives, "threads" | "peerNodes">,
+): Promise<LockedDrives> {
+  const { clock, rng, log, owner, driveWaitMs } = runtime;
+  const layouts = layoutPools(endpoints, options.setDriveCount);
+  const own = layouts.flatMap((layout) => layout.endpoints).filter((one) => peerNodes?.isOwn(one) ?? true);
+  const paths = own.map((endpoint) => peerNodes?.pathOf(endpoint) ?? runtime.absolute(endpoint));
+
+  const owners = new DriveOwners({ disk: threads.native, clock, rng, identity: owner });
+  await owners.takeAll(paths, driveWaitMs, (message) => log.warn("drives in use", { message }), runtime.stop);
+  return { layouts, ownCount: own.length, owners, threads, peerNodes };
+}
+
+/** Closing the store releases the locks. Throws StartError, and they are then still held. */
+export async function openLocked(options: ServerOptions, locked: LockedDrives, runtime: Runtime): Promise<OpenedStore> {
+  const { layouts, ownCount: drives, owners, threads, peerNodes } = locked;
+  const { clock, rng, log, spans, absolute, work, refusesNew, memoryLimitBytes = Number.POSITIVE_INFINITY } = runtime;
+  const { codec, native, flowThreads } = threads;
   const classes = storageClassesOf(
     layouts.map((l) => l.setSize),
     { standard: options.standardClass, reduced: options.reducedClass },
   );
-  const drives = layouts.flatMap(({ endpoints }) => endpoints).filter((one) => peerNodes?.isOwn(one) ?? true).length;
-  const isFirstProcess = (worker?.place.index ?? 0) === 0;
-  if (isFirstProcess) checkMemoryLimit(memoryLimitBytes, { drives, isClustered: peerNodes !== null }, log);
+  if (isFirstProcess(runtime)) checkMemoryLimit(memoryLimitBytes, { drives, isClustered: peerNodes !== null }, log);
   const budget = memoryBudget(memoryLimitBytes);
   const keysMax = loggedKeysOfDrive(budget, drives);
   const tables = new SqliteTables(new CachedReads(codec), budget.indexCacheBytes / drives);
@@ -192,7 +192,7 @@ async function openOwned(
     await tables.close();
     await owners.releaseAll();
   };
-  return { ...store, ...running, owners, time: keeper.time, close };
+  return { ...store, owners, time: keeper.time, close };
 }
 
 function clusterDeps(peerNodes: PeerNodes): Pick<StoreDeps, "others" | "hosts" | "peers" | "node" | "nodesWith"> {

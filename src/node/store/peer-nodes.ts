@@ -2,7 +2,8 @@
  * The other nodes of a cluster, as seen during startup. Determines which drives are local, forwards requests about the
  * formats of remote drives, and waits until enough of them are online.
  */
-import type { NodesSeen } from "../../admin/context.ts";
+
+import type { NodesSeen } from "../../admin/nodes-seen.ts";
 import { Cluster, ClusterError, type ClusterOptions } from "../../cluster/cluster.ts";
 import { type DrivePlace, RemotePosition, serveFormatRpcs } from "../../cluster/format-rpc.ts";
 import type { PoolLayout } from "../../config/endpoints.ts";
@@ -33,7 +34,7 @@ export interface PeerNodesOptions extends ClusterOptions {
   readonly layouts: readonly PoolLayout[];
   readonly endpoints: NodeEndpoints;
   /** Aborts all waits. */
-  readonly stop?: AbortSignal;
+  readonly stop: AbortSignal | undefined;
 }
 
 export class PeerNodes implements OtherNodes, NodesSeen {

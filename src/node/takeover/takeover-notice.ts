@@ -4,16 +4,14 @@
  */
 import { decodeBucketMetadata } from "../../bucket/metadata-format.ts";
 import { messageOf } from "../../core/message-of.ts";
-import { QuorumError } from "../../core/quorum-error.ts";
-import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import { clusterHealth } from "../../erasure/set/health.ts";
 import type { Store } from "../../erasure/store.ts";
-import type { ObjectContext } from "../../object/context/context.ts";
-import type { Log } from "../../observe/log.ts";
 import type { ConfigStore } from "../../settings/config-store.ts";
-import { ignoredBucketSettings, mayHaveOldFiles, TIER_CONFIG_PATH } from "../../settings/ignored-settings.ts";
+import { ignoredBucketSettings, mayHaveOldFiles } from "../../settings/ignored-settings.ts";
 import type { TakeoverReport } from "../../settings/takeover-report.ts";
 import { MINIO_STATE_PATH, minioPeersIn } from "../../sites/minio-state.ts";
+import type { BuiltNode } from "../build-node.ts";
+import { isFirstProcess } from "../runtime.ts";
 
 const SYSTEM_BUCKET = ".minio.sys";
 /** `sherd plan` names all buckets. */
@@ -24,51 +22,48 @@ const MINIO_TRACES = ["buckets/.usage.json", "buckets/.bloomcycle.bin"];
 
 const QUORUM_POLL_MS = 1000;
 
-export interface NoticeDeps {
-  readonly objects: ObjectContext;
-  readonly config: ConfigStore;
-  readonly sets: readonly ErasureSet[];
-  readonly log: Log;
-  /** The index of this worker, if the node has several. Each needs the report, but only the first logs it. */
-  readonly worker: number | undefined;
-}
-
-export function startTakeoverNotice(deps: NoticeDeps): { readonly report: TakeoverReport; stop(): Promise<void> } {
+/**
+ * Returns a report that fills as the check proceeds. `onQuorum` is awaited first, as soon as there are enough drives to
+ * prove that a document is absent.
+ */
+export function startTakeoverNotice(
+  node: BuiltNode,
+  config: ConfigStore,
+  onQuorum: () => Promise<void>,
+): TakeoverReport {
   const stopping = new AbortController();
   const report: TakeoverReport = { isComplete: false, isFromMinio: false, ignored: [] };
-  const done = run(deps, report, stopping.signal)
+
+  const done = awaitWriteQuorum(node, stopping.signal)
+    .then(onQuorum)
+    .then(() => fillReport(node, config, report, stopping.signal))
     .catch((error: unknown) => {
-      if (!stopping.signal.aborted) deps.log.warn("stored settings not checked", { message: messageOf(error) });
+      if (!stopping.signal.aborted) node.log.warn("stored settings not checked", { message: messageOf(error) });
     })
     .finally(() => {
       report.isComplete = true;
     });
-  return {
-    report,
-    stop() {
-      stopping.abort();
-      return done;
-    },
-  };
+
+  node.stops.add("services", () => {
+    stopping.abort();
+    return done;
+  });
+  return report;
 }
 
-async function run(deps: NoticeDeps, report: TakeoverReport, stop: AbortSignal): Promise<void> {
-  const { objects, sets } = deps;
-  // Half of the drives cannot prove that a document is absent.
+async function awaitWriteQuorum({ pools, objects }: BuiltNode, stop: AbortSignal): Promise<void> {
+  const sets = pools.allSets;
   while (!clusterHealth(sets).writable) await objects.clock.sleep(QUORUM_POLL_MS, stop);
-  if (objects.hasTiers) objects.hasTiers = await hasTiers(objects.store);
-  await logIgnoredSettings(deps, report, stop);
-  for (const path of MINIO_TRACES) report.isFromMinio ||= !stop.aborted && (await exists(objects.store, path));
 }
 
-/** Whether objects may be in a remote tier. True if too few drives respond to rule it out. */
-export async function hasTiers(store: Store): Promise<boolean> {
-  try {
-    return await exists(store, TIER_CONFIG_PATH);
-  } catch (error) {
-    if (error instanceof QuorumError) return true;
-    throw error;
-  }
+async function fillReport(
+  node: BuiltNode,
+  config: ConfigStore,
+  report: TakeoverReport,
+  stop: AbortSignal,
+): Promise<void> {
+  await logIgnoredSettings(node, config, report, stop);
+  for (const path of MINIO_TRACES) report.isFromMinio ||= !stop.aborted && (await exists(node.pools, path));
 }
 
 async function exists(store: Store, path: string): Promise<boolean> {
@@ -77,7 +72,8 @@ async function exists(store: Store, path: string): Promise<boolean> {
 
 /** Read errors are logged, and the rest is still checked. */
 async function logIgnoredSettings(
-  { objects, config, log, worker = 0 }: NoticeDeps,
+  { objects, log, facilities }: BuiltNode,
+  config: ConfigStore,
   report: TakeoverReport,
   stop: AbortSignal,
 ): Promise<void> {
@@ -87,18 +83,21 @@ async function logIgnoredSettings(
     try {
       const settings = (await find()).join(", ");
       if (settings === "") return;
-      if (worker === 0) log.warn("stored settings have no effect", { ...place, settings });
+      // Every process needs the report, but one line is enough for the node.
+      if (isFirstProcess(facilities.runtime)) log.warn("stored settings have no effect", { ...place, settings });
       report.ignored.push({ ...place, settings });
     } catch (error) {
       log.warn("stored settings not checked", { ...place, message: messageOf(error) });
     }
     lines++;
   };
+
   await check({}, () => config.ignored());
   await check({}, async () => {
     const peers = minioPeersIn(await store.readDocument(MINIO_STATE_PATH));
     return peers.length === 0 ? [] : ["site replication of identities and buckets, until the sites are joined again"];
   });
+
   await check({}, async () => {
     for (const { name: bucket } of await store.listBuckets()) {
       if (stop.aborted) break;

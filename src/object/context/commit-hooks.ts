@@ -4,8 +4,10 @@
  */
 
 import type { Bucket } from "../../bucket/catalog.ts";
+import { assert } from "../../core/assert.ts";
 import type { Committed, VersionChange as StoreChange, StoredVersion, VersionLookup } from "../../erasure/store.ts";
 import { type EventSink, NO_EVENTS } from "./events.ts";
+import { NO_TIERS, type TierAccess } from "./remote-data.ts";
 import type { Caller, Cause, Origin } from "./types.ts";
 
 interface ChangedKey {
@@ -74,12 +76,33 @@ export interface CommitHook {
 
 /** The hooks of one node, called in the order in which they were added. */
 export class CommitHooks {
-  /** Receives the events of changes, and of reads too. Set once, before the first request. */
-  events: EventSink = NO_EVENTS;
   private readonly hooks: CommitHook[] = [];
+  private eventSink = NO_EVENTS;
+  private tierAccess = NO_TIERS;
 
   add(hook: CommitHook): void {
     this.hooks.push(hook);
+  }
+
+  /** Call it before the first request. */
+  useEvents(events: EventSink): void {
+    assert(this.eventSink === NO_EVENTS, "a node has one sink of events");
+    this.eventSink = events;
+  }
+
+  /** Call it before the first request. */
+  useTiers(tiers: TierAccess): void {
+    assert(this.tierAccess === NO_TIERS, "a node opens its tiers once");
+    this.tierAccess = tiers;
+  }
+
+  /** Receives the events of changes, and of reads too. */
+  get events(): EventSink {
+    return this.eventSink;
+  }
+
+  get tiers(): TierAccess {
+    return this.tierAccess;
   }
 
   get isEmpty(): boolean {

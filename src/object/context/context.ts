@@ -1,5 +1,5 @@
 /**
- * ObjectContext has what all operations of the object layer need. The server has one, built in node/server.ts.
+ * ObjectContext has what all operations of the object layer need. The server has one, built in node/build-node.ts.
  */
 
 import type { Bucket, Buckets, SettingsTarget } from "../../bucket/catalog.ts";
@@ -14,7 +14,6 @@ import type { CommitHooks } from "./commit-hooks.ts";
 import { ObjectError } from "./errors.ts";
 import { checkBucketName } from "./names.ts";
 import type { QuotaLedger } from "./quota.ts";
-import type { TierAccess } from "./remote-data.ts";
 import type { Transforms } from "./transforms.ts";
 import type { ChecksumName } from "./types.ts";
 import type { UserRights } from "./user-rights.ts";
@@ -32,10 +31,6 @@ export interface ObjectContext {
   readonly region: string;
   /** Serializes requests that complete or abort the same upload, by upload id. */
   readonly ending: Locks;
-  /** Remote tiers are configured, or that is not known yet. Every overwrite then reads what it replaces. */
-  hasTiers: boolean;
-  /** Set once, before the first request. */
-  tiers: TierAccess;
   readonly hooks: CommitHooks;
   readonly quotas: QuotaLedger;
   /** The checksum algorithm for uploads without a checksum. null if they get none. */

@@ -36,6 +36,8 @@ export interface KeyName {
 }
 
 export interface TierAccess {
+  /** Remote tiers are configured, or that is not known yet. Every overwrite then reads what it replaces. */
+  readonly mayExist: boolean;
   /** The names that lifecycle rules may use. */
   names(): Promise<ReadonlySet<string>>;
   /** Writes a range of the version's remote object. Throws TierUnavailable, and ObjectTampered if it has changed. */
@@ -93,7 +95,7 @@ export function restoredUntil(ms: number): string {
 
 /** Returns a reader of the version's stored bytes, wherever they are. The caller still disposes `reader`. */
 export function throughTier(
-  ctx: { readonly tiers: TierAccess; readonly time: { nowMs(): number } },
+  ctx: { readonly hooks: { readonly tiers: TierAccess }; readonly time: { nowMs(): number } },
   reader: VersionReader,
 ): VersionReader {
   const { version } = reader;
@@ -103,7 +105,7 @@ export function throughTier(
   return {
     version,
     inline: null,
-    stream: (sink, offset, length) => ctx.tiers.stream(remote, version, sink, [offset, length]),
+    stream: (sink, offset, length) => ctx.hooks.tiers.stream(remote, version, sink, [offset, length]),
     [Symbol.asyncDispose]: () => Promise.resolve(),
   };
 }
@@ -117,8 +119,9 @@ export function shownStorageClass(info: { readonly internal: MetaSys; readonly s
   return remoteDataOf({ metaSys: info.internal })?.tier ?? info.storageClass;
 }
 
-/** A placeholder until the node has connected its tiers. */
+/** For a node that has not opened its tiers. */
 export const NO_TIERS: TierAccess = {
+  mayExist: false,
   names: () => Promise.resolve(new Set()),
   stream: unavailable,
   release: unavailable,

@@ -1,7 +1,7 @@
 /**
  * Transforms holds what encryption and compression need: the KMS, native threads and memory. Reads and writes have
  * separate pools, because a copy holds a block from each and could otherwise deadlock with itself. The server has one
- * Transforms, built in node/server.ts.
+ * Transforms, built in node/build-node.ts.
  */
 
 import type { Codec } from "../../codec/native.ts";

@@ -1,9 +1,10 @@
-/** Observers holds what lets an operator watch a running node. `node/server.ts` builds it before anything else. */
+/** Observers holds what lets an operator watch a running node. `node/facilities.ts` builds it before all else. */
+
+import { assert } from "../../core/assert.ts";
 import { redactUrls } from "../../core/formats/url-secrets.ts";
 import type { Peers } from "../../core/peers.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Log, LogFields } from "../log.ts";
-import type { ObserverFacts } from "../observer-families.ts";
 import type { FinishedRequest, RequestObserver } from "../served-request.ts";
 import {
   auditOfExpiry,
@@ -28,13 +29,11 @@ import {
 const REQUEST_TYPES = TRACE_TYPES.s3 | TRACE_TYPES.internal;
 
 export class Observers implements RequestObserver, ObjectAudit, SpanSink, NodeIdentity {
-  node = "";
-  deploymentId = "";
   readonly feeds: Feeds;
   readonly trace: Feed<Span, TraceFilter>;
   readonly serverLog: ServerLog;
-  /** Null during startup. */
-  targets: LogTargets | null = null;
+  private identity: NodeIdentity | null = null;
+  private logTargets: LogTargets | null = null;
   /** The TRACE_TYPES bits that any subscriber wants. */
   private tracedTypes = 0;
 
@@ -46,20 +45,31 @@ export class Observers implements RequestObserver, ObjectAudit, SpanSink, NodeId
     this.serverLog = new ServerLog(this.feeds, this);
   }
 
-  /** Called once the store is open. */
-  connect(peers: Peers, deploymentId: string): void {
+  /** Called when the store is open. Until then the node has no name. */
+  connect(peers: Peers, identity: NodeIdentity): void {
+    assert(this.identity === null, "observers belong to one node");
+    this.identity = identity;
     this.feeds.connect(peers);
-    this.deploymentId = deploymentId;
   }
 
   /** Logger targets first get the entries of the startup. */
   sendTo(targets: LogTargets): void {
-    this.targets = targets;
+    assert(this.logTargets === null, "a node opens its log targets once");
+    this.logTargets = targets;
     for (const entry of [...this.serverLog.kept]) this.toLoggers(entry);
   }
 
-  facts(): ObserverFacts {
-    return { feeds: this.feeds.stats(), targets: this.targets?.facts() ?? [] };
+  get node(): string {
+    return this.identity?.node ?? "";
+  }
+
+  get deploymentId(): string {
+    return this.identity?.deploymentId ?? "";
+  }
+
+  /** Null during startup. */
+  get targets(): LogTargets | null {
+    return this.logTargets;
   }
 
   /** Returns a Log that writes to `output` and also passes each entry to the observers, even with `--quiet`. */

@@ -100,7 +100,9 @@ export interface ProcessFacts {
 /** The supervisor's part of the metrics. */
 export function supervisorFamilies(facts: ProcessFacts): RecordedFamily[] {
   const one = (type: RecordedFamily["type"], name: string, help: string, value: number): RecordedFamily => ({
-    ...{ type, name, help },
+    type,
+    name,
+    help,
     rows: [[{}, value]],
   });
   return [

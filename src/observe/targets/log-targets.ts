@@ -11,8 +11,8 @@ import { Spool } from "../../sys/targets/spool.ts";
 import type { Log } from "../log.ts";
 import { LogLimiter, ONCE } from "../log-limiter.ts";
 import { type Loop, type Loops, UNTIL_WOKEN } from "../loops.ts";
-import type { LogTargetFacts } from "../observer-families.ts";
 import { LogTarget } from "./log-target.ts";
+import type { LogTargetFacts } from "./metrics.ts";
 
 /** How long a shutdown waits for the last entries to be delivered. */
 const STOP_GRACE_MS = 5_000;

@@ -59,7 +59,7 @@ export function addComparisons(replicator: Replicator, jobs: Pick<JobTable, "add
   replicator.backfill.finished.listen((bucket) => {
     if (runner.owns(bucket)) runner.wake();
   });
-  replicator.status.verdicts = () => job.verdicts().filter(({ bucket }) => runner.owns(bucket));
+  replicator.status.useVerdicts(() => job.verdicts().filter(({ bucket }) => runner.owns(bucket)));
 }
 
 interface ComparisonDeps {

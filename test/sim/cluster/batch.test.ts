@@ -1,14 +1,15 @@
 /** An expire job on four simulated nodes with two pools outlives its node, and spares what is written meanwhile. */
 import { expect, test } from "bun:test";
+import { openBatch } from "../../../src/batch/open.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { ConfigDocuments } from "../../../src/iam/config-documents.ts";
 import { rootPrincipal } from "../../../src/iam/principal.ts";
 import { Maintenance } from "../../../src/node/maintenance.ts";
-import { type ObjectJobsOptions, openObjectJobs } from "../../../src/node/open-object-jobs.ts";
 import { CommitHooks } from "../../../src/object/context/commit-hooks.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import { seededRng } from "../seeded.ts";
 import { putBytes } from "../simulated-store.ts";
+import { featureNodeOf } from "./feature-node.ts";
 import { type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 
 const SHAPE = { nodes: 4, drivesEach: 2, pools: 2, parity: 2, inlineBytesMax: 64, hasMaintenance: false };
@@ -16,7 +17,8 @@ const DAY_MS = 86_400_000;
 const SCAN = { scanSpeed: "slowest", scanIntervalMs: DAY_MS, scanGraceMs: DAY_MS, staleUploadMs: DAY_MS } as const;
 const SETTINGS = { ...SCAN, scrubDays: 0, scrubBytesPerSecond: null, moveBytesPerSecond: 0 };
 const UNSEALED = { open: (_: string, bytes: Uint8Array) => bytes, seal: (_: string, bytes: Uint8Array) => bytes };
-const ROOT_ACCESS = { rightsOf: () => ({ mayEverything: true, verdictOn: () => "allow" }) };
+const ONLY_ROOT = { options: { root: { accessKey: "root" } }, find: () => ({ principal: rootPrincipal("root") }) };
+const ROOT_RIGHTS = { mayEverything: true, verdictOn: () => "allow" };
 const OWNER = { user: "root", accessKey: null, secretKey: "", origin: { address: "::1", isTls: false, userAgent: "" } };
 const { signal } = new AbortController();
 
@@ -25,16 +27,16 @@ test("a job whose node dies in its first commit is finished by another", async (
   const run = <T>(work: Promise<T>): Promise<T> => cluster.time.finish(work, 600_000);
   const first = Promise.withResolvers<number>();
   const jobs = cluster.nodes.map((node) => {
-    const { store, catalog: buckets, clock } = node.process as NodeProcess;
+    const process = node.process as NodeProcess;
+    const { store, catalog: buckets, clock } = process;
     const log = createLog({ json: true, quiet: false, debug: false, clock, write: (line) => cluster.log.push(line) });
     const hooks = new CommitHooks();
     hooks.add({ afterCommit: () => first.resolve(node.number) });
     const objects = { store: store.pools, buckets, clock, time: clock, rng: seededRng(node.number), hooks };
-    const options = { documents: new ConfigDocuments(store.pools, UNSEALED as never), root: { accessKey: "root" } };
-    const identities = { iam: { options, find: () => ({ principal: rootPrincipal("root") }) } };
+    const documents = new ConfigDocuments(store.pools, UNSEALED as never);
     const maintenance = new Maintenance({ store, clock, clockOf: () => clock, log, settings: SETTINGS });
-    const parts = { store, objects, maintenance, identities, access: ROOT_ACCESS, log };
-    const { batch } = openObjectJobs(parts as unknown as ObjectJobsOptions);
+    const own = featureNodeOf(process, { objects: objects as never, documents, jobs: maintenance.jobs, log });
+    const batch = openBatch(own, ONLY_ROOT as never, () => ROOT_RIGHTS as never);
     maintenance.start();
     return { batch, clock, pools: store.pools };
   });

@@ -6,19 +6,19 @@ import { sourceOf } from "../../../src/core/streams/byte-stream.ts";
 import { removeAbandoned } from "../../../src/events/abandoned.ts";
 import { JOURNAL_FOLDER } from "../../../src/events/journal.ts";
 import type { Notifier } from "../../../src/events/notifier.ts";
-import { openEvents } from "../../../src/node/open-events.ts";
+import { openEvents } from "../../../src/events/open.ts";
 import { putLifecycle, setBucketDocument } from "../../../src/object/buckets.ts";
 import { CommitHooks } from "../../../src/object/context/commit-hooks.ts";
 import { bucketOf, type ObjectContext } from "../../../src/object/context/context.ts";
 import { expireKey } from "../../../src/object/expire-key.ts";
 import { VersionWrite } from "../../../src/object/write-version.ts";
-import { Feeds } from "../../../src/observe/live/feed.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import type { ConfigStore } from "../../../src/settings/config-store.ts";
 import { type Message, MessageRejected } from "../../../src/sys/targets/connection.ts";
 import { IS_LONG } from "../../long-form.ts";
 import { notificationRule } from "../../s3/webhook-receiver.ts";
 import { seededRng, seedsToRun } from "../seeded.ts";
+import { featureNodeOf } from "./feature-node.ts";
 import { type ClusterShape, type NodeProcess, SimulatedCluster } from "./simulated-cluster.ts";
 
 const codec = loadCodec({ isa: -1 });
@@ -65,9 +65,8 @@ class World {
     const effectiveOfAll = () => Promise.resolve(() => new Map([["t", new Map([["enable", "on"]])]]));
     const config = { changes: new Emitter(), validators: [], effectiveOfAll } as unknown as ConfigStore;
     const log = createLog({ json: true, quiet: false, clock, write: (line) => this.cluster.log.push(line) });
-    const notifier = await this.run(
-      openEvents(store, objects, { config, types, log, feeds: new Feeds(clock), trust: null as never }),
-    );
+    const own = featureNodeOf(process, { objects, codec, rng, log, hostId: "", scheme: "http", endpoint: "node" });
+    const notifier = await this.run(openEvents(own, config, store.queueBudget, types));
     this.servers.set(number, { objects, notifier, process });
   }
 

@@ -83,7 +83,8 @@ class Scene {
   /** The response's JSON, or `{ code }`. */
   heal(node: number, path: string, query: object = {}, options: object = {}): Promise<Record<string, unknown>> {
     const { all } = this;
-    const context = { pools: all.store(node).pools, heals: this.maintenance(node).heals, clock: all.node(node).clock };
+    const own = { pools: all.store(node).pools, clock: all.node(node).clock };
+    const context = { node: own, heals: this.maintenance(node).heals };
     const body = (): Promise<Uint8Array> => Promise.resolve(Buffer.from(JSON.stringify(options)));
     const request = { query: Object.entries(query), address: "client", body };
     const call = new AdminCall(context as unknown as AdminContext, request as unknown as AdminRequest, [path]);

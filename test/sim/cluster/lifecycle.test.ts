@@ -1,5 +1,5 @@
 /** Lifecycle on four simulated nodes with two pools: schedule, holds, a dead node, and races with clients. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import type { Bucket } from "../../../src/bucket/catalog.ts";
 import { readStoredReplication } from "../../../src/bucket/replication-rules.ts";
 import { loadCodec } from "../../../src/codec/native.ts";
@@ -236,6 +236,11 @@ test("a new process makes up for the queue that the previous one lost", async ()
   await world.wait(3_000);
   await world.run(Promise.all(earlier.map((maintenance) => maintenance.stop())));
   await world.run(world.put(1, "unqueued", "null"));
+
+  // The new jobs run on the old stores, each of which takes one replay of removals.
+  for (const { number } of world.cluster.nodes) {
+    spyOn(world.cluster.store(number).pools, "useRemovalReplay").mockReturnValue();
+  }
   world.startJobs();
   await world.wait(15_000);
   expect(await world.contents()).toEqual([]);

@@ -17,7 +17,7 @@ async function listed(at: TimedStore): Promise<string[]> {
   const keys: string[] = [];
   for (let marker: string | null = null; marker !== ""; ) {
     const request = { query: marker === null ? [] : [["marker", marker]] } as unknown as AdminRequest;
-    const call = new AdminCall({ pools: at.store.pools } as AdminContext, request, []);
+    const call = new AdminCall({ node: { pools: at.store.pools } } as AdminContext, request, []);
     call.mayList = () => Promise.resolve(true); // the caller's rights are not what is tested here
     const page = JSON.parse((await at.run(listLostVersions(call))).body as string);
     keys.push(...page.versions.map(({ key }: { key: string }) => key));

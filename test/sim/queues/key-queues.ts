@@ -1,5 +1,6 @@
 /** The users of KeyQueue. Each is the class that ships; only the work on one key is the world's. */
 import { spyOn } from "bun:test";
+import { present } from "../../../src/core/assert.ts";
 import { KeyQueue } from "../../../src/core/key-queue.ts";
 import { HealQueue } from "../../../src/heal/heal-queue.ts";
 import type { PeriodicWork } from "../../../src/jobs/periodic-task.ts";
@@ -115,7 +116,7 @@ export function startTiers(world: World, clock: Clock, journal: Map<string, Uint
 }
 
 function tierQueue(
-  name: "transitions" | "restores" | "journal",
+  name: "transitions" | "restores" | "tier-journal",
   add: (tiers: Tiers, place: { bucket: string; key: string }) => unknown,
 ): Subject {
   return {
@@ -131,7 +132,11 @@ function tierQueue(
           root: tiers,
           add: (key) => add(tiers, { bucket: "bucket", key }),
           stop,
-          state: () => tiers.queueStates()[name],
+          state: () =>
+            present(
+              tiers.queueFacts().find(({ kind }) => kind === name),
+              name,
+            ),
         };
       };
     },
@@ -144,5 +149,5 @@ export const KEY_QUEUES: readonly Subject[] = [
   CHANGE_FEED,
   tierQueue("transitions", (tiers, place) => tiers.queueTransitions(place)),
   tierQueue("restores", (tiers, place) => tiers.journalRestore(place, "null").then((start) => start())),
-  tierQueue("journal", (tiers, place) => tiers.release(place, []).then((start) => start())),
+  tierQueue("tier-journal", (tiers, place) => tiers.release(place, []).then((start) => start())),
 ];

@@ -187,7 +187,7 @@ test("the admin API names the keys that differ only for who may list them", asyn
 
   const { replicator, objects } = a.server;
   const statusFor = async (mayList: boolean): Promise<string> => {
-    const call = new AdminCall({ replicator, buckets: objects.buckets } as never, { query: [] } as never, []);
+    const call = new AdminCall({ replicator, node: { objects } } as never, { query: [] } as never, []);
     const { body } = await replicationStatus(Object.assign(call, { mayList: async () => mayList }));
     return (await Array.fromAsync(body as AsyncIterable<string>)).join("");
   };

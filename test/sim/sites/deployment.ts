@@ -1,18 +1,24 @@
 /**
- * A simulated site whose nodes are built by the server's own `assembleNode` and `frontOf`: with lifecycle, tiers,
- * identities, site replication and all background jobs. Its operator uses the admin API.
+ * A simulated site whose nodes are built by the server's own `buildNode`, `openFeatures` and `frontOf`: with
+ * lifecycle, tiers, identities, site replication and all background jobs. Its operator uses the admin API.
  */
 import { createHash } from "node:crypto";
 import { readOptions } from "../../../src/config/options.ts";
 import { CautiousTime } from "../../../src/core/cautious-time.ts";
 import { allChildren, textOf } from "../../../src/core/formats/xml.ts";
+import { Stops } from "../../../src/core/stops.ts";
 import { PasswordEnvelope } from "../../../src/iam/password-envelope.ts";
-import { type FrontOptions, frontOf } from "../../../src/node/ports/front.ts";
-import { assembleNode, type NodeBase } from "../../../src/node/server.ts";
-import type { OpenedStore } from "../../../src/node/store/open-store.ts";
+import { buildNode } from "../../../src/node/build-node.ts";
+import type { Facilities } from "../../../src/node/facilities.ts";
+import { type Features, openFeatures } from "../../../src/node/features.ts";
+import { memoryBudget } from "../../../src/node/limits/memory-budget.ts";
+import { type AdminExtras, frontOf } from "../../../src/node/ports/front.ts";
+import type { Runtime } from "../../../src/node/runtime.ts";
+import type { OpenedStore, RunningCodec } from "../../../src/node/store/open-store.ts";
 import { Observers } from "../../../src/observe/live/observers.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import { LongTurns } from "../../../src/observe/long-turns.ts";
+import type { RetryLog } from "../../../src/observe/retry-log.ts";
 import { RemoteClient, type RemoteRequest, type WholeResponse } from "../../../src/remote/client.ts";
 import { isRefusal } from "../../../src/remote/errors.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
@@ -28,7 +34,9 @@ const OPTIONS = readOptions(
   { SHERD_ROOT_USER: CREDENTIALS.accessKey, SHERD_ROOT_PASSWORD: CREDENTIALS.secretKey },
 );
 
-type Parts = Awaited<ReturnType<typeof assembleNode>>["parts"];
+interface Parts extends Features {
+  readonly store: OpenedStore;
+}
 
 export interface User {
   readonly accessKey: string;
@@ -207,17 +215,19 @@ export class Deployment extends Site {
 
   protected override async assemble(node: SimulatedNode): Promise<Server> {
     const process = node.process as NodeProcess;
-    const { parts, replication } = await this.do(assembleNode(OPTIONS, this.baseOf(node, process)));
-    this.assembled.set(process, parts);
+    const store = { ...process.store, time: new CautiousTime(process.clock) } as OpenedStore;
+    const joined = { store, peerNodes: null, scheme: "https", port: PORT } as const;
+    const built = buildNode(OPTIONS, this.facilitiesOf(node, process), joined);
+    const features = await this.do(openFeatures(built));
+    this.assembled.set(process, { ...features, store });
 
-    // The history of metrics and the report of a takeover are left out. Only the console reads them.
-    const handler = frontOf({ ...parts, scheme: "https", serviceRequested() {} } as unknown as FrontOptions, PORT);
-    parts.maintenance.start();
-    replication.start();
-    return { process, objects: parts.objects, replicator: parts.replicator, handler };
+    // The histories and the report of a takeover are left out. Only the console reads them.
+    const handler = frontOf(built, features, { control() {} } as unknown as AdminExtras);
+    built.serving.emit();
+    return { process, objects: built.objects, replicator: features.replicator, handler };
   }
 
-  private baseOf(node: SimulatedNode, process: NodeProcess): NodeBase {
+  private facilitiesOf(node: SimulatedNode, process: NodeProcess): Facilities {
     const { cluster } = this;
     const { codec } = cluster;
     const { rng } = process.store.resources;
@@ -225,26 +235,24 @@ export class Deployment extends Site {
     const write = (line: string): void => void cluster.log.push(`${this.name} node ${node.number} ${line}`);
     const log = createLog({ json: true, quiet: false, clock, write });
 
-    // Work takes no simulated time, so there are no long turns to watch for.
-    const turns = new LongTurns({ ...clock, after: () => () => undefined }, log, () => 0);
-    const store = { ...process.store, codec, native: node.disk, time: new CautiousTime(clock) };
-    const runtime = { clock, rng, log, cores: 1, work: turns.watch };
-
     return {
-      store: store as unknown as OpenedStore,
-      peerNodes: null,
-      runtime: runtime as NodeBase["runtime"],
+      runtime: { cores: 1 } as Runtime,
+      clock,
+      rng,
+      log: log as RetryLog,
       observers: new Observers(clock),
-      turns,
-      kms: null,
-      counted: null,
-      envelope: new InstantEnvelope(codec, rng),
+      // Work takes no simulated time, so there are no long turns to watch for.
+      turns: new LongTurns({ ...clock, after: () => () => undefined }, log, () => 0),
+      threadCpuMs: () => 0,
+      budget: memoryBudget(),
+      threads: { codec, native: node.disk } as unknown as RunningCodec,
+      certificates: null,
       trust: new TrustStore(clock, {}, []),
       transport: this.network.from(this, () => node.process === process),
-      sftp: null,
+      kms: null,
+      envelope: new InstantEnvelope(codec, rng),
       gatewayToken: "",
-      threadCpuMs: () => 0,
-      origin: () => `https://${this.name}`,
+      stops: new Stops(),
     };
   }
 }

@@ -14,7 +14,6 @@ import { sealTargets } from "../../../src/object/coding/sealed-targets.ts";
 import { CommitHooks } from "../../../src/object/context/commit-hooks.ts";
 import { bucketOf, type ObjectContext } from "../../../src/object/context/context.ts";
 import { QuotaLedger } from "../../../src/object/context/quota.ts";
-import { NO_TIERS } from "../../../src/object/context/remote-data.ts";
 import { settingsOf } from "../../../src/object/context/replication-meta.ts";
 import { newTransforms } from "../../../src/object/context/transforms.ts";
 import { createLog } from "../../../src/observe/log.ts";
@@ -266,8 +265,6 @@ export class Site {
         time: clock,
         rng,
         region: "",
-        hasTiers: false,
-        tiers: NO_TIERS,
       },
       ...{ ending: processLocks(), hooks: new CommitHooks(), quotas: new QuotaLedger(), defaultChecksum: null },
       transforms: newTransforms({ codec, jobs, rng, lanes, senders, kms }, TRANSFORMS),

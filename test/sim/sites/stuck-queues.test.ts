@@ -74,7 +74,7 @@ test.each(IS_LONG ? [1, 4] : [1])(
     site.clock.aheadMs += 600_000;
     for (const node of site.cluster.nodes) node.clock.aheadMs += 600_000;
     const sweeps = site.running.map(({ objects }) => spyOn(objects.store, "listDocuments"));
-    for (const { objects } of site.running) (objects.tiers as Tiers).registry.changes.emit();
+    for (const { objects } of site.running) (objects.hooks.tiers as Tiers).registry.changes.emit();
     await world.time.pass(15_000);
 
     expect(sweeps.flatMap(({ mock }) => mock.calls).join()).toContain(JOURNAL_FOLDERS.at(-1) as string);

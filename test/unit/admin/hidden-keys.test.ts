@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { AdminCall, type AdminReply, HIDDEN_KEY } from "../../../src/admin/call.ts";
 import { backgroundHealStatus } from "../../../src/admin/cluster-info.ts";
 import { realtimeMetrics } from "../../../src/admin/diagnostics/realtime-metrics.ts";
-import { statusSummary } from "../../../src/admin/diagnostics/status-collector.ts";
+import { statusSummary } from "../../../src/admin/diagnostics/status-operation.ts";
 import { heal } from "../../../src/admin/heal-operations.ts";
 import { lifecycleStatus } from "../../../src/admin/lifecycle-operations.ts";
 import { poolMoves, rebalanceStatus } from "../../../src/admin/pool-operations.ts";
@@ -61,22 +61,31 @@ const FACTS = {
   stuckLoops: [{ name: "scanner", nodes: ["node"], seconds: 100, failure: ERROR }],
 };
 
+const BUCKETS = [
+  { name: "own", settings: null },
+  { name: "bucket", settings: { ...BUCKET, metadata: METADATA } },
+];
+
 const CONTEXT = {
-  buckets: { list: () => [{ name: "own" }, { name: "bucket" }] },
-  status: { get: async () => ({ ...FACTS, ...evaluateStatus(FACTS) }) },
+  node: {
+    objects: {
+      time: realClock(),
+      buckets: { list: () => BUCKETS },
+      store: { readDocument: async () => Buffer.from(JSON.stringify({ last: PASS })) },
+    },
+    clock: realClock(),
+    pools: { allSets: [SET], layout: { current: { rebalance: { id: "", stoppedMs: null } } } },
+  },
+  status: {
+    summary: async () => ({ ...FACTS, ...evaluateStatus(FACTS) }),
+    samples: { collect: async () => new Map([["node", { scanner: SCANNER }]]) },
+  },
   heals: { poll: async () => HEAL },
   healReports: { survey: async () => ({ drives: [BEHIND], others: [], own: {} }), countKeys: async () => 1 },
-  objects: {
-    time: realClock(),
-    buckets: { list: () => [{ settings: { ...BUCKET, metadata: METADATA } }] },
-    store: { readDocument: async () => Buffer.from(JSON.stringify({ last: PASS })) },
-  },
   tiers: { work: { failures: { ofAllNodes: async () => new Map() } } },
-  clock: realClock(),
   server: { endpoint: "node" },
-  pools: { allSets: [SET], layout: { current: { rebalance: { id: "", stoppedMs: null } } } },
+  nodes: null,
   moves: { status: async () => [{ drain: MOVE, rebalance: MOVE }] },
-  samples: { collect: async () => new Map([["node", { scanner: SCANNER }]]) },
 };
 
 async function reportOf(operation: (call: AdminCall) => Promise<AdminReply>, mayList: boolean): Promise<string> {

@@ -129,13 +129,13 @@ class Cluster {
         if (!this.isReceiverUp || this.cutOff === number) throw new Error("refused");
         this.received.push(state);
       },
-      origin: () => ({ site: "", deploymentId: "", node: `n${number}` }),
+      verdict: async () => verdictOf(this.cutOff === number ? "no-read" : this.state),
+      origin: { site: "", deploymentId: "", node: `n${number}` },
       clock,
       rng: { uuid: () => String(this.ids++) },
       log,
       loops: new Loops(clock, log),
     });
-    alerts.verdict = async () => verdictOf(this.cutOff === number ? "no-read" : this.state);
     alerts.start();
     this.nodes.set(number, alerts);
   }

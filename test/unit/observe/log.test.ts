@@ -32,11 +32,12 @@ test("work that is retried warns once while it fails, and not while nodes start 
     return lines.length;
   };
 
-  log.isSettling = () => true;
+  let isSettling = true;
+  log.quietWhile(() => isSettling);
   expect(failAfter(0)).toBe(0);
   log.warn("scrub found damage");
   expect(lines.splice(0)).toHaveLength(1);
 
-  log.isSettling = () => false;
+  isSettling = false;
   expect([1, 10, 10, 60].map(failAfter)).toEqual([1, 1, 1, 2]);
 });

@@ -1,16 +1,37 @@
 /** A server's parts as the metrics see them, with a value for every metric, and a clock that is moved by hand. */
+
+import { addAlertMetrics } from "../../../src/alerts/metrics.ts";
+import { addPeerMetrics } from "../../../src/cluster/metrics.ts";
+import { addUsageMetrics } from "../../../src/erasure/list/metrics.ts";
+import { addSetMetrics } from "../../../src/erasure/set/metrics.ts";
+import { addEventMetrics } from "../../../src/events/metrics.ts";
+import type { HealFacts } from "../../../src/heal/metrics.ts";
+import { addHealMetrics } from "../../../src/heal/metrics.ts";
+import { addIdentityMetrics } from "../../../src/iam/metrics.ts";
+import { addJobMetrics } from "../../../src/jobs/metrics.ts";
+import type { KmsStatus } from "../../../src/kms/kms.ts";
+import { addKmsMetrics } from "../../../src/kms/metrics.ts";
+import { addMoveMetrics } from "../../../src/move/metrics.ts";
 import { EventLoopLag } from "../../../src/observe/event-loop-lag.ts";
+import { addFeedMetrics } from "../../../src/observe/live/metrics.ts";
 import { createLog } from "../../../src/observe/log.ts";
 import { LongTurns } from "../../../src/observe/long-turns.ts";
-import type { MaintenanceFacts } from "../../../src/observe/maintenance-families.ts";
-import { type MetricSources, Metrics } from "../../../src/observe/metrics/metrics.ts";
+import { addLoopMetrics } from "../../../src/observe/metrics/loop-metrics.ts";
+import { Metrics } from "../../../src/observe/metrics/metrics.ts";
+import { addProcessMetrics } from "../../../src/observe/metrics/process-metrics.ts";
 import type { ProcessUsage } from "../../../src/observe/metrics/process-usage.ts";
+import { addQueueMetrics, Queues } from "../../../src/observe/status/queues.ts";
+import { addLogTargetMetrics } from "../../../src/observe/targets/metrics.ts";
+import { addReplicationMetrics, type ReplicationFacts } from "../../../src/replication/metrics.ts";
+import { addSiteMetrics } from "../../../src/sites/metrics.ts";
+import { addDriveCallMetrics } from "../../../src/storage/drive/metrics.ts";
+import { addFileMetrics } from "../../../src/storage/files/metrics.ts";
+import { addCommitLogMetrics } from "../../../src/storage/log/metrics.ts";
 import type { Clock } from "../../../src/sys/clock.ts";
 
 const ROUND = { pool: 0, set: 0, round: 2, keys: 10, startedMs: 900_000, endedMs: 998_000, doneMs: 1_100_000 };
-const UPKEEP: MaintenanceFacts = {
+const UPKEEP: HealFacts = {
   lost: 0,
-  jobs: [{ job: "scrub", pool: 0, set: 0, isRunning: true, isSuspended: false, failedKeys: 0 }],
   hints: [{ endpoint: "/d2", bytes: 100, keys: 2, oldestMs: 990_000, isIncomplete: false, lateBytes: 0 }],
   secondsLeft: 30,
   belowFull: 2,
@@ -19,11 +40,10 @@ const UPKEEP: MaintenanceFacts = {
     ...{ objects: 20, directories: 4, versions: 25, damaged: 0, orphans: 1, uploads: 0, staged: 0, quarantined: 0 },
     ...{ indexRows: 0, rounds: 1, buckets: 7, sets: [ROUND] },
   },
-  marking: [{ pool: 0, set: 0, keys: 20, spreadKeys: 1, isDone: true }],
   scrub: { objects: 20, bytes: 1e6, damaged: 1, rounds: 1, sets: [ROUND] },
   quarantined: 0,
 };
-const USAGE: ProcessUsage = {
+export const USAGE: ProcessUsage = {
   cpuSeconds: 12.5,
   residentBytes: 5e7,
   residentPeakBytes: 6e7,
@@ -63,130 +83,148 @@ const DRAIN = {
 const QUEUE = { length: 2, ageMs: 90_000, failure: "status 500", stalledMs: 0 };
 
 const FLOW_COUNTS = { downloadBytes: 3_000, uploadBytes: 2_000, linkWriteBytes: 1_000, faults: 1, refusals: 2 };
-const FLOWS = { threads: { counts: FLOW_COUNTS, running: 3, max: 64 }, dialledLinks: 4, servedLinks: 5 };
 
-export const SOURCES: MetricSources = {
-  drives: () => Promise.resolve([drive, { ...drive, endpoint: "/d2", driveIndex: 1, online: false, space: null }]),
-  health: () => ({ writable: true, writeQuorum: 3, sets: [set] }),
-  process: () => Promise.resolve(USAGE),
-  flows: () => FLOWS,
-  contents: async () => ({ buckets: 1, usage: (await SOURCES.bucketUsage())[0] ?? null }),
-  store: () => ({
-    ...{ standardParity: 2, reducedParity: 1, traffic: { sentBytes: 10, receivedBytes: 20 } },
-    identities: { successes: 1, failures: 0, lastDurationMs: 3, sinceLastMs: 4 },
-  }),
-  observers: {
-    facts: () => ({
-      feeds: [{ name: "trace", subscribers: 1, dropped: 0 }],
-      targets: [
-        {
-          stream: "audit",
-          ...{
-            id: "siem",
-            isKafka: false,
-            endpoint: "http://siem",
-            isOnline: true,
-            queued: 1,
-            offered: 5,
-            dropped: 0,
-            failures: 2,
-            state: QUEUE,
-          },
-        },
-      ],
-    }),
-  },
-  notifier: {
-    facts: () => [
-      {
-        id: "hook",
-        type: "webhook",
-        sent: 3,
-        errors: 1,
-        dropped: 0,
-        sending: 0,
-        queued: 2,
-        ageMs: 1500,
-        failure: null,
-        state: QUEUE,
-      },
-    ],
-  },
-  alerts: { facts: () => [{ name: "alert_mail", pending: 1, sent: 2, failures: 3 }] },
-  queues: () => [{ kind: "events", target: "hook:webhook", ...QUEUE }],
-  loops: { facts: () => [{ name: "scanner", rounds: 3, errors: 1, runningMs: 2000, stuck: [] }] },
-  sites: () => [{ name: "paris", isOnline: true, sinceEqualMs: 4000, failures: 0 }],
-  replication: () => {
-    const some = { count: 2, bytes: 2048 };
-    const target = {
-      ...{ bucket: "b", arn: "arn:minio:replication::1:b", host: "second-site:9000" },
-      ...{ pending: some, failed: some, sent: some, errors: { lastMinute: some, lastHour: some, totals: some } },
-      comparison: { state: "differs", endedMs: 1_700_000_000_000, differences: 3 } as const,
-      ...{ ageMs: 1500, isScanning: false, bytesPerSecond: 10, active: 1, isOnline: true, downtimeMs: 0 },
-      ...{
-        latencyMs: { last: 2, average: 3, max: 9 },
-        outageMs: 0,
-        lastError: "",
-        peakBytesPerSecond: 20,
-        uploads: [{ count: 2, ms: 9 }],
-      },
-    };
-    const [range, reads] = [
-      { average: 1, max: 2 },
-      { total: 3, failed: 1 },
-    ];
-    return Promise.resolve({
-      ...{ targets: [target], isComplete: true, tombstones: 1, uptimeMs: 1000, received: [{ bucket: "b", ...some }] },
-      history: { active: range, count: range, bytes: range },
-      proxied: [{ bucket: "b", GET: reads, HEAD: reads, tagging: reads }],
-    });
-  },
-  bucketUsage: () =>
-    Promise.resolve([
-      {
-        bucket: "b",
-        objects: 2,
-        versions: 4,
-        deleteMarkers: 1,
-        bytes: 4096,
-        sizes: new Map([["LESS_THAN_1024_B", 4]]),
-        versionCounts: new Map([["UNVERSIONED", 1]]),
-      },
-    ]),
-  heal: () => ({ waiting: 2, healed: 10, failed: 1, dropped: 3 }),
-  pools: () => Promise.resolve([{ ...POOL, state: "draining", drain: DRAIN }]),
-  healedMs: () => 999_000,
-  kms: () => Promise.resolve({ online: true, succeeded: 5, refused: 1, failed: 2 }),
-  driveCalls: () => [
-    { endpoint: "/d1", waiting: 3, refused: 0, timeouts: 1, ioErrors: 2, meanMs: new Map([["commit", 1.5]]) },
-  ],
-  maintenance: () => Promise.resolve(UPKEEP),
-  nativePool: () => ({ threads: 4, idle: 1, waiting: 6, completed: 900 }),
-  blocks: () => ({
-    writes: { lentBytes: 65536, strayBytes: 0, capacityBytes: 1e8 },
-    reads: { lentBytes: 0, strayBytes: 4096, capacityBytes: 1e8 },
-  }),
-  commitLogs: () => [
-    {
-      endpoint: "/d1",
-      usedBytes: 7e6,
-      totalBytes: 67_108_864,
-      records: 640,
-      syncs: 40,
-      applied: 500,
-      waiting: 140,
-      checkpointAgeSeconds: 2.5,
-      failures: 1,
-      isWritable: false,
-    },
-  ],
-  refusedNodeConnections: () => 0,
-  otherNodes: () => [
-    { name: "n2:9000", isConnected: true, clockAheadMs: -700, isUnlike: true },
-    { name: "n3:9000", isConnected: false, clockAheadMs: null, isUnlike: false },
-  ],
-  groupSyncs: () => ({ syncs: 8, served: 80 }),
+const BUCKET_USAGE = {
+  bucket: "b",
+  objects: 2,
+  versions: 4,
+  deleteMarkers: 1,
+  bytes: 4096,
+  sizes: new Map([["LESS_THAN_1024_B", 4]]),
+  versionCounts: new Map([["UNVERSIONED", 1]]),
 };
+
+const COMMIT_LOG = {
+  endpoint: "/d1",
+  usedBytes: 7e6,
+  totalBytes: 67_108_864,
+  records: 640,
+  syncs: 40,
+  applied: 500,
+  waiting: 140,
+  checkpointAgeSeconds: 2.5,
+  failures: 1,
+  isWritable: false,
+};
+
+function replicationFacts(): ReplicationFacts {
+  const some = { count: 2, bytes: 2048 };
+  const target = {
+    ...{ bucket: "b", arn: "arn:minio:replication::1:b", host: "second-site:9000" },
+    ...{ pending: some, failed: some, sent: some, errors: { lastMinute: some, lastHour: some, totals: some } },
+    comparison: { state: "differs", endedMs: 1_700_000_000_000, differences: 3 } as const,
+    ...{ ageMs: 1500, isScanning: false, bytesPerSecond: 10, active: 1, isOnline: true, downtimeMs: 0 },
+    ...{
+      latencyMs: { last: 2, average: 3, max: 9 },
+      outageMs: 0,
+      lastError: "",
+      peakBytesPerSecond: 20,
+      uploads: [{ count: 2, ms: 9 }],
+    },
+  };
+  const [range, reads] = [
+    { average: 1, max: 2 },
+    { total: 3, failed: 1 },
+  ];
+  return {
+    ...{ targets: [target], isComplete: true, tombstones: 1, uptimeMs: 1000, received: [{ bucket: "b", ...some }] },
+    history: { active: range, count: range, bytes: range },
+    proxied: [{ bucket: "b", GET: reads, HEAD: reads, tagging: reads }],
+  };
+}
+
+function addStoreSamples(metrics: Metrics, clock: Clock): void {
+  addSetMetrics(metrics, {
+    drives: () => Promise.resolve([drive, { ...drive, endpoint: "/d2", driveIndex: 1, online: false, space: null }]),
+    health: () => ({ writable: true, writeQuorum: 3, sets: [set] }),
+    parity: () => ({ standardParity: 2, reducedParity: 1 }),
+    blocks: {
+      writes: { lentBytes: 65536, strayBytes: 0, capacityBytes: 1e8 },
+      reads: { lentBytes: 0, strayBytes: 4096, capacityBytes: 1e8 },
+    },
+  });
+  addUsageMetrics(metrics, {
+    buckets: () => Promise.resolve([BUCKET_USAGE]),
+    contents: () => Promise.resolve({ buckets: 1, usage: BUCKET_USAGE }),
+  });
+  addPeerMetrics(metrics, {
+    otherNodes: () => [
+      { name: "n2:9000", isConnected: true, clockAheadMs: -700, isUnlike: true },
+      { name: "n3:9000", isConnected: false, clockAheadMs: null, isUnlike: false },
+    ],
+    refusedConnections: () => 0,
+    traffic: { sentBytes: 10, receivedBytes: 20 },
+  });
+
+  addDriveCallMetrics(metrics, () => [
+    { endpoint: "/d1", waiting: 3, refused: 0, timeouts: 1, ioErrors: 2, meanMs: new Map([["commit", 1.5]]) },
+  ]);
+  addCommitLogMetrics(metrics, () => [COMMIT_LOG]);
+  addFileMetrics(metrics, () => ({
+    nativePool: { threads: 4, idle: 1, waiting: 6, completed: 900 },
+    groupSyncs: [{ syncs: 8, served: 80 }],
+    flowThreads: { counts: FLOW_COUNTS, running: 3, max: 64 },
+    dialledLinks: 4,
+    servedLinks: 5,
+  }));
+
+  addJobMetrics(metrics, () => [{ job: "scrub", pool: 0, set: 0, isRunning: true, isSuspended: false, failedKeys: 0 }]);
+  addHealMetrics(metrics, {
+    facts: () => Promise.resolve(UPKEEP),
+    rebuilt: () => ({ keys: 0, healed: 0, bytes: 0 }),
+    queue: { length: 2, healed: 10, failed: 1, dropped: 3, healedMs: 999_000 },
+    clock,
+  });
+  addMoveMetrics(metrics, {
+    marking: () => [{ pool: 0, set: 0, keys: 20, spreadKeys: 1, isDone: true }],
+    pools: () => Promise.resolve([{ ...POOL, state: "draining", drain: DRAIN }]),
+  });
+}
+
+function addFeatureSamples(metrics: Metrics, clock: Clock): void {
+  const status = () => Promise.resolve({ endpoints: [{ online: true }] } as unknown as KmsStatus);
+  addKmsMetrics(metrics, { status, succeeded: 5, refused: 1, failed: 2 });
+  addIdentityMetrics(metrics, { successes: 1, failures: 0, last: { startedMs: -7, endedMs: -4 } }, clock);
+
+  addFeedMetrics(metrics, () => [{ name: "trace", subscribers: 1, dropped: 0 }]);
+  addLogTargetMetrics(metrics, () => [
+    {
+      stream: "audit",
+      id: "siem",
+      isKafka: false,
+      endpoint: "http://siem",
+      isOnline: true,
+      queued: 1,
+      offered: 5,
+      dropped: 0,
+      failures: 2,
+      state: QUEUE,
+    },
+  ]);
+  addEventMetrics(metrics, () => [
+    {
+      id: "hook",
+      type: "webhook",
+      sent: 3,
+      errors: 1,
+      dropped: 0,
+      sending: 0,
+      queued: 2,
+      ageMs: 1500,
+      failure: null,
+      state: QUEUE,
+    },
+  ]);
+  addAlertMetrics(metrics, () => [{ name: "alert_mail", pending: 1, sent: 2, failures: 3 }]);
+
+  addReplicationMetrics(metrics, { facts: () => Promise.resolve(replicationFacts()), hasOtherSites: () => true });
+  addSiteMetrics(metrics, () => [{ name: "paris", isOnline: true, sinceEqualMs: 4000, failures: 0 }]);
+
+  addLoopMetrics(metrics, () => [{ name: "scanner", rounds: 3, errors: 1, runningMs: 2000, stuck: [] }]);
+  const queues = new Queues();
+  queues.add(() => [{ kind: "events", target: "hook:webhook", ...QUEUE }]);
+  addQueueMetrics(metrics, queues);
+}
 
 /** A clock that moves only when told; timers run from `advance`. */
 function handClock(): Clock & { advance(ms: number, late: number): void } {
@@ -213,14 +251,15 @@ function handClock(): Clock & { advance(ms: number, late: number): void } {
   };
 }
 
-export function setUp(sources = SOURCES) {
+export function setUp(usage = USAGE) {
   const clock = handClock();
   const lag = new EventLoopLag(clock);
   const log = createLog({ json: true, quiet: false, clock, write: () => undefined });
   const turns = new LongTurns(clock, log, () => clock.elapsedMs());
-  return {
-    clock,
-    lag,
-    metrics: new Metrics({ sources, clock, lag, turns, server: "127.0.0.1:9000", version: "0.1.0" }),
-  };
+
+  const metrics = new Metrics({ server: "127.0.0.1:9000" });
+  addProcessMetrics(metrics, { usage: () => Promise.resolve(usage), clock, lag, turns, version: "0.1.0" });
+  addStoreSamples(metrics, clock);
+  addFeatureSamples(metrics, clock);
+  return { clock, lag, metrics };
 }

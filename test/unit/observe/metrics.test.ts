@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { metricsKindOf } from "../../../src/observe/metrics/metrics.ts";
 import { parseProcess } from "../../../src/observe/metrics/process-usage.ts";
 import { BUCKETS_MAX } from "../../../src/observe/metrics/request-counters.ts";
-import { SOURCES, setUp } from "./metric-samples.ts";
+import { setUp, USAGE } from "./metric-samples.ts";
 
 /** Samples by "name{labels}", without the server label. */
 function samplesOf(text: string): Map<string, number> {
@@ -46,8 +46,7 @@ test("requests are counted by API, by outcome and by time to the first byte", as
 });
 
 test("node metrics cover drives, process and sherd's own parts, and unknown values are left out", async () => {
-  const process = { ...(await SOURCES.process()), virtualBytes: null };
-  const { metrics } = setUp({ ...SOURCES, process: () => Promise.resolve(process) });
+  const { metrics } = setUp({ ...USAGE, virtualBytes: null });
   const samples = samplesOf(await metrics.render("node"));
   expect(samples.get("minio_node_drive_offline_total")).toBe(1);
   expect(samples.get('minio_node_drive_free_bytes{drive="/d1",pool_index="0",set_index="0",drive_index="0"}')).toBe(

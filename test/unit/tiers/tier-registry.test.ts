@@ -4,14 +4,36 @@ import { QuorumError } from "../../../src/core/quorum-error.ts";
 import type { ChangeReader } from "../../../src/erasure/pools/change-register.ts";
 import { TierRegistry } from "../../../src/tiers/tier-registry.ts";
 
-test("an unreadable configuration fails no poll of the register, and counts as one with tiers", async () => {
+/** `store.readVersion` stands for the read of the configuration. At first there is none. */
+function setUp() {
   const readers: ChangeReader[] = [];
   const register = { listen: (reader: ChangeReader) => readers.push(reader) };
-  const readVersion = () => Promise.reject(new QuorumError("OutcomeUnknown", "the set is offline"));
-  const objects = { hasTiers: false, store: { readVersion } };
-  new TierRegistry(objects as never, register as never, null as never, new AbortController().signal);
+  const store = { readVersion: (): Promise<object | null> => Promise.resolve(null) };
+  const registry = new TierRegistry({ store } as never, register as never, null as never, new AbortController().signal);
 
-  await Promise.all(readers.map((reader) => reader(null)));
+  return { store, registry, announce: () => Promise.all(readers.map((reader) => reader(null))) };
+}
 
-  expect(objects.hasTiers).toBe(true);
+test("an unreadable configuration fails no poll of the register, and counts as one with tiers", async () => {
+  const { store, registry, announce } = setUp();
+  await registry.detect();
+  expect(registry.mayExist).toBe(false);
+
+  store.readVersion = () => Promise.reject(new QuorumError("OutcomeUnknown", "the set is offline"));
+  await announce();
+  expect(registry.mayExist).toBe(true);
+});
+
+test("a slow read that finds no configuration does not hide a tier that was added meanwhile", async () => {
+  const { store, registry, announce } = setUp();
+  const slowRead = Promise.withResolvers<null>();
+  store.readVersion = () => slowRead.promise;
+  const detected = registry.detect();
+
+  store.readVersion = () => Promise.resolve({});
+  await announce();
+  slowRead.resolve(null);
+  await detected;
+
+  expect(registry.mayExist).toBe(true);
 });

@@ -1,7 +1,7 @@
 /** Pools: how full each is, and draining and rebalancing with their progress. */
 import { useQuery } from "@tanstack/react-query";
 import { Scale } from "lucide-react";
-import type { MoveFacts, PoolMoveFacts } from "../../../../observe/pool-families.ts";
+import type { MoveFacts, PoolMoveFacts } from "../../../../observe/status/pool-facts.ts";
 import { useRights } from "../../api/account.ts";
 import { admin } from "../../api/admin.ts";
 import { formatRate } from "../../charts/charts.ts";

@@ -1,0 +1,16 @@
+/** What the admin API shows of the other nodes of a cluster. */
+
+/** The peers, as this node sees them. */
+export interface NodesSeen {
+  others(): readonly {
+    /** host:port */
+    readonly name: string;
+    readonly isConnected: boolean;
+    /** "" if the peer has not responded yet. */
+    readonly version: string;
+    /** According to the peer's clock. 0 if it has not responded yet. */
+    readonly startedMs: number;
+  }[];
+  /** Returns the node that has the drive, and the drive's directory there. */
+  placeOf(endpoint: string): { readonly node: string; readonly path: string };
+}

@@ -1,0 +1,49 @@
+/** Opens bucket notifications. */
+import { HASH_BYTES } from "../codec/bitrot.ts";
+import type { Node } from "../feature/node.ts";
+import type { ConfigStore } from "../settings/config-store.ts";
+import { REAL_QUEUE_DIRS } from "../sys/targets/queue-dir.ts";
+import { TARGET_TYPES, type TargetType } from "../sys/targets/target-types.ts";
+import { addEventMetrics } from "./metrics.ts";
+import { Notifier } from "./notifier.ts";
+
+/** Changes are journaled from now on, and delivery begins. */
+export async function openEvents(
+  node: Node,
+  config: ConfigStore,
+  budget: { readonly eventLaneBytes: number },
+  types: readonly TargetType[] = TARGET_TYPES,
+): Promise<Notifier> {
+  const { objects, codec } = node;
+  const notifier = new Notifier({
+    config,
+    types,
+    store: node.pools,
+    peers: node.peers,
+    feeds: node.observers.feeds,
+    trust: node.trust,
+    clock: objects.clock,
+    time: objects.time,
+    rng: node.rng,
+    log: node.log,
+    loops: node.loops,
+    queueDirs: REAL_QUEUE_DIRS,
+    laneBytes: budget.eventLaneBytes,
+    deployment: { id: node.deploymentId, region: objects.region, hostId: node.hostId },
+    origin: `${node.scheme}://${node.endpoint}`,
+    decompress: (block) => codec.decodeS2Block(block),
+    hash(data) {
+      const digest = new Uint8Array(HASH_BYTES);
+      codec.hash(data, digest);
+      return digest;
+    },
+  });
+  objects.hooks.useEvents(notifier);
+
+  addEventMetrics(node.metrics, () => notifier.facts());
+  node.queues.add(() => notifier.queueFacts());
+  node.stops.add("targets", () => notifier.targets.stop());
+
+  await notifier.targets.start();
+  return notifier;
+}

@@ -1,0 +1,81 @@
+/**
+ * Node is what a feature is opened with: the open store, the ways out of the process, and the places where the feature
+ * registers its hooks, jobs, metrics and stops. `node/build-node.ts` builds it, and `node/features.ts` lists the
+ * features. What one feature needs of another is an argument of its `open`.
+ */
+import type { Codec } from "../codec/native.ts";
+import type { Emitter } from "../core/emitter.ts";
+import type { Destinations } from "../core/formats/destinations.ts";
+import type { NodeLocks } from "../core/locks.ts";
+import type { Peers } from "../core/peers.ts";
+import type { Stops } from "../core/stops.ts";
+import type { ChangeRegister } from "../erasure/pools/change-register.ts";
+import type { Pools } from "../erasure/pools/pools.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
+import type { ConfigDocuments } from "../iam/config-documents.ts";
+import type { PasswordEnvelope } from "../iam/password-envelope.ts";
+import type { JobTable } from "../jobs/job-table.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import type { Observers } from "../observe/live/observers.ts";
+import type { Log } from "../observe/log.ts";
+import type { Loops } from "../observe/loops.ts";
+import type { Metrics } from "../observe/metrics/metrics.ts";
+import type { Queues } from "../observe/status/queues.ts";
+import type { Clock } from "../sys/clock.ts";
+import type { Transport } from "../sys/net/transport.ts";
+import type { TrustStore } from "../sys/net/trust-store.ts";
+import type { Rng } from "../sys/rng.ts";
+
+export interface Node {
+  // ---- who it is
+
+  readonly deploymentId: string;
+  /** The value of `x-amz-id-2`. */
+  readonly hostId: string;
+  /** host:port, as peers and operators name this node. */
+  readonly endpoint: string;
+  readonly scheme: "http" | "https";
+  /** Where the node's own clients reach its S3 port. */
+  readonly url: string;
+  readonly version: string;
+
+  // ---- the process
+
+  readonly clock: Clock;
+  readonly rng: Rng;
+  readonly log: Log;
+  readonly codec: Codec;
+  readonly envelope: PasswordEnvelope;
+  readonly trust: TrustStore;
+  /** Sends requests to other deployments. */
+  readonly transport: Transport;
+  /** The servers to which users may have this one send requests. */
+  readonly destinations: Destinations;
+  /** Lets the node's own clients name the address of the user for whom they act. */
+  readonly gatewayToken: string;
+
+  // ---- the store
+
+  readonly peers: Peers;
+  readonly nodeLocks: NodeLocks;
+  readonly pools: Pools;
+  /** The numbers of the nodes that have drives of the set. */
+  readonly nodesOf: (set: ErasureSet) => readonly number[];
+  /** The drives of this process that are open now. */
+  readonly drives: () => readonly { applyWhenIdle(): void }[];
+  readonly register: ChangeRegister;
+  /** The documents below `config/`, which may be encrypted. */
+  readonly documents: ConfigDocuments;
+  readonly objects: ObjectContext;
+
+  // ---- where features register
+
+  readonly jobs: JobTable;
+  readonly loops: Loops;
+  readonly queues: Queues;
+  readonly metrics: Metrics;
+  readonly observers: Observers;
+  /** Emits once, when the ports are open. Background work waits for it. */
+  readonly serving: Emitter;
+  readonly stops: Stops;
+}

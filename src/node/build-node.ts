@@ -1,0 +1,152 @@
+/** Builds the Node (`feature/node.ts`) on an open store, for the server and for the simulator of sites. */
+import { BucketCatalog } from "../bucket/catalog.ts";
+import { reachableHost } from "../config/option-values.ts";
+import type { ServerOptions } from "../config/options.ts";
+import { VERSION } from "../config/version.ts";
+import { Emitter } from "../core/emitter.ts";
+import { WorkerLocks } from "../core/worker-locks.ts";
+import type { Node } from "../feature/node.ts";
+import { ConfigDocuments } from "../iam/config-documents.ts";
+import { ConfigSeal } from "../iam/config-seal.ts";
+import { withCache } from "../kms/cached-kms.ts";
+import { CommitHooks } from "../object/context/commit-hooks.ts";
+import type { ObjectContext } from "../object/context/context.ts";
+import { QuotaLedger } from "../object/context/quota.ts";
+import { newTransforms } from "../object/context/transforms.ts";
+import { namedWaits } from "../observe/long-turns.ts";
+import { Queues } from "../observe/status/queues.ts";
+import { withSharedTurns } from "../sys/shared-turns.ts";
+import { openMetrics } from "./diagnostics/node-metrics.ts";
+import type { Facilities } from "./facilities.ts";
+import { Maintenance } from "./maintenance.ts";
+import type { OpenedStore } from "./store/open-store.ts";
+import type { PeerNodes } from "./store/peer-nodes.ts";
+import { startStandby } from "./store/start-standby.ts";
+
+/** A store that this process has opened, and where it is served. */
+export interface JoinedStore {
+  readonly store: OpenedStore;
+  /** Null if this process owns all drives. */
+  readonly peerNodes: PeerNodes | null;
+  readonly scheme: Node["scheme"];
+  readonly port: number;
+}
+
+/** A Node with the parts that features do not see. */
+export interface BuiltNode extends Node {
+  readonly options: ServerOptions;
+  readonly facilities: Facilities;
+  readonly store: OpenedStore;
+  readonly peerNodes: PeerNodes | null;
+  readonly maintenance: Maintenance;
+}
+
+export function buildNode(options: ServerOptions, facilities: Facilities, joined: JoinedStore): BuiltNode {
+  const { clock, rng, log, observers, envelope, stops } = facilities;
+  const { codec } = facilities.threads;
+  const { store, peerNodes, scheme } = joined;
+  const { pools, peers } = store;
+
+  const { deploymentId } = pools.options;
+  const address = `${reachableHost(options.address)}:${joined.port}`;
+  const endpoint = peerNodes?.cluster.name ?? address;
+  observers.connect(peers, { node: endpoint, deploymentId });
+
+  const standby = startStandby(store, { clock, log });
+  stops.add("jobs", () => standby.stop());
+
+  const objects = objectContextOf(options, facilities, store);
+  stops.add("services", () => objects.buckets.stop());
+
+  const { rootUser, rootPassword } = options;
+  const seal = new ConfigSeal({ codec, rng, kms: objects.transforms.kms, envelope, rootUser, rootPassword });
+
+  const serving = new Emitter();
+  const maintenance = maintenanceOf(options, facilities, store);
+  serving.listen(() => maintenance.start());
+  stops.add("jobs", () => maintenance.stop());
+
+  const queues = new Queues();
+  queues.add(() => [{ kind: "heal", target: "", ...store.healQueue.state() }]);
+
+  return {
+    deploymentId,
+    hostId: Bun.hash.xxHash64(deploymentId).toString(16).padStart(16, "0"),
+    endpoint,
+    scheme,
+    url: `${scheme}://${address}`,
+    version: VERSION,
+
+    clock,
+    rng,
+    log,
+    codec,
+    envelope,
+    trust: facilities.trust,
+    transport: facilities.transport,
+    destinations: options.allowedDestinations,
+    gatewayToken: facilities.gatewayToken,
+
+    peers,
+    nodeLocks: store.nodeLocks,
+    pools,
+    nodesOf: store.nodesOf,
+    drives: store.drives,
+    register: store.register,
+    documents: new ConfigDocuments(pools, seal),
+    objects,
+
+    jobs: maintenance.jobs,
+    loops: store.loops,
+    queues,
+    metrics: openMetrics(options, facilities, { store, peerNodes, maintenance, queues }),
+    observers,
+    serving,
+    stops,
+
+    options,
+    facilities,
+    store,
+    peerNodes,
+    maintenance,
+  };
+}
+
+function objectContextOf(options: ServerOptions, facilities: Facilities, store: OpenedStore): ObjectContext {
+  const { rng, log, observers, budget } = facilities;
+  const { codec, native } = facilities.threads;
+  const { pools, peers, nodeLocks, resources } = store;
+  const clock = namedWaits(withSharedTurns(facilities.clock), facilities.turns.watch);
+
+  const buckets = new BucketCatalog(pools, clock, store.register, {
+    log,
+    cacheBytes: budget.bucketCacheBytes,
+    readsAhead: pools.everySet.length > 1,
+  });
+
+  const kms = withCache(facilities.kms, facilities.clock);
+  const coding = { codec, jobs: native, rng: resources.rng, lanes: resources.digests, senders: resources.senders, kms };
+
+  return {
+    store: pools,
+    buckets,
+    codec,
+    clock,
+    time: store.time,
+    rng,
+    region: options.region,
+    ending: new WorkerLocks({ purpose: "end of upload", peers, nodeLocks, clock }),
+    hooks: new CommitHooks(),
+    spans: observers,
+    audit: observers,
+    quotas: new QuotaLedger(),
+    defaultChecksum: options.defaultChecksum ? "CRC64NVME" : null,
+    transforms: newTransforms(coding, options, [resources.readBlocks], budget.transforms),
+  };
+}
+
+function maintenanceOf(settings: ServerOptions, facilities: Facilities, store: OpenedStore): Maintenance {
+  const { clock, log, turns, threadCpuMs } = facilities;
+  const clockOf = (job: string) => namedWaits(clock, turns.watch, job);
+  return new Maintenance({ store, settings, clock, clockOf, log, threadCpuMs });
+}

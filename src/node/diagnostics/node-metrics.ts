@@ -1,0 +1,132 @@
+/** Opens the metrics with those of the process, the store and its maintenance. Each feature adds its own. */
+import { addPeerMetrics } from "../../cluster/metrics.ts";
+import { reachableHost } from "../../config/option-values.ts";
+import type { ServerOptions } from "../../config/options.ts";
+import { VERSION } from "../../config/version.ts";
+import { bucketNames, totalUsage, usageOfBuckets } from "../../erasure/list/bucket-usage.ts";
+import { addUsageMetrics } from "../../erasure/list/metrics.ts";
+import { StoreSpace } from "../../erasure/pools/set-space.ts";
+import { type ErasureSet, isOnThisNode } from "../../erasure/set/erasure-set.ts";
+import { clusterHealth, rebuildingIn } from "../../erasure/set/health.ts";
+import { addSetMetrics } from "../../erasure/set/metrics.ts";
+import { healStatus } from "../../heal/heal-status.ts";
+import { addHealMetrics } from "../../heal/metrics.ts";
+import { addJobMetrics } from "../../jobs/metrics.ts";
+import { addKmsMetrics } from "../../kms/metrics.ts";
+import { addMoveMetrics } from "../../move/metrics.ts";
+import { addFeedMetrics } from "../../observe/live/metrics.ts";
+import { addLoopMetrics } from "../../observe/metrics/loop-metrics.ts";
+import { RECORDED_FAMILIES } from "../../observe/metrics/metric-totals.ts";
+import { Metrics } from "../../observe/metrics/metrics.ts";
+import { addProcessMetrics } from "../../observe/metrics/process-metrics.ts";
+import { readProcessUsage } from "../../observe/metrics/process-usage.ts";
+import { addQueueMetrics, type Queues } from "../../observe/status/queues.ts";
+import { addDriveCallMetrics } from "../../storage/drive/metrics.ts";
+import { addFileMetrics } from "../../storage/files/metrics.ts";
+import { addCommitLogMetrics } from "../../storage/log/metrics.ts";
+import type { Facilities } from "../facilities.ts";
+import type { Maintenance } from "../maintenance.ts";
+import type { OpenedStore, RunningCodec } from "../store/open-store.ts";
+import type { PeerNodes } from "../store/peer-nodes.ts";
+
+interface Measured {
+  readonly store: OpenedStore;
+  readonly peerNodes: PeerNodes | null;
+  readonly maintenance: Maintenance;
+  readonly queues: Queues;
+}
+
+export function openMetrics(options: ServerOptions, facilities: Facilities, measured: Measured): Metrics {
+  const { store, peerNodes, maintenance, queues } = measured;
+  const { clock, turns, threads, kms, observers } = facilities;
+  const metrics = newMetrics(options, facilities, maintenance);
+
+  const usage = () => readProcessUsage(threads.native);
+  addProcessMetrics(metrics, { usage, clock, lag: maintenance.lag, turns, version: VERSION });
+  addFeedMetrics(metrics, () => observers.feeds.stats());
+  addLoopMetrics(metrics, () => store.loops.facts());
+  addQueueMetrics(metrics, queues);
+  if (kms !== null) addKmsMetrics(metrics, kms);
+
+  addPeerMetrics(metrics, {
+    otherNodes: () => peerNodes?.cluster.otherNodes() ?? [],
+    refusedConnections: () => peerNodes?.cluster.refusals.total ?? 0,
+    traffic: peerNodes?.traffic ?? null,
+  });
+  addLocalDriveMetrics(metrics, store, threads);
+  addStoreMetrics(metrics, store);
+  addMaintenanceMetrics(metrics, store, maintenance);
+  return metrics;
+}
+
+/** In a worker, the metrics are those of all workers, and the others can ask for this one's metrics and readiness. */
+function newMetrics({ address }: ServerOptions, { runtime }: Facilities, { readiness }: Maintenance): Metrics {
+  const server = `${reachableHost(address)}:${address.port}`;
+  if (runtime.worker === undefined) return new Metrics({ server });
+
+  const { link } = runtime.worker;
+  const metrics = new Metrics({ server, totals: async (kind) => RECORDED_FAMILIES.parse(await link.askAll(kind)) });
+  link.respondWith((query) => (query === "ready" ? readiness.isCaughtUp() : metrics.part(query)));
+  return metrics;
+}
+
+function addLocalDriveMetrics(metrics: Metrics, store: OpenedStore, threads: RunningCodec): void {
+  addDriveCallMetrics(metrics, () =>
+    store.localSlots.map(({ guard }) => ({ endpoint: guard.endpoint, ...guard.stats() })),
+  );
+  addCommitLogMetrics(metrics, () =>
+    store.drives().map((drive) => ({ endpoint: drive.endpoint, ...drive.logStats() })),
+  );
+  addFileMetrics(metrics, () => ({
+    nativePool: threads.native.stats(),
+    flowThreads: threads.flowThreads,
+    dialledLinks: threads.links.dialled.inUse,
+    servedLinks: threads.links.served.inUse,
+    groupSyncs: store.syncs.all(),
+  }));
+}
+
+function addStoreMetrics(metrics: Metrics, store: OpenedStore): void {
+  const { pools, resources } = store;
+
+  addSetMetrics(metrics, {
+    async drives() {
+      const sets = store.sets.map(({ set }) => set);
+      const space = await StoreSpace.measure(sets);
+      return sets.flatMap((set) =>
+        space.driveFactsOf(set).map((facts, i) => ({ ...facts, isRemote: !isOnThisNode(set.drives[i]) })),
+      );
+    },
+    health: () => clusterHealth(pools.allSets, { isHealing: rebuildingIn(pools.allSets) }),
+    parity: () => pools.allSets[0] as ErasureSet,
+    blocks: { writes: resources.blocks, reads: resources.readBlocks },
+  });
+
+  addUsageMetrics(metrics, {
+    buckets: () => usageOfBuckets(pools),
+    async contents() {
+      const names = await bucketNames(pools);
+      if (names === null) return null;
+
+      const { total, isComplete } = await totalUsage(pools, names);
+      return { buckets: names.length, usage: isComplete ? total : null };
+    },
+  });
+}
+
+function addMaintenanceMetrics(metrics: Metrics, store: OpenedStore, maintenance: Maintenance): void {
+  const { pools } = store;
+  const { jobs, healJobs, moveJobs, moves, reports } = maintenance;
+
+  addJobMetrics(metrics, () => jobs.facts());
+  addHealMetrics(metrics, {
+    facts: async () => await healJobs.facts(await healStatus(pools, reports)),
+    rebuilt: () => healJobs.rebuilt,
+    queue: store.healQueue,
+    clock: store.resources.clock,
+  });
+  addMoveMetrics(metrics, {
+    marking: () => moveJobs.markingFacts(),
+    pools: async () => (pools.options.pools.length === 1 ? [] : await moves.status()),
+  });
+}

@@ -1,0 +1,30 @@
+/** Opens the stored server configuration. */
+import type { Node } from "../feature/node.ts";
+import type { ProviderSettings } from "../iam/open.ts";
+import { ConfigStore } from "./config-store.ts";
+import { DEFAULT_TARGET } from "./config-table.ts";
+
+/** The variables that override stored values. */
+export interface SettingVariables {
+  readonly identityEnvironment: ReadonlyMap<string, string>;
+  readonly targetEnvironment: ReadonlyMap<string, string>;
+}
+
+export function openSettings({ documents, register, pools, rng }: Node, variables: SettingVariables): ConfigStore {
+  return new ConfigStore({
+    documents,
+    rng,
+    register,
+    environment: new Map([...variables.identityEnvironment, ...variables.targetEnvironment]),
+    parityMax: Math.min(...pools.allSets.map((set) => set.drives.length >> 1)),
+  });
+}
+
+/** Throws if the configuration cannot be read. */
+export async function providerSettingsOf(config: ConfigStore): Promise<ProviderSettings> {
+  const openId = await config.effective("identity_openid");
+  const ldap = await config.effective("identity_ldap");
+  const tls = await config.effective("identity_tls");
+
+  return { openId, ldap: ldap.get(DEFAULT_TARGET) ?? new Map(), tls: tls.get(DEFAULT_TARGET) ?? new Map() };
+}

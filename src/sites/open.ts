@@ -1,0 +1,33 @@
+/** Opens site replication, which supplies rules to bucket replication. */
+import type { Node } from "../feature/node.ts";
+import type { IamStore } from "../iam/iam-store.ts";
+import type { Replicator } from "../replication/replicator.ts";
+import { addSiteMetrics } from "./metrics.ts";
+import { SiteReplication } from "./site-replication.ts";
+
+/** Reads the list of sites. No site is contacted before the node serves. */
+export async function openSites(node: Node, iam: IamStore, replicator: Replicator): Promise<SiteReplication> {
+  const sites = new SiteReplication({
+    id: node.deploymentId,
+    iam,
+    replicator,
+    objects: node.objects,
+    pools: node.pools,
+    documents: node.documents,
+    register: node.register,
+    peers: node.peers,
+    envelope: node.envelope,
+    transport: node.transport,
+    clock: node.clock,
+    rng: node.rng,
+    log: node.log,
+    loops: node.loops,
+  });
+
+  addSiteMetrics(node.metrics, () => sites.facts());
+  node.serving.listen(() => sites.start());
+  node.stops.add("services", () => sites.stop());
+
+  await sites.open();
+  return sites;
+}
