@@ -1,20 +1,24 @@
-/**
- * Admin API: remote targets of buckets, which replication rules name by ARN. They are stored in MinIO's format.
- * Source: docs/admin.md §3.4.
- */
+/** Admin API: remote targets of buckets, which replication rules name by ARN. Source: docs/admin.md §3.4. */
 
 import { z } from "zod";
 import type { Bucket } from "../bucket/catalog.ts";
-import { targetEntries } from "../bucket/replication.ts";
-import { FormatError } from "../core/format-error.ts";
 import { isObject, type JsonObject } from "../iam/documents.ts";
-import { openTargets, sealTargets } from "../object/coding/sealed-targets.ts";
 import { isBucketName } from "../object/context/names.ts";
 import { hasObjectLock } from "../object/object-lock.ts";
 import { requireRightsToSend } from "../object/sent-objects.ts";
 import type { TargetKind } from "../remote/replica.ts";
 import { ReplicationError } from "../replication/errors.ts";
 import { lagOf } from "../replication/status.ts";
+import {
+  changeStoredTargets,
+  inOrder,
+  isInUse,
+  isSameTarget,
+  NEVER,
+  type StoredTarget,
+  storedTargetsIn,
+  storedTargetsOf,
+} from "../replication/stored-targets.ts";
 import { checkRules, checkTarget } from "../replication/target-check.ts";
 import { prepareTarget, replicateBack } from "../replication/target-setup.ts";
 import { KIND_FIELD, REDACTED, targetFrom } from "../replication/targets.ts";
@@ -24,43 +28,22 @@ import { AdminError } from "./errors.ts";
 
 const TYPE = "replication";
 const BANDWIDTH_MIN = 100_000_000;
-const NEVER = "0001-01-01T00:00:00Z";
 const ARN = /^arn:minio:[a-z]+:[^:]*:[^:]+:[^:]+$/;
 /** The region becomes part of the ARN, and versions store their status in a list of the form `ARN=STATUS;`. */
 const REGION = /^[\w.-]{0,64}$/;
 const ENDPOINT = /^(\[[0-9a-fA-F:.]+\]|[A-Za-z0-9.-]+)(:\d{1,5})?$/;
 
-/** A stored target. Fields of newer releases are kept. */
-type Target = JsonObject;
-
-async function targetsOf(call: AdminCall, bucket: Bucket): Promise<readonly Target[]> {
-  const document = await openTargets(call.node.objects.transforms, bucket.name, bucket.metadata.documents);
-  return document.length === 0 ? [] : parsed(document);
-}
-
-function parsed(document: Uint8Array): readonly Target[] {
-  try {
-    return targetEntries(document);
-  } catch (error) {
-    if (error instanceof FormatError) return [];
-    throw error;
-  }
-}
-
 /** Changes the targets of a bucket. `change` gets the current ones and may throw. */
 async function changeTargets(
   call: AdminCall,
   bucket: Bucket,
-  change: (targets: readonly Target[], current: Bucket) => readonly Target[],
+  change: (targets: readonly StoredTarget[], current: Bucket) => readonly StoredTarget[],
 ): Promise<void> {
-  await call.node.objects.buckets.changeDocuments(bucket, async (current) => {
+  await changeStoredTargets(call.node.objects, bucket, async (before, current) => {
     call.confirm(); // a remote server can delay its response to the probe
-    const before = await targetsOf(call, current);
     const targets = change(before, current);
     for (const target of targets) await demandDestination(call, current, before, target);
-
-    const json = new TextEncoder().encode(targets.length === 0 ? "" : JSON.stringify({ targets }));
-    return await sealTargets(call.node.objects.transforms, bucket.name, json);
+    return targets;
   });
 }
 
@@ -68,8 +51,8 @@ async function changeTargets(
 async function demandDestination(
   call: AdminCall,
   bucket: Bucket,
-  known: readonly Target[],
-  target: Target,
+  known: readonly StoredTarget[],
+  target: StoredTarget,
 ): Promise<void> {
   const { arn, endpoint, bucket: remoteBucket } = targetFrom(target);
   const isKnown = known
@@ -86,7 +69,7 @@ function notFound(): AdminError {
 }
 
 /** Returns the target without its secrets. */
-function shown(target: Target): JsonObject {
+function shown(target: StoredTarget): JsonObject {
   const credentials = isObject(target["credentials"]) ? target["credentials"] : {};
   const { [KIND_FIELD]: _, ...fields } = target;
   return { ...fields, credentials: { accessKey: credentials["accessKey"] ?? "" } };
@@ -96,10 +79,10 @@ export async function listRemoteTargets(call: AdminCall): Promise<AdminReply> {
   const type = call.optional("type");
   const isOne = call.optional("bucket") !== "";
   const buckets = isOne ? [{ settings: await bucketNamed(call) }] : call.node.objects.buckets.list();
-  const found: Target[] = [];
+  const found: StoredTarget[] = [];
   for await (const { settings } of buckets) {
     if (settings === null) continue;
-    const targets = await targetsOf(call, settings);
+    const targets = await storedTargetsOf(call.node.objects, settings);
     found.push(...(isOne ? await withHealth(call, settings, targets) : targets));
   }
   if (isOne && found.length === 0) throw notFound();
@@ -107,7 +90,7 @@ export async function listRemoteTargets(call: AdminCall): Promise<AdminReply> {
 }
 
 /** Adds the state of each link. mc has no column for the lag, so the current latency is at least the backlog's age. */
-async function withHealth(call: AdminCall, bucket: Bucket, targets: readonly Target[]): Promise<Target[]> {
+async function withHealth(call: AdminCall, bucket: Bucket, targets: readonly StoredTarget[]): Promise<StoredTarget[]> {
   const { status } = call.context.replicator;
   const [links, lag] = await Promise.all([status.health(bucket), status.lag(bucket.name)]);
   const ns = (ms: number): number => Math.round(ms * 1e6);
@@ -134,8 +117,8 @@ export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
   if (call.optional("update") === "true") return await updateTarget(call, bucket, requested);
   const target = newTarget(bucket.name, requested);
   refuseSynchronous(requested);
-  const same = (await targetsOf(call, bucket)).find((known) => isSame(known, target));
-  if (same !== undefined && isInUse(bucket, same)) return jsonReply(same["arn"]);
+  const same = (await storedTargetsOf(call.node.objects, bucket)).find((known) => isSameTarget(known, target));
+  if (same !== undefined && isInUse(bucket, textField(same, "arn"))) return jsonReply(same["arn"]);
   demandOther(call, bucket, target);
   await demandDestination(call, bucket, [], target);
   const kind = await probe(call, bucket, target, []);
@@ -144,7 +127,8 @@ export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
   const arn = same === undefined ? fresh : textField(same, "arn");
   await changeTargets(call, bucket, (targets, current) => {
     // mc adds the target before the rule. One whose rule was refused must not block the corrected attempt.
-    const isLeftOver = (known: Target): boolean => known["endpoint"] === target["endpoint"] && !isInUse(current, known);
+    const isLeftOver = (known: StoredTarget): boolean =>
+      known["endpoint"] === target["endpoint"] && !isInUse(current, textField(known, "arn"));
     const kept = targets.filter((known) => known["arn"] !== arn && !isLeftOver(known));
     demandFresh(kept, target, arn);
     return [...kept, inOrder({ ...target, arn, [KIND_FIELD]: kind })];
@@ -157,14 +141,14 @@ async function updateTarget(call: AdminCall, bucket: Bucket, requested: JsonObje
   const arn = textField(requested, "arn");
   if (arn === "") throw new AdminError("XMinioAdminConfigBadJSON", "The ARN of the remote target is missing.");
   const names = CHANGES.filter(([parameter]) => call.optional(parameter) === "true").flatMap(([, fields]) => fields);
-  const merged = (known: Target): Target => {
+  const merged = (known: StoredTarget): StoredTarget => {
     const fresh = { ...fieldsOf(requested), credentials: requested["credentials"] };
     return newTarget(bucket.name, {
       ...known,
       ...Object.fromEntries(names.map((name) => [name, fresh[name as keyof typeof fresh]])),
     });
   };
-  const known = (await targetsOf(call, bucket)).find((target) => target["arn"] === arn);
+  const known = (await storedTargetsOf(call.node.objects, bucket)).find((target) => target["arn"] === arn);
   if (known === undefined) throw notFound();
   const changed = merged(known);
   demandOther(call, bucket, changed);
@@ -180,7 +164,7 @@ async function updateTarget(call: AdminCall, bucket: Bucket, requested: JsonObje
     const at = targets.findIndex((target) => target["arn"] === arn);
     if (at < 0) throw notFound();
     demandFresh(targets, changed, arn);
-    return targets.with(at, inOrder({ ...merged(targets[at] as Target), arn, ...found }));
+    return targets.with(at, inOrder({ ...merged(targets[at] as StoredTarget), arn, ...found }));
   });
   return jsonReply(arn);
 }
@@ -221,11 +205,7 @@ export async function setWayBack(call: AdminCall): Promise<AdminReply> {
   call.demandDestination(there.endpoint.origin);
 
   const { secretKey } = there.endpoint.credentials;
-  const sealedTarget = await call.node.envelope.seal(
-    secretKey,
-    Buffer.from(JSON.stringify(here)),
-    call.request.signal,
-  );
+  const sealedTarget = await call.node.envelope.seal(secretKey, Buffer.from(JSON.stringify(here)), call.request.signal);
   call.confirm();
 
   await replicateBack(call.node, there, { sealedTarget, rule: way.rule }).catch(throwAsAdminError);
@@ -240,7 +220,7 @@ export async function removeRemoteTarget(call: AdminCall): Promise<AdminReply> {
   await changeTargets(call, bucket, (targets, current) => {
     const left = targets.filter((target) => target["arn"] !== arn);
     if (left.length === targets.length) throw notFound();
-    if (isInUse(current, { arn }))
+    if (isInUse(current, arn))
       throw new AdminError("XMinioAdminRemoteRemoveDisallowed", "A replication rule uses this remote target.");
     return left;
   });
@@ -254,7 +234,7 @@ export async function removeRemoteTarget(call: AdminCall): Promise<AdminReply> {
 export async function importTargets(call: AdminCall, name: string, content: Uint8Array): Promise<void> {
   const bucket = await call.node.objects.buckets.get(name);
   if (bucket === null) throw new AdminError("NoSuchBucket", "The specified bucket does not exist");
-  const fresh = parsed(content).map((target) => inOrder(newTarget(name, target)));
+  const fresh = storedTargetsIn(content).map((target) => inOrder(newTarget(name, target)));
   if (fresh.some((target) => !ARN.test(textField(target, "arn"))))
     throw new AdminError("XMinioAdminRemoteArnInvalid", "The ARN of a remote target is invalid.");
   await changeTargets(call, bucket, (targets) => {
@@ -265,7 +245,7 @@ export async function importTargets(call: AdminCall, name: string, content: Uint
 
 /** Returns a targets document for an export: with a placeholder for each secret key, and without session tokens. */
 export function withoutSecrets(document: Uint8Array): Uint8Array {
-  const targets = parsed(document).map((target) => {
+  const targets = storedTargetsIn(document).map((target) => {
     const accessKey = isObject(target["credentials"]) ? textField(target["credentials"], "accessKey") : "";
     return { ...target, credentials: { accessKey, secretKey: REDACTED } };
   });
@@ -275,7 +255,7 @@ export function withoutSecrets(document: Uint8Array): Uint8Array {
 // ---- one target
 
 /** Checks a new target and returns it in its stored form. */
-function newTarget(bucket: string, requested: JsonObject): Target {
+function newTarget(bucket: string, requested: JsonObject): StoredTarget {
   const fields = fieldsOf(requested);
   if (fields.type !== TYPE)
     throw new AdminError("XMinioAdminRemoteARNTypeInvalid", "The bucket remote ARN type is not valid");
@@ -329,73 +309,14 @@ function fieldsOf(requested: JsonObject) {
   };
 }
 
-/** Returns the target as MinIO writes it: fields in MinIO's order, empty optional ones left out, counters at zero. */
-function inOrder(target: Target): Target {
-  const optional = ["path", "api", "arn", "region", "bandwidthlimit", "storageclass", "healthCheckDuration", "resetID"];
-  const all: JsonObject = {
-    ...Object.fromEntries(ORDER.map((name) => [name, target[name]])),
-    resetBeforeDate: target["resetBeforeDate"] ?? NEVER,
-    totalDowntime: 0,
-    lastOnline: NEVER,
-    isOnline: false,
-    latency: { curr: 0, avg: 0, max: 0 },
-    edge: target["edge"] === true,
-    edgeSyncBeforeExpiry: target["edgeSyncBeforeExpiry"] === true,
-    offlineCount: 0,
-  };
-  const rest = Object.entries(target).filter(([name]) => !(name in all));
-  const isUnset = (name: string, value: unknown): boolean =>
-    [...optional, "deploymentID"].includes(name) && (value === "" || value === 0 || value === undefined);
-  return Object.fromEntries([...Object.entries(all), ...rest].filter(([name, value]) => !isUnset(name, value)));
-}
-const ORDER = [
-  "sourcebucket",
-  "endpoint",
-  "credentials",
-  "targetbucket",
-  "secure",
-  "path",
-  "api",
-  "arn",
-  "type",
-  "region",
-  "bandwidthlimit",
-  "replicationSync",
-  "storageclass",
-  "healthCheckDuration",
-  "disableProxy",
-  "resetBeforeDate",
-  "resetID",
-  "totalDowntime",
-  "lastOnline",
-  "isOnline",
-  "latency",
-  "deploymentID",
-  "edge",
-  "edgeSyncBeforeExpiry",
-  "offlineCount",
-];
-
-function isInUse({ metadata }: Bucket, target: Target): boolean {
-  return Buffer.from(metadata.documents.replication).toString("utf8").includes(textField(target, "arn"));
-}
-
-function isSame(known: Target, target: Target): boolean {
-  const accessKeyOf = ({ credentials }: Target): unknown => (isObject(credentials) ? credentials["accessKey"] : null);
-  return (
-    ["type", "targetbucket", "endpoint", "secure"].every((name) => known[name] === target[name]) &&
-    accessKeyOf(known) === accessKeyOf(target)
-  );
-}
-
 /** Throws if there is another target with the same endpoint, as in MinIO. */
-function demandFresh(targets: readonly Target[], target: Target, arn: string): void {
+function demandFresh(targets: readonly StoredTarget[], target: StoredTarget, arn: string): void {
   if (targets.some((known) => known["arn"] !== arn && known["endpoint"] === target["endpoint"]))
     throw new AdminError("XMinioAdminBucketRemoteAlreadyExists", "The remote target already exists");
 }
 
 /** Throws if the target is the bucket itself. */
-function demandOther(call: AdminCall, bucket: Bucket, target: Target): void {
+function demandOther(call: AdminCall, bucket: Bucket, target: StoredTarget): void {
   const port = (address: string): string => /:(\d+)$/.exec(address)?.[1] ?? "";
   const host = (address: string): string => address.replace(/:\d+$/, "").toLowerCase();
   const own = call.context.server.endpoint;
@@ -413,7 +334,7 @@ function demandOther(call: AdminCall, bucket: Bucket, target: Target): void {
 async function probe(
   call: AdminCall,
   bucket: Bucket,
-  target: Target,
+  target: StoredTarget,
   rules: Bucket["replication"],
 ): Promise<TargetKind> {
   if (bucket.versioning.status !== "Enabled")

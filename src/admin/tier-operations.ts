@@ -1,13 +1,12 @@
 /** Admin API: remote tiers, for `mc ilm tier` and `sherd tier`. Source: docs/tiers.md. */
 
 import { z } from "zod";
-import type { Bucket } from "../bucket/catalog.ts";
 import { redactUrls } from "../core/formats/url-secrets.ts";
-import type { ByteSink } from "../core/streams/byte-stream.ts";
 import { bucketOf } from "../object/context/context.ts";
 import { requireRightsToSend, tieredPrefixes } from "../object/sent-objects.ts";
 import { RemoteError } from "../remote/errors.ts";
-import { listVersions, recallTier, verifyTier } from "../tiers/survey.ts";
+import { bucketFilling, type ClassUsage, isTierEmpty, probeTier, usageByClass } from "../tiers/administration.ts";
+import { recallTier, verifyTier } from "../tiers/survey.ts";
 import { BACKEND, type Backend, backendOf, originOf, TIER_TYPES, type TierConfig } from "../tiers/tier-config.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField } from "./call.ts";
 import { AdminError } from "./errors.ts";
@@ -94,18 +93,18 @@ export async function tierStats(call: AdminCall): Promise<AdminReply> {
   const { tiers } = call.context;
   const configs = await tiers.registry.all();
   if (configs.size === 0) return jsonReply(null);
-  const none = () => ({ totalSize: 0, numVersions: 0, numObjects: 0 });
-  const stats = new Map([...RESERVED, ...configs.keys()].map((name) => [name, none()]));
-  for await (const page of listVersions({ objects, bucket: "", signal: call.request.signal }))
-    for (const { version, isLatest } of page) {
-      const sum = stats.get(version.storageClass) ?? none();
-      sum.totalSize += version.sizeBytes;
-      sum.numVersions++;
-      sum.numObjects += Number(isLatest);
-    }
-  const DailyStats = { Bins: Array.from({ length: 24 }, none), UpdatedAt: new Date(clock.nowMs()).toISOString() };
+  const usages = await usageByClass(objects, [...RESERVED, ...configs.keys()], call.request.signal);
+
+  const Bins = Array.from({ length: 24 }, () => statsOf({ bytes: 0, versions: 0, objects: 0 }));
+  const DailyStats = { Bins, UpdatedAt: new Date(clock.nowMs()).toISOString() };
   const typeOf = (name: string): string => TIER_TYPES[configs.get(name)?.Type ?? -1] ?? "internal";
-  return jsonReply([...stats].map(([Name, Stats]) => ({ Name, Type: typeOf(Name), Stats, DailyStats })));
+  return jsonReply(
+    [...usages].map(([Name, usage]) => ({ Name, Type: typeOf(Name), Stats: statsOf(usage), DailyStats })),
+  );
+}
+
+function statsOf({ bytes, versions, objects }: ClassUsage) {
+  return { totalSize: bytes, numVersions: versions, numObjects: objects };
 }
 
 /** Streams the progress and the problems of `sherd tier verify` or `recall`, as lines of JSON. */
@@ -157,32 +156,20 @@ async function demandToFill(call: AdminCall, name: string): Promise<void> {
 }
 
 async function demandUnused(call: AdminCall, name: string, only: string): Promise<void> {
-  const uses = ({ lifecycle }: Bucket): boolean =>
-    lifecycle.some(({ isEnabled, transitions }) => isEnabled && transitions.some(({ tier }) => tier === name));
-  for await (const { settings } of call.node.objects.buckets.list((bucket) => only === "" || bucket === only))
-    if (settings !== null && uses(settings))
-      throw new AdminError(
-        "XMinioAdminTierBackendInUse",
-        `A lifecycle rule of ${settings.name} moves objects to ${name}: remove it first.`,
-      );
+  const bucket = await bucketFilling(call.node.objects.buckets, name, only);
+  if (bucket === null) return;
+  throw new AdminError(
+    "XMinioAdminTierBackendInUse",
+    `A lifecycle rule of ${bucket} moves objects to ${name}: remove it first.`,
+  );
 }
 
-function isEmpty(call: AdminCall, backend: Backend): Promise<boolean> {
-  return reaching(async () => (await call.context.tiers.registry.connect(backend).list().next()).done === true);
+function isEmpty({ context }: AdminCall, backend: Backend): Promise<boolean> {
+  return reaching(() => isTierEmpty(context.tiers.registry.connect(backend)));
 }
 
-function probe({ context }: AdminCall, backend: Backend): Promise<void> {
-  return reaching(async () => {
-    const client = context.tiers.registry.connect(backend);
-    const name = `probe-${context.node.rng.uuid()}`;
-    const source = { stream: (sink: ByteSink) => sink.write(Uint8Array.of(0)) };
-    const remote = { name, versionId: await client.write(name, source, 1) };
-    try {
-      await client.read(remote, 1, { write: () => Promise.resolve() }, [0, 1]);
-    } finally {
-      await client.remove(remote);
-    }
-  });
+function probe({ context, node }: AdminCall, backend: Backend): Promise<void> {
+  return reaching(() => probeTier(context.tiers.registry.connect(backend), node.rng));
 }
 
 async function reaching<T>(work: () => Promise<T>): Promise<T> {

@@ -1,4 +1,4 @@
-/** The remote targets of a bucket, as the sender needs them. `admin/remote-targets.ts` writes the document. */
+/** The remote targets of a bucket, as the sender needs them. `stored-targets.ts` writes the document. */
 import { z } from "zod";
 import { targetEntries } from "../bucket/replication.ts";
 import type { RemoteEndpoint } from "../remote/client.ts";
