@@ -7,6 +7,7 @@ import type { Bucket } from "../bucket/catalog.ts";
 import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
 import { forEachLimit } from "../core/map-limit.ts";
 import type { ListedKey } from "../erasure/store.ts";
+import type { Node } from "../feature/node.ts";
 import { removeBucket } from "../object/buckets.ts";
 import type { ObjectContext } from "../object/context/context.ts";
 import { ObjectError } from "../object/context/errors.ts";
@@ -39,15 +40,19 @@ export type RemovalOutcome =
   | { readonly kind: "removed" }
   | { readonly kind: "purges-pending"; readonly message: string };
 
+interface RemovalsDeps extends Pick<Node, "objects" | "pools" | "log"> {
+  readonly replicator: Replicator;
+}
+
 export class BucketRemovals {
   private readonly objects: ObjectContext;
 
   constructor(
-    private readonly replicator: Replicator,
+    private readonly deps: RemovalsDeps,
     private readonly peers: readonly Link[],
     private readonly signal: AbortSignal,
   ) {
-    this.objects = replicator.deps.objects;
+    this.objects = deps.objects;
   }
 
   /** For a client's removal. Throws BucketNotEmpty if another site would bring the bucket back with known versions. */
@@ -55,7 +60,8 @@ export class BucketRemovals {
     const { name } = bucket;
     // The removal itself reports that.
     if ((await this.pages(name).next()).value?.length !== 0) return;
-    await demandPurgesSent(bucket, { ...this.replicator.deps, book: this.replicator.book });
+    const { objects, pools, replicator } = this.deps;
+    await demandPurgesSent(bucket, { objects, pools, book: replicator.book });
 
     for (const answer of await this.ask(name)) {
       const site = `the site "${answer.site.name}"`;
@@ -83,7 +89,7 @@ export class BucketRemovals {
     if (!(await this.hasData(bucket.name))) return false;
 
     // A write that has not left this site must not wait for one that is offline.
-    const { targets } = await this.replicator.status.lag(bucket.name);
+    const { targets } = await this.deps.replicator.status.lag(bucket.name);
     const hasUnsent = targets.some(({ arn }) => isSiteArn(arn, bucket.name, this.peers));
     for (const answer of await this.ask(bucket.name))
       if (answer.kind === "answered" ? answer.owesPurges : !hasUnsent)
@@ -95,8 +101,8 @@ export class BucketRemovals {
 
   /** Sends the versions that outlive their bucket's removal to all sites. */
   async resend(bucket: Bucket): Promise<void> {
-    const { replicator } = this;
-    replicator.deps.log.warn("bucket kept for all sites", { bucket: bucket.name, message: "it is not empty here" });
+    const { replicator, log } = this.deps;
+    log.warn("bucket kept for all sites", { bucket: bucket.name, message: "it is not empty here" });
 
     const id = this.objects.rng.uuid();
     for (const { site } of this.peers)
@@ -108,7 +114,7 @@ export class BucketRemovals {
    * a target, which would otherwise keep the version. Throws BucketNotEmpty if a version arrives meanwhile.
    */
   async remove(bucket: Bucket): Promise<RemovalOutcome> {
-    const { replicator } = this;
+    const { objects, pools, replicator } = this.deps;
     await this.dropLoneMarkers(bucket);
 
     const { targets } = await replicator.status.lag(bucket.name);
@@ -126,7 +132,7 @@ export class BucketRemovals {
 
     const rules = replicator.book.rules(bucket).filter(({ arn }) => !gone.has(arn));
     try {
-      await removeTombstonesOf(bucket, { ...replicator.deps, book: { rules: () => rules } });
+      await removeTombstonesOf(bucket, { objects, pools, book: { rules: () => rules } });
     } catch (error) {
       if (!(error instanceof ObjectError) || error.code !== "BucketNotEmpty") throw error;
       return { kind: "purges-pending", message: error.message };
@@ -156,7 +162,7 @@ export class BucketRemovals {
   }
 
   private owesPurges(bucket: string, site: Peer): Promise<boolean> {
-    return owesPurges(bucket, arnOf(site, bucket), this.replicator.deps);
+    return owesPurges(bucket, arnOf(site, bucket), this.deps);
   }
 
   private async dropLoneMarkers(bucket: Bucket): Promise<void> {

@@ -67,8 +67,7 @@ export class MinioSites {
     private readonly groupOf: () => SiteGroup | null,
     signal: AbortSignal,
   ) {
-    const { id, iam, replicator } = deps;
-    const { objects, loops } = replicator.deps;
+    const { id, iam, objects, documents, register, loops } = deps;
     const { clock } = objects;
     this.limiter = new LogLimiter(clock, ONCE_A_MINUTE);
     this.loop = loops.add({
@@ -80,9 +79,9 @@ export class MinioSites {
       onFailure: (error) => this.warn(error),
     });
 
-    const removals = new BucketRemovals(replicator, [], signal);
+    const removals = new BucketRemovals(deps, [], signal);
     const buckets = new BucketRecords(objects, removals, { replicatesExpiry: false, enablesVersioning: false });
-    const ledger = new Ledger({ ...iam.options, clock }, TAKEOVER_TOKEN);
+    const ledger = new Ledger({ documents, register, clock }, TAKEOVER_TOKEN);
     this.sync = new RecordSync(ledger, [new IamRecords(iam), buckets], id, clock, { backdates: true });
   }
 
@@ -93,7 +92,7 @@ export class MinioSites {
 
   /** The sites in MinIO's list that have neither joined again nor been removed. */
   async peers(): Promise<MinioPeer[]> {
-    return minioPeersIn(await this.deps.iam.options.documents.read(MINIO_STATE_PATH));
+    return minioPeersIn(await this.deps.documents.read(MINIO_STATE_PATH));
   }
 
   /** For the checks before a join. Null if this site has no history with sites of MinIO. Throws SiteError. */
@@ -132,7 +131,7 @@ export class MinioSites {
   async forgetRecords(): Promise<void> {
     if (!this.mayHavePeers) return;
 
-    await this.deps.iam.options.documents.remove(SINCE_PATH);
+    await this.deps.documents.remove(SINCE_PATH);
     this.sync.ledger.invalidate(null);
     this.changed();
   }
@@ -142,9 +141,8 @@ export class MinioSites {
    * so that interrupted work is repeated.
    */
   async retire(ids: readonly string[]): Promise<void> {
-    const { iam, replicator } = this.deps;
-    const { documents, register, log } = iam.options;
-    const { store, buckets } = replicator.deps.objects;
+    const { iam, objects, documents, register, log } = this.deps;
+    const { store, buckets } = objects;
     // A node that knew neither the new list of sites nor MinIO's targets would discard their backlog.
     await register.announce([MEMBERSHIP_PATH]);
 
@@ -191,7 +189,7 @@ export class MinioSites {
 
   /** When the site began to record its changes. The first call stores the time. */
   private async sinceMs(): Promise<number> {
-    const { documents, clock } = this.deps.iam.options;
+    const { documents, clock } = this.deps;
     const document = SINCE.at(documents, SINCE_PATH);
     const stored = await document.read();
     if (stored !== null) return stored.sinceMs;
@@ -203,7 +201,7 @@ export class MinioSites {
 
   /** Throws UnreadableBucket. */
   private async buckets(): Promise<Bucket[]> {
-    const { buckets } = this.deps.replicator.deps.objects;
+    const { buckets } = this.deps.objects;
     const all: Bucket[] = [];
     for await (const { name, settings } of buckets.list()) {
       const bucket = settings ?? (await buckets.get(name));
@@ -228,7 +226,7 @@ export class MinioSites {
   }
 
   private async withoutRules(bucket: Bucket, ids: readonly string[]) {
-    const { transforms } = this.deps.replicator.deps.objects;
+    const { transforms } = this.deps.objects;
     const { name, metadata } = bucket;
     const arns = new Set<unknown>(ids.flatMap((id) => minioArnOf(bucket, id) ?? []));
     if (arns.size === 0) return {};
@@ -246,7 +244,7 @@ export class MinioSites {
   }
 
   private warn(error: unknown): void {
-    const { log } = this.deps.replicator.deps;
+    const { log } = this.deps;
     if (!this.limiter.shouldLog()) return;
     log.warn("site replication delayed", { subject: MINIO_STATE_PATH, message: messageOf(error) });
   }

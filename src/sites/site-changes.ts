@@ -55,8 +55,7 @@ interface Recipient {
  * The facts that another site checks before this one joins. `providers` is a hash of the identity providers' settings.
  */
 export async function describeSite(sites: SiteReplication, providers: string): Promise<Description> {
-  const { id, iam, replicator } = sites.deps;
-  const { objects } = replicator.deps;
+  const { id, iam, objects } = sites.deps;
   const identities = await new IamRecords(iam).fingerprints();
   const peers = sites.group?.links.map(({ site }) => site) ?? [];
   return {
@@ -92,7 +91,7 @@ export async function addSites(
   checkGroup(sites.deps.id, before, candidates);
   const notes = checkJoin(candidates);
 
-  const { rng } = sites.deps.iam.options;
+  const { rng } = sites.deps;
   const entryOf = ({ site: id, name, endpoint, region, membership }: Candidate): Site => {
     const known = before?.sites.find((site) => site.id === id);
     // A listed site without the list has missed its join or has left. What it was sent before does not count.
@@ -125,8 +124,7 @@ function dealSecrets(members: readonly Member[], rng: Rng): void {
 }
 
 async function describe(sites: SiteReplication, address: SiteAddress): Promise<Candidate> {
-  const { envelope, replicator } = sites.deps;
-  const { transport, objects } = replicator.deps;
+  const { envelope, transport, objects } = sites.deps;
   const { name, accessKey, secretKey } = address;
   const endpoint = originOf(address.endpoint);
   const deps = { transport, clock: objects.clock, envelope, signal: sites.signal };
@@ -261,7 +259,7 @@ async function publish(
 }
 
 function clientFor({ deps, signal }: SiteReplication, { own }: SiteGroup, peer: Peer): PeerClient {
-  const { transport, objects } = deps.replicator.deps;
+  const { transport, objects } = deps;
   return new PeerClient(endpointOf(own, peer), { transport, clock: objects.clock, envelope: deps.envelope, signal });
 }
 
@@ -281,7 +279,7 @@ function revised(
   sites: readonly Site[],
   replicatesExpiry = before?.replicatesExpiry,
 ): Membership {
-  const { clock, rng } = deps.iam.options;
+  const { clock, rng } = deps;
   const timeMs = Math.max(clock.nowMs(), (before?.revision.timeMs ?? 0) + 1);
   const leaving = (before?.sites ?? []).filter(({ token }) => !sites.some((site) => site.token === token));
   const removed = [...(before?.removed ?? []), ...leaving.map(({ token }) => token)].sort();

@@ -6,8 +6,8 @@
 import type { Bucket } from "../bucket/catalog.ts";
 import { delayAfter } from "../core/backoff.ts";
 import { messageOf } from "../core/message-of.ts";
+import type { Node } from "../feature/node.ts";
 import type { IamStore } from "../iam/iam-store.ts";
-import type { PasswordEnvelope } from "../iam/password-envelope.ts";
 import { LogLimiter, ONCE_A_MINUTE } from "../observe/log-limiter.ts";
 import type { Loop } from "../observe/loops.ts";
 import { RemoteError } from "../remote/errors.ts";
@@ -35,11 +35,12 @@ const PAUSE_FACTOR = 2;
 const PAUSE_MS_MAX = 5_000;
 const RESENDS = 2;
 
-export interface SiteDeps {
+export interface SiteDeps
+  extends Pick<Node, "objects" | "pools" | "documents" | "register" | "peers" | "envelope" | "transport">,
+    Pick<Node, "clock" | "rng" | "log" | "loops"> {
   /** The deployment id of this site. */
   readonly id: string;
   readonly iam: IamStore;
-  readonly envelope: PasswordEnvelope;
   readonly replicator: Replicator;
 }
 
@@ -89,8 +90,7 @@ export class SiteGroup {
     readonly own: Site,
     private readonly host: GroupHost,
   ) {
-    const { iam, envelope, replicator } = deps;
-    const { objects, transport } = replicator.deps;
+    const { iam, objects, documents, register, envelope, transport } = deps;
     const { clock } = objects;
     const { signal } = this.stopping;
     this.limiter = new LogLimiter(clock, ONCE_A_MINUTE);
@@ -112,10 +112,11 @@ export class SiteGroup {
     this.rules = new SiteRules(own, peers, stored.sinceMs);
     this.observing = this.loopOf("site-records", own.name, () => this.maintain());
     this.identities = new IamRecords(iam);
-    this.removals = new BucketRemovals(replicator, this.links, signal);
+    this.removals = new BucketRemovals(deps, this.links, signal);
     const replicatesExpiry = this.membership.replicatesExpiry === true;
     const buckets = new BucketRecords(objects, this.removals, { replicatesExpiry, enablesVersioning: true });
-    const ledger = new Ledger({ ...iam.options, clock }, stored.keepsLedger === true ? TAKEOVER_TOKEN : own.token);
+    const token = stored.keepsLedger === true ? TAKEOVER_TOKEN : own.token;
+    const ledger = new Ledger({ documents, register, clock }, token);
     this.sync = new RecordSync(ledger, [this.identities, buckets], own.id, clock);
   }
 
@@ -181,7 +182,7 @@ export class SiteGroup {
 
   /** `pass` returns whether it has done all its work. If not, it is retried with backoff. */
   private loopOf(name: string, site: string, pass: () => Promise<boolean>): Loop {
-    const { objects, peers, loops } = this.deps.replicator.deps;
+    const { objects, peers, loops } = this.deps;
     const pollMs = POLL_MS * Math.max(1, peers.place.count / 4);
     const retry = { firstMs: RETRY_MS, maxMs: pollMs };
     let unfinished = 0;
@@ -211,8 +212,8 @@ export class SiteGroup {
   }
 
   private async compare(link: PeerLink): Promise<boolean> {
-    const { clock } = this.deps.replicator.deps.objects;
-    const { place } = this.deps.replicator.deps.peers;
+    const { clock } = this.deps.objects;
+    const { place } = this.deps.peers;
     const { hasNews } = link;
     link.hasNews = false;
     try {
@@ -260,8 +261,7 @@ export class SiteGroup {
 
   /** A version can overtake the setting that it needs, such as object lock. Now the peer has the same settings. */
   private async resendRefused(link: PeerLink): Promise<void> {
-    const { replicator } = this.deps;
-    const { objects } = replicator.deps;
+    const { replicator, objects } = this.deps;
     // The refusal may be recorded after the setting has arrived, so the next comparison resends too.
     if (link.resends === 0) return;
     link.resends--;
@@ -273,7 +273,7 @@ export class SiteGroup {
 
   /** Logs once a minute for each site. */
   private warn(site: string, subject: string, error: unknown): void {
-    const { log } = this.deps.replicator.deps;
+    const { log } = this.deps;
     const isRace = error instanceof SiteError && error.code === "Changed";
     if (isRace || this.stopping.signal.aborted || !this.limiter.shouldLog(site)) return;
     log.warn("site replication delayed", { site, subject: subject || undefined, message: messageOf(error) });

@@ -7,7 +7,6 @@ import { messageOf } from "../core/message-of.ts";
 import { processLocks } from "../core/process-locks.ts";
 import { QuorumError } from "../core/quorum-error.ts";
 import type { Loop } from "../observe/loops.ts";
-import type { SiteFacts } from "./metrics.ts";
 import type { RuleSet, RuleSource } from "../replication/rule-cache.ts";
 import type { RemoteTarget } from "../replication/targets.ts";
 import { SiteError } from "./errors.ts";
@@ -22,6 +21,7 @@ import {
   readMembership,
   type StoredMembership,
 } from "./membership.ts";
+import type { SiteFacts } from "./metrics.ts";
 import { MinioSites } from "./minio-sites.ts";
 import { type GroupHost, type SiteDeps, SiteGroup } from "./site-group.ts";
 import { accessKeyOf, ensureSiteKeys } from "./site-keys.ts";
@@ -44,8 +44,7 @@ export class SiteReplication implements RuleSource, GroupHost {
   private lastFailure = "";
 
   constructor(readonly deps: SiteDeps) {
-    const { iam, replicator } = deps;
-    const { objects, register, loops } = replicator.deps;
+    const { iam, objects, register, loops } = deps;
     this.reloading = loops.add({
       name: "site-list",
       everyMs: RELOAD_MS,
@@ -148,15 +147,15 @@ export class SiteReplication implements RuleSource, GroupHost {
    * site without a group. Throws SiteError.
    */
   async adopt(membership: Membership, secrets: PairSecrets | null = null): Promise<void> {
-    const { id, iam, replicator } = this.deps;
+    const { id, iam, objects, documents, register } = this.deps;
     const known = this.current?.membership;
     const isKnown = known?.group === membership.group && Bun.deepEquals(merged(known, membership), known);
     if (isKnown && secrets === null) return;
 
-    const nowMs = replicator.deps.objects.clock.nowMs();
+    const nowMs = objects.clock.nowMs();
     const inheritance = secrets === null ? null : await this.minio.inheritance();
     let leftAs: string | undefined;
-    await changeMembership(iam.options.documents, (stored) => {
+    await changeMembership(documents, (stored) => {
       if (stored === null ? secrets === null : stored.membership.group !== membership.group)
         throw new SiteError("NotMember", "The sites do not belong to the same group of replicated sites.");
 
@@ -167,14 +166,14 @@ export class SiteReplication implements RuleSource, GroupHost {
 
     try {
       // First, or it would queue behind the identities that the new group begins to pull.
-      await ensureSiteKeys(iam, await readMembership(iam.options.documents));
+      await ensureSiteKeys(iam, await readMembership(documents));
     } finally {
       await this.reload();
-      await iam.options.register.announce([MEMBERSHIP_PATH]);
+      await register.announce([MEMBERSHIP_PATH]);
     }
     if (leftAs === undefined) return;
 
-    await new Ledger(iam.options, leftAs).clear();
+    await new Ledger(this.deps, leftAs).clear();
     await this.minio.forgetRecords();
   }
 
@@ -184,7 +183,7 @@ export class SiteReplication implements RuleSource, GroupHost {
 
   /** For the metrics. */
   facts(): readonly SiteFacts[] {
-    const nowMs = this.deps.iam.options.clock.nowMs();
+    const nowMs = this.deps.clock.nowMs();
     return (this.current?.links ?? []).map(({ site, isOnline, lastEqualMs, failures }) => {
       return { name: site.name, isOnline: isOnline === true, sinceEqualMs: Math.max(0, nowMs - lastEqualMs), failures };
     });
@@ -233,7 +232,7 @@ export class SiteReplication implements RuleSource, GroupHost {
   /** Logs the first failure of a series, and has the loop retry. */
   private failed(error: unknown): void {
     const message = messageOf(error);
-    if (this.lastFailure === "") this.deps.iam.options.log.warn("cannot read the list of sites", { message });
+    if (this.lastFailure === "") this.deps.log.warn("cannot read the list of sites", { message });
 
     this.lastFailure = message;
     this.reloading.wake();
@@ -242,7 +241,7 @@ export class SiteReplication implements RuleSource, GroupHost {
   private async reload(): Promise<void> {
     using _ = await this.locks.acquire(MEMBERSHIP_PATH);
     const { heard } = this.announcements;
-    const stored = await readMembership(this.deps.iam.options.documents);
+    const stored = await readMembership(this.deps.documents);
     this.announcements.read = heard;
     if (this.current !== undefined && Bun.deepEquals(stored, this.current?.stored ?? null)) return;
     this.use(stored);

@@ -22,7 +22,7 @@ export function startSiteResync(sites: SiteReplication, peerId: string, id: stri
 
 /** Stops queueing versions. Those that are queued already are still sent. Throws SiteError. */
 export function cancelSiteResync(sites: SiteReplication, peerId: string): Promise<BucketFailures> {
-  const { objects, register } = sites.deps.replicator.deps;
+  const { objects, register } = sites.deps;
   return forEachBucket(sites, peerId, async (bucket, arn) => {
     await changeScans(objects.store, bucket, (scans) =>
       scans.filter((scan) => scan.arn !== arn || scan.kind !== "resync"),
@@ -52,7 +52,7 @@ async function forEachBucket(
   const peer = sites.demandGroup().links.find(({ site }) => site.id === peerId)?.site;
   if (peer === undefined) throw new SiteError("Invalid", `No other site has the deployment id ${peerId}.`);
   const failures = new Map<string, string>();
-  await forEachLimit(sites.deps.replicator.deps.objects.buckets.list(), BUCKETS_AT_ONCE, async ({ name, settings }) => {
+  await forEachLimit(sites.deps.objects.buckets.list(), BUCKETS_AT_ONCE, async ({ name, settings }) => {
     if (settings === null) failures.set(name, "its settings cannot be read");
     else await work(settings, arnOf(peer, name)).catch((error: unknown) => failures.set(name, messageOf(error)));
   });

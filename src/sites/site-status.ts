@@ -53,14 +53,14 @@ export interface GroupStatus {
 /** This site's records and backlog, as they are now. */
 export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
   const group = sites.demandGroup();
-  const { replicator } = sites.deps;
+  const { replicator, objects } = sites.deps;
   const { errors } = await group.observe();
   const unreadable = [...errors.keys()];
   const behind = new Set<string>();
   const unverified: string[] = [];
   const verdicts: Verdict[] = [];
   // Scans first: one that ends between the two reads has filled the queue by then.
-  await forEachLimit(replicator.deps.objects.buckets.list(), READS_AT_ONCE, async ({ name, settings }) => {
+  await forEachLimit(objects.buckets.list(), READS_AT_ONCE, async ({ name, settings }) => {
     const scans = settings === null ? null : await replicator.backfill.scans(settings).catch(asUnreadable);
     if (scans?.some((scan) => isSiteArn(scan.arn, name, group.links) && isScanning(scan)) !== false) behind.add(name);
     const ofBucket = await verdictsOf(sites, name, settings);
@@ -87,7 +87,7 @@ export async function reportOf(sites: SiteReplication): Promise<SiteReport> {
 
 /** What the comparisons of a bucket with each other site have found. `bucket` is null if it cannot be read. */
 async function verdictsOf(sites: SiteReplication, name: string, bucket: Bucket | null): Promise<Verdict[]> {
-  const { store, clock } = sites.deps.replicator.deps.objects;
+  const { store, clock } = sites.deps.objects;
   const comparisons = bucket === null ? null : await readComparisons(store, bucket).catch(asUnreadable);
   return sites.demandGroup().links.map(({ site }) => {
     const comparison = comparisons?.find(({ arn }) => arn === arnOf(site, name));
@@ -98,7 +98,7 @@ async function verdictsOf(sites: SiteReplication, name: string, bucket: Bucket |
 /** Queries every site. Throws SiteError if this site belongs to no group. */
 export async function groupStatus(sites: SiteReplication): Promise<GroupStatus> {
   const group = sites.demandGroup();
-  const nowMs = sites.deps.iam.options.clock.nowMs();
+  const nowMs = sites.deps.clock.nowMs();
   const report = await reportOf(sites);
   const shards = await Promise.all(ALL_SHARDS.map((shard) => group.sync.ledger.shard(shard)));
   const own: SiteView = { site: group.own, report, error: "", latencyMs: 0, shards };
@@ -107,7 +107,7 @@ export async function groupStatus(sites: SiteReplication): Promise<GroupStatus> 
   const doubts = views.map(({ report: seen }) => doubtsOf(seen));
   const subjects: SubjectStatus[] = [];
   for (const shard of ALL_SHARDS) {
-    await sites.deps.iam.options.clock.yieldNow();
+    await sites.deps.clock.yieldNow();
     for (const subject of new Set(views.flatMap((view) => [...(view.shards[shard]?.keys() ?? [])]))) {
       const states = views.map((view) => view.shards[shardOf(subject)]?.get(subject));
       const hashes = states.map((state) =>
@@ -127,7 +127,7 @@ export async function groupStatus(sites: SiteReplication): Promise<GroupStatus> 
 }
 
 async function viewOf(sites: SiteReplication, group: SiteGroup, link: PeerLink, own: SiteView): Promise<SiteView> {
-  const { clock } = sites.deps.iam.options;
+  const { clock } = sites.deps;
   const { site, client } = link;
   try {
     const beganMs = clock.elapsedMs();

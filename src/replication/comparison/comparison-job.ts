@@ -7,6 +7,7 @@ import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import { OperatingError } from "../../core/errors.ts";
 import type { JobTable } from "../../jobs/job-table.ts";
 import type { TaskId, TaskJob, TaskKind, TaskPass, TaskShare } from "../../jobs/task.ts";
+import type { Log } from "../../observe/log.ts";
 import { RemoteClient } from "../../remote/client.ts";
 import { RemoteError } from "../../remote/errors.ts";
 import { queueName } from "../../storage/xl-meta/outbox-queue.ts";
@@ -51,9 +52,9 @@ const TARGET_COMPARISON: TaskKind = {
 
 /** Adds the job, and lets the status of replication report its results. */
 export function addComparisons(replicator: Replicator, jobs: Pick<JobTable, "addTasks">): void {
-  const { objects, transport } = replicator.deps;
+  const { objects, transport, log } = replicator.deps;
   const servers = new TargetServers({ transport, clock: objects.clock }, replicator.stopSignal);
-  const job = new ComparisonJob(objects.clock, { replicator, servers });
+  const job = new ComparisonJob(objects.clock, { replicator, servers, log });
   const runner = jobs.addTasks(TARGET_COMPARISON, job);
 
   replicator.backfill.finished.listen((bucket) => {
@@ -65,6 +66,7 @@ export function addComparisons(replicator: Replicator, jobs: Pick<JobTable, "add
 interface ComparisonDeps {
   readonly replicator: Replicator;
   readonly servers: TargetServers;
+  readonly log: Log;
 }
 
 /** What the job remembers of one target of one bucket. Times are elapsed ms. */
@@ -212,7 +214,7 @@ class ComparisonJob implements TaskJob {
     comparison.repeats = isEqual ? 0 : comparison.repeats + 1;
 
     const fields = { bucket: bucket.name, target: comparison.arn, ...pass.found };
-    if (isNews) this.deps.replicator.deps.log.warn("replication target differs", fields);
+    if (isNews) this.deps.log.warn("replication target differs", fields);
   }
 
   private isDue(link: TargetLink): boolean {

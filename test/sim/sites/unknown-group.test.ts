@@ -16,8 +16,8 @@ test("while the list of sites cannot be read, changes that no site would get are
   const versionId = await site.put("k");
   const { replicator } = site.server;
   let read = (): Promise<null> => Promise.reject(new QuorumError("ReadQuorum", "the set is offline"));
-  const iam = { changes: new Emitter(), options: { documents: { read: () => read() }, log: replicator.deps.log } };
-  const sites = new SiteReplication({ id: "a", iam, replicator } as unknown as SiteDeps);
+  const stubs = { iam: { changes: new Emitter() }, documents: { read: () => read() } };
+  const sites = new SiteReplication({ ...replicator.deps, ...stubs, id: "a", replicator } as unknown as SiteDeps);
 
   await sites.open();
   expect(String(await rejectionOf(site.put("k")))).toMatch("503");
