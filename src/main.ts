@@ -29,6 +29,7 @@ import { memoryShare, processCount } from "./node/processes/process-count.ts";
 import { runWorker } from "./node/processes/run-worker.ts";
 import { SupervisorLink } from "./node/processes/supervisor-link.ts";
 import { WorkerGroup, WorkerStartError } from "./node/processes/worker-group.ts";
+import type { Runtime } from "./node/runtime.ts";
 import { type RunningSherd, startServer } from "./node/server.ts";
 import { codecOf } from "./node/store/open-store.ts";
 import { createLog, type Log, type LogFields } from "./observe/log.ts";
@@ -52,8 +53,14 @@ async function main(): Promise<void> {
   keepFilesPrivate();
   if (process.argv[2] === CHILD_COMMAND) return await serveSftp();
   if (process.argv[2] === WORKER_COMMAND && process.connected) return await serveAsWorker();
+
   const files: Assignment["files"] = {};
-  const command = parseCommandLine(process.argv.slice(2), process.env, (path) => (files[path] = readSettingFile(path)));
+  const command = parseCommandLine(process.argv.slice(2), process.env, (path) => {
+    const file = readSettingFile(path);
+    files[path] = file;
+    return file;
+  });
+
   switch (command.name) {
     case "text":
       print(command.text);
@@ -109,7 +116,8 @@ function endWithParent(): void {
 /** Runs in the child process that `--sftp` starts. The server itself never loads the SSH library. */
 async function serveSftp(): Promise<void> {
   endWithParent();
-  await (await import("./sftp/child.ts")).runSftpChild(realClock());
+  const { runSftpChild } = await import("./sftp/child.ts");
+  await runSftpChild(realClock());
   process.exit(0);
 }
 
@@ -159,6 +167,7 @@ function runtimeOf(
     clock,
     write: (line) => progress.aside(() => process.stdout.write(line)),
   });
+
   return {
     progress,
     isTerminal: columns !== null && process.stdout.isTTY,
@@ -193,60 +202,90 @@ async function serve(command: OnDrives, files: Assignment["files"]): Promise<voi
   withEngineOptions(process, memoryShare(memoryLimitOf(options), processes)); // workers inherit them
   holdProcess();
   const runtime = runtimeOf(command);
-  const { promise: stopRequested, resolve: requestStop } = Promise.withResolvers<string>();
+  const { log } = runtime;
+
   // Install the handlers first, so that a signal during startup also causes a graceful shutdown.
+  const signalled = Promise.withResolvers<string>();
   const waiting = new AbortController(); // ends the wait for drives that another process uses
-  for (const signal of ["SIGTERM", "SIGINT"] as const)
+  for (const signal of ["SIGTERM", "SIGINT"] as const) {
     process.on(signal, () => {
-      requestStop(signal);
+      signalled.resolve(signal);
       waiting.abort();
     });
-  const supervisor = supervisorOf(process.env["NOTIFY_SOCKET"] ?? "", runtime.log);
+  }
+
+  const supervisor = supervisorOf(process.env["NOTIFY_SOCKET"] ?? "", log);
   supervisor?.starting();
+  if (processes < options.processes) log.warn("fewer drives than processes", { wanted: options.processes, processes });
   const starting = { ...runtime, stop: waiting.signal };
-  if (processes < options.processes)
-    runtime.log.warn("fewer drives than processes", { wanted: options.processes, processes });
-  const server: RunningSherd =
-    processes === 1
-      ? await startServer(options, endpoints, starting).catch(restartIfMistaken)
-      : await WorkerGroup.start({
-          ...starting,
-          ...{ processes, address: options.address, isSingleNode: !endpoints.some(isUrl), calls: codecOf(options) },
-          command: { argv: process.argv.slice(2), files },
-        }).catch(restartIfMistaken);
+  const server = await startNode(command, files, processes, starting).catch(restartIfMistaken);
+
   process.on("SIGHUP", () => server.inspectCertificates());
   supervisor?.serving(server.url);
-  const listening = { event: "listening", address: server.url, console: server.consoleUrl ?? undefined };
-  if (options.json) process.stdout.write(`${JSON.stringify(listening)}\n`);
-  if (hasBanner(options)) process.stdout.write(bannerText(server, await server.describe(), options));
-  if (options.rootIsDefault && !hasBanner(options))
-    runtime.log.warn("default credentials in use: set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD");
-  if (options.ignoredEnvironment.length > 0)
-    runtime.log.info("ignored environment variables", { names: options.ignoredEnvironment.join(" ") });
-  if (options.ignoredFlags.length > 0) runtime.log.info("ignored flags", { names: options.ignoredFlags.join(" ") });
-  const why = await Promise.race([stopRequested, server.serviceRequested]);
-  runtime.log.info("stopping", { signal: why });
+  await announce(server, options, log);
+
+  const why = await Promise.race([signalled.promise, server.serviceRequested]);
+  log.info("stopping", { signal: why });
   if (why !== "restart") supervisor?.stopping();
-  const finished = await server.stop();
-  if (!finished) runtime.log.warn("shutdown timeout: requests aborted");
+  const isDrained = await server.stop();
+  if (!isDrained) log.warn("shutdown timeout: requests aborted");
+
   if (why === "restart") reexec(process);
   exitFlushed(why === "drive lock lost" ? 1 : 0);
+}
+
+/** Starts the server in this process, or else its workers. */
+function startNode(
+  { options, endpoints }: OnDrives,
+  files: Assignment["files"],
+  processes: number,
+  runtime: Runtime & { readonly stop: AbortSignal },
+): Promise<RunningSherd> {
+  if (processes === 1) return startServer(options, endpoints, runtime);
+
+  return WorkerGroup.start({
+    processes,
+    address: options.address,
+    isSingleNode: !endpoints.some(isUrl),
+    command: { argv: process.argv.slice(2), files },
+    calls: codecOf(options),
+    clock: runtime.clock,
+    rng: runtime.rng,
+    log: runtime.log,
+    stop: runtime.stop,
+  });
+}
+
+/** Tells the operator where the server listens, and which settings deserve a look. */
+async function announce(server: RunningSherd, options: ServerOptions, log: Log): Promise<void> {
+  const listening = { event: "listening", address: server.url, console: server.consoleUrl ?? undefined };
+  if (options.json) print(`${JSON.stringify(listening)}\n`);
+
+  if (hasBanner(options)) print(bannerText(server, await server.describe(), options));
+  else if (options.rootIsDefault) log.warn("default credentials in use: set SHERD_ROOT_USER and SHERD_ROOT_PASSWORD");
+
+  const { ignoredEnvironment, ignoredFlags } = options;
+  if (ignoredEnvironment.length > 0) log.info("ignored environment variables", { names: ignoredEnvironment.join(" ") });
+  if (ignoredFlags.length > 0) log.info("ignored flags", { names: ignoredFlags.join(" ") });
 }
 
 /** Runs in each worker of a node with several processes. The supervisor reports errors and decides the exit code. */
 async function serveAsWorker(): Promise<void> {
   endWithParent();
   holdProcess();
+
   const link = new SupervisorLink();
   const { argv, files, place } = await link.assignment;
   const command = parseCommandLine(argv, process.env, (path) => files[path] ?? readSettingFile(path)) as OnDrives;
   const runtime = { ...runtimeOf(command, { process: place?.index }), stop: link.stop };
+
   try {
     await runWorker(command, runtime, link, place);
   } catch (error) {
     const isMistaken = error instanceof ClusterError && error.code === "WrongHost";
     link.send({ kind: "failed", message: explanationOf(error), exitCode: isMistaken ? null : exitCodeOf(error) });
   }
+
   await link.askAll("ping"); // the supervisor has then received everything
   exitFlushed(0);
 }
@@ -268,12 +307,13 @@ function supervisorOf(socket: string, log: Log): Supervisor | null {
 }
 
 function showCodec(options: ServerOptions): void {
-  const isa = { auto: -1, portable: 0, neon: 1, avx2: 3, avx512: 4 }[options.codecIsa];
-  const codec = loadCodec({ isa });
+  const codec = codecOf(options);
   const clock = realClock();
-  process.stdout.write(`instruction set: ${ISA_NAMES[codec.isa] ?? "?"}, self-test passed\n`);
-  for (const { what, gigabytesPerSecond } of measureCodec(codec, () => clock.elapsedMs()))
-    process.stdout.write(`${what.padEnd(34)} ${gigabytesPerSecond.toFixed(1).padStart(6)} GB/s\n`);
+
+  print(`instruction set: ${ISA_NAMES[codec.isa] ?? "?"}, self-test passed\n`);
+  for (const { what, gigabytesPerSecond } of measureCodec(codec, () => clock.elapsedMs())) {
+    print(`${what.padEnd(34)} ${gigabytesPerSecond.toFixed(1).padStart(6)} GB/s\n`);
+  }
 }
 
 function explanationOf(error: unknown): string {
@@ -290,6 +330,7 @@ function fail(error: unknown): void {
 function exitCodeOf(error: unknown): number {
   if (error instanceof WorkerStartError) return error.exitCode;
   if (error instanceof OwnerError) return { Stopped: 0, InUse: 3, SameDriveTwice: 2 }[error.code];
+
   // The KMS is not contacted before the server is running, so a KmsError here is a configuration error.
   const ofSettings = [EndpointsError, StorageClassError, IdentitySettingError, KmsError];
   return ofSettings.some((kind) => error instanceof kind) ? 2 : 1;

@@ -22,14 +22,15 @@ export async function makeInitialBuckets(
   log: Log,
 ): Promise<void> {
   for (const { name } of wanted) checkBucketName(name);
+
   for (const { name, access } of wanted) {
     try {
       const documents = access === "private" ? {} : { policy: anonymousPolicy(name, access) };
       if ((await ctx.buckets.get(name)) !== null) continue;
 
       const generation = await ctx.hooks.nextGeneration(name);
-      if (await ctx.buckets.create(name, documents, new Map(), { generation }))
-        log.info("bucket created", { bucket: name, anonymous: access });
+      const isCreated = await ctx.buckets.create(name, documents, new Map(), { generation });
+      if (isCreated) log.info("bucket created", { bucket: name, anonymous: access });
     } catch (error) {
       log.error("bucket not created", { bucket: name, message: messageOf(error) });
     }
@@ -38,13 +39,15 @@ export async function makeInitialBuckets(
 
 /** Returns the same document as `mc anonymous set`. `mc anonymous get` recognizes only these documents. */
 function anonymousPolicy(bucket: string, access: Exclude<AnonymousAccess, "private">): Uint8Array {
-  const [reads, writes] = [access !== "upload", access !== "download"];
+  const reads = access !== "upload";
+  const writes = access !== "download";
   const allow = (actions: readonly (string | false)[], resource: string) => ({
     Effect: "Allow",
     Principal: { AWS: ["*"] },
     Action: actions.filter((action) => action !== false).map((action) => `s3:${action}`),
     Resource: [`arn:aws:s3:::${resource}`],
   });
+
   const ofBucket = ["GetBucketLocation", reads && "ListBucket", writes && "ListBucketMultipartUploads"];
   const ofObjects = [
     writes && "AbortMultipartUpload",
@@ -53,6 +56,7 @@ function anonymousPolicy(bucket: string, access: Exclude<AnonymousAccess, "priva
     writes && "ListMultipartUploadParts",
     writes && "PutObject",
   ];
+
   const Statement = [allow(ofBucket, bucket), allow(ofObjects, `${bucket}/*`)];
   return new TextEncoder().encode(JSON.stringify({ Version: "2012-10-17", Statement }));
 }

@@ -6,6 +6,7 @@
 import { z } from "zod";
 import { onOtherNodes, PEER_TOPIC } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
+import type { ErasureSet } from "../erasure/set/erasure-set.ts";
 import { DoubtSweep } from "../heal/doubt-sweep.ts";
 import { DriveWatch } from "../heal/drives/drive-watch.ts";
 import { HealJobs, type HealSettings } from "../heal/heal-jobs.ts";
@@ -21,7 +22,6 @@ import type { MoveSettings } from "../move/mover.ts";
 import { PoolMoves } from "../move/pool-moves.ts";
 import { EventLoopLag } from "../observe/event-loop-lag.ts";
 import type { Log } from "../observe/log.ts";
-import type { MaintenanceFacts } from "../heal/metrics.ts";
 import type { Clock } from "../sys/clock.ts";
 import { Readiness } from "./readiness/readiness.ts";
 import type { AssembledStore } from "./store/assemble-store.ts";
@@ -61,62 +61,67 @@ export class Maintenance {
   private readonly doubts: readonly DoubtSweep[];
 
   constructor({ store, settings, clock, clockOf, log, threadCpuMs = () => 0 }: MaintenanceOptions) {
-    const { pools, sets, background, reconnects, peers, layoutStore, loops, healQueue: queue } = store;
+    const { pools, sets, background, peers, layoutStore, nodesOf, loops } = store;
     const { locks } = pools;
-    this.lag = new EventLoopLag(clock);
-    this.drives = new DriveWatch({ sets, locks, background, log, loops, rebuild: () => this.healJobs.rebuild.wake() });
-    this.leases = new SetLeases({ sets: pools.everySet, nodesOf: store.nodesOf, locks: store.nodeLocks, peers, loops });
+    const { rng } = store.resources;
 
     const { load } = this;
-    const eventLoopLag = (): number => this.lag.lastSeconds;
-    this.jobs = new JobTable({
-      pools,
-      lease: (set) => this.leases.of(set),
-      clockOf,
-      loops,
-      log,
-      load,
-      eventLoopLag,
-    });
-    this.healJobs = new HealJobs(this.jobs, { sets, locks, log, settings, left: new OrphanedHints(peers, clock) });
-    this.moveJobs = addMoveJobs(this.jobs, {
-      pools,
-      layoutStore,
-      settings,
-      clockOf,
-      log,
-      load,
-      eventLoopLag,
-      threadCpuMs,
-    });
+    const lag = new EventLoopLag(clock);
+    const eventLoopLag = (): number => lag.lastSeconds;
+    this.lag = lag;
 
-    this.moves = new PoolMoves({ pools, layoutStore, settings, clock, rng: store.resources.rng, log });
-    const { jobs, healJobs } = this;
-    const readiness = (): Readiness["state"] => this.readiness.state;
+    this.leases = new SetLeases({ sets: pools.everySet, nodesOf, locks: store.nodeLocks, peers, loops });
+    const lease = (set: ErasureSet): AbortSignal | null => this.leases.of(set);
+    const jobs = new JobTable({ pools, lease, clockOf, loops, log, load, eventLoopLag });
+    this.jobs = jobs;
+
+    this.healJobs = new HealJobs(jobs, { sets, locks, log, settings, left: new OrphanedHints(peers, clock) });
+    this.drives = new DriveWatch({ sets, locks, background, log, loops, rebuild: () => this.healJobs.rebuild.wake() });
+    this.heals = new HealSequences({ store: pools, peers, clock, rng, log });
+    this.removals = new RemovalReplay(pools, peers, clock);
+    pools.useRemovalReplay(this.removals);
+
+    const shared = pools.isShared ? pools.everySet : [];
+    this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), loops }));
+
+    this.moveJobs = addMoveJobs(jobs, { pools, layoutStore, settings, clockOf, log, load, eventLoopLag, threadCpuMs });
+    this.moves = new PoolMoves({ pools, layoutStore, settings, clock, rng, log });
+
     this.reports = new HealReports({
       pools,
       sets,
-      nodesOf: store.nodesOf,
-      queue,
-      jobs: healJobs,
-      readiness,
+      nodesOf,
+      queue: store.healQueue,
+      jobs: this.healJobs,
+      readiness: () => this.readiness.state,
       peers,
       clock,
     });
     const isShared = pools.isShared && onOtherNodes(peers).length > 0;
-    const { reports, lag } = this;
-    this.readiness = new Readiness({ sets, pools, reports, isShared, peers, lag, clock, log, loops });
-    this.heals = new HealSequences({ store: pools, peers, clock, rng: store.resources.rng, log });
+    this.readiness = new Readiness({ sets, pools, reports: this.reports, isShared, peers, lag, clock, log, loops });
+
+    this.wakeOnEvents(store, clock);
+  }
+
+  private wakeOnEvents({ pools, peers, background, reconnects, healQueue }: AssembledStore, clock: Clock): void {
+    const { jobs, healJobs, readiness } = this;
     this.leases.acquisitions.listen(() => jobs.leaseAcquired());
-    let { allSets } = pools;
-    pools.layout.changes.listen(() => {
-      if (pools.allSets.length > allSets.length) jobs.driveReturned();
-      allSets = pools.allSets;
+    this.lag.pauses.listen(() => readiness.resumed());
+    healQueue.overflows.listen(() => healJobs.scanner.wake("forced"));
+
+    reconnects.listen(() => {
+      jobs.driveReturned();
+      readiness.driveReturned();
+      for (const sweep of this.doubts) sweep.driveReturned();
     });
-    queue.overflows.listen(() => healJobs.scanner.wake("forced"));
-    reconnects.listen(() => jobs.driveReturned());
-    reconnects.listen(() => this.readiness.driveReturned());
-    this.lag.pauses.listen(() => this.readiness.resumed());
+
+    // The sets of a pool that has joined have had no jobs so far.
+    let setCount = pools.allSets.length;
+    pools.layout.changes.listen(() => {
+      if (pools.allSets.length > setCount) jobs.driveReturned();
+      setCount = pools.allSets.length;
+    });
+
     REPLAY_HINTS.handle(peers, () => {
       healJobs.replay.wake("forced");
       return {};
@@ -125,11 +130,6 @@ export class Maintenance {
       healJobs.replay.wake("forced");
       background.track(REPLAY_HINTS.broadcast(peers.others, {}, clock).then(() => undefined));
     });
-    this.removals = new RemovalReplay(pools, peers, clock);
-    pools.useRemovalReplay(this.removals);
-    const shared = pools.isShared ? pools.everySet : [];
-    this.doubts = shared.map((set) => new DoubtSweep({ set, locks, background, clock: clockOf("doubts"), loops }));
-    for (const sweep of this.doubts) reconnects.listen(() => sweep.driveReturned());
   }
 
   start(): void {

@@ -35,13 +35,16 @@ async function measureDrives(
   // Random bytes, because file systems compress. All drives share the block, since its content does not matter.
   const block = codec.diskMemory(blockBytes);
   rng.fill(block);
+
   const drives = await mapLimit(own, isSerial ? 1 : Math.max(1, own.length), async ({ path, guard, device }) => {
     const failed = (error: string) => ({ path, write: 0, read: 0, error });
     const space = await guard.space();
     if (!space.ok) return failed("the drive is offline");
-    const needed =
-      (fileBytes * (isSerial ? 1 : own.filter((other) => other.device === device).length)) / FREE_SHARE_MAX;
+
+    const filesOnDevice = isSerial ? 1 : own.filter((other) => other.device === device).length;
+    const needed = (fileBytes * filesOnDevice) / FREE_SHARE_MAX;
     if (space.value.freeBytes < needed) return failed(`the test needs ${bytesText(needed)} of free space`);
+
     const request = {
       path: `${path}/${SYSTEM_BUCKET}/speed-test-${rng.uuid()}`,
       block,

@@ -24,8 +24,9 @@ export function connectionsMaxOf({ connectionsMax }: Limit): number {
 export function checkDescriptorLimit({ connectionsMax }: Limit, log: Log): void {
   const descriptors = descriptorsMax();
   const possible = possibleConnections(descriptors);
-  if (possible < Math.min(connectionsMax, RESERVED))
+  if (possible < Math.min(connectionsMax, RESERVED)) {
     log.warn("file descriptor limit is low", { descriptors, connections: possible });
+  }
 }
 
 /** Returns how many shard files transfers may keep open: a quarter of the descriptors not used for connections. */

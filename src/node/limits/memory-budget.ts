@@ -109,6 +109,7 @@ export function cachedMetaOfDrive({ largeMeta }: MemoryBudget, drives: number): 
 export function checkMemoryLimit(limitBytes: number, node: { drives: number; isClustered: boolean }, log: Log): void {
   const further = Math.max(0, node.drives - LEAST.drives) * LEAST.furtherDrive;
   const leastBytes = LEAST.node + further + (node.isClustered ? LEAST.cluster : 0);
-  if (limitBytes < leastBytes)
+  if (limitBytes < leastBytes) {
     log.warn("the memory limit is too low", { limitMiB: Math.floor(limitBytes / MIB), leastMiB: leastBytes / MIB });
+  }
 }

@@ -55,11 +55,12 @@ export class CertificateWatch {
  * report that they cannot connect, so the log names the cause.
  */
 function logIfExpired(pair: CertificatePair, { clock, log }: { readonly clock: Clock; readonly log: Log }): void {
-  if (Date.parse(pair.leaf.validTo) < clock.nowMs())
+  if (Date.parse(pair.leaf.validTo) < clock.nowMs()) {
     log.error("certificate expired", {
       message: `${pair.folder}: clients will reject this certificate; replace it`,
       until: pair.leaf.validTo,
     });
+  }
 }
 
 function described({ folder, leaf }: CertificatePair): Readonly<Record<string, string>> {
@@ -92,6 +93,7 @@ export async function certificatesOf(
 ): Promise<CertificateFolder | null> {
   const folder = folderOf(options, deps);
   if (folder === null) return null;
+
   try {
     return await openCertificates(folder, options.certPassword, deps);
   } catch (error) {
@@ -124,12 +126,14 @@ async function openCertificates(
   deps: CertificateDeps,
 ): Promise<CertificateFolder | null> {
   const opened = await CertificateFolder.open(directory, password);
-  if (opened === null && password !== null)
+  if (opened === null && password !== null) {
     throw new CertificateError(
       "NoCertificate",
       `a password for private keys is set, but ${directory} has no certificate`,
     );
+  }
   if (opened === null) return null;
+
   for (const message of opened.refused) deps.log.error("certificate not used", { message });
   deps.log.info("certificate loaded", described(opened.folder.main));
   logIfExpired(opened.folder.main, deps);

@@ -9,10 +9,10 @@ import { messageOf } from "../../core/message-of.ts";
 import { withTimeout } from "../../core/timeout.ts";
 import { HttpError } from "../../http/error.ts";
 import type { HttpHandler, HttpRequest, RunningServer } from "../../http/server.ts";
-import { DEFAULT_TARGET } from "../../settings/config-table.ts";
 import type { OpenedIdentities } from "../../iam/open.ts";
-import { isFirstProcess, type Runtime } from "../runtime.ts";
 import type { ConfigStore } from "../../settings/config-store.ts";
+import { DEFAULT_TARGET } from "../../settings/config-table.ts";
+import { isFirstProcess, type Runtime } from "../runtime.ts";
 
 const S3_PORT = 9000;
 const CONSOLE_PORT = 9001;
@@ -39,6 +39,7 @@ export function consoleAddresses(
 ): ListenAddress[] {
   if (!browser) return [];
   if (consoleAddress !== null) return [consoleAddress];
+
   const isUsual = address.port === S3_PORT && !endpoints.some((one) => one.includes(`:${CONSOLE_PORT}/`));
   return (isUsual ? [CONSOLE_PORT, 0] : [0]).map((port) => ({ host: address.host, port }));
 }
@@ -55,7 +56,13 @@ export class ConsoleListener {
   start(s3: RunningServer): void {
     const { options, endpoints, scheme, listen, log, worker } = this.deps;
     if (!isFirstProcess(this.deps)) return;
-    const handle: HttpHandler = async (exchange) => (await (this.handler ??= this.load(s3)))(exchange);
+
+    const handle: HttpHandler = async (exchange) => {
+      this.handler ??= this.load(s3);
+      const handler = await this.handler;
+      return handler(exchange);
+    };
+
     for (const address of consoleAddresses(options, endpoints)) {
       try {
         // A worker that restarts keeps the port that was announced.
@@ -73,6 +80,7 @@ export class ConsoleListener {
   redirecting(handler: HttpHandler): HttpHandler {
     const { browser, browserRedirect, browserRedirectUrl } = this.deps.options;
     if (!browser || !browserRedirect) return handler;
+
     const redirect: HttpHandler = ({ request, response }) => {
       const location = browserRedirectUrl ?? `${this.deps.scheme}://${hostNameOf(request)}:${this.port}/`;
       return response.send(307, [["Location", location]], "");
@@ -89,6 +97,7 @@ export class ConsoleListener {
     const { rawPath, rawQuery, method, headers } = request;
     if (rawPath !== "/" || rawQuery !== "" || method !== "GET" || this.port === null) return false;
     if (headers.has("authorization") || headers.get("accept")?.includes("text/html") !== true) return false;
+
     const { domains, websiteDomains } = this.deps.options;
     const host = hostNameOf(request);
     return host !== "" && ![...domains, ...websiteDomains].some((domain) => host.endsWith(`.${domain}`));
@@ -98,6 +107,7 @@ export class ConsoleListener {
     const { options, identities, deploymentId, scheme, clock } = this.deps;
     const { consoleHandler } = await import("../../console/handler.ts");
     const { readConsoleArchive } = await import("../../sys/console-archive.ts");
+
     const { siteName, region, serverUrl, consoleAdmin } = options;
     return consoleHandler({
       api: s3.handle,
@@ -126,6 +136,7 @@ export class ConsoleListener {
     config.changes.listen(() => {
       reading = null;
     });
+
     return async () => {
       try {
         reading ??= config.effective("browser");

@@ -29,6 +29,11 @@ export interface MetricsDeps {
   readonly nowMs: () => number;
 }
 
+interface ProbeResult {
+  readonly status: number;
+  readonly headers: [string, string][];
+}
+
 /** Serves the liveness, readiness and cluster probes. They need no authentication, and their bodies are empty. */
 export function healthRoute(deps: HealthDeps): Route {
   return {
@@ -62,15 +67,15 @@ async function metricsResponse(
   { rawPath, rawQuery, headers }: HttpRequest,
   { metrics, isPublic, secretOf, nowMs }: MetricsDeps,
 ): Promise<{ status: number; type: string; body: string }> {
+  if (!isPublic && !bearerIsValid(headers.get("authorization"), secretOf, nowMs())) {
+    const body = JSON.stringify({ Code: "AccessDenied", Message: "Access Denied." });
+    return { status: 403, type: "application/json", body };
+  }
+
   const text = (status: number, body: string) => ({ status, type: "text/plain; version=0.0.4; charset=utf-8", body });
-  if (!isPublic && !bearerIsValid(headers.get("authorization"), secretOf, nowMs()))
-    return {
-      status: 403,
-      type: "application/json",
-      body: JSON.stringify({ Code: "AccessDenied", Message: "Access Denied." }),
-    };
   const kind = metricsKindOf(rawPath);
   if (kind !== null) return text(200, await metrics.render(kind));
+
   const selection = selectV3(rawPath.slice(V3_PATH.length));
   if (selection === "unknown") return text(404, "There is no such group of metrics.\n");
   if (selection === "missing") return text(501, "This group of metrics is not implemented.\n");
@@ -78,27 +83,38 @@ async function metricsResponse(
 }
 
 /** `isLeaving`: the probe checks whether this node can be stopped safely. */
-async function health(
-  what: string,
+async function health(what: string, isLeaving: boolean, deps: HealthDeps): Promise<ProbeResult> {
+  if (what === "live") return { status: 200, headers: [] };
+  if (what === "ready") return await readyProbe(deps);
+  return await clusterProbe(what === "cluster" ? "write" : "read", isLeaving, deps);
+}
+
+async function readyProbe(deps: HealthDeps): Promise<ProbeResult> {
+  const { readiness, kms, isCaughtUp = () => readiness.isCaughtUp() } = deps;
+  if (kms !== null) {
+    const { endpoints } = await kms.status();
+    if (!endpoints.some(({ online }) => online)) return { status: 503, headers: [] };
+  }
+
+  if (!(await isCaughtUp())) return { status: 503, headers: [["x-minio-server-status", "catching-up"]] };
+  if (await readiness.isCutOff()) return { status: 503, headers: [["x-minio-server-status", "no-quorum"]] };
+  return { status: 200, headers: [] };
+}
+
+async function clusterProbe(
+  quorum: "write" | "read",
   isLeaving: boolean,
-  { pools, readiness, kms, isCaughtUp = () => readiness.isCaughtUp() }: HealthDeps,
-): Promise<{ status: number; headers: [string, string][] }> {
-  if (what === "ready" && kms !== null && !(await kms.status()).endpoints.some(({ online }) => online))
-    return { status: 503, headers: [] };
-  if (what === "ready" && !(await isCaughtUp()))
-    return { status: 503, headers: [["x-minio-server-status", "catching-up"]] };
-  if (what === "ready" && (await readiness.isCutOff()))
-    return { status: 503, headers: [["x-minio-server-status", "no-quorum"]] };
-  if (what === "live" || what === "ready") return { status: 200, headers: [] };
+  { pools, readiness }: HealthDeps,
+): Promise<ProbeResult> {
   const now = clusterHealth(pools.allSets, { isHealing: rebuildingIn(pools.allSets) });
-  const { writable, readable } = isLeaving ? await readiness.withoutThisNode() : now;
-  const good = what === "cluster" ? writable : readable;
-  const quorum: [string, string] =
-    what === "cluster"
-      ? ["x-minio-write-quorum", String(now.writeQuorum)]
-      : ["x-minio-read-quorum", String(now.readQuorum)];
-  const headers: [string, string][] = [quorum, ["x-minio-storage-class-defaults", "true"]];
+  const headers: ProbeResult["headers"] = [
+    [`x-minio-${quorum}-quorum`, String(quorum === "write" ? now.writeQuorum : now.readQuorum)],
+    ["x-minio-storage-class-defaults", "true"],
+  ];
   if (now.healing > 0) headers.push(["x-minio-healing-drives", String(now.healing)]);
-  const failure = isLeaving ? 412 : 503;
-  return { status: good ? 200 : failure, headers };
+
+  const { writable, readable } = isLeaving ? await readiness.withoutThisNode() : now;
+  const hasQuorum = quorum === "write" ? writable : readable;
+  if (hasQuorum) return { status: 200, headers };
+  return { status: isLeaving ? 412 : 503, headers };
 }

@@ -14,7 +14,6 @@ const STARTING = "the node is starting: see its log for details";
 
 export class StartupGate {
   private handler: HttpHandler | null = null;
-
   private readonly opened = Promise.withResolvers<void>();
 
   /**
@@ -33,13 +32,15 @@ export class StartupGate {
 
   readonly handle = async (exchange: HttpExchange): Promise<void> => {
     const { method, rawPath } = exchange.request;
-    if (this.handler === null && this.clock !== null && !rawPath.startsWith("/minio/health/"))
+    if (this.handler === null && this.clock !== null && !rawPath.startsWith("/minio/health/")) {
       await withTimeout(this.clock, WAIT_MS, this.opened.promise);
+    }
     if (this.handler === null) {
       if (rawPath === "/minio/health/live") await exchange.response.send(200, [], "");
       else await refuse(exchange, STARTING);
       return;
     }
+
     const why = READS.has(method) ? null : this.refusesWrites();
     if (why === null) await this.handler(exchange);
     else await refuse(exchange, why);
@@ -50,6 +51,7 @@ async function refuse({ request, response }: HttpExchange, reason: string): Prom
   const code = "<Code>XMinioServerNotInitialized</Code>";
   const text = reason.replace(/[<&]/g, (sign) => (sign === "<" ? "&lt;" : "&amp;"));
   const document = `<?xml version="1.0" encoding="UTF-8"?>\n<Error>${code}<Message>${text}</Message></Error>`;
+
   const headers = [
     ["Content-Type", "application/xml"],
     ["Retry-After", "1"],

@@ -1,5 +1,6 @@
 /** SupervisorLink: a worker's connection to the supervisor of its node. */
 import { createHmac } from "node:crypto";
+import { assert } from "../../core/assert.ts";
 import { Emitter } from "../../core/emitter.ts";
 import { connectToParent, type ParentProcess } from "../../sys/child-process.ts";
 import {
@@ -10,7 +11,6 @@ import {
   TO_WORKER,
   type WorkerPlace,
 } from "./messages.ts";
-import { assert } from "../../core/assert.ts";
 
 /** What a server needs to know when it is one of several processes of a node. */
 export interface WorkerRole {
@@ -35,6 +35,7 @@ export class SupervisorLink {
   readonly hangups = new Emitter();
   /** The port on which the first worker serves the console; null = it does not. */
   consolePort: number | null = null;
+
   private respond: Respond | null = null;
   private readonly requests = new PendingRequests();
   private readonly parent: ParentProcess;

@@ -54,6 +54,7 @@ export class WorkerGroup implements RunningSherd {
   consoleUrl: string | null = null;
   private readonly requested = Promise.withResolvers<StopReason>();
   readonly serviceRequested = this.requested.promise;
+
   /** By index: the workers that run now. */
   private readonly workers = new Map<number, WorkerProcess>();
   /** Resolves with null when all workers have served once. */
@@ -64,6 +65,7 @@ export class WorkerGroup implements RunningSherd {
   private readonly rounds = new Map<Query, Promise<unknown>>();
   /** By index: the store as each worker saw it when it began to serve. */
   private readonly seen: ServedStore[] = [];
+
   private supervising: Promise<unknown> = Promise.resolve();
   private consolePort: number | null = null;
   private hasStarted = false;
@@ -111,6 +113,7 @@ export class WorkerGroup implements RunningSherd {
     const { command, clock, stop } = this.options;
     const worker = new WorkerProcess({ kind: "assignment", ...command, place: null }, [], clock, () => undefined);
     stop.addEventListener("abort", () => worker.send({ kind: "stop" }));
+
     const how = await worker.exited;
     if (worker.failure !== null) throw new WorkerStartError(worker.failure.message, worker.failure.exitCode ?? 1);
     if (how !== "exit code 0") throw new WorkerStartError(`the process that opens the drives has ended: ${how}`, 1);
@@ -122,11 +125,13 @@ export class WorkerGroup implements RunningSherd {
     const s3Port = await freePort(address, calls, clock);
     if (stop.aborted) throw stoppedError();
     stop.addEventListener("abort", () => this.started.resolve(stoppedError()));
+
     // These stay open here, so that no other program can take the place of a worker while it restarts.
     const local = Array.from({ length: processes }, () => listeningSocket({ host: "127.0.0.1", port: 0 }, calls));
     const secret = rng.fill(new Uint8Array(32)).toHex();
     const common = { ports: local.map(({ port }) => port), group: rng.uuid(), secret, s3Port };
     this.supervising = Promise.all(local.map((socket, index) => this.supervise({ ...common, index }, socket)));
+
     const failure = await this.started.promise;
     if (failure === null) return;
     await this.stop();
@@ -167,11 +172,13 @@ export class WorkerGroup implements RunningSherd {
     } finally {
       closeSocket(s3);
     }
+
     this.workers.set(place.index, worker);
     const how = await worker.exited;
     this.workers.delete(place.index);
     this.totals.ended(worker.pid);
     this.releaseBarriers();
+
     if (worker.failure?.exitCode === null) {
       this.started.resolve(new ClusterError("WrongHost", worker.failure.message));
       this.requested.resolve("restart");
@@ -183,21 +190,26 @@ export class WorkerGroup implements RunningSherd {
     if (message.kind === "serving") this.onServing(message, worker, index);
     else if (message.kind === "stopNode") this.requested.resolve(message.reason);
     else if (message.kind === "stopped") this.isFinished &&= message.isFinished;
-    else if (message.kind === "barrier") {
-      worker.barriers.push(message.id);
-      this.releaseBarriers();
-    } else if (message.kind === "query") {
-      const { id, query } = message;
-      const round = this.rounds.get(query) ?? this.askAll(query).finally(() => this.rounds.delete(query));
-      this.rounds.set(query, round);
-      round.then((value) => worker.send({ kind: "response", id, value }), broken);
-    }
+    else if (message.kind === "barrier") this.onBarrier(message.id, worker);
+    else if (message.kind === "query") this.onQuery(message.id, message.query, worker);
+  }
+
+  private onBarrier(id: number, worker: WorkerProcess): void {
+    worker.barriers.push(id);
+    this.releaseBarriers();
+  }
+
+  private onQuery(id: number, query: Query, worker: WorkerProcess): void {
+    const round = this.rounds.get(query) ?? this.askAll(query).finally(() => this.rounds.delete(query));
+    this.rounds.set(query, round);
+    round.then((value) => worker.send({ kind: "response", id, value }), broken);
   }
 
   private onServing(serving: Extract<FromWorker, { kind: "serving" }>, worker: WorkerProcess, index: number): void {
     worker.isServing = true;
     if (serving.store !== null) this.seen[index] = serving.store;
     this.options.log.info("worker process serving", { process: index, pid: worker.pid });
+
     if (index === 0) {
       this.url = serving.url;
       this.consoleUrl = serving.consoleUrl;
@@ -207,6 +219,7 @@ export class WorkerGroup implements RunningSherd {
       this.consolePort = port;
       for (const other of this.workers.values()) other.send({ kind: "console", port });
     }
+
     if (this.serving.length < this.options.processes) return;
     this.hasStarted = true;
     this.started.resolve(null);
@@ -226,11 +239,13 @@ export class WorkerGroup implements RunningSherd {
     const { processes } = this.options;
     const { serving } = this;
     const responses = await Promise.all(serving.map((worker) => worker.query(query)));
+
     if (query === "ready") {
       // A rolling restart must wait for all workers. Later, one that restarts does not take the others out of service.
       this.wasReady ||= responses.filter((isReady) => isReady === true).length === processes;
       return this.wasReady && !responses.includes(false);
     }
+
     for (const [i, worker] of serving.entries()) {
       const families = RECORDED_FAMILIES.safeParse(responses[i]).data;
       if (families !== undefined && this.serving.includes(worker)) this.totals.update(query, worker.pid, families);

@@ -23,6 +23,7 @@ export class WorkerProcess {
   isServing = false;
   /** The ids of its barrier requests so far. */
   readonly barriers: number[] = [];
+
   private readonly child: ChildProcess;
   private readonly requests = new PendingRequests();
   /** Messages wait here until the worker listens for them. Null from then on. */
@@ -43,11 +44,11 @@ export class WorkerProcess {
       const message = FROM_WORKER.parse(received);
       if (message.kind === "started") this.flush();
       else if (message.kind === "response") this.requests.settle(message.id, message.value);
-      else if (message.kind === "query" && message.query === "ping")
-        this.send({ kind: "response", id: message.id, value: true });
+      else if (message.kind === "query" && message.query === "ping") this.pong(message.id);
       else if (message.kind === "failed") this.failure = message;
       else onMessage(message, this);
     });
+
     this.watch();
     this.exited = this.child.exited.then((how) => {
       this.cancelWatchdog();
@@ -84,9 +85,14 @@ export class WorkerProcess {
   private watch(): void {
     this.cancelWatchdog = this.clock.after(WATCHDOG.everyMs, () => {
       this.watch();
-      if (++this.misses > WATCHDOG.missesMax) this.child.kill();
+      this.misses++;
+      if (this.misses > WATCHDOG.missesMax) this.child.kill();
       else this.ping().catch(broken);
     });
+  }
+
+  private pong(id: number): void {
+    this.send({ kind: "response", id, value: true });
   }
 
   private async ping(): Promise<void> {

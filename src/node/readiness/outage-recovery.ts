@@ -74,6 +74,7 @@ export class OutageRecovery {
   start(): void {
     this.loop.start();
   }
+
   stop(): Promise<void> {
     return this.loop.stop();
   }
@@ -105,11 +106,13 @@ export class OutageRecovery {
     const survey = await (this.outage === null ? withTimeout(clock, PROBE_MS, this.check()) : this.check());
     // A node without peers takes no writes that it could have missed, and may be the only one left to serve reads.
     if (survey === null || !survey.others.some(({ peer }) => peer.isConnected)) return false;
+
     const own = nodeOfPeer(peers.place.number);
     const nodesThat = (matches: (report: NodeReport | null, node: number) => boolean): number => {
       const found = survey.others.filter(({ peer, report }) => matches(report, nodeOfPeer(peer.number)));
       return new Set([own, ...found.map(({ peer }) => nodeOfPeer(peer.number))]).size - 1;
     };
+
     if (!this.isCatchingUp) {
       // A higher node may just have answered "ready" because this one was not. Another node must be left to serve.
       const serves = (report: NodeReport | null, node: number): boolean =>
@@ -117,6 +120,7 @@ export class OutageRecovery {
       const isAwaited = nodesThat((report, node) => report?.recovery === "catching-up" && node > own) > 0;
       return this.state === "done" && isAwaited && nodesThat(serves) > 0;
     }
+
     // Lower numbers go first. So one node at least is unready while any lags, and half of them still get clients.
     const unready = nodesThat(
       (report, node) => report !== null && (!report.isReady || (report.recovery === "catching-up" && node < own)),
@@ -137,6 +141,7 @@ export class OutageRecovery {
       progressMs: waiting?.progressMs ?? nowMs,
       fewestHints: waiting?.fewestHints ?? Number.POSITIVE_INFINITY,
     };
+
     this.isCatchingUp ||= isLocal;
     this.loop.wake();
   }
@@ -152,10 +157,12 @@ export class OutageRecovery {
     const { reports, sets, clock, log } = this.options;
     const survey = await reports.survey();
     const nowMs = clock.elapsedMs();
+
     // Peers may have had this node offline although its own connections held, and its timers were on time.
     if (this.outage?.isLocal !== true && sets.some((set) => this.wasOffline(set, survey, nowMs))) this.begin(true);
     const { outage } = this;
     if (outage === null) return survey;
+
     const lagging = outage.isLocal ? sets.flatMap((set) => laggingDrives(set, survey, outage.cutoffMs, nowMs)) : [];
     const hintCount = lagging.reduce((sum, drive) => sum + drive.hintCount, 0);
     if (hintCount < outage.fewestHints || lagging.some(({ isBusy }) => isBusy)) outage.progressMs = nowMs;
@@ -165,6 +172,7 @@ export class OutageRecovery {
       outage.cutoffMs = nowMs + LATE_HINTS_MS;
       outage.fewestHints = hintCount;
     }
+
     const isSilent = survey.others.some(({ peer, report }) => peer.isConnected && report === null);
     if (!isSilent) outage.reportedMs = nowMs;
     const isEarly = nowMs - outage.returnedMs < RECONNECT_MS;
@@ -172,11 +180,13 @@ export class OutageRecovery {
       survey.beganMs < outage.cutoffMs ||
       (isSilent && nowMs - outage.reportedMs < REPORT_TIMEOUT_MS) ||
       (isEarly && survey.others.some(({ report }) => report === null));
+
     const isStalled = nowMs - outage.progressMs > STALLED_MS;
     if (isStalled && lagging.length > 0) {
       log.warn("node ready with lagging drives", { hintCount });
       this.stalledMs = nowMs;
     }
+
     const isCatchingUp = !isStalled && outage.isLocal && (lagging.length > 0 || isUnknown);
     if (this.isCatchingUp && !isCatchingUp) this.caughtUpMs = nowMs;
     this.isCatchingUp = isCatchingUp;
@@ -195,6 +205,7 @@ export class OutageRecovery {
     const missed = reportsOn(set, survey).filter(
       (one) => isNew(one.offlineAgoMs) || (hasReturned && one.needsComparison),
     );
+
     const own = [...slots.entries()].filter(
       ([i, slot]) => (slot.remote === null || set.drives[i]?.host === "") && canCatchUp(slot, nowMs),
     );

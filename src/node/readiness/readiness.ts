@@ -66,6 +66,7 @@ export class Readiness {
     this.loop.start();
     this.recovery.start();
   }
+
   async stop(): Promise<void> {
     await this.recovery.stop();
     await this.loop.stop();
@@ -75,6 +76,7 @@ export class Readiness {
   driveReturned(): void {
     if (this.isReady && this.options.isShared) this.recovery.driveReturned();
   }
+
   /** Called when this process resumes after a pause. */
   resumed(): void {
     if (this.options.isShared) this.recovery.resumed();
@@ -94,14 +96,17 @@ export class Readiness {
   async isCutOff(): Promise<boolean> {
     const { pools, reports, isShared } = this.options;
     if (!isShared) return false;
+
     const { allSets } = pools;
     const own = clusterHealth(allSets);
     if (own.writable) return false;
     if (!own.sets.some(({ readable }) => readable)) return true;
+
     // Some sets work. If the others fail on every node, taking all nodes out would stop the working ones too.
     const others = this.oncePerNode(await reports.survey());
     const received = others.flatMap(({ report }) => report ?? []);
     if (2 * (received.length + 1) < others.length + 1) return true;
+
     const capabilities = (onlineIn: (set: SetHealth, number: number) => number): number =>
       own.sets.reduce((sum, set, number) => {
         const online = onlineIn(set, number);
@@ -123,12 +128,16 @@ export class Readiness {
     const { sets, pools, reports } = this.options;
     const { others, drives } = await reports.survey();
     const isUnknown = others.some(({ peer, report }) => peer.isConnected && report === null);
+
     const behind = drives.filter(isBehind);
     const ids = new Set(behind.map(({ set, position }) => this.setWith(set)?.set.drives[position]?.id));
-    for (const { set, slots } of sets)
-      for (const [i, { remote, guard }] of slots.entries())
+    for (const { set, slots } of sets) {
+      for (const [i, { remote, guard }] of slots.entries()) {
         if (remote === null) ids.add(guard.id);
         else if (set.drives[i]?.host === "") ids.add(set.drives[i].id);
+      }
+    }
+
     return clusterHealth(pools.allSets, { without: (id) => isUnknown || ids.has(id) });
   }
 
@@ -155,25 +164,33 @@ export class Readiness {
     const { sets, clock, log } = this.options;
     const nowMs = clock.elapsedMs();
     const lagging = this.lagging(drives, nowMs);
+
     const unreported = others.filter(({ peer, report }) => peer.isConnected && report === null).length;
     if (unreported === 0) this.reportedMs = nowMs;
     const awaited = nowMs - this.reportedMs < REPORT_TIMEOUT_MS ? unreported : 0;
-    const nodes = this.oncePerNode(survey);
-    const ready = nodes.filter(({ peer, report }) => report?.isReady ?? (awaited > 0 && peer.isConnected)).length;
+
     const hintCount = lagging.reduce((sum, drive) => sum + drive.hintCount, 0);
     if (hintCount < this.lastHintCount || lagging.some(({ isBusy }) => isBusy)) this.progressMs = nowMs;
     this.lastHintCount = hintCount;
-    const seconds = Math.round((nowMs - this.startedMs) / 1000);
-    const isTakeover = nowMs - this.startedMs < TAKEOVER_MS && sets.some(({ hintStore }) => hintStore.hasForeignWrites);
+
     // Nodes that start together cannot wait for each other.
+    const nodes = this.oncePerNode(survey);
+    const ready = nodes.filter(({ peer, report }) => report?.isReady ?? (awaited > 0 && peer.isConnected)).length;
+    const isTakeover = nowMs - this.startedMs < TAKEOVER_MS && sets.some(({ hintStore }) => hintStore.hasForeignWrites);
     const isAmongTheFirst = !isTakeover && 2 * ready <= nodes.length;
-    if (lagging.length + awaited === 0 || isAmongTheFirst) log.info("node ready", { seconds });
-    else if (nowMs - this.progressMs > STALLED_MS) log.warn("node ready with lagging drives", { hintCount, seconds });
-    else {
-      if (lagging.length > 0 && this.notices.shouldLog()) log.info("local drives catching up", { hintCount });
-      return false;
+
+    const seconds = Math.round((nowMs - this.startedMs) / 1000);
+    if (lagging.length + awaited === 0 || isAmongTheFirst) {
+      log.info("node ready", { seconds });
+      return true;
     }
-    return true;
+    if (nowMs - this.progressMs > STALLED_MS) {
+      log.warn("node ready with lagging drives", { hintCount, seconds });
+      return true;
+    }
+
+    if (lagging.length > 0 && this.notices.shouldLog()) log.info("local drives catching up", { hintCount });
+    return false;
   }
 
   /** The reports that show a local drive as lagging. A failed or full drive cannot catch up, and is ignored. */
@@ -182,8 +199,10 @@ export class Readiness {
       const slot = this.setWith(set)?.slots[position];
       return slot?.remote === null && canCatchUp(slot, nowMs);
     });
+
     // A comparison leaves hints for the keys that it cannot heal.
     if (own.some(({ isOffline, needsComparison }) => isOffline || needsComparison)) this.offlineMs = nowMs;
+
     // A survey takes up to a second, and a node may have written without the drive until the next one.
     const backMs = nowMs - this.offlineMs - POLL_MS - 2_000;
     return own.filter(

@@ -19,7 +19,7 @@ import { PoolMembership } from "../../erasure/pools/membership.ts";
 import type { Reports } from "../../erasure/pools/pool-report.ts";
 import type { Pools } from "../../erasure/pools/pools.ts";
 import { BackgroundWork } from "../../erasure/set/background-work.ts";
-import type { DamageReport } from "../../erasure/set/damage.ts";
+import type { DamageReport, DamageSink } from "../../erasure/set/damage.ts";
 import { DigestLanes } from "../../erasure/set/digest-lanes.ts";
 import type { ErasureSet, SetResources } from "../../erasure/set/erasure-set.ts";
 import { Stamps } from "../../erasure/set/stamps.ts";
@@ -36,7 +36,7 @@ import { flushDrives } from "../../storage/slot/flush-drives.ts";
 import type { DriveDeps, OtherNodes } from "../../storage/slot/use-drive.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { memoryBudget, type QueueBudget } from "../limits/memory-budget.ts";
-import { openPools, whenPossible } from "./open-pools.ts";
+import { type OpenedPools, openPools, whenPossible } from "./open-pools.ts";
 import type { StoreDeps, StoreSettings } from "./store-deps.ts";
 
 /** The store over the drives, without a network in front. */
@@ -80,12 +80,10 @@ export async function assembleStore(
   const background = new BackgroundWork((error) => log.error("background work failed", { message: messageOf(error) }));
   const { queueBudget = memoryBudget().queues } = settings;
   const healQueue = new HealQueue(deps.clockOf?.("repair") ?? clock, log, queueBudget.healBytes);
-  const resources = resourcesOf(deps, settings, {
-    damage: deps.damage ?? healQueue,
-    background,
-  });
+  const resources = resourcesOf(deps, settings, deps.damage ?? healQueue, background);
   const syncs = new GroupSyncs(disk);
   const driveDeps: DriveDeps = { ...deps, syncs, warn: (message) => log.warn("drive", { message }) };
+
   const reconnects = new Emitter();
   const peers = deps.peers ?? NO_PEERS;
   const nodeLocks = new QuorumLocks(peers, clock, deps.rng);
@@ -93,16 +91,21 @@ export async function assembleStore(
     deps.nodesWith?.(set.drives.flatMap((drive) => drive?.endpoint ?? [])) ?? nodeNumbers(peers);
   const contendedOf = (set: ErasureSet): ContendedKeys | null =>
     set.isShared ? new ContendedKeys(nodeLocks, () => nodesOf(set), clock) : null;
+
   const opening = { deps, settings, resources, driveDeps, background, reconnects, contendedOf };
-  const { pools, sets, reports, isFirstStart } = await openPools(layouts, opening);
+  const opened = await openPools(layouts, opening);
+  const { pools, sets, reports } = opened;
   healQueue.start(healerOf(pools, log));
+
   const slots = sets.flatMap((one) => one.slots);
   const drives = (): LocalDrive[] => slots.flatMap(({ drive }) => (drive === null ? [] : [drive]));
   for (const drive of drives()) background.track(drive.sweep().then(() => undefined));
+
   const { register, layoutStore } = await startDocuments(pools, reports, deps);
   const membership = new PoolMembership({ pools, layoutStore, peers, nodesOf, clock, log, loops });
   await membership.start();
-  await awaitOwnPools({ pools, membership, sets, isFirstStart }, deps.others);
+  await awaitOwnPools(opened, membership, deps.others);
+
   return {
     pools,
     layouts,
@@ -131,16 +134,18 @@ export async function assembleStore(
       await layoutStore.stop();
       await register.stop();
       nodeLocks.stop();
+
       const silent = await stopSlots(slots);
       await healQueue.stop();
       await background.idle();
       for (const { hintStore } of sets) await hintStore.close();
+
       if (beforeDrives !== undefined) await beforeDrives();
       const open = drives();
-      for (const endpoint of await closeSlots(slots, silent, syncs, clock))
-        log.warn("drive", {
-          message: `${endpoint} is unresponsive and was not closed: its commit log will be replayed at the next startup`,
-        });
+      for (const endpoint of await closeSlots(slots, silent, syncs, clock)) {
+        const message = `${endpoint} is unresponsive and was not closed: its commit log will be replayed at the next startup`;
+        log.warn("drive", { message });
+      }
       await warnAboutDoubts(open, log);
     },
   };
@@ -155,9 +160,11 @@ async function startDocuments(
   const { peers = NO_PEERS, clock, log, loops } = deps;
   const register = new ChangeRegister({ pools: registerPools(pools), peers, clock, log, loops });
   const layoutStore = new LayoutStore({ pools, register, clock, log, loops });
+
   await whenPossible(() => layoutStore.open(reports), deps.others);
   await register.start();
   layoutStore.start();
+
   const requirePools = (): void => {
     const entries = pools.options.pools.map((pool) => entryOf(pools.layout.current, pool));
     deps.hosts?.requirePools(
@@ -174,20 +181,17 @@ async function startDocuments(
  * yet refuse it, so its requests could fail. At the very first start all pools are awaited.
  */
 async function awaitOwnPools(
-  {
-    pools,
-    membership,
-    sets,
-    isFirstStart,
-  }: Pick<AssembledStore, "pools" | "membership" | "sets"> & { isFirstStart: boolean },
+  { pools, sets, isFirstStart }: OpenedPools,
+  membership: PoolMembership,
   others: OtherNodes | undefined,
 ): Promise<void> {
   const own = sets
     .filter(({ slots }) => slots.some(({ remote }) => remote === null))
     .map(({ set }) => pools.poolOf(set));
   const mustWait = (): boolean => isFirstStart || own.every((pool) => membership.newPools.includes(pool));
-  while (others !== undefined && membership.newPools.length > 0 && mustWait())
+  while (others !== undefined && membership.newPools.length > 0 && mustWait()) {
     await others.wait("a new pool opens when every node has been restarted with it");
+  }
 }
 
 /** Warns about in-doubt writes. They stay in the commit log, where MinIO would not see them. */
@@ -204,7 +208,8 @@ async function warnAboutDoubts(closed: readonly LocalDrive[], log: Log): Promise
 function resourcesOf(
   deps: StoreDeps,
   settings: StoreSettings,
-  by: Pick<SetResources, "damage" | "background">,
+  damage: DamageSink,
+  background: BackgroundWork,
 ): SetResources {
   const { codec, disk, clock, rng, log } = deps;
   const blocks = new BlockPool(settings.writeBytesMax, (bytes) => codec.diskMemory(bytes), deps.nextTurn);
@@ -229,7 +234,8 @@ function resourcesOf(
     time: deps.time,
     log,
     stamps: new Stamps(stampClock(deps), rng, deps.node),
-    ...by,
+    damage,
+    background,
     inlineBytesMax: settings.inlineBytesMax,
     parityGrows: settings.parityGrows,
     reducedCoversNode: settings.reducedCoversNode === true,

@@ -11,10 +11,10 @@ import type { ServerOptions } from "../../config/options.ts";
 import { storageClassesOf } from "../../config/storage-class.ts";
 import { VERSION } from "../../config/version.ts";
 import { SpareBuffers } from "../../core/memory/spare-buffers.ts";
+import type { Facilities } from "../facilities.ts";
 import type { WorkerPlace } from "../processes/messages.ts";
 import { groupSecret } from "../processes/supervisor-link.ts";
 import { PeerNodes } from "./peer-nodes.ts";
-import type { Facilities } from "../facilities.ts";
 
 /**
  * Returns null if this process owns all drives. `connected` is called when a peer connects or starts serving more
@@ -34,14 +34,17 @@ export async function peerNodesOf(
   const { clock, rng, log, certificates, threads, runtime } = facilities;
   const own = runtime.worker && ownProcesses(runtime.worker.place);
   if (cluster === null && own === undefined) return null;
+
   const nodes = cluster ?? singleNode(options, facilities);
-  if (nodes.isTls !== (certificates !== null))
+  if (nodes.isTls !== (certificates !== null)) {
     throw new EndpointsError(
       "BadEndpoints",
       nodes.isTls
         ? "the endpoints use https, but this node has no certificate: see --certs-dir"
         : "the endpoints use http, but this node has a certificate: use https, or remove it from --certs-dir",
     );
+  }
+
   return new PeerNodes({
     clock,
     rng,

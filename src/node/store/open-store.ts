@@ -21,11 +21,17 @@ import { DriveOwners } from "../../storage/slot/drive-owners.ts";
 import { FlowThreads } from "../../sys/flow-threads.ts";
 import { SqliteTables } from "../../sys/sqlite-tables.ts";
 import { keptFilesMaxOf } from "../limits/descriptors.ts";
-import { cachedMetaOfDrive, checkMemoryLimit, loggedKeysOfDrive, memoryBudget } from "../limits/memory-budget.ts";
+import {
+  cachedMetaOfDrive,
+  checkMemoryLimit,
+  loggedKeysOfDrive,
+  type MemoryBudget,
+  memoryBudget,
+} from "../limits/memory-budget.ts";
 import { isFirstProcess, type Runtime } from "../runtime.ts";
 import { type AssembledStore, assembleStore } from "./assemble-store.ts";
 import type { PeerNodes } from "./peer-nodes.ts";
-import type { StoreDeps } from "./store-deps.ts";
+import type { StoreDeps, StoreSettings } from "./store-deps.ts";
 import { TimeKeeper } from "./time-keeper.ts";
 
 const INLINE_BYTES_DEFAULT = 128 * 1024;
@@ -125,22 +131,64 @@ export async function lockDrives(
 
 /** Closing the store releases the locks. Throws StartError, and they are then still held. */
 export async function openLocked(options: ServerOptions, locked: LockedDrives, runtime: Runtime): Promise<OpenedStore> {
-  const { layouts, ownCount: drives, owners, threads, peerNodes } = locked;
-  const { clock, rng, log, spans, absolute, work, refusesNew, memoryLimitBytes = Number.POSITIVE_INFINITY } = runtime;
-  const { codec, native, flowThreads } = threads;
-  const classes = storageClassesOf(
-    layouts.map((l) => l.setSize),
-    { standard: options.standardClass, reduced: options.reducedClass },
-  );
-  if (isFirstProcess(runtime)) checkMemoryLimit(memoryLimitBytes, { drives, isClustered: peerNodes !== null }, log);
+  const { layouts, ownCount, owners, threads, peerNodes } = locked;
+  const { clock, log, memoryLimitBytes = Number.POSITIVE_INFINITY } = runtime;
+
   const budget = memoryBudget(memoryLimitBytes);
-  const keysMax = loggedKeysOfDrive(budget, drives);
-  const tables = new SqliteTables(new CachedReads(codec), budget.indexCacheBytes / drives);
-  const warn = (message: string): void => log.warn("drive", { message });
-  const place = (endpoint: string): string => peerNodes?.pathOf(endpoint) ?? absolute(endpoint);
+  const settings = settingsOf(options, layouts, budget);
+  if (isFirstProcess(runtime)) {
+    checkMemoryLimit(memoryLimitBytes, { drives: ownCount, isClustered: peerNodes !== null }, log);
+  }
+
+  const tables = new SqliteTables(new CachedReads(threads.codec), budget.indexCacheBytes / ownCount);
   const loops = new Loops(clock, log);
   const keeper = new TimeKeeper({ clock, log, loops, acceptClock: options.acceptClock });
-  const deps: StoreDeps = {
+  const deps = depsOf(options, locked, runtime, { budget, tables, loops, keeper });
+  peerNodes?.registerHandlers(threads.native, deps);
+  peerNodes?.readSiblingsWith(threads.native);
+
+  const store = await assembleStore(layouts, deps, settings);
+  await keeper.start();
+
+  const close: AssembledStore["close"] = async (beforeDrives) => {
+    await keeper.stop();
+    await store.close(beforeDrives);
+    await tables.close();
+    await owners.releaseAll();
+  };
+  return { ...store, owners, time: keeper.time, close };
+}
+
+/** Throws StorageClassError. */
+function settingsOf(options: ServerOptions, layouts: readonly PoolLayout[], budget: MemoryBudget): StoreSettings {
+  const setSizes = layouts.map(({ setSize }) => setSize);
+  const classes = storageClassesOf(setSizes, { standard: options.standardClass, reduced: options.reducedClass });
+
+  return {
+    standardParity: classes.standardParity,
+    reducedParity: classes.reducedParity,
+    reducedCoversNode: options.reducedClass === "",
+    inlineBytesMax: options.inlineBlockBytes ?? INLINE_BYTES_DEFAULT,
+    parityGrows: options.storageClassOptimize === "availability",
+    writeBytesMax: budget.writeBytes,
+    readBytesMax: budget.readBytes,
+    gatheringBytes: budget.gatheringBytes,
+    spareBytes: budget.spareBytes,
+    queueBudget: budget.queues,
+  };
+}
+
+function depsOf(
+  options: ServerOptions,
+  { ownCount, owners, threads, peerNodes }: LockedDrives,
+  runtime: Runtime,
+  { budget, tables, loops, keeper }: { budget: MemoryBudget; tables: SqliteTables; loops: Loops; keeper: TimeKeeper },
+): StoreDeps {
+  const { codec, native, flowThreads } = threads;
+  const { clock, rng, log, work } = runtime;
+  const warn = (message: string): void => log.warn("drive", { message });
+
+  return {
     codec,
     disk: native,
     flows: new NativeFlows({ codec, disk: native, threads: flowThreads }),
@@ -150,8 +198,9 @@ export async function openLocked(options: ServerOptions, locked: LockedDrives, r
     rng,
     log,
     loops,
-    spans,
-    absolute: place,
+    spans: runtime.spans,
+
+    absolute: (endpoint) => peerNodes?.pathOf(endpoint) ?? runtime.absolute(endpoint),
     owners,
     identify: identifyDrive,
     ...(peerNodes === null ? {} : clusterDeps(peerNodes)),
@@ -160,39 +209,19 @@ export async function openLocked(options: ServerOptions, locked: LockedDrives, r
       await peerNodes?.awaitQuorum(sets);
       await keeper.load(sets);
     },
+
     allowRootDrive: options.allowRootDrive,
-    refusesNew,
+    refusesNew: runtime.refusesNew,
     acceptLoss: options.acceptLoss,
     commitLog: {
       ...LOG_DEFAULTS,
       totalBytes: options.logSizeBytes,
       applyAfterMs: options.applyAfterMs,
-      keysMax,
-      cachedMetaBytes: cachedMetaOfDrive(budget, drives),
+      keysMax: loggedKeysOfDrive(budget, ownCount),
+      cachedMetaBytes: cachedMetaOfDrive(budget, ownCount),
     },
     index: { tables, clock, rowCache: new RowCache(budget.largeMeta.rowBytes), warn },
   };
-  peerNodes?.registerHandlers(native, deps);
-  peerNodes?.readSiblingsWith(native);
-  const store = await assembleStore(layouts, deps, {
-    ...classes,
-    reducedCoversNode: options.reducedClass === "",
-    inlineBytesMax: options.inlineBlockBytes ?? INLINE_BYTES_DEFAULT,
-    parityGrows: options.storageClassOptimize === "availability",
-    writeBytesMax: budget.writeBytes,
-    readBytesMax: budget.readBytes,
-    gatheringBytes: budget.gatheringBytes,
-    spareBytes: budget.spareBytes,
-    queueBudget: budget.queues,
-  });
-  await keeper.start();
-  const close: AssembledStore["close"] = async (beforeDrives) => {
-    await keeper.stop();
-    await store.close(beforeDrives);
-    await tables.close();
-    await owners.releaseAll();
-  };
-  return { ...store, owners, time: keeper.time, close };
 }
 
 function clusterDeps(peerNodes: PeerNodes): Pick<StoreDeps, "others" | "hosts" | "peers" | "node" | "nodesWith"> {

@@ -90,12 +90,14 @@ export class TimeKeeper {
   private async save(): Promise<void> {
     const { clock, log } = this.deps;
     const trustedMs = this.time.nowMs();
-    if (clock.nowMs() - trustedMs > LAG_MS_MIN)
+    if (clock.nowMs() - trustedMs > LAG_MS_MIN) {
       log.error("clock jumped forward", {
         believed: new Date(trustedMs).toISOString(),
         message:
           "expiry, retention and cleanup ignore the jump. Correct the clock, or restart with --accept-clock if it is right",
       });
+    }
+
     const bytes = Buffer.from(`${Math.floor(this.time.reachedMs ?? trustedMs)}\n`);
     const write = (drive: Drive): Promise<DriveOutcome<void>> =>
       drive.node === undefined ? drive.maintenance.writeNote(NOTE, bytes, false) : Promise.resolve(good(undefined));
