@@ -497,6 +497,7 @@ describe("citations", () => {
     ["src/a.ts", "/**\n * Source: admin API §1.\n */", "2: §1 of what? Write docs/<name>.md §1"],
     ["src/a.ts", "// ADR 0001, 0002", "1: there is no ADR 0002"],
     ["docs/b.md", "[a](a.md#3-three)", "1: a.md has no heading #3-three"],
+    ["docs/b.md", "See ADR 0001.", "1: a guide cites no ADR; say what the operator needs to know"],
     ["docs/a.md", "As §4 says.", "1: docs/a.md has no §4"],
   ])("in %s are refused: %s", (path, text, finding) => {
     expect(findings(path, text)).toEqual([finding]);

@@ -1,7 +1,7 @@
 /**
  * Citations in comments and documents can be followed: each named document exists in the repository, with the named
  * section or heading, and so does each decision (`ADR 0008`). Sections of public documents (`RFC 9110 §13`) are not
- * checked.
+ * checked. A guide for operators cites no decision.
  */
 import { posix } from "node:path";
 import type { Violation } from "./rules.ts";
@@ -28,6 +28,8 @@ const SECTION = /§ ?(\d+(?:\.\d+)*)/g;
 /** What a section belongs to: the document before it, with other sections of the same in between. */
 const SOURCE = /([\w./-]+\.md|RFC \d+|draft-[\w-]+)[`\s]*(?:§ ?[\d.]+[\s,]*(?:and|to)?\s*)*$/;
 const DECISION = /\bADR \d{4}(?:(?:, | and | to )\d{4})*/g;
+const GUIDE = /^docs\/(?!internals\/|README\.md)/;
+const DECISION_IN_ANY_FORM = /\bADRs?\b|\badr\//g;
 const LINK = /\]\(([\w./-]*)#([^)\s]+)\)/g;
 
 export function libraryOf(documents: readonly SourceFile[]): Library {
@@ -83,9 +85,14 @@ export function checkCitations(file: SourceFile, library: Library): Violation[] 
   for (const { 0: cited, index } of text.matchAll(DECISION))
     for (const number of cited.match(/\d{4}/g) ?? [])
       if (!library.decisions.has(number)) fail(index, `there is no ADR ${number}`);
+  if (GUIDE.test(file.path))
+    for (const { index } of text.matchAll(DECISION_IN_ANY_FORM))
+      fail(index, "a guide cites no ADR; say what the operator needs to know");
   if (isDocument)
-    for (const { 1: name = "", 2: anchor = "", index } of file.text.matchAll(LINK))
-      if (headings(name === "" ? file.path : name)?.anchors.has(anchor) === false)
+    for (const { 1: name = "", 2: anchor = "", index } of file.text.matchAll(LINK)) {
+      const target = name === "" ? file.path : posix.join(posix.dirname(file.path), name);
+      if (library.documents.get(target)?.anchors.has(anchor) === false)
         fail(index, `${name === "" ? file.path : name} has no heading #${anchor}`);
+    }
   return found;
 }

@@ -88,11 +88,18 @@ test("commands and settings that the pages name exist", () => {
 });
 
 test("links lead to pages that are there", () => {
-  const broken = pages.flatMap(({ path, text }) =>
+  const broken = [...pages, ...filesOf("{bench,test}/**/*.md")].flatMap(({ path, text }) =>
     [...text.matchAll(/\]\((?!https?:)([^)#\s]+)(?:#[^)\s]*)?\)/g)]
       .map(([, to = ""]) => to)
       .filter((to) => !existsSync(join(ROOT, dirname(path), to)))
       .map((to) => `${path}: ${to}`),
   );
   expect(broken).toEqual([]);
+});
+
+test("the index links to every page", () => {
+  const index = readFileSync(join(ROOT, "docs/README.md"), "utf8");
+  const names = filesOf("docs/**/*.md").map(({ path }) => path.slice("docs/".length));
+  const unlisted = names.filter((name) => !/^README|\badr\/\d/.test(name) && !index.includes(`](${name})`));
+  expect(unlisted).toEqual([]);
 });
