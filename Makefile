@@ -49,7 +49,7 @@ image: setup ## a container image in dist/, without a registry or an engine: ARC
 deb: setup ## a Debian package with a unit for systemd, in dist/: ARCH=arm64
 	@scripts/codec.sh && scripts/build.sh $(ARCH) && packaging/debian/build.sh $(ARCH)
 
-release: setup ## all files of a release in dist/release: KEY=FILE signs them (docs/release.md)
+release: setup ## all files of a release in dist/release: KEY=FILE signs them (docs/internals/release.md)
 	@scripts/codec.sh && KEY='$(KEY)' packaging/release.sh
 
 clean: ## removes build outputs; never data

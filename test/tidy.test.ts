@@ -106,8 +106,8 @@ describe("the console's forms", () => {
 });
 
 test("every ADR is in the index", () => {
-  const index = readFileSync(resolve(ROOT, "docs/adr/README.md"), "utf8");
-  const names = filesOf("docs/adr/0*.md").map(({ path }) => posix.basename(path));
+  const index = readFileSync(resolve(ROOT, "docs/internals/adr/README.md"), "utf8");
+  const names = filesOf("docs/internals/adr/0*.md").map(({ path }) => posix.basename(path));
   expect(names.filter((name) => !index.includes(name))).toEqual([]);
 });
 
@@ -478,13 +478,13 @@ describe("citations", () => {
   });
 
   test("of decisions are clear: each has a number of its own", () => {
-    const numbers = filesOf("docs/adr/*.md").map(({ path }) => path.slice("docs/adr/".length, "docs/adr/0000".length));
+    const numbers = filesOf("docs/internals/adr/*.md").map(({ path }) => posix.basename(path).slice(0, 4));
     expect(numbers.filter((number, i) => numbers.indexOf(number) !== i)).toEqual([]);
   });
 
   const library = libraryOf([
     { path: "docs/a.md", text: "# A\n## 1 One\n### 1.2 Two `x`\n## Not numbered\n" },
-    { path: "docs/adr/0001-b.md", text: "# 0001 B\n" },
+    { path: "docs/internals/adr/0001-b.md", text: "# 0001 B\n" },
   ]);
   const findings = (path: string, text: string): string[] =>
     checkCitations({ path, text }, library).map((v) => `${v.line}: ${v.message}`);
@@ -506,7 +506,10 @@ describe("citations", () => {
   test.each([
     ["src/a.ts", "/** Source: docs/a.md §1,\n * §1.2 (ADR 0001); RFC 9110 §13.1.3. */"],
     ["src/a.ts", 'const text = "none.md §7";'],
-    ["docs/adr/0001-b.md", "[a.md §1.2](../a.md#12-two-x), [more](../a.md#not-numbered), https://example.org/none.md"],
+    [
+      "docs/internals/adr/0001-b.md",
+      "[a.md §1.2](../../a.md#12-two-x), [more](../../a.md#not-numbered), https://example.org/none.md",
+    ],
     ["docs/a.md", "As §1.2 says, and a.md §1."],
   ])("in %s are accepted: %s", (path, text) => {
     expect(findings(path, text)).toEqual([]);

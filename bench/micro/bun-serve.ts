@@ -1,5 +1,5 @@
 /**
- * Checks whether the reasons for not using Bun's HTTP servers still hold (ARCHITECTURE.md, ADR 0001 and 0047).
+ * Checks whether the reasons for not using Bun's HTTP servers still hold (ARCHITECTURE.md, ADR 0047).
  * Run it with any release: `bun bench/micro/bun-serve.ts`.
  */
 import { createServer } from "node:http";

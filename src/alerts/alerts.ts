@@ -1,6 +1,6 @@
 /**
  * Alerts tells the configured receivers when the verdict of `sherd status` changes. It runs in every process, and the
- * elected one samples the verdict and sends. Without a receiver it does nothing. Source: ADR 0140.
+ * elected one samples the verdict and sends. Without a receiver it does nothing. Source: ADR 0136.
  */
 import type { Destinations } from "../core/formats/destinations.ts";
 import type { DocumentStore } from "../core/formats/document-type.ts";

@@ -1,6 +1,6 @@
 /**
  * Damper decides when a change of the verdict is worth an alert. Trouble must last, and so must a recovery, the longer
- * the more often it has been followed by a relapse. Pure. Times are in ms. Source: ADR 0140.
+ * the more often it has been followed by a relapse. Pure. Times are in ms. Source: ADR 0136.
  */
 import { STORE_STATES, type StoreState } from "../observe/status/status-summary.ts";
 import type { Verdict } from "./alert.ts";

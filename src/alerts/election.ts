@@ -1,6 +1,6 @@
 /**
  * Election picks the one process that sends alerts, and keeps the copies of the ledger equal. Unlike a lease, it
- * needs no quorum, because a lost quorum is what must be reported. So each side of a partition has a leader (ADR 0140).
+ * needs no quorum, because a lost quorum is what must be reported. So each side of a partition has a leader (ADR 0136).
  */
 import { z } from "zod";
 import { PEER_TOPIC, type Peer, type Peers } from "../core/peers.ts";

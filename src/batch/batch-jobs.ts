@@ -1,6 +1,6 @@
 /**
  * BatchJobs starts and cancels batch jobs. Each is a task of the whole store, so one node runs them all and shares the
- * slots among their users (ADR 0107). Every node answers for a job from its document.
+ * slots among their users (ADR 0131). Every node answers for a job from its document.
  */
 
 import { mapLimit } from "../core/map-limit.ts";

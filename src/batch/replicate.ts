@@ -1,7 +1,7 @@
 /**
  * The batch job `replicate` copies versions to or from another server, with the copier of `sherd import`. It reaches
  * the local bucket as an S3 client with its owner's keys and address, so policies and quotas apply as to any client
- * (ADR 0107).
+ * (ADR 0131).
  */
 
 import { trimEndOf } from "../core/formats/trim.ts";

@@ -1,7 +1,7 @@
 /**
  * Access settings of a bucket besides its policy: owner, object ownership, public access block and ACL. They are stored
  * with the bucket's own documents (`own-documents.ts`). Missing ones have the values of a new bucket. Source:
- * docs/adr/0009-authorization.md.
+ * docs/internals/adr/0009-authorization.md.
  */
 import { type Acl, decodeAcl } from "./acl.ts";
 import type { BucketMetadataFile } from "./metadata-format.ts";

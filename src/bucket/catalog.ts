@@ -1,10 +1,10 @@
 /**
  * BucketCatalog reads and changes buckets and their metadata files. A bucket exists if its metadata file does; its
  * directories are derived state. Old MinIO buckets have only directories, and exist with default settings. Every change
- * starts from the state on the drives. Source: docs/format.md §7.2.
+ * starts from the state on the drives. Source: docs/internals/format.md §7.2.
  *
  * Settings are reread after FRESH_MS. If that fails, the cached ones stay in use as long as the change register proves
- * that no change to them has been acknowledged since (ADR 0070). Settings are never guessed: without a cached copy, a
+ * that no change to them has been acknowledged since (ADR 0046). Settings are never guessed: without a cached copy, a
  * lookup throws UnreadableBucket.
  */
 

@@ -2,7 +2,7 @@
  * Reads and writes `.metadata.bin`, MinIO's configuration of a bucket: four bytes, then a msgpack map with 25 keys.
  * Configurations are stored as the original XML or JSON documents; an empty one is unset. Times are in ns since 1970;
  * GO_ZERO_TIME means unset. Keys that older files lack get defaults, and unknown keys are kept. Documents are views of
- * the input. Throws FormatError. Source: docs/format.md §7.2.
+ * the input. Throws FormatError. Source: docs/internals/format.md §7.2.
  */
 import { FormatError } from "../core/format-error.ts";
 import { GO_ZERO_TIME } from "../core/formats/go-time.ts";
@@ -133,7 +133,7 @@ export const GENERATION_KEY = "SherdGeneration";
 
 /**
  * Tells a bucket from earlier ones of the same name in a group of sites: it is higher than theirs, and the same on
- * every site (ADR 0128). A name's first bucket has 0, and so has every bucket that was made outside of a group.
+ * every site (ADR 0079). A name's first bucket has 0, and so has every bucket that was made outside of a group.
  */
 export function generationOf(file: BucketMetadataFile): number {
   const stored = file.unknownKeys.get(GENERATION_KEY);
@@ -179,7 +179,7 @@ export function withOwnDocument(
   return { ...file, own };
 }
 
-/** Decodes `.metadata.bin` (docs/format.md §7.2). Documents are views of `bytes`. Throws FormatError. */
+/** Decodes `.metadata.bin` (docs/internals/format.md §7.2). Documents are views of `bytes`. Throws FormatError. */
 export function decodeBucketMetadata(bytes: Uint8Array): BucketMetadataFile {
   const [format0, format1, version0, version1] = bytes;
   if (bytes.length <= HEADER_BYTES || format0 !== 1 || format1 !== 0 || version0 !== 1 || version1 !== 0) {

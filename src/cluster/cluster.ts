@@ -1,7 +1,7 @@
 /**
  * Cluster: this node among the hosts on the command line. It accepts the peers' connections, maintains one to each of
  * them, and identifies itself as the host that responds with its own random id. Names can be stale, so it keeps
- * checking until its drives confirm that (ADR 0069). Every process of a node has a Cluster of its own, and is a peer
+ * checking until its drives confirm that (ADR 0043). Every process of a node has a Cluster of its own, and is a peer
  * of all other processes (ADR 0113).
  */
 import { OperatingError } from "../core/errors.ts";

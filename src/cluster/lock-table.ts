@@ -1,5 +1,5 @@
 /**
- * LockTable: this node's in-memory votes on cluster locks (ADR 0049). For each name it keeps a queue of claims, and
+ * LockTable: this node's in-memory votes on cluster locks (ADR 0044). For each name it keeps a queue of claims, and
  * grants the lock to one of them. A grant ends when its claim is released, is not renewed within the lease, or is
  * requested again by a node that does not hold the lock.
  */

@@ -3,7 +3,7 @@ import type { NodeFacts, PoolFacts } from "./hello.ts";
 
 /**
  * Why a node with these facts cannot be used; null = it can. During a rolling restart the arguments of two nodes may
- * differ in pools that have not joined yet or are drained (ADR 0088). A node that lacks any other pool would miss its
+ * differ in pools that have not joined yet or are drained (ADR 0085). A node that lacks any other pool would miss its
  * keys, so it must not use the drives of a node that knows this.
  */
 export function refusalOf(own: NodeFacts, other: NodeFacts): string | null {

@@ -1,7 +1,7 @@
 /**
  * PeerNode: one process of a host on the command line. It is dialled until it responds, and again whenever the
  * connection is lost. A host that turns out to be this node is redialled until that is confirmed, because its name may
- * have been stale. While the direct link is down, the host is reached through another node if possible (ADR 0074).
+ * have been stale. While the direct link is down, the host is reached through another node if possible (ADR 0068).
  */
 
 import { type Backoff, delayAfter } from "../core/backoff.ts";

@@ -1,5 +1,5 @@
 /**
- * QuorumLocks: cluster locks (ADR 0049). A node holds a lock when a majority of its voters have granted one round of
+ * QuorumLocks: cluster locks (ADR 0044). A node holds a lock when a majority of its voters have granted one round of
  * its requests. It times the lease by its own monotonic clock, from before it sent them. A voter that restarts forgets
  * its grants, so two nodes may briefly hold the same lock. Data safety never depends on a lock.
  */

@@ -1,6 +1,6 @@
 /**
  * Relays: if the link between two nodes is down and a third node reaches both, that node forwards their bytes (ADR
- * 0074). The two run their own handshake through the tunnel and encrypt end to end.
+ * 0068). The two run their own handshake through the tunnel and encrypt end to end.
  */
 import type { Clock } from "../sys/clock.ts";
 import type { Connection } from "../sys/connection.ts";

@@ -1,6 +1,6 @@
 /**
  * Bitrot framing: a frame is [32-byte HighwayHash-256][shard], one for each block, in shard files and in inline data.
- * This file has the arithmetic of the layout. Source: docs/format.md §3, §4.
+ * This file has the arithmetic of the layout. Source: docs/internals/format.md §3, §4.
  */
 
 export const HASH_BYTES = 32;

@@ -3,7 +3,7 @@
  * checksums of parts are combined, their base64 form, and the record that a version keeps of them.
  *
  * Checksum values are raw bytes, CRCs big-endian. A ChecksumError says that a text or record from outside is malformed.
- * Source: docs/s3.md §3, docs/format.md §5.11, native/codec.h (digests.c).
+ * Source: docs/s3.md §3, docs/internals/format.md §5.11, native/codec.h (digests.c).
  */
 import { assert } from "../core/assert.ts";
 import { OperatingError } from "../core/errors.ts";
@@ -289,7 +289,7 @@ const MULTIPART = 64;
 const INCLUDES_PARTS = 128;
 const FULL_OBJECT = 512;
 
-/** Encodes the records of one metadata entry. Source: docs/format.md §5.11. */
+/** Encodes the records of one metadata entry. Source: docs/internals/format.md §5.11. */
 export function encodeChecksumRecords(records: readonly ChecksumRecord[]): Uint8Array {
   const out: number[] = [];
   for (const record of records) {

@@ -1,6 +1,6 @@
 /**
  * DARE, the format of MinIO's encrypted streams: packages of 64 KiB of plaintext with 32 bytes of overhead each
- * (docs/format.md §5.13).
+ * (docs/internals/format.md §5.13).
  *
  * This file has the size arithmetic and a stream's key state, and seals and opens small streams on the calling thread.
  * Bulk data is processed by the native pool with the same state (`dareSeal`, `dareOpen` in sys/disk.ts). Sizes are in

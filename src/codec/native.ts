@@ -160,7 +160,7 @@ export class Codec {
     return ptr(view) as unknown as number;
   }
 
-  /** Memory for direct I/O, aligned to a page, or to a huge page from 2 MiB on (ADR 0028). */
+  /** Memory for direct I/O, aligned to a page, or to a huge page from 2 MiB on (ADR 0002). */
   diskMemory(bytes: number): Uint8Array {
     const page = bytes < LARGE_PAGE_BYTES ? PAGE_BYTES : LARGE_PAGE_BYTES;
     const memory = new Uint8Array(new ArrayBuffer(bytes + page));

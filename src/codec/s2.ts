@@ -1,7 +1,7 @@
 /**
  * S2 streams, the format of MinIO's compressed objects: chunks with a header of 4 bytes, and in them blocks of up to 4
  * MiB with a CRC-32C. This file has the framing and the index; native/coding/s2.c codes the blocks in the pool. Source:
- * docs/format.md §5.12, Snappy's framing format.
+ * docs/internals/format.md §5.12, Snappy's framing format.
  */
 
 export const S2_BLOCK_BYTES = 1024 * 1024;

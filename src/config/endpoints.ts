@@ -1,6 +1,6 @@
 /**
  * Arranges the drives of the command line in pools and erasure sets. The expansion of `{a...b}` and the set sizes are
- * the same as MinIO's, because the position of a drive determines its data (docs/format.md §2.1). Throws
+ * the same as MinIO's, because the position of a drive determines its data (docs/internals/format.md §2.1). Throws
  * EndpointsError.
  */
 import { OperatingError } from "../core/errors.ts";

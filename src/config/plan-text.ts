@@ -26,7 +26,7 @@ export const ESCAPED_COUNTED_MAX = 10_000;
 export interface PlanClasses {
   readonly standardParity: number;
   readonly reducedParity: number;
-  /** In a cluster, `reducedParity` is raised to the drives of a node (ADR 0124). */
+  /** In a cluster, `reducedParity` is raised to the drives of a node (ADR 0057). */
   readonly reducedCoversNode?: boolean;
 }
 

@@ -1,6 +1,6 @@
 /**
  * Parity of the two storage classes: parses `EC:M`, chooses defaults by set size, and checks the rules for both
- * (docs/format.md §2.2). Throws StorageClassError.
+ * (docs/internals/format.md §2.2). Throws StorageClassError.
  */
 import { OperatingError } from "../core/errors.ts";
 

@@ -1,6 +1,6 @@
 /**
  * ContendedKeys tracks the keys of a set on which this node's writes have recently conflicted with other nodes' writes.
- * Writes to such a key queue for its distributed lock instead of aborting each other (ADR 0049). A write that does not
+ * Writes to such a key queue for its distributed lock instead of aborting each other (ADR 0044). A write that does not
  * get the lock quickly proceeds without it.
  */
 import { Generations } from "./generations.ts";

@@ -1,5 +1,5 @@
 /**
- * KeyQueue is a bounded set of keys in memory that a few slots work off (ADR 0129). A key never runs twice at once.
+ * KeyQueue is a bounded set of keys in memory that a few slots work off (ADR 0060). A key never runs twice at once.
  * Retries get at least one slot and at most half, and new keys replace them when the queue is full. Groups of keys,
  * such as buckets, take turns and share the memory. The queue may drop any key and does not survive a restart, so its
  * owner must be able to find the work again.

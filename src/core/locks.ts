@@ -1,6 +1,6 @@
 /**
  * Locks serialize work on a name. They avoid wasted work and are not needed for correctness: the drives reject
- * conflicting changes (docs/protocol.md). A caller that needs several names acquires them in ascending order.
+ * conflicting changes (docs/internals/protocol.md). A caller that needs several names acquires them in ascending order.
  */
 import type { Cancellation } from "./cancellation.ts";
 
@@ -48,7 +48,7 @@ export interface GrantedLock {
   readonly grantedBy: readonly number[];
 }
 
-/** Distributed locks across the nodes of a cluster (ADR 0049). */
+/** Distributed locks across the nodes of a cluster (ADR 0044). */
 export interface NodeLocks {
   claim(spec: LockSpec): LockClaim;
   /** Numbers of the nodes that hold or wait for the lock. Only its voters know this. Sends no RPC. */

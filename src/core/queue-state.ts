@@ -1,4 +1,4 @@
-/** What every queue says about itself, and when that counts as stuck (ADR 0129). */
+/** What every queue says about itself, and when that counts as stuck (ADR 0060). */
 
 /** Failures that have delayed nothing for this long are left to the retries. */
 const FAILING_MS = 60_000;

@@ -1,5 +1,5 @@
 /**
- * Space and failures of drives that share a file system or a disk (ADR 0135). Each file system counts once: its drives
+ * Space and failures of drives that share a file system or a disk (ADR 0034). Each file system counts once: its drives
  * get equal shares of it. The server and `sherd plan` both count with these functions. Pure. Sizes are in bytes.
  */
 

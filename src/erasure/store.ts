@@ -104,7 +104,7 @@ export interface StageRequest {
   readonly storageClass: string;
   /**
    * Whether data may go into xl.meta: "never" for a part of an upload. "versioned" divides the size limit by 8, as
-   * MinIO does (docs/format.md §5.9).
+   * MinIO does (docs/internals/format.md §5.9).
    */
   readonly inline: "never" | "unversioned" | "versioned";
   readonly signal: Cancellation;
@@ -259,7 +259,7 @@ export interface UploadState {
   readonly metaSys: ReadonlyMap<string, Uint8Array>;
 }
 
-/** One uploaded part, from part.N.meta (docs/format.md §6.2). */
+/** One uploaded part, from part.N.meta (docs/internals/format.md §6.2). */
 export interface UploadPart {
   readonly number: number;
   readonly etag: string;

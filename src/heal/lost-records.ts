@@ -1,6 +1,6 @@
 /**
  * The durable records of lost versions: one small file ("note") for each, on every drive of its set, so that any node
- * can list them (docs/format.md §10). It is named `lost/<folder>/<hash of the key>-<hash of the version>`.
+ * can list them (docs/internals/format.md §10). It is named `lost/<folder>/<hash of the key>-<hash of the version>`.
  */
 import { z } from "zod";
 import { documentType } from "../core/formats/document-type.ts";

@@ -193,7 +193,7 @@ export class RequestBody implements ByteSource {
   }
 
   /**
-   * Reads and discards the rest of the body, within limits (ADR 0030). Closing the connection while the client is still
+   * Reads and discards the rest of the body, within limits (ADR 0047). Closing the connection while the client is still
    * sending would reset it, and the client would not see the response. Afterwards `isComplete` says whether the whole
    * body arrived.
    */

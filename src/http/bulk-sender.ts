@@ -1,5 +1,5 @@
 /**
- * A BulkSender copies large parts of responses to their sockets off the JavaScript thread (ADR 0048). No thread ever
+ * A BulkSender copies large parts of responses to their sockets off the JavaScript thread (ADR 0143). No thread ever
  * blocks on a client: whatever the kernel does not accept immediately is left to the caller.
  */
 import { type Disk, step } from "../sys/disk.ts";

@@ -238,7 +238,7 @@ export class ConnectionResponder implements HttpResponder, ByteSink {
     return SENT;
   }
 
-  /** Completes the response. A single-piece response is flushed together with the others of its turn (ADR 0025). */
+  /** Completes the response. A single-piece response is flushed together with the others of its turn (ADR 0020). */
   private endWith(body: Uint8Array | null): void {
     if (this.isOver) return;
 

@@ -67,7 +67,7 @@ const UNWANTED_IDLE_MS = 5_000;
 const ARRIVALS = { turns: 4, atOnceMax: 32 };
 /**
  * The responses of a turn are flushed together at its end, because each separate write would wake its client (ADR
- * 0025).
+ * 0020).
  */
 const RESPONSES = { turns: 1, atOnceMax: Number.POSITIVE_INFINITY };
 

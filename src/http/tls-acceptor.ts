@@ -1,6 +1,6 @@
 /**
  * TlsAcceptor accepts connections and does their TLS handshake. Bun's node:tls asks for the certificate at each
- * handshake, and can change the default certificate (ADR 0006).
+ * handshake, and can change the default certificate (ADR 0047).
  */
 import { createServer as createPlainServer, type Socket as Stream } from "node:net";
 import {

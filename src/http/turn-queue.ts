@@ -1,5 +1,5 @@
 /**
- * TurnQueue batches the work that arrives in one event loop turn and runs it back to back at the end (ADR 0027), so
+ * TurnQueue batches the work that arrives in one event loop turn and runs it back to back at the end (ADR 0020), so
  * that the code stays in the CPU caches. When work arrives one item at a time, it runs immediately.
  */
 type Work = () => void;

@@ -1,7 +1,7 @@
 /**
  * ConfigSeal encrypts and decrypts configuration documents. MinIO stores them as text without a KMS, sealed with one,
  * and before 2021 sealed with the root credentials. All three forms are read. Documents are written sealed if there is
- * a KMS, otherwise as text. Throws KmsError and SealError. Source: docs/format.md §7.5.
+ * a KMS, otherwise as text. Throws KmsError and SealError. Source: docs/internals/format.md §7.5.
  */
 import type { Codec } from "../codec/native.ts";
 import type { Kms } from "../kms/kms.ts";

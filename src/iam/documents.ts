@@ -1,7 +1,7 @@
 /**
  * Reads and writes the JSON documents in `.minio.sys/config/iam`: identities (users, service accounts, temporary keys),
  * groups, policies, and mappings of names to policies. Times are in ns since 1970; GO_ZERO_TIME means unset. Missing
- * fields get defaults, because older releases wrote fewer. Throws FormatError. Source: docs/format.md §7.4.
+ * fields get defaults, because older releases wrote fewer. Throws FormatError. Source: docs/internals/format.md §7.4.
  */
 
 import { FormatError } from "../core/format-error.ts";
@@ -66,7 +66,7 @@ export interface StoredMapping extends Revocable {
   readonly updatedNs: bigint;
 }
 
-/** Decodes an identity document (docs/format.md §7.4). Throws FormatError. */
+/** Decodes an identity document (docs/internals/format.md §7.4). Throws FormatError. */
 export function decodeIdentity(bytes: Uint8Array): StoredIdentity {
   const file = objectOf(parsed(bytes), "an identity");
   const credentials = objectOf(file["credentials"], "credentials");

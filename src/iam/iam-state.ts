@@ -1,7 +1,7 @@
 /**
  * IamState holds all identities, groups, policies and mappings in memory, and serves all lookups. It also maps their
  * names to document paths. Only IamStore and IamChange modify it, after the change is on the drives. Source:
- * docs/format.md §7.4.
+ * docs/internals/format.md §7.4.
  */
 
 import { FormatError } from "../core/format-error.ts";

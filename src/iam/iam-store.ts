@@ -6,7 +6,7 @@
  * While the documents cannot be read, only root can sign in. Other callers get an error that says so, rather than
  * "unknown user". A corrupt identity is skipped, and a corrupt policy denies everything. A corrupt group or mapping
  * might have contained a Deny, so it is treated as if nothing could be read. Throws IamError, SealError and
- * QuorumError. Source: docs/adr/0066-rights-at-the-change.md.
+ * QuorumError. Source: docs/internals/adr/0009-authorization.md.
  */
 
 import { Emitter } from "../core/emitter.ts";

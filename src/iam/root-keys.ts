@@ -1,6 +1,6 @@
 /**
  * Root's access keys and shared links stay root's when `SHERD_ROOT_USER` changes. A key names its parent, as MinIO
- * needs it, so root's name is recorded on the drives, and a start under another name moves the keys (ADR 0133).
+ * needs it, so root's name is recorded on the drives, and a start under another name moves the keys (ADR 0131).
  */
 import { messageOf } from "../core/message-of.ts";
 import type { StoredIdentity } from "./documents.ts";

@@ -1,7 +1,7 @@
 /**
  * A user's sessions and shared links end when the user's secret key is replaced. Each carries a tag of the secret that
  * was current when it was made. Deleting them would not suffice: another node or site may be making one at that moment.
- * Other access keys are not bound, so that applications survive a change of their owner's password (ADR 0133).
+ * Other access keys are not bound, so that applications survive a change of their owner's password (ADR 0131).
  */
 import { createHmac } from "node:crypto";
 import type { StoredIdentity } from "./documents.ts";

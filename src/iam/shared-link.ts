@@ -1,6 +1,6 @@
 /**
  * A short link is a service account whose access key is a hash of the link's id, and whose claims say what it shares.
- * The id is the link's only secret, and is stored nowhere (ADR 0139).
+ * The id is the link's only secret, and is stored nowhere (ADR 0098).
  */
 import { createHash } from "node:crypto";
 import { z } from "zod";

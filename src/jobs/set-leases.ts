@@ -1,5 +1,5 @@
 /**
- * SetLeases decides which node runs the leased jobs of a set (ADR 0049). The preferred node is counted from the number
+ * SetLeases decides which node runs the leased jobs of a set (ADR 0044). The preferred node is counted from the number
  * of the set, so that sets spread over the nodes that have their drives.
  */
 

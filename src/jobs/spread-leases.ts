@@ -1,5 +1,5 @@
 /**
- * SpreadLeases spreads shards of background work over the nodes, with one lock for each (ADR 0049). The first connected
+ * SpreadLeases spreads shards of background work over the nodes, with one lock for each (ADR 0044). The first connected
  * voter of a shard claims its lock. Others claim it when it has been free for a moment, and hand it back when that node
  * asks for it. Two nodes can hold one lease for a moment, so the work must be safe to do twice.
  */

@@ -1,7 +1,7 @@
 /**
  * JobStatus: the one record of a job on a set: cursor, counters and failed keys. It is saved on every drive of the set
- * (docs/format.md §10). If the drives differ, the highest round counts, and within it the latest save. Times are in ms
- * since 1970.
+ * (docs/internals/format.md §10). If the drives differ, the highest round counts, and within it the latest save. Times
+ * are in ms since 1970.
  */
 import { z } from "zod";
 import { documentType } from "../core/formats/document-type.ts";

@@ -2,7 +2,7 @@
  * BuiltinKms has one master key, which the operator sets (`MINIO_KMS_SECRET_KEY`, `<id>:<base64 of 32 bytes>`). A
  * sealed data key is an AES-256-GCM ciphertext with its tag, followed by the 16 bytes from which the sealing key is
  * derived and a nonce of 12 bytes. This is MinIO's format; the JSON format of its older releases is read as well.
- * Source: docs/format.md §7.5.
+ * Source: docs/internals/format.md §7.5.
  */
 import { createHmac } from "node:crypto";
 import type { Codec } from "../codec/native.ts";

@@ -2,7 +2,7 @@
  * Kms is the interface to a key management service, whose master keys never leave it. It generates data keys, returns
  * each both in plaintext and sealed under a master key, and unseals them. The context is associated data that binds a
  * sealed key to its purpose. Keys have 32 bytes. Errors are KmsError, and no message contains a secret. The
- * implementations are in this directory. Source: docs/format.md §5.13, §7.5.
+ * implementations are in this directory. Source: docs/internals/format.md §5.13, §7.5.
  */
 import { OperatingError } from "../core/errors.ts";
 

@@ -1,7 +1,7 @@
 /**
  * Sealed documents are small system objects (IAM, configuration) in the form in which MinIO stores them when it has a
  * KMS. A header names the master key and holds the sealed data key. The content follows in segments of 16 KiB, each
- * with a tag. Source: docs/format.md §7.5.
+ * with a tag. Source: docs/internals/format.md §7.5.
  */
 
 import type { CipherName } from "../codec/dare.ts";

@@ -1,6 +1,6 @@
 /**
  * Turns a visit into the S3 request that it stands for: a URL that the link's key has presigned when the link was made.
- * The S3 API then authorizes, audits and counts it like any other, so links have no rules of their own (ADR 0139).
+ * The S3 API then authorizes, audits and counts it like any other, so links have no rules of their own (ADR 0098).
  */
 import {
   canonicalQuery,

@@ -1,6 +1,6 @@
 /**
  * Serves `/-/s/…`: finds the link of a request, and refuses the request if there is none. A wrong id costs one hash and
- * one lookup in memory. Source: ADR 0139.
+ * one lookup in memory. Source: ADR 0098.
  */
 import type { Bucket, Buckets } from "../bucket/catalog.ts";
 import { generationOf } from "../bucket/metadata-format.ts";
@@ -79,7 +79,7 @@ export function isSharedBucket(
 ): boolean {
   if (link.deploymentId === deploymentId) return link.bucketCreated === `${bucket.createdNs}`;
 
-  // Each site creates the bucket at a time of its own. They agree only on its generation (ADR 0128).
+  // Each site creates the bucket at a time of its own. They agree only on its generation (ADR 0079).
   return hasSites() && link.bucketGeneration === generationOf(bucket.metadata);
 }
 

@@ -1,5 +1,5 @@
 /**
- * Before a replica takes the id "null" from an older version, that version is copied to its derived id (ADR 0082). The
+ * Before a replica takes the id "null" from an older version, that version is copied to its derived id (ADR 0078). The
  * copy and the replacement are two commits, and the second checks the first under the key's lock. A crash between them
  * leaves the version under both ids until the sender retries.
  */

@@ -1,7 +1,7 @@
 /**
  * Lifecycle can expire a version while its successor is still on the way from another site. The successor is older than
  * lifecycle's delete marker, and would be hidden and then removed as noncurrent. So the marker is removed before the
- * successor is stored (ADR 0127). If the rules expire the successor too, lifecycle makes a new marker.
+ * successor is stored (ADR 0078). If the rules expire the successor too, lifecycle makes a new marker.
  */
 import type { Bucket } from "../bucket/catalog.ts";
 import { QuorumError } from "../core/quorum-error.ts";

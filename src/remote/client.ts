@@ -1,5 +1,5 @@
 /**
- * RemoteClient sends signed requests to one S3 server, with streaming bodies in both directions (ADR 0083). It makes
+ * RemoteClient sends signed requests to one S3 server, with streaming bodies in both directions (ADR 0084). It makes
  * one attempt: callers know whether a request may be repeated, and when.
  *
  * Header names are lower case. Header values have one character for each byte (Latin-1); see `headerValue`.

@@ -1,6 +1,6 @@
 /**
  * Backfill queues versions that no commit has marked: those older than their rule, those written while a node did not
- * know the rule yet, and all of them for a resync (ADR 0081). Every change of a bucket's rules starts one scan for each
+ * know the rule yet, and all of them for a resync (ADR 0080). Every change of a bucket's rules starts one scan for each
  * target. All nodes watch the open scans. Each bucket has one task, which advances its scans by a page.
  */
 import type { Bucket } from "../bucket/catalog.ts";

@@ -1,7 +1,7 @@
 /**
  * DeliveryBatch shares one read and one commit among several versions of a key that are being sent. Each of the two
  * moves the key's whole xl.meta on every drive, so doing both for each version made keys with many versions fall behind
- * (ADR 0120). Versions that were sent and not yet marked are sent again after a crash.
+ * (ADR 0063). Versions that were sent and not yet marked are sent again after a crash.
  */
 import type { Semaphore } from "../core/semaphore.ts";
 import type { KeyReader, StoredVersion, VersionReader } from "../erasure/store.ts";

@@ -1,6 +1,6 @@
 /**
  * A delete marker can reach a site before the versions that it hides. If lifecycle removed it there as a lone marker,
- * the deleted object would be current once it arrives. These rules prevent that (ADR 0127):
+ * the deleted object would be current once it arrives. These rules prevent that (ADR 0078):
  *
  * 1. A site keeps a marker while an older version may still arrive: `mustKeepMarker`.
  * 2. A sender cannot know whether the target still has a marker, so it sends the marker ahead of an older version:

@@ -1,6 +1,6 @@
 /**
  * Chooses the requests for one version, delete marker or purge. sherd and MinIO keep version ids and recognize a
- * repetition. Plain S3 assigns its own ids and orders by arrival, so the sender has to keep track of both (ADR 0081).
+ * repetition. Plain S3 assigns its own ids and orders by arrival, so the sender has to keep track of both (ADR 0080).
  */
 import { isReplaced } from "../bucket/catalog.ts";
 import { generationOf } from "../bucket/metadata-format.ts";
@@ -73,7 +73,7 @@ async function sendTo(transfer: Transfer): Promise<Sent> {
 
 /**
  * MinIO applies a request for the id "null" to whichever null version it has. If that is another one than ours, ours
- * travels under its derived id, so that MinIO's is neither overwritten nor purged (ADR 0082).
+ * travels under its derived id, so that MinIO's is neither overwritten nor purged (ADR 0078).
  */
 async function idAtMinio({ version, remote, key, signal }: Transfer): Promise<string> {
   const { versionId, modTimeNs } = version;

@@ -1,6 +1,6 @@
 /**
  * Runs a statement over a Parquet file. It reads the footer, and then only the columns and row groups that the
- * statement needs. This file and `parquet/` are loaded on first use. Throws SelectError. Source: ADR 0138.
+ * statement needs. This file and `parquet/` are loaded on first use. Throws SelectError. Source: ADR 0014.
  */
 import { ParquetColumns } from "./parquet/columns.ts";
 import { type RowGroup, readFooter } from "./parquet/footer.ts";

@@ -1,7 +1,7 @@
 /**
  * ConfigStore reads and changes `config/config.json`, MinIO's configuration by sub-system and target, and keeps its
  * history. Environment variables take precedence over it. Throws SettingsError. Source:
- * docs/format.md §7.3.
+ * docs/internals/format.md §7.3.
  */
 
 import { Emitter } from "../core/emitter.ts";

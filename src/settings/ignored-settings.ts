@@ -1,6 +1,6 @@
 /**
  * Lists the settings stored by MinIO that have no effect in this release. Both `sherd plan` and startup report them,
- * and docs/format.md §7.8 lists every field. Only names are returned, never values, which may be secrets.
+ * and docs/internals/format.md §7.8 lists every field. Only names are returned, never values, which may be secrets.
  */
 import { storedRules } from "../bucket/lifecycle-document.ts";
 import {

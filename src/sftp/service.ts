@@ -1,4 +1,4 @@
-/** SftpService is the server's side of SFTP: it supervises the SFTP process and decides its logins (ADR 0108). */
+/** SftpService is the server's side of SFTP: it supervises the SFTP process and decides its logins (ADR 0131). */
 import { OperatingError } from "../core/errors.ts";
 import { messageOf } from "../core/message-of.ts";
 import { gatewayHeaders } from "../http/forwarded.ts";

@@ -1,6 +1,6 @@
 /**
  * The fields by which a bucket is replicated: one for its existence, and one for each setting. Their names begin with
- * the bucket's generation, so that a record of a removed bucket never competes with one of its successor (ADR 0128).
+ * the bucket's generation, so that a record of a removed bucket never competes with one of its successor (ADR 0079).
  * Pure.
  */
 import { z } from "zod";

@@ -1,5 +1,5 @@
 /**
- * BucketRemovals makes the removal of a bucket hold on all sites without deleting any data (ADR 0128). The removing
+ * BucketRemovals makes the removal of a bucket hold on all sites without deleting any data (ADR 0079). The removing
  * site refuses while another one may keep a version that it has seen. So what another site still has once the deletes
  * have arrived is a write that the removing site never saw, and that site keeps it.
  */

@@ -1,6 +1,6 @@
 /**
  * Finds how sites of MinIO have drifted apart since their takeover, and whether the merge rules of the records would
- * settle that correctly (ADR 0134). They do if one site has made a change and the other none. Pure.
+ * settle that correctly (ADR 0079). They do if one site has made a change and the other none. Pure.
  */
 import { z } from "zod";
 import { documentName } from "../iam/iam-state.ts";

@@ -1,5 +1,5 @@
 /**
- * MinioSites takes a site that MinIO had joined from the takeover to its new group (ADR 0134). Until it joins, MinIO's
+ * MinioSites takes a site that MinIO had joined from the takeover to its new group (ADR 0079). Until it joins, MinIO's
  * rules carry the objects, and this records every change of identities and settings, above all the removals. When a
  * former peer has joined, it removes what MinIO had for that peer. A store without MinIO's list pays one read.
  */

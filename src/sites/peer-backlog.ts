@@ -1,6 +1,6 @@
 /**
  * How far a peer is behind with what it sends to this site. Delete markers and tombstones are kept until no older
- * version is waiting at any peer (ADR 0127).
+ * version is waiting at any peer (ADR 0078).
  */
 import type { Replicator } from "../replication/replicator.ts";
 import type { Clock } from "../sys/clock.ts";

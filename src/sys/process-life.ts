@@ -50,10 +50,10 @@ export function reexec(program: Program): never {
  * The allocator gives free pages back to the kernel after a tenth of a second, and a busy server then takes them again.
  * A thread that touches new pages ahead of the JavaScript thread costs more than it saves that thread.
  *
- * Bun keeps resolved names for 30 seconds. A node that has moved is found sooner (ADR 0069).
+ * Bun keeps resolved names for 30 seconds. A node that has moved is found sooner (ADR 0043).
  *
  * `fetch` has one queue for all requests beyond 256, in which the KMS or the audit log would wait for a tier's readers.
- * Each of its users has a limit of its own instead (ADR 0132).
+ * Each of its users has a limit of its own instead (ADR 0095).
  */
 export const ENGINE_OPTIONS = {
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
@@ -72,7 +72,7 @@ const TIGHT_BYTES = 1024 * 1024 * 1024;
 
 /**
  * Buffers of finished requests stay until the next collection, and their pages until the allocator purges them. Both
- * grow with the rate of requests, so a tight limit makes both come sooner (ADR 0071). The engine derives the size at
+ * grow with the rate of requests, so a tight limit makes both come sooner (ADR 0016). The engine derives the size at
  * which it collects from the size of the machine's memory.
  */
 function tightOptions(limitBytes: number): Record<string, string> {

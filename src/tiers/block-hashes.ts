@@ -1,7 +1,7 @@
 /**
  * The hashes by which data that return from a tier are verified: one for each block of the stored bytes, so that a
  * range costs only the blocks that it touches. They stay on the drives. Those of a small object are in its xl.meta, and
- * those of a larger one in system documents, called pages (ADR 0132).
+ * those of a larger one in system documents, called pages (ADR 0095).
  */
 import { assert } from "../core/assert.ts";
 import type { ByteSink } from "../core/streams/byte-stream.ts";

@@ -1,6 +1,6 @@
 /**
  * The tier journal: one system document for each piece of unfinished work. A record is written before the change that
- * it is about, and says only which key to check. The key's committed versions decide what is done (ADR 0096).
+ * it is about, and says only which key to check. The key's committed versions decide what is done (ADR 0095).
  */
 import { z } from "zod";
 import { documentType } from "../core/formats/document-type.ts";

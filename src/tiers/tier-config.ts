@@ -1,6 +1,6 @@
 /**
  * Reads and writes `config/tier-config.bin` in MinIO's form: four bytes of header and MessagePack. With a KMS it is an
- * SSE-S3 object, because it holds the tiers' secret keys. Source: docs/format.md §7.
+ * SSE-S3 object, because it holds the tiers' secret keys. Source: docs/internals/format.md §7.
  */
 
 import { Unpackr } from "msgpackr/unpack";

@@ -1,6 +1,6 @@
 /**
  * TierReader reads the stored bytes of a version from its tier. It passes a block on only after it is verified, and
- * takes its memory from a pool, which also bounds the connections to tiers (ADR 0132). All reads throw RemoteError,
+ * takes its memory from a pool, which also bounds the connections to tiers (ADR 0095). All reads throw RemoteError,
  * QuorumError, and ObjectTampered if the tier has other bytes.
  */
 import type { BlockPool } from "../core/memory/block-pool.ts";

@@ -1,4 +1,4 @@
-/** Tiers connects the parts of remote tiers on one node, and serves the object layer (ADR 0096). */
+/** Tiers connects the parts of remote tiers on one node, and serves the object layer (ADR 0095). */
 import { KeyQueue, type KeyQueueOptions, placeOf } from "../core/key-queue.ts";
 import type { NodeLocks } from "../core/locks.ts";
 import { messageOf } from "../core/message-of.ts";

@@ -1,6 +1,7 @@
 /**
- * Durability of one drive (docs/protocol.md §3, §7). An acknowledged change survives a power cut, an unacknowledged one
- * is atomic, and one in doubt can still be rolled back. The same checkers catch bugs planted in the order of fsyncs.
+ * Durability of one drive (docs/internals/protocol.md §3, §7). An acknowledged change survives a power cut, an
+ * unacknowledged one is atomic, and one in doubt can still be rolled back. The same checkers catch bugs planted in the
+ * order of fsyncs.
  */
 import { describe, expect, test } from "bun:test";
 import type { Change, Drive } from "../../src/storage/drive/drive.ts";

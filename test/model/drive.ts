@@ -1,6 +1,6 @@
 /**
- * One drive of the model, with one key (docs/protocol.md §1, §2). Each method is one durable step. The code has these
- * rules in src/storage/commit/commit-rules.ts and src/storage/drive/key-memory.ts.
+ * One drive of the model, with one key (docs/internals/protocol.md §1, §2). Each method is one durable step. The code
+ * has these rules in src/storage/commit/commit-rules.ts and src/storage/drive/key-memory.ts.
  */
 import type { Plant } from "./plants.ts";
 

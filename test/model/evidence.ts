@@ -1,5 +1,5 @@
 /**
- * What the responses of drives prove (docs/protocol.md §3.3). Pure functions. The code has them in
+ * What the responses of drives prove (docs/internals/protocol.md §3.3). Pure functions. The code has them in
  * src/erasure/set/quorum.ts, and in doubts.ts, tally.ts and reconcile-key.ts of src/erasure/protocol.
  */
 import { PRECOMMITTED, type Stamp, type State, type Version, type Versions } from "./drive.ts";

@@ -1,5 +1,5 @@
 /**
- * How a coordinator heals drives (docs/protocol.md §4). The code is src/erasure/repair/heal-version.ts and
+ * How a coordinator heals drives (docs/internals/protocol.md §4). The code is src/erasure/repair/heal-version.ts and
  * src/erasure/repair/gone-versions.ts.
  */
 import type { State, Version, Versions } from "./drive.ts";

@@ -41,7 +41,7 @@ test.each([...CAUGHT_BY_SCHEDULE])("the planted bug %s is caught by its schedule
 });
 
 test("the protocol's page cites each planted bug with the seed that catches it", () => {
-  const page = readFileSync(join(import.meta.dir, "../..", "docs/protocol.md"), "utf8");
+  const page = readFileSync(join(import.meta.dir, "../..", "docs/internals/protocol.md"), "utf8");
   const cited = [...page.matchAll(/`([\w-]+)`\s+\(seed ([\d,]+)\)/g)];
 
   expect(cited.length).toBeGreaterThan(20);

@@ -1,6 +1,6 @@
 /**
- * What a write to another pool does to this set: it reads the key and fences it (docs/protocol.md §3.7). That write
- * then depends on the reading, so no change with a lower stamp may take effect here afterwards. The code is
+ * What a write to another pool does to this set: it reads the key and fences it (docs/internals/protocol.md §3.7). That
+ * write then depends on the reading, so no change with a lower stamp may take effect here afterwards. The code is
  * src/erasure/protocol/other-pools.ts.
  */
 import type { Change, Fenced, Stamp, Version, Versions } from "./drive.ts";

@@ -1,4 +1,7 @@
-/** How a coordinator reads the key (docs/protocol.md §3.3, §3.6). The code is src/erasure/protocol/read-version.ts. */
+/**
+ * How a coordinator reads the key (docs/internals/protocol.md §3.3, §3.6). The code is
+ * src/erasure/protocol/read-version.ts.
+ */
 import type { State } from "./drive.ts";
 import { agreeing, half, mayBeMoving, type Reading, reconcileKey } from "./evidence.ts";
 import { resolve } from "./resolve.ts";

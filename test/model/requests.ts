@@ -60,7 +60,7 @@ function* writeOnRead(by: Coordinator, action: Write, only?: Version): Steps<Out
   return "failed";
 }
 
-/** A DELETE that assumes that all drives have the state of one drive (ADR 0054). */
+/** A DELETE that assumes that all drives have the state of one drive (ADR 0020). */
 function* removePlainly(by: Coordinator, action: Extract<Action, { kind: "remove" }>): Steps<Outcome> {
   const { size } = by.world.shape;
   const own = Math.floor(by.world.next() * size);

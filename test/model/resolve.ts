@@ -1,5 +1,5 @@
 /**
- * How a coordinator decides the newest operation in doubt (docs/protocol.md §3.4). The code is
+ * How a coordinator decides the newest operation in doubt (docs/internals/protocol.md §3.4). The code is
  * src/erasure/protocol/resolve-doubt.ts and src/erasure/protocol/roll-forward.ts.
  */
 import type { Change, Fenced, Held, Patch, Stamp, State, Version } from "./drive.ts";

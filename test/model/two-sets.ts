@@ -1,6 +1,6 @@
 /**
  * Runs in which the key has a set of drives in each of two pools, so that changes can be in doubt in both at once
- * (docs/protocol.md §3.7). Every change is conditional on both pools being as they were read.
+ * (docs/internals/protocol.md §3.7). Every change is conditional on both pools being as they were read.
  */
 import { type Change, Drive, type Stamp, type Version, type Versions } from "./drive.ts";
 import { highestOf, majority } from "./evidence.ts";

@@ -1,5 +1,5 @@
 /**
- * How a coordinator commits one change (docs/protocol.md §3.1, §3.6). The code is
+ * How a coordinator commits one change (docs/internals/protocol.md §3.1, §3.6). The code is
  * src/erasure/protocol/commit-version.ts and src/erasure/protocol/write-outcome.ts.
  */
 import type { Change, CommitResponse, Fenced, Stamp, State, Terms, Version, Versions } from "./drive.ts";

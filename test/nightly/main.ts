@@ -1,4 +1,4 @@
-/** `make nightly`: spends MINUTES on fresh seeds of all suites, or of those that SUITES names (ADR 0126). */
+/** `make nightly`: spends MINUTES on fresh seeds of all suites, or of those that SUITES names (ADR 0055). */
 import { randomInt } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { describeResult, minutesAndSeconds, report } from "./report.ts";

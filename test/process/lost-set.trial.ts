@@ -1,5 +1,5 @@
 /**
- * A lost set, or a bucket with damaged settings, does not affect anything else. Settings are never guessed (ADR 0070).
+ * A lost set, or a bucket with damaged settings, does not affect anything else. Settings are never guessed (ADR 0046).
  */
 import { afterAll, expect, test } from "bun:test";
 import {

@@ -1,4 +1,4 @@
-/** Operations that take long send status 200 and blanks first, and their result or error as the body (ADR 0072). */
+/** Operations that take long send status 200 and blanks first, and their result or error as the body (ADR 0047). */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";

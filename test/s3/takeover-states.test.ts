@@ -1,6 +1,7 @@
 /**
  * Drives in states that only MinIO produces: versions in a remote tier, deletions that wait for replication, and
- * settings in old forms. The keys and values are those that MinIO 2025-01-20 writes. Source: docs/format.md §7.8.
+ * settings in old forms. The keys and values are those that MinIO 2025-01-20 writes.
+ * Source: docs/internals/format.md §7.8.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";

@@ -1,8 +1,8 @@
 /**
  * Clients put, create, upload, delete and get the same few keys concurrently, alongside a healer, on drives that fail,
- * hang and lose power. The history of each key must be linearizable (S1-S6 of docs/protocol.md §7.2). After the faults
- * every key is fully redundant, no buffer is leaked and nothing is in doubt (L1). SHERD_SIM_SEED replays one seed,
- * SHERD_SIM_SEEDS sets how many are run (`make sim SEED=… SEEDS=…`).
+ * hang and lose power. The history of each key must be linearizable (S1-S6 of docs/internals/protocol.md §7.2). After
+ * the faults every key is fully redundant, no buffer is leaked and nothing is in doubt (L1). SHERD_SIM_SEED replays one
+ * seed, SHERD_SIM_SEEDS sets how many are run (`make sim SEED=… SEEDS=…`).
  */
 import { describe, expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";
@@ -30,7 +30,7 @@ import { beginUpload, completeUpload, sendPart } from "./upload-steps.ts";
 
 const codec = loadCodec();
 const SEEDS_DEFAULT = IS_DEEP ? 120 : 3;
-/** Seeds that once found a bug: docs/protocol.md. */
+/** Seeds that once found a bug: docs/internals/protocol.md. */
 const SEEDS_FOUND = [743, 1151, 1485, 2603, 3638, 3856, 3996, 5439, 5686, 6516, 6897, 7102, 25_599_466];
 const KEYS = ["a/k", "b"] as const;
 const CLIENTS = 3;

@@ -1,6 +1,6 @@
 /**
- * Rules of the commit protocol (docs/protocol.md §3) that random runs rarely reach, each by the one order of events
- * that breaks without it: S3, S4 and S5 of docs/protocol.md §7.2.
+ * Rules of the commit protocol (docs/internals/protocol.md §3) that random runs rarely reach, each by the one order of
+ * events that breaks without it: S3, S4 and S5 of docs/internals/protocol.md §7.2.
  */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../src/codec/native.ts";

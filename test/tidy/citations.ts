@@ -18,7 +18,7 @@ interface Headings {
 export interface Library {
   /** By path from the repository's root. */
   readonly documents: ReadonlyMap<string, Headings>;
-  /** Numbers of the decisions in docs/adr. */
+  /** Numbers of the decisions in docs/internals/adr. */
   readonly decisions: ReadonlySet<string>;
 }
 
@@ -33,7 +33,7 @@ const DECISION_IN_ANY_FORM = /\bADRs?\b|\badr\//g;
 const LINK = /\]\(([\w./-]*)#([^)\s]+)\)/g;
 
 export function libraryOf(documents: readonly SourceFile[]): Library {
-  const decisions = documents.flatMap(({ path }) => /^docs\/adr\/(\d{4})-/.exec(path)?.[1] ?? []);
+  const decisions = documents.flatMap(({ path }) => /^docs\/internals\/adr\/(\d{4})-/.exec(path)?.[1] ?? []);
   return {
     documents: new Map(documents.map(({ path, text }) => [path, headingsOf(text)])),
     decisions: new Set(decisions),
@@ -69,7 +69,7 @@ export function checkCitations(file: SourceFile, library: Library): Violation[] 
   const fail = (offset: number, message: string): void => {
     found.push({ rule: "citation", path: file.path, line: lineAt(file.text, offset), message });
   };
-  const places = isDocument ? ["", posix.dirname(file.path), "docs"] : [""];
+  const places = isDocument ? ["", posix.dirname(file.path), "docs", "docs/internals"] : [""];
   const headings = (name: string): Headings | undefined =>
     places.map((place) => library.documents.get(posix.join(place, name))).find((found) => found !== undefined);
 

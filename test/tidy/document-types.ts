@@ -1,4 +1,7 @@
-/** The document types as the code declares them and as docs/format.md §11 lists them, in one form for a comparison. */
+/**
+ * The document types as the code declares them and as docs/internals/format.md §11 lists them, in one form for a
+ * comparison.
+ */
 import type { SourceFile } from "./source-text.ts";
 
 const DECLARATION = /= documentType\(\{(.*?)\}\);/gs;

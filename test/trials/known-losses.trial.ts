@@ -1,4 +1,4 @@
-/** Cases in which other servers were seen to lose data, by their numbers in docs/protocol.md §7.3. */
+/** Cases in which other servers were seen to lose data, by their numbers in docs/internals/protocol.md §7.3. */
 import { expect, test } from "bun:test";
 import { bytesOf, completion, uploadOf } from "../process/traffic.ts";
 import { census } from "./census.ts";
@@ -14,7 +14,7 @@ async function fail(trial: Trial, drives: number, at: "commit" | "rename"): Prom
 }
 
 /**
- * Without five of sixteen drives, a write is re-encoded for the others (ADR 0057, ADR 0075). Without eight, it fails.
+ * Without five of sixteen drives, a write is re-encoded for the others (ADR 0057). Without eight, it fails.
  */
 const succeeds = (drives: number): boolean => drives <= 5;
 

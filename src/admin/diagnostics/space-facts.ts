@@ -1,4 +1,4 @@
-/** The parts of the status that follow from the drives' file systems and disks (ADR 0135). Sizes are in bytes. */
+/** The parts of the status that follow from the drives' file systems and disks (ADR 0034). Sizes are in bytes. */
 import type { StoreSpace } from "../../erasure/pools/set-space.ts";
 import type { ErasureSet } from "../../erasure/set/erasure-set.ts";
 import type { StatusFacts } from "../../observe/status/status-summary.ts";

@@ -20,7 +20,8 @@ SHERD_API int32_t sherd_isa(void);
 /* Checks the ISA in use against built-in vectors. Returns 0, or the number of the first wrong vector. */
 SHERD_API int32_t sherd_self_test(void);
 
-/* reed-solomon.c — MinIO's code over GF(2^8)/0x11D (docs/format.md §3). A plan takes sherd_plan_bytes() bytes. */
+/* reed-solomon.c — MinIO's code over GF(2^8)/0x11D (docs/internals/format.md §3). A plan takes sherd_plan_bytes()
+   bytes. */
 SHERD_API uint64_t sherd_plan_bytes(void);
 SHERD_API int32_t sherd_plan_init(void *plan, uint32_t k, uint32_t m);
 /* Computes the parity slots k..k+m-1 from the data slots 0..k-1, and the hashes of all of them. */

@@ -1,5 +1,5 @@
 /* large-pages.c — huge pages for O_DIRECT buffers. Each page is a separate segment of such a write, and a virtual
- * machine's disk handles a few large segments several times faster than many small ones (ADR 0028). */
+ * machine's disk handles a few large segments several times faster than many small ones (ADR 0002). */
 #define _GNU_SOURCE
 #include "codec.h"
 

@@ -1,7 +1,7 @@
 /* meta-comparer.c — locates in place the fields that a read needs in one key's xl.meta files from several drives.
  * Each file must be in the current format with one version, and the files may differ only in the shard number.
- * Anything else is left to the full parser. Nothing outside the files is read. Source: docs/format.md §5.1, §5.2,
- * §5.9. */
+ * Anything else is left to the full parser. Nothing outside the files is read.
+ * Source: docs/internals/format.md §5.1, §5.2, §5.9. */
 #include "codec.h"
 #include "hash/digests.h"
 

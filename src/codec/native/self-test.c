@@ -19,7 +19,7 @@ static int differs(const uint8_t *a, const char *vector, uint32_t bytes) {
     return 0;
 }
 
-/* Checks HighwayHash-256 of "", "a" and 00..20 (docs/format.md §4). */
+/* Checks HighwayHash-256 of "", "a" and 00..20 (docs/internals/format.md §4). */
 static int hash_vectors(void) {
     uint8_t out[32], bytes[33];
     for (uint32_t i = 0; i < sizeof bytes; i++) bytes[i] = (uint8_t)i;

@@ -1,6 +1,6 @@
 /**
  * DocumentType is the one form of the JSON that sherd stores for itself, in system documents and in the notes of
- * drives. docs/format.md §11 lists the types, and says when a change of a schema needs a new version.
+ * drives. docs/internals/format.md §11 lists the types, and says when a change of a schema needs a new version.
  *
  * A stored document is an object with a `version`. One of a newer version is neither read nor changed.
  *
@@ -62,7 +62,7 @@ type Fields = Record<string, unknown> & { [UNKNOWN]?: object };
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true });
 
-/** Declares a type. Add its row to docs/format.md §11. */
+/** Declares a type. Add its row to docs/internals/format.md §11. */
 export function documentType<T extends object>(spec: DocumentSpec<T>): DocumentType<T> {
   return new DocumentType(spec);
 }

@@ -1,6 +1,6 @@
 /**
  * A msgpack encoder that writes the same bytes as MinIO's Go encoder, because signatures cover them, and a
- * bounds-checked reader (docs/format.md §0.1).
+ * bounds-checked reader (docs/internals/format.md §0.1).
  *
  * Signed integers never use the unsigned forms, byte strings are always `bin`, and times are extension 5. Times are
  * bigint nanoseconds; other integers are numbers up to 2^53. The reader returns byte strings as views of its input, or

@@ -309,7 +309,9 @@ async function readDirectory(options: WalkOptions, path: string): Promise<Direct
   return { sets: own, readings, directories };
 }
 
-/** Readings of several pools may be from different instants, and show a shadowed copy (docs/protocol.md §3.7). */
+/**
+ * Readings of several pools may be from different instants, and show a shadowed copy (docs/internals/protocol.md §3.7).
+ */
 async function confirmed(
   sets: readonly ErasureSet[],
   key: ObjectPath,

@@ -1,7 +1,8 @@
 /**
- * Drops the source of a copy that has just been committed, without another read or fence (docs/protocol.md §3.8, rule
- * 2). The copy has fenced the source at its stamp, and any later change in another pool must fence it higher. So a
- * source that still has exactly that promise proves that the copy still shadows it.
+ * Drops the source of a copy that has just been committed, without another read or fence
+ * (docs/internals/protocol.md §3.8, rule 2). The copy has fenced the source at its stamp, and any later change in
+ * another pool must fence it higher. So a source that still has exactly that promise proves that the copy still shadows
+ * it.
  */
 import { assert, present } from "../../core/assert.ts";
 import type { Change } from "../../storage/drive/drive.ts";

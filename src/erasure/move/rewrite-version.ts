@@ -1,6 +1,6 @@
 /**
  * Rewrites a version with or without data on the drives, for tiers. Like a move between pools, it is a put that keeps
- * the version's id and time, so the commit protocol needs no rule of its own for it (ADR 0096).
+ * the version's id and time, so the commit protocol needs no rule of its own for it (ADR 0095).
  */
 import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";
 import { later } from "../../storage/drive/key-memory.ts";

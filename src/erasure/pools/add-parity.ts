@@ -1,5 +1,5 @@
 /**
- * addParity: re-encodes a version that a resolver has rolled forward after its writer died (ADR 0075). It has replaced
+ * addParity: re-encodes a version that a resolver has rolled forward after its writer died (ADR 0057). It has replaced
  * an acknowledged version, and has only k shards until the writer's node returns.
  */
 

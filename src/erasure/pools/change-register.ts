@@ -8,10 +8,10 @@
  * detects that by itself. A node without peers does none of this.
  *
  * With several sets the register has up to COPIES_MAX copies, each on a different set and with its own count. A change
- * is written to a majority and a node reads at least half, so the two overlap and a lost set blocks neither (ADR 0070).
+ * is written to a majority and a node reads at least half, so the two overlap and a lost set blocks neither (ADR 0046).
  *
  * Every pool has its own copies, which are never moved. The same rule holds one level up: a change is written to more
- * than half of the pools and a node reads at least half, so a pool that is offline does not lock users out (ADR 0089).
+ * than half of the pools and a node reads at least half, so a pool that is offline does not lock users out.
  */
 import { z } from "zod";
 import { Emitter } from "../../core/emitter.ts";

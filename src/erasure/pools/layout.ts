@@ -1,7 +1,8 @@
 /**
- * The layout: the state of every pool of a deployment (docs/protocol.md §3.8). It is a document with a revision, and
- * every node keeps the newest one that it has seen. Safety does not depend on how fast a change propagates: a node with
- * a stale layout puts keys where the mover finds them again, and the drives of a sealed pool refuse them.
+ * The layout: the state of every pool of a deployment (docs/internals/protocol.md §3.8). It is a document with a
+ * revision, and every node keeps the newest one that it has seen. Safety does not depend on how fast a change
+ * propagates: a node with a stale layout puts keys where the mover finds them again, and the drives of a sealed pool
+ * refuse them.
  */
 import { z } from "zod";
 import { Emitter } from "../../core/emitter.ts";

@@ -1,6 +1,6 @@
 /**
- * Sets the pool mark of a key, which proves that no other pool holds it (docs/protocol.md §3.10). It is set with a new
- * version, or by a separate commit.
+ * Sets the pool mark of a key, which proves that no other pool holds it (docs/internals/protocol.md §3.10). It is set
+ * with a new version, or by a separate commit.
  */
 import { assert } from "../../core/assert.ts";
 import { nameOf, type ObjectPath } from "../../storage/drive/drive.ts";

@@ -1,6 +1,7 @@
 /**
  * MinIO's `rebalance.bin`. sherd keeps its rebalance in the layout, and changes this file only to mark a running one
- * as stopped: after a return, MinIO would resume it towards a goal that is out of date. Source: docs/format.md §7.6.
+ * as stopped: after a return, MinIO would resume it towards a goal that is out of date.
+ * Source: docs/internals/format.md §7.6.
  */
 import { MsgpackReader, MsgpackWriter } from "../../core/formats/msgpack.ts";
 

@@ -1,6 +1,6 @@
 /**
  * Node numbers appear in stamps (the logical timestamps of writes), in lock requests and in the names of hint folders,
- * so all nodes must agree on them while their arguments differ. The layout records them for each pool (ADR 0088).
+ * so all nodes must agree on them while their arguments differ. The layout records them for each pool (ADR 0085).
  */
 import { entryOf, type Layout } from "./layout.ts";
 

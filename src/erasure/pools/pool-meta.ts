@@ -1,7 +1,7 @@
 /**
  * Reads and writes `pool.bin`: the pools of a deployment by their command-line argument, and which of them are being
  * drained. It is saved in every pool. A pool takes new objects only if `decommission` is null, whatever the flags in it
- * say. Times are ns since 1970. Throws FormatError. Source: docs/format.md §7.6.
+ * say. Times are ns since 1970. Throws FormatError. Source: docs/internals/format.md §7.6.
  */
 import { FormatError } from "../../core/format-error.ts";
 import { GO_ZERO_TIME } from "../../core/formats/go-time.ts";

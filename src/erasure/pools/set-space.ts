@@ -1,5 +1,5 @@
 /**
- * The free and used space of erasure sets, with each file system counted once (ADR 0135). A drive that times out counts
+ * The free and used space of erasure sets, with each file system counted once (ADR 0034). A drive that times out counts
  * as unknown. Sizes are in bytes.
  */
 import {

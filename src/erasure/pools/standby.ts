@@ -1,6 +1,6 @@
 /**
  * Standby: a snapshot of the documents that requests depend on, for a node that starts while their set or pool is
- * offline (ADR 0070). It is stored on up to three sets of every pool, with the positions of the change register
+ * offline (ADR 0046). It is stored on up to three sets of every pool, with the positions of the change register
  * at the time. A document is taken from it only if the register shows that it has not changed since, so a snapshot
  * never brings back a right whose revocation was acknowledged.
  */

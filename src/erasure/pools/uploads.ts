@@ -1,5 +1,5 @@
 /**
- * Uploads: multipart uploads in MinIO's layout (docs/format.md §6). `.minio.sys/multipart/<sha256 of
+ * Uploads: multipart uploads in MinIO's layout (docs/internals/format.md §6). `.minio.sys/multipart/<sha256 of
  * bucket/key>/<uploadDir>` holds an xl.meta with the shape of the final version, and a data directory with the parts
  * and their records. Drives keep every attempt of a part, and the newest acknowledged one counts. A Complete moves the
  * data directory into the object, and can be retried if it fails.

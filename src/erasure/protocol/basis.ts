@@ -1,6 +1,7 @@
 /**
- * The basis of a change is a fingerprint of the versions that its writer read in the other pools (docs/protocol.md
- * §3.7). Drives store it while the change is in doubt, so that a resolver can check the writer's condition again.
+ * The basis of a change is a fingerprint of the versions that its writer read in the other pools
+ * (docs/internals/protocol.md §3.7). Drives store it while the change is in doubt, so that a resolver can check the
+ * writer's condition again.
  */
 import { type KeyState, type ObjectPath, type Stamp, UNKNOWN_BASIS } from "../../storage/drive/drive.ts";
 import { readMeta } from "../../storage/xl-meta/xl-meta.ts";

@@ -1,7 +1,7 @@
 /**
- * Commits one change of a key on one set (docs/protocol.md §3.1). It sends COMMIT to all drives and returns when the
- * fast quorum has accepted. Settling continues in the background, and a hint is recorded for each drive that missed
- * the change.
+ * Commits one change of a key on one set (docs/internals/protocol.md §3.1). It sends COMMIT to all drives and returns
+ * when the fast quorum has accepted. Settling continues in the background, and a hint is recorded for each drive that
+ * missed the change.
  *
  * If the quorum is not reached, the change is rolled back, or completed under a fence (write-outcome.ts). It is retried
  * only if the first attempt can never take effect. Most callers hold the key's lock to avoid conflicts, but the drives'
@@ -292,7 +292,7 @@ function termsFor(set: ErasureSet, { plan, terms }: Attempt, position: number, k
 
   const state = reading.states[position];
   // Only this differs on a single node: nobody else has written since, so a slow drive need not miss the change and be
-  // healed (ADR 0076).
+  // healed (ADR 0044).
   if (!set.isShared && known?.isLate(position) === true) return { ...terms, prior: known.stamp };
   if (state === undefined) return set.isShared ? null : terms;
 

@@ -1,7 +1,7 @@
 /**
- * Contention: how a write proceeds when it conflicts with writes of other nodes (docs/protocol.md §3.6). A drive
- * accepts one write of a key at a time, so if several nodes write at once, none may reach its quorum. Each then rolls
- * back, queues for the key's lock, backs off with jitter, and retries.
+ * Contention: how a write proceeds when it conflicts with writes of other nodes (docs/internals/protocol.md §3.6). A
+ * drive accepts one write of a key at a time, so if several nodes write at once, none may reach its quorum. Each then
+ * rolls back, queues for the key's lock, backs off with jitter, and retries.
  */
 import { type DriveOutcome, type KeyState, nameOf, type ObjectPath, type Stamp } from "../../storage/drive/drive.ts";
 import type { BackgroundWork } from "../set/background-work.ts";

@@ -1,6 +1,6 @@
 /**
- * Classifies in-doubt operations (docs/protocol.md §3.3): committed, never able to commit, or dependent on a drive that
- * did not respond. Pure functions of the drives' responses.
+ * Classifies in-doubt operations (docs/internals/protocol.md §3.3): committed, never able to commit, or dependent on a
+ * drive that did not respond. Pure functions of the drives' responses.
  *
  * Stamps prove what a drive accepted, but a drive forgets those of settled operations. Its versions are then the
  * evidence.
@@ -47,7 +47,7 @@ export function doubtQuorum(doubt: KeyState, drives: number, defaultData: number
 
 /**
  * Drives that must hold the operation in doubt so that it can be rolled forward on others. A delete marker needs a read
- * quorum: fewer drives may have missed both its SETTLE and its removal, and would bring it back (ADR 0125).
+ * quorum: fewer drives may have missed both its SETTLE and its removal, and would bring it back (ADR 0057).
  */
 export function doubtCopies(doubt: KeyState, drives: number, defaultData: number): number {
   const copies = changeOf(doubt).added.map((header) => versionQuorum(header, drives, defaultData));

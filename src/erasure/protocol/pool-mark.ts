@@ -1,7 +1,7 @@
 /**
  * The mark: an entry in the MetaSys of one version, which proves that no other pool holds anything of the key
- * (docs/protocol.md §3.10). It is set under a fence in all other pools, and removed by a commit of its own before
- * anything goes there. Its value is the era of the layout in which it was set.
+ * (docs/internals/protocol.md §3.10). It is set under a fence in all other pools, and removed by a commit of its own
+ * before anything goes there. Its value is the era of the layout in which it was set.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import { nameOf } from "../../storage/drive/drive.ts";

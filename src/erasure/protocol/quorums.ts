@@ -1,6 +1,6 @@
 /**
  * quorumsOf: how many drives each kind of change needs. No writer chooses these numbers itself. Pure.
- * docs/protocol.md prints the table.
+ * docs/internals/protocol.md prints the table.
  */
 import { assert } from "../../core/assert.ts";
 import type { ErasureSet } from "../set/erasure-set.ts";
@@ -73,7 +73,7 @@ function redundantFrom(change: ChangeShape, set: QuorumSet): number {
       return ackWanted(set, change.k, change.classParity, change.available);
     case "marker": {
       // If this node dies, the others must hold enough copies to roll the marker forward, or few enough to roll it back
-      // (ADR 0125). A marker can spare any minority of the drives, whatever the parity of objects.
+      // (ADR 0057). A marker can spare any minority of the drives, whatever the parity of objects.
       const parity = nodes.length > 0 ? Math.max(standardParity, size - deleteQuorum(size)) : 0;
       return Math.max(ackFloor(set, standardParity), ackWanted(set, readQuorum(size), parity, change.available));
     }

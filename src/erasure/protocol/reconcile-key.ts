@@ -1,6 +1,6 @@
 /**
- * Decides what a set holds of one key from its drives' responses (docs/protocol.md §3.3). Pure: read-version.ts queries
- * the drives, and queries more of them when the responses do not suffice.
+ * Decides what a set holds of one key from its drives' responses (docs/internals/protocol.md §3.3). Pure:
+ * read-version.ts queries the drives, and queries more of them when the responses do not suffice.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import type { KeyState, ObjectPath } from "../../storage/drive/drive.ts";

@@ -1,8 +1,8 @@
 /**
- * Resolves operations that a crash, a lost drive or a failed write left in doubt (docs/protocol.md §3.4). Every drive
- * is fenced first. An operation that has its quorum, or that one drive has settled, is settled on all. One that cannot
- * have had its quorum is rolled back. One that may have had it is rolled forward. Otherwise the key waits for a drive
- * to return. Callers hold the key's lock.
+ * Resolves operations that a crash, a lost drive or a failed write left in doubt (docs/internals/protocol.md §3.4).
+ * Every drive is fenced first. An operation that has its quorum, or that one drive has settled, is settled on all. One
+ * that cannot have had its quorum is rolled back. One that may have had it is rolled forward. Otherwise the key waits
+ * for a drive to return. Callers hold the key's lock.
  */
 import { good } from "../../core/fan-out.ts";
 import type { Locks } from "../../core/locks.ts";

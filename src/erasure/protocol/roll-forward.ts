@@ -1,6 +1,7 @@
 /**
- * Rolls forward an operation that may have been acknowledged, so that it reaches its quorum (docs/protocol.md §3.4).
- * The change is derived from a holder's state, and the target drives' shards are rebuilt from the others.
+ * Rolls forward an operation that may have been acknowledged, so that it reaches its quorum
+ * (docs/internals/protocol.md §3.4). The change is derived from a holder's state, and the target drives' shards are
+ * rebuilt from the others.
  */
 import { QuorumError } from "../../core/quorum-error.ts";
 import {

@@ -1,7 +1,7 @@
 /**
  * Determines the outcome of a write that could not be rolled back because another node is resolving it
- * (docs/protocol.md §3.6). A fence stops others from rolling the write forward onto drives that lack it. Each drive
- * then votes on whether it has the write.
+ * (docs/internals/protocol.md §3.6). A fence stops others from rolling the write forward onto drives that lack it. Each
+ * drive then votes on whether it has the write.
  *
  * That a few drives have the write settled does not prove that it committed. Resolvers also settle a refused write when
  * a later one has replaced or removed its version, because they cannot distinguish the two cases.
@@ -110,7 +110,7 @@ function isContended(voters: readonly DriveVote[], quorum: number, rounds: numbe
 
 /**
  * Whether a write on so many drives is precommitted although it could be rolled back. An object is re-encoded for the
- * remaining drives instead, but another attempt at a marker would do no better (ADR 0125). After a conflict it would.
+ * remaining drives instead, but another attempt at a marker would do no better (ADR 0057). After a conflict it would.
  */
 export function prefersPrecommit({ quorums }: CommitPlan, votes: readonly CommitVote[], holders: number): boolean {
   return quorums.kind === "marker" && holders >= quorums.fewest && !votes.includes("refused");

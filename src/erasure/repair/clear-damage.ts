@@ -1,5 +1,5 @@
 /**
- * Unblocks a delete that drives refuse because they cannot read their xl.meta of the key (ADR 0032). If the other
+ * Unblocks a delete that drives refuse because they cannot read their xl.meta of the key (ADR 0018). If the other
  * drives know what the file held, the key is healed, and the drives then accept the delete.
  *
  * Otherwise the key is unreadable: so many files are corrupt that the other drives, even counting unresponsive ones,

@@ -45,7 +45,7 @@ export function goneVersions(
 
   return held.flatMap(({ header }) => {
     if (kept.has(header.versionId)) return [];
-    // Only a hint is independent of what the offline drives hold (ADR 0123).
+    // Only a hint is independent of what the offline drives hold (ADR 0050).
     if (hasHint(header)) return [header.versionId];
     if (undecidedIds.has(header.versionId)) return [];
     return isDeletedSince(header) || isBehindGap(header) ? [header.versionId] : [];

@@ -73,7 +73,7 @@ export interface SetResources {
    * `optimize=availability`. Otherwise parity is added only where the spare shards need it.
    */
   readonly parityGrows?: boolean;
-  /** Raises the parity of REDUCED_REDUNDANCY to the drives of a node, if STANDARD has as much (ADR 0124). */
+  /** Raises the parity of REDUCED_REDUNDANCY to the drives of a node, if STANDARD has as much (ADR 0057). */
   readonly reducedCoversNode?: boolean;
   /** Receives traces of this work. Default: none are made. */
   readonly spans?: SpanSink | undefined;

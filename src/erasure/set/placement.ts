@@ -1,7 +1,7 @@
 /**
  * Object placement: which erasure set of a pool has an object, which drive holds which shard, and which pool takes a
  * new object. Pure arithmetic over names and free space. The results must equal MinIO's, which locates objects the same
- * way. `path` is the encoded path (storage/drive/paths.ts). Source: docs/format.md §2.3 to §2.5.
+ * way. `path` is the encoded path (storage/drive/paths.ts). Source: docs/internals/format.md §2.3 to §2.5.
  */
 import { assert } from "../../core/assert.ts";
 import type { DriveSpace } from "../../storage/drive/drive-space.ts";

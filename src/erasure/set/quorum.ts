@@ -1,7 +1,7 @@
 /**
- * The named quorums of a set of N drives, from which protocol/quorums.ts makes its table (docs/protocol.md). An object
- * write needs W = k drives, or k + 1 if k = m. Deletes and metadata changes need W = floor(N/2) + 1. Any two writes
- * therefore share a drive, and any k responses contain a copy of every committed write.
+ * The named quorums of a set of N drives, from which protocol/quorums.ts makes its table (docs/internals/protocol.md).
+ * An object write needs W = k drives, or k + 1 if k = m. Deletes and metadata changes need W = floor(N/2) + 1. Any two
+ * writes therefore share a drive, and any k responses contain a copy of every committed write.
  */
 import type { XlHeader } from "../../storage/xl-meta/xl-meta-header.ts";
 

@@ -1,6 +1,6 @@
 /**
  * FrameAppender appends frames to a shard file. Drives take whole pages, and frames are no multiple of a page. So what
- * a frame has beyond its last whole page is kept here, and is written with the next one (ADR 0028).
+ * a frame has beyond its last whole page is kept here, and is written with the next one (ADR 0002).
  */
 import { assert } from "../../core/assert.ts";
 import { good } from "../../core/fan-out.ts";

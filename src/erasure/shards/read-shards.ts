@@ -2,7 +2,7 @@
  * Streams a range of a version's data to a sink, from local and remote drives alike. Flows move it (flow-range.ts).
  * They decide nothing, so at any fault the plain reader takes the next block (read-block.ts): it finds the shard that
  * is missing, corrupt or slow, reports it, and the next flow is planned without it. The plain reader also serves short
- * ranges. Source: docs/format.md §3, §4, §8.2.
+ * ranges. Source: docs/internals/format.md §3, §4, §8.2.
  */
 import type { ByteSink } from "../../core/streams/byte-stream.ts";
 import { FLOW_BLOCK_BYTES_MAX } from "../../storage/drive/flows.ts";

@@ -7,7 +7,7 @@
  *
  * Small bodies stay in memory and go into xl.meta with the commit. A drive that fails or hangs is dropped. If fewer
  * drives than the write quorum remain, staging fails with a QuorumError. staged-shards.ts ensures the spare shards.
- * Source: docs/format.md §3, §4, §8.1.
+ * Source: docs/internals/format.md §3, §4, §8.1.
  */
 
 import { Digest } from "../../codec/checksum.ts";

@@ -9,7 +9,7 @@ export function hasLargeMeta(set: ErasureSet, path: ObjectPath): boolean {
   return set.drives.some((drive) => drive?.local?.hasLargeMeta?.(path) === true);
 }
 
-/** True if the shards are small enough for xl.meta; see docs/format.md §5.9. */
+/** True if the shards are small enough for xl.meta; see docs/internals/format.md §5.9. */
 export function inlineFits(
   set: ErasureSet,
   inline: StageRequest["inline"],

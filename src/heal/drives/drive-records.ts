@@ -1,5 +1,5 @@
 /**
- * DriveRecords keeps what each local drive is on in a note on the other drives of its set (ADR 0135). A drive that is
+ * DriveRecords keeps what each local drive is on in a note on the other drives of its set (ADR 0034). A drive that is
  * dead at the next start can then still be named by its serial number, and a mount point be told from a directory.
  */
 import { z } from "zod";

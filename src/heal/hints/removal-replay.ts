@@ -1,5 +1,5 @@
 /**
- * RemovalReplay replays the missed removals of one key on demand (ADR 0123). While a node is offline, a removed version
+ * RemovalReplay replays the missed removals of one key on demand (ADR 0050). While a node is offline, a removed version
  * that several drives still hold looks like a committed one whose other holders are on that node. Only the hints of the
  * node that removed it tell the two apart, and a reader must not wait for that node's next round of hinted handoff.
  */

@@ -1,5 +1,5 @@
 /**
- * Divides a memory limit among a node's buffer pools and caches (ADR 0071). Each gets a fraction of the limit, capped
+ * Divides a memory limit among a node's buffer pools and caches (ADR 0016). Each gets a fraction of the limit, capped
  * at its default size. Work waits when its pool is exhausted.
  */
 import type { Log } from "../../observe/log.ts";
@@ -42,7 +42,7 @@ export interface MemoryBudget {
   readonly derivations: number;
 }
 
-/** The queues of background work (ADR 0129). They fill up while their targets are down. */
+/** The queues of background work (ADR 0060). They fill up while their targets are down. */
 export interface QueueBudget {
   /** What these three drop is found again by a scan or a sweep. */
   readonly healBytes: number;

@@ -1,5 +1,5 @@
 /**
- * The router sends each request to the API that it belongs to, if the request's front end reaches that API (ADR 0133).
+ * The router sends each request to the API that it belongs to, if the request's front end reaches that API (ADR 0131).
  * A new API is one route in `front.ts`. A new front end is one row in `reachOf`.
  */
 import type { HttpExchange, HttpHandler, HttpRequest } from "../../http/server.ts";

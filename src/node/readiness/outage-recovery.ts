@@ -1,7 +1,7 @@
 /**
  * OutageRecovery keeps a running node unready after a freeze or a partition, until its drives have caught up. The
  * writes that it missed lack its shards, so whoever waits for readiness before stopping another node must go on
- * waiting. At most half of the nodes are unready for this reason (ADR 0122).
+ * waiting. At most half of the nodes are unready for this reason (ADR 0051).
  */
 import { nodeOfPeer, onOtherNodes, type Peers, processOfPeer } from "../../core/peers.ts";
 import { withTimeout } from "../../core/timeout.ts";

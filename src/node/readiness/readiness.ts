@@ -1,7 +1,7 @@
 /**
  * Readiness decides when a starting node reports ready: once its drives have caught up with all nodes' hints. A rolling
  * update waits for that before it stops the next node. The node serves requests before then too (ADR 0051). Afterwards
- * it is unready only while it is partitioned, and until it has caught up after an outage (ADR 0061, 0122).
+ * it is unready only while it is partitioned, and until it has caught up after an outage.
  */
 import { nodeOfPeer, processOfPeer } from "../../core/peers.ts";
 import type { Pools } from "../../erasure/pools/pools.ts";

@@ -1,7 +1,7 @@
 /**
  * openPools: from the pools of the command line to the sets of a store. A single node needs every pool. A node of a
  * cluster needs one pool whose pool.bin it can read: that file records which of the others are new, drained or only
- * offline, so that a rolling restart can change the arguments (ADR 0088).
+ * offline, so that a rolling restart can change the arguments (ADR 0085).
  */
 
 import type { PoolLayout } from "../../config/endpoints.ts";

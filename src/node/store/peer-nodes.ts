@@ -27,7 +27,7 @@ const LOG_AFTER_MS = 2_000;
 const REASON_AFTER_MS = 30_000;
 /** Once there is a read quorum, how long to keep waiting for connected peers that are still starting. */
 const GRACE_MS = 5_000;
-/** How long to wait for a set without a read quorum if another set has one (ADR 0070). */
+/** How long to wait for a set without a read quorum if another set has one (ADR 0046). */
 const LOST_SET_MS = 30_000;
 
 export interface PeerNodesOptions extends ClusterOptions {
@@ -220,7 +220,7 @@ export class PeerNodes implements OtherNodes, NodesSeen {
 
   /**
    * Waits for a read quorum. Then waits briefly for peers that are still starting and for a write quorum
-   * (ADR 0065).
+   * (ADR 0043).
    */
   async awaitQuorum(sets: readonly ErasureSet[]): Promise<void> {
     const { clock } = this.options;

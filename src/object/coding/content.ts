@@ -1,7 +1,7 @@
 /**
  * Returns the content of a stored version as clients know it: decrypted and decompressed. It also decrypts the ETag and
  * the checksum. Content that is neither encrypted nor compressed is passed on without another step. Source:
- * docs/format.md §5.12, §5.13.
+ * docs/internals/format.md §5.12, §5.13.
  */
 
 import { PACKAGE_BYTES, plainSize, SEALED_PACKAGE_BYTES } from "../../codec/dare.ts";

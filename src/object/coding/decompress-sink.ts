@@ -1,7 +1,7 @@
 /**
  * DecompressSink decompresses an S2 stream and passes a range of its content on. The stream may begin at any chunk.
  * Blocks are decoded in native threads, and their CRC is verified before any of their bytes is passed on. Throws
- * ObjectTampered if the stream is damaged. Source: docs/format.md §5.12.
+ * ObjectTampered if the stream is damaged. Source: docs/internals/format.md §5.12.
  */
 import { chunkBytes, parseChunk, S2_BLOCK_BYTES, S2_CHUNK_BYTES_MAX, type S2Chunk } from "../../codec/s2.ts";
 import type { Client } from "../../core/client-queue.ts";

@@ -1,7 +1,7 @@
 /**
  * DecryptSink decrypts a DARE stream and passes a range of its plaintext on. Packages are decrypted in native threads,
  * several at a time. Nothing is passed on before its package is authenticated. Throws ObjectTampered if a package is
- * not authentic. Source: docs/format.md §5.13.
+ * not authentic. Source: docs/internals/format.md §5.13.
  */
 import { PACKAGE_BYTES, SEALED_PACKAGE_BYTES, StreamKey, sealedSize } from "../../codec/dare.ts";
 import { assert } from "../../core/assert.ts";

@@ -1,7 +1,7 @@
 /**
  * EncodedBody encrypts and compresses a body while it arrives. It also computes the digests of the client's bytes for
  * ETag and checksums. Coding is done in native threads, a block at a time; the digests share SIMD lanes with those of
- * other uploads. Dispose it to release its memory. Source: docs/format.md §5.12, §5.13.
+ * other uploads. Dispose it to release its memory. Source: docs/internals/format.md §5.12, §5.13.
  */
 import { Digest, type DigestResult } from "../../codec/checksum.ts";
 import { PACKAGE_BYTES, StreamKey, sealedSize } from "../../codec/dare.ts";

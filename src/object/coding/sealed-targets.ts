@@ -1,7 +1,7 @@
 /**
  * Encrypts and decrypts the document with a bucket's remote targets, which contains the secret keys of other
  * deployments. As in MinIO, it is encrypted if there is a KMS. The metadata of its object key is a document of its own.
- * Throws ObjectError. Source: docs/format.md §7.2.
+ * Throws ObjectError. Source: docs/internals/format.md §7.2.
  */
 import type { BucketDocument } from "../../bucket/metadata-format.ts";
 import { openStream, sealStream } from "../../codec/dare.ts";

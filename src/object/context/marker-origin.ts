@@ -1,6 +1,6 @@
 /**
  * Who made a delete marker. A client's marker is replicated; one that lifecycle made stays on its site
- * (docs/between-sites.md, ADR 0127). Times are ns since 1970.
+ * (docs/between-sites.md, ADR 0078). Times are ns since 1970.
  */
 import type { Bucket } from "../../bucket/catalog.ts";
 import { expiryOf, hasExpiration } from "../../bucket/lifecycle.ts";

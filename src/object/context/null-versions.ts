@@ -1,6 +1,6 @@
 /**
  * Two sites can each have a null version of one key, written before versioning was enabled. Neither may destroy the
- * other. The newest keeps the id "null", and every older one gets an id that is derived from its time (ADR 0082). The
+ * other. The newest keeps the id "null", and every older one gets an id that is derived from its time (ADR 0078). The
  * two names denote the same version, so a request finds it under either. Times are ns since 1970.
  */
 import type { Bucket } from "../../bucket/catalog.ts";

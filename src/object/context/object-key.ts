@@ -1,7 +1,7 @@
 /**
  * Creates and opens the key of an encrypted object. It is stored in the version's metadata, encrypted by the client's
  * key or by a data key of the KMS. Part keys, the encrypted ETag and encrypted checksums are derived from it. Keys have
- * 32 bytes. Callers must overwrite them after use. Source: docs/format.md §5.13.
+ * 32 bytes. Callers must overwrite them after use. Source: docs/internals/format.md §5.13.
  */
 import { createHash, createHmac } from "node:crypto";
 import { openStream, sealStream } from "../../codec/dare.ts";

@@ -1,6 +1,6 @@
 /**
- * Versions whose data are in a remote tier: their entries in xl.meta, which are MinIO's (docs/format.md §5.10), and
- * what the object layer needs from the tiers (ADR 0096).
+ * Versions whose data are in a remote tier: their entries in xl.meta, which are MinIO's
+ * (docs/internals/format.md §5.10), and what the object layer needs from the tiers (ADR 0095).
  */
 
 import type { ByteSink } from "../../core/streams/byte-stream.ts";

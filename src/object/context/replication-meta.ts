@@ -1,6 +1,6 @@
 /**
  * The entries that replication keeps in a version's MetaSys. Names and values are MinIO's, so that a takeover inherits
- * them (docs/format.md §5.10). All values are ASCII. Times are RFC 3339 on the drives and ns since 1970 here.
+ * them (docs/internals/format.md §5.10). All values are ASCII. Times are RFC 3339 on the drives and ns since 1970 here.
  */
 import { LOCK_HOLD_KEY, LOCK_MODE_KEY, LOCK_UNTIL_KEY } from "../../bucket/object-lock.ts";
 import { formatRfc3339, parseRfc3339 } from "../../core/formats/go-time.ts";

@@ -1,5 +1,5 @@
 /**
- * Gives root access to the objects of a bucket whose settings cannot be read (ADR 0070). Only operations that do not
+ * Gives root access to the objects of a bucket whose settings cannot be read (ADR 0046). Only operations that do not
  * depend on the settings qualify: bucket policies never restrict root, and retention and legal hold are stored with
  * each version. Root can therefore read objects and, if the settings are permanently damaged, also delete specific
  * versions and the bucket.

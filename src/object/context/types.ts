@@ -92,7 +92,8 @@ export interface EncryptionInfo {
 /** Metadata of a new version. */
 export interface NewMetadata {
   /**
-   * Headers of the content and user metadata, with the names under which MetaUsr stores them (docs/format.md §5.10).
+   * Headers of the content and user metadata, with the names under which MetaUsr stores them
+   * (docs/internals/format.md §5.10).
    */
   readonly metadata: ReadonlyMap<string, string>;
   /** Tags, URL-encoded. "" if there are none. */

@@ -1,5 +1,5 @@
 /**
- * Converts a stored version to what clients see. Source: docs/format.md §5.10, §5.11.
+ * Converts a stored version to what clients see. Source: docs/internals/format.md §5.10, §5.11.
  */
 import { type ChecksumRecord, checksumToBase64, decodeChecksumRecords } from "../../codec/checksum.ts";
 import type { StoredVersion } from "../../erasure/store.ts";

@@ -1,6 +1,6 @@
 /**
  * Feeds are live streams of records from all nodes of a cluster: traces, log entries, bucket notifications. Delivery is
- * best effort (ADR 0103):
+ * best effort (ADR 0100):
  *
  * - A publisher checks `isActive` and builds nothing while no node has a subscriber.
  * - Each subscription has a bounded queue. If the subscriber is too slow, new records are dropped and counted.

@@ -1,4 +1,4 @@
-/** The queues of background work, as `sherd status` and the metrics show them (ADR 0129). */
+/** The queues of background work, as `sherd status` and the metrics show them (ADR 0060). */
 import { isStuck, type QueueState } from "../../core/queue-state.ts";
 import type { Families, Row } from "../metrics/families.ts";
 import type { Metrics } from "../metrics/metrics.ts";

@@ -1,7 +1,7 @@
 /**
  * LogTarget delivers audit or log entries to one receiver. Requests never wait for it: entries go to a bounded queue in
  * memory, and from there to a spool on disk if the target has one. Delivery is retried, so a receiver may get an entry
- * twice (ADR 0104).
+ * twice (ADR 0100).
  */
 import { messageOf } from "../../core/message-of.ts";
 import type { QueueState } from "../../core/queue-state.ts";

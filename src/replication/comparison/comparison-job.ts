@@ -1,5 +1,5 @@
 /**
- * ComparisonJob compares replicated buckets with their targets (ADR 0130). It has one task for each target of a bucket,
+ * ComparisonJob compares replicated buckets with their targets (ADR 0080). It has one task for each target of a bucket,
  * which runs one slice of a pass, so a large bucket delays no other.
  */
 import type { Bucket } from "../../bucket/catalog.ts";

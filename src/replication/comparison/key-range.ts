@@ -1,5 +1,5 @@
 /**
- * The call by which a source compares a range of keys with a sherd target (ADR 0130). The source sends its hash of the
+ * The call by which a source compares a range of keys with a sherd target (ADR 0080). The source sends its hash of the
  * range, and gets the target's versions only if the target's hash differs. Both read nothing but their key indexes.
  */
 import { z } from "zod";
@@ -70,7 +70,7 @@ export async function listRange(
   return page;
 }
 
-/** Names a version alike on all sites. A null version has another id on a site that has displaced it (ADR 0082). */
+/** Names a version alike on all sites. A null version has another id on a site that has displaced it (ADR 0078). */
 export function identityOf({ versionId, modTimeMs }: ListedVersion): string {
   return versionId === "null" || isDisplacedId(versionId) ? `null@${modTimeMs}` : versionId;
 }

@@ -1,6 +1,6 @@
 /**
  * RangeComparer compares a bucket with one target, a range of keys at a time, and repairs what is safe to repair
- * (ADR 0130). It looks only for what the target lacks. The opposite direction is the target's own comparison.
+ * (ADR 0080). It looks only for what the target lacks. The opposite direction is the target's own comparison.
  */
 import type { LifecycleRule } from "../../bucket/lifecycle.ts";
 import { readStoredLifecycle } from "../../bucket/lifecycle-document.ts";

@@ -1,7 +1,7 @@
 /**
  * Access decides whether a caller may do something. All operations use it, for every key. It combines the identity's
  * policies, the session policy, the bucket policy and access control lists (ACLs). An explicit Deny in any policy wins.
- * Rules (docs/adr/0009-authorization.md):
+ * Rules (docs/internals/adr/0009-authorization.md):
  * - Root may do everything, whatever the bucket policy says.
  * - So may a peer in site replication. It has authorized its clients by the same policies, which know nothing of it.
  * - By default all users are one account. Then an identity policy, a bucket policy or an ACL suffices.

@@ -1,7 +1,7 @@
 /**
  * RequestPermit remembers the checks that admitted a request, and the state that they saw. A client can delay its body
  * and a change can wait for a lock, so the checks are repeated at commit time. If neither the caller nor the bucket has
- * changed, that costs two in-memory lookups. Source: docs/adr/0066-rights-at-the-change.md.
+ * changed, that costs two in-memory lookups. Source: docs/internals/adr/0009-authorization.md.
  */
 import type { Bucket, Buckets } from "../../bucket/catalog.ts";
 import type { Principal } from "../../iam/principal.ts";

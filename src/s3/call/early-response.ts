@@ -1,5 +1,5 @@
 /**
- * EarlyResponse keeps the connection alive during a long operation (ADR 0072). If the operation has not finished after
+ * EarlyResponse keeps the connection alive during a long operation (ADR 0047). If the operation has not finished after
  * KEEP_ALIVE.intervalMs, status 200 is sent, then one space per interval, and finally the result or the error as the
  * body. Source: docs/s3.md §5.5.
  */

@@ -1,7 +1,7 @@
 /**
  * QueryMemory counts the bytes that one query of a Parquet file holds, against a budget that all queries share. A query
  * never waits while it holds memory, because two that did could deadlock. It gets a Shortage instead, drops what it
- * has, waits for twice as much, and resumes (ADR 0138).
+ * has, waits for twice as much, and resumes (ADR 0014).
  */
 import { assert } from "../../core/assert.ts";
 import type { Client } from "../../core/client-queue.ts";

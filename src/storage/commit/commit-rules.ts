@@ -1,6 +1,6 @@
 /**
- * The rules by which one drive responds in the commit protocol (docs/protocol.md §3). Each is a pure function of the
- * drive's state for the key and the request. KeyWrites calls them.
+ * The rules by which one drive responds in the commit protocol (docs/internals/protocol.md §3). Each is a pure function
+ * of the drive's state for the key and the request. KeyWrites calls them.
  */
 
 import {
@@ -141,8 +141,8 @@ const REMOVED_INLINE: Applied = { ...GONE, freedDirs: NO_DIRECTORIES, replacesDa
 
 /**
  * Applies a change to the drive's own xl.meta. Null: the version that a delete or a patch names does not exist. A file
- * that cannot be decoded counts as empty, as in MinIO (docs/format.md §8.1); `decideChange` says whether a put may
- * replace it.
+ * that cannot be decoded counts as empty, as in MinIO (docs/internals/format.md §8.1); `decideChange` says whether a
+ * put may replace it.
  */
 export function applyChange(current: Uint8Array | null, change: Change): Applied | null {
   if (current === null && change.kind === "put" && change.singleVersion !== undefined) {

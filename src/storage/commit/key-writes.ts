@@ -1,5 +1,5 @@
 /**
- * KeyWrites: one local drive's side of the commit protocol (docs/protocol.md), on top of its commit log.
+ * KeyWrites: one local drive's side of the commit protocol (docs/internals/protocol.md), on top of its commit log.
  * commit-rules.ts decides whether the drive accepts a change. A commit is one record. Once that is durable, the change
  * is visible in the overlay, its data directories are renamed into place, and the drive responds. Crash recovery
  * repeats the renames.

@@ -1,6 +1,6 @@
 /**
  * MixedLog: finds the intact records in a commit log that two processes wrote concurrently, overwriting each other's
- * records and reusing sequences (ADR 0036). Read-only.
+ * records and reusing sequences (ADR 0035). Read-only.
  *
  * A record is kept if the directory tree lacks its change, with one exception: if its writer had checkpointed it and
  * the directory tree has no such key, the key was deleted later.

@@ -1,6 +1,6 @@
 /** What a drive reports about its file system. Sizes are in bytes. */
 
-/** What a drive is on (ADR 0135). The names mean nothing, but can be compared across nodes. Undefined = unknown. */
+/** What a drive is on (ADR 0034). The names mean nothing, but can be compared across nodes. Undefined = unknown. */
 export interface DriveLocation {
   /** Equal for drives that use up the same space. */
   readonly fileSystem?: string | undefined;

@@ -171,12 +171,12 @@ export interface CommitTerms {
   readonly overDamage?: boolean;
   /**
    * How many drives must accept the change to commit it in one round, if that exceeds its write quorum; else 0. The
-   * drive stores the number for resolving the operation while it is in doubt (docs/protocol.md §3.1).
+   * drive stores the number for resolving the operation while it is in doubt (docs/internals/protocol.md §3.1).
    */
   readonly fastQuorum?: number;
   /**
    * A u32 fingerprint of what the writer read in the other pools; 0 = they held nothing. The drive stores it while the
-   * operation is in doubt (docs/protocol.md §3.7).
+   * operation is in doubt (docs/internals/protocol.md §3.7).
    */
   readonly basis?: number;
 }
@@ -284,7 +284,7 @@ export interface ShardCalls {
   shardSize(file: ShardFile): Promise<DriveOutcome<number | null>>;
 }
 
-/** The versions of a key: the commit protocol (docs/protocol.md). */
+/** The versions of a key: the commit protocol (docs/internals/protocol.md). */
 export interface KeyCalls {
   read(key: ObjectPath): Promise<DriveOutcome<KeyState>>;
   commit(key: ObjectPath, change: Change, terms: CommitTerms): Promise<DriveOutcome<CommitResponse>>;
@@ -406,7 +406,7 @@ export const NOT_IN_MEMORY = -11;
 
 /**
  * Batched calls to several drives of one peer. A small request makes the same call on a dozen drives, and one RPC per
- * node costs a fraction of one per drive (ADR 0054).
+ * node costs a fraction of one per drive (ADR 0020).
  */
 export interface DriveNode {
   /** Calls `settle` on each drive. Returns when all have, with an error if any failed. */
@@ -576,9 +576,9 @@ export interface DriveMaintenance {
   sweepStaging(untouchedSinceNs: bigint): Promise<DriveOutcome<number>>;
 
   /**
-   * Makes the drive refuse every new version from now on, durably, with "Denied" (docs/protocol.md §3.8). Excepted are
-   * a put that takes the data of an upload on this drive, and pool-local documents. Resolves when no earlier commit is
-   * in flight.
+   * Makes the drive refuse every new version from now on, durably, with "Denied" (docs/internals/protocol.md §3.8).
+   * Excepted are a put that takes the data of an upload on this drive, and pool-local documents. Resolves when no
+   * earlier commit is in flight.
    */
   seal(): Promise<DriveOutcome<void>>;
 

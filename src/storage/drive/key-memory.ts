@@ -1,8 +1,8 @@
 /**
- * KeyMemory: the per-key stamps (logical timestamps) that a drive remembers besides the xl.meta (docs/protocol.md §1).
- * Long-unused keys are evicted and summarized by one stamp, the floor: any of them may have promised, fenced and
- * accepted up to that stamp. This is volatile state; after a restart the commit log restores it, and the checkpoint
- * file restores the floor.
+ * KeyMemory: the per-key stamps (logical timestamps) that a drive remembers besides the xl.meta
+ * (docs/internals/protocol.md §1). Long-unused keys are evicted and summarized by one stamp, the floor: any of them may
+ * have promised, fenced and accepted up to that stamp. This is volatile state; after a restart the commit log restores
+ * it, and the checkpoint file restores the floor.
  */
 import { Generations } from "../../core/generations.ts";
 import type { Stamp } from "./drive.ts";

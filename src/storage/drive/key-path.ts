@@ -2,7 +2,7 @@
  * The mapping between keys and their paths on a drive. It is one to one for every key. MinIO's layout holds most keys
  * as directories of the same name. A key that cannot be a path is escaped: its path begins with ESCAPED, a name that no
  * directory can have, and it is stored below the bucket's folder in `.minio.sys/buckets`. Pure text. Source:
- * docs/format.md §1.5, ADR 0033.
+ * docs/internals/format.md §1.5, ADR 0003.
  */
 import type { ObjectPath } from "./drive.ts";
 import { SYSTEM_BUCKET, SYSTEM_PATHS } from "./paths.ts";

@@ -1,6 +1,6 @@
 /**
  * Names on a drive: buckets, the folders of the system bucket, and uploads. Keys are in key-path.ts. Pure text. Source:
- * docs/format.md §1, §6.1.
+ * docs/internals/format.md §1, §6.1.
  */
 import { isUuidText } from "../xl-meta/uuid.ts";
 

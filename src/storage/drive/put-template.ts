@@ -1,7 +1,7 @@
 /**
  * PutTemplate: encodes a new version once for all drives of a set. The copies differ only in the shard's number and in
  * the inline data. If the version is the only one of its key, the whole xl.meta is made from the template too. The
- * bytes equal those of XlMeta.encode (docs/format.md §5.8).
+ * bytes equal those of XlMeta.encode (docs/internals/format.md §5.8).
  */
 import { assert } from "../../core/assert.ts";
 import { MsgpackWriter } from "../../core/formats/msgpack.ts";

@@ -1,7 +1,7 @@
 /**
  * StallDetector notices that a drive has stopped completing writes to its commit log. Only the drive's owner sees the
  * writes of all nodes. It reports the result in its heartbeats, so that the nodes need not each wait for their own
- * timeouts, one after the other, while they queue for a key (ADR 0121).
+ * timeouts, one after the other, while they queue for a key (ADR 0023).
  */
 import type { Clock } from "../../sys/clock.ts";
 import { WAIT_MS } from "./wait-limits.ts";

@@ -1,6 +1,6 @@
 /**
  * DirectWriter: writes a staged shard file without the kernel's page cache, directly from the caller's memory. So a
- * large upload costs neither a copy nor cache pages (ADR 0028).
+ * large upload costs neither a copy nor cache pages (ADR 0002).
  */
 import { type Disk, type Step, step } from "../../sys/disk.ts";
 import type { DriveOutcome, ShardWriter } from "../drive/drive.ts";

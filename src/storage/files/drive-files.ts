@@ -1,6 +1,6 @@
 /**
- * DriveFiles: one drive's directory layout (docs/format.md §1) and file operations. It knows nothing of the commit
- * protocol. Paths are absolute, errors are DriveErrors.
+ * DriveFiles: one drive's directory layout (docs/internals/format.md §1) and file operations. It knows nothing of the
+ * commit protocol. Paths are absolute, errors are DriveErrors.
  */
 import { bad, good } from "../../core/fan-out.ts";
 import { type Disk, Errno, Ignore, step } from "../../sys/disk.ts";

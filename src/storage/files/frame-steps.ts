@@ -1,4 +1,4 @@
-/** Steps on the frames of a shard file (docs/format.md §4). */
+/** Steps on the frames of a shard file (docs/internals/format.md §4). */
 import { HASH_BYTES } from "../../codec/bitrot.ts";
 import { type Step, step } from "../../sys/disk.ts";
 import type { ShardFile, ShardFrame } from "../drive/drive.ts";

@@ -1,7 +1,7 @@
 /**
  * GroupSync: group commit for a file system. Callers that arrive during a sync share the next one: a single writer
  * waits for one sync, and sixty-four writers share one. There is no timer. `syncfs` covers data, metadata and directory
- * entries alike (ADR 0005), so a change by rename needs two syncs: one before the rename and one after it.
+ * entries alike (ADR 0008), so a change by rename needs two syncs: one before the rename and one after it.
  */
 import { type Disk, Errno, step } from "../../sys/disk.ts";
 

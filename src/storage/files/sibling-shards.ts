@@ -1,5 +1,5 @@
 /**
- * SiblingShards reads the shard files of a drive that another process of this node owns, without an RPC (ADR 0114).
+ * SiblingShards reads the shard files of a drive that another process of this node owns, without an RPC (ADR 0113).
  * That is safe because a shard file never changes, and the reader holds its key at the owner. Everything else, and
  * every verdict on the drive, is left to the owner.
  */

@@ -1,7 +1,7 @@
 /**
- * DriveUploads: the multipart uploads on one drive (docs/format.md §6). Two attempts to upload the same part are
- * serialized; otherwise a slow drive that gets both at once could keep the data of one and the record of the other. An
- * upload is removed only when no operation on it is in flight.
+ * DriveUploads: the multipart uploads on one drive (docs/internals/format.md §6). Two attempts to upload the same part
+ * are serialized; otherwise a slow drive that gets both at once could keep the data of one and the record of the other.
+ * An upload is removed only when no operation on it is in flight.
  */
 import { bad } from "../../core/fan-out.ts";
 import { processLocks } from "../../core/process-locks.ts";
@@ -126,7 +126,7 @@ export class DriveUploads {
     if (synced !== 0) return files.outcome("sync", synced);
 
     // The old record is removed first and the new one comes last: a part without its record does not exist
-    // (docs/format.md §6.3).
+    // (docs/internals/format.md §6.3).
     const steps = [
       step.mkdirPath(directory, files.bucketDirectory(SYSTEM_BUCKET)),
       step.unlink(`${place}.meta`, Ignore.enoent),

@@ -1,6 +1,6 @@
 /**
  * The empty file `.minio.sys/sherd/foreign` marks a drive that another server has written to. It is unknown which of
- * that server's writes the drive missed, so its set is compared before it counts as safe (ADR 0061). The comparison
+ * that server's writes the drive missed, so its set is compared before it counts as safe (ADR 0051). The comparison
  * removes the mark.
  */
 import { step } from "../../sys/disk.ts";

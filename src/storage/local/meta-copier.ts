@@ -1,6 +1,6 @@
 /**
  * MetaCopier concatenates a key's xl.meta from several local drives into a pooled buffer, without parsing. In a
- * cluster, a quick read gets its files this way, from its own node and from peers (ADR 0054).
+ * cluster, a quick read gets its files this way, from its own node and from peers (ADR 0020).
  */
 import type { SpareBuffers } from "../../core/memory/spare-buffers.ts";
 import type { Clock } from "../../sys/clock.ts";

@@ -1,7 +1,7 @@
 /**
- * The upload attempts of each part in an upload's data directory (docs/format.md §6.3). The newest has MinIO's name,
- * `part.N`, with its record `part.N.meta`. Older ones are kept as `sent.N.<time>`, because an attempt that reached few
- * drives must not destroy one that was acknowledged. A shard without its record does not exist.
+ * The upload attempts of each part in an upload's data directory (docs/internals/format.md §6.3). The newest has
+ * MinIO's name, `part.N`, with its record `part.N.meta`. Older ones are kept as `sent.N.<time>`, because an attempt
+ * that reached few drives must not destroy one that was acknowledged. A shard without its record does not exist.
  */
 import { good } from "../../core/fan-out.ts";
 import { FormatError } from "../../core/format-error.ts";

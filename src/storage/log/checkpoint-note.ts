@@ -1,6 +1,6 @@
 /**
- * NoteFile: the checkpoint file of a commit log (docs/format.md §9). It records that everything up to `sequence` is in
- * the directory tree. Two slots are written alternately, so one is always intact.
+ * NoteFile: the checkpoint file of a commit log (docs/internals/format.md §9). It records that everything up to
+ * `sequence` is in the directory tree. Two slots are written alternately, so one is always intact.
  *
  * A slot has 64 bytes, at offset 0 or 4096: magic, CRC32C of the rest, u64 counter, u64 sequence, u64 floor, u32 flags
  * (1 = clean: the log is empty), 16 bytes session, u32 segment, u32 offset, u32 mark.

@@ -1,7 +1,7 @@
 /**
- * CommitLog: a drive's write-ahead log, with group commit (docs/protocol.md §5). Records accumulate while the previous
- * fsync runs and, if several clients are writing, for a few more event-loop ticks. One write and one fdatasync then
- * cover them all. There is no timer, so a single client waits for a single fsync.
+ * CommitLog: a drive's write-ahead log, with group commit (docs/internals/protocol.md §5). Records accumulate while the
+ * previous fsync runs and, if several clients are writing, for a few more event-loop ticks. One write and one fdatasync
+ * then cover them all. There is no timer, so a single client waits for a single fsync.
  *
  * Each record's `absorb` callback runs once the record is durable, in sequence order. After a failed fsync nothing is
  * written until the log is reopened. After ENOSPC or EROFS nothing is written until a retry succeeds. As the log fills
@@ -26,7 +26,7 @@ const DELAY_MAX_MS = 40;
 /** With several writers, how long a batch waits for more records: in event-loop ticks, and at most in milliseconds. */
 const GATHER_TICKS = 5;
 const GATHER_MS_MAX = 10;
-/** A batch with this many records stops waiting, and is synced while the next requests are served (ADR 0027). */
+/** A batch with this many records stops waiting, and is synced while the next requests are served (ADR 0020). */
 const GATHERED = 32;
 /** A log that stays full this long refuses the record with "NoSpace". */
 const FULL_WAIT_MS = 10_000;

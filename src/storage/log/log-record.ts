@@ -1,5 +1,5 @@
 /**
- * The encoding of commit log records (docs/format.md §9). No I/O. Little-endian.
+ * The encoding of commit log records (docs/internals/format.md §9). No I/O. Little-endian.
  *
  * The header has 24 bytes: u32 length of header and body (0 = end of segment), u32 CRC32C of everything after it, u64
  * sequence, u24 position in its batch, u8 of the mark, u8 type, u24 of the mark. A record starts at a multiple of 8.

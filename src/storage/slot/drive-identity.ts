@@ -1,6 +1,6 @@
 /**
  * Finds out what a drive's directory is on: its mount, its file system, and the disk with its model and serial number
- * (ADR 0135). Reads /proc and /sys outside the JavaScript thread. What they do not show stays unknown.
+ * (ADR 0034). Reads /proc and /sys outside the JavaScript thread. What they do not show stays unknown.
  */
 import { readProcFile } from "../../observe/metrics/kernel-counters.ts";
 import { type DriveDisk, step } from "../../sys/disk.ts";

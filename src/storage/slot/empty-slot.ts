@@ -1,6 +1,6 @@
 /**
  * Decides whether an empty or missing directory may become a drive again, and gives one piece of advice if not. It may
- * be a replacement, the wrong disk, or a mount point without its drive (ADR 0034, ADR 0135).
+ * be a replacement, the wrong disk, or a mount point without its drive (ADR 0034).
  */
 import { type DriveRecord, mountAt } from "./drive-identity.ts";
 import { mountKindOf, type Root } from "./drive-root.ts";

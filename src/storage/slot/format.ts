@@ -2,7 +2,7 @@
  * format.json: a drive's identity and its position in its pool. Parsing, serialization and validation; no I/O. All
  * drives of a pool must agree on it, and the position in `sets` is authoritative. Throws FormatError for a file that is
  * invalid for an erasure-coded pool; `classifyFormats` returns its verdict on a whole pool as a value. Source:
- * docs/format.md §1.1, §1.2.
+ * docs/internals/format.md §1.1, §1.2.
  */
 import { FormatError } from "../../core/format-error.ts";
 import { FILE_SYSTEM_MODE } from "../../sys/drive-facts.ts";

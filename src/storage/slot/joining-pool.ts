@@ -1,5 +1,5 @@
 /**
- * Formats of pools whose drives cannot all be reached (ADR 0088). The nodes of a new pool learn of it one by one during
+ * Formats of pools whose drives cannot all be reached (ADR 0085). The nodes of a new pool learn of it one by one during
  * a rolling restart, so they cannot agree on random drive ids. They derive the ids instead, and each formats its own
  * drives. A pool that is offline is opened with the format that the layout has recorded.
  */

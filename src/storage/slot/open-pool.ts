@@ -1,7 +1,7 @@
 /**
  * Opens the drives of a pool from its endpoints. Reads every format.json, formats a new pool, restores a replaced
  * drive's format, and refuses drives that do not belong. Every error message includes a remedy. A refused start leaves
- * all drives unchanged. Source: docs/format.md §1.1, §1.4.
+ * all drives unchanged. Source: docs/internals/format.md §1.1, §1.4.
  */
 import { present } from "../../core/assert.ts";
 import { OperatingError } from "../../core/errors.ts";

@@ -1,7 +1,7 @@
 /**
  * The record of one part, as `part.N.meta` of an upload in progress and as an element of V1Obj.Parts. Times are ns
  * since 1970, sizes in bytes. Releases from 2022-10 to 2024-03 wrote an array of 28 elements, which is read too. Throws
- * FormatError. Source: docs/format.md §6.2.
+ * FormatError. Source: docs/internals/format.md §6.2.
  */
 import { FormatError } from "../../core/format-error.ts";
 import { GO_ZERO_TIME } from "../../core/formats/go-time.ts";

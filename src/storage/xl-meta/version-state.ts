@@ -1,6 +1,6 @@
 /**
  * States that MinIO's tiering and replication leave in a version: data that are in a remote tier, and a deletion that
- * waits to be replicated. Source: docs/format.md §5.10.
+ * waits to be replicated. Source: docs/internals/format.md §5.10.
  */
 import { decodedVersion, type XlVersion } from "./xl-meta-container.ts";
 import type { XlHeader } from "./xl-meta-header.ts";

@@ -2,7 +2,7 @@
  * The container format of xl.meta: magic number, minor version, checksum, index of versions and inline data.
  * `readContainer` reads the minor versions 0 to 3, and corrects two errors of older writers. `writeContainer` always
  * writes 1.3, with header and meta version 3, and copies the bodies of versions as they are. Throws FormatError.
- * Source: docs/format.md §5.1, §5.2, §5.9.
+ * Source: docs/internals/format.md §5.1, §5.2, §5.9.
  */
 import { FormatError } from "../../core/format-error.ts";
 import { formatRfc3339, parseRfc3339 } from "../../core/formats/go-time.ts";

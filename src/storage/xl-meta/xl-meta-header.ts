@@ -1,7 +1,7 @@
 /**
  * XlHeader: a version's index entry in xl.meta, which gives its key properties without decoding the body. Its signature
  * covers the rest. Headers define the order of versions, and drives agree on a version if their headers are equal.
- * modTime is ns since 1970. Source: docs/format.md §5.2, §5.6, §5.7, §5.8.
+ * modTime is ns since 1970. Source: docs/internals/format.md §5.2, §5.6, §5.7, §5.8.
  */
 import { FormatError } from "../../core/format-error.ts";
 import { parseHttpDate } from "../../core/formats/go-time.ts";

@@ -1,7 +1,7 @@
 /**
  * Versions from before xl.meta: the V1Obj body (type 3), and the text file xl.json. They are read as they are. A V1Obj
  * is written again only when its file is. modTime is ns since 1970. Throws FormatError. No sample file of either format
- * was available, so the code follows the description in docs/format.md §5.14.
+ * was available, so the code follows the description in docs/internals/format.md §5.14.
  */
 import { FormatError } from "../../core/format-error.ts";
 import { parseRfc3339 } from "../../core/formats/go-time.ts";

@@ -1,7 +1,7 @@
 /**
  * Encodes and decodes one version in xl.meta (msgpack), to exactly the bytes that MinIO writes. `decodeVersion` reads
  * all three kinds. Unknown keys are kept and written back. Byte values are views of the input. modTime is ns since
- * 1970, sizes are in bytes. Throws FormatError. Source: docs/format.md §5.3 to §5.6.
+ * 1970, sizes are in bytes. Throws FormatError. Source: docs/internals/format.md §5.3 to §5.6.
  */
 import { assert } from "../../core/assert.ts";
 import { FormatError } from "../../core/format-error.ts";
@@ -13,7 +13,7 @@ export const VERSION_TYPE = { object: 1, deleteMarker: 2, legacy: 3 } as const;
 
 /**
  * The release time that sherd writes under `v`, in Unix seconds. It is above 1730156418, so that MinIO keeps sherd's
- * part indices (docs/format.md §5.2).
+ * part indices (docs/internals/format.md §5.2).
  */
 export const WRITER_RELEASE = 1_770_768_000;
 

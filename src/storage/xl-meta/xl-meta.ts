@@ -4,7 +4,7 @@
  * copied as they are.
  *
  * Byte values that go in or out are views, so their buffers must not be reused. Times are ns since 1970. Throws
- * FormatError for bytes that cannot be decoded. Source: docs/format.md §5.8, §5.9.
+ * FormatError for bytes that cannot be decoded. Source: docs/internals/format.md §5.8, §5.9.
  */
 import { FormatError } from "../../core/format-error.ts";
 import { type Container, InlineSection, readContainer, writeContainer, type XlVersion } from "./xl-meta-container.ts";

@@ -1,6 +1,6 @@
 /**
  * TrustStore holds the CAs that this server trusts for outgoing TLS connections: the system's, located as a Go program
- * would locate them, and those in additional files and directories such as `certs/CAs` (ADR 0006). The files are read
+ * would locate them, and those in additional files and directories such as `certs/CAs` (ADR 0047). The files are read
  * on first use, and again when they change.
  */
 import { X509Certificate } from "node:crypto";

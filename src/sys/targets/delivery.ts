@@ -1,6 +1,6 @@
 /**
  * Delivery sends the entries of a backlog to one target: events, audit and log entries, results of batch jobs
- * (ADR 0129). Requests are independent of each other. An entry that fails is set aside in a lane, with the later
+ * (ADR 0060). Requests are independent of each other. An entry that fails is set aside in a lane, with the later
  * entries of its key, and retried from there. So it delays no other key.
  */
 import { type Backoff, delayAfter } from "../../core/backoff.ts";

@@ -1,4 +1,7 @@
-/** Planted bugs of the pools model. Each removes one rule of docs/protocol.md §3.7 or of the sections after it. */
+/**
+ * Planted bugs of the pools model. Each removes one rule of docs/internals/protocol.md §3.7 or of the sections after
+ * it.
+ */
 
 export const PLANTS = {
   "one-read": "a reading of several pools is believed without a second one",

@@ -1,4 +1,4 @@
-/** Locks between nodes: who gets them, when they end, and what takes them (ADR 0049). */
+/** Locks between nodes: who gets them, when they end, and what takes them (ADR 0044). */
 import { expect, spyOn, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { LEASE_MS, type LockClaim } from "../../../src/core/locks.ts";

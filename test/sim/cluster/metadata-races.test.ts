@@ -1,4 +1,6 @@
-/** Metadata changes that race with other requests, or that drives have missed (docs/protocol.md §3.3, §3.4). */
+/**
+ * Metadata changes that race with other requests, or that drives have missed (docs/internals/protocol.md §3.3, §3.4).
+ */
 import { expect, test } from "bun:test";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import { DELAYED, key, PATH, Race, REFUSED } from "./race.ts";

@@ -1,6 +1,6 @@
 /**
  * A removal has reached only its quorum, and then a node dies. The copies that are left look like a committed version
- * whose other holders are on that node (ADR 0123). Four nodes with two drives each.
+ * whose other holders are on that node (ADR 0050). Four nodes with two drives each.
  */
 import { expect, spyOn, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
@@ -160,7 +160,7 @@ async function threeNodes(parity = 3): Promise<readonly [SimulatedCluster, reado
   return [all, (all.store(1).pools.allSets[0] as ErasureSet).drives as Drive[]];
 }
 
-test("a node that has a removed delete marker in doubt does not bring it back (ADR 0125)", async () => {
+test("a node that has a removed delete marker in doubt does not bring it back (ADR 0057)", async () => {
   const [all, drives] = await threeNodes();
   const { time } = all;
   const lost = () => Promise.resolve(bad(new DriveError("Timeout", "lost")));

@@ -1,4 +1,4 @@
-/** Races between pools, each as one order of calls (docs/protocol.md §3.7). */
+/** Races between pools, each as one order of calls (docs/internals/protocol.md §3.7). */
 import { expect, test } from "bun:test";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";
 import { listRequest, putBytes } from "../simulated-store.ts";

@@ -1,6 +1,7 @@
 /**
- * Removals that race with other requests (docs/protocol.md §3.6). A drive that lacks a version counts for its removal
- * and keeps nothing of it but a promise. Each test is the order of calls that breaks without one rule about that.
+ * Removals that race with other requests (docs/internals/protocol.md §3.6). A drive that lacks a version counts for its
+ * removal and keeps nothing of it but a promise. Each test is the order of calls that breaks without one rule about
+ * that.
  */
 import { expect, test } from "bun:test";
 import { resolveDoubt } from "../../../src/erasure/protocol/resolve-doubt.ts";

@@ -1,4 +1,4 @@
-/** A node that starts while a set or a pool is offline knows its users, and honors every revocation (ADR 0070). */
+/** A node that starts while a set or a pool is offline knows its users, and honors every revocation (ADR 0046). */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { bad } from "../../../src/core/fan-out.ts";

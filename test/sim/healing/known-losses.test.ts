@@ -1,7 +1,7 @@
 /**
- * The ways in which MinIO was seen to lose data (docs/protocol.md §7.3), as far as one process can show them, and S8 of
- * docs/protocol.md §7.2: a Complete that failed can be repeated, and an upload that was completed is gone. Numbers in
- * the names are those of docs/protocol.md §7.3.
+ * The ways in which MinIO was seen to lose data (docs/internals/protocol.md §7.3), as far as one process can show them,
+ * and S8 of docs/internals/protocol.md §7.2: a Complete that failed can be repeated, and an upload that was completed
+ * is gone. Numbers in the names are those of docs/internals/protocol.md §7.3.
  */
 import { describe, expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
@@ -210,7 +210,7 @@ test("6: an overwrite stays in its pool, and with that pool offline nothing olde
         (bytes) => (isSame(bytes, next) ? "newest" : bytes === null ? "a 404" : "stale"),
         (error: unknown) => (error instanceof QuorumError ? error.code : String(error)),
       );
-      // The key is marked, so it needs only the pool that holds it (ADR 0089).
+      // The key is marked, so it needs only the pool that holds it (ADR 0053).
       expect({ seed, pool, got }).toEqual({ seed, pool, got: held[pool] === true ? "ReadQuorum" : "newest" });
       for (const undo of lift) undo();
     }

@@ -1,4 +1,4 @@
-/** What every queue promises (ADR 0129), in simulated time. `make sim` runs it with 100,000 items. */
+/** What every queue promises (ADR 0060), in simulated time. `make sim` runs it with 100,000 items. */
 import { afterEach, describe, expect, mock, test } from "bun:test";
 import { isStuck } from "../../../src/core/queue-state.ts";
 import type { TargetQueue } from "../../../src/events/target-queue.ts";

@@ -1,4 +1,4 @@
-/** CautiousTime under clocks that jump. Source: docs/adr/0064-a-cautious-clock.md. */
+/** CautiousTime under clocks that jump. Source: docs/internals/adr/0064-a-cautious-clock.md. */
 import { expect, test } from "bun:test";
 import { CautiousTime } from "../../../src/core/cautious-time.ts";
 

@@ -78,7 +78,7 @@ test.each(TRUTH.trim().split(/\n+/).slice(1))("%s", (row) => {
 });
 
 test("the table in the protocol's page is the code's", () => {
-  const page = readFileSync(join(import.meta.dir, "../../..", "docs/protocol.md"), "utf8");
+  const page = readFileSync(join(import.meta.dir, "../../..", "docs/internals/protocol.md"), "utf8");
   const table = page.slice(page.indexOf("| kind | change |")).split("\n\n")[0] ?? "";
   const [head = [], , ...rows] = table.split("\n").map((line) => line.slice(2, -2).split(" | "));
 

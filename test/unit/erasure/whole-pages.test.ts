@@ -1,4 +1,4 @@
-/** Data written past the page cache lies in whole pages of memory (ADR 0028). */
+/** Data written past the page cache lies in whole pages of memory (ADR 0002). */
 import { expect, test } from "bun:test";
 import { loadCodec } from "../../../src/codec/native.ts";
 import { BlockPool } from "../../../src/core/memory/block-pool.ts";

@@ -1,4 +1,4 @@
-/** One place for every key, and one key for every place. Source: docs/format.md §1.5. */
+/** One place for every key, and one key for every place. Source: docs/internals/format.md §1.5. */
 import { describe, expect, test } from "bun:test";
 import { compareKeys } from "../../../src/core/key-order.ts";
 import {

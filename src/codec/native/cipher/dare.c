@@ -1,7 +1,7 @@
 /* dare.c — authenticated messages (sherd_aead_*) and MinIO's encrypted streams: DARE 2.0, and 1.0 for reading
- * (docs/format.md §5.13). A stream is a sequence of packages of up to 64 KiB, each with a header of 16 bytes before
- * and a tag of 16 after it. A package is authentic only at its position: its number is in its nonce, and the last
- * one is marked as the last. */
+ * (docs/internals/format.md §5.13). A stream is a sequence of packages of up to 64 KiB, each with a header of 16 bytes
+ * before and a tag of 16 after it. A package is authentic only at its position: its number is in its nonce, and the
+ * last one is marked as the last. */
 #include "aead.h"
 #include "../codec.h"
 

@@ -1,4 +1,5 @@
-/* reed-solomon.c — MinIO's Reed-Solomon code (docs/format.md §3): the matrix, the plan, encoding and rebuilding.
+/* reed-solomon.c — MinIO's Reed-Solomon code (docs/internals/format.md §3): the matrix, the plan, encoding and
+   rebuilding.
    Slot i of a block is [32 B hash][S bytes] at base + i * stride. Coding and hashing go through the shards in
    strips, so that the hash reads from the L1 cache what the code has just written. */
 #include "../codec.h"

@@ -1,5 +1,5 @@
 /* link-server.c — the end of a link that has the drives. It verifies no shard: the download does, after the network.
-   That is safe because a shard file never changes, and the reader has pinned its key (ADR 0114). */
+   That is safe because a shard file never changes, and the reader has pinned its key (ADR 0113). */
 #define _GNU_SOURCE
 #include "link.h"
 #include "shard-files.h"

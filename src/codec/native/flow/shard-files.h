@@ -1,5 +1,5 @@
 /* shard-files.h — reads and writes of shard files, for downloads, links and the pool. A shard file is a row of frames,
-   each a hash and a shard (docs/format.md §4). Functions that return int return an errno, 0 for success. */
+   each a hash and a shard (docs/internals/format.md §4). Functions that return int return an errno, 0 for success. */
 #pragma once
 #include "gate.h"
 

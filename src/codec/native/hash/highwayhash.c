@@ -1,5 +1,5 @@
-/* highwayhash.c — HighwayHash-256 with MinIO's bitrot key (docs/format.md §4): padding, finish, verification, and
-   the grouping of messages into lanes. The rounds are in highwayhash-kernels.c. */
+/* highwayhash.c — HighwayHash-256 with MinIO's bitrot key (docs/internals/format.md §4): padding, finish, verification,
+   and the grouping of messages into lanes. The rounds are in highwayhash-kernels.c. */
 #include "highwayhash.h"
 
 #include "../codec.h"

@@ -1,6 +1,6 @@
 /**
  * Grants are rights that need no JSON: reading, or reading and writing, a bucket or one of its folders. `policyOf`
- * makes the policies of all of them, and `grantsIn` recognises these again (ADR 0142). Pure.
+ * makes the policies of all of them, and `grantsIn` recognises these again (ADR 0098). Pure.
  */
 import { Sha256 } from "@aws-crypto/sha256-js";
 
