@@ -3,29 +3,52 @@
  * almost nothing holds none. What it has collected counts against the client's share.
  */
 import type { Cancellation } from "../../core/cancellation.ts";
-import type { ByteSource } from "../../core/streams/byte-stream.ts";
+import type { ByteSource, ChunkDecoding, Scatter } from "../../core/streams/byte-stream.ts";
 
 /** A collected byte counts as this many: the small pieces that brought it leave garbage and holes in the heap. */
 const COST_FACTOR = 3;
 
-export class FirstBytes implements Disposable {
+/** All of the body must be read through it. */
+export class FirstBytes implements ByteSource, Disposable {
   private scratch: Uint8Array<ArrayBuffer> | null = null;
+  /** The piece that ended a collection. A copy would make a fast client hold, and count for, twice as much. */
+  private unread: Uint8Array | null = null;
 
   constructor(
     private readonly body: ByteSource,
     private readonly by: Cancellation,
   ) {}
 
-  /** Returns `from` and the bytes that follow it: at least `wanted`, unless the body ends. Null: there are none. */
+  next(): Promise<Uint8Array | null> {
+    const { unread } = this;
+    if (unread === null) return this.body.next();
+
+    this.unread = null;
+    return Promise.resolve(unread);
+  }
+
+  receive(into: Scatter, from: number, chunks?: ChunkDecoding): Promise<number> | null {
+    if (this.unread !== null) return null;
+    return this.body.receive?.(into, from, chunks) ?? null;
+  }
+
+  /**
+   * Waits until `wanted` bytes have arrived, counting `from`, or the body has ended. Returns the first of them, and
+   * `next` returns the others. Null: there are none.
+   */
   async collect(from: Uint8Array | null, wanted: number): Promise<Uint8Array | null> {
-    const first = from ?? (await this.body.next());
+    const first = from ?? (await this.next());
     if (first === null || first.length >= wanted) return first;
 
     // A chunk is valid only until the next one is requested.
     let bytes = this.join(first, null, wanted);
     while (bytes.length < wanted) {
-      const more = await this.body.next();
-      if (more === null) break;
+      const more = await this.next();
+      if (more === null || bytes.length + more.length > wanted) {
+        this.unread = more;
+        break;
+      }
+
       bytes = this.join(bytes, more, wanted);
     }
 
@@ -37,8 +60,8 @@ export class FirstBytes implements Disposable {
     const length = bytes.length + (more?.length ?? 0);
     let { scratch } = this;
 
-    if (more === null || scratch === null || length > scratch.length) {
-      scratch = new Uint8Array(Math.max(length, Math.min(wanted, 2 * length)));
+    if (scratch === null || length > scratch.length) {
+      scratch = new Uint8Array(Math.min(wanted, 2 * length));
       scratch.set(bytes);
       this.free();
       this.scratch = scratch;
@@ -49,7 +72,10 @@ export class FirstBytes implements Disposable {
     return scratch.subarray(0, length);
   }
 
-  /** Frees the bytes at once. Until a garbage collection, those of dropped clients would exceed all budgets. */
+  /**
+   * Frees what `collect` has returned. Call it before the next collection. Until a garbage collection, the bytes of
+   * dropped clients would exceed all budgets.
+   */
   free(): void {
     if (this.scratch === null) return;
 

@@ -394,29 +394,29 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
   let stored = 0;
   let hasEnded = false; // the body was shorter than its maximum
 
-  using firstBytes = new FirstBytes(options.body, options.signal);
+  using body = new FirstBytes(options.body, options.signal);
   using lane = options.digests === 0 ? null : set.resources.digests.join(coding.digest);
 
   try {
     for (let fileBytes = 0; !hasEnded && stored < (options.sizeBytes ?? Number.POSITIVE_INFINITY); ) {
       let bytes = Math.min((options.sizeBytes ?? Number.POSITIVE_INFINITY) - stored, BLOCK_BYTES);
       if (options.sizeBytes === null) {
-        chunk = await options.body.next();
+        chunk = await body.next();
         if (chunk === null) break;
         bytes = chunk.length;
         assert(bytes <= BLOCK_BYTES, "a body of unknown size gives blocks");
       } else if (following === null && set.resources.blocks.isUnderPressure) {
-        chunk = await firstBytes.collect(chunk, Math.min(bytes, FIRST_BYTES.underPressure));
+        chunk = await body.collect(chunk, Math.min(bytes, FIRST_BYTES.underPressure));
       } else if (stored === 0) {
-        chunk = await firstBytes.collect(chunk, Math.min(bytes, FIRST_BYTES.usual));
+        chunk = await body.collect(chunk, Math.min(bytes, FIRST_BYTES.usual));
       }
 
       const piece = { k: coding.k, bytes, lead: fileBytes % PAGE_BYTES };
       const inRun: BlockInSlots | null = following ?? BlockInSlots.tryRun(set, piece, runAt(options, stored));
       following = inRun?.following() ?? null;
-      const { block, rest } = await filledBlock(set, options, inRun ?? piece, chunk);
+      const { block, rest } = await filledBlock(set, options, inRun ?? piece, { first: chunk, body });
       chunk = rest;
-      if (rest === null) firstBytes.free();
+      body.free();
 
       if (block.bytes === 0) {
         block.release();
@@ -439,7 +439,7 @@ async function streamBlocks(set: ErasureSet, files: ShardFiles, coding: Coding):
     }
 
     if (options.sizeBytes !== null) {
-      assert(chunk === null && (await options.body.next()) === null, "a body is no longer than declared");
+      assert(chunk === null && (await body.next()) === null, "a body is no longer than declared");
     }
   } finally {
     following?.release();
@@ -471,9 +471,9 @@ interface FilledBlock {
  */
 async function filledBlock(
   set: ErasureSet,
-  { body, signal, sizeIsMax }: StageOptions,
+  { signal, sizeIsMax }: StageOptions,
   piece: BlockPiece | BlockInSlots,
-  first: Uint8Array | null,
+  { first, body }: { readonly first: Uint8Array | null; readonly body: ByteSource },
 ): Promise<FilledBlock> {
   const { blocks, senders } = set.resources;
   const fill = async (from: Uint8Array | null, source: ByteSource): Promise<FilledBlock> => {
