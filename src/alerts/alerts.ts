@@ -1,6 +1,8 @@
 /**
  * Alerts tells the configured receivers when the verdict of `sherd status` changes. It runs in every process, and the
  * elected one samples the verdict and sends. Without a receiver it does nothing. Source: ADR 0136.
+ *
+ * election.ts picks that process, damper.ts says when a change counts, and courier.ts delivers the alert.
  */
 import type { Destinations } from "../core/formats/destinations.ts";
 import type { DocumentStore } from "../core/formats/document-type.ts";

@@ -1,6 +1,9 @@
 /**
  * BatchJobs starts and cancels batch jobs. Each is a task of the whole store, so one node runs them all and shares the
  * slots among their users (ADR 0131). Every node answers for a job from its document.
+ *
+ * execution.ts takes a job through its keys, and expire.ts, replicate.ts or keyrotate.ts visits each. They reach this
+ * deployment's objects only through owner.ts.
  */
 
 import { mapLimit } from "../core/map-limit.ts";

@@ -3,6 +3,9 @@
  * them, and identifies itself as the host that responds with its own random id. Names can be stale, so it keeps
  * checking until its drives confirm that (ADR 0043). Every process of a node has a Cluster of its own, and is a peer
  * of all other processes (ADR 0113).
+ *
+ * Each connection begins with a handshake (proof.ts). The calls of a peer's drive (remote-drive.ts) become frames in
+ * call-client.ts, and drive-service.ts serves them on the peer. flows/ has the links for large shards.
  */
 import { OperatingError } from "../core/errors.ts";
 import { PEER_TOPIC, type Peer, type Peers, PROCESSES_MAX, peerNumber, processOfPeer } from "../core/peers.ts";

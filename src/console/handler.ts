@@ -1,6 +1,9 @@
 /**
  * The request handler of the console's port: the browser application, the gateway to the S3 and admin APIs, and the
  * endpoints for signing in. All its addresses are relative, so it works below any sub-path. Source: ADR 0098.
+ *
+ * The application in web/ signs its own requests, and gateway.ts passes them to the handler of the S3 port.
+ * `node/ports/console-listener.ts` opens the port.
  */
 import { derivedExchange } from "../http/derived-exchange.ts";
 import type { HttpExchange, HttpHandler } from "../http/server.ts";

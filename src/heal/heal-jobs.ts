@@ -1,4 +1,11 @@
-/** HealJobs: the background jobs that keep the drives of each set complete and intact, and their metrics. */
+/**
+ * HealJobs: the background jobs that keep the drives of each set complete and intact, and their metrics.
+ *
+ * Reads and the scanner report damage to heal-queue.ts. hints/ replays the writes that a drive missed, and drives/
+ * watches the slots and rebuilds empty drives. scanner.ts compares the drives, and scrub.ts verifies every shard. They
+ * heal through repair-key.ts, which records lost versions. heal-status.ts sums up the backlog of all nodes, and
+ * heal-sequences.ts runs `mc admin heal`.
+ */
 import type { HintFacts } from "../erasure/repair/hint-store.ts";
 import { countQuarantine } from "../erasure/repair/quarantine-version.ts";
 import type { ErasureSet } from "../erasure/set/erasure-set.ts";

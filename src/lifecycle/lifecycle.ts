@@ -1,4 +1,9 @@
-/** Lifecycle connects the parts that apply lifecycle rules on one node: the passes over buckets, and recent writes. */
+/**
+ * Lifecycle connects the parts that apply lifecycle rules on one node: the passes over buckets, and recent writes.
+ *
+ * `bucket/lifecycle-plan.ts` says what the rules do to a key. bucket-pass.ts searches the key index with it, and
+ * `object/expire-key.ts` plans again under the key's lock and commits (ADR 0095).
+ */
 import { z } from "zod";
 import { PEER_TOPIC, type Peers } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";

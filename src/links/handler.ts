@@ -1,6 +1,8 @@
 /**
  * Serves `/-/s/…`: finds the link of a request, and refuses the request if there is none. A wrong id costs one hash and
  * one lookup in memory. Source: ADR 0098.
+ *
+ * `iam/shared-link.ts` derives an access key from the link. visit.ts asks the S3 handler with it, and renders the page.
  */
 import type { Bucket, Buckets } from "../bucket/catalog.ts";
 import { generationOf } from "../bucket/metadata-format.ts";

@@ -1,6 +1,8 @@
 /**
  * Import moves identities, buckets and versions from a running server to sherd, as a client of both (ADR 0084). It
  * only reads at the source.
+ *
+ * bucket-sync.ts copies the versions in which the listings of the two sides differ.
  */
 import { z } from "zod";
 import { hasBucket, listBuckets, type Place } from "../remote/copy/server.ts";

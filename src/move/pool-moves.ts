@@ -2,6 +2,9 @@
  * PoolMoves is the operator API for drains and rebalances. Commands change the layout, and the status is assembled from
  * the layout, the drives and the movers' saved records. Any node can therefore serve a request without knowing which
  * nodes run the movers.
+ *
+ * mover.ts takes the keys of each set through `erasure/move/move-key.ts`, and conclude-move.ts ends the move.
+ * mark-job.ts marks the keys that only one pool holds.
  */
 import { QuorumError } from "../core/quorum-error.ts";
 import { storedOn } from "../erasure/list/bucket-usage.ts";

@@ -1,6 +1,7 @@
 /**
- * VersionWrite is the only way to create, change or remove a version. It enforces the bucket's quota and the caller's
- * current permissions for all operations, and calls the commit hooks.
+ * VersionWrite is the only way for an operation to create, change or remove a version. It enforces the bucket's quota
+ * and the caller's current permissions, and calls the commit hooks. Heals, moves between pools, transitions and
+ * restores only change where a version's data are. They commit in `erasure/`, and no hook sees them.
  */
 
 import { type Bucket, isReplaced } from "../bucket/catalog.ts";

@@ -2,6 +2,10 @@
  * Replicator is the sending side of bucket replication on one node (ADR 0080). It marks commits, runs a worker for each
  * non-empty queue, and runs the backfill. A commit wakes the workers on all nodes. Polling finds the queues after a
  * restart or a lost wake-up.
+ *
+ * marking.ts marks a change as pending, and each drive's key index derives the queues from the marks. queue-worker.ts
+ * takes the keys of this node's lanes (lanes.ts). For each, delivery.ts has send-version.ts send what is due, and
+ * commits the outcome. backfill.ts marks existing versions, and status.ts reports the lag.
  */
 
 import { z } from "zod";

@@ -1,4 +1,9 @@
-/** Tiers connects the parts of remote tiers on one node, and serves the object layer (ADR 0095). */
+/**
+ * Tiers connects the parts of remote tiers on one node, and serves the object layer (ADR 0095).
+ *
+ * tier-work.ts transitions, restores and deletes, after a record in journal.ts. tier-reader.ts verifies the bytes that
+ * return from a tier. tier-registry.ts has the configured tiers and their clients.
+ */
 import { KeyQueue, type KeyQueueOptions, placeOf } from "../core/key-queue.ts";
 import type { NodeLocks } from "../core/locks.ts";
 import { messageOf } from "../core/message-of.ts";

@@ -1,6 +1,8 @@
 /**
  * WorkerGroup is the supervisor of a node with several processes (ADR 0113). It binds the sockets, starts the workers,
  * restarts those that crash, and stops them together. It opens no drive and serves no request.
+ *
+ * run-worker.ts starts a server in each worker. The workers are peers of each other (`cluster/cluster.ts`).
  */
 import { ClusterError } from "../../cluster/cluster.ts";
 import type { ListenAddress } from "../../config/option-values.ts";

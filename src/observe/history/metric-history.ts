@@ -1,6 +1,9 @@
 /**
  * MetricHistory records a few series of this node, so that the console has charts without Prometheus. A sample is taken
  * every ten seconds and kept in memory for an hour. Every five minutes their mean goes to the archive.
+ *
+ * `node/diagnostics/history.ts` names the series, archive.ts stores them, and activity.ts adds the events and the
+ * traffic by bucket.
  */
 import { z } from "zod";
 import type { DocumentStore } from "../../core/formats/document-type.ts";
