@@ -3,6 +3,7 @@
  * The dialler is the RPC client and the acceptor the server, so any two nodes dial each other. Links for shard files
  * are dialled and accepted here too, and then handed to the codec.
  */
+import { crash } from "../core/assert.ts";
 import { bad, good, type Outcome } from "../core/fan-out.ts";
 import { HttpError } from "../http/error.ts";
 import type { SocketConnection } from "../http/socket-connection.ts";
@@ -90,7 +91,7 @@ export class NodeListener implements Upgrade {
       if (linkKeys !== null) this.serveLink(socket, linkKeys);
       else if (route === "tunnel") this.relay(connection);
       else this.serveCalls(connection, socket.remoteAddress);
-    }, broken);
+    }, crash);
   }
 
   private serveCalls(connection: Connection, address: string): void {
@@ -106,7 +107,7 @@ export class NodeListener implements Upgrade {
     const { descriptor } = socket;
     const endpoints = this.self.drives.map(({ endpoint }) => endpoint);
 
-    if (descriptor !== null) this.links?.serve(descriptor, keys, endpoints).catch(broken);
+    if (descriptor !== null) this.links?.serve(descriptor, keys, endpoints).catch(crash);
     socket.close();
   }
 
@@ -114,7 +115,7 @@ export class NodeListener implements Upgrade {
     const { openHost = () => Promise.resolve(null), clock } = this.options;
     const tunnel = new Tunnel(origin, openHost, clock);
     this.tunnels.add(tunnel);
-    tunnel.ended.then(() => this.tunnels.delete(tunnel), broken);
+    tunnel.ended.then(() => this.tunnels.delete(tunnel), crash);
   }
 
   /** The root password alone must not make a process a node: a node can remove locked versions, and root cannot. */
@@ -271,8 +272,4 @@ function handshake(
   const forged = (): void => options.refused(socket.remoteAddress, FORGED);
   const binding = options.isLocal === true ? LOCAL_BINDING : socket.binding;
   return proved(socket, { ...options, role, route, binding, forged });
-}
-
-function broken(error: unknown): never {
-  throw error;
 }

@@ -4,6 +4,7 @@
  * have been stale. While the direct link is down, the host is reached through another node if possible (ADR 0068).
  */
 
+import { crash } from "../core/assert.ts";
 import { type Backoff, delayAfter } from "../core/backoff.ts";
 import { bad, good, type Outcome } from "../core/fan-out.ts";
 import type { Peer, PeerTopic } from "../core/peers.ts";
@@ -153,7 +154,7 @@ export class PeerNode implements Peer {
   }
 
   start(): void {
-    this.keepConnected().catch(broken);
+    this.keepConnected().catch(crash);
   }
 
   stop(): void {
@@ -222,7 +223,7 @@ export class PeerNode implements Peer {
     for (const dialling of [direct, relayed]) {
       dialling.then((path) => {
         if (path !== chosen) discard(path);
-      }, broken);
+      }, crash);
     }
     return chosen;
   }
@@ -270,7 +271,7 @@ export class PeerNode implements Peer {
         this.onStall();
         dialling.then((late) => {
           if (late !== null) discard(good(late));
-        }, broken);
+        }, crash);
         return await loss;
       }
 
@@ -330,8 +331,4 @@ export class PeerNode implements Peer {
 
 function discard(path: Outcome<Path>): void {
   if (path.ok) for (const connection of path.value.pair) connection.close();
-}
-
-function broken(error: unknown): never {
-  throw error;
 }

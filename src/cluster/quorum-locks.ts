@@ -3,7 +3,9 @@
  * its requests. It times the lease by its own monotonic clock, from before it sent them. A voter that restarts forgets
  * its grants, so two nodes may briefly hold the same lock. Data safety never depends on a lock.
  */
+
 import { z } from "zod";
+import { crash } from "../core/assert.ts";
 import { type GrantedLock, LEASE_MS, type LockClaim, type LockSpec, type NodeLocks } from "../core/locks.ts";
 import { nodeNumbers, nodeOfPeer, PEER_TOPIC, type Peers, peerAt, processOfPeer } from "../core/peers.ts";
 import { RpcTopic } from "../core/rpc-topic.ts";
@@ -81,7 +83,7 @@ export class QuorumLocks implements NodeLocks {
         this.table.release(name, id);
         for (const voter of informed) {
           const peer = peerAt(this.peers, voter);
-          if (peer !== null) RELEASE.call(peer, { name, id }).catch(broken);
+          if (peer !== null) RELEASE.call(peer, { name, id }).catch(crash);
         }
       },
     });
@@ -142,7 +144,7 @@ export class QuorumLocks implements NodeLocks {
     const voter = this.peers.place.number;
     const peer = peerAt(this.peers, node);
     if (peer === null) queueMicrotask(() => this.claims.get(id)?.onNotify(voter, round, isGranted));
-    else NOTIFY.call(peer, { id, round, voter, isGranted }).catch(broken);
+    else NOTIFY.call(peer, { id, round, voter, isGranted }).catch(crash);
   }
 }
 
@@ -186,7 +188,7 @@ class Claim implements LockClaim {
     for (const voter of new Set(this.voting.informed)) {
       this.voting.send(voter, round, this.stopLease !== null).then((isGranted) => {
         if (isGranted) this.onNotify(voter, round, true);
-      }, broken);
+      }, crash);
     }
   }
 
@@ -219,9 +221,4 @@ class Claim implements LockClaim {
     this.ending.abort();
     this.voting.release();
   }
-}
-
-/** RPCs report failure as a value, so a rejection is a bug. */
-function broken(error: unknown): never {
-  throw error;
 }

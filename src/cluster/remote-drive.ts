@@ -3,6 +3,7 @@
  * connections: object data on one, everything else on the other, so that no small call waits behind a large one. Large
  * writes go over links where they can (flows/link-writer.ts).
  */
+import { crash } from "../core/assert.ts";
 import { bad, good } from "../core/fan-out.ts";
 import { FormatError } from "../core/format-error.ts";
 import { Semaphore } from "../core/semaphore.ts";
@@ -225,7 +226,7 @@ export class RemoteDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements 
     const outcome = await this.send(lane, request);
     const free = whenBuffersFreed(outcome);
     if (free === undefined) this.window.release(bytes);
-    else free.then(() => this.window.release(bytes), broken);
+    else free.then(() => this.window.release(bytes), crash);
     return outcome;
   }
 }
@@ -321,8 +322,4 @@ function readRequest(file: ShardFile, frames: readonly ShardFrame[]): CallReques
 
 function checkScattered({ isScattered }: Frame): void {
   if (!isScattered) throw new FormatError("the response does not match the requested frames");
-}
-
-function broken(error: unknown): never {
-  throw error;
 }

@@ -20,3 +20,11 @@ export function present<T>(value: T | null | undefined, what: string): T {
   if (value === null || value === undefined) throw new AssertionError(`${what} is missing`);
   return value;
 }
+
+/**
+ * The rejection handler of a promise that nobody awaits, and that rejects only for a bug. The error stays unhandled,
+ * which ends the process.
+ */
+export function crash(error: unknown): never {
+  throw error;
+}

@@ -3,6 +3,7 @@
  * voter of a shard claims its lock. Others claim it when it has been free for a moment, and hand it back when that node
  * asks for it. Two nodes can hold one lease for a moment, so the work must be safe to do twice.
  */
+import { crash } from "../core/assert.ts";
 import { NEVER_ABORTED } from "../core/cancellation.ts";
 import { Emitter } from "../core/emitter.ts";
 import type { LockClaim, LockSpec, NodeLocks } from "../core/locks.ts";
@@ -99,14 +100,9 @@ export class SpreadLeases<Key> {
     shard.claim = claim;
     shard.isHeld = false;
 
-    claim.granted.then(
-      (isGranted) => {
-        shard.isHeld = isGranted;
-        if (isGranted) this.acquisitions.emit();
-      },
-      (error: unknown) => {
-        throw error; // a claim reports failure as a value
-      },
-    );
+    claim.granted.then((isGranted) => {
+      shard.isHeld = isGranted;
+      if (isGranted) this.acquisitions.emit();
+    }, crash);
   }
 }

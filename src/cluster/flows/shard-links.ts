@@ -5,6 +5,7 @@
  * Nobody waits for a link. A caller that finds none idle uses RPCs this time, and one is dialled for the next. So a
  * relay, a proxy or a limit that keeps links from working only costs processor time.
  */
+import { crash } from "../../core/assert.ts";
 import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import type { LinkPool, ShardLink } from "../../storage/drive/shard-access.ts";
 import type { NativeLink, NativeLinks } from "../../storage/files/native-link.ts";
@@ -83,9 +84,7 @@ export class ShardLinks implements LinkPool {
     if (this.dialling >= dialsMax || this.dialling + this.lent.size >= LINKS_MAX) return;
     if (clock.elapsedMs() < this.notBeforeMs || !native.dialled.tryAcquire(1)) return;
 
-    this.dial().catch((error: unknown) => {
-      throw error; // a dial reports failure as a value, so this is a bug
-    });
+    this.dial().catch(crash);
   }
 
   private async dial(): Promise<void> {

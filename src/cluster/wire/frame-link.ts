@@ -1,5 +1,6 @@
 /** FrameLink: frames over a connection, until one side closes it. An invalid or unexpected frame closes it too. */
 
+import { crash } from "../../core/assert.ts";
 import type { SpareBuffers } from "../../core/memory/spare-buffers.ts";
 import { messageOf } from "../../core/message-of.ts";
 import type { Clock } from "../../sys/clock.ts";
@@ -37,7 +38,7 @@ export class FrameLink implements ConnectionEnd {
   ) {
     const { clock, spareBuffers } = options;
     const later = (run: () => void): void => {
-      clock.yieldNow().then(run, broken);
+      clock.yieldNow().then(run, crash);
     };
     this.writer = new FrameWriter(connection, later, options.traffic);
     this.reader = new FrameReader(user, spareBuffers);
@@ -100,8 +101,4 @@ export class FrameLink implements ConnectionEnd {
   closed(): void {
     this.close("the connection was closed");
   }
-}
-
-function broken(error: unknown): never {
-  throw error;
 }

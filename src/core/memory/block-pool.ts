@@ -7,7 +7,7 @@
  * it. Beyond that they shrink the pool, down to a quarter. Hung drives therefore never block a request that does not
  * need them.
  */
-import { assert } from "../assert.ts";
+import { assert, crash } from "../assert.ts";
 import type { Cancellation } from "../cancellation.ts";
 import type { Client } from "../client-queue.ts";
 import { Semaphore } from "../semaphore.ts";
@@ -41,7 +41,7 @@ export class Block implements Disposable {
     done.then(() => {
       this.strays--;
       this[Symbol.dispose]();
-    }, rethrow);
+    }, crash);
   }
 
   /** Adds a holder. Each holder disposes the block once. */
@@ -117,7 +117,7 @@ export class BlockPool implements Lender {
     try {
       return await Promise.race([acquiring, aborted.promise]);
     } catch (error) {
-      acquiring.then(dispose, rethrow);
+      acquiring.then(dispose, crash);
       throw error;
     }
   }
@@ -231,10 +231,6 @@ export class BlockPool implements Lender {
 
 function dispose(block: Block): void {
   block[Symbol.dispose]();
-}
-
-function rethrow(error: unknown): never {
-  throw error;
 }
 
 function nobodyListens(): void {

@@ -8,7 +8,9 @@
  *
  * Bodies wait only for those of their group. Each group has one batch at a time, so more bodies use more threads.
  */
+
 import { DIGEST, type Digest } from "../../codec/checksum.ts";
+import { crash } from "../../core/assert.ts";
 import type { Scatter } from "../../core/streams/byte-stream.ts";
 import type { Clock } from "../../sys/clock.ts";
 import { type Disk, step } from "../../sys/disk.ts";
@@ -137,11 +139,6 @@ class LaneGroup {
       this.running = false;
       for (const { done } of batch) done();
       this.startIfReady();
-    }, fail);
+    }, crash);
   }
-}
-
-/** The native threads report failure as a value, so a rejection is a bug. */
-function fail(error: unknown): never {
-  throw error;
 }

@@ -1,6 +1,8 @@
 /** The life of one worker: it starts a server on its share of the node, and stops it when the supervisor says so. */
+
 import { once } from "node:events";
 import type { Command } from "../../config/command-line.ts";
+import { crash } from "../../core/assert.ts";
 import { hasBanner } from "../banner/banner.ts";
 import type { Runtime } from "../runtime.ts";
 import { startServer } from "../server.ts";
@@ -28,12 +30,8 @@ export async function runWorker(
   link.hangups.listen(() => server.inspectCertificates());
   const store = hasBanner(options) ? await server.describe() : null;
   link.send({ kind: "serving", url: server.url, consoleUrl: server.consoleUrl, store });
-  server.serviceRequested.then((reason) => link.send({ kind: "stopNode", reason }), broken);
+  server.serviceRequested.then((reason) => link.send({ kind: "stopNode", reason }), crash);
 
   if (!link.stop.aborted) await once(link.stop, "abort");
   link.send({ kind: "stopped", isFinished: await server.stop() });
-}
-
-function broken(error: unknown): never {
-  throw error;
 }

@@ -6,7 +6,7 @@
  */
 import { ClusterError } from "../../cluster/cluster.ts";
 import type { ListenAddress } from "../../config/option-values.ts";
-import { present } from "../../core/assert.ts";
+import { crash, present } from "../../core/assert.ts";
 import { type Backoff, delayAfter } from "../../core/backoff.ts";
 import { OperatingError } from "../../core/errors.ts";
 import { messageOf } from "../../core/message-of.ts";
@@ -204,7 +204,7 @@ export class WorkerGroup implements RunningSherd {
   private onQuery(id: number, query: Query, worker: WorkerProcess): void {
     const round = this.rounds.get(query) ?? this.askAll(query).finally(() => this.rounds.delete(query));
     this.rounds.set(query, round);
-    round.then((value) => worker.send({ kind: "response", id, value }), broken);
+    round.then((value) => worker.send({ kind: "response", id, value }), crash);
   }
 
   private onServing(serving: Extract<FromWorker, { kind: "serving" }>, worker: WorkerProcess, index: number): void {
@@ -259,8 +259,4 @@ export class WorkerGroup implements RunningSherd {
 
 function stoppedError(): WorkerStartError {
   return new WorkerStartError("stopped during startup", 0);
-}
-
-function broken(error: unknown): never {
-  throw error;
 }

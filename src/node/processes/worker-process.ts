@@ -1,4 +1,5 @@
 /** WorkerProcess: the supervisor's handle on one run of a worker. */
+import { crash } from "../../core/assert.ts";
 import { type ChildProcess, spawnWorker } from "../../sys/child-process.ts";
 import type { Clock } from "../../sys/clock.ts";
 import {
@@ -87,7 +88,7 @@ export class WorkerProcess {
       this.watch();
       this.misses++;
       if (this.misses > WATCHDOG.missesMax) this.child.kill();
-      else this.ping().catch(broken);
+      else this.ping().catch(crash);
     });
   }
 
@@ -98,8 +99,4 @@ export class WorkerProcess {
   private async ping(): Promise<void> {
     if ((await this.query("ping")) !== null) this.misses = 0;
   }
-}
-
-function broken(error: unknown): never {
-  throw error;
 }

@@ -7,7 +7,7 @@
  * failing is taken offline: calls fail fast with "Faulty" until a probe succeeds.
  */
 
-import { assert } from "../../core/assert.ts";
+import { assert, crash } from "../../core/assert.ts";
 import { DeadlineWatch, type Watched } from "../../core/deadline-watch.ts";
 import { bad, good, isFulfilled } from "../../core/fan-out.ts";
 import type { SpanSink } from "../../observe/live/trace.ts";
@@ -255,7 +255,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
 
     const holding = (this.drive as Drive).hold(...args);
     const response = await this.timed("hold", holding);
-    if (!response.ok) holding.then((late) => (late.ok && late.value ? this.release(args[0]) : undefined), this.broken);
+    if (!response.ok) holding.then((late) => (late.ok && late.value ? this.release(args[0]) : undefined), crash);
     return response;
   }
 
@@ -263,7 +263,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   override release(...args: Parameters<Drive["release"]>): Promise<DriveOutcome<void>> {
     const refusal = this.refusal();
     if (refusal === null) return this.timed("release", (this.drive as Drive).release(...args));
-    if (this.drive !== null && !this.isOut) this.run(this.drive.release(...args)).catch(this.broken);
+    if (this.drive !== null && !this.isOut) this.run(this.drive.release(...args)).catch(crash);
     return Promise.resolve(bad(refusal));
   }
 
@@ -405,7 +405,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
     const writer = await this.held(running);
     if (!writer.ok && writer.error.buffersFreed !== null) {
       // The caller has abandoned the writer.
-      running.then((late) => (late.ok ? late.value.abort() : undefined), this.broken);
+      running.then((late) => (late.ok ? late.value.abort() : undefined), crash);
     }
     if (!writer.ok) return writer;
 
@@ -420,7 +420,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   /** If the close is refused, the writer is aborted, because the caller is done with it. */
   private closed(writer: ShardWriter): Promise<DriveOutcome<void>> {
     const refused = this.refused();
-    if (refused !== null) writer.abort().then(undefined, this.broken);
+    if (refused !== null) writer.abort().then(undefined, crash);
     return refused ?? this.held(this.run(writer.close()));
   }
 
@@ -428,7 +428,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
   private async aborted(writer: ShardWriter): Promise<void> {
     const closing = writer.abort();
     if (this.health !== "faulty") await closing;
-    else closing.then(undefined, this.broken);
+    else closing.then(undefined, crash);
   }
 
   private async untimed<T>(running: Promise<DriveOutcome<T>>): Promise<DriveOutcome<T>> {
@@ -451,11 +451,6 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
       this.inFlight--;
     }
   }
-
-  /** A drive reports failure as a value, so a rejection is a defect of this program. */
-  private readonly broken = (error: unknown): never => {
-    throw error;
-  };
 
   /** The error for a call that must not start; null = it may start. */
   private refused(): Promise<{ readonly ok: false; readonly error: DriveError }> | null {
@@ -515,7 +510,7 @@ export class GuardedDrive extends forwarding<DriveCalls>(DRIVE_CALLS) implements
         // A frozen file system still reports its free space. Back online, it would pin more buffers after each probe.
         if (outcome.ok && this.overdue === 0) this.setState("ok");
         else this.probeLater();
-      }, this.broken);
+      }, crash);
     });
   }
 }

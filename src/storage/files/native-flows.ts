@@ -1,7 +1,7 @@
 /** NativeFlows: downloads on the threads of the codec. It fills `struct download` of native/flow/download.h. */
 import type { Codec } from "../../codec/native.ts";
 import { NativeStruct } from "../../codec/struct.ts";
-import { assert } from "../../core/assert.ts";
+import { assert, crash } from "../../core/assert.ts";
 import type { SentOnLoan, SocketLoan } from "../../core/streams/byte-stream.ts";
 import { type Disk, step } from "../../sys/disk.ts";
 import { type FlowThreads, flowStep } from "../../sys/flow-threads.ts";
@@ -209,8 +209,6 @@ class NativeDownload implements Download {
     disk.keptFiles?.release(this.localFiles);
 
     if (this.state !== "open") return;
-    disk.run([flowStep.downloadClose(this.struct.bytes)], true).catch((error: unknown) => {
-      throw error; // Disk.run returns errors as values, so this is a bug
-    });
+    disk.run([flowStep.downloadClose(this.struct.bytes)], true).catch(crash);
   }
 }
