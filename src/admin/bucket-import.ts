@@ -166,9 +166,9 @@ export async function importBucketMetadata(call: AdminCall): Promise<AdminReply>
     const results: Record<string, Status | string> = {};
     buckets[name] = results;
     const existing = isBucketName(name) ? await call.node.objects.buckets.get(name) : null;
-    for (const [file, , , action] of IMPORTS) if (files.has(file)) demandOnBucket(call, existing ?? name, action);
+    for (const [file, , , action] of IMPORTS) if (files.has(file)) requireOnBucket(call, existing ?? name, action);
 
-    const refused = await failureOf(() => demandBucket(call, name, files.has("object-lock.xml")));
+    const refused = await failureOf(() => ensureBucket(call, name, files.has("object-lock.xml")));
     if (refused !== null) {
       results["error"] = refused;
       continue;
@@ -176,7 +176,7 @@ export async function importBucketMetadata(call: AdminCall): Promise<AdminReply>
     for (const [file, result, set, action] of IMPORTS) {
       const content = files.get(file);
       if (content === undefined) continue;
-      const demand = (current: Bucket): void => demandOnBucket(call, current, action);
+      const demand = (current: Bucket): void => requireOnBucket(call, current, action);
       const error = await failureOf(() => set({ call, objects: call.objects(demand) }, name, content));
       results[result] = error === null ? { isSet: true } : { isSet: false, error };
     }
@@ -197,8 +197,8 @@ function filesByBucket(archive: ReadonlyMap<string, Uint8Array>): ReadonlyMap<st
 }
 
 /** Throws unless the caller may also make this setting through S3. */
-function demandOnBucket(call: AdminCall, bucket: Bucket | string, action: Action): void {
-  if (isS3Action(action)) call.demandRequest({ action, bucket });
+function requireOnBucket(call: AdminCall, bucket: Bucket | string, action: Action): void {
+  if (isS3Action(action)) call.requireRequest({ action, bucket });
   else if (!call.mayDo({ action, resource: "" }))
     throw new AdminError("AccessDenied", `Access Denied: this needs ${action}.`);
 }
@@ -208,11 +208,11 @@ function isS3Action(action: Action): action is EqualRequest["action"] {
 }
 
 /** Creates the bucket if it does not exist. Object lock can only be turned on at that time. */
-async function demandBucket(call: AdminCall, name: string, objectLock: boolean): Promise<void> {
+async function ensureBucket(call: AdminCall, name: string, objectLock: boolean): Promise<void> {
   const { context } = call;
   if ((await context.node.objects.buckets.get(name)) !== null) return;
   call.confirm();
-  demandOnBucket(call, name, "s3:CreateBucket");
+  requireOnBucket(call, name, "s3:CreateBucket");
   await createBucket(context.node.objects, name, { objectLock, own: new Map() });
 }
 

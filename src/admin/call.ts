@@ -144,32 +144,32 @@ export class AdminCall {
     return mayDo(this.principal, { ...what, values }, unlessDenied);
   }
 
-  demand(action: string, unlessDenied = false, values?: ConditionValues): void {
+  requireNow(action: string, unlessDenied = false, values?: ConditionValues): void {
     if (!this.may(action, unlessDenied, values)) throw new AdminError("AccessDenied", "Access Denied.");
   }
 
   /** Throws if a policy denies an action that the operation implies, although it needs no Allow for it. */
-  demandNotDenied(action: string): void {
+  requireNotDenied(action: string): void {
     const { policies, sessionPolicy } = this.principal;
     const question = { action: `admin:${action}`, resource: "", principalNames: [], values: this.values };
     if (evaluate(sessionPolicy === null ? policies : [...policies, sessionPolicy], question) === "deny")
       throw new AdminError("AccessDenied", "Access Denied.");
   }
 
-  /** Like `demand`, and `confirm` checks it again. */
+  /** Like `requireNow`, and `confirm` checks it again. */
   require(action: string): void {
-    this.demand(action);
+    this.requireNow(action);
     this.required.push(action);
   }
 
   /** Throws unless the caller's key is still valid and has the required actions. Called inside every change. */
   confirm(): void {
     if (isUnrestricted(this.principal)) return;
-    for (const action of this.required) this.demand(action);
+    for (const action of this.required) this.requireNow(action);
   }
 
   /** Throws unless the operator lets callers name this server. */
-  demandDestination(url: string): void {
+  requireDestination(url: string): void {
     if (!this.node.destinations.allows(url)) throw new AdminError("AccessDenied", notAllowed(url));
   }
 
@@ -181,7 +181,7 @@ export class AdminCall {
   }
 
   /** Throws unless the caller may send this request to the S3 API. */
-  demandRequest(request: EqualRequest): void {
+  requireRequest(request: EqualRequest): void {
     if (isAllowed(this.rights, request)) return;
 
     const { action, bucket } = request;
@@ -190,7 +190,7 @@ export class AdminCall {
   }
 
   /** Throws unless the caller may list the keys with this prefix. For operations that name them. */
-  demandListing(bucket: Bucket, prefix: string): void {
+  requireListing(bucket: Bucket, prefix: string): void {
     if (!mayListVersions(this.rights, bucket, prefix))
       throw new AdminError("AccessDenied", `Access Denied: this needs s3:ListBucket on ${bucket.name}.`);
   }

@@ -5,7 +5,7 @@ import { COMMENT_KEY, DEFAULT_TARGET, SUB_SYSTEMS } from "../settings/config-tab
 import { subSystemNamed, variableOf } from "../settings/config-text.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "./call.ts";
 import { AdminError } from "./errors.ts";
-import { demandEverything } from "./rights.ts";
+import { requireEverything } from "./rights.ts";
 
 const HISTORY_MAX = 1000;
 
@@ -13,7 +13,7 @@ const HISTORY_MAX = 1000;
 export function needsEverything(call: AdminCall): Confirm {
   return () => {
     call.confirm();
-    demandEverything(call);
+    requireEverything(call);
   };
 }
 
@@ -63,7 +63,7 @@ export async function listConfigHistory(call: AdminCall): Promise<AdminReply> {
   );
 }
 export async function restoreConfigHistory(call: AdminCall): Promise<AdminReply> {
-  demandEverything(call);
+  requireEverything(call);
   await call.context.config.restore(call.parameter("restoreId"), needsEverything(call));
   return emptyReply();
 }

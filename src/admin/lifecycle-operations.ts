@@ -24,15 +24,15 @@ export async function previewRules(call: AdminCall): Promise<AdminReply> {
   const name = call.parameter("bucket");
   const body = await call.body(RULES_BYTES_MAX);
   const stored = await bucketOf(objects, name);
-  call.demandListing(stored, ""); // the result names keys
+  call.requireListing(stored, ""); // the result names keys
   const bucket = body.length === 0 ? stored : await withRules(call, stored, body);
-  demandToSeeTags(call, bucket);
+  requireRightToSeeTags(call, bucket);
 
   const atMs = call.optional("at") === "" ? objects.time.nowMs() : Date.parse(call.optional("at"));
   if (Number.isNaN(atMs)) throw new AdminError("InvalidArgument", "at is not a date.");
   async function* lines(): AsyncGenerator<string> {
     for await (const line of previewLifecycle(objects, { bucket, atMs, signal: call.request.signal })) {
-      call.demandListing(await bucketOf(objects, name), "");
+      call.requireListing(await bucketOf(objects, name), "");
       yield `${JSON.stringify(line)}\n`;
     }
   }
@@ -67,17 +67,17 @@ async function shownPass(call: AdminCall, bucket: string, pass: PassState): Prom
 /** Ends the waiting period of the named bucket's rules, or of all. Returns the buckets' names. */
 export async function startRules(call: AdminCall): Promise<AdminReply> {
   const buckets = await bucketsOf(call);
-  const demand = (bucket: Bucket): void => call.demandRequest({ action: "s3:PutLifecycleConfiguration", bucket });
+  const demand = (bucket: Bucket): void => call.requireRequest({ action: "s3:PutLifecycleConfiguration", bucket });
   for (const bucket of buckets) demand(bucket);
   for (const bucket of buckets) await startLifecycle(call.objects(demand), bucket);
   return jsonReply(buckets.map(({ name }) => name));
 }
 
 /** The keys that a rule with tags selects tell which tags they have. */
-function demandToSeeTags(call: AdminCall, bucket: Bucket): void {
+function requireRightToSeeTags(call: AdminCall, bucket: Bucket): void {
   const prefixes = bucket.lifecycle.flatMap(({ filter }) => (filter.tags.length > 0 ? [filter.prefix] : []));
   for (const key of mergedPrefixes(prefixes))
-    call.demandRequest({ action: "s3:GetObjectTagging", bucket, object: { kind: "any key below", key } });
+    call.requireRequest({ action: "s3:GetObjectTagging", bucket, object: { kind: "any key below", key } });
 }
 
 async function bucketsOf(call: AdminCall, onUnreadable?: (bucket: string) => void): Promise<Bucket[]> {

@@ -20,19 +20,19 @@ const ORDER_ERRORS = {
 const REBALANCE_STATUS = { running: "Started", complete: "Completed", canceled: "Stopped" } as const;
 
 export async function listPools(call: AdminCall): Promise<AdminReply> {
-  demandToSee(call, "Decommission");
+  requireRightToSee(call, "Decommission");
   return jsonReply((await call.context.moves.status()).map((facts) => poolStatusOf(call, facts)));
 }
 
 export async function poolStatus(call: AdminCall): Promise<AdminReply> {
-  demandToSee(call, "Decommission");
+  requireRightToSee(call, "Decommission");
   const index = call.node.pools.options.pools.indexOf(poolNamed(call, call.parameter("pool")));
   return jsonReply(poolStatusOf(call, (await call.context.moves.status())[index] as PoolMoveFacts));
 }
 
 /** sherd's own status, with everything that `sherd pool` shows. */
 export async function poolMoves(call: AdminCall): Promise<AdminReply> {
-  demandToSee(call, "Decommission", "Rebalance");
+  requireRightToSee(call, "Decommission", "Rebalance");
   return jsonReply({ pools: await shownMoves(call), bandwidth: call.context.moves.bandwidth });
 }
 
@@ -136,8 +136,8 @@ async function order(call: AdminCall, give: (operator: Operator) => Promise<unkn
   }
 }
 
-function demandToSee(call: AdminCall, ...others: readonly string[]): void {
-  if (!others.some((action) => call.may(action))) call.demand("ServerInfo");
+function requireRightToSee(call: AdminCall, ...others: readonly string[]): void {
+  if (!others.some((action) => call.may(action))) call.requireNow("ServerInfo");
 }
 
 /** An argument may itself contain commas, so the whole parameter is tried first. */

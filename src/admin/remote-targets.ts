@@ -42,13 +42,13 @@ async function changeTargets(
   await changeStoredTargets(call.node.objects, bucket, async (before, current) => {
     call.confirm(); // a remote server can delay its response to the probe
     const targets = change(before, current);
-    for (const target of targets) await demandDestination(call, current, before, target);
+    for (const target of targets) await requireRightsForTarget(call, current, before, target);
     return targets;
   });
 }
 
 /** A new destination, or one with other credentials, gets the bucket's objects. That needs the right to read them. */
-async function demandDestination(
+async function requireRightsForTarget(
   call: AdminCall,
   bucket: Bucket,
   known: readonly StoredTarget[],
@@ -60,7 +60,7 @@ async function demandDestination(
     .some((one) => one.arn === arn && one.bucket === remoteBucket && Bun.deepEquals(one.endpoint, endpoint));
   if (isKnown) return;
 
-  call.demandDestination(endpoint.origin);
+  call.requireDestination(endpoint.origin);
   await requireRightsToSend(call.objects(), bucket, [""]);
 }
 
@@ -119,8 +119,8 @@ export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
   refuseSynchronous(requested);
   const same = (await storedTargetsOf(call.node.objects, bucket)).find((known) => isSameTarget(known, target));
   if (same !== undefined && isInUse(bucket, textField(same, "arn"))) return jsonReply(same["arn"]);
-  demandOther(call, bucket, target);
-  await demandDestination(call, bucket, [], target);
+  requireOtherBucket(call, bucket, target);
+  await requireRightsForTarget(call, bucket, [], target);
   const kind = await probe(call, bucket, target, []);
   const id = call.node.rng.uuid();
   const fresh = `arn:minio:${TYPE}:${target["region"] ?? ""}:${id}:${textField(target, "targetbucket")}`;
@@ -130,7 +130,7 @@ export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
     const isLeftOver = (known: StoredTarget): boolean =>
       known["endpoint"] === target["endpoint"] && !isInUse(current, textField(known, "arn"));
     const kept = targets.filter((known) => known["arn"] !== arn && !isLeftOver(known));
-    demandFresh(kept, target, arn);
+    requireUniqueEndpoint(kept, target, arn);
     return [...kept, inOrder({ ...target, arn, [KIND_FIELD]: kind })];
   });
   return jsonReply(arn);
@@ -151,8 +151,8 @@ async function updateTarget(call: AdminCall, bucket: Bucket, requested: JsonObje
   const known = (await storedTargetsOf(call.node.objects, bucket)).find((target) => target["arn"] === arn);
   if (known === undefined) throw notFound();
   const changed = merged(known);
-  demandOther(call, bucket, changed);
-  await demandDestination(call, bucket, [known], changed);
+  requireOtherBucket(call, bucket, changed);
+  await requireRightsForTarget(call, bucket, [known], changed);
   if (call.optional("sync") === "true") refuseSynchronous(requested);
 
   // A limit can be changed while the target is offline.
@@ -163,7 +163,7 @@ async function updateTarget(call: AdminCall, bucket: Bucket, requested: JsonObje
   await changeTargets(call, bucket, (targets) => {
     const at = targets.findIndex((target) => target["arn"] === arn);
     if (at < 0) throw notFound();
-    demandFresh(targets, changed, arn);
+    requireUniqueEndpoint(targets, changed, arn);
     return targets.with(at, inOrder({ ...merged(targets[at] as StoredTarget), arn, ...found }));
   });
   return jsonReply(arn);
@@ -202,7 +202,7 @@ export async function setWayBack(call: AdminCall): Promise<AdminReply> {
 
   const there = targetFrom(newTarget(bucket.name, way.there));
   const here = newTarget(there.bucket, { ...way.here, targetbucket: bucket.name });
-  call.demandDestination(there.endpoint.origin);
+  call.requireDestination(there.endpoint.origin);
 
   const { secretKey } = there.endpoint.credentials;
   const sealedTarget = await call.node.envelope.seal(secretKey, Buffer.from(JSON.stringify(here)), call.request.signal);
@@ -310,13 +310,13 @@ function fieldsOf(requested: JsonObject) {
 }
 
 /** Throws if there is another target with the same endpoint, as in MinIO. */
-function demandFresh(targets: readonly StoredTarget[], target: StoredTarget, arn: string): void {
+function requireUniqueEndpoint(targets: readonly StoredTarget[], target: StoredTarget, arn: string): void {
   if (targets.some((known) => known["arn"] !== arn && known["endpoint"] === target["endpoint"]))
     throw new AdminError("XMinioAdminBucketRemoteAlreadyExists", "The remote target already exists");
 }
 
 /** Throws if the target is the bucket itself. */
-function demandOther(call: AdminCall, bucket: Bucket, target: StoredTarget): void {
+function requireOtherBucket(call: AdminCall, bucket: Bucket, target: StoredTarget): void {
   const port = (address: string): string => /:(\d+)$/.exec(address)?.[1] ?? "";
   const host = (address: string): string => address.replace(/:\d+$/, "").toLowerCase();
   const own = call.context.server.endpoint;

@@ -109,11 +109,11 @@ async function lines(
 ): Promise<AdminReply> {
   const filter = { ...(await filterOf(call)), onlyFailed };
   const { bucket, prefix } = filter;
-  call.demandListing(bucket, prefix);
+  call.requireListing(bucket, prefix);
 
   async function* body(): AsyncGenerator<string> {
     for await (const entry of listBacklog(call.context.replicator, filter)) {
-      call.demandListing(call.node.objects.buckets.known(bucket.name) ?? bucket, prefix);
+      call.requireListing(call.node.objects.buckets.known(bucket.name) ?? bucket, prefix);
       yield `${JSON.stringify(lineOf(entry, bucket.name))}\n`;
     }
   }

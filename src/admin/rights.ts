@@ -16,24 +16,24 @@ import { AdminError } from "./errors.ts";
 /** All permissions that policies can give. */
 const ALL = parsePolicy(JSON.stringify(CANNED_POLICIES.get(CONSOLE_ADMIN))).statements;
 
-function demandRight(call: AdminCall, right: Right): void {
+function requireRight(call: AdminCall, right: Right): void {
   if (!mayGrant(call.principal, right))
     throw new AdminError("AccessDenied", "Access Denied: this needs permissions that the caller does not have.");
 }
 
-export function demandEverything(call: AdminCall): void {
-  demandRight(call, ALL);
+export function requireEverything(call: AdminCall): void {
+  requireRight(call, ALL);
 }
 
 /** Requires the permissions in a policy document. */
-export function demandDocument(call: AdminCall, document: JsonObject): void {
-  demandRight(call, parsePolicy(JSON.stringify(document)).statements);
+export function requireRightsInDocument(call: AdminCall, document: JsonObject): void {
+  requireRight(call, parsePolicy(JSON.stringify(document)).statements);
 }
 
 /** Requires the permissions in the named policies. Names without a policy are skipped. */
-export function demandPoliciesNamed(call: AdminCall, names: readonly string[]): void {
+export function requireRightsInPolicies(call: AdminCall, names: readonly string[]): void {
   const policies = call.context.iam.known.policiesNamed([...new Set(names)]);
-  demandRight(
+  requireRight(
     call,
     policies.flatMap(({ statements }) => statements),
   );
@@ -54,18 +54,18 @@ export function holderOf({ parentUser, groups, sessionToken, claims }: StoredIde
 }
 
 /** Requires all permissions of a holder, including those that a disabled holder would have. */
-export function demandRightsOf(call: AdminCall, { user, groups = [], claims = {} }: Holder): void {
+export function requireRightsOf(call: AdminCall, { user, groups = [], claims = {} }: Holder): void {
   const { iam } = call.context;
-  if (user === iam.options.root.accessKey) demandRight(call, "root");
-  else demandPoliciesNamed(call, iam.known.namesHeldBy(user, groups, claims));
+  if (user === iam.options.root.accessKey) requireRight(call, "root");
+  else requireRightsInPolicies(call, iam.known.namesHeldBy(user, groups, claims));
 }
 
 /**
  * Requires all permissions of a holder, and those that bucket policies give to it by name. For operations after which
  * the caller can act as the holder, because it knows the secret key.
  */
-export function demandToActAs(call: AdminCall, holder: Holder, granted: BucketStatements): void {
-  demandRightsOf(call, holder);
+export function requireRightsToActAs(call: AdminCall, holder: Holder, granted: BucketStatements): void {
+  requireRightsOf(call, holder);
   const { user, groups = [] } = holder;
   const { state } = call.context.iam;
   const id = canonicalIdOf(user);
@@ -81,7 +81,7 @@ export function demandToActAs(call: AdminCall, holder: Holder, granted: BucketSt
   const requester = { user, groups: [...state.groupsOf(user), ...groups] };
   // A resource such as `b/${aws:username}/*` gives a user that does not exist yet no access to existing data.
   const isKnown = state.identities.user.has(user);
-  demandGivenByBuckets(
+  requireGivenByBuckets(
     call,
     granted,
     (statement) =>
@@ -114,15 +114,15 @@ export async function bucketStatements(call: AdminCall): Promise<BucketStatement
 }
 
 /** Requires the permissions in those statements of all bucket policies for which `isSelected` is true. */
-function demandGivenByBuckets(
+function requireGivenByBuckets(
   call: AdminCall,
   granted: BucketStatements,
   isSelected: (statement: Statement) => boolean,
 ): void {
-  if (granted === null) demandEverything(call);
+  if (granted === null) requireEverything(call);
   for (const statements of granted ?? []) {
     const selected = statements.filter(isSelected);
-    if (selected.length > 0) demandRight(call, selected);
+    if (selected.length > 0) requireRight(call, selected);
   }
 }
 
@@ -158,28 +158,28 @@ function statementsOf(document: Uint8Array): readonly Statement[] {
  * Requires the permissions to remove a holder's key. Root's keys can be removed by callers who have all permissions
  * that policies can give.
  */
-export function demandToRemoveKeysOf(call: AdminCall, holder: Holder): void {
-  if (holder.user === call.context.iam.options.root.accessKey) demandEverything(call);
-  else demandRightsOf(call, holder);
+export function requireRightsToRemoveKeysOf(call: AdminCall, holder: Holder): void {
+  if (holder.user === call.context.iam.options.root.accessKey) requireEverything(call);
+  else requireRightsOf(call, holder);
 }
 
 /**
  * Requires the permissions of a group, those that bucket policies give to it, and all permissions of the members who
  * join or leave it.
  */
-export function demandGroupRights(
+export function requireGroupRights(
   call: AdminCall,
   group: string,
   members: readonly string[],
   granted: BucketStatements,
 ): void {
-  demandPoliciesNamed(call, call.context.iam.state.mapped("group", group));
+  requireRightsInPolicies(call, call.context.iam.state.mapped("group", group));
   const { known, options } = call.context.iam;
-  if (members.includes(options.root.accessKey)) demandRight(call, "root");
+  if (members.includes(options.root.accessKey)) requireRight(call, "root");
   // Members share their policies, so each distinct policy is compared once.
   for (const name of new Set(members.flatMap((user) => known.namesHeldBy(user, [], {}))))
-    demandPoliciesNamed(call, [name]);
-  demandGivenByBuckets(
+    requireRightsInPolicies(call, [name]);
+  requireGivenByBuckets(
     call,
     granted,
     (statement) =>

@@ -29,7 +29,7 @@ export async function service(call: AdminCall): Promise<AdminReply> {
     throw new AdminError("NotImplemented", "The server cannot be frozen. Stop it, or block its port.");
   if (action !== "restart" && action !== "stop")
     throw new AdminError("MalformedPOSTRequest", `Unrecognized service action ${action} requested`);
-  call.demand(ACTIONS[action]);
+  call.requireNow(ACTIONS[action]);
   const dryRun = call.optional("dry-run") === "true";
   const { peers } = call.node;
   const { control, server } = call.context;

@@ -29,12 +29,12 @@ export async function addTier(call: AdminCall): Promise<AdminReply> {
       "XMinioAdminTierTypeUnsupported",
       "Tiers must have the type s3 or minio, and an access key. Azure, Google Cloud and AWS roles are not supported.",
     );
-  call.demandDestination(originOf(backend));
+  call.requireDestination(originOf(backend));
 
   const blocks = { S3: Type === "s3" ? backend : null, Azure: null, GCS: null, MinIO: Type === "s3" ? null : backend };
   await change(call, async (tiers) => {
     if (tiers.has(Name)) throw new AdminError("XMinioAdminTierAlreadyExists", "Specified remote tier already exists");
-    await demandToFill(call, Name);
+    await requireRightsToFill(call, Name);
     await probe(call, backend);
     if (call.optional("force") !== "true" && !(await isEmpty(call, backend)))
       throw new AdminError("XMinioAdminTierBackendInUse", "There are objects below the tier's prefix already.");
@@ -79,7 +79,7 @@ export async function removeTier(call: AdminCall): Promise<AdminReply> {
   const name = call.names[0] ?? "";
   await change(call, async (tiers) => {
     if (!tiers.has(name)) return;
-    await demandUnused(call, name, "");
+    await requireUnused(call, name, "");
     if (call.optional("force") !== "true" && !(await isEmpty(call, namedIn(call, tiers))))
       throw new AdminError("XMinioAdminTierBackendNotEmpty", "The tier is not empty: see `sherd tier recall`.");
     tiers.delete(name);
@@ -122,7 +122,7 @@ export function surveyTier(verb: "verify" | "recall"): (call: AdminCall) => Prom
     };
     namedIn(call, await tiers.registry.all());
     if (survey.bucket !== "") await bucketOf(objects, survey.bucket);
-    if (verb === "recall") await demandUnused(call, survey.tier, survey.bucket);
+    if (verb === "recall") await requireUnused(call, survey.tier, survey.bucket);
     async function* lines(): AsyncGenerator<string> {
       const readsContent = call.optional("content") === "true";
       for await (const line of verb === "verify" ? verifyTier(survey, readsContent) : recallTier(survey)) {
@@ -148,14 +148,14 @@ function namedIn(call: AdminCall, tiers: ReadonlyMap<string, TierConfig>): Backe
 }
 
 /** Rules can name a tier before it exists, for example after a takeover. The new tier would get their objects. */
-async function demandToFill(call: AdminCall, name: string): Promise<void> {
+async function requireRightsToFill(call: AdminCall, name: string): Promise<void> {
   if (call.rights.mayEverything) return;
   for await (const { settings } of call.node.objects.buckets.list())
     if (settings !== null)
       await requireRightsToSend(call.objects(), settings, tieredPrefixes(settings.lifecycle, name));
 }
 
-async function demandUnused(call: AdminCall, name: string, only: string): Promise<void> {
+async function requireUnused(call: AdminCall, name: string, only: string): Promise<void> {
   const bucket = await bucketFilling(call.node.objects.buckets, name, only);
   if (bucket === null) return;
   throw new AdminError(

@@ -8,7 +8,7 @@ const EVENTS_MAX = 1_000;
 
 /** Parameters: `seconds` (how far back, by default an hour) and `node` (by default all). */
 export async function metricHistory(call: AdminCall): Promise<AdminReply> {
-  if (!call.may("Prometheus")) call.demand("ServerInfo");
+  if (!call.may("Prometheus")) call.requireNow("ServerInfo");
   const { history, server } = call.context;
   return jsonReply(await history.metrics.query(spanOf(call, SPAN_MS_MAX), server.endpoint, call.optional("node")));
 }
@@ -16,7 +16,7 @@ export async function metricHistory(call: AdminCall): Promise<AdminReply> {
 /** Parameters: as for `metricHistory`, and `bucket`, whose series are returned. */
 export async function bucketTraffic(call: AdminCall): Promise<AdminReply> {
   // Like the Prometheus endpoint, it shows the names of all buckets.
-  if (!call.may("Prometheus")) call.demand("DataUsageInfo");
+  if (!call.may("Prometheus")) call.requireNow("DataUsageInfo");
   const { history, server } = call.context;
   const [node, bucket] = [call.optional("node"), call.optional("bucket")];
   return jsonReply(

@@ -11,7 +11,7 @@ export async function inspectKey(call: AdminCall): Promise<AdminReply> {
   // The report has the metadata of every version, like a HEAD of each.
   if (!call.rights.mayEverything) {
     const settings = (await call.node.objects.buckets.get(bucket)) ?? bucket;
-    call.demandRequest({ action: "s3:GetObject", bucket: settings, object: { kind: "any version", key } });
+    call.requireRequest({ action: "s3:GetObject", bucket: settings, object: { kind: "any version", key } });
   }
 
   const pace = (): Promise<void> => Promise.resolve(call.request.signal.throwIfAborted());

@@ -20,11 +20,11 @@ import { AdminError } from "../errors.ts";
 import { jsonArrayOf, jsonObjectOf } from "../long-json.ts";
 import {
   bucketStatements,
-  demandDocument,
-  demandToActAs,
-  demandToRemoveKeysOf,
   type Holder,
   holderOf,
+  requireRightsInDocument,
+  requireRightsToActAs,
+  requireRightsToRemoveKeysOf,
 } from "../rights.ts";
 
 const NEVER = "1970-01-01T00:00:00Z";
@@ -44,15 +44,15 @@ export async function createServiceAccount(
   const ownLogin = findUser === undefined ? undefined : call.principal.claims.get("ldap:username");
   const isOwn = [call.principal.accessKey, call.ownUser, ownLogin].includes(target);
   const expiresNs = expiryFrom(textField(body, "expiration"));
-  call.demand("CreateServiceAccount", isOwn, withDuration(call, expiresNs));
+  call.requireNow("CreateServiceAccount", isOwn, withDuration(call, expiresNs));
   const granted = isOwn ? null : await bucketStatements(call);
   const provided = isOwn ? undefined : await findUser?.(target);
   const made = await call.change(async (change) => {
     const { state } = change;
-    call.demand("CreateServiceAccount", isOwn, withDuration(call, expiresNs));
+    call.requireNow("CreateServiceAccount", isOwn, withDuration(call, expiresNs));
     if (!isOwn && provided === undefined && target !== iam.options.root.accessKey && !state.identities.user.has(target))
       throw new IamError("NoSuchUser", `Specified target user ${target} does not exist`);
-    if (!isOwn) demandToActAs(call, provided ?? { user: target }, granted);
+    if (!isOwn) requireRightsToActAs(call, provided ?? { user: target }, granted);
     const own = isOwn ? state.find(call.principal.accessKey)?.identity : undefined;
     return await addServiceAccount(change, {
       parent: isOwn ? call.ownUser : (provided?.user ?? target),
@@ -81,7 +81,7 @@ export function restrictionOf(
 ): JsonObject | null {
   if (own === undefined || call.principal.sessionPolicy === null) return wanted;
   if (wanted === null) return inlineDocument({ ...tokenClaims(own.sessionToken), ...own.claims });
-  demandDocument(call, wanted);
+  requireRightsInDocument(call, wanted);
   return wanted;
 }
 
@@ -116,7 +116,7 @@ export async function changeServiceAccount(call: AdminCall): Promise<AdminReply>
   const body = await call.openedJson();
   const expiration = textField(body, "newExpiration");
   const expiresNs = expiryFrom(expiration);
-  call.demand("UpdateServiceAccount", false, withDuration(call, expiresNs));
+  call.requireNow("UpdateServiceAccount", false, withDuration(call, expiresNs));
   const status = textField(body, "newStatus");
   if (!["", "on", "off", "enabled", "disabled"].includes(status))
     throw new AdminError("XMinioAdminInvalidArgument", "The status is neither on nor off.");
@@ -140,9 +140,9 @@ export async function changeServiceAccount(call: AdminCall): Promise<AdminReply>
     ? await bucketStatements(call)
     : null;
   await call.change(async (change) => {
-    call.demand("UpdateServiceAccount", false, withDuration(call, expiresNs));
+    call.requireNow("UpdateServiceAccount", false, withDuration(call, expiresNs));
     const known = requireServiceAccount(change.state, accessKey);
-    if (isTakeover(known)) demandToActAs(call, holderOf(known), granted);
+    if (isTakeover(known)) requireRightsToActAs(call, holderOf(known), granted);
     await updateServiceAccount(change, accessKey, wanted);
   });
   return emptyReply(204);
@@ -155,7 +155,7 @@ function isOwner(call: AdminCall, identity: StoredIdentity | undefined): boolean
 export async function infoServiceAccount(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
   const { state } = call.context.iam;
-  if (!isOwner(call, state.identities.service.get(accessKey))) call.demand("ListServiceAccounts");
+  if (!isOwner(call, state.identities.service.get(accessKey))) call.requireNow("ListServiceAccounts");
   return await call.sealed(described(call, requireServiceAccount(state, accessKey)));
 }
 
@@ -169,8 +169,8 @@ export async function infoAccessKey(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.optional("accessKey") || call.principal.accessKey;
   const { state } = call.context.iam;
   const entry = state.find(accessKey);
-  if (!isOwner(call, entry?.identity)) call.demand("ListServiceAccounts");
-  if (entry?.kind === "sts" && !isOwner(call, entry.identity)) call.demandNotDenied("ListTemporaryAccounts");
+  if (!isOwner(call, entry?.identity)) call.requireNow("ListServiceAccounts");
+  if (entry?.kind === "sts" && !isOwner(call, entry.identity)) call.requireNotDenied("ListTemporaryAccounts");
   if (entry === null || entry.kind === "user")
     throw new AdminError("XMinioAdminNoSuchAccessKey", "The specified access key does not exist.");
   const claims = { ...tokenClaims(entry.identity.sessionToken), ...entry.identity.claims };
@@ -211,7 +211,7 @@ function described(call: AdminCall, identity: StoredIdentity): JsonObject {
 export async function listServiceAccounts(call: AdminCall): Promise<AdminReply> {
   const user = call.optional("user");
   const isOther = user !== "" && user !== call.principal.accessKey;
-  if (isOther) call.demand("ListServiceAccounts");
+  if (isOther) call.requireNow("ListServiceAccounts");
   const { state } = call.context.iam;
   const found = state.childrenOf("service", isOther ? user : call.ownUser);
   const accounts = await jsonArrayOf(call, found, (account) => ({
@@ -239,7 +239,7 @@ export async function deleteServiceAccount(call: AdminCall): Promise<AdminReply>
     // A caller who may not remove a key gets the same error as for a key that does not exist.
     if (!isOwn && !call.may("RemoveServiceAccount"))
       throw new IamError("NoSuchAccessKey", "The specified service account is not found.");
-    if (!isOwn && identity !== undefined) demandToRemoveKeysOf(call, holderOf(identity));
+    if (!isOwn && identity !== undefined) requireRightsToRemoveKeysOf(call, holderOf(identity));
   };
   await call.change(async (change) => {
     demand();
@@ -254,8 +254,8 @@ export async function listAccessKeys(call: AdminCall): Promise<AdminReply> {
   const isAll = call.optional("all") === "true";
   if (isAll && users.length > 0) throw new AdminError("InvalidRequest", "Request either all users or named ones.");
   const isSelf = !isAll && users.every((user) => user === call.principal.accessKey || user === call.ownUser);
-  if (isAll) call.demand("ListUsers");
-  call.demand("ListServiceAccounts", isSelf);
+  if (isAll) call.requireNow("ListUsers");
+  call.requireNow("ListServiceAccounts", isSelf);
   const known = (user: string): boolean => user === options.root.accessKey || state.find(user) !== null;
   const requested = isAll
     ? [...state.identities.user.keys(), options.root.accessKey]
@@ -299,14 +299,14 @@ export function keysByType(call: AdminCall, user: string, type: ListType): JsonO
 /** Revokes the temporary keys of `user`: all, or those of the request's type. */
 export async function revokeTokens(call: AdminCall, user: string): Promise<AdminReply> {
   const isOwn = user === call.principal.accessKey || user === call.ownUser;
-  call.demand("RemoveServiceAccount", isOwn);
+  call.requireNow("RemoveServiceAccount", isOwn);
   const type = call.optional("tokenRevokeType");
   const isFull = call.optional("fullRevoke") === "true";
   if (type === "" && !isFull)
     throw new AdminError("InvalidRequest", "A token revoke type, or a full revoke, is needed.");
   const keys = await call.change(({ state }) => {
-    call.demand("RemoveServiceAccount", isOwn);
-    if (!isOwn) demandToRemoveKeysOf(call, { user });
+    call.requireNow("RemoveServiceAccount", isOwn);
+    if (!isOwn) requireRightsToRemoveKeysOf(call, { user });
     return Promise.resolve(sessionsOf(state, user, isFull ? null : type));
   });
   // The caller's own key goes last, because the steps after it would be refused.

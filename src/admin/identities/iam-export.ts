@@ -19,14 +19,14 @@ import { jsonObjectOf } from "../long-json.ts";
 import {
   type BucketStatements,
   bucketStatements,
-  demandEverything,
-  demandGroupRights,
-  demandPoliciesNamed,
-  demandToActAs,
   holderOf,
+  requireEverything,
+  requireGroupRights,
+  requireRightsInPolicies,
+  requireRightsToActAs,
 } from "../rights.ts";
 import { ARCHIVE_BYTES_MAX, unzipped, zipped } from "../zip-archive.ts";
-import { demandAttachingNotDenied, storePolicy } from "./policy-attachment.ts";
+import { requireAttachingNotDenied, storePolicy } from "./policy-attachment.ts";
 
 const FOLDER = "iam-assets/";
 const DERIVED: ReadonlySet<string> = new Set(["accessKey", "parent", "exp", "sa-policy", "sessionPolicy"]);
@@ -38,7 +38,7 @@ const MAPPING_FILES: readonly (readonly [file: string, kind: MappingKind, result
 
 /** Exports all identities. The archive contains the secret keys of all users, so the caller needs all permissions. */
 export async function exportIam(call: AdminCall): Promise<AdminReply> {
-  demandEverything(call);
+  requireEverything(call);
   const { state, options } = call.context.iam;
   // Snapshot all entries synchronously, so that the files are consistent. Serializing them may then yield.
   const writers = new Map<string, () => Promise<string>>();
@@ -151,8 +151,8 @@ async function imported(call: AdminCall): Promise<Outcome> {
     await each(file, result, (name, value) =>
       call.change(async (change) => {
         const policies = policyNames(String(value["policy"] ?? ""));
-        demandAttachingNotDenied(call);
-        demandPoliciesNamed(call, [...policies, ...change.state.mapped(kind, name)]);
+        requireAttachingNotDenied(call);
+        requireRightsInPolicies(call, [...policies, ...change.state.mapped(kind, name)]);
         requirePolicies(change.state, policies);
         await putAttached(change, { kind, name }, policies);
       }),
@@ -169,19 +169,19 @@ interface Importing {
 
 async function importUser({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
   const isEnabled = value["status"] !== "disabled";
-  call.demandNotDenied("CreateUser");
+  call.requireNotDenied("CreateUser");
   if (change.state.identities.user.get(name)?.isEnabled === !isEnabled)
-    call.demandNotDenied(isEnabled ? "EnableUser" : "DisableUser");
-  demandToActAs(call, { user: name }, granted);
+    call.requireNotDenied(isEnabled ? "EnableUser" : "DisableUser");
+  requireRightsToActAs(call, { user: name }, granted);
   await putUser(change, name, { secretKey: String(value["secretKey"] ?? ""), isEnabled });
 }
 
 async function importGroup({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
   const members = Array.isArray(value["members"]) ? value["members"].map(String) : [];
   const isDisabled = value["status"] === "disabled";
-  call.demandNotDenied("AddUserToGroup");
-  if (isDisabled) call.demandNotDenied("DisableGroup");
-  demandGroupRights(call, name, [...members, ...(change.state.groups.get(name)?.members ?? [])], granted);
+  call.requireNotDenied("AddUserToGroup");
+  if (isDisabled) call.requireNotDenied("DisableGroup");
+  requireGroupRights(call, name, [...members, ...(change.state.groups.get(name)?.members ?? [])], granted);
   await addMembers(change, name, members);
   if (isDisabled) await setGroupStatus(change, name, false);
 }
@@ -196,10 +196,10 @@ async function importServiceAccount(
   const inline = inlinePolicy(value["sessionPolicy"]);
   const groups = Array.isArray(value["groups"]) ? value["groups"].map(String) : [];
   const given = isObject(value["claims"]) ? value["claims"] : {};
-  demandToActAs(call, { user: text("parent"), groups, claims: given }, granted);
+  requireRightsToActAs(call, { user: text("parent"), groups, claims: given }, granted);
   const known = change.state.identities.service.get(accessKey);
-  call.demandNotDenied(known === undefined ? "CreateServiceAccount" : "UpdateServiceAccount");
-  if (known !== undefined) demandToActAs(call, holderOf(known), granted);
+  call.requireNotDenied(known === undefined ? "CreateServiceAccount" : "UpdateServiceAccount");
+  if (known !== undefined) requireRightsToActAs(call, holderOf(known), granted);
   const fields = {
     secretKey: text("secretKey"),
     name: text("name"),

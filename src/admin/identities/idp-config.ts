@@ -6,7 +6,7 @@ import { variableOf } from "../../settings/config-text.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply } from "../call.ts";
 import { needsEverything } from "../config-operations.ts";
 import { AdminError } from "../errors.ts";
-import { demandEverything } from "../rights.ts";
+import { requireEverything } from "../rights.ts";
 
 const TYPES: Readonly<Record<string, string>> = { openid: "identity_openid", ldap: "identity_ldap" };
 /** The key whose value indicates that a provider is configured. */
@@ -51,7 +51,7 @@ const SECRET = /password|secret|token/;
 
 export function setIdpConfig(how: "add" | "update"): (call: AdminCall) => Promise<AdminReply> {
   return async (call) => {
-    demandEverything(call);
+    requireEverything(call);
     const { type, subSystem, name } = providerOf(call);
     const isThere =
       ((await call.context.config.effective(subSystem)).get(name)?.get(MAIN_KEY[type] as string) ?? "") !== "";
@@ -67,7 +67,7 @@ export function setIdpConfig(how: "add" | "update"): (call: AdminCall) => Promis
 }
 
 export async function deleteIdpConfig(call: AdminCall): Promise<AdminReply> {
-  demandEverything(call);
+  requireEverything(call);
   const { subSystem, name } = providerOf(call);
   await call.context.config.reset(name === DEFAULT_TARGET ? subSystem : `${subSystem}:${name}`, needsEverything(call));
   return emptyReply();
@@ -75,7 +75,7 @@ export async function deleteIdpConfig(call: AdminCall): Promise<AdminReply> {
 
 /** Contacts a provider as it is stored, which may be before the restart that puts it into effect. */
 export async function testIdpConfig(call: AdminCall): Promise<AdminReply> {
-  demandEverything(call);
+  requireEverything(call);
   const { type, subSystem, name } = providerOf(call);
   const values = (await call.context.config.effective(subSystem)).get(name);
   if (values === undefined || (values.get(MAIN_KEY[type] as string) ?? "") === "")

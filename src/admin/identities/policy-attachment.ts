@@ -21,7 +21,7 @@ import { addRevision, removeRevisions } from "../../iam/policy-history.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField, textsField } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonObjectOf } from "../long-json.ts";
-import { demandDocument, demandPoliciesNamed } from "../rights.ts";
+import { requireRightsInDocument, requireRightsInPolicies } from "../rights.ts";
 
 export async function addCannedPolicy(call: AdminCall): Promise<AdminReply> {
   const document = policyDocument(await call.body(POLICY_BYTES_MAX));
@@ -32,9 +32,9 @@ export async function addCannedPolicy(call: AdminCall): Promise<AdminReply> {
 /** Stores a policy if the caller has its permissions, and those of the policy that it replaces. */
 export async function storePolicy(call: AdminCall, name: string, document: JsonObject): Promise<void> {
   const replaced = await call.change(async (change) => {
-    call.demandNotDenied("CreatePolicy");
-    demandDocument(call, document);
-    demandPoliciesNamed(call, [name]);
+    call.requireNotDenied("CreatePolicy");
+    requireRightsInDocument(call, document);
+    requireRightsInPolicies(call, [name]);
     const before = change.state.policies.get(name)?.document;
     await putPolicy(change, name, document);
     return before;
@@ -83,7 +83,7 @@ export async function listCannedPolicies(call: AdminCall): Promise<AdminReply> {
 export async function removeCannedPolicy(call: AdminCall): Promise<AdminReply> {
   const name = call.parameter("name");
   await call.change(async (change) => {
-    demandPoliciesNamed(call, [name]);
+    requireRightsInPolicies(call, [name]);
     await removePolicy(change, name);
   });
   await changeHistory(call, (documents) => removeRevisions(documents, name));
@@ -103,22 +103,22 @@ export async function setUserOrGroupPolicy(call: AdminCall): Promise<AdminReply>
   const name = call.parameter("userOrGroup");
   const policies = policyNames(call.optional("policyName"));
   await call.change(async (change) => {
-    demandToAttach(call);
+    requireRightToAttach(call);
     const target = targetNamed(call, name, call.optional("isGroup") === "true");
-    demandPoliciesNamed(call, [...policies, ...attachedTo(change.state, target)]);
+    requireRightsInPolicies(call, [...policies, ...attachedTo(change.state, target)]);
     await setAttached(change, target, policies);
   });
   return emptyReply();
 }
 
 /** The two actions are synonyms: either can allow, and either can deny. */
-function demandToAttach(call: AdminCall): void {
-  if (!call.may("UpdatePolicyAssociation")) call.demand("AttachUserOrGroupPolicy");
-  demandAttachingNotDenied(call);
+function requireRightToAttach(call: AdminCall): void {
+  if (!call.may("UpdatePolicyAssociation")) call.requireNow("AttachUserOrGroupPolicy");
+  requireAttachingNotDenied(call);
 }
 
-export function demandAttachingNotDenied(call: AdminCall): void {
-  for (const action of ["UpdatePolicyAssociation", "AttachUserOrGroupPolicy"]) call.demandNotDenied(action);
+export function requireAttachingNotDenied(call: AdminCall): void {
+  for (const action of ["UpdatePolicyAssociation", "AttachUserOrGroupPolicy"]) call.requireNotDenied(action);
 }
 
 /** `whose` selects users and groups of the deployment, or those of the LDAP server. */
@@ -130,9 +130,9 @@ export function changePolicies(
 }
 
 async function change(call: AdminCall, how: "attach" | "detach", whose: "builtin" | "ldap"): Promise<AdminReply> {
-  demandToAttach(call);
+  requireRightToAttach(call);
   const body = await call.openedJson();
-  demandToAttach(call); // before the LDAP server is queried
+  requireRightToAttach(call); // before the LDAP server is queried
   const [user, group] = [textField(body, "user"), textField(body, "group")];
   const policies = textsField(body, "policies");
   if ((user === "") === (group === "") || policies.length === 0)
@@ -144,8 +144,8 @@ async function change(call: AdminCall, how: "attach" | "detach", whose: "builtin
         ? { kind: "user", name: user }
         : { kind: "group", name: group };
   const changed = await call.change(async (writer) => {
-    demandToAttach(call);
-    demandPoliciesNamed(call, policies);
+    requireRightToAttach(call);
+    requireRightsInPolicies(call, policies);
     return await changeAttached(writer, target, [...new Set(policies)], how);
   });
   const updatedAt = formatRfc3339(call.node.clock.nowNs());
@@ -166,7 +166,7 @@ async function ldapTarget(call: AdminCall, user: string, group: string): Promise
 // ---- policy entities
 
 export async function policyEntities(call: AdminCall): Promise<AdminReply> {
-  for (const action of ["ListGroups", "ListUsers", "ListUserPolicies"]) call.demand(action);
+  for (const action of ["ListGroups", "ListUsers", "ListUserPolicies"]) call.requireNow(action);
   const [users, groups, policies] = [call.all("user"), call.all("group"), call.all("policy")];
   const { state } = call.context.iam;
   const wantsAll = users.length + groups.length + policies.length === 0;

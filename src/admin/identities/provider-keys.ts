@@ -45,8 +45,8 @@ async function requestedDns(call: AdminCall, users: readonly string[], isAll: bo
   directoryOf(call);
   if (isAll && users.length > 0) throw new AdminError("InvalidRequest", "Request either all users or named ones.");
   const isSelf = !isAll && users.every((user) => isCaller(call, user));
-  if (isAll) call.demand("ListUsers");
-  call.demand("ListServiceAccounts", isSelf);
+  if (isAll) call.requireNow("ListUsers");
+  call.requireNow("ListServiceAccounts", isSelf);
   if (isSelf) return [call.ownUser];
   const { state } = call.context.iam;
   if (isAll) {
@@ -86,7 +86,7 @@ export async function revokeProviderTokens(call: AdminCall): Promise<AdminReply>
   const user = call.optional("user");
   if (call.names[0] !== "ldap" || user === "") return await revokeTokens(call, user || call.ownUser);
   if (isCaller(call, user)) return await revokeTokens(call, call.ownUser);
-  call.demand("RemoveServiceAccount"); // before the LDAP server is queried
+  call.requireNow("RemoveServiceAccount"); // before the LDAP server is queried
   const dn = await dnOf(call, user);
   if (dn === null) throw new IamError("NoSuchUser", "The LDAP server has no such user.");
   return await revokeTokens(call, dn);
@@ -96,8 +96,8 @@ export async function revokeProviderTokens(call: AdminCall): Promise<AdminReply>
 export async function listOpenIdAccessKeys(call: AdminCall): Promise<AdminReply> {
   const [users, isAll] = [call.all("users"), call.optional("all") === "true"];
   if (isAll && users.length > 0) throw new AdminError("InvalidRequest", "Request either all users or named ones.");
-  if (isAll) call.demand("ListUsers");
-  call.demand("ListServiceAccounts", !isAll && users.every((user) => user === call.ownUser));
+  if (isAll) call.requireNow("ListUsers");
+  call.requireNow("ListServiceAccounts", !isAll && users.every((user) => user === call.ownUser));
   const type = listTypeOf(call.optional("listType"));
   const configs = call.context.providers.openId.configs.filter(
     ({ name }) => call.optional("allConfigs") === "true" || name === (call.optional("configName") || "_"),

@@ -29,7 +29,7 @@ export async function createShortLink(call: AdminCall): Promise<AdminReply> {
   const expiresNs = expiryFrom(textField(body, "expiration"));
   if (expiresNs === null) throw new AdminError("InvalidArgument", "A link needs an expiration.");
 
-  const demand = (): void => call.demand("CreateServiceAccount", true, withDuration(call, expiresNs));
+  const demand = (): void => call.requireNow("CreateServiceAccount", true, withDuration(call, expiresNs));
   demand();
   const shared = await sharedAt(call, textField(body, "bucket"), textField(body, "key"));
 

@@ -17,7 +17,13 @@ import {
 import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField, textsField } from "../call.ts";
 import { AdminError } from "../errors.ts";
 import { jsonObjectOf } from "../long-json.ts";
-import { bucketStatements, demandGroupRights, demandPoliciesNamed, demandRightsOf, demandToActAs } from "../rights.ts";
+import {
+  bucketStatements,
+  requireGroupRights,
+  requireRightsInPolicies,
+  requireRightsOf,
+  requireRightsToActAs,
+} from "../rights.ts";
 
 function isEnabledFrom(status: string): boolean {
   if (status === "enabled" || status === "on") return true;
@@ -28,27 +34,27 @@ function isEnabledFrom(status: string): boolean {
 export async function addUser(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
   const isSelf = call.principal.kind === "user" && accessKey === call.principal.userName;
-  call.demand("CreateUser", isSelf);
+  call.requireNow("CreateUser", isSelf);
   if (call.principal.parentUser === accessKey)
     throw new AdminError("XMinioAdminInvalidArgument", "A derived key cannot change its parent.");
   const body = await call.openedJson();
   const status = textField(body, "status");
   const granted = isSelf ? null : await bucketStatements(call);
   await call.change(async (change) => {
-    call.demand("CreateUser", isSelf);
+    call.requireNow("CreateUser", isSelf);
     // A caller without admin permissions can change its own secret key only.
     const mayChange = call.may("CreateUser");
     const isEnabled = mayChange && status !== "" ? isEnabledFrom(status) : undefined;
     const known = change.state.identities.user.get(accessKey);
     if (known !== undefined && isEnabled === !known.isEnabled)
-      call.demandNotDenied(isEnabled ? "EnableUser" : "DisableUser");
+      call.requireNotDenied(isEnabled ? "EnableUser" : "DisableUser");
     const policies = mayChange ? policyNames(textField(body, "policy")) : [];
     if (policies.length > 0) {
-      call.demand("AttachUserOrGroupPolicy");
-      call.demandNotDenied("UpdatePolicyAssociation");
-      demandPoliciesNamed(call, [...policies, ...change.state.mapped("user", accessKey)]);
+      call.requireNow("AttachUserOrGroupPolicy");
+      call.requireNotDenied("UpdatePolicyAssociation");
+      requireRightsInPolicies(call, [...policies, ...change.state.mapped("user", accessKey)]);
     }
-    if (!isSelf) demandToActAs(call, { user: accessKey }, granted);
+    if (!isSelf) requireRightsToActAs(call, { user: accessKey }, granted);
     await putUser(change, accessKey, { secretKey: textField(body, "secretKey"), isEnabled });
     if (policies.length > 0) await setAttached(change, { kind: "user", name: accessKey }, policies);
   });
@@ -62,7 +68,7 @@ export async function deleteUser(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
   if (accessKey === call.principal.accessKey || accessKey === call.ownUser)
     throw new AdminError("XMinioIAMActionNotAllowed", "Users cannot remove themselves.");
-  await removeUser(call.writer, accessKey, () => demandRightsOf(call, { user: accessKey }));
+  await removeUser(call.writer, accessKey, () => requireRightsOf(call, { user: accessKey }));
   return emptyReply();
 }
 
@@ -80,7 +86,7 @@ function userInfo(state: IamState, user: StoredIdentity): Readonly<Record<string
 
 export function getUserInfo(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
-  call.demand("GetUser", accessKey === call.principal.accessKey);
+  call.requireNow("GetUser", accessKey === call.principal.accessKey);
   const { iam } = call.context;
   return Promise.resolve(jsonReply(userInfo(iam.state, requireUser(iam, iam.state, accessKey))));
 }
@@ -103,14 +109,14 @@ export async function changeUserStatus(call: AdminCall): Promise<AdminReply> {
   if (accessKey === call.principal.accessKey)
     throw new AdminError("XMinioAdminInvalidArgument", "Users cannot enable or disable themselves.");
   await call.change(async (change) => {
-    demandRightsOf(call, { user: accessKey });
+    requireRightsOf(call, { user: accessKey });
     await setUserStatus(change, accessKey, isEnabled);
   });
   return emptyReply();
 }
 
 export async function updateGroupMembers(call: AdminCall): Promise<AdminReply> {
-  if (!call.may("RemoveUserFromGroup")) call.demand("AddUserToGroup");
+  if (!call.may("RemoveUserFromGroup")) call.requireNow("AddUserToGroup");
   const body = await call.json();
   const isRemove = body["isRemove"] === true;
   call.require(isRemove ? "RemoveUserFromGroup" : "AddUserToGroup");
@@ -118,7 +124,7 @@ export async function updateGroupMembers(call: AdminCall): Promise<AdminReply> {
   const members = textsField(body, "members");
   const granted = await bucketStatements(call);
   await call.change(async (change) => {
-    demandGroupRights(call, group, members, granted);
+    requireGroupRights(call, group, members, granted);
     await (isRemove ? removeMembers : addMembers)(change, group, members);
   });
   return emptyReply();
@@ -148,7 +154,7 @@ export async function changeGroupStatus(call: AdminCall): Promise<AdminReply> {
   const group = call.parameter("group");
   const granted = await bucketStatements(call);
   await call.change(async (change) => {
-    demandGroupRights(call, group, change.state.groups.get(group)?.members ?? [], granted);
+    requireGroupRights(call, group, change.state.groups.get(group)?.members ?? [], granted);
     await setGroupStatus(change, group, isEnabled);
   });
   return emptyReply();

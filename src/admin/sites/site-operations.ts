@@ -33,12 +33,12 @@ export function peerInfo(
 
 export async function addSiteReplication(call: AdminCall): Promise<AdminReply> {
   // The other sites get everything, including root's access keys.
-  const demandRoot = (): void => {
+  const requireRoot = (): void => {
     if (!isUnrestricted(call.principal)) throw new AdminError("AccessDenied", "Only root can add sites.");
   };
-  demandRoot();
+  requireRoot();
   const addresses = parsed(Addresses, await call.opened()).map((site) => ({ ...site, endpoint: site.endpoints }));
-  demandRoot(); // the key may have been restricted while the body was held back
+  requireRoot(); // the key may have been restricted while the body was held back
   const replicatesExpiry = call.optional("replicateILMExpiry") === "true";
   const { notes, failures } = await addSites(call.context.sites, addresses, { replicatesExpiry });
   if (failures.length > 0)
