@@ -43,16 +43,23 @@ export async function createServiceAccount(
   const target = textField(body, "targetUser") || call.principal.accessKey;
   const ownLogin = findUser === undefined ? undefined : call.principal.claims.get("ldap:username");
   const isOwn = [call.principal.accessKey, call.ownUser, ownLogin].includes(target);
+
   const expiresNs = expiryFrom(textField(body, "expiration"));
   call.requireNow("CreateServiceAccount", isOwn, withDuration(call, expiresNs));
+
   const granted = isOwn ? null : await bucketStatements(call);
   const provided = isOwn ? undefined : await findUser?.(target);
+
   const made = await call.change(async (change) => {
     const { state } = change;
     call.requireNow("CreateServiceAccount", isOwn, withDuration(call, expiresNs));
-    if (!isOwn && provided === undefined && target !== iam.options.root.accessKey && !state.identities.user.has(target))
-      throw new IamError("NoSuchUser", `Specified target user ${target} does not exist`);
-    if (!isOwn) requireRightsToActAs(call, provided ?? { user: target }, granted);
+    if (!isOwn) {
+      const exists =
+        provided !== undefined || target === iam.options.root.accessKey || state.identities.user.has(target);
+      if (!exists) throw new IamError("NoSuchUser", `Specified target user ${target} does not exist`);
+      requireRightsToActAs(call, provided ?? { user: target }, granted);
+    }
+
     const own = isOwn ? state.find(call.principal.accessKey)?.identity : undefined;
     return await addServiceAccount(change, {
       parent: isOwn ? call.ownUser : (provided?.user ?? target),
@@ -66,6 +73,7 @@ export async function createServiceAccount(
       expiresNs,
     });
   });
+
   const { accessKey, secretKey } = made;
   return await call.sealed({ credentials: { accessKey, secretKey, expiration: expirationText(made) } });
 }
@@ -100,6 +108,7 @@ export function providerClaims(own: StoredIdentity | undefined): JsonObject {
 export function withDuration(call: AdminCall, expiresNs: bigint | null): ConditionValues {
   const { values } = call;
   if (expiresNs === null) return values;
+
   const seconds = Math.max(0, Math.floor((Number(expiresNs / 1_000_000n) - call.node.clock.nowMs()) / 1000));
   return { get: (key) => (key === "svc:durationseconds" ? [String(seconds)] : values.get(key)) };
 }
@@ -117,9 +126,12 @@ export async function changeServiceAccount(call: AdminCall): Promise<AdminReply>
   const expiration = textField(body, "newExpiration");
   const expiresNs = expiryFrom(expiration);
   call.requireNow("UpdateServiceAccount", false, withDuration(call, expiresNs));
+
   const status = textField(body, "newStatus");
-  if (!["", "on", "off", "enabled", "disabled"].includes(status))
+  if (!["", "on", "off", "enabled", "disabled"].includes(status)) {
     throw new AdminError("XMinioAdminInvalidArgument", "The status is neither on nor off.");
+  }
+
   const given = (name: string, key: keyof ServiceAccountChange): ServiceAccountChange =>
     textField(body, name) === "" ? {} : { [key]: textField(body, name) };
   const wanted: ServiceAccountChange = {
@@ -133,12 +145,14 @@ export async function changeServiceAccount(call: AdminCall): Promise<AdminReply>
     ...(status === "" ? {} : { isEnabled: status === "on" || status === "enabled" }),
     ...(expiration === "" ? {} : { expiresNs }),
   };
+
   // A restricted key can neither widen its own permissions, nor take over another key of its owner.
   const isTakeover = ({ parentUser }: StoredIdentity): boolean =>
     parentUser !== call.ownUser || call.principal.sessionPolicy !== null;
   const granted = isTakeover(requireServiceAccount(call.context.iam.state, accessKey))
     ? await bucketStatements(call)
     : null;
+
   await call.change(async (change) => {
     call.requireNow("UpdateServiceAccount", false, withDuration(call, expiresNs));
     const known = requireServiceAccount(change.state, accessKey);
@@ -171,11 +185,15 @@ export async function infoAccessKey(call: AdminCall): Promise<AdminReply> {
   const entry = state.find(accessKey);
   if (!isOwner(call, entry?.identity)) call.requireNow("ListServiceAccounts");
   if (entry?.kind === "sts" && !isOwner(call, entry.identity)) call.requireNotDenied("ListTemporaryAccounts");
-  if (entry === null || entry.kind === "user")
+
+  if (entry === null || entry.kind === "user") {
     throw new AdminError("XMinioAdminNoSuchAccessKey", "The specified access key does not exist.");
+  }
+
   const claims = { ...tokenClaims(entry.identity.sessionToken), ...entry.identity.claims };
   const text = (name: string): string => (typeof claims[name] === "string" ? claims[name] : "");
-  const provider = text("ldapUser") !== "" ? "ldap" : text("sub") !== "" ? "openid" : "builtin";
+  const provider = providerNamedBy(text);
+
   return await call.sealed({
     AccessKey: accessKey,
     ...described(call, entry.identity),
@@ -190,13 +208,20 @@ export async function infoAccessKey(call: AdminCall): Promise<AdminReply> {
   });
 }
 
+function providerNamedBy(claim: (name: string) => string): "ldap" | "openid" | "builtin" {
+  if (claim("ldapUser") !== "") return "ldap";
+  return claim("sub") !== "" ? "openid" : "builtin";
+}
+
 function described(call: AdminCall, identity: StoredIdentity): JsonObject {
   const { iam } = call.context;
   const inline = inlineDocument({ ...tokenClaims(identity.sessionToken), ...identity.claims });
   const isImplied = inline === null || isEmptyPolicy(inline);
   const names = iam.known.policyNamesOf(identity.parentUser, identity.groups) ?? [];
   const isRoots = identity.parentUser === iam.options.root.accessKey;
-  const policy = isImplied ? (isRoots ? null : mergedDocument(iam.state, names)) : inline;
+  const impliedPolicy = (): JsonObject | null => (isRoots ? null : mergedDocument(iam.state, names));
+  const policy = isImplied ? impliedPolicy() : inline;
+
   return {
     parentUser: identity.parentUser,
     accountStatus: identity.isEnabled ? "on" : "off",
@@ -212,6 +237,7 @@ export async function listServiceAccounts(call: AdminCall): Promise<AdminReply> 
   const user = call.optional("user");
   const isOther = user !== "" && user !== call.principal.accessKey;
   if (isOther) call.requireNow("ListServiceAccounts");
+
   const { state } = call.context.iam;
   const found = state.childrenOf("service", isOther ? user : call.ownUser);
   const accounts = await jsonArrayOf(call, found, (account) => ({
@@ -224,6 +250,7 @@ export async function listServiceAccounts(call: AdminCall): Promise<AdminReply> 
     expiration: expirationText(account),
     ...(sharedBy(account.claims)?.isFolder === true ? { sharesFolder: true } : {}),
   }));
+
   return await call.sealedText(`{"accounts":${found.length === 0 ? "null" : accounts}}`);
 }
 
@@ -233,19 +260,22 @@ function expirationText({ expiresNs }: StoredIdentity): string {
 
 export async function deleteServiceAccount(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
-  const demand = (): void => {
-    const identity = call.context.iam.state.identities.service.get(accessKey);
-    const isOwn = isOwner(call, identity) && call.may("RemoveServiceAccount", true);
-    // A caller who may not remove a key gets the same error as for a key that does not exist.
-    if (!isOwn && !call.may("RemoveServiceAccount"))
-      throw new IamError("NoSuchAccessKey", "The specified service account is not found.");
-    if (!isOwn && identity !== undefined) requireRightsToRemoveKeysOf(call, holderOf(identity));
-  };
   await call.change(async (change) => {
-    demand();
+    requireRightsToRemove(call, accessKey);
     await removeServiceAccount(change, accessKey);
   });
   return emptyReply(204);
+}
+
+function requireRightsToRemove(call: AdminCall, accessKey: string): void {
+  const identity = call.context.iam.state.identities.service.get(accessKey);
+  if (isOwner(call, identity) && call.may("RemoveServiceAccount", true)) return;
+
+  // A caller who may not remove a key gets the same error as for a key that does not exist.
+  if (!call.may("RemoveServiceAccount")) {
+    throw new IamError("NoSuchAccessKey", "The specified service account is not found.");
+  }
+  if (identity !== undefined) requireRightsToRemoveKeysOf(call, holderOf(identity));
 }
 
 export async function listAccessKeys(call: AdminCall): Promise<AdminReply> {
@@ -253,16 +283,16 @@ export async function listAccessKeys(call: AdminCall): Promise<AdminReply> {
   const users = call.all("users");
   const isAll = call.optional("all") === "true";
   if (isAll && users.length > 0) throw new AdminError("InvalidRequest", "Request either all users or named ones.");
+
   const isSelf = !isAll && users.every((user) => user === call.principal.accessKey || user === call.ownUser);
   if (isAll) call.requireNow("ListUsers");
   call.requireNow("ListServiceAccounts", isSelf);
+
   const known = (user: string): boolean => user === options.root.accessKey || state.find(user) !== null;
-  const requested = isAll
-    ? [...state.identities.user.keys(), options.root.accessKey]
-    : users.length === 0
-      ? [call.ownUser]
-      : users.filter(known);
+  const named = users.length === 0 ? [call.ownUser] : users.filter(known);
+  const requested = isAll ? [...state.identities.user.keys(), options.root.accessKey] : named;
   const type = listTypeOf(call.optional("listType"));
+
   const entries = requested.map((user) => [user, user] as const);
   return await call.sealedText(await jsonObjectOf(call, entries, (user) => keysByType(call, user, type)));
 }
@@ -290,6 +320,7 @@ export function keysByType(call: AdminCall, user: string, type: ListType): JsonO
       expiration: expirationText(key),
     }));
   };
+
   const serviceAccounts = type === "svcacc-only" || type === "all" ? keys("service") : null;
   const stsKeys = type === "sts-only" || type === "all" ? keys("sts") : null;
   const isSkipped = type !== "all" && type !== "users-only" && serviceAccounts === null && stsKeys === null;
@@ -300,15 +331,19 @@ export function keysByType(call: AdminCall, user: string, type: ListType): JsonO
 export async function revokeTokens(call: AdminCall, user: string): Promise<AdminReply> {
   const isOwn = user === call.principal.accessKey || user === call.ownUser;
   call.requireNow("RemoveServiceAccount", isOwn);
+
   const type = call.optional("tokenRevokeType");
   const isFull = call.optional("fullRevoke") === "true";
-  if (type === "" && !isFull)
+  if (type === "" && !isFull) {
     throw new AdminError("InvalidRequest", "A token revoke type, or a full revoke, is needed.");
+  }
+
   const keys = await call.change(({ state }) => {
     call.requireNow("RemoveServiceAccount", isOwn);
     if (!isOwn) requireRightsToRemoveKeysOf(call, { user });
     return Promise.resolve(sessionsOf(state, user, isFull ? null : type));
   });
+
   // The caller's own key goes last, because the steps after it would be refused.
   const { accessKey } = call.principal;
   await removeSessions(call.writer, [

@@ -40,17 +40,20 @@ const MAPPING_FILES: readonly (readonly [file: string, kind: MappingKind, result
 export async function exportIam(call: AdminCall): Promise<AdminReply> {
   requireEverything(call);
   const { state, options } = call.context.iam;
+
   // Snapshot all entries synchronously, so that the files are consistent. Serializing them may then yield.
   const writers = new Map<string, () => Promise<string>>();
   const put = <T>(name: string, entries: Iterable<readonly [string, T]>, shown: (value: T) => unknown): void => {
     const taken = [...entries];
     writers.set(FOLDER + name, () => jsonObjectOf(call, taken, shown));
   };
+
   put("policies.json", state.policies, ({ document }) => document);
   put("users.json", state.identities.user, ({ secretKey, isEnabled }) => ({
     secretKey,
     status: isEnabled ? "enabled" : "disabled",
   }));
+
   const groups = Array.from(
     state.groups,
     ([name, group]) => [name, { ...group, members: state.membersOf(name) }] as const,
@@ -61,6 +64,7 @@ export async function exportIam(call: AdminCall): Promise<AdminReply> {
     members: group.members,
     updatedAt: formatRfc3339(group.updatedNs),
   }));
+
   // Root's own service accounts belong to this deployment's root and are left out. An import would revive ended links.
   const accounts = [...state.identities.service].filter(
     ([, key]) => key.parentUser !== options.root.accessKey && !isOfOldSecret(state, key),
@@ -80,6 +84,7 @@ export async function exportIam(call: AdminCall): Promise<AdminReply> {
       expiration: account.expiresNs === null ? "1970-01-01T00:00:00Z" : formatRfc3339(account.expiresNs),
     };
   });
+
   for (const [file, kind] of MAPPING_FILES) {
     const mappings = [...state.mappings[kind]].filter(([name]) => state.mappingOf(kind, name) !== undefined);
     put(file, mappings, ({ policies, updatedNs }) => ({
@@ -88,6 +93,7 @@ export async function exportIam(call: AdminCall): Promise<AdminReply> {
       updatedAt: formatRfc3339(updatedNs),
     }));
   }
+
   const files = new Map<string, string>();
   for (const [name, write] of writers) files.set(name, await write());
   return { status: 200, headers: [["Content-Type", "application/zip"]], body: zipped(files) };
@@ -115,6 +121,7 @@ async function imported(call: AdminCall): Promise<Outcome> {
   const files = unzipped(await call.body(ARCHIVE_BYTES_MAX));
   const outcome: Outcome = { added: {}, failed: {} };
   const pace = new Pace(call.node.clock);
+
   const each = async (
     file: string,
     result: string,
@@ -124,39 +131,49 @@ async function imported(call: AdminCall): Promise<Outcome> {
       await pace.pause(); // rejected entries would otherwise never yield
       try {
         await take(name, value);
-        (outcome.added[result] ??= []).push(name);
+        outcome.added[result] ??= [];
+        outcome.added[result].push(name);
       } catch (error) {
         const isRefused = error instanceof AdminError && error.code === "AccessDenied";
         if (isRefused || !(error instanceof IamError || error instanceof AdminError)) throw error;
-        (outcome.failed[result] ??= []).push({ name, error: error.message });
+
+        outcome.failed[result] ??= [];
+        outcome.failed[result].push({ name, error: error.message });
       }
     }
   };
+
   const granted = await bucketStatements(call);
   await each("policies.json", "policies", (name, value) =>
     storePolicy(call, name, policyDocument(JSON.stringify(value))),
   );
+
   await each("users.json", "users", async (name, value) => {
     const isKnown = call.context.iam.state.identities.user.has(name);
     await call.change((change) => importUser({ call, change, granted }, name, value));
     if (isKnown) await removeKeysOfOldSecrets(call.writer, name);
   });
+
   await each("groups.json", "groups", (name, value) =>
     call.change((change) => importGroup({ call, change, granted }, name, value)),
   );
+
   await each("svcaccts.json", "serviceAccounts", (name, value) =>
     call.change((change) => importServiceAccount({ call, change, granted }, name, value)),
   );
-  for (const [file, kind, result] of MAPPING_FILES)
+
+  for (const [file, kind, result] of MAPPING_FILES) {
     await each(file, result, (name, value) =>
       call.change(async (change) => {
         const policies = policyNames(String(value["policy"] ?? ""));
         requireAttachingNotDenied(call);
         requireRightsInPolicies(call, [...policies, ...change.state.mapped(kind, name)]);
+
         requirePolicies(change.state, policies);
         await putAttached(change, { kind, name }, policies);
       }),
     );
+  }
   return outcome;
 }
 
@@ -170,8 +187,10 @@ interface Importing {
 async function importUser({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
   const isEnabled = value["status"] !== "disabled";
   call.requireNotDenied("CreateUser");
-  if (change.state.identities.user.get(name)?.isEnabled === !isEnabled)
+  if (change.state.identities.user.get(name)?.isEnabled === !isEnabled) {
     call.requireNotDenied(isEnabled ? "EnableUser" : "DisableUser");
+  }
+
   requireRightsToActAs(call, { user: name }, granted);
   await putUser(change, name, { secretKey: String(value["secretKey"] ?? ""), isEnabled });
 }
@@ -179,9 +198,11 @@ async function importUser({ call, change, granted }: Importing, name: string, va
 async function importGroup({ call, change, granted }: Importing, name: string, value: JsonObject): Promise<void> {
   const members = Array.isArray(value["members"]) ? value["members"].map(String) : [];
   const isDisabled = value["status"] === "disabled";
+
   call.requireNotDenied("AddUserToGroup");
   if (isDisabled) call.requireNotDenied("DisableGroup");
   requireGroupRights(call, name, [...members, ...(change.state.groups.get(name)?.members ?? [])], granted);
+
   await addMembers(change, name, members);
   if (isDisabled) await setGroupStatus(change, name, false);
 }
@@ -196,10 +217,12 @@ async function importServiceAccount(
   const inline = inlinePolicy(value["sessionPolicy"]);
   const groups = Array.isArray(value["groups"]) ? value["groups"].map(String) : [];
   const given = isObject(value["claims"]) ? value["claims"] : {};
+
   requireRightsToActAs(call, { user: text("parent"), groups, claims: given }, granted);
   const known = change.state.identities.service.get(accessKey);
   call.requireNotDenied(known === undefined ? "CreateServiceAccount" : "UpdateServiceAccount");
   if (known !== undefined) requireRightsToActAs(call, holderOf(known), granted);
+
   const fields = {
     secretKey: text("secretKey"),
     name: text("name"),
@@ -207,24 +230,21 @@ async function importServiceAccount(
     inlinePolicy: inline,
     expiresNs: expiry <= 0n ? null : expiry,
   };
-  if (known !== undefined && known.parentUser === text("parent"))
+
+  if (known !== undefined && known.parentUser === text("parent")) {
     await updateServiceAccount(change, accessKey, { ...fields, isEnabled: text("status") !== "off" });
-  else {
-    const claims = Object.entries(given).filter(([name]) => !DERIVED.has(name));
-    if (text("parent") === "") throw new IamError("InvalidArgument", "A service account needs a parent.");
-    await addServiceAccount(change, {
-      ...fields,
-      parent: text("parent"),
-      groups,
-      claims: Object.fromEntries(claims),
-      accessKey,
-    });
-    if (text("status") === "off") await updateServiceAccount(change, accessKey, { isEnabled: false });
+    return;
   }
+
+  if (text("parent") === "") throw new IamError("InvalidArgument", "A service account needs a parent.");
+  const claims = Object.fromEntries(Object.entries(given).filter(([name]) => !DERIVED.has(name)));
+  await addServiceAccount(change, { ...fields, parent: text("parent"), groups, claims, accessKey });
+  if (text("status") === "off") await updateServiceAccount(change, accessKey, { isEnabled: false });
 }
 
 function entriesOf(file: Uint8Array | undefined): readonly (readonly [string, JsonObject])[] {
   if (file === undefined || file.length === 0) return [];
+
   try {
     const value: unknown = JSON.parse(Buffer.from(file).toString("utf8"));
     if (isObject(value)) return Object.entries(value).map(([name, entry]) => [name, isObject(entry) ? entry : {}]);

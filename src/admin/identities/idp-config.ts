@@ -11,15 +11,28 @@ import { requireEverything } from "../rights.ts";
 const TYPES: Readonly<Record<string, string>> = { openid: "identity_openid", ldap: "identity_ldap" };
 /** The key whose value indicates that a provider is configured. */
 const MAIN_KEY: Readonly<Record<string, string>> = { openid: "config_url", ldap: "server_addr" };
+const SECRET = /password|secret|token/;
 
 function providerOf(call: AdminCall): { readonly type: string; readonly subSystem: string; readonly name: string } {
   const [type = "", name = DEFAULT_TARGET] = call.names;
   const subSystem = TYPES[type];
-  if (subSystem === undefined || !Object.hasOwn(TYPES, type))
+  if (subSystem === undefined || !Object.hasOwn(TYPES, type)) {
     throw new AdminError("XMinioAdminConfigInvalidIDPType", "The type of provider is openid or ldap.");
-  if (type === "ldap" && name !== DEFAULT_TARGET)
+  }
+  if (type === "ldap" && name !== DEFAULT_TARGET) {
     throw new AdminError("XMinioAdminConfigIDPCfgNameDoesNotExist", "There is one LDAP configuration, without a name.");
+  }
   return { type, subSystem, name };
+}
+
+type Values = ReadonlyMap<string, string>;
+
+function isConfigured(type: string, values: Values | undefined): values is Values {
+  return (values?.get(MAIN_KEY[type] as string) ?? "") !== "";
+}
+
+function notConfigured(): AdminError {
+  return new AdminError("XMinioAdminConfigIDPCfgNameDoesNotExist", "No such provider is configured.");
 }
 
 export async function listIdpConfigs(call: AdminCall): Promise<AdminReply> {
@@ -29,7 +42,7 @@ export async function listIdpConfigs(call: AdminCall): Promise<AdminReply> {
     [...targets].map(([name, values]) => ({
       type,
       name,
-      enabled: (values.get(MAIN_KEY[type] as string) ?? "") !== "" && values.get("enable") !== "off",
+      enabled: isConfigured(type, values) && values.get("enable") !== "off",
     })),
   );
 }
@@ -37,8 +50,8 @@ export async function listIdpConfigs(call: AdminCall): Promise<AdminReply> {
 export async function getIdpConfig(call: AdminCall): Promise<AdminReply> {
   const { type, subSystem, name } = providerOf(call);
   const values = (await call.context.config.effective(subSystem)).get(name);
-  if (values === undefined || (values.get(MAIN_KEY[type] as string) ?? "") === "")
-    throw new AdminError("XMinioAdminConfigIDPCfgNameDoesNotExist", "No such provider is configured.");
+  if (!isConfigured(type, values)) throw notConfigured();
+
   const info = [...values]
     .filter(([, value]) => value !== "")
     .map(([key, value]) => {
@@ -47,18 +60,18 @@ export async function getIdpConfig(call: AdminCall): Promise<AdminReply> {
     });
   return await call.sealed({ type, ...(name === DEFAULT_TARGET ? {} : { name }), info });
 }
-const SECRET = /password|secret|token/;
 
 export function setIdpConfig(how: "add" | "update"): (call: AdminCall) => Promise<AdminReply> {
   return async (call) => {
     requireEverything(call);
+
     const { type, subSystem, name } = providerOf(call);
-    const isThere =
-      ((await call.context.config.effective(subSystem)).get(name)?.get(MAIN_KEY[type] as string) ?? "") !== "";
-    if (how === "update" && !isThere)
-      throw new AdminError("XMinioAdminConfigIDPCfgNameDoesNotExist", "No such provider is configured.");
+    const values = (await call.context.config.effective(subSystem)).get(name);
+    if (how === "update" && !isConfigured(type, values)) throw notConfigured();
+
     const target = name === DEFAULT_TARGET ? subSystem : `${subSystem}:${name}`;
-    const text = Buffer.from(await call.opened())
+    const body = await call.opened();
+    const text = Buffer.from(body)
       .toString("utf8")
       .replace(/[\r\n]+/g, " ");
     await call.context.config.set(`${target} ${text}`, needsEverything(call));
@@ -76,9 +89,10 @@ export async function deleteIdpConfig(call: AdminCall): Promise<AdminReply> {
 /** Contacts a provider as it is stored, which may be before the restart that puts it into effect. */
 export async function testIdpConfig(call: AdminCall): Promise<AdminReply> {
   requireEverything(call);
+
   const { type, subSystem, name } = providerOf(call);
   const values = (await call.context.config.effective(subSystem)).get(name);
-  if (values === undefined || (values.get(MAIN_KEY[type] as string) ?? "") === "")
-    throw new AdminError("XMinioAdminConfigIDPCfgNameDoesNotExist", "No such provider is configured.");
+  if (!isConfigured(type, values)) throw notConfigured();
+
   return jsonReply(await call.context.testProvider(type, values, call.optional("user")));
 }

@@ -35,11 +35,13 @@ export async function storePolicy(call: AdminCall, name: string, document: JsonO
     call.requireNotDenied("CreatePolicy");
     requireRightsInDocument(call, document);
     requireRightsInPolicies(call, [name]);
+
     const before = change.state.policies.get(name)?.document;
     await putPolicy(change, name, document);
     return before;
   });
   if (replaced === undefined || Bun.deepEquals(replaced, document)) return;
+
   const revision = { document: replaced, replacedMs: call.node.clock.nowMs(), replacedBy: call.ownUser };
   await changeHistory(call, (documents) => addRevision(documents, name, revision));
 }
@@ -60,19 +62,17 @@ export function infoCannedPolicy(call: AdminCall): Promise<AdminReply> {
   const name = call.parameter("name");
   const policy = call.context.iam.state.policies.get(name);
   if (policy === undefined) throw new IamError("NoSuchPolicy", "The canned policy does not exist.");
+
   const TEXT = "text/plain; charset=utf-8";
   if (call.optional("v") !== "2") return Promise.resolve(jsonReply(policy.document, TEXT));
-  return Promise.resolve(
-    jsonReply(
-      {
-        PolicyName: name,
-        Policy: policy.document,
-        CreateDate: formatRfc3339(policy.createdNs),
-        UpdateDate: formatRfc3339(policy.updatedNs),
-      },
-      TEXT,
-    ),
-  );
+
+  const info = {
+    PolicyName: name,
+    Policy: policy.document,
+    CreateDate: formatRfc3339(policy.createdNs),
+    UpdateDate: formatRfc3339(policy.updatedNs),
+  };
+  return Promise.resolve(jsonReply(info, TEXT));
 }
 
 export async function listCannedPolicies(call: AdminCall): Promise<AdminReply> {
@@ -86,6 +86,7 @@ export async function removeCannedPolicy(call: AdminCall): Promise<AdminReply> {
     requireRightsInPolicies(call, [name]);
     await removePolicy(change, name);
   });
+
   await changeHistory(call, (documents) => removeRevisions(documents, name));
   return emptyReply();
 }
@@ -95,8 +96,10 @@ export async function removeCannedPolicy(call: AdminCall): Promise<AdminReply> {
  * LDAP user.
  */
 function targetNamed(call: AdminCall, name: string, isGroup: boolean): PolicyHolder {
+  if (isGroup) return { kind: "group", name };
+
   const isProviders = call.context.providers.ldap !== null && !call.context.iam.state.identities.user.has(name);
-  return { kind: isGroup ? "group" : isProviders ? "sts" : "user", name };
+  return { kind: isProviders ? "sts" : "user", name };
 }
 
 export async function setUserOrGroupPolicy(call: AdminCall): Promise<AdminReply> {
@@ -133,23 +136,28 @@ async function change(call: AdminCall, how: "attach" | "detach", whose: "builtin
   requireRightToAttach(call);
   const body = await call.openedJson();
   requireRightToAttach(call); // before the LDAP server is queried
-  const [user, group] = [textField(body, "user"), textField(body, "group")];
+
+  const user = textField(body, "user");
+  const group = textField(body, "group");
   const policies = textsField(body, "policies");
-  if ((user === "") === (group === "") || policies.length === 0)
+  if ((user === "") === (group === "") || policies.length === 0) {
     throw new AdminError("InvalidRequest", "Policies, and either a user or a group, must be given.");
-  const target: PolicyHolder =
-    whose === "ldap"
-      ? await ldapTarget(call, user, group)
-      : group === ""
-        ? { kind: "user", name: user }
-        : { kind: "group", name: group };
+  }
+
+  const target = whose === "ldap" ? await ldapTarget(call, user, group) : builtinTarget(user, group);
+
   const changed = await call.change(async (writer) => {
     requireRightToAttach(call);
     requireRightsInPolicies(call, policies);
     return await changeAttached(writer, target, [...new Set(policies)], how);
   });
+
   const updatedAt = formatRfc3339(call.node.clock.nowNs());
   return await call.sealed({ [how === "attach" ? "policiesAttached" : "policiesDetached"]: changed, updatedAt });
+}
+
+function builtinTarget(user: string, group: string): PolicyHolder {
+  return group === "" ? { kind: "user", name: user } : { kind: "group", name: group };
 }
 
 /** Finds a group by DN, or a user by DN or login name. */
@@ -158,6 +166,7 @@ async function ldapTarget(call: AdminCall, user: string, group: string): Promise
   if (ldap === null) throw new AdminError("XMinioLDAPNotEnabled", "LDAP is not configured.");
   if (group !== "") return { kind: "ldap-group", name: normalDn(group) };
   if (isDn(user)) return { kind: "sts", name: normalDn(user) };
+
   const found = await ldap.find(user);
   if (found === null) throw new IamError("NoSuchUser", "The LDAP server has no such user.");
   return { kind: "sts", name: normalDn(found.dn) };
@@ -167,18 +176,18 @@ async function ldapTarget(call: AdminCall, user: string, group: string): Promise
 
 export async function policyEntities(call: AdminCall): Promise<AdminReply> {
   for (const action of ["ListGroups", "ListUsers", "ListUserPolicies"]) call.requireNow(action);
-  const [users, groups, policies] = [call.all("user"), call.all("group"), call.all("policy")];
-  const { state } = call.context.iam;
+
+  const users = call.all("user");
+  const groups = call.all("group");
+  const policies = call.all("policy");
   const wantsAll = users.length + groups.length + policies.length === 0;
+
+  const { state } = call.context.iam;
+  const userMappings = users.sort().flatMap((user) => ofUser(state, user));
   return await call.sealed({
     timestamp: formatRfc3339(call.node.clock.nowNs()),
-    ...(users.length > 0
-      ? listed(
-          "userMappings",
-          users.sort().flatMap((user) => ofUser(state, user)),
-        )
-      : {}),
-    ...(groups.length > 0 ? listed("groupMappings", ofGroups(state, groups.sort())) : {}),
+    ...listed("userMappings", userMappings),
+    ...listed("groupMappings", ofGroups(state, groups.sort())),
     ...(policies.length > 0 || wantsAll ? listed("policyMappings", await ofPolicies(call, policies)) : {}),
   });
 }
@@ -195,6 +204,7 @@ function ofUser(state: IamState, user: string): readonly unknown[] {
   const policies = policiesOf(state, user);
   const memberOf = ofGroups(state, state.groupsOf(user));
   if (policies.length === 0 && memberOf.length === 0) return [];
+
   return [
     {
       user,
@@ -222,7 +232,9 @@ async function ofPolicies(call: AdminCall, wanted: readonly string[]): Promise<r
       const holders = new Set(kinds.flatMap((kind) => [...state.holdersOf(kind, policy)]));
       return holders.size === 0 ? null : [...holders].sort();
     };
-    const [users, groups] = [names("user", "sts"), names("group")];
+
+    const users = names("user", "sts");
+    const groups = names("group");
     if (users !== null || groups !== null) found.push({ policy, users, groups });
   }
   return found;

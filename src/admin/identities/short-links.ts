@@ -29,15 +29,15 @@ export async function createShortLink(call: AdminCall): Promise<AdminReply> {
   const expiresNs = expiryFrom(textField(body, "expiration"));
   if (expiresNs === null) throw new AdminError("InvalidArgument", "A link needs an expiration.");
 
-  const demand = (): void => call.requireNow("CreateServiceAccount", true, withDuration(call, expiresNs));
-  demand();
+  const requireRight = (): void => call.requireNow("CreateServiceAccount", true, withDuration(call, expiresNs));
+  requireRight();
   const shared = await sharedAt(call, textField(body, "bucket"), textField(body, "key"));
 
   const { rng } = call.node;
   const id = newLinkId(rng);
   const accessKey = accessKeyOfLink(id);
   await call.change(async (change) => {
-    demand();
+    requireRight();
     const own = change.state.find(call.principal.accessKey)?.identity;
     await addServiceAccount(change, {
       parent: call.ownUser,
@@ -57,8 +57,9 @@ export async function createShortLink(call: AdminCall): Promise<AdminReply> {
 }
 
 async function sharedAt({ context }: AdminCall, name: string, key: string): Promise<Shared> {
-  if (!key.isWellFormed() || Buffer.byteLength(key) > KEY_BYTES_MAX)
+  if (!key.isWellFormed() || Buffer.byteLength(key) > KEY_BYTES_MAX) {
     throw new AdminError("InvalidArgument", `A key is Unicode text of at most ${KEY_BYTES_MAX} bytes.`);
+  }
 
   const bucket = isBucketName(name) ? await context.node.objects.buckets.get(name) : null;
   if (bucket === null) throw new AdminError("NoSuchBucket", "The specified bucket does not exist");

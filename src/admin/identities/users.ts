@@ -35,19 +35,25 @@ export async function addUser(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
   const isSelf = call.principal.kind === "user" && accessKey === call.principal.userName;
   call.requireNow("CreateUser", isSelf);
-  if (call.principal.parentUser === accessKey)
+  if (call.principal.parentUser === accessKey) {
     throw new AdminError("XMinioAdminInvalidArgument", "A derived key cannot change its parent.");
+  }
+
   const body = await call.openedJson();
   const status = textField(body, "status");
   const granted = isSelf ? null : await bucketStatements(call);
+
   await call.change(async (change) => {
     call.requireNow("CreateUser", isSelf);
+
     // A caller without admin permissions can change its own secret key only.
     const mayChange = call.may("CreateUser");
     const isEnabled = mayChange && status !== "" ? isEnabledFrom(status) : undefined;
     const known = change.state.identities.user.get(accessKey);
-    if (known !== undefined && isEnabled === !known.isEnabled)
+    if (known !== undefined && isEnabled === !known.isEnabled) {
       call.requireNotDenied(isEnabled ? "EnableUser" : "DisableUser");
+    }
+
     const policies = mayChange ? policyNames(textField(body, "policy")) : [];
     if (policies.length > 0) {
       call.requireNow("AttachUserOrGroupPolicy");
@@ -55,6 +61,7 @@ export async function addUser(call: AdminCall): Promise<AdminReply> {
       requireRightsInPolicies(call, [...policies, ...change.state.mapped("user", accessKey)]);
     }
     if (!isSelf) requireRightsToActAs(call, { user: accessKey }, granted);
+
     await putUser(change, accessKey, { secretKey: textField(body, "secretKey"), isEnabled });
     if (policies.length > 0) await setAttached(change, { kind: "user", name: accessKey }, policies);
   });
@@ -66,8 +73,10 @@ export async function addUser(call: AdminCall): Promise<AdminReply> {
 
 export async function deleteUser(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
-  if (accessKey === call.principal.accessKey || accessKey === call.ownUser)
+  if (accessKey === call.principal.accessKey || accessKey === call.ownUser) {
     throw new AdminError("XMinioIAMActionNotAllowed", "Users cannot remove themselves.");
+  }
+
   await removeUser(call.writer, accessKey, () => requireRightsOf(call, { user: accessKey }));
   return emptyReply();
 }
@@ -87,6 +96,7 @@ function userInfo(state: IamState, user: StoredIdentity): Readonly<Record<string
 export function getUserInfo(call: AdminCall): Promise<AdminReply> {
   const accessKey = call.parameter("accessKey");
   call.requireNow("GetUser", accessKey === call.principal.accessKey);
+
   const { iam } = call.context;
   return Promise.resolve(jsonReply(userInfo(iam.state, requireUser(iam, iam.state, accessKey))));
 }
@@ -106,8 +116,10 @@ function requireStatus(call: AdminCall, what: "User" | "Group"): boolean {
 export async function changeUserStatus(call: AdminCall): Promise<AdminReply> {
   const isEnabled = requireStatus(call, "User");
   const accessKey = call.parameter("accessKey");
-  if (accessKey === call.principal.accessKey)
+  if (accessKey === call.principal.accessKey) {
     throw new AdminError("XMinioAdminInvalidArgument", "Users cannot enable or disable themselves.");
+  }
+
   await call.change(async (change) => {
     requireRightsOf(call, { user: accessKey });
     await setUserStatus(change, accessKey, isEnabled);
@@ -120,12 +132,15 @@ export async function updateGroupMembers(call: AdminCall): Promise<AdminReply> {
   const body = await call.json();
   const isRemove = body["isRemove"] === true;
   call.require(isRemove ? "RemoveUserFromGroup" : "AddUserToGroup");
+
   const group = textField(body, "group");
   const members = textsField(body, "members");
   const granted = await bucketStatements(call);
+
   await call.change(async (change) => {
     requireGroupRights(call, group, members, granted);
-    await (isRemove ? removeMembers : addMembers)(change, group, members);
+    if (isRemove) await removeMembers(change, group, members);
+    else await addMembers(change, group, members);
   });
   return emptyReply();
 }
@@ -153,6 +168,7 @@ export async function changeGroupStatus(call: AdminCall): Promise<AdminReply> {
   const isEnabled = requireStatus(call, "Group");
   const group = call.parameter("group");
   const granted = await bucketStatements(call);
+
   await call.change(async (change) => {
     requireGroupRights(call, group, change.state.groups.get(group)?.members ?? [], granted);
     await setGroupStatus(change, group, isEnabled);
