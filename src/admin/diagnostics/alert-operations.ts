@@ -33,8 +33,9 @@ export async function testAlertReceiver(call: AdminCall): Promise<AdminReply> {
   const { alerts } = call.context;
   const name = call.parameter("name");
   const receiver = (await alerts.receivers()).find((one) => one.name === name);
-  if (receiver?.isEnabled !== true)
+  if (receiver?.isEnabled !== true) {
     throw new AdminError("XMinioAdminNoSuchConfigTarget", "No enabled receiver has this name.");
+  }
 
   const failure = await alerts.test(receiver);
   if (failure !== null) throw new AdminError("XMinioConfigError", `The test was not delivered: ${failure}`);

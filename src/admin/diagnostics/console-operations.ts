@@ -19,6 +19,7 @@ export async function keyUses(call: AdminCall): Promise<AdminReply> {
   const { iam } = call.context;
   const user = call.optional("user") || call.ownUser;
   if (user !== call.ownUser) call.requireNow("ListServiceAccounts");
+
   const uses = await iam.keyUse.read(clock.nowMs());
   const keys = iam.state.childrenOf("service", user).map(({ accessKey, updatedNs }) => {
     const usedMs = uses.of(accessKey);

@@ -7,6 +7,7 @@ export async function driveTable({ context }: AdminCall): Promise<AdminReply> {
   const { pools } = context.node;
   const { nodes, server } = context;
   const { samples } = context.status;
+
   const sets = pools.allSets;
   const [space, sampled] = await Promise.all([StoreSpace.measure(sets), samples.collect(server.endpoint, ["details"])]);
   const reported = [...sampled.values()].flatMap((sample) => sample?.details ?? []);
@@ -17,6 +18,7 @@ export async function driveTable({ context }: AdminCall): Promise<AdminReply> {
       const endpoint = drive?.endpoint ?? "";
       const { node, path } = nodes?.placeOf(endpoint) ?? { node: server.endpoint, path: endpoint };
       const { disk = null, errors = null, latencyMs = null } = details.get(drive?.id ?? "") ?? {};
+
       const found = space.fileSystemsOf(set)[position] ?? null;
       const sizes = found && {
         totalBytes: found.totalBytes,
@@ -24,6 +26,7 @@ export async function driveTable({ context }: AdminCall): Promise<AdminReply> {
         totalInodes: found.totalInodes,
         freeInodes: found.freeInodes,
       };
+
       return {
         endpoint,
         node,

@@ -9,6 +9,7 @@ const EVENTS_MAX = 1_000;
 /** Parameters: `seconds` (how far back, by default an hour) and `node` (by default all). */
 export async function metricHistory(call: AdminCall): Promise<AdminReply> {
   if (!call.may("Prometheus")) call.requireNow("ServerInfo");
+
   const { history, server } = call.context;
   return jsonReply(await history.metrics.query(spanOf(call, SPAN_MS_MAX), server.endpoint, call.optional("node")));
 }
@@ -17,19 +18,22 @@ export async function metricHistory(call: AdminCall): Promise<AdminReply> {
 export async function bucketTraffic(call: AdminCall): Promise<AdminReply> {
   // Like the Prometheus endpoint, it shows the names of all buckets.
   if (!call.may("Prometheus")) call.requireNow("DataUsageInfo");
+
   const { history, server } = call.context;
-  const [node, bucket] = [call.optional("node"), call.optional("bucket")];
-  return jsonReply(
-    await history.activity.traffic.query(spanOf(call, BUCKET_SPAN_MS_MAX), server.endpoint, node, bucket),
-  );
+  const node = call.optional("node");
+  const bucket = call.optional("bucket");
+  const spanMs = spanOf(call, BUCKET_SPAN_MS_MAX);
+  return jsonReply(await history.activity.traffic.query(spanMs, server.endpoint, node, bucket));
 }
 
 /** Parameters: `before` (milliseconds since 1970, by default no bound) and `limit` (by default 100). */
 export async function storeEvents(call: AdminCall): Promise<AdminReply> {
   const beforeMs = Number(call.optional("before") || Number.MAX_SAFE_INTEGER);
   const limit = Number(call.optional("limit") || 100);
-  if (Number.isNaN(beforeMs) || !Number.isInteger(limit) || limit < 1 || limit > EVENTS_MAX)
+  if (Number.isNaN(beforeMs) || !Number.isInteger(limit) || limit < 1 || limit > EVENTS_MAX) {
     throw new AdminError("InvalidArgument", `before must be a number, and limit one from 1 to ${EVENTS_MAX}.`);
+  }
+
   return jsonReply(await call.context.history.activity.events.query(beforeMs, limit));
 }
 

@@ -5,9 +5,11 @@ import type { AdminCall, AdminReply } from "../call.ts";
 import { withKeepAlive } from "../live-operations.ts";
 
 export async function inspectKey(call: AdminCall): Promise<AdminReply> {
-  const [bucket, key] = [call.parameter("bucket"), call.parameter("key")];
+  const bucket = call.parameter("bucket");
+  const key = call.parameter("key");
   checkBucketName(bucket);
   checkKey(key);
+
   // The report has the metadata of every version, like a HEAD of each.
   if (!call.rights.mayEverything) {
     const settings = (await call.node.objects.buckets.get(bucket)) ?? bucket;
@@ -17,9 +19,7 @@ export async function inspectKey(call: AdminCall): Promise<AdminReply> {
   const pace = (): Promise<void> => Promise.resolve(call.request.signal.throwIfAborted());
   const how = { deep: call.optional("deep") === "true", pace };
   const report = reportKey(call.node.pools, { bucket, key, versionId: call.optional("versionId") }, how);
-  const body = withKeepAlive(
-    call,
-    report.then((value) => [value]),
-  );
-  return { status: 200, headers: [["Content-Type", "application/json"]], body };
+
+  const lines = report.then((value) => [value]);
+  return { status: 200, headers: [["Content-Type", "application/json"]], body: withKeepAlive(call, lines) };
 }

@@ -5,7 +5,8 @@ import { RpcTopic } from "../../core/rpc-topic.ts";
 import { DISK, QUEUE_KIND } from "../../observe/status/status-summary.ts";
 import type { Clock } from "../../sys/clock.ts";
 
-const [count, text] = [z.number(), z.string()];
+const count = z.number();
+const text = z.string();
 const COUNTERS = z.record(text, count);
 const TIMED = z.object({ count, ms: count });
 
@@ -34,9 +35,11 @@ const PARTS = {
     sets: z.array(z.object({ round: count, startedMs: count, endedMs: z.array(count), position: text.nullable() })),
   }),
 };
+
 const SAMPLE = z.object(PARTS).partial();
 export type NodeSample = z.infer<typeof SAMPLE>;
 export type SamplePart = keyof typeof PARTS;
+
 /** Measures each part on this node. */
 export type Samplers = { readonly [Part in SamplePart]: () => Promise<NodeSample[Part]> | NodeSample[Part] };
 
@@ -61,6 +64,7 @@ export class NodeSamples {
       this.own(parts),
       SAMPLE_RPC.broadcast(others, { parts: [...parts] }, this.clock),
     ]);
+
     const byNode = new Map<string, NodeSample | null>([[ownName, own]]);
     for (const [i, { name }] of others.entries()) byNode.set(name, merged(byNode.get(name), responses[i]));
     return byNode;

@@ -12,10 +12,14 @@ const SETS_AT_ONCE = 4;
 export async function listQuarantine(call: AdminCall): Promise<AdminReply> {
   const sets = call.node.pools.allSets;
   const counts = await mapLimit(sets, SETS_AT_ONCE, countQuarantine);
+
   const versions: QuarantineRow[] = [];
-  for (const [i, set] of sets.entries())
-    if (call.optional("list") === "true" && counts[i] !== 0 && versions.length < LISTED_MAX)
-      versions.push(...(await quarantinedIn(set)).slice(0, LISTED_MAX));
+  for (const [i, set] of sets.entries()) {
+    if (call.optional("list") !== "true" || counts[i] === 0 || versions.length >= LISTED_MAX) continue;
+
+    const rows = await quarantinedIn(set);
+    versions.push(...rows.slice(0, LISTED_MAX));
+  }
 
   const count = counts.reduce((sum, ofSet) => sum + ofSet, 0);
   return jsonReply({ count, versions: await call.withShownKeys(versions.slice(0, LISTED_MAX)) });

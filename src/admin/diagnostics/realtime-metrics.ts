@@ -24,6 +24,7 @@ export function realtimeMetrics(call: AdminCall): Promise<AdminReply> {
     const errors = ["sherd samples only the scanner, drives and network. The Prometheus metrics have the rest."];
     return Promise.resolve(jsonReply({ errors, hosts: [call.context.server.endpoint], aggregated: {}, final: true }));
   }
+
   const intervalMs = Math.max(INTERVAL_MS_MIN, durationMsOf(call, "interval", 0));
   return Promise.resolve(streamReply(lines(call, parts, intervalMs)));
 }
@@ -31,11 +32,13 @@ export function realtimeMetrics(call: AdminCall): Promise<AdminReply> {
 async function* lines(call: AdminCall, parts: readonly SamplePart[], intervalMs: number): AsyncGenerator<string> {
   const { clock, observers } = call.node;
   const limit = Number(call.optional("n")) || Number.POSITIVE_INFINITY;
+
   for (let count = 1; ; count++) {
     const nextMs = clock.elapsedMs() + intervalMs;
     const final = count >= limit || observers.feeds.isStopped;
     yield `${JSON.stringify({ ...(await snapshot(call, parts)), final })}\n`;
     if (final) return;
+
     // Short sleeps, so that a disconnect or a shutdown ends even a long interval.
     while (clock.elapsedMs() < nextMs && !observers.feeds.isStopped) {
       await clock.sleep(Math.max(0, Math.min(INTERVAL_MS_MIN, nextMs - clock.elapsedMs())));
@@ -49,12 +52,13 @@ async function snapshot(call: AdminCall, parts: readonly SamplePart[]): Promise<
   const { context } = call;
   const selects = (parameter: string, name: string): boolean =>
     call.optional(parameter) === "" || call.optional(parameter).split(",").includes(name);
-  const all = [...(await context.status.samples.collect(context.server.endpoint, parts))].filter(([host]) =>
-    selects("hosts", host),
-  );
+  const sampled = await context.status.samples.collect(context.server.endpoint, parts);
+  const all = [...sampled].filter(([host]) => selects("hosts", host));
+
   const samples: { host: string; sample: NodeSample }[] = [];
-  for (const [host, sample] of all)
+  for (const [host, sample] of all) {
     if (sample !== null) samples.push({ host, sample: await shownSample(call, sample) });
+  }
 
   const collected = new Date(context.node.clock.nowMs()).toISOString();
   const drivesIn = (of: readonly NodeSample[]): DriveSample[] =>
@@ -66,10 +70,12 @@ async function snapshot(call: AdminCall, parts: readonly SamplePart[]): Promise<
     disk: parts.includes("drives") ? { collected, ...diskOf(drivesIn(of)) } : undefined,
     net: parts.includes("net") ? { collected, ...netOf(of.flatMap(({ net }) => net ?? [])) } : undefined,
   });
+
   const everything = samples.map(({ sample }) => sample);
   const byHost = samples.map(({ host, sample }) => [host, metricsOf([sample])]);
   const byDisk = drivesIn(everything).map((drive) => [drive.endpoint, { collected, ...diskOf([drive]) }]);
   const offline = all.flatMap(([host, sample]) => (sample === null ? [host] : []));
+
   return {
     errors: offline.length === 0 ? undefined : offline.map((host) => `${host}: the node did not respond`),
     // `mc` attributes the first error to the first host.
@@ -93,8 +99,9 @@ async function shownSample(call: AdminCall, sample: NodeSample): Promise<NodeSam
 
 function added(all: readonly (Counters | null)[]): Counters {
   const sums: Counters = {};
-  for (const [name, value] of all.flatMap((counters) => Object.entries(counters ?? {})))
+  for (const [name, value] of all.flatMap((counters) => Object.entries(counters ?? {}))) {
     sums[name] = (sums[name] ?? 0) + value;
+  }
   return sums;
 }
 
@@ -111,6 +118,7 @@ function drivesOf({ pools }: Node, samples: readonly NodeSample[]): DriveSample[
     set.drives.flatMap((drive, position) => {
       const iostats = byId.get(drive?.id ?? "");
       if (drive === null || iostats === undefined) return [];
+
       const counts = {
         n_disks: 1,
         offline: Number(!isOnline(drive)),
@@ -136,11 +144,13 @@ function scannerOf(nodes: readonly NonNullable<NodeSample["scanner"]>[]): object
   const active = sets.flatMap(({ position }) => position ?? []);
   const [slowest] = sets.toSorted((a, b) => (a.endedMs.at(-1) ?? 0) - (b.endedMs.at(-1) ?? 0));
   const totals = added(nodes.map((node) => node.totals));
+
   const timed = (all: readonly TimedCount[]): object => {
     const { count = 0, ms = 0 } = added(all.map((one) => ({ ...one })));
     return { count, acc_time_ns: nanoseconds(ms) };
   };
   const versions = timed(nodes.map(({ lastMinute }) => lastMinute.versions));
+
   return {
     current_cycle: slowest?.round ?? 0,
     current_started: slowest === undefined ? formatRfc3339(GO_ZERO_TIME) : new Date(slowest.startedMs),

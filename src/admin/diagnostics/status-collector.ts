@@ -80,15 +80,19 @@ async function summarize(sources: StatusSources, counter: ObjectBytes): Promise<
     pools.options.pools.length === 1 ? null : unlessNoQuorum(moves.status()),
     unlessNoQuorum(replicator.status.facts(true)),
   ]);
+
   const reported = [...sampled.values()].flatMap((sample) => sample?.faults ?? []);
   const faults = new Map(reported.map((fault) => [fault.driveId, fault]));
   const drives = sets.map((set) => troubledDrives(sources, set, { spaces: space.sharesOf(set), heal, faults }));
+
   const others = nodes?.others() ?? [];
   const offline = others.filter(({ name, isConnected }) => !isConnected && heal?.silentNodes.includes(name) !== false);
   const online = 1 + others.filter(({ isConnected }) => isConnected).length;
+
   const ofNodes = [...sampled.values()].flatMap((sample) => sample?.stuckQueues ?? []);
   const outboxes = (replication?.targets ?? []).map(outboxFacts).filter(isStuck);
   const usable = space.usable();
+
   const facts: StatusFacts = {
     sets: sets.map((set, i) => setRow(set, drives[i] ?? [], space)),
     drives: drives.flat(),
@@ -137,6 +141,7 @@ function troubledDrives(
     const healing = known.heal?.drives.find(
       (one) => one.set === set && one.position === position && (one.isRebuilt || one.total > 0),
     );
+
     const stateOf = (): DriveRow["state"] | null => {
       if (nodes?.others().some(({ name, isConnected }) => name === place.node && !isConnected)) return "unreachable";
       if (!isOnline(drive)) return "offline";
@@ -145,8 +150,10 @@ function troubledDrives(
       if (known.spaces[position]?.freeBytes === 0) return "full";
       return healing === undefined ? null : "catching-up";
     };
+
     const state = stateOf();
     if (state === null) return [];
+
     const { reason = "", advice, disk } = known.faults.get(drive?.id ?? "") ?? {};
     const progress = healing === undefined ? null : progressOf(healing);
     return [
@@ -167,11 +174,18 @@ function setRow(set: ErasureSet, troubled: readonly DriveRow[], space: StoreSpac
   const online = set.size - count("unreachable", "offline");
   const rebuilding = count("rebuilding");
   const intact = online - rebuilding;
+
   // A write that a drive missed has fewer shards, but it was acknowledged with at least one to spare (ADR 0057).
   const ofMissedWrites = Math.max(intact - count("catching-up") - readQuorum, intact === set.size ? 1 : 0);
   const readTolerance = Math.min(intact - readQuorum, ofMissedWrites);
+
   return {
-    ...{ pool: set.poolIndex, set: set.setIndex, drives: set.size, parity: set.standardParity, online, rebuilding },
+    pool: set.poolIndex,
+    set: set.setIndex,
+    drives: set.size,
+    parity: set.standardParity,
+    online,
+    rebuilding,
     writeTolerance: online - writeQuorum,
     readTolerance,
     diskTolerance: diskToleranceOf(space.sharedDisksOf(set), readTolerance),

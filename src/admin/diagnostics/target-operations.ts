@@ -37,13 +37,15 @@ export async function testConfig(call: AdminCall): Promise<AdminReply> {
 
 function testSenderOf({ notifier, node }: AdminContext, subSystem: string): Send {
   const { observers, clock } = node;
-  if (notifier.targets.typeNameOf(subSystem) !== undefined)
+  if (notifier.targets.typeNameOf(subSystem) !== undefined) {
     return (values) => notifier.targets.sendOnce(subSystem, values, testEventOf(notifier.origin, clock));
+  }
 
   const { targets } = observers;
   const stream = streamOf(subSystem);
-  if (stream === undefined || targets === null)
+  if (stream === undefined || targets === null) {
     throw new AdminError("InvalidRequest", `${subSystem} cannot be tested.`);
+  }
 
   const timeMs = clock.nowMs();
   const entry =
