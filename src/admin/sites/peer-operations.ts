@@ -53,8 +53,10 @@ const HANDLERS: Handlers = {
 export async function servePeer(call: AdminCall): Promise<AdminReply> {
   const [name = ""] = call.names;
   if (!Object.hasOwn(HANDLERS, name)) throw new AdminError("NoSuchAdminOperation", "There is no such admin operation.");
+
   const isPeer = callerOf(call) !== undefined;
   if (!isPeer && !isUnrestricted(call.principal)) throw new AdminError("AccessDenied", "Access Denied.");
+
   const response = Buffer.from(JSON.stringify(await dispatch(call, name as PeerCall)));
   const { signer, signal } = call.request;
   const { envelope } = call.node;
@@ -78,9 +80,12 @@ function callerOf({ context, request: { signer } }: AdminCall): PeerLink | undef
 
 async function providersOf({ context }: AdminCall): Promise<string> {
   const lines: string[] = [];
-  for (const [system, keys] of Object.entries(PROVIDER_KEYS))
-    for (const values of (await context.config.effective(system)).values())
-      if (values.get(keys[0]) && values.get("enable") !== "off")
-        lines.push(JSON.stringify(keys.map((key) => values.get(key) ?? "")));
+  for (const [system, keys] of Object.entries(PROVIDER_KEYS)) {
+    const providers = await context.config.effective(system);
+    for (const values of providers.values()) {
+      const isEnabled = values.get(keys[0]) && values.get("enable") !== "off";
+      if (isEnabled) lines.push(JSON.stringify(keys.map((key) => values.get(key) ?? "")));
+    }
+  }
   return hashOf(lines.sort().join());
 }

@@ -39,16 +39,19 @@ export async function addSiteReplication(call: AdminCall): Promise<AdminReply> {
   requireRoot();
   const addresses = parsed(Addresses, await call.opened()).map((site) => ({ ...site, endpoint: site.endpoints }));
   requireRoot(); // the key may have been restricted while the body was held back
+
   const replicatesExpiry = call.optional("replicateILMExpiry") === "true";
   const { notes, failures } = await addSites(call.context.sites, addresses, { replicatesExpiry });
-  if (failures.length > 0)
+  if (failures.length > 0) {
     throw refused(`Not all sites have joined. Run the same command again. ${failures.join("; ")}`);
+  }
   return jsonReply({ success: true, status: ["The sites replicate to each other now.", ...notes].join(" ") });
 }
 
 export function siteReplicationInfo({ context }: AdminCall): Promise<AdminReply> {
   const { group } = context.sites;
   if (group === null) return Promise.resolve(jsonReply({ enabled: false }));
+
   const { own, membership } = group;
   const sites = membership.sites.map((site) => peerInfo(site, membership));
   const info = { name: own.name, sites, serviceAccountAccessKey: accessKeyOf(own) };
@@ -65,11 +68,14 @@ export async function editSiteReplication(call: AdminCall): Promise<AdminReply> 
   }
 
   const { deploymentID: id, endpoint, sync, defaultbandwidth: limit } = parsed(PeerInfo, await call.opened());
+
   // The other sites would send all objects to the new address.
   const known = call.context.sites.demandGroup().membership.sites.find((site) => site.id === id);
-  if (endpoint !== "" && endpoint !== known?.endpoint && !isUnrestricted(call.principal))
+  if (endpoint !== "" && endpoint !== known?.endpoint && !isUnrestricted(call.principal)) {
     throw new AdminError("AccessDenied", "Only root can change the address of a site.");
+  }
   if (sync === "enable") throw new AdminError("NotImplemented", "Replication is always asynchronous.");
+
   const bytesPerSecond = limit?.set === true ? limit.bandwidthLimitPerBucket : undefined;
   const failures = await updateSite(call.context.sites, { id, endpoint: endpoint || undefined, bytesPerSecond });
   return updated("The site was updated.", failures);
@@ -83,9 +89,12 @@ function updated(status: string, failures: readonly string[]): AdminReply {
 export async function removeSiteReplication(call: AdminCall): Promise<AdminReply> {
   const { sites, all } = parsed(Removal, await call.body(64 * 1024));
   const failures = await removeSites(call.context.sites, all ? null : (sites ?? []));
+
   // mc prints the details unless it gets exactly this text.
-  if (failures.length === 0)
+  if (failures.length === 0) {
     return jsonReply({ status: "Requested site(s) were removed from cluster replication successfully." });
+  }
+
   const advice = "A removed site that was not reached keeps its list of sites. Clear it there with --all --force.";
   return jsonReply({ status: "Partial", errorDetail: `${failures.join("; ")}. ${advice}` });
 }
@@ -95,11 +104,14 @@ export async function resyncSite(call: AdminCall): Promise<AdminReply> {
   const { sites } = call.context;
   const op = call.parameter("operation");
   if (op !== "start" && op !== "cancel") throw new AdminError("InvalidArgument", "The operation is start or cancel.");
+
   const peer = parsed(PeerInfo, await call.body(64 * 1024)).deploymentID;
   const [running] = op === "cancel" ? (await siteResyncStatus(sites, peer)).buckets.values() : [];
   if (op === "cancel" && running === undefined) throw refused("There is no resync to this site.");
+
   const id = running?.id ?? rng.uuid();
   const failures = await (op === "start" ? startSiteResync(sites, peer, id) : cancelSiteResync(sites, peer));
+
   const buckets = [...failures].map(([bucket, errorDetail]) => ({ bucket, status: "Failed", errorDetail }));
   const errorDetail = failures.size === 0 ? undefined : `It has failed for ${[...failures.keys()].join(", ")}.`;
   return jsonReply({ op, id, status: op === "start" ? "Ongoing" : "Canceled", buckets, errorDetail });
@@ -111,17 +123,21 @@ export async function resyncMetrics(call: AdminCall): Promise<AdminReply> {
   const { clock } = call.node;
   const { server } = call.context;
   const limit = Number(call.optional("n")) || Number.POSITIVE_INFINITY;
+
   async function* lines(): AsyncGenerator<string> {
-    for (let [siteResync, count] = [first, 1]; ; count++) {
+    let siteResync = first;
+    for (let count = 1; ; count++) {
       const final = siteResync.resyncStatus !== "Ongoing" || count >= limit;
       yield `${JSON.stringify({ hosts: [server.endpoint], aggregated: { siteResync }, final })}\n`;
       if (final) return;
+
       await clock.sleep(RESYNC_POLL_MS + siteResync.numBuckets);
       call.request.signal.throwIfAborted();
       call.confirm();
       siteResync = await resyncProgress(call);
     }
   }
+
   return { status: 200, headers: [["Content-Type", "application/json"]], body: lines() };
 }
 
@@ -131,16 +147,19 @@ async function resyncProgress(call: AdminCall) {
   const all = [...buckets.values()];
   const [first] = all;
   if (first === undefined) throw refused("There is no resync to this site.");
+
   const sum = (of: (one: (typeof all)[number]) => number): number => all.reduce((total, one) => total + of(one), 0);
   const failedBuckets = [
     ...failures.keys(),
     ...[...buckets].flatMap(([name, one]) => (one.state === "Failed" ? [name] : [])),
   ];
   const [bucket, ongoing] = [...buckets].find(([, one]) => one.state === "Ongoing") ?? [];
+  const endedAs = failedBuckets.length > 0 ? "Failed" : "Completed";
   const now = new Date(call.node.clock.nowMs()).toISOString();
+
   return {
     collected: now,
-    resyncStatus: ongoing !== undefined ? "Ongoing" : failedBuckets.length > 0 ? "Failed" : "Completed",
+    resyncStatus: ongoing !== undefined ? "Ongoing" : endedAs,
     startTime: new Date(first.startedMs).toISOString(),
     lastUpdate: now,
     numBuckets: all.length,

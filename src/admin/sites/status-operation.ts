@@ -48,10 +48,12 @@ const COUNTED = {
 export async function siteReplicationStatus(call: AdminCall): Promise<AdminReply> {
   const { group } = call.context.sites;
   if (group === null) return jsonReply({ Enabled: false });
+
   const status = await groupStatus(call.context.sites);
   const entities = entitiesOf(status);
   const rules = expiryRulesOf(entities.bucket);
   const ids = status.views.map(({ site }) => site.id);
+
   const statsOf = (kind: Kind): object => {
     const isRequested = (name: string): boolean =>
       call.optional("entity") === kind && call.optional("entityvalue") === name;
@@ -59,6 +61,7 @@ export async function siteReplicationStatus(call: AdminCall): Promise<AdminReply
     const bySite = (entity: Entity) => ids.map((id, i) => [id, { DeploymentID: id, ...rowOf(kind, entity, i) }]);
     return Object.fromEntries(listed.map(([name, entity]) => [name, Object.fromEntries(bySite(entity))]));
   };
+
   return jsonReply({
     Enabled: true,
     InSync: status.isInSync,
@@ -93,6 +96,7 @@ function entitiesOf({ subjects }: GroupStatus): Record<Kind, Map<string, Entity>
   const add = (kind: Kind, name: string, part: Entity): void => {
     entities[kind].set(name, { ...entities[kind].get(name), ...part });
   };
+
   for (const one of subjects) {
     const name = documentName(one.subject);
     if (name === null) add("bucket", one.subject.slice(BUCKET_PREFIX.length), { main: one });
@@ -115,11 +119,11 @@ function rowOf(kind: Kind, { main, mapping }: Entity, site: number): object {
   const isThere = has(main ?? mapping, site);
   const differs = main?.isInSync === false;
   const policies = { HasPolicyMapping: has(mapping, site), PolicyMismatch: mapping?.isInSync === false };
+
   if (kind === "user") return { HasUser: isThere, UserInfoMismatch: differs, ...policies };
   if (kind === "group") return { HasGroup: isThere, GroupDescMismatch: differs, ...policies };
-  return kind === "policy" || main === undefined
-    ? { HasPolicy: isThere, PolicyMismatch: differs }
-    : bucketRow(main, site);
+  if (kind === "policy" || main === undefined) return { HasPolicy: isThere, PolicyMismatch: differs };
+  return bucketRow(main, site);
 }
 
 /** Unconfirmed objects, and settings without a column of their own, are shown in the replication column. */
@@ -128,10 +132,12 @@ function bucketRow({ hashes: scoped, isBehind }: SubjectStatus, site: number): o
   const differs = (field: string): boolean => hashes.some((one) => one.get(field) !== hashes[0]?.get(field));
   const rest = (one: Hashes): Hashes =>
     new Map([...one].filter(([field]) => !BUCKET_COLUMNS.some(([f]) => f === field)));
+
   const columns = BUCKET_COLUMNS.flatMap(([field, mismatch, present]) => [
     [mismatch, differs(field)],
     [present, hashes[site]?.has(field) === true],
   ]);
+
   return {
     HasBucket: hashes[site]?.has(EXISTS) === true,
     VersioningConfigMismatch: differs("versioning"),
@@ -198,12 +204,14 @@ async function metricsOf({ context }: AdminCall, group: SiteGroup, { views }: Gr
   const backlog = own?.report?.backlog ?? [];
   const received = addAmounts(nodes.flatMap((node) => node.received.map(({ amount }) => amount)));
   const queued = addAmounts(backlog.map(({ pending }) => pending));
+
   const replMetrics = peers.map(({ site, report, latencyMs }) => {
     const peer = group.links.filter((link) => link.site.id === site.id);
     const links = nodes.flatMap((node) => node.links).filter(({ arn, bucket }) => isSiteArn(arn, bucket, peer));
     const sent = addAmounts(links.map(({ traffic }) => traffic.sent));
     const errors = (period: "lastMinute" | "lastHour" | "totals") =>
       addAmounts(links.map(({ traffic }) => traffic.errors[period]));
+
     const lastOnlineMs = peer[0]?.lastOnlineMs ?? null;
     const latencyNs = Math.round(latencyMs * 1e6);
     const metrics = {
@@ -218,6 +226,7 @@ async function metricsOf({ context }: AdminCall, group: SiteGroup, { views }: Gr
     };
     return [site.id, metrics];
   });
+
   return {
     replicaSize: received.bytes,
     replicaCount: received.count,
