@@ -25,6 +25,7 @@ export class NetworkLoad {
     const filler = new Uint8Array(FILLER_BYTES);
     const beganMs = clock.elapsedMs();
     let sentBytes = 0;
+
     const flood = async (peer: Peer): Promise<void> => {
       while (clock.elapsedMs() - beganMs < durationMs && !signal.aborted) {
         if (!(await peer.request(PEER_TOPIC.speedFiller, filler)).ok) return;
@@ -34,6 +35,7 @@ export class NetworkLoad {
     await Promise.all(
       onOtherNodes(peers).flatMap((peer) => Array.from({ length: REQUESTS_AT_ONCE }, () => flood(peer))),
     );
+
     const rateOf = (bytes: number): number => Math.round((1000 * bytes) / Math.max(1, clock.elapsedMs() - beganMs));
     return { net: { sent: rateOf(sentBytes), received: rateOf(this.receivedBytes - receivedBytes) } };
   }

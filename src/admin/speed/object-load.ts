@@ -26,23 +26,28 @@ export async function measureObjects(
 ): Promise<SpeedResult> {
   const { bucket, sizeBytes, keysEach } = spec;
   const by: Caller = { accessKey: null, signal };
+
   const chunk = new Uint8Array(CHUNK_BYTES);
   ctx.rng.fill(chunk);
+
   const written = new Array<number>(spec.workers).fill(0);
   const keyOf = (worker: number, n: number): string => `${node}/${worker}/${n}`;
   const plain = { metadata: new Map(), tagging: "", storageClass: "STANDARD", lock: NO_LOCK, conditions: {} };
+
   try {
     const put = await runPhase(ctx, spec, signal, async (worker, n) => {
       written[worker] = Math.min(keysEach, n + 1);
       await putObject(ctx, { ...plain, bucket, key: keyOf(worker, n % keysEach), by, body: bodyOf(chunk, sizeBytes) });
       return undefined;
     });
+
     const get = await runPhase(ctx, spec, signal, async (worker, n) => {
       await using object = await openObject(ctx, {
         bucket,
         key: keyOf(worker, n % (written[worker] ?? 1)),
         conditions: {},
       });
+
       let firstByteMs: number | undefined;
       const write = (): Promise<void> => {
         firstByteMs ??= ctx.clock.elapsedMs();
@@ -51,6 +56,7 @@ export async function measureObjects(
       await object.stream({ write }, 0, sizeBytes);
       return firstByteMs;
     });
+
     return { objects: { put, get } };
   } finally {
     const cleanup = {
@@ -71,28 +77,34 @@ async function runPhase(
   signal: AbortSignal,
   operation: Operation,
 ): Promise<Phase> {
-  const [latenciesMs, firstBytesMs]: [number[], number[]] = [[], []];
+  const latenciesMs: number[] = [];
+  const firstBytesMs: number[] = [];
   const beganMs = clock.elapsedMs();
   let done = 0;
+
   await allWorkers(spec, async (worker) => {
     for (let n = 0; n === 0 || clock.elapsedMs() - beganMs < spec.durationMs; n++) {
       // Reads from memory never wait, and would starve clients and heartbeats.
       await clock.yieldNow();
       signal.throwIfAborted();
+
       const startedMs = clock.elapsedMs();
       const firstByteMs = await operation(worker, n);
-      const slot = done++ % LATENCIES_MAX;
+
+      const slot = done % LATENCIES_MAX;
+      done++;
       latenciesMs[slot] = clock.elapsedMs() - startedMs;
       if (firstByteMs !== undefined) firstBytesMs[slot] = firstByteMs - startedMs;
     }
   });
+
   return { objectsPerSecond: (1000 * done) / (clock.elapsedMs() - beganMs), latenciesMs, firstBytesMs };
 }
 
 /** Waits for all workers before it throws, so that no write follows the cleanup. */
 async function allWorkers({ workers }: ObjectSpec, work: (worker: number) => Promise<void>): Promise<void> {
-  for (const outcome of await Promise.allSettled(Array.from({ length: workers }, (_, worker) => work(worker))))
-    if (outcome.status === "rejected") throw outcome.reason;
+  const outcomes = await Promise.allSettled(Array.from({ length: workers }, (_, worker) => work(worker)));
+  for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
 }
 
 function bodyOf(chunk: Uint8Array, sizeBytes: number): ObjectBody {

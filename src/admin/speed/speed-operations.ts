@@ -10,7 +10,10 @@ import { AdminError } from "../errors.ts";
 import { durationMsOf, streamReply, withKeepAlive } from "../live-operations.ts";
 import type { Phase, SpeedResult, SpeedSpec } from "./speed-tests.ts";
 
-const [KIB, MIB, GIB] = [2 ** 10, 2 ** 20, 2 ** 30];
+const KIB = 2 ** 10;
+const MIB = 2 ** 20;
+const GIB = 2 ** 30;
+
 const DURATION_MS = { fallback: 10_000, max: 600_000 };
 /** Bounds the time that the cleanup takes. */
 const KEYS_EACH_MAX = 1_000;
@@ -21,27 +24,30 @@ export function driveSpeed(call: AdminCall): Promise<AdminReply> {
   const blockBytes = numberOf(call, "blocksize", { fallback: 4 * MIB, min: 4 * KIB, max: 64 * MIB });
   const fileBytes = numberOf(call, "filesize", { min: blockBytes, max: 1024 * GIB });
   if (blockBytes % (4 * KIB) !== 0) throw new AdminError("InvalidArgument", "blocksize must be a multiple of 4 KiB.");
+
   const { version } = call.context.server;
-  const lines = run(call, { kind: "drive", blockBytes, fileBytes, isSerial: call.optional("serial") === "true" }).then(
-    (nodes) =>
-      nodes.map(({ endpoint, drives = [], error }) => {
-        const drivePerf = drives.map(({ write, read, ...drive }) => ({
-          ...drive,
-          readThroughput: read,
-          writeThroughput: write,
-        }));
-        return { version, endpoint, drivePerf, string: error };
-      }),
-  );
+  const isSerial = call.optional("serial") === "true";
+  const lineOf = ({ endpoint, drives = [], error }: NodeResult): object => {
+    const drivePerf = drives.map(({ write, read, ...drive }) => ({
+      ...drive,
+      readThroughput: read,
+      writeThroughput: write,
+    }));
+    return { version, endpoint, drivePerf, string: error };
+  };
+
+  const lines = run(call, { kind: "drive", blockBytes, fileBytes, isSerial }).then((nodes) => nodes.map(lineOf));
   return Promise.resolve(streamReply(withKeepAlive(call, lines)));
 }
 
 export function netSpeed(call: AdminCall): Promise<AdminReply> {
-  if (onOtherNodes(call.node.peers).length === 0)
+  if (onOtherNodes(call.node.peers).length === 0) {
     throw new AdminError(
       "NotImplemented",
       "The network test measures the links between nodes, and this is the only node.",
     );
+  }
+
   const lines = run(call, { kind: "net", durationMs: durationOf(call) }).then((nodes) => [
     {
       nodeResults: nodes.map(({ endpoint, net, error }) => ({
@@ -62,23 +68,27 @@ export async function objectSpeed(call: AdminCall): Promise<AdminReply> {
   const sizeBytes = numberOf(call, "size", { min: 1, max: 5 * GIB });
   const workers = numberOf(call, "concurrent", { fallback: 32, min: 1, max: 256 });
   const durationMs = durationOf(call);
-  if (call.optional("bucket") !== "")
+
+  if (call.optional("bucket") !== "") {
     throw new AdminError("InvalidArgument", "The test always uses a bucket of its own.");
-  if (objects.hooks.requiresVersioning())
+  }
+  if (objects.hooks.requiresVersioning()) {
     throw new AdminError(
       "NotImplemented",
       "With site replication, the test's objects would be sent to the other sites.",
     );
+  }
+
   const bytesAtOnce = sizeBytes * workers * peers.place.count;
-  const keysEach = Math.min(
-    KEYS_EACH_MAX,
-    Math.floor((FREE_SHARE_MAX * (await usableSpaceOf(pools.allSets)).freeBytes) / bytesAtOnce),
-  );
-  if (keysEach === 0)
+  const { freeBytes } = await usableSpaceOf(pools.allSets);
+  const keysEach = Math.min(KEYS_EACH_MAX, Math.floor((FREE_SHARE_MAX * freeBytes) / bytesAtOnce));
+  if (keysEach === 0) {
     throw new AdminError(
       "XMinioSpeedtestInsufficientCapacity",
       `The test needs ${bytesText(bytesAtOnce / FREE_SHARE_MAX)} of free space.`,
     );
+  }
+
   const bucket = `sherd-speed-test-${rng.uuid()}`;
   await createBucket(call.objects(), bucket);
   // `run` does not throw: a node that fails has a result with an error.
@@ -118,6 +128,7 @@ async function run(call: AdminCall, spec: SpeedSpec): Promise<NodeResult[]> {
       return true;
     }
   };
+
   const results = await speedTests.run(server.endpoint, rng.uuid(), spec, hasLeft);
   return [...results].map(([name, result]) => ({ endpoint: `${server.scheme}://${name}`, ...result }));
 }
@@ -140,6 +151,7 @@ function statsOf(nodes: readonly NodeResult[], phase: "put" | "get", sizeBytes: 
     throughputPerSec: Math.round(perSecond * sizeBytes),
     objectsPerSec: Math.round(perSecond),
   });
+
   return {
     ...ratesOf(phases.reduce((sum, { objectsPerSecond }) => sum + objectsPerSecond, 0)),
     responseTime: timingsOf(phases.flatMap(({ latenciesMs }) => latenciesMs)),
@@ -158,10 +170,21 @@ function timingsOf(samplesMs: readonly number[]): Record<string, number> {
   const at = (share: number): number => sorted[Math.min(sorted.length - 1, Math.floor(share * sorted.length))] ?? 0;
   const mean = (values: Float64Array): number =>
     values.reduce((sum, value) => sum + value, 0) / Math.max(1, values.length);
-  const [avg, tail] = [mean(sorted), Math.ceil(sorted.length / 20)];
+
+  const avg = mean(sorted);
+  const tail = Math.ceil(sorted.length / 20);
   const timings = {
-    ...{ avg, p50: at(0.5), p75: at(0.75), p95: at(0.95), p99: at(0.99), p999: at(0.999), max: at(1), min: at(0) },
-    ...{ l5p: mean(sorted.subarray(-tail)), s5p: mean(sorted.subarray(0, tail)), range: at(1) - at(0) },
+    avg,
+    p50: at(0.5),
+    p75: at(0.75),
+    p95: at(0.95),
+    p99: at(0.99),
+    p999: at(0.999),
+    max: at(1),
+    min: at(0),
+    l5p: mean(sorted.subarray(-tail)),
+    s5p: mean(sorted.subarray(0, tail)),
+    range: at(1) - at(0),
     sdev: Math.sqrt(mean(sorted.map((value) => (value - avg) ** 2))),
   };
   return Object.fromEntries(Object.entries(timings).map(([name, ms]) => [name, nanoseconds(ms)]));

@@ -11,7 +11,9 @@ import type { Clock } from "../../sys/clock.ts";
 const POLL_MS = 200;
 const LEASE_MS = 5_000;
 
-const [count, text] = [z.number().nonnegative(), z.string()];
+const count = z.number().nonnegative();
+const text = z.string();
+
 const SPEC = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("drive"), blockBytes: count, fileBytes: count, isSerial: z.boolean() }),
   z.object({ kind: z.literal("net"), durationMs: count }),
@@ -82,19 +84,26 @@ export class SpeedTests {
   ): Promise<ReadonlyMap<string, SpeedResult>> {
     const { peers, clock } = this.options;
     const resultOf = async (peer: Peer | null): Promise<SpeedResult> => {
-      for (let respondedMs = clock.elapsedMs(); ; await clock.sleep(POLL_MS)) {
+      let respondedMs = clock.elapsedMs();
+      for (;;) {
         const poll = { id, spec, cancel: isCancelled() || this.options.isStopping() };
         const response = peer === null ? { result: this.poll(poll) } : await POLL.call(peer, poll);
         if (response?.result != null) return response.result;
-        if (response !== null) respondedMs = clock.elapsedMs();
-        else if (peer?.isConnected !== true || clock.elapsedMs() - respondedMs > LEASE_MS)
+
+        if (response !== null) {
+          respondedMs = clock.elapsedMs();
+        } else if (peer?.isConnected !== true || clock.elapsedMs() - respondedMs > LEASE_MS) {
           return { error: "the node did not respond" };
+        }
+        await clock.sleep(POLL_MS);
       }
     };
+
     const nodes = [null, ...peers.others];
     const results = await Promise.all(
       nodes.map(async (peer) => [peer?.name ?? ownName, await resultOf(peer)] as const),
     );
+
     const byNode = new Map<string, SpeedResult>();
     for (const [name, result] of results) byNode.set(name, added(byNode.get(name) ?? {}, result));
     return byNode;
@@ -108,6 +117,7 @@ export class SpeedTests {
       this.current = { id, polledMs: clock.elapsedMs(), result: null };
       this.options.track(this.execute(this.current, spec));
     }
+
     this.current.polledMs = cancel ? Number.NEGATIVE_INFINITY : clock.elapsedMs();
     return this.current.result;
   }
@@ -116,10 +126,11 @@ export class SpeedTests {
     const { clock, measure, isStopping } = this.options;
     const controller = new AbortController();
     const watch = (): void => {
-      if (isStopping() || clock.elapsedMs() - running.polledMs > LEASE_MS)
-        controller.abort(new Error("the test was cancelled"));
+      const isAbandoned = isStopping() || clock.elapsedMs() - running.polledMs > LEASE_MS;
+      if (isAbandoned) controller.abort(new Error("the test was cancelled"));
       else if (running.result === null) clock.after(POLL_MS, watch);
     };
+
     watch();
     running.result = await measure(spec, controller.signal).catch((error: unknown) => ({ error: messageOf(error) }));
   }
@@ -132,10 +143,12 @@ function added(a: SpeedResult, b: SpeedResult): SpeedResult {
     latenciesMs: [...x.latenciesMs, ...y.latenciesMs],
     firstBytesMs: [...x.firstBytesMs, ...y.firstBytesMs],
   });
+
   const sum = { ...a, ...b };
   if (a.drives && b.drives) sum.drives = [...a.drives, ...b.drives];
   if (a.net && b.net) sum.net = { sent: a.net.sent + b.net.sent, received: a.net.received + b.net.received };
-  if (a.objects && b.objects)
+  if (a.objects && b.objects) {
     sum.objects = { put: phase(a.objects.put, b.objects.put), get: phase(a.objects.get, b.objects.get) };
+  }
   return sum;
 }
