@@ -36,6 +36,7 @@ export function listJobTypes(): Promise<AdminReply> {
 /** Starts the job in the body, with the caller's permissions. */
 export async function startJob(call: AdminCall): Promise<AdminReply> {
   const yaml = Buffer.from(await call.body(DEFINITION_BYTES_MAX)).toString("utf8");
+
   const { kind, accessKey } = call.principal;
   const { origin, signer } = call.request;
   const owner = {
@@ -44,6 +45,7 @@ export async function startJob(call: AdminCall): Promise<AdminReply> {
     secretKey: signer.secretKey,
     origin,
   };
+
   try {
     return jsonReply(resultOf(await call.context.batch.start({ yaml, ...owner, confirm: () => call.confirm() })));
   } catch (error) {
@@ -62,6 +64,7 @@ export async function listJobs(call: AdminCall): Promise<AdminReply> {
       const endMs = record.state === "running" ? call.node.clock.nowMs() : record.updatedMs;
       return { ...resultOf(record), elapsed: Math.max(0, endMs - record.startedMs) * 1_000_000 };
     });
+
   return jsonReply({ jobs: jobs.length === 0 ? null : jobs }, TEXT);
 }
 
@@ -88,6 +91,7 @@ export async function batchMetrics(call: AdminCall): Promise<AdminReply> {
   const id = call.optional("by-jobID");
   const limit = Number(call.optional("n")) || Number.POSITIVE_INFINITY;
   let records = id === "" ? await batch.list() : [await jobOf(call, "by-jobID")];
+
   async function* lines(): AsyncGenerator<string> {
     for (let count = 1; ; count++) {
       const final = count >= limit || batch.isStopped || (id !== "" && records[0]?.state !== "running");
@@ -96,14 +100,17 @@ export async function batchMetrics(call: AdminCall): Promise<AdminReply> {
       const batchJobs = { collected: new Date(clock.nowMs()).toISOString(), Jobs };
       yield `${JSON.stringify({ hosts: [server.endpoint], aggregated: { batchJobs }, final })}\n`;
       if (final) return;
+
       await clock.sleep(POLL_MS);
       call.request.signal.throwIfAborted();
       call.confirm();
+
       // A job that was cancelled is reported as failed, which ends the client's wait.
       const cancelled = { ...(records[0] as JobRecord), state: "failed" } as const;
       records = id === "" ? await batch.list() : [(await batch.store.read(id)) ?? cancelled];
     }
   }
+
   return { status: 200, headers: [["Content-Type", "application/json"]], body: lines() };
 }
 

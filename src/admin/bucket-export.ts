@@ -28,17 +28,20 @@ export async function exportBucketMetadata(call: AdminCall): Promise<AdminReply>
       files.set(`${name}/UNREADABLE`, new TextEncoder().encode("The settings of this bucket could not be read.\n"));
       continue;
     }
+
     const { metadata } = settings;
     const { documents, own } = metadata;
     const add = (file: string, content: Uint8Array | undefined): void => {
       if (content !== undefined && content.length > 0) files.set(`${name}/${file}`, content);
     };
+
     for (const [file, document] of FILES) add(file, documents[document]);
     add("bucket-targets.json", withoutSecrets(await openTargets(call.node.objects.transforms, name, documents)));
     add("cors.xml", own.get("cors"));
     if (documents.policy.length === 0) add("policy.json", own.get("ownPolicy"));
     add("tagging.xml", taggingOf(metadata));
   }
+
   return { status: 200, headers: [["Content-Type", "application/zip"]], body: zipped(files) };
 }
 

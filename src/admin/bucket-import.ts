@@ -45,115 +45,128 @@ type Setter = (by: { call: AdminCall; objects: ObjectContext }, bucket: string, 
 
 type Action = AdminAction | EqualRequest["action"];
 
+/** A file of the archive, its name in the response, and the right that it needs. */
+interface Import {
+  readonly file: string;
+  readonly result: string;
+  readonly action: Action;
+  readonly set: Setter;
+}
+
 /**
  * In the order in which they are applied: object lock and replication need versioning, and replication needs its
  * targets.
  */
-const IMPORTS: readonly (readonly [file: string, result: string, set: Setter, action: Action])[] = [
-  [
-    "versioning.xml",
-    "versioning",
-    async ({ objects }, bucket, content) =>
-      await putVersioning(objects, bucket, parseVersioning(parseXmlDocument(content, "VersioningConfiguration"))),
-    "s3:PutBucketVersioning",
-  ],
-  [
-    "object-lock.xml",
-    "olock",
-    async ({ objects }, bucket, content) => {
+const IMPORTS: readonly Import[] = [
+  {
+    file: "versioning.xml",
+    result: "versioning",
+    action: "s3:PutBucketVersioning",
+    async set({ objects }, bucket, content) {
+      await putVersioning(objects, bucket, parseVersioning(parseXmlDocument(content, "VersioningConfiguration")));
+    },
+  },
+  {
+    file: "object-lock.xml",
+    result: "olock",
+    action: "s3:PutBucketObjectLockConfiguration",
+    async set({ objects }, bucket, content) {
       const configuration = parseLockConfiguration(parseXmlDocument(content, "ObjectLockConfiguration"));
       await putLockConfiguration(objects, bucket, configuration);
     },
-    "s3:PutBucketObjectLockConfiguration",
-  ],
-  [
-    "bucket-targets.json",
-    "targets",
-    ({ call }, bucket, content) => importTargets(call, bucket, content),
-    "admin:SetBucketTarget",
-  ],
-  [
-    "replication.xml",
-    "replication",
-    async ({ objects }, bucket, content) =>
+  },
+  {
+    file: "bucket-targets.json",
+    result: "targets",
+    action: "admin:SetBucketTarget",
+    set: ({ call }, bucket, content) => importTargets(call, bucket, content),
+  },
+  {
+    file: "replication.xml",
+    result: "replication",
+    action: "s3:PutReplicationConfiguration",
+    async set({ objects }, bucket, content) {
       await putReplication(objects, bucket, (targets) =>
         storedReplication(parseXmlDocument(content, "ReplicationConfiguration"), targetArns(targets)),
-      ),
-    "s3:PutReplicationConfiguration",
-  ],
-  [
-    "lifecycle.xml",
-    "lifecycle",
-    async ({ objects }, bucket, content) =>
+      );
+    },
+  },
+  {
+    file: "lifecycle.xml",
+    result: "lifecycle",
+    action: "s3:PutLifecycleConfiguration",
+    async set({ objects }, bucket, content) {
       await putLifecycle(objects, bucket, ({ hasObjectLock, tiers }) => {
         const root = parseXmlDocument(content, "LifecycleConfiguration");
         return storedLifecycle(root, () => objects.rng.uuid().replaceAll("-", ""), hasObjectLock, tiers);
-      }),
-    "s3:PutLifecycleConfiguration",
-  ],
-  [
-    "notification.xml",
-    "notification",
-    async ({ objects, call }, bucket, content) => {
+      });
+    },
+  },
+  {
+    file: "notification.xml",
+    result: "notification",
+    action: "s3:PutBucketNotification",
+    async set({ objects, call }, bucket, content) {
       const root = parseXmlDocument(content, "NotificationConfiguration");
       const document = storedNotification(root, await call.context.notifier.arnChecker());
       await putNotification(objects, bucket, document);
     },
-    "s3:PutBucketNotification",
-  ],
-  [
-    "bucket-encryption.xml",
-    "sse",
-    async ({ objects }, bucket, content) => {
+  },
+  {
+    file: "bucket-encryption.xml",
+    result: "sse",
+    action: "s3:PutEncryptionConfiguration",
+    async set({ objects }, bucket, content) {
       const { document, keyId } = storedEncryption(parseXmlDocument(content, "ServerSideEncryptionConfiguration"));
       const { kms } = objects.transforms;
       if (kms === null) throw new ObjectError("KmsNotConfigured", "Server side encryption needs a KMS.");
-      if (keyId !== null && !(await kms.listKeys(keyId)).includes(keyId))
+      if (keyId !== null && !(await kms.listKeys(keyId)).includes(keyId)) {
         throw new ObjectError("KmsKeyNotFound", "The specified KMS key does not exist.");
+      }
+
       await setBucketDocument(objects, bucket, "encryption", document);
     },
-    "s3:PutEncryptionConfiguration",
-  ],
-  [
-    "tagging.xml",
-    "tagging",
-    async ({ objects }, bucket, content) =>
-      await setBucketTagging(objects, bucket, storedTagging(parseXmlDocument(content, "Tagging"))),
-    "s3:PutBucketTagging",
-  ],
-  [
-    "quota.json",
-    "quota",
-    async ({ objects }, bucket, content) => {
+  },
+  {
+    file: "tagging.xml",
+    result: "tagging",
+    action: "s3:PutBucketTagging",
+    async set({ objects }, bucket, content) {
+      await setBucketTagging(objects, bucket, storedTagging(parseXmlDocument(content, "Tagging")));
+    },
+  },
+  {
+    file: "quota.json",
+    result: "quota",
+    action: "admin:SetBucketQuota",
+    async set({ objects }, bucket, content) {
       if (quotaOf(content) === null) throw new DocumentError("Malformed", "The quota is not a JSON object.");
       await setBucketDocument(objects, bucket, "quota", content);
     },
-    "admin:SetBucketQuota",
-  ],
-  [
-    "policy.json",
-    "policy",
-    async ({ objects }, bucket, content) => {
+  },
+  {
+    file: "policy.json",
+    result: "policy",
+    action: "s3:PutBucketPolicy",
+    async set({ objects }, bucket, content) {
       const isPublic = isPublicPolicy(parsePolicy(content, "resource"));
       const { block } = accessSettings((await bucketOf(objects, bucket)).metadata, ROOT_ACCOUNT_ID);
-      if (isPublic && block?.BlockPublicPolicy === true)
+      if (isPublic && block?.BlockPublicPolicy === true) {
         throw new AdminError("AccessDenied", "Access Denied: the bucket blocks public policies.");
+      }
+
       await setBucketDocument(objects, bucket, "policy", content);
     },
-    "s3:PutBucketPolicy",
-  ],
-  [
-    "cors.xml",
-    "cors",
-    async ({ objects }, bucket, content) =>
-      await setOwnDocument(
-        objects,
-        bucket,
-        "cors",
-        storedCors(parseCors(parseXmlDocument(content, "CORSConfiguration"))),
-      ),
-    "s3:PutBucketCORS",
-  ],
+  },
+  {
+    file: "cors.xml",
+    result: "cors",
+    action: "s3:PutBucketCORS",
+    async set({ objects }, bucket, content) {
+      const rules = parseCors(parseXmlDocument(content, "CORSConfiguration"));
+      await setOwnDocument(objects, bucket, "cors", storedCors(rules));
+    },
+  },
 ];
 
 type Status = { isSet: boolean; error?: string };
@@ -163,24 +176,29 @@ export async function importBucketMetadata(call: AdminCall): Promise<AdminReply>
   const buckets: Record<string, Record<string, Status | string>> = {};
   for (const [name, files] of filesByBucket(unzipped(await call.body(ARCHIVE_BYTES_MAX)))) {
     if (only !== "" && name !== only) continue;
+
     const results: Record<string, Status | string> = {};
     buckets[name] = results;
+
     const existing = isBucketName(name) ? await call.node.objects.buckets.get(name) : null;
-    for (const [file, , , action] of IMPORTS) if (files.has(file)) requireOnBucket(call, existing ?? name, action);
+    for (const { file, action } of IMPORTS) if (files.has(file)) requireOnBucket(call, existing ?? name, action);
 
     const refused = await failureOf(() => ensureBucket(call, name, files.has("object-lock.xml")));
     if (refused !== null) {
       results["error"] = refused;
       continue;
     }
-    for (const [file, result, set, action] of IMPORTS) {
+
+    for (const { file, result, action, set } of IMPORTS) {
       const content = files.get(file);
       if (content === undefined) continue;
-      const demand = (current: Bucket): void => requireOnBucket(call, current, action);
-      const error = await failureOf(() => set({ call, objects: call.objects(demand) }, name, content));
+
+      const requireRight = (current: Bucket): void => requireOnBucket(call, current, action);
+      const error = await failureOf(() => set({ call, objects: call.objects(requireRight) }, name, content));
       results[result] = error === null ? { isSet: true } : { isSet: false, error };
     }
   }
+
   return jsonReply({ buckets });
 }
 
@@ -189,18 +207,23 @@ function filesByBucket(archive: ReadonlyMap<string, Uint8Array>): ReadonlyMap<st
   for (const [path, content] of archive) {
     const slash = path.indexOf("/");
     if (slash <= 0 || content.length === 0) continue;
+
     const name = path.slice(0, slash);
     const files = out.get(name) ?? new Map<string, Uint8Array>();
-    out.set(name, files.set(path.slice(slash + 1), content));
+    files.set(path.slice(slash + 1), content);
+    out.set(name, files);
   }
+
   return out;
 }
 
 /** Throws unless the caller may also make this setting through S3. */
 function requireOnBucket(call: AdminCall, bucket: Bucket | string, action: Action): void {
-  if (isS3Action(action)) call.requireRequest({ action, bucket });
-  else if (!call.mayDo({ action, resource: "" }))
+  if (isS3Action(action)) {
+    call.requireRequest({ action, bucket });
+  } else if (!call.mayDo({ action, resource: "" })) {
     throw new AdminError("AccessDenied", `Access Denied: this needs ${action}.`);
+  }
 }
 
 function isS3Action(action: Action): action is EqualRequest["action"] {
@@ -211,6 +234,7 @@ function isS3Action(action: Action): action is EqualRequest["action"] {
 async function ensureBucket(call: AdminCall, name: string, objectLock: boolean): Promise<void> {
   const { context } = call;
   if ((await context.node.objects.buckets.get(name)) !== null) return;
+
   call.confirm();
   requireOnBucket(call, name, "s3:CreateBucket");
   await createBucket(context.node.objects, name, { objectLock, own: new Map() });

@@ -22,14 +22,19 @@ export async function setBucketQuota(call: AdminCall): Promise<AdminReply> {
   const body = await call.json();
   const bytes = (name: string): number => {
     const value = body[name] ?? 0;
-    if (typeof value !== "number" || !Number.isSafeInteger(value) || value < 0)
+    if (typeof value !== "number" || !Number.isSafeInteger(value) || value < 0) {
       throw new AdminError("InvalidArgument", `${name} is not a number of bytes.`);
+    }
     return value;
   };
-  const [quota, size] = [bytes("quota"), bytes("size")];
+
+  const quota = bytes("quota");
+  const size = bytes("size");
   const type = body["quotatype"];
-  if (type !== undefined && type !== "" && type !== "hard")
+  if (type !== undefined && type !== "" && type !== "hard") {
     throw new AdminError("InvalidArgument", "The only type of quota is hard.");
+  }
+
   const hasLimit = quota > 0 || size > 0;
   const document = hasLimit
     ? JSON.stringify({ quota, size, rate: bytes("rate"), requests: bytes("requests"), quotatype: "hard" })

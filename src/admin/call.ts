@@ -72,7 +72,7 @@ export interface AdminReply {
 export type AdminScope = "all" | "own account";
 
 export class AdminCall {
-  /** The actions of `demand` that are checked again by `confirm`. */
+  /** The actions of `require`, which `confirm` checks again. */
   private readonly required: string[] = [];
   /** Whether the request has begun a change of identities. */
   changesIdentities = false;
@@ -144,6 +144,7 @@ export class AdminCall {
     return mayDo(this.principal, { ...what, values }, unlessDenied);
   }
 
+  /** Throws AccessDenied unless the caller `may` do the action now. */
   requireNow(action: string, unlessDenied = false, values?: ConditionValues): void {
     if (!this.may(action, unlessDenied, values)) throw new AdminError("AccessDenied", "Access Denied.");
   }
@@ -152,8 +153,9 @@ export class AdminCall {
   requireNotDenied(action: string): void {
     const { policies, sessionPolicy } = this.principal;
     const question = { action: `admin:${action}`, resource: "", principalNames: [], values: this.values };
-    if (evaluate(sessionPolicy === null ? policies : [...policies, sessionPolicy], question) === "deny")
+    if (evaluate(sessionPolicy === null ? policies : [...policies, sessionPolicy], question) === "deny") {
       throw new AdminError("AccessDenied", "Access Denied.");
+    }
   }
 
   /** Like `requireNow`, and `confirm` checks it again. */
@@ -191,13 +193,15 @@ export class AdminCall {
 
   /** Throws unless the caller may list the keys with this prefix. For operations that name them. */
   requireListing(bucket: Bucket, prefix: string): void {
-    if (!mayListVersions(this.rights, bucket, prefix))
+    if (!mayListVersions(this.rights, bucket, prefix)) {
       throw new AdminError("AccessDenied", `Access Denied: this needs s3:ListBucket on ${bucket.name}.`);
+    }
   }
 
   /** False also if the bucket's settings cannot be read, because its policy may deny it. */
   async mayList(name: string, prefix: string): Promise<boolean> {
     if (this.rights.mayEverything) return true;
+
     try {
       const bucket = isBucketName(name) ? await this.node.objects.buckets.get(name) : null;
       return mayListVersions(this.rights, bucket ?? name, prefix);
@@ -230,8 +234,11 @@ export class AdminCall {
   /** False also if the buckets cannot be listed. */
   async mayListAll(): Promise<boolean> {
     if (this.rights.mayEverything) return true;
+
     try {
-      for await (const { name } of this.node.objects.buckets.list()) if (!(await this.mayList(name, ""))) return false;
+      for await (const { name } of this.node.objects.buckets.list()) {
+        if (!(await this.mayList(name, ""))) return false;
+      }
       return true;
     } catch (error) {
       if (error instanceof OperatingError) return false;
@@ -262,11 +269,11 @@ export class AdminCall {
     return this.writer.change(work);
   }
 
-  /** Returns a context in which changes of buckets begin with `confirm`, and with `demand` if it is given. */
-  objects(demand?: (current: Bucket) => void): ObjectContext {
+  /** Returns a context in which changes of buckets begin with `confirm`, and with `check` if it is given. */
+  objects(check?: (current: Bucket) => void): ObjectContext {
     const confirm = (current: Bucket): void => {
       this.confirm();
-      demand?.(current);
+      check?.(current);
     };
     return { ...this.node.objects, confirm, rights: () => this.rights };
   }
@@ -316,11 +323,14 @@ export function mayDo(
   unlessDenied = false,
 ): boolean {
   if (isUnrestricted(principal)) return true;
+
   const isRoots = principal.canonicalId === ROOT_ACCOUNT_ID;
   if (!isRoots && principal.policies.length === 0) return false;
+
   const question = { ...what, principalNames: [] };
   const verdict = isRoots ? "allow" : evaluate(principal.policies, question);
   if (verdict === "deny") return false;
+
   // A restricted key needs an Allow of its session policy even for actions on its own account.
   if (principal.sessionPolicy !== null && evaluate([principal.sessionPolicy], question) !== "allow") return false;
   return unlessDenied || verdict === "allow";
@@ -353,7 +363,8 @@ export function textField(object: JsonObject, name: string): string {
 
 export function textsField(object: JsonObject, name: string): string[] {
   const value = object[name] ?? [];
-  if (!Array.isArray(value) || !value.every((entry) => typeof entry === "string"))
+  if (!Array.isArray(value) || !value.every((entry) => typeof entry === "string")) {
     throw new AdminError("XMinioAdminConfigBadJSON", `${name} must be a list of strings.`);
+  }
   return value;
 }

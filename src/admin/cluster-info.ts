@@ -47,9 +47,9 @@ async function drivesOf({ node, nodes }: AdminContext): Promise<JsonObject[]> {
   const sets = pools.allSets;
   const space = await StoreSpace.measure(sets);
   const drives = sets.flatMap((set) => drivesOfSet(set, space.sharesOf(set)));
-  return nodes === null
-    ? drives
-    : drives.map((drive) => ({ ...drive, path: nodes.placeOf(String(drive["endpoint"])).path }));
+  if (nodes === null) return drives;
+
+  return drives.map((drive) => ({ ...drive, path: nodes.placeOf(String(drive["endpoint"])).path }));
 }
 
 /** Like `drivesOf`, but while a drive is being rebuilt it also queries the peers for the progress. */
@@ -57,6 +57,7 @@ async function drivesWithProgress(call: AdminCall): Promise<JsonObject[]> {
   const { context } = call;
   const drives = await drivesOf(context);
   if (!drives.some(({ healing }) => healing === true)) return drives;
+
   const status = await shownHealStatus(call);
   return drives.map((drive) => withHealInfo(drive, status, context.node.clock.nowMs()));
 }
@@ -73,6 +74,7 @@ export async function backgroundHealStatus(call: AdminCall): Promise<AdminReply>
   const [plain, status] = await Promise.all([drivesOf(call.context), shownHealStatus(call)]);
   const drives = plain.map((drive) => withHealInfo(drive, status, clock.nowMs()));
   const healing = drives.filter((drive) => drive["healing"] === true);
+
   const sets = pools.allSets.map(({ poolIndex, setIndex }) => {
     const disks = drives.filter((drive) => drive["pool_index"] === poolIndex && drive["set_index"] === setIndex);
     const isHealing = disks.some((drive) => healing.includes(drive));
@@ -86,6 +88,7 @@ export async function backgroundHealStatus(call: AdminCall): Promise<AdminReply>
       disks,
     };
   });
+
   const state = {
     offline_nodes: status.silentNodes.length === 0 ? null : status.silentNodes,
     ScannedItemsCount: status.scanned,
@@ -106,6 +109,7 @@ function drivesOfSet(set: ErasureSet, spaces: Spaces): JsonObject[] {
     const isThere = drive !== null && isOnline(drive) && facts !== null;
     const endpoint = drive?.endpoint ?? `pool ${set.poolIndex} set ${set.setIndex} drive ${position}`;
     const isHealing = set.rebuilding.has(position);
+
     return {
       endpoint,
       path: endpoint,
@@ -155,19 +159,21 @@ function logTargetsOf({ observers }: Node): JsonObject {
 export async function serverInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
   const { server } = context;
-  const [drives, usage] = [await drivesWithProgress(call), await usageOfAll(context.node)];
+  const drives = await drivesWithProgress(call);
+  const usage = await usageOfAll(context.node);
   const online = drives.filter(({ state }) => state === "ok").length;
   const { totalSets, drivesPerSet } = shapeOf(context.node);
   const poolNumbers = totalSets.map((_, i) => i + 1);
+
   const targets = await context.notifier.status();
   const notifications = [...Map.groupBy(targets, ({ type }) => type)].map(([type, ofType]) => ({
     [type]: ofType.map(({ id, failure }) => ({ [id]: { status: failure === null ? "online" : "offline" } })),
   }));
+  const arns = targets.map(({ id, type }) => `arn:minio:sqs:${server.region}:${id}:${type}`);
+
   return jsonReply({
     mode: "online",
-    ...(targets.length === 0
-      ? {}
-      : { sqsARN: targets.map(({ id, type }) => `arn:minio:sqs:${server.region}:${id}:${type}`) }),
+    ...(targets.length === 0 ? {} : { sqsARN: arns }),
     ...(server.region === "" ? {} : { region: server.region }),
     deploymentID: server.deploymentId,
     buckets: usage.bucketCount === null ? { count: 0, error: NO_LISTING } : { count: usage.bucketCount },
@@ -197,7 +203,9 @@ function setsOf({ pools }: Node, drives: readonly JsonObject[], total: Usage["to
     const own = drives.filter((d) => d["pool_index"] === set.poolIndex && d["set_index"] === set.setIndex);
     const sum = (field: string): number => own.reduce((all, drive) => all + Number(drive[field] ?? 0), 0);
     const isFirst = set === pools.allSets[0];
-    const pool = (found[String(set.poolIndex)] ??= {});
+
+    const pool = found[String(set.poolIndex)] ?? {};
+    found[String(set.poolIndex)] = pool;
     pool[String(set.setIndex)] = {
       id: set.setIndex,
       rawUsage: sum("usedspace"),
@@ -230,6 +238,7 @@ function backendInfo(context: AdminContext): JsonObject {
 export async function storageInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
   const drives = await drivesOf(context);
+
   const count = (state: string): JsonObject => {
     const found: Record<string, number> = { [context.server.endpoint]: 0 };
     for (const drive of drives) {
@@ -238,6 +247,7 @@ export async function storageInfo(call: AdminCall): Promise<AdminReply> {
     }
     return found;
   };
+
   const sets = shapeOf(context.node).totalSets.length;
   return jsonReply({
     Disks: drives,
@@ -310,9 +320,12 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
   const buckets: JsonObject[] = [];
   const isExtended = call.optional("extended") === "true";
+
   // Counting costs time for each bucket. With `bucket=NAME` the console asks for one, and with `bucket=` for none.
   const [only] = call.all("bucket");
-  for await (const bucket of only === "" ? [] : context.node.objects.buckets.list((name) => name === (only ?? name))) {
+  const listed = only === "" ? [] : context.node.objects.buckets.list((name) => name === (only ?? name));
+
+  for await (const bucket of listed) {
     const { rights } = call;
     if (bucket.settings === null && !rights.mayEverything) continue; // its policy is unknown
 
@@ -321,6 +334,7 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
     const read = mayBucket("s3:ListBucket") || mayBucket("s3:GetBucketLocation");
     const write = isAllowed(rights, { action: "s3:PutObject", bucket: settings, object: NEW_OBJECT });
     if (!read && !write) continue;
+
     const usage = await context.node.pools.usage(bucket.name);
     buckets.push({
       name: bucket.name,
@@ -337,6 +351,7 @@ export async function accountInfo(call: AdminCall): Promise<AdminReply> {
       access: { read, write },
     });
   }
+
   return jsonReply({
     AccountName: call.ownUser,
     Server: { Type: 2, GatewayOnline: false, OnlineDisks: null, OfflineDisks: null, ...backendInfo(context) },
@@ -379,6 +394,7 @@ function isPublic(policy: Uint8Array): boolean {
 function effectivePolicy(call: AdminCall): JsonObject {
   const { iam } = call.context;
   if (call.principal.canonicalId === ROOT_ACCOUNT_ID) return CANNED_POLICIES.get(CONSOLE_ADMIN) as JsonObject;
+
   const identity = iam.state.find(call.principal.accessKey)?.identity;
   const names = iam.known.effectiveNames(call.ownUser, identity?.groups ?? [], {
     ...tokenClaims(identity?.sessionToken ?? ""),

@@ -8,6 +8,7 @@ import { AdminError } from "./errors.ts";
 import { requireEverything } from "./rights.ts";
 
 const HISTORY_MAX = 1000;
+const TEXT = "text/plain; charset=utf-8";
 
 /** Returns the check for a change that needs all permissions. */
 export function needsEverything(call: AdminCall): Confirm {
@@ -36,43 +37,53 @@ function applied(isApplied: boolean): AdminReply {
 export async function getConfig(call: AdminCall): Promise<AdminReply> {
   return await call.sealedText(await call.context.config.text(call.parameter("key")));
 }
+
 export async function setConfig(call: AdminCall): Promise<AdminReply> {
-  const isApplied = await call.context.config.set(...(await openedChange(call)));
+  const [text, confirm] = await openedChange(call);
+  const isApplied = await call.context.config.set(text, confirm);
+
   // A new audit target must get this request and all that follow it on this node.
   await call.node.observers.targets?.reloaded;
   return applied(isApplied);
 }
+
 export async function deleteConfig(call: AdminCall): Promise<AdminReply> {
-  return applied(await call.context.config.reset(...(await openedChange(call))));
+  const [text, confirm] = await openedChange(call);
+  return applied(await call.context.config.reset(text, confirm));
 }
+
 export async function exportConfig(call: AdminCall): Promise<AdminReply> {
   return await call.sealedText(await call.context.config.exported());
 }
+
 export async function importConfig(call: AdminCall): Promise<AdminReply> {
-  await call.context.config.set(...(await openedChange(call)), false);
+  const [text, confirm] = await openedChange(call);
+  await call.context.config.set(text, confirm, false);
   return emptyReply();
 }
 
 export async function listConfigHistory(call: AdminCall): Promise<AdminReply> {
   const count = Number(call.optional("count") || "10");
-  if (!Number.isInteger(count) || count < 1 || count > HISTORY_MAX)
+  if (!Number.isInteger(count) || count < 1 || count > HISTORY_MAX) {
     throw new AdminError("InvalidArgument", `count must be a number from 1 to ${HISTORY_MAX}.`);
+  }
+
   const entries = await call.context.config.history(count);
   return await call.sealed(
     entries.map(({ restoreId, writtenNs, data }) => ({ restoreId, createTime: formatRfc3339(writtenNs), data })),
   );
 }
+
 export async function restoreConfigHistory(call: AdminCall): Promise<AdminReply> {
   requireEverything(call);
   await call.context.config.restore(call.parameter("restoreId"), needsEverything(call));
   return emptyReply();
 }
+
 export async function clearConfigHistory(call: AdminCall): Promise<AdminReply> {
   await call.context.config.clearHistory(call.parameter("restoreId"));
   return emptyReply();
 }
-
-const TEXT = "text/plain; charset=utf-8";
 
 export function helpConfig(call: AdminCall): Promise<AdminReply> {
   const name = call.optional("subSys");
@@ -86,10 +97,12 @@ export function helpConfig(call: AdminCall): Promise<AdminReply> {
     }));
     return Promise.resolve(jsonReply({ subSys: "", description: "", multipleTargets: false, keysHelp }, TEXT));
   }
+
   const { description, keys, hasTargets } = subSystemNamed(name);
   const wanted = call.optional("key");
   const names = [...Object.keys(keys), COMMENT_KEY].filter((key) => wanted === "" || key === wanted);
   if (names.length === 0) throw new AdminError("XMinioConfigError", `unknown key ${wanted} of sub-system ${name}`);
+
   const isEnv = call.all("env").length > 0;
   const keysHelp = names.map((key) => ({
     key: isEnv ? variableOf(name, key, DEFAULT_TARGET) : key,

@@ -88,6 +88,7 @@ export const ADMIN_ERRORS = {
 } as const satisfies Record<string, number>;
 
 export type AdminCode = keyof typeof ADMIN_ERRORS;
+
 export class AdminError extends OperatingError<AdminCode> {}
 
 export const IAM_ERRORS = {

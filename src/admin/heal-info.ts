@@ -10,6 +10,7 @@ export function withHealInfo(drive: JsonObject, { drives, buckets }: HealStatus,
     ({ set, position }) => set.poolIndex === pool_index && set.setIndex === set_index && position === disk_index,
   );
   if (found === undefined) return plain;
+
   const walked = found.isRebuilt ? buckets : [];
   const current = Math.max(0, walked.indexOf(found.bucket));
   const info = {

@@ -15,15 +15,17 @@ const NEVER = "0001-01-01T00:00:00Z";
 
 function kmsOf({ context }: AdminCall): Kms {
   const { kms } = context.node.objects.transforms;
-  if (kms === null)
+  if (kms === null) {
     throw new AdminError("NotImplemented", "Server side encryption specified but KMS is not configured.");
+  }
   return kms;
 }
 
 /** Checks a `kms:…` action. On the older paths, the admin action that was already checked suffices. */
-function demand(call: AdminCall, action: string, keyId = ""): void {
-  if (call.isKmsApi && !call.mayDo({ action: `kms:${action}`, resource: `arn:minio:kms:::${keyId}` }))
+function requireKmsAction(call: AdminCall, action: string, keyId = ""): void {
+  if (call.isKmsApi && !call.mayDo({ action: `kms:${action}`, resource: `arn:minio:kms:::${keyId}` })) {
     throw new AdminError("AccessDenied", "Access Denied.");
+  }
 }
 
 async function translated<T>(work: () => Promise<T>): Promise<T> {
@@ -34,6 +36,7 @@ async function translated<T>(work: () => Promise<T>): Promise<T> {
     throw new AdminError(CODES[cause.code], cause.message, {}, { cause });
   }
 }
+
 const CODES = {
   KeyNotFound: "KMS.NotFoundException",
   KeyExists: "XMinioKMSKeyExists",
@@ -44,7 +47,7 @@ const CODES = {
 } as const;
 
 export async function kmsStatus(call: AdminCall): Promise<AdminReply> {
-  demand(call, "Status");
+  requireKmsAction(call, "Status");
   const kms = kmsOf(call);
   const { endpoints } = await kms.status();
   return jsonReply({
@@ -58,24 +61,27 @@ export async function kmsStatus(call: AdminCall): Promise<AdminReply> {
 }
 
 export function kmsVersion(call: AdminCall): Promise<AdminReply> {
-  demand(call, "Version");
-  kmsOf(call);
+  requireKmsAction(call, "Version");
+  kmsOf(call); // throws without a KMS
   return Promise.resolve(jsonReply({ version: call.context.server.version }));
 }
 
 export async function createKmsKey(call: AdminCall): Promise<AdminReply> {
   const keyId = call.parameter("key-id");
-  demand(call, "CreateKey", keyId);
-  if (!KEY_NAME.test(keyId))
+  requireKmsAction(call, "CreateKey", keyId);
+  if (!KEY_NAME.test(keyId)) {
     throw new AdminError("InvalidArgument", "A key's name has up to 80 letters, digits, hyphens and underscores.");
+  }
+
   await translated(() => kmsOf(call).createKey(keyId));
   return emptyReply();
 }
 
 /** Lists the master keys that match the pattern and that the caller may see. */
 export async function listKmsKeys(call: AdminCall): Promise<AdminReply> {
-  const pattern = call.optional("pattern") === "" ? "*" : call.optional("pattern");
-  demand(call, "ListKeys");
+  const pattern = call.optional("pattern") || "*";
+  requireKmsAction(call, "ListKeys");
+
   const prefix = pattern.slice(0, /[*?]|$/.exec(pattern)?.index);
   const glob = new GlobBuilder().pattern(pattern).build();
   const names = await translated(() => kmsOf(call).listKeys(prefix));
@@ -87,18 +93,21 @@ export async function listKmsKeys(call: AdminCall): Promise<AdminReply> {
 /** Checks a master key: makes a data key and decrypts it again. */
 export async function kmsKeyStatus(call: AdminCall): Promise<AdminReply> {
   const kms = kmsOf(call);
-  const keyId = call.optional("key-id") === "" ? kms.defaultKeyId : call.optional("key-id");
-  demand(call, "KeyStatus", keyId);
+  const keyId = call.optional("key-id") || kms.defaultKeyId;
+  requireKmsAction(call, "KeyStatus", keyId);
+
   const context = new Map([["MinIO admin API", "KMSKeyStatusHandler"]]);
   const made = await attempt(() => kms.generateKey(keyId, context));
   if ("error" in made) return jsonReply({ "key-id": keyId, "encryption-error": made.error });
+
   const { plaintext, ciphertext } = made.value;
   const opened = await attempt(() => kms.decryptKey(keyId, ciphertext, context));
   const isSame = "value" in opened && Buffer.compare(opened.value, plaintext) === 0;
   plaintext.fill(0);
-  const error =
-    "error" in opened ? opened.error : isSame ? null : "The generated and the decrypted data key do not match.";
-  return jsonReply({ "key-id": keyId, ...(error === null ? {} : { "decryption-error": error }) });
+
+  if (isSame) return jsonReply({ "key-id": keyId });
+  const error = "error" in opened ? opened.error : "The generated and the decrypted data key do not match.";
+  return jsonReply({ "key-id": keyId, "decryption-error": error });
 }
 
 /** Returns the KMS's error as a value. Only a missing key is thrown. */
@@ -107,8 +116,9 @@ async function attempt<T>(work: () => Promise<T>): Promise<{ readonly value: T }
     return { value: await work() };
   } catch (error) {
     if (!(error instanceof KmsError)) throw error;
-    if (error.code === "KeyNotFound")
+    if (error.code === "KeyNotFound") {
       throw new AdminError("KMS.NotFoundException", error.message, {}, { cause: error });
+    }
     return { error: error.message };
   }
 }

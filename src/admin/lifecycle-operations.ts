@@ -23,6 +23,7 @@ export async function previewRules(call: AdminCall): Promise<AdminReply> {
   const { objects } = call.node;
   const name = call.parameter("bucket");
   const body = await call.body(RULES_BYTES_MAX);
+
   const stored = await bucketOf(objects, name);
   call.requireListing(stored, ""); // the result names keys
   const bucket = body.length === 0 ? stored : await withRules(call, stored, body);
@@ -30,6 +31,7 @@ export async function previewRules(call: AdminCall): Promise<AdminReply> {
 
   const atMs = call.optional("at") === "" ? objects.time.nowMs() : Date.parse(call.optional("at"));
   if (Number.isNaN(atMs)) throw new AdminError("InvalidArgument", "at is not a date.");
+
   async function* lines(): AsyncGenerator<string> {
     for await (const line of previewLifecycle(objects, { bucket, atMs, signal: call.request.signal })) {
       call.requireListing(await bucketOf(objects, name), "");
@@ -67,41 +69,47 @@ async function shownPass(call: AdminCall, bucket: string, pass: PassState): Prom
 /** Ends the waiting period of the named bucket's rules, or of all. Returns the buckets' names. */
 export async function startRules(call: AdminCall): Promise<AdminReply> {
   const buckets = await bucketsOf(call);
-  const demand = (bucket: Bucket): void => call.requireRequest({ action: "s3:PutLifecycleConfiguration", bucket });
-  for (const bucket of buckets) demand(bucket);
-  for (const bucket of buckets) await startLifecycle(call.objects(demand), bucket);
+  const requireRight = (bucket: Bucket): void =>
+    call.requireRequest({ action: "s3:PutLifecycleConfiguration", bucket });
+  for (const bucket of buckets) requireRight(bucket);
+
+  for (const bucket of buckets) await startLifecycle(call.objects(requireRight), bucket);
   return jsonReply(buckets.map(({ name }) => name));
 }
 
 /** The keys that a rule with tags selects tell which tags they have. */
 function requireRightToSeeTags(call: AdminCall, bucket: Bucket): void {
   const prefixes = bucket.lifecycle.flatMap(({ filter }) => (filter.tags.length > 0 ? [filter.prefix] : []));
-  for (const key of mergedPrefixes(prefixes))
+  for (const key of mergedPrefixes(prefixes)) {
     call.requireRequest({ action: "s3:GetObjectTagging", bucket, object: { kind: "any key below", key } });
+  }
 }
 
 async function bucketsOf(call: AdminCall, onUnreadable?: (bucket: string) => void): Promise<Bucket[]> {
   const { objects } = call.node;
   const name = call.optional("bucket");
+
   const buckets = name === "" ? [] : [await bucketOf(objects, name)];
-  if (name === "")
-    for await (const listed of objects.buckets.list())
+  if (name === "") {
+    for await (const listed of objects.buckets.list()) {
       if (listed.settings === null) onUnreadable?.(listed.name);
       else buckets.push(listed.settings);
+    }
+  }
   return buckets.filter(({ lifecycle }) => lifecycle.length > 0);
 }
 
 async function withRules({ context }: AdminCall, bucket: Bucket, body: Uint8Array): Promise<Bucket> {
   const pause = (): Promise<void> => context.node.clock.yieldNow();
+  let unnamed = 0;
+  const newId = (): string => {
+    unnamed++;
+    return `unnamed-${unnamed}`;
+  };
+
   try {
     const root = await parseLongXmlDocument(body, "LifecycleConfiguration", pause);
-    let unnamed = 0;
-    const document = storedLifecycle(
-      root,
-      () => `unnamed-${++unnamed}`,
-      hasObjectLock(bucket),
-      await context.tiers.names(),
-    );
+    const document = storedLifecycle(root, newId, hasObjectLock(bucket), await context.tiers.names());
     return { ...bucket, lifecycle: await readStoredLifecycle(document, pause) };
   } catch (cause) {
     if (!(cause instanceof FormatError)) throw cause;

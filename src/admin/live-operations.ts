@@ -13,12 +13,12 @@ const KEEP_ALIVE = { text: " ", everyMs: 1_000 };
 /** Streams trace records. Kinds that sherd does not produce are ignored, because `mc admin trace --all` names them. */
 export function trace(call: AdminCall): Promise<AdminReply> {
   const isSet = (name: string): boolean => call.optional(name) === "true";
-  const types = Object.entries(TRACE_TYPES).reduce(
-    (bits, [name, bit]) => bits | (isSet(name) || isSet("all") ? bit : 0),
-    0,
-  );
-  if (types === 0)
+  let types = 0;
+  for (const [name, bit] of Object.entries(TRACE_TYPES)) if (isSet(name) || isSet("all")) types |= bit;
+  if (types === 0) {
     throw new AdminError("InvalidArgument", `sherd traces only these calls: ${Object.keys(TRACE_TYPES).join(", ")}.`);
+  }
+
   const filter = { types, onlyErrors: isSet("err"), thresholdMs: durationMsOf(call, "threshold", 0) };
   return Promise.resolve(streamReply(follow(call, call.node.observers.trace, filter)));
 }
@@ -61,6 +61,7 @@ async function* follow<Item, Filter>(
     call.request.signal.throwIfAborted();
     call.confirm();
   };
+
   try {
     yield* feed.stream(filter, { user: call.ownUser, keepAlive: KEEP_ALIVE, check });
   } catch (cause) {

@@ -12,11 +12,13 @@ export async function topLocks(call: AdminCall): Promise<AdminReply> {
   const { server } = call.context;
   const count = call.optional("count") || COUNT_DEFAULT;
   if (!/^\d{1,9}$/.test(count)) throw new AdminError("InvalidArgument", "count is not a number.");
+
   const withStale = call.optional("stale") === "true";
   const locks = (await nodeLocks.list()).filter(({ grantedBy, quorum }) => withStale || grantedBy.length >= quorum);
   const nameOf = (node: number): string => peerAt(peers, node)?.name ?? server.endpoint;
   const listed = locks.slice(0, Number(count));
   const resources = await Promise.all(listed.map(({ name }) => call.shownPath(name)));
+
   return jsonReply(
     listed.map(({ purpose, id, node, ageMs, quorum, grantedBy }, i) => {
       const elapsed = Math.round(ageMs * 1e6);

@@ -34,6 +34,7 @@ async function joined<T>(call: AdminCall, items: readonly T[], textOf: (item: T)
     const text = textOf(item);
     if (text !== null) texts.push(text);
   }
+
   // Start the next step, such as encryption or the next list, in a new event loop turn.
   if (items.length > ENTRIES_BETWEEN_PAUSES) await call.node.clock.yieldNow();
   return texts.join(",");

@@ -20,16 +20,20 @@ export async function listLostVersions(call: AdminCall): Promise<AdminReply> {
   const number = Number(from);
   const set = allSets[number];
   if (set === undefined) throw new AdminError("InvalidArgument", "marker is not from an earlier response.");
+
   const { names, isFull } = await recordNames(set);
   const rest = names.filter((name) => name > after);
   const page = rest.slice(0, PAGE_RECORDS);
   const nextSet = number + 1 < allSets.length ? `${number + 1}/` : "";
+  const isReadable = setHealth(set).readable;
+  const rows = await mapLimit(page, READS_AT_ONCE, (name) => describe(call, set, name));
+
   return jsonReply({
     pool: set.poolIndex,
     set: set.setIndex,
-    readable: setHealth(set).readable,
+    readable: isReadable,
     overflowed: isFull,
-    versions: (await mapLimit(page, READS_AT_ONCE, (name) => describe(call, set, name))).filter((row) => row !== null),
+    versions: rows.filter((row) => row !== null),
     nextMarker: rest.length > page.length ? `${number}/${page.at(-1)}` : nextSet,
   });
 }
@@ -38,6 +42,7 @@ export async function listLostVersions(call: AdminCall): Promise<AdminReply> {
 async function describe(call: AdminCall, set: ErasureSet, name: string): Promise<Record<string, string> | null> {
   const record = await readRecord(set, name);
   if (record === null || (await versionOf(set, record)) === "gone") return null;
+
   const { bucket, versionId, modTimeNs, foundMs, reason } = record;
   const key = await call.shownKey(bucket, record.key);
   const modTime = versionId === "" ? "" : formatRfc3339(BigInt(modTimeNs));

@@ -133,6 +133,7 @@ export interface AdminOperation {
 }
 
 const own = null;
+
 function op(method: string, path: string, action: string | null, run: AdminOperation["run"]): AdminOperation {
   return { method, path: path.split("/"), action, run, api: "admin" };
 }
@@ -169,6 +170,7 @@ function refused(method: string, path: string, action: string, reason: string): 
     throw new AdminError("NotImplemented", reason);
   });
 }
+
 const NO_INSPECT =
   "The files of a drive are not exported. sherd inspect BUCKET/KEY shows what each drive has of a key.";
 const NO_DIAGNOSTICS = "This report is for the vendor of MinIO. sherd status --json describes the store.";
@@ -304,6 +306,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("POST", "speedtest/net", "OBDInfo", netSpeed),
   op("POST", "speedtest/client/devnull", "BandwidthMonitor", discardUpload),
   op("POST", "speedtest/client/devnull/extratime", "BandwidthMonitor", uploadOverhead),
+
   refused(
     "POST",
     "speedtest/site",
@@ -322,6 +325,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   refused("GET", "healthinfo", "OBDInfo", NO_DIAGNOSTICS),
   refused("GET", "obdinfo", "OBDInfo", NO_DIAGNOSTICS),
   refused("GET", "scanner/status/*", "ServerInfo", "The scanner works by set, not by bucket. Leave out --bucket."),
+
   op("GET", "generate-job", "GenerateBatchJob", generateJob),
   op("GET", "list-supported-job-types", "ListBatchJobs", listJobTypes),
   op("POST", "start-job", "StartBatchJob", startJob),
@@ -329,6 +333,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("GET", "status-job", "ListBatchJobs", jobStatus),
   op("GET", "describe-job", "DescribeBatchJob", describeJob),
   op("DELETE", "cancel-job", "CancelBatchJob", cancelJob),
+
   op("PUT", "tier", "SetTier", addTier),
   op("GET", "tier", "ListTier", listTiers),
   op("GET", "tier-stats", "ListTier", tierStats),
@@ -337,6 +342,7 @@ export const ADMIN_OPERATIONS: readonly AdminOperation[] = [
   op("DELETE", "tier/*", "SetTier", removeTier),
   op("POST", "tier/*/verify", "SetTier", surveyTier("verify")),
   op("POST", "tier/*/recall", "SetTier", surveyTier("recall")),
+
   op("POST", "kms/status", "KMSKeyStatus", kmsStatus),
   op("POST", "kms/key/create", "KMSCreateKey", createKmsKey),
   op("GET", "kms/key/status", "KMSKeyStatus", kmsKeyStatus),
@@ -354,8 +360,10 @@ export const KMS_OPERATIONS: readonly AdminOperation[] = [
 ];
 
 type Table = ReadonlyMap<string, readonly AdminOperation[]>;
+
 const byLength = (operations: readonly AdminOperation[]): Table =>
   Map.groupBy(operations, (operation) => `${operation.method} ${operation.path.length}`);
+
 const TABLES: Readonly<Record<"admin" | "kms", Table>> = {
   admin: byLength(ADMIN_OPERATIONS),
   kms: byLength(KMS_OPERATIONS),
@@ -370,9 +378,10 @@ export function findAdminOperation(
   const segments = trimEndOf(path, "/").split("/");
   const open = TABLES[api].get(`${method} 2`)?.find((one) => one.path[1] === "**" && one.path[0] === segments[0]);
   if (open !== undefined) return { operation: open, names: [path.split("/").slice(1).join("/")] };
+
   for (const operation of TABLES[api].get(`${method} ${segments.length}`) ?? []) {
-    if (!operation.path.every((wanted, i) => (wanted === "*" ? segments[i] !== "" : wanted === segments[i]))) continue;
-    return { operation, names: segments.filter((_, i) => operation.path[i] === "*") };
+    const isMatch = operation.path.every((wanted, i) => (wanted === "*" ? segments[i] !== "" : wanted === segments[i]));
+    if (isMatch) return { operation, names: segments.filter((_, i) => operation.path[i] === "*") };
   }
   return null;
 }

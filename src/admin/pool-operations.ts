@@ -26,8 +26,10 @@ export async function listPools(call: AdminCall): Promise<AdminReply> {
 
 export async function poolStatus(call: AdminCall): Promise<AdminReply> {
   requireRightToSee(call, "Decommission");
+
   const index = call.node.pools.options.pools.indexOf(poolNamed(call, call.parameter("pool")));
-  return jsonReply(poolStatusOf(call, (await call.context.moves.status())[index] as PoolMoveFacts));
+  const facts = await call.context.moves.status();
+  return jsonReply(poolStatusOf(call, facts[index] as PoolMoveFacts));
 }
 
 /** sherd's own status, with everything that `sherd pool` shows. */
@@ -48,8 +50,9 @@ async function shownMoves(call: AdminCall): Promise<PoolMoveFacts[]> {
 
 async function shownMove(call: AdminCall, move: MoveFacts): Promise<MoveFacts> {
   const failures = [];
-  for (const failure of await call.withShownKeys(move.failures))
+  for (const failure of await call.withShownKeys(move.failures)) {
     failures.push({ ...failure, message: await call.shownText(failure.bucket, failure.message) });
+  }
 
   return {
     ...move,
@@ -85,9 +88,12 @@ export function cancelDecommission(call: AdminCall): Promise<AdminReply> {
 /** `bytes`: per second and set; 0 = no limit; "default" = as each node is configured. */
 export function setMoveBandwidth(call: AdminCall): Promise<AdminReply> {
   call.require(call.may("Rebalance") ? "Rebalance" : "Decommission");
+
   const text = call.parameter("bytes");
-  if (text !== "default" && !/^\d{1,15}$/.test(text))
+  if (text !== "default" && !/^\d{1,15}$/.test(text)) {
     throw new AdminError("XMinioAdminInvalidArgument", 'bytes must be a whole number, or "default".');
+  }
+
   return order(call, (operator) => call.context.moves.limit(text === "default" ? null : Number(text), operator));
 }
 
@@ -103,6 +109,7 @@ export async function rebalanceStatus(call: AdminCall): Promise<AdminReply> {
   const { context } = call;
   const { rebalance } = context.node.pools.layout.current;
   if (rebalance === null) throw new AdminError("XMinioAdminRebalanceNotStarted", "No rebalance has been started.");
+
   const pools = (await shownMoves(call)).map(({ index, totalBytes, freeBytes, rebalance: move }) => ({
     id: index,
     status: move === null ? "None" : REBALANCE_STATUS[move.outcome],
@@ -126,8 +133,10 @@ function nanoseconds(ms: number): number {
 }
 
 async function order(call: AdminCall, give: (operator: Operator) => Promise<unknown>): Promise<AdminReply> {
-  if (call.node.pools.options.pools.length === 1)
+  if (call.node.pools.options.pools.length === 1) {
     throw new AdminError("NotImplemented", "This deployment has a single pool: add another one first.");
+  }
+
   try {
     const result = await give({ user: call.ownUser, confirm: () => call.confirm() });
     return result === undefined ? emptyReply() : jsonReply(result);
@@ -152,6 +161,7 @@ function poolNamed(call: AdminCall, name: string): Pool {
   const isById = call.optional("by-id") === "true";
   const pool = pools.find(({ argument }, index) => name === (isById ? String(index) : argument));
   if (pool !== undefined) return pool;
+
   const known = pools.map(({ argument }) => argument).join(" ");
   throw new AdminError("XMinioAdminInvalidArgument", `There is no pool ${name}. The pools are: ${known}`);
 }
@@ -160,9 +170,11 @@ function poolNamed(call: AdminCall, name: string): Pool {
 function poolStatusOf({ context }: AdminCall, facts: PoolMoveFacts): Record<string, unknown> {
   const { index, argument, changedMs, totalBytes, freeBytes, drain } = facts;
   const started = entryOf(context.node.pools.layout.current, context.node.pools.options.pools[index] as Pool)?.drain;
+
   // Other programs may fill the same file systems, and `mc` shows no progress until the pool is emptier than it was.
   const freedTo = drain?.outcome === "running" ? (started?.startFreeBytes ?? 0) + drain.bytes : 0;
   const isCanceled = drain?.outcome === "canceled";
+
   return {
     id: index,
     cmdline: argument,

@@ -24,7 +24,7 @@ import { prepareTarget, replicateBack } from "../replication/target-setup.ts";
 import { KIND_FIELD, REDACTED, targetFrom } from "../replication/targets.ts";
 import { bucketNamed } from "./bucket-operations.ts";
 import { type AdminCall, type AdminReply, emptyReply, jsonReply, textField } from "./call.ts";
-import { AdminError } from "./errors.ts";
+import { type AdminCode, AdminError } from "./errors.ts";
 
 const TYPE = "replication";
 const BANDWIDTH_MIN = 100_000_000;
@@ -79,12 +79,14 @@ export async function listRemoteTargets(call: AdminCall): Promise<AdminReply> {
   const type = call.optional("type");
   const isOne = call.optional("bucket") !== "";
   const buckets = isOne ? [{ settings: await bucketNamed(call) }] : call.node.objects.buckets.list();
+
   const found: StoredTarget[] = [];
   for await (const { settings } of buckets) {
     if (settings === null) continue;
     const targets = await storedTargetsOf(call.node.objects, settings);
     found.push(...(isOne ? await withHealth(call, settings, targets) : targets));
   }
+
   if (isOne && found.length === 0) throw notFound();
   return jsonReply(found.filter((target) => type === "" || target["type"] === type).map(shown));
 }
@@ -94,10 +96,12 @@ async function withHealth(call: AdminCall, bucket: Bucket, targets: readonly Sto
   const { status } = call.context.replicator;
   const [links, lag] = await Promise.all([status.health(bucket), status.lag(bucket.name)]);
   const ns = (ms: number): number => Math.round(ms * 1e6);
+
   return targets.map((target) => {
     const arn = textField(target, "arn");
     const health = links.get(arn);
     if (health === undefined) return target;
+
     const { last, average, max } = health.latencyMs;
     const ageMs = status.ageMs(lagOf(lag, bucket.name, arn));
     return {
@@ -115,21 +119,27 @@ export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
   const bucket = await bucketNamed(call);
   const requested = await call.openedJson();
   if (call.optional("update") === "true") return await updateTarget(call, bucket, requested);
+
   const target = newTarget(bucket.name, requested);
   refuseSynchronous(requested);
+
   const same = (await storedTargetsOf(call.node.objects, bucket)).find((known) => isSameTarget(known, target));
   if (same !== undefined && isInUse(bucket, textField(same, "arn"))) return jsonReply(same["arn"]);
+
   requireOtherBucket(call, bucket, target);
   await requireRightsForTarget(call, bucket, [], target);
   const kind = await probe(call, bucket, target, []);
+
   const id = call.node.rng.uuid();
   const fresh = `arn:minio:${TYPE}:${target["region"] ?? ""}:${id}:${textField(target, "targetbucket")}`;
   const arn = same === undefined ? fresh : textField(same, "arn");
+
   await changeTargets(call, bucket, (targets, current) => {
     // mc adds the target before the rule. One whose rule was refused must not block the corrected attempt.
     const isLeftOver = (known: StoredTarget): boolean =>
       known["endpoint"] === target["endpoint"] && !isInUse(current, textField(known, "arn"));
     const kept = targets.filter((known) => known["arn"] !== arn && !isLeftOver(known));
+
     requireUniqueEndpoint(kept, target, arn);
     return [...kept, inOrder({ ...target, arn, [KIND_FIELD]: kind })];
   });
@@ -140,6 +150,7 @@ export async function setRemoteTarget(call: AdminCall): Promise<AdminReply> {
 async function updateTarget(call: AdminCall, bucket: Bucket, requested: JsonObject): Promise<AdminReply> {
   const arn = textField(requested, "arn");
   if (arn === "") throw new AdminError("XMinioAdminConfigBadJSON", "The ARN of the remote target is missing.");
+
   const names = CHANGES.filter(([parameter]) => call.optional(parameter) === "true").flatMap(([, fields]) => fields);
   const merged = (known: StoredTarget): StoredTarget => {
     const fresh = { ...fieldsOf(requested), credentials: requested["credentials"] };
@@ -148,8 +159,10 @@ async function updateTarget(call: AdminCall, bucket: Bucket, requested: JsonObje
       ...Object.fromEntries(names.map((name) => [name, fresh[name as keyof typeof fresh]])),
     });
   };
+
   const known = (await storedTargetsOf(call.node.objects, bucket)).find((target) => target["arn"] === arn);
   if (known === undefined) throw notFound();
+
   const changed = merged(known);
   requireOtherBucket(call, bucket, changed);
   await requireRightsForTarget(call, bucket, [known], changed);
@@ -163,6 +176,7 @@ async function updateTarget(call: AdminCall, bucket: Bucket, requested: JsonObje
   await changeTargets(call, bucket, (targets) => {
     const at = targets.findIndex((target) => target["arn"] === arn);
     if (at < 0) throw notFound();
+
     requireUniqueEndpoint(targets, changed, arn);
     return targets.with(at, inOrder({ ...merged(targets[at] as StoredTarget), arn, ...found }));
   });
@@ -215,13 +229,16 @@ export async function setWayBack(call: AdminCall): Promise<AdminReply> {
 export async function removeRemoteTarget(call: AdminCall): Promise<AdminReply> {
   const bucket = await bucketNamed(call);
   const arn = call.parameter("arn");
-  if (!ARN.test(arn))
+  if (!ARN.test(arn)) {
     throw new AdminError("XMinioAdminRemoteArnInvalid", "The bucket remote ARN does not have correct format");
+  }
+
   await changeTargets(call, bucket, (targets, current) => {
     const left = targets.filter((target) => target["arn"] !== arn);
     if (left.length === targets.length) throw notFound();
-    if (isInUse(current, arn))
+    if (isInUse(current, arn)) {
       throw new AdminError("XMinioAdminRemoteRemoveDisallowed", "A replication rule uses this remote target.");
+    }
     return left;
   });
   return emptyReply(204);
@@ -234,9 +251,12 @@ export async function removeRemoteTarget(call: AdminCall): Promise<AdminReply> {
 export async function importTargets(call: AdminCall, name: string, content: Uint8Array): Promise<void> {
   const bucket = await call.node.objects.buckets.get(name);
   if (bucket === null) throw new AdminError("NoSuchBucket", "The specified bucket does not exist");
+
   const fresh = storedTargetsIn(content).map((target) => inOrder(newTarget(name, target)));
-  if (fresh.some((target) => !ARN.test(textField(target, "arn"))))
+  if (fresh.some((target) => !ARN.test(textField(target, "arn")))) {
     throw new AdminError("XMinioAdminRemoteArnInvalid", "The ARN of a remote target is invalid.");
+  }
+
   await changeTargets(call, bucket, (targets) => {
     const known = new Set(targets.map((target) => target["arn"]));
     return [...targets, ...fresh.filter((target) => !known.has(target["arn"]))];
@@ -257,25 +277,34 @@ export function withoutSecrets(document: Uint8Array): Uint8Array {
 /** Checks a new target and returns it in its stored form. */
 function newTarget(bucket: string, requested: JsonObject): StoredTarget {
   const fields = fieldsOf(requested);
-  if (fields.type !== TYPE)
+  if (fields.type !== TYPE) {
     throw new AdminError("XMinioAdminRemoteARNTypeInvalid", "The bucket remote ARN type is not valid");
+  }
+
   const given = isObject(requested["credentials"]) ? requested["credentials"] : {};
-  const [accessKey, secretKey, sessionToken] = ["accessKey", "secretKey", "sessionToken"].map((n) =>
-    textField(given, n),
-  );
-  if (accessKey === "" || secretKey === "")
+  const accessKey = textField(given, "accessKey");
+  const secretKey = textField(given, "secretKey");
+  const sessionToken = textField(given, "sessionToken");
+  if (accessKey === "" || secretKey === "") {
     throw new AdminError("XMinioAdminConfigBadJSON", "The credentials of the remote target are missing.");
-  if (!ENDPOINT.test(fields.endpoint))
+  }
+
+  if (!ENDPOINT.test(fields.endpoint)) {
     throw new AdminError("XMinioAdminConfigBadJSON", "The endpoint of the remote target must be a host, or host:port.");
-  if (!REGION.test(fields.region))
+  }
+  if (!REGION.test(fields.region)) {
     throw new AdminError("XMinioAdminConfigBadJSON", "The region of the remote target is invalid.");
-  if (!isBucketName(fields.targetbucket))
+  }
+  if (!isBucketName(fields.targetbucket)) {
     throw new AdminError("XMinioAdminConfigBadJSON", "The bucket name of the remote target is invalid.");
-  if (fields.bandwidthlimit > 0 && fields.bandwidthlimit < BANDWIDTH_MIN)
+  }
+  if (fields.bandwidthlimit > 0 && fields.bandwidthlimit < BANDWIDTH_MIN) {
     throw new AdminError(
       "XMinioAdminReplicationBandwidthLimitError",
       "Bandwidth limit for remote target must be at least 100MBps",
     );
+  }
+
   const credentials = { accessKey, secretKey, ...(sessionToken === "" ? {} : { sessionToken }) };
   return { ...requested, ...fields, sourcebucket: bucket, credentials };
 }
@@ -283,14 +312,17 @@ function newTarget(bucket: string, requested: JsonObject): StoredTarget {
 function fieldsOf(requested: JsonObject) {
   const number = (name: string): number => {
     const value = requested[name] ?? 0;
-    if (typeof value !== "number" || !Number.isSafeInteger(value) || value < 0)
+    if (typeof value !== "number" || !Number.isSafeInteger(value) || value < 0) {
       throw new AdminError("XMinioAdminConfigBadJSON", `${name} is not a number.`);
+    }
     return value;
   };
   const flag = (name: string): boolean => requested[name] === true;
+
   const path = textField(requested, "path");
-  if (!["", "on", "off", "auto"].includes(path))
+  if (!["", "on", "off", "auto"].includes(path)) {
     throw new AdminError("XMinioAdminConfigBadJSON", "path must be on, off or auto.");
+  }
   return {
     endpoint: textField(requested, "endpoint"),
     targetbucket: textField(requested, "targetbucket"),
@@ -311,20 +343,24 @@ function fieldsOf(requested: JsonObject) {
 
 /** Throws if there is another target with the same endpoint, as in MinIO. */
 function requireUniqueEndpoint(targets: readonly StoredTarget[], target: StoredTarget, arn: string): void {
-  if (targets.some((known) => known["arn"] !== arn && known["endpoint"] === target["endpoint"]))
+  if (targets.some((known) => known["arn"] !== arn && known["endpoint"] === target["endpoint"])) {
     throw new AdminError("XMinioAdminBucketRemoteAlreadyExists", "The remote target already exists");
+  }
 }
 
 /** Throws if the target is the bucket itself. */
 function requireOtherBucket(call: AdminCall, bucket: Bucket, target: StoredTarget): void {
   const port = (address: string): string => /:(\d+)$/.exec(address)?.[1] ?? "";
   const host = (address: string): string => address.replace(/:\d+$/, "").toLowerCase();
+
   const own = call.context.server.endpoint;
   const endpoint = textField(target, "endpoint");
   const isHere =
     port(endpoint) === port(own) && [host(own), "localhost", "127.0.0.1", "[::1]"].includes(host(endpoint));
-  if (isHere && target["targetbucket"] === bucket.name)
+
+  if (isHere && target["targetbucket"] === bucket.name) {
     throw new AdminError("XMinioAdminRemoteIdenticalToSource", "The remote target cannot be identical to source");
+  }
 }
 
 /**
@@ -337,37 +373,40 @@ async function probe(
   target: StoredTarget,
   rules: Bucket["replication"],
 ): Promise<TargetKind> {
-  if (bucket.versioning.status !== "Enabled")
+  if (bucket.versioning.status !== "Enabled") {
     throw new AdminError(
       "ReplicationSourceNotVersionedError",
       "The replication source does not have versioning enabled",
     );
+  }
 
   const { node } = call;
   const remote = targetFrom(target);
-  if (call.optional("prepare") === "true")
+  if (call.optional("prepare") === "true") {
     await prepareTarget(node, remote, hasObjectLock(bucket)).catch(throwAsAdminError);
+  }
 
   const check = rules.length === 0 ? checkTarget(node, remote) : checkRules(node, bucket, remote, rules);
   return (await check.catch(throwAsAdminError)).kind;
 }
 
+const ADMIN_CODES: Partial<Record<ReplicationError["code"], AdminCode>> = {
+  NoSuchTarget: "XMinioAdminRemoteTargetNotFoundError",
+  TargetNotVersioned: "RemoteTargetNotVersionedError",
+};
+
 function throwAsAdminError(cause: unknown): never {
   if (!(cause instanceof ReplicationError)) throw cause;
 
-  const code =
-    cause.code === "NoSuchTarget"
-      ? "XMinioAdminRemoteTargetNotFoundError"
-      : cause.code === "TargetNotVersioned"
-        ? "RemoteTargetNotVersionedError"
-        : "XMinioAdminReplicationRemoteConnectionError";
+  const code = ADMIN_CODES[cause.code] ?? "XMinioAdminReplicationRemoteConnectionError";
   throw new AdminError(code, cause.message, cause.detail, { cause });
 }
 
 function refuseSynchronous(requested: JsonObject): void {
-  if (requested["replicationSync"] === true)
+  if (requested["replicationSync"] === true) {
     throw new AdminError(
       "NotImplemented",
       "Synchronous replication is not supported: a write never waits for a target.",
     );
+  }
 }

@@ -47,11 +47,16 @@ export function listFailedVersions(call: AdminCall): Promise<AdminReply> {
   return lines(call, true, ({ key, versionId, arn, version, failure }) => ({
     key,
     versionId,
-    kind: version.isPurged ? "purge" : version.isDeleteMarker ? "delete marker" : "version",
+    kind: kindOf(version),
     arn,
     time: formatRfc3339(failure?.timeNs ?? 0n),
     reason: failure?.reason,
   }));
+}
+
+function kindOf({ isPurged, isDeleteMarker }: BacklogEntry["version"]): string {
+  if (isPurged) return "purge";
+  return isDeleteMarker ? "delete marker" : "version";
 }
 
 /** `sherd replicate retry`. */
@@ -75,6 +80,7 @@ export async function replicationStatus(call: AdminCall): Promise<AdminReply> {
       return [{ bucket, error: error.message }];
     }
   }
+
   async function* body(): AsyncGenerator<string> {
     const all = named === null ? await Array.fromAsync(buckets.list()) : [{ name: named.name, settings: named }];
     for (let at = 0; at < all.length; at += BUCKETS_AT_ONCE) {
@@ -83,6 +89,7 @@ export async function replicationStatus(call: AdminCall): Promise<AdminReply> {
     }
     yield `${JSON.stringify({ isDone: true })}\n`;
   }
+
   return { status: 200, headers: [["Content-Type", "application/x-ndjson"]], body: body() };
 }
 

@@ -17,8 +17,9 @@ import { AdminError } from "./errors.ts";
 const ALL = parsePolicy(JSON.stringify(CANNED_POLICIES.get(CONSOLE_ADMIN))).statements;
 
 function requireRight(call: AdminCall, right: Right): void {
-  if (!mayGrant(call.principal, right))
+  if (!mayGrant(call.principal, right)) {
     throw new AdminError("AccessDenied", "Access Denied: this needs permissions that the caller does not have.");
+  }
 }
 
 export function requireEverything(call: AdminCall): void {
@@ -33,10 +34,8 @@ export function requireRightsInDocument(call: AdminCall, document: JsonObject): 
 /** Requires the permissions in the named policies. Names without a policy are skipped. */
 export function requireRightsInPolicies(call: AdminCall, names: readonly string[]): void {
   const policies = call.context.iam.known.policiesNamed([...new Set(names)]);
-  requireRight(
-    call,
-    policies.flatMap(({ statements }) => statements),
-  );
+  const statements = policies.flatMap((policy) => policy.statements);
+  requireRight(call, statements);
 }
 
 export interface Holder {
@@ -66,6 +65,7 @@ export function requireRightsOf(call: AdminCall, { user, groups = [], claims = {
  */
 export function requireRightsToActAs(call: AdminCall, holder: Holder, granted: BucketStatements): void {
   requireRightsOf(call, holder);
+
   const { user, groups = [] } = holder;
   const { state } = call.context.iam;
   const id = canonicalIdOf(user);
@@ -78,17 +78,15 @@ export function requireRightsToActAs(call: AdminCall, holder: Holder, granted: B
     `arn:aws:iam::${id}:user/${user}`,
     `arn:aws:iam::${id}:root`,
   ]);
+
   const requester = { user, groups: [...state.groupsOf(user), ...groups] };
   // A resource such as `b/${aws:username}/*` gives a user that does not exist yet no access to existing data.
   const isKnown = state.identities.user.has(user);
-  requireGivenByBuckets(
-    call,
-    granted,
-    (statement) =>
-      statement.principals?.list.some((name) => names.has(name)) === true ||
-      isChosenByCondition(statement, requester) ||
-      (isKnown && statement.resources?.list.some(({ variables }) => variables.some(isOfCaller)) === true),
-  );
+  const isGivenToUser = (statement: Statement): boolean =>
+    statement.principals?.list.some((name) => names.has(name)) === true ||
+    isChosenByCondition(statement, requester) ||
+    (isKnown && statement.resources?.list.some(({ variables }) => variables.some(isOfCaller)) === true);
+  requireGivenByBuckets(call, granted, isGivenToUser);
 }
 
 /**
@@ -100,12 +98,14 @@ export type BucketStatements = readonly (readonly Statement[])[] | null;
 /** Reads the policies of all buckets. That takes long with many, so it is done before the change that needs them. */
 export async function bucketStatements(call: AdminCall): Promise<BucketStatements> {
   if (mayGrant(call.principal, ALL)) return null;
+
   const pace = new Pace(call.node.clock);
   const found: (readonly Statement[])[] = [];
   for await (const { name } of call.node.objects.buckets.list()) {
     // Throws if the settings cannot be read: an unknown policy may give anything.
     const metadata = (await call.node.objects.buckets.get(name))?.metadata;
     if (metadata === undefined) continue;
+
     const document = metadata.own.get("ownPolicy") ?? metadata.documents.policy;
     if (document.length > 0) found.push(statementsOf(document));
     await pace.pause();
@@ -120,6 +120,7 @@ function requireGivenByBuckets(
   isSelected: (statement: Statement) => boolean,
 ): void {
   if (granted === null) requireEverything(call);
+
   for (const statements of granted ?? []) {
     const selected = statements.filter(isSelected);
     if (selected.length > 0) requireRight(call, selected);
@@ -140,6 +141,7 @@ function isChosenByCondition(
     ["aws:principalarn", [`arn:aws:iam:::user/${user}`]],
     ["aws:groups", groups],
   ]);
+
   const choosing = conditions.filter(({ needs }) => needs.some(isOfCaller));
   return choosing.length > 0 && choosing.every((one) => one.needs.some((key) => !known.has(key)) || one.holds(known));
 }
@@ -174,16 +176,16 @@ export function requireGroupRights(
   granted: BucketStatements,
 ): void {
   requireRightsInPolicies(call, call.context.iam.state.mapped("group", group));
+
   const { known, options } = call.context.iam;
   if (members.includes(options.root.accessKey)) requireRight(call, "root");
   // Members share their policies, so each distinct policy is compared once.
-  for (const name of new Set(members.flatMap((user) => known.namesHeldBy(user, [], {}))))
+  for (const name of new Set(members.flatMap((user) => known.namesHeldBy(user, [], {})))) {
     requireRightsInPolicies(call, [name]);
-  requireGivenByBuckets(
-    call,
-    granted,
-    (statement) =>
-      statement.conditions.some(({ needs }) => needs.includes("aws:groups")) &&
-      isChosenByCondition(statement, { user: "", groups: [group] }),
-  );
+  }
+
+  const isGivenToGroup = (statement: Statement): boolean =>
+    statement.conditions.some(({ needs }) => needs.includes("aws:groups")) &&
+    isChosenByCondition(statement, { user: "", groups: [group] });
+  requireGivenByBuckets(call, granted, isGivenToGroup);
 }

@@ -28,6 +28,7 @@ export interface AdminOptions extends ServingDeps {
   /** Converts errors that are not AdminError, IamError or SettingsError. */
   readonly describe: (error: unknown) => ErrorFacts;
 }
+
 export interface ErrorFacts {
   readonly code: string;
   readonly status: number;
@@ -75,16 +76,18 @@ class AdminSurface implements Surface {
     const { response } = this.served.exchange;
     const { status, headers, body, isLive } = await run(this.served, this.options, this.scope);
     const allHeaders = [...headers, ...this.headers];
-    if (typeof body === "string" || body instanceof Uint8Array) await response.send(status, allHeaders, body);
-    else {
-      const sink = response.start(status, allHeaders, null);
-      const { feeds } = this.options.context.node.observers;
-      for await (const piece of body) {
-        const write = sink.write(typeof piece === "string" ? Buffer.from(piece) : piece);
-        await (isLive === true ? feeds.awaitWrite(write, () => response.destroy()) : write);
-      }
-      await response.end();
+    if (typeof body === "string" || body instanceof Uint8Array) {
+      await response.send(status, allHeaders, body);
+      return status;
     }
+
+    const sink = response.start(status, allHeaders, null);
+    const { feeds } = this.options.context.node.observers;
+    for await (const piece of body) {
+      const write = sink.write(typeof piece === "string" ? Buffer.from(piece) : piece);
+      await (isLive === true ? feeds.awaitWrite(write, () => response.destroy()) : write);
+    }
+    await response.end();
     return status;
   }
 
@@ -98,6 +101,7 @@ class AdminSurface implements Surface {
       RequestId: served.id,
       HostId: options.hostId,
     };
+
     const headers: HeaderList = [["Content-Type", "application/json"], ...this.headers];
     const about = error instanceof AdminError ? error.detail : {};
     return { status, code, headers, body: JSON.stringify(body), about };
@@ -108,14 +112,16 @@ class AdminSurface implements Surface {
 function operationOf(request: HttpRequest) {
   const api = request.rawPath.startsWith(KMS_PREFIX) ? "kms" : "admin";
   const path = request.rawPath.slice((api === "kms" ? KMS_PREFIX : PREFIX).length);
+
   const slash = path.indexOf("/");
   const version = slash < 0 ? path : path.slice(0, slash);
-  if (version !== (api === "kms" ? KMS_VERSION : VERSION))
+  const served = api === "kms" ? KMS_VERSION : VERSION;
+  if (version !== served) {
     throw new AdminError(
       "XMinioAdminVersionMismatch",
-      `This server has version ${api === "kms" ? KMS_VERSION : VERSION} of the ${api} API, not ` +
-        `${version.slice(0, 20)}.`,
+      `This server has version ${served} of the ${api} API, not ${version.slice(0, 20)}.`,
     );
+  }
 
   // A proxy that blocks this API by its path resolves ".." first, and would take the request for one to a bucket.
   if (PARENT_SEGMENT.test(decoded(path))) throw new AdminError("InvalidRequest", 'The path must not contain "..".');
@@ -129,10 +135,12 @@ async function run(served: ServedRequest, options: AdminOptions, scope: AdminSco
   const { request } = served.exchange;
   const { operation, names, api } = operationOf(request);
   served.named(`${api}.${operation.path[0]}`);
+
   const call = new AdminCall(options.context, options.authenticate(request), names, api === "kms", scope);
   served.exchange.signedBy(call.ownUser);
   served.caller = call.request.signer.principal;
   if (operation.action !== null) call.require(operation.action);
+
   try {
     return await operation.run(call);
   } finally {
@@ -149,10 +157,12 @@ function decoded(path: string): string {
 }
 
 function factsOf(error: unknown, options: AdminOptions): ErrorFacts {
-  if (error instanceof AdminError || error instanceof SettingsError)
+  if (error instanceof AdminError || error instanceof SettingsError) {
     return { code: error.code, status: ADMIN_ERRORS[error.code], message: error.message };
-  if (error instanceof SiteError)
+  }
+  if (error instanceof SiteError) {
     return factsOf(new AdminError("XMinioSiteReplicationInvalidRequest", error.message), options);
+  }
   if (error instanceof IamError) {
     const code = IAM_ERRORS[error.code];
     return { code, status: ADMIN_ERRORS[code], message: error.message };

@@ -13,6 +13,7 @@ export function serverList(
   const own = { name: server.endpoint, isConnected: true, version: server.version, startedMs: server.startedMs };
   const all = [own, ...others];
   const network = Object.fromEntries(all.map(({ name, isConnected }) => [name, isConnected ? "online" : "offline"]));
+
   return all.map((node): JsonObject => {
     const { name, isConnected, version, startedMs } = node;
     const has = ({ endpoint }: JsonObject): boolean => nodes === null || nodes.placeOf(String(endpoint)).node === name;

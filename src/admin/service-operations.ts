@@ -25,14 +25,18 @@ export function handleServiceRequests(peers: Peers, clock: Clock, control: Admin
 
 export async function service(call: AdminCall): Promise<AdminReply> {
   const action = call.optional("action");
-  if (action === "freeze" || action === "unfreeze")
+  if (action === "freeze" || action === "unfreeze") {
     throw new AdminError("NotImplemented", "The server cannot be frozen. Stop it, or block its port.");
-  if (action !== "restart" && action !== "stop")
+  }
+  if (action !== "restart" && action !== "stop") {
     throw new AdminError("MalformedPOSTRequest", `Unrecognized service action ${action} requested`);
+  }
   call.requireNow(ACTIONS[action]);
+
   const dryRun = call.optional("dry-run") === "true";
   const { peers } = call.node;
   const { control, server } = call.context;
+
   // Each process passes the request on to the supervisor of its node, so one confirmation for a node is enough.
   const nodes = Map.groupBy(onOtherNodes(peers), ({ name }) => name);
   const requests = Array.from(nodes, async ([host, processes]) => {
@@ -40,6 +44,7 @@ export async function service(call: AdminCall): Promise<AdminReply> {
     return responses.some((response) => response !== null) ? { host } : { host, err: "the node did not confirm" };
   });
   const others = await Promise.all(requests);
+
   if (!dryRun) control(action);
   if (call.optional("type") !== "2") return emptyReply();
   return jsonReply({ action, dryRun, results: [{ host: server.endpoint }, ...others] });

@@ -22,8 +22,9 @@ export function unzipped(archive: Uint8Array): ReadonlyMap<string, Uint8Array> {
   try {
     return unzip(archive, LIMITS);
   } catch (cause) {
-    if (cause instanceof ZipTooLarge)
+    if (cause instanceof ZipTooLarge) {
       throw new AdminError("InvalidRequest", "The archive unpacks to more than an import may hold.");
+    }
     throw new AdminError("InvalidRequest", "The body is not a zip archive that can be read.", {}, { cause });
   }
 }
