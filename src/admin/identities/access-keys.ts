@@ -135,7 +135,7 @@ export async function changeServiceAccount(call: AdminCall): Promise<AdminReply>
   const given = (name: string, key: keyof ServiceAccountChange): ServiceAccountChange =>
     textField(body, name) === "" ? {} : { [key]: textField(body, name) };
   const wanted: ServiceAccountChange = {
-    // As in MinIO, a body without a policy removes the restriction. The client mc always sends the policy.
+    // A body without a policy keeps the restriction.
     ...(body["newPolicy"] === undefined || body["newPolicy"] === null
       ? {}
       : { inlinePolicy: inlinePolicy(body["newPolicy"]) }),
