@@ -38,6 +38,7 @@ export class EventLoopLag {
   get lastSeconds(): number {
     return this.kept[(this.next + PROBES_KEPT - 1) % PROBES_KEPT] as number;
   }
+
   get maxSeconds(): number {
     return this.kept.reduce((most, lag) => Math.max(most, lag), 0);
   }
@@ -45,9 +46,11 @@ export class EventLoopLag {
   private probe(): void {
     const waitMs = untilNextTick(this.clock, PROBE_MS);
     this.dueMs = this.clock.elapsedMs() + waitMs;
+
     this.stopTimer = this.clock.after(waitMs, () => {
       this.kept[this.next] = Math.max(0, this.clock.elapsedMs() - this.dueMs) / 1000;
       this.next = (this.next + 1) % PROBES_KEPT;
+
       this.probe();
       if (this.lastSeconds >= PAUSE_SECONDS) this.pauses.emit();
     });

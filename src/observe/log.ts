@@ -32,14 +32,15 @@ export function createLog(options: LogOptions): Log {
   const marks = options.hasColours === true ? COLOURED : PLAIN;
   const emit = (level: LogLevel, event: string, given: LogFields): void => {
     if ((options.quiet && level === "info") || (level === "debug" && options.debug !== true)) return;
+
     const fields = { ...options.fields, ...given };
     const time = new Date(options.clock.nowMs()).toISOString();
-    options.write(
-      options.json
-        ? `${onOneLine(JSON.stringify({ time, level, event, ...fields }))}\n`
-        : `${human(time, marks[level], event, fields)}\n`,
-    );
+    const line = options.json
+      ? onOneLine(JSON.stringify({ time, level, event, ...fields }))
+      : human(time, marks[level], event, fields);
+    options.write(`${line}\n`);
   };
+
   return {
     debug: (event, fields = {}) => emit("debug", event, fields),
     info: (event, fields = {}) => emit("info", event, fields),

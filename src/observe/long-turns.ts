@@ -41,6 +41,7 @@ export class LongTurns {
   families({ counter }: Families): void {
     const each = (of: (turns: Turns) => number): Row[] =>
       [...this.byOperation].map(([operation, turns]) => [{ operation }, of(turns)]);
+
     counter(
       "sherd_event_loop_long_turns_total",
       "Event loop stalls over 50 ms, by the operation that caused them",
@@ -60,12 +61,14 @@ export class LongTurns {
       turns = { count: 0, seconds: 0, loggedMs: Number.NEGATIVE_INFINITY, unlogged: 0 };
       this.byOperation.set(operation, turns);
     }
+
     turns.count++;
     turns.seconds += ms / 1000;
     if (ranMs < LOGGED_FROM_MS) return;
 
     turns.unlogged++;
     if (now - turns.loggedMs < LOG_EVERY_MS) return;
+
     this.log.warn("event loop blocked", { operation, ms: Math.round(ms), turns: turns.unlogged });
     turns.loggedMs = now;
     turns.unlogged = 0;
@@ -85,6 +88,7 @@ export function namedWaits(clock: Clock, watch: TurnWatch, job?: string): Clock 
       watch.enter(operation);
     }
   };
+
   return {
     nowMs: () => clock.nowMs(),
     nowNs: () => clock.nowNs(),

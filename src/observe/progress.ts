@@ -11,11 +11,12 @@ export interface ProgressOptions {
   readonly write: (text: string) => void;
 }
 
-/** The unit, such as "objects". */
+/** How far a command has got. */
 export interface Step {
   readonly done: number;
   /** Null if it is not known. */
   readonly total: number | null;
+  /** Such as "objects". */
   readonly unit: string;
   /** Replaces the count, the rate and the time left, for work that began before this process. */
   readonly text?: string;
@@ -33,7 +34,8 @@ export class Progress {
   private drawn = "";
 
   constructor(private readonly options: ProgressOptions) {
-    this.startedMs = this.shownMs = options.clock.elapsedMs();
+    this.startedMs = options.clock.elapsedMs();
+    this.shownMs = this.startedMs;
   }
 
   show(step: Step): void {
@@ -41,11 +43,13 @@ export class Progress {
     const nowMs = clock.elapsedMs();
     if (nowMs - this.shownMs < (columns === null ? PRINT_MS : DRAW_MS)) return;
     this.shownMs = nowMs;
+
     const text = step.text ?? progressText(step, nowMs - this.startedMs);
     if (columns === null) {
       write(`${text}\n`);
       return;
     }
+
     const share = shareOf(step);
     const line = (share === null ? text : `${bar(share)} ${text}`).slice(0, columns - 1);
     this.drawn = line;
@@ -78,11 +82,13 @@ export function progressText(step: Step, elapsedMs: number): string {
   const share = shareOf(step);
   const count = share === null ? `${number(done)} ${unit}` : `${number(done)} of ${number(total ?? 0)} ${unit}`;
   const parts = [share === null ? count : `${count} (${Math.floor(share * 100)} %)`];
+
   if (elapsedMs >= RATE_MS && done > 0) {
     const rate = (done * 1000) / elapsedMs;
     parts.push(`${rate < 10 ? rate.toFixed(1) : number(Math.round(rate))}/s`);
     if (share !== null && share < 1) parts.push(`${durationText(((total ?? 0) - done) / rate)} left`);
   }
+
   return parts.join(", ");
 }
 

@@ -144,7 +144,15 @@ export class ServedRequest {
     const { id, exchange, api, bucket, key, objects, caller, startedMs } = this;
     const { clientLeft, firstByteMs } = exchange.response;
     return {
-      ...{ id, exchange, family, api, bucket, key, objects, caller, refusal },
+      id,
+      exchange,
+      family,
+      api,
+      bucket,
+      key,
+      objects,
+      caller,
+      refusal,
       status: clientLeft ? CANCELED : status,
       durationMs: this.deps.elapsedMs() - startedMs,
       firstByteMs: firstByteMs - startedMs,
@@ -158,6 +166,7 @@ export class ServedRequest {
       const facts = { requestId: this.id, api: this.api, ...about, code, message: messageOf(error) };
       this.deps.log.error("request failed", { ...facts, drives: drivesOf(error), stack });
     }
+
     const { response } = this.exchange;
     if (refusal.sendLate !== undefined) await refusal.sendLate();
     else if (response.headSent) response.destroy();
@@ -179,6 +188,7 @@ export class ServedRequest {
     const { counts } = this.deps;
     const { response, receivedBytes } = this.exchange;
     if (!this.isBegun) this.begin();
+
     const isCanceled = response.clientLeft;
     const seconds = (response.firstByteMs - this.startedMs) / 1000;
     counts.end(api, bucket, isCanceled ? CANCELED : status, seconds, receivedBytes, response.bytesSent, this.ofBucket);

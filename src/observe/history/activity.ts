@@ -41,6 +41,7 @@ export class Activity {
   private async save(): Promise<void> {
     // As for the metric history, a short run leaves the drives as it found them.
     if (this.deps.clock.elapsedMs() - this.startedMs < FINE.stepMs) return;
+
     try {
       await this.events.save();
       await this.traffic.save();

@@ -7,7 +7,9 @@ import { type DocumentStore, documentType } from "../../core/formats/document-ty
 import { mapLimit } from "../../core/map-limit.ts";
 import { meanOf, type Sample, SERIES_NAMES } from "./series.ts";
 
-const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];
+const MINUTE_MS = 60_000;
+const HOUR_MS = 3_600_000;
+const DAY_MS = 86_400_000;
 const FOLDER = "config/sherd-history";
 const READS_AT_ONCE = 4;
 
@@ -18,6 +20,7 @@ export interface Resolution {
   readonly chunkMs: number;
   readonly chunks: number;
 }
+
 export const FINE: Resolution = { name: "5m", stepMs: 5 * MINUTE_MS, chunkMs: DAY_MS, chunks: 8 };
 export const COARSE: Resolution = { name: "1h", stepMs: HOUR_MS, chunkMs: 30 * DAY_MS, chunks: 26 };
 
@@ -46,6 +49,7 @@ export class HistoryArchive {
   /** Stores a point of the fine resolution, and updates the mean of its hour. Only its node may call this. */
   async add(node: number, point: Point): Promise<void> {
     const day = await this.put(node, FINE, point);
+
     const hourMs = floorTo(point[0], HOUR_MS);
     const ofHour = day.filter(([timeMs]) => floorTo(timeMs, HOUR_MS) === hourMs);
     await this.put(node, COARSE, [hourMs, meanOf(ofHour.map(([, sample]) => sample))]);
@@ -95,6 +99,7 @@ function chunkOf(points: readonly Point[]): Chunk {
 function pointsIn(chunk: Chunk | null, { chunkMs }: Resolution, timeMs: number): Point[] {
   const { names = [], rows = [] } = chunk ?? {};
   const columns = SERIES_NAMES.map((name) => [name, names.indexOf(name)] as const).filter(([, at]) => at >= 0);
+
   const points = rows.map((row): Point => {
     const sample: Sample = {};
     for (const [name, at] of columns) if (row[at + 1] != null) sample[name] = row[at + 1] as number;

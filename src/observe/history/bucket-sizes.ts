@@ -33,12 +33,15 @@ export type BucketSizes = Map<string, [timeMs: number, bytes: number][]>;
 /** Returns a function that stores the sizes unless those of its day are stored already. It throws QuorumError. */
 export function bucketSizeRecorder(documents: DocumentStore, measure: () => Promise<readonly BucketSize[]>) {
   let doneDay: number | null = null;
+
   return async (timeMs: number): Promise<void> => {
     const day = Math.floor(timeMs / DAY_MS);
     if (day === doneDay) return;
+
     if ((await snapshotOf(documents, day)) === null) {
       const largest = (await measure()).toSorted((a, b) => b.bytes - a.bytes).slice(0, BUCKETS_MAX);
       if (largest.length === 0) return; // there are no buckets yet, or the drives cannot list them
+
       const snapshot: Snapshot = { day, timeMs, sizes: largest.map(({ bucket, bytes }) => [bucket, bytes]) };
       await DOCUMENT.at(documents, pathOf(day)).change(() => snapshot);
     }
@@ -49,6 +52,7 @@ export function bucketSizeRecorder(documents: DocumentStore, measure: () => Prom
 /** Returns what is recorded of the last 30 days. Throws QuorumError. */
 export async function readBucketSizes(documents: DocumentStore, nowMs: number): Promise<BucketSizes> {
   const days = Array.from({ length: DAYS }, (_, i) => Math.floor(nowMs / DAY_MS) - (DAYS - 1) + i);
+
   const found: BucketSizes = new Map();
   for (const snapshot of await mapLimit(days, READS_AT_ONCE, (day) => snapshotOf(documents, day))) {
     if (snapshot === null) continue;

@@ -54,6 +54,7 @@ export class BucketTraffic {
   sample(): void {
     const counters = this.deps.counters();
     const timeMs = Math.round(this.deps.clock.nowMs() / MINUTE_MS) * MINUTE_MS;
+
     this.recent = [...this.recent.filter(([time]) => timeMs - time <= RECENT_MS), ...this.sinceLast(counters)];
     this.last = { timeMs, counters };
     this.savedMs = Math.min(this.savedMs, timeMs); // the clock may have been set back
@@ -64,14 +65,17 @@ export class BucketTraffic {
     const { documents, peers } = this.deps;
     const endMs = floorTo(this.last.timeMs, FINE.stepMs);
     const unsaved = this.recent.filter(([timeMs]) => timeMs >= this.savedMs && timeMs < endMs);
+
     for (const [dayMs, rows] of Map.groupBy(unsaved, ([timeMs]) => floorTo(timeMs, FINE.chunkMs))) {
       const steps = Map.groupBy(rows, ([timeMs]) => floorTo(timeMs, FINE.stepMs));
       const added = [...steps].flatMap(([timeMs, ofStep]) => busiest(byBucket(ofStep, timeMs), BUSIEST));
+
       await DOCUMENT.at(documents, pathOf(peers.place.number, dayMs)).change((stored) => {
         const earlier = rowsOfDay(stored?.entries ?? [], dayMs).filter(([timeMs]) => !steps.has(timeMs));
         return { entries: [...earlier, ...added] };
       });
     }
+
     this.savedMs = endMs;
   }
 
@@ -80,13 +84,16 @@ export class BucketTraffic {
     const { clock, peers } = this.deps;
     const unitMs = spanMs <= RECENT_MS ? MINUTE_MS : FINE.stepMs;
     const stepMs = unitMs * Math.ceil(spanMs / unitMs / POINTS_MAX);
-    const [count, nowMs] = [Math.ceil(spanMs / stepMs), clock.nowMs()];
+    const count = Math.ceil(spanMs / stepMs);
+    const nowMs = clock.nowMs();
     const fromMs = floorTo(nowMs, stepMs) - (count - 1) * stepMs;
+
     const responses = await RECENT.broadcast(peers.others, {}, clock);
     const nodes = [
       { name: ownName, number: peers.place.number, recent: this.inMemory() },
       ...peers.others.map(({ name, number }, i) => ({ name, number, recent: responses[i] ?? [] })),
     ].filter(({ name }) => node === "" || name === node);
+
     const totals = new Map<string, number[]>();
     const steps = new Map<number, number[]>();
     const add = (rows: readonly Row[]): void => {
@@ -95,6 +102,7 @@ export class BucketTraffic {
         if (name === bucket) addTo(steps, Math.floor((timeMs - fromMs) / stepMs), values);
       }
     };
+
     await mapLimit(nodes, NODES_AT_ONCE, async ({ number, recent }) => {
       const saved = new Set<number>();
       for (let dayMs = floorTo(fromMs, FINE.chunkMs); unitMs > MINUTE_MS && dayMs <= nowMs; dayMs += FINE.chunkMs) {
@@ -104,20 +112,13 @@ export class BucketTraffic {
       }
       add(recent.filter(([timeMs]) => !saved.has(floorTo(timeMs, FINE.stepMs))));
     });
+
     // The last step is still running.
     const secondsOf = (i: number): number => Math.max(1000, Math.min(stepMs, nowMs - fromMs - i * stepMs)) / 1000;
     const ratesOf = (column: number): Values =>
       Array.from({ length: count }, (_, i) => (column < 0 ? null : (steps.get(i)?.[column] ?? 0) / secondsOf(i)));
     const series = SERIES_NAMES.map((name) => [name, ratesOf(REQUEST_SERIES.indexOf(name))]);
-    const ranked = busiest(
-      [...totals].map(([name, values]): Row => [fromMs, name, values]),
-      RANKED_MAX,
-    );
-    const buckets = ranked.map(([, name, values]) => ({
-      name,
-      totals: Object.fromEntries(REQUEST_SERIES.map((one, i) => [one, values[i] ?? 0])),
-    }));
-    return { fromMs, stepMs, series: Object.fromEntries(series), latest: {}, buckets };
+    return { fromMs, stepMs, series: Object.fromEntries(series), latest: {}, buckets: rankingOf(totals) };
   }
 
   private inMemory(): Row[] {
@@ -129,10 +130,8 @@ export class BucketTraffic {
       const before = this.last.counters.get(bucket);
       return [this.last.timeMs, bucket, REQUEST_SERIES.map((name) => (now[name] ?? 0) - (before?.[name] ?? 0))];
     });
-    return busiest(
-      rows.filter((row) => requestsOf(row) > 0),
-      BUSIEST,
-    );
+    const active = rows.filter((row) => requestsOf(row) > 0);
+    return busiest(active, BUSIEST);
   }
 
   private async stored(node: number, dayMs: number): Promise<Row[]> {
@@ -151,11 +150,9 @@ function pathOf(node: number, dayMs: number): string {
 }
 
 function addTo<Key>(sums: Map<Key, number[]>, key: Key, values: readonly number[]): void {
-  const sum = sums.get(key);
-  sums.set(
-    key,
-    values.map((value, i) => value + (sum?.[i] ?? 0)),
-  );
+  const before = sums.get(key);
+  const sum = values.map((value, i) => value + (before?.[i] ?? 0));
+  sums.set(key, sum);
 }
 
 /** Returns one row for each bucket. Seconds are rounded to milliseconds, which keeps the documents short. */
@@ -165,11 +162,19 @@ function byBucket(rows: readonly Row[], timeMs: number): Row[] {
   return [...sums].map(([bucket, values]) => [timeMs, bucket, values.map((value) => Math.round(1000 * value) / 1000)]);
 }
 
-const [REQUESTS, SENT, RECEIVED] = [
-  REQUEST_SERIES.indexOf("requests"),
-  REQUEST_SERIES.indexOf("sentBytes"),
-  REQUEST_SERIES.indexOf("receivedBytes"),
-];
+/** Returns the busiest buckets, with their totals by the names of the series. */
+function rankingOf(totals: ReadonlyMap<string, number[]>): BucketHistory["buckets"] {
+  const rows = [...totals].map(([name, values]): Row => [0, name, values]);
+  return busiest(rows, RANKED_MAX).map(([, name, values]) => ({
+    name,
+    totals: Object.fromEntries(REQUEST_SERIES.map((one, i) => [one, values[i] ?? 0])),
+  }));
+}
+
+const REQUESTS = REQUEST_SERIES.indexOf("requests");
+const SENT = REQUEST_SERIES.indexOf("sentBytes");
+const RECEIVED = REQUEST_SERIES.indexOf("receivedBytes");
+
 const requestsOf = ([, , totals]: Row): number => totals[REQUESTS] ?? 0;
 const bytesOf = ([, , totals]: Row): number => (totals[SENT] ?? 0) + (totals[RECEIVED] ?? 0);
 

@@ -77,6 +77,7 @@ export class EventHistory {
         throw error;
       }),
     ]);
+
     const all = [...stored, ...recent, this.eventsOf(entries)].flatMap((events) => events ?? []);
     return withoutRepeats(all)
       .filter(({ timeMs }) => timeMs < beforeMs)
@@ -91,7 +92,10 @@ export class EventHistory {
 
   private eventsOf(entries: readonly LogEntry[]): StoreEvent[] {
     return entries.map(({ timeMs, level, event: kind, fields }) => ({
-      ...{ timeMs, level, kind, node: this.deps.ownName() },
+      timeMs,
+      level,
+      kind,
+      node: this.deps.ownName(),
       subject: subjectOf(kind, fields),
       text: (EVENT_TEXTS.get(kind)?.(fields) ?? kind).slice(0, TEXT_LENGTH_MAX),
     }));
@@ -106,12 +110,14 @@ function pathOf(node: number): string {
 function withoutRepeats(events: readonly StoreEvent[]): StoreEvent[] {
   // An event that has been saved is also still in memory.
   const distinct = new Map(events.map((event) => [`${event.timeMs} ${event.node} ${event.text}`, event]));
+
   const latest = new Map<string, StoreEvent>();
   return [...distinct.values()]
     .sort((a, b) => a.timeMs - b.timeMs)
     .filter((event) => {
       const last = latest.get(event.subject || event.text);
       if (last?.text === event.text && event.timeMs - last.timeMs < SAME_EVENT_MS) return false;
+
       latest.set(event.subject || event.text, event);
       return true;
     });

@@ -15,6 +15,7 @@ export interface StoreEvent {
 }
 
 const setOf = ({ pool, set }: LogFields): string => `pool ${pool}, set ${set}`;
+
 const DRIVE_STATES: Readonly<Record<string, string>> = {
   ok: "is online",
   suspect: "returns I/O errors",

@@ -13,7 +13,7 @@ import { RpcTopic } from "../../core/rpc-topic.ts";
 import type { Clock } from "../../sys/clock.ts";
 import type { Log } from "../log.ts";
 import type { Loop, Loops } from "../loops.ts";
-import { COARSE, FINE, floorTo, HistoryArchive, type Point } from "./archive.ts";
+import { COARSE, FINE, floorTo, HistoryArchive, type Point, type Resolution } from "./archive.ts";
 import { combine, type History, meanOf, type Sample, SERIES_NAMES, type SeriesName } from "./series.ts";
 
 const SAMPLE_MS = 10_000;
@@ -86,27 +86,32 @@ export class MetricHistory {
       { name: ownName, number: peers.place.number, recent: this.recent },
       ...others.map(({ name, number }, i) => ({ name, number, recent: (responses[i] ?? []) as Point[] })),
     ].filter(({ name }) => node === "" || name === node);
-    const resolution = spanMs <= RECENT_MS ? null : spanMs <= FINE_SPAN_MS ? FINE : COARSE;
+
+    const resolution = resolutionFor(spanMs);
     const unitMs = resolution?.stepMs ?? SAMPLE_MS;
     const stepMs = unitMs * Math.ceil(spanMs / unitMs / POINTS_MAX);
     const count = Math.ceil(spanMs / stepMs);
     // The latest sample describes the step before the current one.
     const toMs = clock.nowMs() - SAMPLE_MS;
     const fromMs = floorTo(toMs, stepMs) - (count - 1) * stepMs;
+
     const ofNodes = await mapLimit(nodes, NODES_AT_ONCE, async ({ number, recent }) => {
       const stored = resolution === null ? [] : await this.archive.read(number, resolution, fromMs, toMs);
-      const [archived, live] = [stored, recent].map((points) =>
-        Map.groupBy(points, ([timeMs]) => Math.floor((timeMs - fromMs) / stepMs)),
-      );
-      return Array.from({ length: count }, (_, i) => meanOf((archived?.get(i) ?? live?.get(i) ?? []).map(sampleOf)));
+      const stepOf = ([timeMs]: Point): number => Math.floor((timeMs - fromMs) / stepMs);
+      const archived = Map.groupBy(stored, stepOf);
+      const live = Map.groupBy(recent, stepOf);
+      return Array.from({ length: count }, (_, i) => meanOf((archived.get(i) ?? live.get(i) ?? []).map(sampleOf)));
     });
+
     const steps = Array.from({ length: count }, (_, i) => combine(ofNodes.map((means) => means[i] ?? {})));
     const series = Object.fromEntries(SERIES_NAMES.map((name) => [name, steps.map((step) => step[name] ?? null)]));
+
     const sampled = nodes.filter(({ recent }) => recent.length > 0);
     const latest = Array.from(
       Map.groupBy(sampled, ({ name }) => name),
       ([name, processes]) => [name, combine(processes.flatMap(({ recent }) => recent.slice(-1).map(sampleOf)))],
     );
+
     return {
       fromMs,
       stepMs,
@@ -119,17 +124,22 @@ export class MetricHistory {
     const { clock } = this.deps;
     const now = { elapsedMs: clock.elapsedMs(), counters: this.deps.counters() };
     const seconds = Math.max(1, now.elapsedMs - this.last.elapsedMs) / 1000;
+
     const sample = this.deps.gauges();
-    for (const [name, total] of Object.entries(now.counters) as [SeriesName, number][])
+    for (const [name, total] of Object.entries(now.counters) as [SeriesName, number][]) {
       sample[name] = Math.max(0, total - (this.last.counters[name] ?? 0)) / seconds;
+    }
     this.last = now;
+
     const endMs = Math.round(clock.nowMs() / SAMPLE_MS) * SAMPLE_MS;
-    if (this.recent.push([endMs - SAMPLE_MS, sample]) > RECENT_MS / SAMPLE_MS) this.recent.shift();
+    this.recent.push([endMs - SAMPLE_MS, sample]);
+    if (this.recent.length > RECENT_MS / SAMPLE_MS) this.recent.shift();
 
     // Only whole steps are archived, so a process that runs for less than five minutes writes nothing.
     const startMs = floorTo(endMs, FINE.stepMs) - FINE.stepMs;
     this.archivedMs = Math.min(this.archivedMs, endMs); // the clock may have been set back
     if (startMs < this.archivedMs || this.saving !== null) return;
+
     this.archivedMs = startMs + FINE.stepMs;
     this.saving = this.save(startMs).finally(() => {
       this.saving = null;
@@ -140,6 +150,7 @@ export class MetricHistory {
   private async save(startMs: number): Promise<void> {
     const samples = this.recent.filter(([timeMs]) => floorTo(timeMs, FINE.stepMs) === startMs).map(sampleOf);
     if (samples.length < FINE.stepMs / SAMPLE_MS / 2) return; // the clock has jumped, or the process was suspended
+
     try {
       const sample = { ...meanOf(samples), ...(await this.deps.space()) };
       await this.archive.add(this.deps.peers.place.number, [startMs, sample]);
@@ -148,6 +159,12 @@ export class MetricHistory {
       this.deps.log.debug("metric history not saved", { message: String(error) });
     }
   }
+}
+
+/** Null: the samples in memory cover the span. */
+function resolutionFor(spanMs: number): Resolution | null {
+  if (spanMs <= RECENT_MS) return null;
+  return spanMs <= FINE_SPAN_MS ? FINE : COARSE;
 }
 
 function sampleOf([, sample]: Point): Sample {

@@ -17,13 +17,16 @@ const KINDS = new Map(
 export function requestTotals({ apis, bytesIn, bytesOut }: BucketCounter): Sample {
   const kinds = { reads: 0, writes: 0, lists: 0, deletes: 0 };
   const all = { requests: 0, clientErrors: 0, serverErrors: 0, firstByteSeconds: 0 };
+
   for (const [name, { total, errors4xx, errors5xx, seconds }] of apis) {
     const kind = KINDS.get(name);
     if (kind !== undefined) kinds[kind] += total;
+
     all.requests += total;
     all.clientErrors += errors4xx;
     all.serverErrors += errors5xx;
     all.firstByteSeconds += seconds;
   }
+
   return { ...all, ...kinds, sentBytes: bytesOut, receivedBytes: bytesIn };
 }

@@ -73,8 +73,8 @@ export function combine(samples: readonly Sample[]): Sample {
   const all: Sample = {};
   for (const name of SERIES_NAMES) {
     const known = samples.map((sample) => sample[name]).filter((value) => value !== undefined);
-    if (known.length > 0)
-      all[name] = SERIES[name] === "max" ? Math.max(...known) : known.reduce((sum, value) => sum + value, 0);
+    if (known.length === 0) continue;
+    all[name] = SERIES[name] === "max" ? Math.max(...known) : known.reduce((sum, value) => sum + value, 0);
   }
   return all;
 }

@@ -71,10 +71,12 @@ interface Subscription<Filter> {
   readonly filter: Filter;
   readonly queue: LineQueue;
 }
+
 interface LocalSubscription<Filter> extends Subscription<Filter> {
   readonly user: string;
   isPolled: boolean;
 }
+
 interface RemoteSubscription<Filter> extends Subscription<Filter> {
   renewedMs: number;
 }
@@ -100,6 +102,7 @@ export class Feeds {
 
   open<Item, Filter>(spec: FeedSpec<Item, Filter>): Feed<Item, Filter> {
     assert(!this.feeds.has(spec.name), "each feed has a name of its own");
+
     const feed = new Feed(spec, this);
     this.feeds.set(spec.name, feed);
     return feed;
@@ -130,6 +133,7 @@ export class Feeds {
     };
     if (this.isStopped) startGrace();
     else this.writes.add(startGrace);
+
     try {
       await write;
     } finally {
@@ -144,7 +148,8 @@ export class Feeds {
 
   /** The time keeps the ids of a restarted node apart from those that its peers still hold. */
   newId(): string {
-    return `${this.peers.place.number}-${this.clock.nowMs()}-${++this.lastId}`;
+    this.lastId++;
+    return `${this.peers.place.number}-${this.clock.nowMs()}-${this.lastId}`;
   }
 }
 
@@ -166,15 +171,18 @@ export class Feed<Item, Filter> {
   /** Queues the item for the subscribers that accept it. Never waits. */
   publish(item: Item): void {
     let line: string | null = null;
-    for (const subscriptions of [this.local, this.remote.values()])
+    for (const subscriptions of [this.local, this.remote.values()]) {
       for (const subscription of subscriptions) {
         if (!this.spec.accepts(subscription.filter, item)) continue;
-        if (subscription.queue.size >= this.queuedMax) this.dropped++;
-        else {
-          line ??= this.spec.render(item);
-          this.enqueue(subscription, [line]);
+        if (subscription.queue.size >= this.queuedMax) {
+          this.dropped++;
+          continue;
         }
+
+        line ??= this.spec.render(item);
+        this.enqueue(subscription, [line]);
       }
+    }
   }
 
   /**
@@ -185,18 +193,23 @@ export class Feed<Item, Filter> {
     const { clock } = this.feeds;
     const { keepAlive } = options;
     const subscription = this.subscribe(filter, options.user);
+
     try {
       await this.announce(subscription);
       yield keepAlive.text;
-      for (let writtenMs = clock.elapsedMs(); !this.feeds.isStopped; ) {
+
+      let writtenMs = clock.elapsedMs();
+      while (!this.feeds.isStopped) {
         options.check();
         const lines = subscription.queue.take(BATCH_MAX);
         const leftMs = writtenMs + keepAlive.everyMs - clock.elapsedMs();
-        if (lines.length === 0 && leftMs > 0) await subscription.queue.wait(clock, Math.min(leftMs, 1_000));
-        else {
-          yield lines.length === 0 ? keepAlive.text : `${lines.join("\n")}\n`;
-          writtenMs = clock.elapsedMs();
+        if (lines.length === 0 && leftMs > 0) {
+          await subscription.queue.wait(clock, Math.min(leftMs, 1_000));
+          continue;
         }
+
+        yield lines.length === 0 ? keepAlive.text : `${lines.join("\n")}\n`;
+        writtenMs = clock.elapsedMs();
       }
     } finally {
       this.local.delete(subscription);
@@ -215,11 +228,14 @@ export class Feed<Item, Filter> {
   // ---- the subscriber's node
 
   private subscribe(filter: Filter, user: string): LocalSubscription<Filter> {
-    if (Buffer.byteLength(JSON.stringify(filter)) > FILTER_BYTES_MAX)
+    if (Buffer.byteLength(JSON.stringify(filter)) > FILTER_BYTES_MAX) {
       throw new FeedLimitError("The filter is too long.");
+    }
     const ofUser = [...this.local].filter((other) => other.user === user).length;
-    if (this.local.size >= SUBSCRIPTIONS_MAX.total || ofUser >= SUBSCRIPTIONS_MAX.ofUser)
+    if (this.local.size >= SUBSCRIPTIONS_MAX.total || ofUser >= SUBSCRIPTIONS_MAX.ofUser) {
       throw new FeedLimitError("This node has too many listeners.");
+    }
+
     const subscription = { id: this.feeds.newId(), filter, user, queue: new LineQueue(), isPolled: false };
     this.local.add(subscription);
     this.updateActive();
@@ -233,11 +249,12 @@ export class Feed<Item, Filter> {
     const responses = await POLL.broadcast(peers.others, this.pollOf([subscription], true), clock);
     for (const response of responses) this.enqueue(subscription, response?.lines[0] ?? []);
     subscription.isPolled = true;
-    for (const peer of peers.others)
-      if (!this.polled.has(peer)) {
-        this.polled.add(peer);
-        this.poll(peer, 0);
-      }
+
+    for (const peer of peers.others) {
+      if (this.polled.has(peer)) continue;
+      this.polled.add(peer);
+      this.poll(peer, 0);
+    }
   }
 
   private poll(peer: Peer, round: number): void {
@@ -246,12 +263,14 @@ export class Feed<Item, Filter> {
       this.polled.delete(peer);
       return;
     }
+
     // A response is filled in the order of the request. Rotating it keeps a busy subscription from starving the rest.
     const subscriptions = [...all.slice(round % all.length), ...all.slice(0, round % all.length)];
     const next = (response: Polled | null): void => {
       for (const [i, subscription] of subscriptions.entries()) this.enqueue(subscription, response?.lines[i] ?? []);
       this.feeds.clock.after(response?.hasMore === true ? 0 : POLL_MS, () => this.poll(peer, round + 1));
     };
+
     POLL.call(peer, this.pollOf(subscriptions, false)).then(next, () => next(null));
   }
 
@@ -269,6 +288,7 @@ export class Feed<Item, Filter> {
       const subscription = this.remote.get(id) ?? this.admit(id, filter, isFirst);
       if (subscription === null) return [];
       subscription.renewedMs = this.feeds.clock.elapsedMs();
+
       const taken = subscription.queue.take(room);
       for (const line of taken) room -= line.length;
       hasMore ||= subscription.queue.size > 0;
@@ -281,6 +301,7 @@ export class Feed<Item, Filter> {
     const parsed = this.spec.filter.safeParse(given);
     // Twice the limit, because closed subscriptions linger until their lease expires.
     if (!parsed.success || this.remote.size >= 2 * SUBSCRIPTIONS_MAX.total * this.feeds.peers.place.count) return null;
+
     const subscription = { id, filter: parsed.data, queue: new LineQueue(), renewedMs: 0 };
     this.remote.set(id, subscription);
     this.updateActive();
@@ -291,12 +312,14 @@ export class Feed<Item, Filter> {
 
   private expireLater(): void {
     if (this.isExpiring || this.remote.size === 0 || this.feeds.isStopped) return;
+
     const { clock } = this.feeds;
     this.isExpiring = true;
     clock.after(LEASE_MS / 4, () => {
       this.isExpiring = false;
-      for (const { id, renewedMs } of this.remote.values())
+      for (const { id, renewedMs } of this.remote.values()) {
         if (clock.elapsedMs() - renewedMs >= LEASE_MS) this.remote.delete(id);
+      }
       this.updateActive();
       this.expireLater();
     });
@@ -309,9 +332,10 @@ export class Feed<Item, Filter> {
   }
 
   private enqueue({ queue }: Subscription<Filter>, lines: readonly string[]): void {
-    for (const line of lines)
+    for (const line of lines) {
       if (line.length > BATCH_MAX || queue.size >= this.queuedMax) this.dropped++;
       else queue.push(line);
+    }
   }
 
   private updateActive(): void {

@@ -26,6 +26,7 @@ export class LineQueue {
       count++;
       size += line.length;
     }
+
     this.size -= size;
     return this.lines.splice(0, count);
   }
@@ -37,6 +38,7 @@ export class LineQueue {
     this.waiter = resolve;
     await promise;
     cancel();
+
     // Lets the other requests of this turn add their lines, so that they share one write.
     await clock.yieldNow();
   }

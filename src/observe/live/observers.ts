@@ -86,6 +86,7 @@ export class Observers implements RequestObserver, ObjectAudit, SpanSink, NodeId
         output[level](event, fields);
         this.toLoggers(this.serverLog.add({ timeMs: this.clock.nowMs(), level, event, fields }));
       };
+
     return {
       debug: (event, fields = {}) => output.debug(event, withoutUrlSecrets(fields)),
       info: both("info"),
@@ -122,14 +123,14 @@ export class Observers implements RequestObserver, ObjectAudit, SpanSink, NodeId
   // ---- SpanSink
 
   wants(type: TraceType): boolean {
-    return (
-      (this.tracedTypes !== 0 && (this.tracedTypes & TRACE_TYPES[type]) !== 0) || (type === "ilm" && this.isAudited)
-    );
+    if (this.tracedTypes !== 0 && (this.tracedTypes & TRACE_TYPES[type]) !== 0) return true;
+    return type === "ilm" && this.isAudited;
   }
 
   publish(span: Span): void {
-    if (span.type === "ilm" && this.isAudited)
+    if (span.type === "ilm" && this.isAudited) {
       this.targets?.offer("audit", auditOfExpiry(span, this, this.clock.nowMs()));
+    }
     this.trace.publish(span);
   }
 }

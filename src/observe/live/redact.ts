@@ -20,9 +20,12 @@ const SIGV2 = /^(AWS [^:\s]*:)/;
 
 /** Returns a header's value without its secrets. */
 export function redactHeader(name: string, value: string): string {
-  if (name.toLowerCase() === "authorization")
-    return `${(SIGV4.exec(value) ?? SIGV2.exec(value))?.[1] ?? ""}${REDACTED}`;
+  if (name.toLowerCase() === "authorization") {
+    const beforeSignature = (SIGV4.exec(value) ?? SIGV2.exec(value))?.[1] ?? "";
+    return `${beforeSignature}${REDACTED}`;
+  }
   if (SECRET_NAME.test(name)) return REDACTED;
+
   // Referer, Location and the headers in which proxies repeat the URL can hold a presigned one, or a short link.
   const url = redactLinks(value);
   const question = url.indexOf("?");

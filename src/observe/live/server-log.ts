@@ -43,6 +43,7 @@ export class ServerLog {
     const render = (entry: LogEntry): string => JSON.stringify(logRecordOf(entry, identity));
     const backlog = (filter: LogFilter): string[] =>
       isWanted(filter) ? this.kept.slice(-filter.last).map(render) : [];
+
     this.feed = feeds.open({ name: "log", filter: FILTER, accepts: isWanted, render, backlog });
   }
 
@@ -53,11 +54,17 @@ export class ServerLog {
       typeof value === "string" && value.length > VALUE_LENGTH_MAX ? `${value.slice(0, VALUE_LENGTH_MAX)}…` : value,
     ]);
     const entry = { ...given, fields: Object.fromEntries(cut) as LogFields };
-    if (this.kept.push(entry) > KEPT_ENTRIES_MAX) this.kept.shift();
-    if (EVENT_TEXTS.has(entry.event) && this.events.push(entry) > KEPT_ENTRIES_MAX) this.events.shift();
+
+    keep(this.kept, entry);
+    if (EVENT_TEXTS.has(entry.event)) keep(this.events, entry);
     if (this.feed.isActive) this.feed.publish(entry);
     return entry;
   }
+}
+
+function keep(entries: LogEntry[], entry: LogEntry): void {
+  entries.push(entry);
+  if (entries.length > KEPT_ENTRIES_MAX) entries.shift();
 }
 
 /** Returns the entry as clients and `logger_webhook` targets receive it. `event` and `fields` exist only in sherd. */
@@ -71,6 +78,8 @@ export function logRecordOf({ timeMs, level, event, fields }: LogEntry, { node, 
     api: { name: String(api ?? "SYSTEM"), args: { bucket: bucket || undefined, object: key || undefined } },
     requestID: requestId,
     ...(level === "info" ? { message } : { error: { message, source: [] } }),
-    ...{ node, event, fields },
+    node,
+    event,
+    fields,
   };
 }

@@ -82,12 +82,14 @@ const MINIO_NAMES: ReadonlyMap<string, string> = new Map([
 export function minioNameOf({ family, api }: FinishedRequest): string {
   const name = MINIO_NAMES.get(api);
   if (name !== undefined || family !== "admin") return name ?? api;
+
   const words = api.replace(/^admin\./, "").split(/[-.]/);
-  return words
-    .map((word) =>
-      /^(?:kv|kms|iam|idp)$/.test(word) ? word.toUpperCase() : word.charAt(0).toUpperCase() + word.slice(1),
-    )
-    .join("");
+  return words.map(capitalized).join("");
+}
+
+function capitalized(word: string): string {
+  const isAcronym = /^(?:kv|kms|iam|idp)$/.test(word);
+  return isAcronym ? word.toUpperCase() : word.charAt(0).toUpperCase() + word.slice(1);
 }
 
 /** Converts an HTTP request. As in MinIO, only S3 calls have the type `s3`. */
@@ -114,6 +116,7 @@ function recordOf(span: Span, node: string, clock: Clock): object {
   const time = formatRfc3339(endNs - BigInt(dur));
   const record = { type: TRACE_TYPES[type], nodename: node, funcname: name, time, path, dur };
   if (request === undefined) return { ...record, error, bytes, custom: details };
+
   const { request: sent, response, receivedBytes } = request.exchange;
   const http = {
     request: {

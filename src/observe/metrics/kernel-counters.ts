@@ -5,15 +5,18 @@ const FILE_BYTES = 512 * 1024;
 
 /** The columns of /proc/diskstats, as MinIO's clients spell them. */
 const DISK_COLUMNS = [
-  ...["read_ios", "read_merges", "read_sectors", "read_ticks", "write_ios", "write_merges", "wrte_sectors"],
-  ...["write_ticks", "current_ios", "total_ticks", "req_ticks", "discard_ios", "discard_merges", "discard_secotrs"],
-  ...["discard_ticks", "flush_ios", "flush_ticks"],
-];
+  "read_ios read_merges read_sectors read_ticks",
+  "write_ios write_merges wrte_sectors write_ticks",
+  "current_ios total_ticks req_ticks",
+  "discard_ios discard_merges discard_secotrs discard_ticks",
+  "flush_ios flush_ticks",
+].flatMap((names) => names.split(" "));
+
 /** The columns of /proc/net/dev. */
 const NET_COLUMNS = [
-  ...["rx_bytes", "rx_packets", "rx_errors", "rx_dropped", "rx_fifo", "rx_frame", "rx_compressed", "rx_multicast"],
-  ...["tx_bytes", "tx_packets", "tx_errors", "tx_dropped", "tx_fifo", "tx_collisions", "tx_carrier", "tx_compressed"],
-];
+  "rx_bytes rx_packets rx_errors rx_dropped rx_fifo rx_frame rx_compressed rx_multicast",
+  "tx_bytes tx_packets tx_errors tx_dropped tx_fifo tx_collisions tx_carrier tx_compressed",
+].flatMap((names) => names.split(" "));
 
 export type Counters = Record<string, number>;
 
@@ -26,7 +29,8 @@ export async function readProcFile(disk: Disk, path: string): Promise<string> {
 
 /** `device` is `st_dev`. Null for a file system without a block device of its own, such as ZFS, Btrfs or NFS. */
 export function deviceCounters(diskstats: string, device: number): Counters | null {
-  const [major, minor] = [(device >>> 8) & 0xfff, (device & 0xff) | ((device >>> 12) & 0xfff00)];
+  const major = (device >>> 8) & 0xfff;
+  const minor = (device & 0xff) | ((device >>> 12) & 0xfff00);
   const values = new RegExp(`^ *${major} +${minor} \\S+ (.*)$`, "m").exec(diskstats)?.[1];
   return values === undefined ? null : named(DISK_COLUMNS, values);
 }
@@ -40,6 +44,7 @@ export function busiestInterface(netDev: string, isLoopback: boolean): { name: s
     name,
     counters: named(NET_COLUMNS, values),
   }));
+
   const bytesOf = ({ counters }: (typeof all)[number]): number =>
     (counters["rx_bytes"] ?? 0) + (counters["tx_bytes"] ?? 0);
   const candidates = all.filter(({ name }) => (name === "lo") === isLoopback);

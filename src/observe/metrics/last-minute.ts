@@ -13,7 +13,12 @@ export class LastMinute {
   add(elapsedMs: number, count: number, ms: number): void {
     const second = Math.floor(elapsedMs / 1000);
     const bucket = this.buckets[second % SECONDS] as (typeof this.buckets)[number];
-    if (bucket.second !== second) Object.assign(bucket, { second, count: 0, ms: 0 });
+    if (bucket.second !== second) {
+      bucket.second = second;
+      bucket.count = 0;
+      bucket.ms = 0;
+    }
+
     bucket.count += count;
     bucket.ms += ms;
   }

@@ -41,6 +41,7 @@ export async function recordFamilies(collect: (families: Families) => Promise<vo
       const known = rows.filter(([, value]) => Number.isFinite(value)) as unknown as RecordedFamily["rows"];
       recorded.push({ type, name, help, rows: known });
     };
+
   await collect({ gauge: recorder("gauge"), counter: recorder("counter") });
   return recorded;
 }
@@ -53,10 +54,9 @@ export function mergeFamilies(
   return Array.from(Map.groupBy(families, ({ name }) => name).values(), (same) => {
     const first = same[0] as RecordedFamily;
     const combiner = combine ?? combinerOf(first);
-    const byLabels = Map.groupBy(
-      same.flatMap(({ rows }) => rows),
-      ([labels]) => JSON.stringify(labels),
-    );
+
+    const allRows = same.flatMap(({ rows }) => rows);
+    const byLabels = Map.groupBy(allRows, ([labels]) => JSON.stringify(labels));
     const rows = Array.from(byLabels.values(), (equal) => equal.reduce((a, b) => [a[0], combiner(a[1], b[1])]));
     return { ...first, rows };
   });
@@ -85,7 +85,8 @@ export class MetricTotals {
   /** The metrics of the node, with `more` merged in. */
   of(kind: string, more: readonly RecordedFamily[]): RecordedFamily[] {
     const known = this.kinds.get(kind);
-    return mergeFamilies([...[...(known?.live.values() ?? [])].flat(), ...(known?.past ?? []), ...more]);
+    const live = [...(known?.live.values() ?? [])].flat();
+    return mergeFamilies([...live, ...(known?.past ?? []), ...more]);
   }
 }
 
@@ -105,6 +106,7 @@ export function supervisorFamilies(facts: ProcessFacts): RecordedFamily[] {
     help,
     rows: [[{}, value]],
   });
+
   return [
     one("gauge", "sherd_workers", "Worker processes that the node is configured to run", facts.processes),
     one("gauge", "sherd_workers_serving", "Worker processes that serve requests now", facts.serving),

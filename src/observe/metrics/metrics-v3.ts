@@ -138,7 +138,8 @@ const GROUPS: readonly Group[] = [
       ...renamed(
         "node_replication_",
         "current_active_workers last_minute_queued_bytes last_minute_queued_count recent_backlog_count " +
-          "average_active_workers average_queued_bytes average_queued_count max_active_workers max_queued_bytes max_queued_count",
+          "average_active_workers average_queued_bytes average_queued_count " +
+          "max_active_workers max_queued_bytes max_queued_count",
       ),
     },
   },
@@ -200,6 +201,7 @@ export function selectV3(path: string): V3Selection | "missing" | "unknown" {
   const folder = path.endsWith("/") ? path : `${path}/`;
   const [, group, bucket = ""] = /^(\/bucket\/[a-z]+\/)([^/]+)\/$/.exec(folder) ?? [];
   const isSelected = (one: string): boolean => `${one}/`.startsWith(group ?? folder);
+
   const groups = GROUPS.filter((one) => isSelected(one.path));
   if (groups.length > 0) return { groups, bucket };
   return MISSING_GROUPS.some(isSelected) ? "missing" : "unknown";
@@ -219,16 +221,16 @@ export function translatedToV3(target: Families, kind: MetricsKind, selection: V
       for (const { path, from, names } of selection.groups) {
         const end = from === kind ? names[name.replace(/^(?:minio|sherd)_/, "")] : undefined;
         if (end === undefined) continue;
-        const shown = path.startsWith("/bucket/")
-          ? rows.filter(([labels]) => labels["bucket"] === selection.bucket)
-          : rows;
-        (end === "ttfb_seconds_distribution" ? target.counter : add)(
-          `minio${path.replace(/[/-]/g, "_")}_${end}`,
-          help,
-          shown.map(([labels, value]) => [labelsOf(path, labels, known), value]),
-        );
+
+        const isOfBucket = path.startsWith("/bucket/");
+        const shown = isOfBucket ? rows.filter(([labels]) => labels["bucket"] === selection.bucket) : rows;
+        const relabeled = shown.map(([labels, value]) => [labelsOf(path, labels, known), value] as const);
+
+        const addFamily = end === "ttfb_seconds_distribution" ? target.counter : add;
+        addFamily(`minio${path.replace(/[/-]/g, "_")}_${end}`, help, relabeled);
       }
     };
+
   return { gauge: translate(target.gauge), counter: translate(target.counter) };
 }
 

@@ -42,6 +42,7 @@ export async function readProcessUsage(disk: Disk): Promise<ProcessUsage> {
     disk.run(FILES.map((path, i) => step.readFile(path, buffers[i] as Uint8Array, Ignore.any))),
     disk.run([step.readdir("/proc/self/fd", listing)]),
   ]);
+
   const texts = buffers.map((buffer, i) =>
     new TextDecoder().decode(buffer.subarray(0, lengthOf(files, i, FILE_BYTES))),
   );
@@ -61,9 +62,12 @@ export interface ProcessTexts {
 /** Parses the files. The number of open files is not in them. */
 export function parseProcess(texts: ProcessTexts): Omit<ProcessUsage, "openFiles"> {
   const fields = texts.stat.slice(texts.stat.lastIndexOf(")") + 2).split(" "); // the program's name may contain spaces
-  const [user, system, size] = [numberOf(fields[11]), numberOf(fields[12]), numberOf(fields[20])];
+  const user = numberOf(fields[11]);
+  const system = numberOf(fields[12]);
+  const size = numberOf(fields[20]);
   const status = kilobytes(texts.status);
   const openFilesMax = numberOf(/^Max open files\s+(\d+)/m.exec(texts.limits)?.[1]);
+
   return {
     cpuSeconds: user === null || system === null ? null : (user + system) / TICKS_PER_SECOND,
     residentBytes: status.get("VmRSS") ?? null,
@@ -92,8 +96,14 @@ function lengthOf(result: DiskResult, index: number, most: number): number {
 /** Counts the entries of a readdir step: {u8 type, u16 LE length, name}. */
 function countEntries(result: DiskResult, listing: Uint8Array): number | null {
   if (result.error !== 0) return null;
+
   const end = lengthOf(result, 0, listing.length);
   let count = 0;
-  for (let at = 0; at + 3 <= end; count++) at += 3 + (listing[at + 1] as number) + 256 * (listing[at + 2] as number);
+  let at = 0;
+  while (at + 3 <= end) {
+    const nameLength = (listing[at + 1] as number) + 256 * (listing[at + 2] as number);
+    at += 3 + nameLength;
+    count++;
+  }
   return count;
 }

@@ -20,8 +20,10 @@ export function bearerAccessKey(
   if (head === undefined || claims === undefined || signature === undefined || rest.length > 0) return null;
   if (![head, claims, signature].every((part) => BASE64URL.test(part))) return null;
   if (jsonOf(head)?.["alg"] !== "HS512") return null; // with "none" or RS256, anyone could make a token
+
   const { sub, iss, exp, nbf } = jsonOf(claims) ?? {};
   if (typeof sub !== "string" || sub === "") return null;
+
   // An unknown user costs the same HMAC as a known one, so that the response time does not reveal who exists.
   const secret = secretOf(sub);
   const expected = createHmac("sha512", secret ?? "unknown")
@@ -29,6 +31,7 @@ export function bearerAccessKey(
     .digest();
   const given = Buffer.from(signature, "base64url");
   if (given.length !== expected.length || !timingSafeEqual(given, expected) || secret === undefined) return null;
+
   if (iss !== ISSUER || typeof exp !== "number" || exp * 1000 <= nowMs) return null;
   return typeof nbf === "number" && nbf * 1000 > nowMs ? null : sub;
 }
@@ -51,9 +54,8 @@ function tokenOf(header: string | undefined): string | null {
 function jsonOf(part: string): Readonly<Record<string, unknown>> | null {
   try {
     const value: unknown = JSON.parse(Buffer.from(part, "base64url").toString("utf8"));
-    return typeof value === "object" && value !== null && !Array.isArray(value)
-      ? (value as Record<string, unknown>)
-      : null;
+    const isObject = typeof value === "object" && value !== null && !Array.isArray(value);
+    return isObject ? (value as Record<string, unknown>) : null;
   } catch (error) {
     if (error instanceof SyntaxError) return null;
     throw error;

@@ -22,16 +22,21 @@ function familiesOf(registry: Registry, types: { Gauge: typeof Gauge; Counter: t
     labelNames: Object.keys(rows[0]?.[0] ?? {}),
     registers: [registry],
   });
+
   return {
     gauge(name, help, rows) {
       const present = known(rows);
-      const metric = present.length === 0 ? null : new types.Gauge<string>(settings(name, help, present));
-      for (const [labels, value] of present) metric?.set(labels, value);
+      if (present.length === 0) return;
+
+      const metric = new types.Gauge<string>(settings(name, help, present));
+      for (const [labels, value] of present) metric.set(labels, value);
     },
     counter(name, help, rows) {
       const present = known(rows);
-      const metric = present.length === 0 ? null : new types.Counter<string>(settings(name, help, present));
-      for (const [labels, value] of present) metric?.inc(labels, value);
+      if (present.length === 0) return;
+
+      const metric = new types.Counter<string>(settings(name, help, present));
+      for (const [labels, value] of present) metric.inc(labels, value);
     },
   };
 }

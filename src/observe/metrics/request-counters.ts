@@ -22,6 +22,7 @@ export interface ApiCounter {
   /** Number of requests per slot of TTFB_SECONDS, not cumulative. */
   readonly slots: Float64Array;
 }
+
 export interface BucketCounter {
   readonly apis: Map<string, ApiCounter>;
   bytesIn: number;
@@ -46,6 +47,7 @@ export class RequestCounters {
     this.api(api).inflight++;
     const known = this.buckets.get(bucket);
     if (known === undefined) return null;
+
     const own = apiOf(known.apis, api);
     own.inflight++;
     return own;
@@ -65,12 +67,14 @@ export class RequestCounters {
     begun: ApiCounter | null = null,
   ): void {
     if (begun !== null) begun.inflight--;
+
     const counter = this.api(api);
     counter.inflight--;
     count(counter, status, seconds);
     this.bytesIn += bytesIn;
     this.bytesOut += bytesOut;
     if (bucket === "") return;
+
     const known = this.buckets.get(bucket) ?? this.admit(bucket, status);
     if (known === null) return;
     count(apiOf(known.apis, api), status, seconds);
@@ -91,6 +95,7 @@ export class RequestCounters {
       this.bucketsLeftOut++;
       return null;
     }
+
     const fresh: BucketCounter = { apis: new Map(), bytesIn: 0, bytesOut: 0 };
     this.buckets.set(bucket, fresh);
     return fresh;
@@ -103,7 +108,10 @@ export class RequestCounters {
 
 function apiOf(apis: Map<string, ApiCounter>, name: string): ApiCounter {
   let counter = apis.get(name);
-  if (counter === undefined) apis.set(name, (counter = freshCounter()));
+  if (counter === undefined) {
+    counter = freshCounter();
+    apis.set(name, counter);
+  }
   return counter;
 }
 
@@ -124,6 +132,7 @@ function count(counter: ApiCounter, status: number, seconds: number): void {
   if (status >= 500) counter.errors5xx++;
   else if (status >= 400 && status !== CANCELED) counter.errors4xx++;
   if (Number.isNaN(seconds)) return; // no byte was sent
+
   counter.seconds += seconds;
   let slot = 0;
   while (slot < TTFB_SECONDS.length && seconds > (TTFB_SECONDS[slot] as number)) slot++;

@@ -38,13 +38,16 @@ export function requestFamilies({ gauge, counter }: Families, requests: RequestC
     "S3 requests in flight",
     each((c) => c.inflight),
   );
-  for (const reason of ["auth", "header", "timestamp", "invalid"] as const)
+
+  for (const reason of ["auth", "header", "timestamp", "invalid"] as const) {
     counter(`${NAME}_rejected_${reason}_total`, `Requests rejected, reason: ${reason}`, [[{}, rejected[reason]]]);
+  }
   gauge(
     `${NAME}_ttfb_seconds_distribution`,
     "Cumulative distribution of the time to first byte",
     distribution(apis, {}),
   );
+
   counter("minio_s3_traffic_received_bytes", "Bytes of request bodies", [[{}, bytesIn]]);
   counter("minio_s3_traffic_sent_bytes", "Bytes of response bodies", [[{}, bytesOut]]);
 }
@@ -109,6 +112,7 @@ export function bucketFamilies({ gauge, counter }: Families, requests: RequestCo
     "Cumulative distribution of the time to first byte for the bucket",
     buckets.flatMap(([bucket, { apis }]) => distribution(apis, { bucket })),
   );
+
   counter(
     "minio_bucket_traffic_received_bytes",
     "Bytes of request bodies",
@@ -119,6 +123,7 @@ export function bucketFamilies({ gauge, counter }: Families, requests: RequestCo
     "Bytes of response bodies",
     buckets.map(([bucket, b]) => [{ bucket }, b.bytesOut]),
   );
+
   counter(
     "sherd_bucket_requests_uncounted_total",
     "Requests not counted per bucket, because the limit on tracked buckets was reached",

@@ -1,7 +1,8 @@
 /** The response of the admin call `sherd/inspect`. Pools and sets are counted from 0. Source: docs/admin.md §3.11. */
 import { z } from "zod";
 
-const [count, text] = [z.number(), z.string()];
+const count = z.number();
+const text = z.string();
 
 const COPY = z.object({
   /** "outdated": the drive has the data, but has missed a change of the metadata. */

@@ -8,7 +8,8 @@ import { z } from "zod";
 export const STORE_STATES = ["safe", "degraded", "at-risk", "data-lost", "no-write", "no-read"] as const;
 export type StoreState = (typeof STORE_STATES)[number];
 
-const [count, text] = [z.number(), z.string()];
+const count = z.number();
+const text = z.string();
 const estimate = count.nullable();
 
 const SET = z.object({

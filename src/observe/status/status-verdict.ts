@@ -76,12 +76,15 @@ function stateOf(facts: StatusFacts): [StoreState, string] {
   const { sets, drives, lostVersions, belowFullRedundancy, sharedDisks = [] } = facts;
   const unreadable = sets.filter(({ readTolerance }) => readTolerance < 0);
   if (unreadable.length > 0) return ["no-read", `Reads fail on ${setNames(unreadable)}: too few drives are online.`];
+
   const unwritable = sets.filter(({ writeTolerance }) => writeTolerance < 0);
   if (unwritable.length > 0) return ["no-write", `Writes fail on ${setNames(unwritable)}: too few drives are online.`];
+
   if (lostVersions > 0) return ["data-lost", `${counted(lostVersions, "object version")} cannot be read any more.`];
   if (withoutMargin(sets) !== null) return ["at-risk", `All data is readable. ${troubleText(facts)}`];
   if (drives.some(({ state }) => state !== "full")) return ["degraded", `All data is readable. ${troubleText(facts)}`];
   if (belowFullRedundancy !== 0) return ["degraded", "All data is readable, but some objects may still need healing."];
+
   if (sets.some(({ parity }) => parity === 0)) return ["safe", "All drives are online, but the data has no parity."];
   if (sharedDisks.some(({ loses }) => loses !== "redundancy")) return ["safe", "All drives are healthy."];
   return ["safe", "All data is safe."];
@@ -144,29 +147,37 @@ function nodeProblem(node: string, { drives }: StatusFacts): Problem {
 }
 
 function driveProblems(drive: DriveRow, { nodes, sets }: StatusFacts): Problem[] {
-  const { path, state, reason, advice, disk, progress } = drive;
+  const { path, state, reason, disk, progress } = drive;
   const serial = disk === undefined || disk.serial === "" ? "" : `, serial number ${disk.serial}`;
   const name = `Drive ${path}${nodes.all > 1 ? ` on ${drive.node}` : ""} (${setName(drive)}${serial})`;
   const set = sets.find((one) => one.pool === drive.pool && one.set === drive.set) as SetRow;
-  const replace = `mount an empty drive at ${path}, writable by the user of sherd. It is rebuilt without a restart.`;
+
   if (state === "offline") {
-    const text = `${name} is offline${reason === "" ? "" : `: ${reason}`}.`;
-    if (set.readTolerance < 0)
-      return [{ text, action: "Bring this drive back. Do not format it: the other drives cannot rebuild its data." }];
-    if (reason === "" || advice === undefined)
-      return [{ text, action: `Check its mount and dmesg. If it is broken, ${replace}` }];
-    return [{ text, action: advice || "The drive is used again as soon as that is done, without a restart." }];
+    return [{ text: `${name} is offline${reason === "" ? "" : `: ${reason}`}.`, action: offlineAction(drive, set) }];
   }
   if (state === "failing") {
     const ifSafe =
-      set.readTolerance > 0 ? `To replace it, unmount it and ${replace}` : "Keep it until its set is healthy.";
+      set.readTolerance > 0 ? `To replace it, unmount it and ${replacing(path)}` : "Keep it until its set is healthy.";
     return [{ text: `${name} returns I/O errors.`, action: `Check dmesg and smartctl. ${ifSafe}` }];
   }
-  if (state === "full")
+  if (state === "full") {
     return [{ text: `${name} is full.`, action: "Delete versions (mc rm --versions), or add a pool." }];
+  }
+
   if (progress === null || progress.failed === 0) return [];
   const text = `${name} could not be healed of ${counted(progress.failed, "key")} yet.`;
   return [{ text, action: "They are retried. mc admin logs shows the cause." }];
+}
+
+function offlineAction({ path, reason, advice }: DriveRow, { readTolerance }: SetRow): string {
+  if (readTolerance < 0) return "Bring this drive back. Do not format it: the other drives cannot rebuild its data.";
+  if (reason === "" || advice === undefined) return `Check its mount and dmesg. If it is broken, ${replacing(path)}`;
+  return advice || "The drive is used again as soon as that is done, without a restart.";
+}
+
+/** The end of a sentence that says how to replace a drive. */
+function replacing(path: string): string {
+  return `mount an empty drive at ${path}, writable by the user of sherd. It is rebuilt without a restart.`;
 }
 
 function lostProblems({ lostVersions }: StatusFacts): Problem[] {
@@ -183,28 +194,33 @@ function spaceProblems({ usedBytes, usableBytes }: StatusFacts): Problem[] {
 
 function backgroundProblems({ moves, replication }: StatusFacts): Problem[] {
   const problems: Problem[] = [];
-  for (const { kind, pool, isStuck } of moves)
-    if (isStuck)
-      problems.push({
-        text: `The ${kind} of pool ${pool + 1} is stuck.`,
-        action: "sherd pool status names the keys that cannot be moved.",
-      });
+  for (const { kind, pool, isStuck } of moves) {
+    if (!isStuck) continue;
+    problems.push({
+      text: `The ${kind} of pool ${pool + 1} is stuck.`,
+      action: "sherd pool status names the keys that cannot be moved.",
+    });
+  }
+
   for (const { host, isOnline, failed, comparison } of replication) {
-    if (!isOnline)
+    if (!isOnline) {
       problems.push({
         text: `Replication target ${host} is offline.`,
         action: "Check the target and the network. Changes are queued until it returns.",
       });
-    if (failed > 0)
+    }
+    if (failed > 0) {
       problems.push({
         text: `Replication target ${host} has refused ${counted(failed, "version")}.`,
         action: "sherd replicate failed shows the reasons, and sherd replicate retry sends them again.",
       });
-    if (comparison.state === "differs")
+    }
+    if (comparison.state === "differs") {
       problems.push({
         text: `Replication target ${host} differs in ${counted(comparison.differences, "version")}.`,
         action: "sherd replicate status names them.",
       });
+    }
   }
   return problems;
 }

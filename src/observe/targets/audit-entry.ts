@@ -15,6 +15,7 @@ export function auditOfRequest(finished: FinishedRequest, { node, deploymentId }
   const headers = sentHeadersOf(request);
   const timing = (name: string, ms: number) =>
     Number.isNaN(ms) ? {} : { [name]: `${nanoseconds(ms)}ns`, [`${name}InNS`]: String(nanoseconds(ms)) };
+
   return {
     version: "1",
     deploymentid: deploymentId,

@@ -112,8 +112,9 @@ export class LogBacklog extends MemoryBacklog<LogEntry> {
   }
 
   override async next(max: number): Promise<readonly LogEntry[]> {
-    while (this.unseenLength === 0 && this.spool?.oldest !== undefined && this.mayRead)
+    while (this.unseenLength === 0 && this.spool?.oldest !== undefined && this.mayRead) {
       await this.readOldest(this.spool);
+    }
     return await super.next(max);
   }
 
@@ -135,7 +136,10 @@ export class LogBacklog extends MemoryBacklog<LogEntry> {
   /** The entry is delivered, or in a newer file. */
   private release(entry: LogEntry): void {
     this.bytes -= entry.bytes;
-    if (entry.from !== null && --entry.from.left === 0) this.remove(entry.from.file);
+    if (entry.from === null) return;
+
+    entry.from.left--;
+    if (entry.from.left === 0) this.remove(entry.from.file);
   }
 
   /** Resolves when the files of delivered entries are gone. */

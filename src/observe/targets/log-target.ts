@@ -153,6 +153,7 @@ export class LogTarget {
     } catch (error) {
       this.spoolFailed(error);
     }
+
     this.delivery.start();
     await this.flush();
   }

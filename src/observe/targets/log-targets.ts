@@ -126,7 +126,11 @@ export class LogTargets {
 
   facts(): LogTargetFacts[] {
     return [...this.running.values()].map(({ kind, id, values, target }) => ({
-      ...{ stream: kind.stream, id, isOnline: target.isOnline, queued: target.length, ...target.totals },
+      stream: kind.stream,
+      id,
+      isOnline: target.isOnline,
+      queued: target.length,
+      ...target.totals,
       // Only the origin, because the rest of a URL can hold a secret.
       endpoint: values.get("brokers") ?? URL.parse(values.get("endpoint") ?? "")?.origin ?? "",
       isKafka: kind.open === openKafkaSink,
@@ -139,6 +143,7 @@ export class LogTargets {
       if (!this.hasLoaded) await this.apply(this.options.initialSettings);
       throw error;
     });
+
     this.hasLoaded = true;
     this.failures.reset();
     await this.apply(settings);
@@ -151,16 +156,20 @@ export class LogTargets {
       ),
     );
     const wanted = new Map(enabled.map((one) => [`${one.kind.subSystem}:${one.id}`, one]));
+
     for (const [name, settings] of wanted) {
       const before = this.running.get(name);
       if (before !== undefined && Bun.deepEquals(before.values, settings.values)) continue;
+
       // A target whose settings are corrected keeps its backlog. It takes entries until its successor exists.
       await before?.target.stop(0);
       const target = this.open(name, settings);
       this.running.set(name, { ...settings, target });
       this.wants[settings.kind.stream] = true;
+
       for (const { line, timeMs } of before?.target.takeBacklog() ?? []) target.offer(line, timeMs);
     }
+
     const removed = [...this.running.keys()].filter((name) => !wanted.has(name));
     await Promise.all(removed.map((name) => this.remove(name, STOP_GRACE_MS)));
   }
@@ -168,15 +177,16 @@ export class LogTargets {
   private async remove(name: string, graceMs: number): Promise<void> {
     const target = this.running.get(name)?.target;
     this.running.delete(name);
-    for (const stream of ["audit", "logger"] as const)
+    for (const stream of ["audit", "logger"] as const) {
       this.wants[stream] = [...this.running.values()].some(({ kind }) => kind.stream === stream);
+    }
+
     await target?.stop(graceMs);
     const lost = target?.takeBacklog().length ?? 0;
-    if (lost > 0)
-      this.options.log.error("log target drops entries", {
-        target: name,
-        message: `${lost} were not delivered before it was stopped`,
-      });
+    if (lost === 0) return;
+
+    const message = `${lost} were not delivered before it was stopped`;
+    this.options.log.error("log target drops entries", { target: name, message });
   }
 
   private open(name: string, { kind, id, values }: Omit<Running, "target">): LogTarget {
@@ -186,14 +196,20 @@ export class LogTargets {
       /^[1-9]\d*$/.test(setting(key)) ? Number(setting(key)) : fallback;
     const durationMs = (key: string, fallback: number): number =>
       Math.min(DURATION_MS.max, Math.max(DURATION_MS.min, parseGoDuration(setting(key)) || fallback));
+
     const isKafka = kind.open === openKafkaSink;
     const queueDir = setting("queue_dir");
     const directoryOf = (peer: number): string =>
       `${queueDir}/sherd-${kind.subSystem}-${encodeURIComponent(id)}-${peer}`;
-    const [directory, retired] = [directoryOf(nodeNumber), retiredNumbers.map(directoryOf)];
-    const minioDirectory = `${queueDir}/${isKafka ? "minio-kafka-audit" : `minio-http-${kind.stream}-${encodeURIComponent(id)}`}`;
+    const directory = directoryOf(nodeNumber);
+    const retired = retiredNumbers.map(directoryOf);
+    const minioName = isKafka ? "minio-kafka-audit" : `minio-http-${kind.stream}-${encodeURIComponent(id)}`;
+    const minioDirectory = `${queueDir}/${minioName}`;
+
     return new LogTarget({
-      ...{ name, clock, log },
+      name,
+      clock,
+      log,
       batchSize: isKafka ? KAFKA_BATCH_SIZE : count("batch_size", 1),
       queueSize: count("queue_size", QUEUE_SIZE_DEFAULT),
       bytesMax: () => this.options.bytesMax / Math.max(1, this.running.size),

@@ -32,6 +32,7 @@ function logTargetFamilies({ gauge, counter }: Families, targets: readonly LogTa
     (selected: readonly LogTargetFacts[], labelsOf: (target: LogTargetFacts) => Labels) =>
     (of: (target: LogTargetFacts) => number | null): Row[] =>
       selected.map((target) => [labelsOf(target), of(target)]);
+
   const audit = rowsOf(
     targets.filter(({ stream }) => stream === "audit"),
     (target) => ({ target_id: targetName(target) }),
@@ -42,6 +43,7 @@ function logTargetFamilies({ gauge, counter }: Families, targets: readonly LogTa
   );
   const all = rowsOf(targets, (target) => ({ target: targetName(target) }));
   const online = ({ isOnline }: LogTargetFacts): number | null => (isOnline === null ? null : Number(isOnline));
+
   for (const [prefix, rows, queue] of [
     ["minio_audit", audit, "target_queue_length"],
     ["minio_cluster_webhook", webhook, "queue_length"],
@@ -62,6 +64,7 @@ function logTargetFamilies({ gauge, counter }: Families, targets: readonly LogTa
       rows(({ queued }) => queued),
     );
   }
+
   gauge("minio_cluster_webhook_online", "1 if the last request to the target succeeded", webhook(online));
   gauge("sherd_log_target_online", "1 if the last attempt to reach the audit or log target succeeded", all(online));
   counter(
