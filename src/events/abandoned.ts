@@ -15,18 +15,24 @@ export async function removeAbandoned(
   signal: AbortSignal,
 ): Promise<number> {
   const list = (folder: string): Promise<readonly string[]> => store.listDocuments(folder, () => true);
+
   let removed = 0;
   for (const target of await list(JOURNAL_FOLDER)) {
     const mustStay = (): boolean => signal.aborted || isInUse(target.slice(JOURNAL_FOLDER.length));
-    for (const node of mustStay() ? [] : await list(`${target}/`))
+    if (mustStay()) continue;
+
+    for (const node of await list(`${target}/`)) {
       for (const path of (await list(`${node}/`)).toSorted()) {
         const bytes = await store.readDocument(path);
         if (bytes === null) continue;
+
         const lines = Buffer.from(bytes).toString().split("\n");
         if (mustStay() || nowMs - (parseEvent(lines.at(-1) ?? "")?.timeMs ?? 0) < KEPT_MS) break;
+
         await store.changeDocument(path, (now) => (now !== null && Buffer.compare(now, bytes) === 0 ? null : now));
         removed += lines.length;
       }
+    }
   }
   return removed;
 }

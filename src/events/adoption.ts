@@ -31,13 +31,11 @@ export class Adoption {
   async update(): Promise<boolean> {
     const { journal, peers } = this;
     const nowMs = this.clock.elapsedMs();
-    for (const { number, isConnected } of peers.others)
-      if (isConnected) this.offlineSinceMs.delete(number);
-      else if (!this.offlineSinceMs.has(number)) this.offlineSinceMs.set(number, nowMs);
-    for (const node of this.adopted)
-      if (!this.isResponsibleFor(node) && this.adopted.delete(node)) journal.release(node);
+    this.followPeers(nowMs);
+
     const isSuccessor = peers.others.some(({ number }) => this.isResponsibleFor(number));
     if (nowMs - this.listedMs < (isSuccessor ? RELIST_MS : SWEEP_MS)) return false;
+
     const isFirst = !Number.isFinite(this.listedMs);
     for (const node of await journal.owners()) {
       // A long backlog is listed again only when it has been delivered.
@@ -45,11 +43,27 @@ export class Adoption {
         (segment) => segment.owner === node && segment.entries === null && !segment.isAllDeferred,
       );
       if (!this.isResponsibleFor(node) || (hasBacklog && !isFirst)) continue;
+
       await journal.discover(node);
       if (node !== peers.place.number) this.adopted.add(node);
     }
+
     this.listedMs = nowMs;
     return true;
+  }
+
+  /** Notes since when each peer is offline, and gives up the segments for which another node is responsible again. */
+  private followPeers(nowMs: number): void {
+    for (const { number, isConnected } of this.peers.others) {
+      if (isConnected) this.offlineSinceMs.delete(number);
+      else if (!this.offlineSinceMs.has(number)) this.offlineSinceMs.set(number, nowMs);
+    }
+
+    for (const node of this.adopted) {
+      if (this.isResponsibleFor(node)) continue;
+      this.adopted.delete(node);
+      this.journal.release(node);
+    }
   }
 
   /** A node's journal belongs to the first node, counting cyclically from it, that is not gone. */

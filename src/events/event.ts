@@ -45,6 +45,7 @@ export interface Deployment {
 export function bucketEventOf(event: ObjectEvent | Intent, origin: string, clock: Clock): BucketEvent {
   const { name, key, by, versionId, content } = event;
   const source = typeof by === "string" ? undefined : by.source;
+
   return {
     name,
     bucket: event.bucket.name,
@@ -79,6 +80,7 @@ export function testEventOf(origin: string, clock: Clock): BucketEvent {
 function metadataOf({ metadata, internal }: EventContent): Record<string, string> {
   const shown: Record<string, string> = {};
   for (const [name, value] of metadata) if (name !== "etag" && name !== TAGGING_KEY) shown[name] = value;
+
   const status = replicationStatusOf(internal);
   if (status !== null) shown["X-Amz-Replication-Status"] = status;
   return shown;
@@ -97,6 +99,7 @@ export function parseEvent(line: string): BucketEvent | null {
 export function recordOf(event: BucketEvent, { id, region, hostId }: Deployment, key = formEncoded(event.key)): string {
   const { bucket, request, origin, metadata } = event;
   const [principalId = "", address, requestId = ""] = request ?? [];
+
   return JSON.stringify({
     eventVersion: "2.0",
     eventSource: "minio:s3",

@@ -103,8 +103,9 @@ export class JournalBacklog implements Backlog<Entry, Ticket> {
     await journal.idle();
     journal.closeIfIdle();
 
-    for (const segment of journal.segments.filter(({ delivered }) => delivered.length > 0))
+    for (const segment of journal.segments.filter(({ delivered }) => delivered.length > 0)) {
       if (!(await this.attempt(segment, () => journal.compact(segment)))) return;
+    }
   }
 
   /** Marks the oldest new entries as taken. */
@@ -147,7 +148,7 @@ export class JournalBacklog implements Backlog<Entry, Ticket> {
     const { deps } = this;
     const kept: Entry[] = [];
 
-    for (const entry of batch)
+    for (const entry of batch) {
       try {
         if (entry.event.outcome === undefined || (await deps.hasHappened(entry.event))) kept.push(entry);
         else this.journal.remove(entry);
@@ -157,6 +158,7 @@ export class JournalBacklog implements Backlog<Entry, Ticket> {
         this.skipUntil(entry.dueMs);
         deps.onError(error);
       }
+    }
     return kept;
   }
 

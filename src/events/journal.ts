@@ -127,11 +127,11 @@ export class Journal {
     const { clock } = this.deps;
     do {
       // At least the other commits of this turn, which shared an fsync, join the batch.
-      await (this.lingerMs > 0 && this.waiting.length < LINGER_BELOW ? clock.sleep(this.lingerMs) : clock.yieldNow());
+      const shouldLinger = this.lingerMs > 0 && this.waiting.length < LINGER_BELOW;
+      await (shouldLinger ? clock.sleep(this.lingerMs) : clock.yieldNow());
       const beganMs = clock.elapsedMs();
-      let size = 0;
-      const end = this.waiting.findIndex(({ entry }, i) => (size += entry.line.length) > BATCH_SIZE && i > 0);
-      const batch = this.waiting.splice(0, end < 0 ? this.waiting.length : end);
+      const batch = this.takeBatch();
+
       try {
         await this.write(batch.map(({ entry }) => entry));
         for (const { done } of batch) done.resolve();
@@ -140,6 +140,7 @@ export class Journal {
         const error = new QuorumError("OutcomeUnknown", `the event could not be recorded: ${messageOf(cause)}`);
         for (const { done } of batch) done.reject(error);
       }
+
       // A write costs as much as a small PUT. Under concurrent load, waiting as long as one takes halves their number.
       const isConcurrent = batch.length + this.waiting.length > 2;
       this.lingerMs = isConcurrent ? Math.min(Math.floor(clock.elapsedMs() - beganMs), LINGER_MAX_MS) : 0;
@@ -147,14 +148,27 @@ export class Journal {
     this.writing = null;
   }
 
+  /** Takes the oldest appends that fit into one write, and at least one. */
+  private takeBatch(): Append[] {
+    let count = 0;
+    let size = 0;
+    for (const { entry } of this.waiting) {
+      size += entry.line.length;
+      if (size > BATCH_SIZE && count > 0) break;
+      count++;
+    }
+    return this.waiting.splice(0, count);
+  }
+
   private async write(entries: readonly Entry[]): Promise<void> {
-    const { store, clock, node } = this.deps;
+    const { store, clock } = this.deps;
     const deadlineMs = clock.elapsedMs() + WRITE_TIMEOUT_MS;
+
     for (let attempt = 1; ; attempt++) {
-      const name = (): string => `${this.run}-${String(++this.created).padStart(10, "0")}`;
-      const segment = this.open ?? segmentAt(`${this.folder}${node}/${name()}`, node, new Set());
+      const segment = this.open ?? this.newSegment();
       const omitted = segment.delivered.length;
       const text = [...(segment.entries ?? []), ...entries].map(({ line }) => line).join("\n");
+
       try {
         await store.writeDocument(segment.path, Buffer.from(text));
       } catch (error) {
@@ -163,17 +177,30 @@ export class Journal {
         if (attempt === WRITE_ATTEMPTS || clock.elapsedMs() > deadlineMs) throw error;
         continue;
       }
+
       segment.delivered.splice(0, omitted);
       for (const entry of entries) {
         entry.segment = segment;
         segment.entries?.add(entry);
       }
+
       if (this.open === null) this.segments.push(segment);
       this.open = segment;
       this.loaded.add(segment);
       if (text.length >= SEGMENT_SIZE) this.close();
       return;
     }
+  }
+
+  private newSegment(): Segment {
+    const { node } = this.deps;
+    this.created++;
+    return segmentAt(`${this.folder}${node}/${this.newestName}`, node, new Set());
+  }
+
+  /** The name of the last segment that this run has created. */
+  private get newestName(): string {
+    return `${this.run}-${String(this.created).padStart(10, "0")}`;
   }
 
   private close(): void {
@@ -187,9 +214,7 @@ export class Journal {
     if (this.loaded.size > LOADED_SEGMENTS && segment.delivered.length === 0) this.unload(segment);
   }
 
-  /**
-   * Whether the segment is closed, and nobody holds one of its entries: a running intent, or one that is being sent.
-   */
+  /** Whether the segment is closed, and nobody holds one of its entries: a running intent, or one being sent. */
   canUnload(segment: Segment): boolean {
     const { entries } = segment;
     if (entries === null || entries.size === 0 || segment === this.open) return false;
@@ -237,12 +262,14 @@ export class Journal {
     const entries = new Set<Entry>();
     const lines = linesOf(await this.deps.store.readDocument(segment.path));
     const delivered = new Set(segment.delivered);
+
     for (const line of lines) {
       if (delivered.has(line)) continue;
       const event = parseEvent(line);
       if (event === null) segment.delivered.push(line);
       else entries.add({ ...entryOf(event, line), segment });
     }
+
     segment.summary = summaryOf({ ...segment, entries });
     return entries;
   }
@@ -252,15 +279,19 @@ export class Journal {
     const count = segment.delivered.length;
     const delivered = new Set(segment.delivered);
     const isEmpty = segment.entries?.size === 0;
-    if (count > 0)
+
+    if (count > 0) {
       await this.deps.store.changeDocument(segment.path, (bytes) => {
         const left = linesOf(bytes).filter((line) => !delivered.has(line));
         return left.length === 0 ? null : Buffer.from(left.join("\n"));
       });
+    }
     segment.delivered.splice(0, count);
-    const at = isEmpty ? this.segments.indexOf(segment) : -1;
+    if (!isEmpty) return;
+
+    const at = this.segments.indexOf(segment);
     if (at >= 0) this.segments.splice(at, 1);
-    if (isEmpty) this.loaded.delete(segment);
+    this.loaded.delete(segment);
   }
 
   /** Returns the numbers of the nodes that may have segments. Throws QuorumError. */
@@ -274,8 +305,9 @@ export class Journal {
     const folder = `${this.folder}${owner}/`;
     const paths = await this.deps.store.listDocuments(folder, () => true);
     const known = new Set(this.segments.map(({ path }) => path));
+
     // A segment of this run is unknown during its first write. If that has failed, none of it was acknowledged.
-    const newest = `${folder}${this.run}-${String(this.created).padStart(10, "0")}`;
+    const newest = `${folder}${this.newestName}`;
     const found = paths.filter((path) => !known.has(path) && path !== newest).sort();
     this.segments = [...found.map((path) => segmentAt(path, owner, null)), ...this.segments];
   }

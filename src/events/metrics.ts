@@ -29,6 +29,7 @@ function eventFamilies({ gauge, counter }: Families, targets: readonly TargetFac
   type Value = (target: TargetFacts) => number;
   const each = (of: Value): Row[] => targets.map((one) => [{ target_id: one.id, target_name: one.type }, of(one)]);
   const sum = (of: Value): Row[] => [[{}, targets.reduce((total, one) => total + of(one), 0)]];
+
   counter(
     "minio_notify_events_sent_total",
     "Events that targets have acknowledged",
@@ -49,6 +50,7 @@ function eventFamilies({ gauge, counter }: Families, targets: readonly TargetFac
     "Events that are being sent",
     sum((one) => one.sending),
   );
+
   counter(
     "minio_notify_target_total_events",
     "Events that the target has acknowledged",
@@ -69,6 +71,7 @@ function eventFamilies({ gauge, counter }: Families, targets: readonly TargetFac
     "Events that the target has not acknowledged yet",
     each((one) => one.queued),
   );
+
   gauge(
     "sherd_notify_target_oldest_event_seconds",
     "Age of the oldest undelivered event",

@@ -76,12 +76,14 @@ export class Notifier implements EventSink {
 
   async publishAround(intents: readonly Intent[], change: () => Promise<readonly ObjectEvent[]>): Promise<void> {
     if (intents.length === 0) return await this.publish(await change());
+
     const held: [TargetQueue, Entry][] = [];
     const hold = (queue: TargetQueue, stored: BucketEvent): Promise<void> => {
       const entry = { ...entryOf(stored), dueMs: Number.POSITIVE_INFINITY };
       held.push([queue, entry]);
       return queue.journal.append(entry);
     };
+
     let isPublished = false;
     const writes = intents.map((intent) => this.route(intent, hold) ?? Promise.resolve());
     try {
@@ -102,9 +104,11 @@ export class Notifier implements EventSink {
     const names = targetsOf(event.bucket.notification, event.name, event.key);
     const isHeard = this.listeners.isActive && !("outcome" in event);
     if (names.length === 0 && !isHeard) return null;
+
     const stored = bucketEventOf(event, this.origin, this.deps.clock);
     if (isHeard) this.listeners.publish(stored);
     if (names.length === 0) return null;
+
     const addToAll = (queues: readonly TargetQueue[]) =>
       Promise.all(queues.map(async (queue) => await add(queue, stored)));
     const found = this.targets.find(names);
@@ -138,9 +142,11 @@ export class Notifier implements EventSink {
 
 async function hasHappened(store: Store, { bucket, key, outcome }: BucketEvent): Promise<boolean> {
   if (outcome === undefined) return true;
+
   const found = await store.readVersion(bucket, key, outcome.versionId);
   const version = String(found?.modTimeNs) === outcome.modTimeNs ? found : null;
   if (version === null) return outcome.state === "removed" || outcome.state === "superseded";
+
   if (outcome.state === "transitioned") return remoteDataOf(version) !== null;
   if (outcome.state === "restored") return restoredUntilMs(version) !== null;
   return outcome.state === "superseded" && !version.isLatest;

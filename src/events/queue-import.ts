@@ -8,6 +8,7 @@ import { type BucketEvent, parseEvent } from "./event.ts";
 import type { TargetQueue } from "./target-queue.ts";
 
 const FILES_AT_ONCE = 64;
+const FAILURES_LOGGED = 5;
 
 const STRINGS = z.record(z.string(), z.string());
 const RECORD = z.object({
@@ -46,23 +47,28 @@ export async function importQueueDir(
 ): Promise<void> {
   const failed = (path: string, error: unknown): void =>
     log.warn("queued events of MinIO not imported", { target: queue.name, path, message: messageOf(error) });
-  let [count, unreadable] = [0, 0];
+
+  let unreadable = 0;
   const read = async (path: string): Promise<BucketEvent[] | null> => {
     try {
       const bytes = await queueDirs.read(path);
       const text = Buffer.from(path.endsWith(".snappy") ? decompress(bytes) : bytes).toString();
       return text.trim().split("\n").map(eventOf);
     } catch (error) {
-      if (++unreadable <= 5) failed(path, error);
+      unreadable++;
+      if (unreadable <= FAILURES_LOGGED) failed(path, error);
       return null;
     }
   };
+
+  let count = 0;
   try {
     const paths = await queueDirs.list(directory);
     for (let at = 0; at < paths.length && !signal.aborted; at += FILES_AT_ONCE) {
       const some = paths.slice(at, at + FILES_AT_ONCE);
       const files = await mapLimit(some, 8, read);
       const events = files.flatMap((ofFile) => ofFile ?? []);
+
       await Promise.all(events.map((event) => queue.add(event)));
       await Promise.all(some.filter((_, i) => files[i] !== null).map((path) => queueDirs.remove(path)));
       count += events.length;
@@ -76,6 +82,7 @@ export async function importQueueDir(
 function eventOf(line: string): BucketEvent {
   const record = RECORD.safeParse(JSON.parse(line)).data;
   if (record === undefined) throw new Error("it is not an event record");
+
   const { s3, source, responseElements: response } = record;
   const request = [record.userIdentity.principalId, source.host, response["x-amz-request-id"] ?? ""];
   const event = parseEvent(
@@ -94,6 +101,7 @@ function eventOf(line: string): BucketEvent {
       agent: source.userAgent,
     }),
   );
+
   if (event === null) throw new Error("it is not an event record");
   return event;
 }

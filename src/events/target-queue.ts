@@ -125,15 +125,19 @@ export class TargetQueue {
   }
 
   facts(): TargetFacts {
-    let [queued, oldestMs] = [0, Number.POSITIVE_INFINITY];
+    let queued = 0;
+    let oldestMs = Number.POSITIVE_INFINITY;
     for (const segment of this.journal.segments) {
       const summary = summaryOf(segment);
       queued += summary?.count ?? 0;
       oldestMs = Math.min(oldestMs, summary?.oldestMs ?? oldestMs);
     }
+
     const { totals, sending, failure } = this.delivery;
     const colon = this.name.lastIndexOf(":");
-    const [id, type] = [this.name.slice(0, colon), this.name.slice(colon + 1)];
+    const id = this.name.slice(0, colon);
+    const type = this.name.slice(colon + 1);
+
     const ageMs = Math.max(0, this.deps.clock.nowMs() - oldestMs);
     const state = { ...this.delivery.state, length: queued, ageMs };
     return { id, type, ...totals, dropped: this.dropped, sending, queued, ageMs, failure, state };
@@ -148,8 +152,8 @@ export class TargetQueue {
   }
 
   private journalFailed(error: unknown): void {
-    if (this.limiter.shouldLog("journal"))
-      this.deps.log.warn("event journal unavailable", { target: this.name, message: messageOf(error) });
+    if (!this.limiter.shouldLog("journal")) return;
+    this.deps.log.warn("event journal unavailable", { target: this.name, message: messageOf(error) });
   }
 
   /** Counts and logs events that will never be delivered. */

@@ -111,6 +111,7 @@ export class Targets {
     const found = () => names.filter((name) => this.enabled?.has(name) ?? true).map((name) => this.queueOf(name));
     const queues = found();
     if (queues.length === names.length) return queues;
+
     if (this.deps.clock.elapsedMs() - this.loadedMs > FRESH_MS) this.reload();
     return this.loading.then(found);
   }
@@ -171,6 +172,7 @@ export class Targets {
   private open({ name, id, type, values }: { name: string; id: string; type: TargetType; values: Values }): void {
     const queue = this.queueOf(name);
     queue.delivery.connectTo(this.linkTo(type, values));
+
     const directory = values.get("queue_dir") ?? "";
     queue.start(async (signal) => {
       if (directory !== "") await importQueueDir(queue, `${directory}/minio-${type.name}-${id}`, this.deps, signal);
@@ -193,10 +195,13 @@ export class Targets {
 
   /** Throws SettingsError unless the target accepts a connection with these settings. */
   private async validate(subSystem: string, id: string, values: Values): Promise<void> {
-    if (subSystem === "notify_nsq" && isEnabled(values))
+    if (subSystem === "notify_nsq" && isEnabled(values)) {
       throw new SettingsError("XMinioAdminConfigBadJSON", `error (${id}:nsq): NSQ targets are not supported`);
+    }
+
     const type = this.typeOf(subSystem);
     if (type === undefined || !isEnabled(values)) return;
+
     const link = this.linkTo(type, values);
     try {
       await link.connect();
