@@ -20,7 +20,7 @@ import { Damper, type Sample } from "./damper.ts";
 import { Election } from "./election.ts";
 import { Ledger } from "./ledger.ts";
 import type { AlertFacts } from "./metrics.ts";
-import { demandAllowed, type Receiver, receiversIn, type Send } from "./receivers.ts";
+import { type Receiver, receiversIn, requireAllowed, type Send } from "./receivers.ts";
 
 /** The verdict is sampled six times within the shortest delay, within these bounds. */
 const ROUND_MS = { min: 250, max: 5_000 };
@@ -70,6 +70,7 @@ export class Alerts {
     this.ledger = new Ledger(documents, () => clock.nowMs(), mayExist);
     this.election = new Election(peers, clock, this.ledger);
     this.known = receiversIn(config.effectiveOfEnvironment());
+
     this.loop = loops.add({
       name: "alerts",
       everyMs: () => (this.enabled.length === 0 && this.loading !== null ? UNUSED_MS : this.roundMs),
@@ -77,7 +78,7 @@ export class Alerts {
     });
 
     config.validators.push((subSystem, _, values) =>
-      Promise.try(() => demandAllowed(deps.destinations, subSystem, values)),
+      Promise.try(() => requireAllowed(deps.destinations, subSystem, values)),
     );
     config.changes.listen(() => {
       this.loading = null;
@@ -98,7 +99,8 @@ export class Alerts {
 
   /** Returns the receivers of the present configuration, or the last known ones. Never throws. */
   async receivers(): Promise<readonly Receiver[]> {
-    await (this.loading ??= this.load());
+    this.loading ??= this.load();
+    await this.loading;
     return this.known;
   }
 
@@ -126,11 +128,14 @@ export class Alerts {
   }
 
   private async load(): Promise<void> {
-    const read = ++this.reads;
+    this.reads++;
+    const read = this.reads;
+
     try {
       const settings = await this.deps.config.effectiveOfAll();
       // A read that began before a change must not undo one that began after it.
       if (read < this.appliedRead) return;
+
       this.appliedRead = read;
       this.known = receiversIn(settings);
     } catch (error) {
@@ -209,7 +214,10 @@ export class Alerts {
   }
 
   private async attempted(name: string, isSent: boolean): Promise<void> {
-    this.totalsOf(name)[isSent ? "sent" : "failures"]++;
+    const totals = this.totalsOf(name);
+    if (isSent) totals.sent++;
+    else totals.failures++;
+
     await this.election.publish();
     await this.ledger.save();
   }

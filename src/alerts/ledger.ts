@@ -72,6 +72,7 @@ export class Ledger {
   /** Merges the document, unless that has been done. If the drives fail, it does nothing and may be called again. */
   async read(): Promise<void> {
     if (this.isRead) return;
+
     try {
       const stored = await DOCUMENT.at(this.documents, PATH).read();
       this.merge(stored?.entries ?? []);

@@ -3,7 +3,12 @@ import type { Families, Row } from "../observe/metrics/families.ts";
 import type { Metrics } from "../observe/metrics/metrics.ts";
 
 /** One for each enabled receiver. `sent` and `failures` count the attempts of this process since its start. */
-export type AlertFacts = readonly Readonly<{ name: string } & Record<"pending" | "sent" | "failures", number>>[];
+export type AlertFacts = readonly {
+  readonly name: string;
+  readonly pending: number;
+  readonly sent: number;
+  readonly failures: number;
+}[];
 
 export function addAlertMetrics(metrics: Metrics, facts: () => AlertFacts): void {
   metrics.add("node", (families) => alertFamilies(families, facts()));

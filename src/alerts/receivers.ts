@@ -48,13 +48,15 @@ export function receiversIn(settings: Settings): Receiver[] {
 
 /** Checks values as `mc admin config set` would. For those of variables. Throws SettingsError. */
 export function checkValues(settings: Settings): void {
-  for (const subSystem of SUB_SYSTEMS)
-    for (const values of settings(subSystem).values())
+  for (const subSystem of SUB_SYSTEMS) {
+    for (const values of settings(subSystem).values()) {
       for (const [key, value] of values) checkedValue(subSystem, key, value, 0);
+    }
+  }
 }
 
 /** Throws SettingsError if these are the values of a receiver that the operator does not allow. */
-export function demandAllowed(destinations: Destinations, subSystem: string, values: Values): void {
+export function requireAllowed(destinations: Destinations, subSystem: string, values: Values): void {
   if (!SUB_SYSTEMS.includes(subSystem) || values.get("enable") === "off") return;
 
   // As a URL of HTTP, so that the host of a mail server is normalized like any other.
@@ -69,12 +71,13 @@ export function networkSender(trust: TrustStore, destinations: Destinations): Se
     try {
       // Variables, and settings from before a restart, have not passed these checks.
       requireComplete(subSystem, target, values);
-      demandAllowed(destinations, subSystem, values);
+      requireAllowed(destinations, subSystem, values);
 
       if (subSystem === "alert_mail") {
         await sendMail({ setting, trust, signal }, { subject: subjectOf(alert), text: textOf(alert) });
         return;
       }
+
       const client = await openWebhook({ setting, trust, signal });
       const status = await client.post(webhookBodyOf(alert));
       if (status >= 300) throw rejection(status);
